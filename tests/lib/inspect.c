@@ -34,7 +34,7 @@ storage_partition_state (storage_t *self, uint32_t partition)
                                  .leftover = replica_state_is_leftover (part->state),
                                  .log_bytes = oplog_size (&part->log),
                                  .waiting = part->waits.count,
-                                 .sessions = part->sessions.sessions.count };
+                                 .sessions = part->sessions.count };
 }
 
 static void

@@ -641,6 +641,7 @@ struct plan {
     uint64_t pace;       // Bytes that the channel for batches takes at a time; 0: it has no pace
     double mangled;      // Probability that a batch comes cut off, or once more much later
     bool sessions_short; // Eras follow each other quickly
+    bool sessions_end;   // Clients end their sessions
     bool same_port;      // A process that starts again uses the same ports
     cluster_timing_t timing;
     uint64_t quiet; // Microseconds of faults

@@ -194,6 +194,50 @@ s_ask_session (sim_t *sim, sim_client_t *self)
     s_step_in (sim, self, chance_between (&sim->chance, 100000, 300000));
 }
 
+static void
+s_on_delayed (sim_t *sim, event_t *event)
+{
+    uint32_t slot = chance_below (&sim->chance, sim->plan.slots);
+    if (sim->faults_on)
+        s_send_body (sim, &sim->clients[event->number], slot, SIM_ROUTER_PORT, event_body (event));
+    event_free (event);
+}
+
+//  Ends the session after its last reply. A duplicate of that request arrives up to seconds later, often
+//  after a failover or a restart. The history shows if it is executed.
+static void
+s_end_session (sim_t *sim, sim_client_t *self, const pending_t *last, bytes_t duplicate)
+{
+    buf_t body = BUF_INIT;
+    const options_t options = { .given = OPT_session | OPT_partition,
+                                .session = value_bytes (bytes_of (self->session, SESSION_SIZE)),
+                                .partition = last->partition };
+    uint32_t slot, port;
+    wire_begin (&body);
+    wire_request (&body, self->next_id++, OP_BYE, bytes_of (NULL, 0), NULL, NULL, &options);
+    s_choose (sim, self, last->partition, &slot, &port);
+    s_send_body (sim, self, slot, port, buf_bytes (&body));
+    buf_clear (&body);
+    self->expired = true;
+    event_t *event = event_new (s_on_delayed, duplicate);
+    event->number = self->index;
+    sim_at (sim, sim->now + chance_between (&sim->chance, 0, 5 * SIM_SECOND), event);
+}
+
+static void
+s_maybe_end_session (sim_t *sim, sim_client_t *self, const pending_t *last)
+{
+    if (!sim->plan.sessions_end || !sim->faults_on || self->open > 1 || last->session != self->session_number
+        || !chance_of (&sim->chance, 0.1))
+        return;
+    buf_t duplicate = BUF_INIT;
+    uint32_t session = SIM_NOBODY;
+    wire_begin (&duplicate);
+    s_add_request (sim, self, (uint32_t) (last - self->pending), &session, &duplicate);
+    s_end_session (sim, self, last, buf_bytes (&duplicate));
+    buf_clear (&duplicate);
+}
+
 void
 client_on_session (sim_t *sim, event_t *event)
 {
@@ -334,6 +378,7 @@ s_answered (sim_t *sim, sim_client_t *self, pending_t *pending, const reply_t *r
             script_doubt (sim, self, pending);
             break;
         default:
+            s_maybe_end_session (sim, self, pending);
             script_answer (sim, self, pending, reply);
     }
     s_close (sim, self, pending);

@@ -30,6 +30,7 @@ plan_make (plan_t *plan, chance_t *chance, uint32_t copies)
     plan->log_records = chance_of (chance, 0.2) ? 2 + chance_below (chance, 8) : 0;
     plan->log_bytes = chance_of (chance, 0.1) ? 300 + chance_below (chance, 2000) : 0;
     plan->sessions_short = chance_of (chance, 0.2);
+    plan->sessions_end = plan->keys >= 9;
     plan->same_port = chance_of (chance, 0.5);
     //  Scaled, so that a schedule is short
     plan->timing = (cluster_timing_t) { .lease = 800,

@@ -176,6 +176,9 @@ CORE_TESTS += tests/unit/replication/check_replica_journal
 CORE_TESTS += tests/unit/replication/check_replica_restore
 CORE_TESTS += tests/unit/replication/check_replica_state
 CORE_TESTS += tests/unit/replication/check_session_id
+CORE_TESTS += tests/unit/replication/check_session_table
+CORE_TESTS += tests/unit/storage/check_sessions
+CORE_TESTS += tests/unit/cluster/check_era
 CORE_TESTS += tests/unit/replication/check_verifier
 
 CORE_TESTS += tests/unit/router/check_fan_in

@@ -347,6 +347,7 @@ s_found (cluster_t *self)
     memcpy (view->seed, config->random + sizeof view->cluster, sizeof view->seed);
     view->version = view->cfg = 1;
     view->level = s_level (self);
+    view->era_began = view->level >= FEATURE_SESSION_END ? clock_wall (self) : 0;
     memcpy (view->name, config->name, sizeof view->name);
     view->voters_max = config->voters_max;
     view->copies = config->copies;

@@ -306,7 +306,9 @@ typedef struct {
     uint64_t decide_at; // NEVER: nothing to decide
     uint64_t check_at;  // No member can reach the silence limit before that
     uint64_t since;     // When its first state was committed
-    uint64_t era_at;
+    uint64_t era_at;      // When `era` ends. Every member keeps these two, in case it is elected
+    uint32_t era;
+    bool has_resumed_era; // Since the election, era_at has been checked against the view's era_began
     bool resigns;  // It is slow or its links fail, and only another coordinator can quarantine it
     bool restless; // A decision depends on time: decide again at…
     uint64_t restless_at;
@@ -805,6 +807,11 @@ void
     coordinator_join (cluster_t *self, const member_t *member, uint8_t level);
 void
     coordinator_members (draft_t *draft);
+//  era.c: starts the timer if the known view has a new era, and begins the next era when it is due.
+void
+    era_follow_view (cluster_t *self);
+void
+    era_decide (draft_t *draft);
 void
     coordinator_parts (draft_t *draft);
 //  The primary cannot go on, and serves no more: another copy in sync takes over, if there is one.

@@ -30,7 +30,7 @@ s_on_deposed (cluster_t *self)
         coord->asked[coord->asks[index].partition] = 0;
     coord->asks_count = coord->joiners_count = coord->links_count = 0;
     coordinator_requests_drop (self);
-    coord->decide_at = coord->check_at = coord->era_at = CLUSTER_NEVER;
+    coord->decide_at = coord->check_at = CLUSTER_NEVER;
     coord->restless = coord->resigns = false;
 }
 
@@ -94,9 +94,10 @@ s_on_committed (cluster_t *self, const view_t *before, bool first)
             peer->coord.suspect_version = view->version;
         }
     }
+    era_follow_view (self);
     if (first) {
         coord->since = self->now;
-        coord->era_at = self->now + self->config.timing.era;
+        coord->has_resumed_era = false;
         cluster_event (self, EVENT_COORDINATOR, UINT32_MAX, self->id, NULL);
     }
     s_publish (self, before);

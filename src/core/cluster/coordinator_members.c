@@ -1,4 +1,4 @@
-//  coordinator_members: which members are UP or SUSPECT, join, or are removed; and the era.
+//  coordinator_members: which members are UP or SUSPECT, join, or are removed.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "cluster_impl.h"
@@ -256,9 +256,5 @@ coordinator_members (draft_t *draft)
         }
     }
     s_admit_joiners (draft);
-    if (self->now >= coord->era_at) {
-        coord->era_at = self->now + self->config.timing.era;
-        draft->view->era++;
-        draft->changed = true;
-    }
+    era_decide (draft);
 }

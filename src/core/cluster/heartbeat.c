@@ -191,6 +191,7 @@ heartbeat_learn (cluster_t *self, edition_t *edition)
     s_update_swim (self, old, edition->view);
     recovery_follow_view (self);
     agreed_settings_follow (self);
+    era_follow_view (self);
     s_see_self (self, old, was);
     if (!votes && reg->accepted) {
         if (reg->role != CONSENSUS_IDLE)

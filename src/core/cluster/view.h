@@ -222,6 +222,7 @@ typedef struct view {
     uint32_t restored;            // All partitions began anew in that epoch, for a backup (replica_view.c)
     uint64_t restoring;           // A backup is being restored: its id, and VIEW_EMPTIED; 0: none is
     uint64_t last_backup;         // When the last complete backup began, in Unix seconds; 0: unknown
+    uint64_t era_began;           // In Unix milliseconds of the cluster's time, or 0 if unknown
     uint8_t by_bytes;             // 1: replicas are balanced by byte_balance.h instead of placement.h
     agreed_settings_t agreed;
     uint64_t former_lease;  // A longer lease that some member may still hold, or 0

@@ -2,153 +2,92 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "dedup.h"
 
-#include <stddef.h>
-
-#include "base/mem.h"
+#include "base/fault_rules.h"
 #include "base/hash.h"
-
-#define S_ROOM 4
-
-typedef struct {
-    uint64_t id;
-    uint64_t seq;
-    uint32_t size; // Of the result; 0: not stored
-    union {
-        uint8_t bytes[SESSION_RESULT_INLINE];
-        uint8_t *block;
-    } result;
-} s_done_t;
-
-struct session {
-    lazy_t lazy; // To free it in the background. Must be first
-    hash_link_t link;
-    uint8_t id[SESSION_SIZE];
-    uint64_t ack;
-    uint32_t first, count, room; // done[first … first + count - 1], sorted by id
-    size_t results;              // Bytes of all results
-    size_t blocks;               // Bytes of those allocated separately
-    s_done_t *done;
-};
-
-typedef struct session session_t;
-
-static uint32_t
-s_era (const uint8_t *id)
-{
-    return (uint32_t) id[0] << 24 | (uint32_t) id[1] << 16 | (uint32_t) id[2] << 8 | id[3];
-}
-
-static uint64_t
-s_hash (const uint8_t *id)
-{
-    uint64_t halves[2];
-    memcpy (halves, id, sizeof halves);
-    return hash_mix (halves[0] ^ hash_mix (halves[1]));
-}
+#include "base/mem.h"
+#include "session_table.h"
 
 static bytes_t
-s_result (const s_done_t *done)
+s_result (const session_request_t *done)
 {
     return bytes_of (done->size > SESSION_RESULT_INLINE ? done->result.block : done->result.bytes,
                      done->size);
 }
 
+//  Returns the index of the first table of this era or a later one.
+static uint32_t
+s_table_index (const dedup_t *self, uint32_t era)
+{
+    uint32_t low = 0, high = self->tables_count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (self->tables[middle]->era < era)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+static session_table_t *
+s_find_table (const dedup_t *self, uint32_t era)
+{
+    uint32_t at = s_table_index (self, era);
+    return at < self->tables_count && self->tables[at]->era == era ? self->tables[at] : NULL;
+}
+
+static session_table_t *
+s_make_table (dedup_t *self, uint32_t era)
+{
+    session_table_t *table = s_find_table (self, era);
+    if (table)
+        return table;
+    if (!mem_reserve (&self->tables, &self->tables_room, self->tables_count, sizeof (session_table_t *))
+        || !(table = session_table_new (era)))
+        return NULL;
+    uint32_t at = s_table_index (self, era);
+    memmove (self->tables + at + 1, self->tables + at,
+             (self->tables_count - at) * sizeof (session_table_t *));
+    self->tables[at] = table;
+    self->tables_count++;
+    self->bytes += table->bytes;
+    return table;
+}
+
 static void
-s_free_result (dedup_t *self, session_t *session, s_done_t *done)
+s_drop_oldest_tables (dedup_t *self, uint32_t count)
 {
-    session->results -= done->size;
-    if (done->size > SESSION_RESULT_INLINE) {
-        self->bytes -= done->size;
-        session->blocks -= done->size;
-        mem_free (done->result.block);
+    for (uint32_t at = 0; at < count; at++) {
+        self->count -= self->tables[at]->count;
+        self->bytes -= self->tables[at]->bytes;
+        session_table_discard (self->tables[at], self->lazy);
     }
-    done->size = 0;
-}
-
-//  lazy_free.h
-static bool
-s_free_some (lazy_t *item, uint32_t *steps)
-{
-    session_t *session = (session_t *) item;
-    for (; session->count && *steps; session->count--, lazy_spend (steps, 1)) {
-        s_done_t *done = &session->done[session->first + session->count - 1];
-        if (done->size > SESSION_RESULT_INLINE)
-            mem_free (done->result.block);
-    }
-    if (session->count)
-        return false;
-    mem_free (session->done);
-    mem_free (session);
-    return true;
-}
-
-static void
-s_forget (dedup_t *self, session_t *session)
-{
-    self->bytes -= sizeof (session_t) + session->room * sizeof (s_done_t) + session->blocks;
-    lazy_queue_t now = { NULL, NULL };
-    lazy_add (self->lazy ? self->lazy : &now, &session->lazy, s_free_some);
-    lazy_finish (&now);
-}
-
-static session_t *
-s_of (const hash_link_t *link)
-{
-    return link ? (session_t *) ((uintptr_t) link - offsetof (session_t, link)) : NULL;
-}
-
-//  A table to be freed with all its sessions.
-typedef struct {
-    lazy_t lazy;
-    lazy_queue_t *queue;
-    hash_table_t sessions;
-} s_table_t;
-
-static bool
-s_free_table (lazy_t *item, uint32_t *steps)
-{
-    s_table_t *self = (s_table_t *) item;
-    hash_table_t *sessions = &self->sessions;
-    for (; sessions->room && *steps; lazy_spend (steps, 1)) {
-        hash_link_t *link = sessions->buckets[--sessions->room];
-        for (hash_link_t *next; link; link = next) {
-            next = link->next;
-            lazy_add (self->queue, &s_of (link)->lazy, s_free_some);
-        }
-    }
-    if (sessions->room)
-        return false;
-    mem_free (sessions->buckets);
-    mem_free (self);
-    return true;
+    self->tables_count -= count;
+    if (count)
+        memmove (self->tables, self->tables + count, self->tables_count * sizeof (session_table_t *));
 }
 
 void
 dedup_clear (dedup_t *self)
 {
-    lazy_queue_t *lazy = self->lazy;
-    s_table_t *table = lazy && self->sessions.room ? mem_alloc (sizeof (s_table_t)) : NULL;
-    if (table) {
-        *table = (s_table_t) { .queue = lazy, .sessions = self->sessions };
-        lazy_add (lazy, &table->lazy, s_free_table);
-    } else {
-        size_t place = 0;
-        for (hash_link_t *link = hash_table_each (&self->sessions, &place, NULL), *next; link; link = next) {
-            next = hash_table_each (&self->sessions, &place, link);
-            s_forget (self, s_of (link));
-        }
-        hash_table_clear (&self->sessions, NULL);
-    }
-    *self = (dedup_t) { .lazy = lazy };
+    s_drop_oldest_tables (self, self->tables_count);
+    mem_free (self->tables);
+    self->tables = NULL;
+    self->tables_room = self->floor = 0;
 }
 
-static session_t *
+static const session_t *
 s_find (const dedup_t *self, const uint8_t *id)
 {
-    const hash_link_t *link = hash_table_find (&self->sessions, s_hash (id));
-    while (link && memcmp (s_of (link)->id, id, SESSION_SIZE) != 0)
-        link = hash_table_next (link);
-    return s_of (link);
+    const session_table_t *table = s_find_table (self, dedup_era (id));
+    return table ? session_table_find (table, id) : NULL;
+}
+
+bool
+dedup_is_open (const dedup_t *self, const uint8_t session[SESSION_SIZE])
+{
+    const session_t *found = s_find (self, session);
+    return found && found->ack != SESSION_ENDED;
 }
 
 //  Index of the first request with an id of at least `id`.
@@ -171,11 +110,13 @@ s_search (const session_t *session, uint64_t id)
 request_verdict_t
 dedup_find (const dedup_t *self, const request_key_t *request, request_done_t *done)
 {
-    if (s_era (request->session) < self->floor)
+    if (dedup_era (request->session) < self->floor)
         return REQUEST_EXPIRED;
-    session_t *session = s_find (self, request->session);
+    const session_t *session = s_find (self, request->session);
     if (!session)
-        return self->sessions.count >= DEDUP_MAX ? REQUEST_CROWDED : REQUEST_NEW;
+        return REQUEST_NEW;
+    if (session->ack == SESSION_ENDED)
+        return LEFT_OUT (session_ended) ? REQUEST_NEW : REQUEST_EXPIRED;
     uint32_t at = s_search (session, request->id);
     if (at < session->first + session->count && session->done[at].id == request->id) {
         done->seq = session->done[at].seq;
@@ -190,59 +131,33 @@ dedup_find (const dedup_t *self, const request_key_t *request, request_done_t *d
     return session->count - acknowledged >= SESSION_WINDOW ? REQUEST_FULL : REQUEST_NEW;
 }
 
+//  Makes room for one more request. Returns the session, which may have moved, or NULL if out of memory.
 static session_t *
-s_make (dedup_t *self, const uint8_t *id)
+s_make_room (session_table_t *table, session_t *session)
 {
-    session_t *session = s_find (self, id);
-    if (session)
+    uint32_t capacity = session_capacity (session->order);
+    if (session->first + session->count < capacity)
         return session;
-    uint32_t room = self->sessions.room;
-    session = hash_table_reserve (&self->sessions) ? mem_alloc_zero (1, sizeof (session_t)) : NULL;
-    self->shuffles += self->sessions.room != room;
-    if (!session)
-        return NULL;
-    memcpy (session->id, id, SESSION_SIZE);
-    session->link.hash = s_hash (id);
-    hash_table_add (&self->sessions, &session->link);
-    self->bytes += sizeof (session_t);
+    if (session->first <= capacity / 2)
+        return session_table_resize (table, session, session->order + 1u);
+    memmove (session->done, session->done + session->first, session->count * sizeof (session_request_t));
+    session->first = 0;
     return session;
 }
 
-static bool
-s_grow_done (dedup_t *self, session_t *session)
-{
-    if (session->first + session->count < session->room)
-        return true;
-    if (session->first > session->room / 2) {
-        memmove (session->done, session->done + session->first, session->count * sizeof (s_done_t));
-        session->first = 0;
-        return true;
-    }
-    uint32_t room = session->room ? session->room * 2 : S_ROOM;
-    s_done_t *done = mem_resize (session->done, room * sizeof (s_done_t));
-    if (!done)
-        return false;
-    self->bytes += (room - session->room) * sizeof (s_done_t);
-    session->done = done;
-    session->room = room;
-    return true;
-}
-
-bool
-dedup_reserve (dedup_t *self, const request_key_t *request)
-{
-    session_t *session = s_make (self, request->session);
-    return session && s_grow_done (self, session);
-}
-
 static void
-s_acknowledge (dedup_t *self, session_t *session, uint64_t ack)
+s_acknowledge (session_table_t *table, session_t *session, uint64_t ack)
 {
     if (ack <= session->ack)
         return;
     session->ack = ack;
-    while (session->count && session->done[session->first].id < ack) {
-        s_free_result (self, session, &session->done[session->first]);
+    while (session->count && (session->done[session->first].id < ack || ack == SESSION_ENDED)) {
+        const session_request_t *done = &session->done[session->first];
+        session->results -= done->size;
+        if (done->size > SESSION_RESULT_INLINE) {
+            table->bytes -= done->size;
+            mem_free (done->result.block);
+        }
         session->first++;
         session->count--;
     }
@@ -266,7 +181,8 @@ dedup_has_room (const dedup_t *self, const request_key_t *request, size_t size)
 }
 
 static void
-s_keep_result (dedup_t *self, session_t *session, s_done_t *done, bytes_t result, bool whole)
+s_keep_result (session_table_t *table, session_t *session, session_request_t *done, bytes_t result,
+               bool whole)
 {
     done->size = 0;
     if (!s_is_within_limits (session->results, result.size)
@@ -278,47 +194,86 @@ s_keep_result (dedup_t *self, session_t *session, s_done_t *done, bytes_t result
         if (!to)
             return;
         done->result.block = to;
-        self->bytes += result.size;
-        session->blocks += result.size;
+        table->bytes += result.size;
     }
     if (result.size)
         memcpy (to, result.data, result.size);
     done->size = (uint32_t) result.size;
-    session->results += result.size;
+    session->results += done->size;
 }
 
+typedef enum { S_RESERVE, S_ACKNOWLEDGE, S_RECORD, S_RECORD_WHOLE } s_action_t;
+
 static bool
-s_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result, bool whole)
+s_update_session (session_table_t *table, session_t *session, s_action_t action, const request_key_t *request,
+                  request_done_t done)
 {
-    if (s_era (request->session) < self->floor)
+    if (session->ack == SESSION_ENDED)
         return true;
-    session_t *session = s_make (self, request->session);
-    if (!session || !s_grow_done (self, session))
+    if (action == S_RESERVE)
+        return s_make_room (table, session) != NULL;
+    s_acknowledge (table, session, request->ack);
+    if (session->ack == SESSION_ENDED) {
+        (void) session_table_resize (table, session, 0); // Without memory it keeps its size
+        return true;
+    }
+    if (action == S_ACKNOWLEDGE || request->id < session->ack)
+        return true;
+    uint32_t at = s_search (session, request->id) - session->first;
+    if (at < session->count && session->done[session->first + at].id == request->id)
+        return true;
+    if (!(session = s_make_room (table, session)))
         return false;
-    s_acknowledge (self, session, request->ack);
-    if (request->id < session->ack)
-        return true;
-    uint32_t at = s_search (session, request->id), end = session->first + session->count;
-    if (at < end && session->done[at].id == request->id)
-        return true;
-    memmove (session->done + at + 1, session->done + at, (end - at) * sizeof (s_done_t));
-    session->done[at].id = request->id;
-    session->done[at].seq = seq;
+    session_request_t *added = &session->done[session->first + at];
+    memmove (added + 1, added, (session->count - at) * sizeof *added);
+    added->id = request->id;
+    added->seq = done.seq;
     session->count++;
-    s_keep_result (self, session, &session->done[at], result, whole);
+    s_keep_result (table, session, added, done.result, action == S_RECORD_WHOLE);
     return true;
+}
+
+//  Every change of a session goes through here, which creates it if necessary and keeps the totals.
+static bool
+s_update (dedup_t *self, s_action_t action, const request_key_t *request, request_done_t done)
+{
+    uint32_t era = dedup_era (request->session);
+    if (era < self->floor)
+        return true;
+    session_table_t *table = s_make_table (self, era);
+    if (!table)
+        return false;
+    size_t other_bytes = self->bytes - table->bytes;
+    session_t *session = session_table_find (table, request->session);
+    if (!session && (session = session_table_add (table, request->session)))
+        self->count++;
+    bool is_updated = session && s_update_session (table, session, action, request, done);
+    self->bytes = other_bytes + table->bytes;
+    return is_updated;
+}
+
+bool
+dedup_reserve (dedup_t *self, const request_key_t *request)
+{
+    return s_update (self, S_RESERVE, request, (request_done_t) { 0 });
 }
 
 bool
 dedup_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result)
 {
-    return s_record (self, request, seq, result, false);
+    return s_update (self, S_RECORD, request, (request_done_t) { seq, result });
 }
 
 bool
 dedup_record_whole (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result)
 {
-    return s_record (self, request, seq, result, true);
+    return s_update (self, S_RECORD_WHOLE, request, (request_done_t) { seq, result });
+}
+
+bool
+dedup_has_older (const dedup_t *self, uint32_t era)
+{
+    return s_table_index (self, era) > 0;
 }
 
 void
@@ -327,14 +282,7 @@ dedup_raise_floor (dedup_t *self, uint32_t era)
     if (era <= self->floor)
         return;
     self->floor = era;
-    size_t place = 0;
-    for (hash_link_t *link = hash_table_each (&self->sessions, &place, NULL), *next; link; link = next) {
-        next = hash_table_each (&self->sessions, &place, link);
-        if (s_era (s_of (link)->id) < era) {
-            hash_table_remove (&self->sessions, link);
-            s_forget (self, s_of (link));
-        }
-    }
+    s_drop_oldest_tables (self, s_table_index (self, era));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -342,14 +290,19 @@ dedup_raise_floor (dedup_t *self, uint32_t era)
 //  u64, size u32, result)…
 
 static void
-s_encode (const session_t *session, buf_t *out)
+s_encode (uint32_t era, const session_t *session, buf_t *out)
 {
-    buf_add (out, session->id, SESSION_SIZE);
+    const uint8_t prefix[] = { (uint8_t) (era >> 24), (uint8_t) (era >> 16), (uint8_t) (era >> 8),
+                               (uint8_t) era };
+    if (session->ack == SESSION_ENDED && LEFT_OUT (ended_sessions_move))
+        return;
+    buf_add (out, prefix, sizeof prefix);
+    buf_add (out, session->id, sizeof session->id);
     buf_add (out, &session->ack, sizeof session->ack);
     buf_add (out, &session->count, sizeof session->count);
     size_t results = 0;
     for (uint32_t at = 0; at < session->count; at++) {
-        const s_done_t *done = &session->done[session->first + at];
+        const session_request_t *done = &session->done[session->first + at];
         uint32_t size = s_is_within_limits (results, done->size) ? done->size : 0;
         results += size;
         buf_add (out, &done->id, sizeof done->id);
@@ -359,20 +312,23 @@ s_encode (const session_t *session, buf_t *out)
     }
 }
 
-uint32_t
-dedup_encode (const dedup_t *self, uint32_t from, uint32_t to, size_t most, buf_t *out)
+//  A position has the era in its upper half, and the position in that era's table in its lower half.
+uint64_t
+dedup_encode (const dedup_t *self, uint64_t from, uint64_t to, size_t most, buf_t *out)
 {
-    const hash_table_t *sessions = &self->sessions;
-    size_t begin = out->size;
-    uint32_t end = to && to < sessions->room ? to : sessions->room;
     buf_add (out, &self->floor, sizeof self->floor);
-    for (uint32_t place = from; place < end; place++) {
-        if (sessions->buckets[place] && out->size - begin >= most)
-            return place;
-        for (const hash_link_t *link = sessions->buckets[place]; link; link = link->next)
-            s_encode (s_of (link), out);
+    size_t begin = out->size;
+    for (uint32_t at = s_table_index (self, (uint32_t) (from >> 32)); at < self->tables_count; at++) {
+        const session_table_t *table = self->tables[at];
+        uint64_t start = (uint64_t) table->era << 32;
+        for (uint64_t position = from > start ? from - start : 0; position < SESSION_TABLE_END;) {
+            if ((to && start + position >= to) || out->size - begin >= most)
+                return start + position;
+            for (const session_t *each = session_table_next (table, &position); each; each = each->next)
+                s_encode (table->era, each, out);
+        }
     }
-    return end < sessions->room ? end : 0;
+    return 0;
 }
 
 bool
@@ -390,12 +346,8 @@ dedup_merge (dedup_t *self, bytes_t encoded)
             || !bytes_take (&encoded, &count, sizeof count))
             return false;
         request.ack = ack;
-        if (s_era (request.session) >= self->floor) {
-            session_t *session = s_make (self, request.session);
-            if (!session)
-                return false;
-            s_acknowledge (self, session, ack);
-        }
+        if (!s_update (self, S_ACKNOWLEDGE, &request, (request_done_t) { 0 }))
+            return false;
         while (count--) {
             uint64_t seq;
             uint32_t size;
@@ -410,23 +362,30 @@ dedup_merge (dedup_t *self, bytes_t encoded)
     return true;
 }
 
+static uint64_t
+s_digest (uint32_t era, const session_t *session)
+{
+    //  A session without requests (reserved only) does not count as content
+    if (session->count == 0 && session->ack == 0)
+        return 0;
+    uint64_t sum = hash_mix (bytes_load8 (session->id) + era)
+                   ^ hash_mix (bytes_load8 (session->id + sizeof session->id - 8) ^ hash_mix (session->ack));
+    for (uint32_t at = 0; at < session->count; at++) {
+        const session_request_t *done = &session->done[session->first + at];
+        sum += hash_mix (done->id * 3 + hash_mix (done->seq));
+    }
+    return hash_mix (sum);
+}
+
 uint64_t
 dedup_digest (const dedup_t *self)
 {
     uint64_t sum = self->floor;
-    size_t place = 0;
-    const hash_link_t *link = NULL;
-    while ((link = hash_table_each (&self->sessions, &place, link)) != NULL) {
-        const session_t *session = s_of (link);
-        //  A session without requests (reserved only) does not count as content
-        if (session->count == 0 && session->ack == 0)
-            continue;
-        uint64_t own = s_hash (session->id) ^ hash_mix (session->ack);
-        for (uint32_t at = 0; at < session->count; at++) {
-            const s_done_t *done = &session->done[session->first + at];
-            own += hash_mix (done->id * 3 + hash_mix (done->seq));
-        }
-        sum += hash_mix (own);
+    for (uint32_t at = 0; at < self->tables_count; at++) {
+        const session_table_t *table = self->tables[at];
+        for (uint64_t position = 0; position < SESSION_TABLE_END;)
+            for (const session_t *each = session_table_next (table, &position); each; each = each->next)
+                sum += s_digest (table->era, each);
     }
     return sum;
 }

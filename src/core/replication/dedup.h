@@ -6,14 +6,13 @@
 #define DEDUP_H_INCLUDED
 
 #include "base/buf.h"
-#include "base/hash_table.h"
 #include "base/lazy_free.h"
 
 #ifndef SESSION_SIZE
 #    define SESSION_SIZE 16 // session_id.h; must equal the one in storage.h
 #endif
 #define SESSION_WINDOW 65536           // Unacknowledged requests per session and partition
-#define DEDUP_MAX 65536                // Sessions of one partition
+#define SESSION_ENDED UINT64_MAX       // As an ack, it ends the session
 #define SESSION_RESULT_INLINE 24       // Results up to this size are always stored
 #define SESSION_RESULT_MAX 65536       // Larger results are not stored
 #define SESSION_RESULTS_MAX (1u << 20) // Of all results of one session
@@ -27,12 +26,20 @@ typedef struct {
 } request_key_t;
 
 typedef struct dedup {
-    hash_table_t sessions;
-    uint32_t floor;     // Oldest era of valid sessions
-    uint32_t shuffles;  // Number of times that sessions changed their buckets
+    struct session_table **tables; // One for each era that has sessions, oldest first
+    uint32_t tables_count, tables_room;
+    uint32_t floor; // Sessions of older eras have been dropped
+    uint64_t count; // Sessions, including those that have ended
     size_t bytes;       // Total memory
     lazy_queue_t *lazy; // Frees memory in the background; NULL: immediately
 } dedup_t;
+
+static inline uint32_t
+dedup_era (const uint8_t session[SESSION_SIZE])
+{
+    return (uint32_t) session[0] << 24 | (uint32_t) session[1] << 16 | (uint32_t) session[2] << 8
+           | session[3];
+}
 
 //  Removes all sessions; keeps `lazy`.
 void
@@ -42,9 +49,8 @@ typedef enum {
     REQUEST_NEW,
     REQUEST_KNOWN,   // Already executed: see request_done_t
     REQUEST_STALE,   // The client has already acknowledged the reply
-    REQUEST_EXPIRED, // The session is too old and may have been dropped
-    REQUEST_FULL,    // The session has too many unacknowledged requests
-    REQUEST_CROWDED  // Too many sessions
+    REQUEST_EXPIRED, // The session has ended, or is too old and may have been dropped
+    REQUEST_FULL     // The session has too many unacknowledged requests
 } request_verdict_t;
 
 //  result is valid until the sessions change. Empty: it was too large to store; seq is valid.
@@ -76,15 +82,22 @@ dedup_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t
 bool
 dedup_record_whole (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result);
 
-//  Drops the sessions of older eras.
+//  True if the session is known and has not ended.
+bool
+dedup_is_open (const dedup_t *self, const uint8_t session[SESSION_SIZE]);
+
+//  True if dedup_raise_floor would drop something.
+bool
+dedup_has_older (const dedup_t *self, uint32_t era);
+
+//  Drops the sessions of older eras. With `lazy`, the time does not depend on their number.
 void
 dedup_raise_floor (dedup_t *self, uint32_t era);
 
-//  Encodes sessions from bucket `from` up to `to` (0: the end) until out holds `most` bytes; returns the
-//  next bucket, 0 at the end. If `shuffles` has changed, start again. For transfer to another copy, which
-//  merges them.
-uint32_t
-dedup_encode (const dedup_t *self, uint32_t from, uint32_t to, size_t most, buf_t *out);
+//  Encodes sessions for another replica to merge, from position `from` up to `to` (0 for the end), or until
+//  it has added `most` bytes. Returns the next position, or 0 at the end. Positions survive all changes.
+uint64_t
+dedup_encode (const dedup_t *self, uint64_t from, uint64_t to, size_t most, buf_t *out);
 //  False: malformed (some sessions may be merged), or out of memory.
 bool
 dedup_merge (dedup_t *self, bytes_t encoded);

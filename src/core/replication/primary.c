@@ -226,36 +226,10 @@ replica_check_backup (storage_t *self, partition_t *part, const copy_t *copy, ui
         replica_request (self, part, declined ? PEER_DROP_REPLICA : PEER_RECONF, copy->id, now);
 }
 
-//  Replication 8: drops sessions older than the previous era, by a log entry. One partition at a time,
-//  because all have the same eras.
-static void
-s_raise_floor (storage_t *self, partition_t *part, uint64_t now)
-{
-    uint32_t era = self->cluster.view->era;
-    if (self->cluster.floor_at == now || era < 2 || part->sessions.floor >= era - 1
-        || !replica_serves (self, part) || replica_full (self, part))
-        return;
-    if (primary_logs_writes (&part->primary)) {
-        if (!oplog_open (&part->log, LOG_ENTRY_HEAD + LOG_ENTRY_CHANGE_HEAD))
-            return;
-        buf_t *out = oplog_bytes (&part->log);
-        size_t begin = log_entry_begin (out);
-        bytes_t none = bytes_of (NULL, 0);
-        log_entry_change (out, CHANGE_FLOOR, none, none, none, none, era - 1);
-        log_entry_end (out, begin);
-        oplog_close (&part->log);
-        replica_touch (self, part);
-    }
-    self->cluster.floor_at = now;
-    part->sequence++;
-    dedup_raise_floor (&part->sessions, era - 1);
-}
-
 bool
 replica_tick (storage_t *self, partition_t *part, uint64_t now)
 {
     bool busy = false;
-    s_raise_floor (self, part, now);
     for (unsigned at = 0; at < part->primary.others_count; at++) {
         copy_t *copy = &part->primary.others[at];
         busy = s_tick_copy (self, part, copy, now) || busy;

@@ -74,7 +74,7 @@ typedef struct {
     uint64_t now;                         // Time of the turn
     uint64_t replicated_at, replicate_at; // Times of the last and the next storage_replicate
     uint64_t idle_at;                     // When a message to an idle copy was last due
-    uint64_t floor_at;                    // When old sessions were last dropped
+    uint64_t sessions_checked;            // The last view version whose expired sessions have been dropped
     uint64_t snapshots;                   // Counter for snapshot ids
     uint32_t learning;                    // Learners that wait for chunks
     bool has_diverged;                    // A replica may be waiting to be saved (diverged.h)

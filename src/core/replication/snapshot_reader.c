@@ -383,21 +383,15 @@ s_load_history (snapshot_reader_t *self, const storage_t *storage, const partiti
             return;
     }
     self->stage = SNAPSHOT_READER_AT_SESSIONS;
-    self->shuffles = part->sessions.shuffles;
 }
 
 //  Replication 9, rule 3: sessions come last.
 static void
 s_read_sessions (snapshot_reader_t *self, const partition_t *part, buf_t *out, snapshot_reader_piece_t *piece)
 {
-    if (self->shuffles != part->sessions.shuffles) {
-        self->sessions_at = 0;
-        self->shuffles = part->sessions.shuffles;
-    }
     *piece = (snapshot_reader_piece_t) { .kind = SNAPSHOT_READER_SESSIONS,
                                          .flags = CHUNK_SESSIONS,
-                                         .first = self->sessions_at,
-                                         .shuffles = self->shuffles };
+                                         .first = self->sessions_at };
     if (LEFT_OUT (sessions_move))
         dedup_encode (&(dedup_t) { .floor = part->sessions.floor }, 0, 0, 1, out);
     else
@@ -409,8 +403,7 @@ s_read_sessions (snapshot_reader_t *self, const partition_t *part, buf_t *out, s
         self->stage = SNAPSHOT_READER_AT_LAST;
 }
 
-//  Sent only when all other pieces have arrived: sessions may change their slots, and pieces from before and
-//  after that would not be complete together.
+//  Sent only when all other pieces have arrived.
 static void
 s_read_last (snapshot_reader_t *self, const partition_t *part, buf_t *out, snapshot_reader_piece_t *piece)
 {
@@ -463,16 +456,11 @@ snapshot_reader_again (snapshot_reader_t *self, storage_t *storage, partition_t 
     if (piece->kind == SNAPSHOT_READER_ENTRIES)
         s_read (storage, part, &place, &piece->to, &visit);
     else if (piece->kind == SNAPSHOT_READER_SUMS)
-        range_sums_write (&self->ranges, storage, part, piece->first, self->most, out);
+        range_sums_write (&self->ranges, storage, part, (uint32_t) piece->first, self->most, out);
     else if (piece->kind == SNAPSHOT_READER_LARGE)
         buf_add (out, self->large.data + piece->begin, piece->end - piece->begin);
-    else if (piece->kind == SNAPSHOT_READER_SESSIONS && piece->shuffles == part->sessions.shuffles)
+    else if (piece->kind == SNAPSHOT_READER_SESSIONS)
         dedup_encode (&part->sessions, piece->first, piece->next, SIZE_MAX, out);
     else
         dedup_encode (&(dedup_t) { .floor = part->sessions.floor }, 0, 0, 1, out);
-    //  The slots have changed: send all sessions again after this piece
-    if (piece->kind == SNAPSHOT_READER_SESSIONS && piece->shuffles != part->sessions.shuffles) {
-        self->stage = SNAPSHOT_READER_AT_SESSIONS;
-        self->sessions_at = 0;
-    }
 }

@@ -24,8 +24,7 @@ typedef struct {
     unsigned flags;                   // CHUNK_LAST…
     snapshot_reader_place_t from, to; // ENTRIES: the range, without `to`
     size_t begin, end;                // LARGE: the range in snapshot_reader_t.large
-    uint32_t first, next;             // SESSIONS: slots of their table; next 0: to the end. SUMS: first range
-    uint32_t shuffles;                // dedup_t.shuffles at that time
+    uint64_t first, next;             // SESSIONS: positions for dedup_encode. SUMS: the first range
     size_t bytes;                     // Size when it was first read
 } snapshot_reader_piece_t;
 
@@ -42,7 +41,7 @@ typedef struct snapshot_reader {
     size_t most;                   // Maximum size of a piece
     snapshot_reader_place_t place; // Start of the next piece
     history_chunk_place_t history;
-    uint32_t sessions_at, shuffles;
+    uint64_t sessions_at;
     buf_t large; // An entry too large for one piece, the locks or some history; and the bytes already sent
     size_t large_at;
     bool large_waits; // The next entry is large too: wait until the learner has this one

@@ -342,13 +342,18 @@ s_aim_scan (const forward_t *self, forward_record_t *record, const options_t *op
 }
 
 static const char *
-s_fault (const forward_t *self, const request_t *request, const options_t *options)
+s_fault (const forward_t *self, const group_t *group, const request_t *request, const options_t *options)
 {
     const char *why;
     if (!forward_check_session (options, &why))
         return why;
     if (request->op == OP_POLL && !(options->given & OPT_partition))
         return "POLL is internal; send CHANGES instead";
+    //  Without the client's session, BYE would end the router's own.
+    if (request->op == OP_BYE
+        && (!(options->given & OPT_partition)
+            || (options->given & OPT_session ? options->session.kind != VALUE_BYTES : !group->with_session)))
+        return "BYE needs a session and the partition option";
     if (op_info (request->op)->routing == ROUTING_PART && (options->given & OPT_partition)
         && options->partition >= self->view->partitions)
         return "no such partition";
@@ -363,7 +368,7 @@ forward_record (forward_t *self, group_t *group, const request_t *request, const
         s_try_again (group, request->id, "this node has not joined a cluster yet");
         return;
     }
-    const char *fault = s_fault (self, request, options);
+    const char *fault = s_fault (self, group, request, options);
     if (fault) {
         group_reply_error (group, request->id, ZGRID_MALFORMED, fault);
         return;

@@ -150,7 +150,7 @@ s_kind (const forward_t *self, const group_t *group, const request_t *request, c
 static record_served_by_t
 s_served_by (const forward_t *self, const request_t *request, const options_t *options, bool writes)
 {
-    if (view_map (self->view, request->map)->mode == MAP_AP)
+    if (view_map (self->view, request->map)->mode == MAP_AP && request->op != OP_BYE)
         return SERVED_BY_ANY;
     bool is_stale = !writes && (options->given & (OPT_read | OPT_fence | OPT_load)) == OPT_read
                     && bytes_equal (options->read, bytes_str ("stale"));

@@ -142,7 +142,7 @@ s_check (op_context_t *call)
         (void) options_decode (request->options, &call->options, &why);
     if (why || (call->options.given && !s_check_options (call, &why)))
         ;
-    else if (op_info (request->op)->routing == ROUTING_NODE)
+    else if (op_info (request->op)->routing == ROUTING_NODE || request->op == OP_BYE)
         return true;
     else if (is_companion (request->map)
              || (!call->map && (request->map.size == 0 || !utf8_is_valid (request->map))))
@@ -262,7 +262,7 @@ s_perform (op_context_t *call, s_item_t *item)
     if (self->cluster.restoring && !call_may_restore (call))
         return;
     if (self->cluster.ap && !op_is_archive (item->request.op) && item->request.op != OP_POLL
-        && ap_try_execute (self->cluster.ap, self->cluster.view, call))
+        && item->request.op != OP_BYE && ap_try_execute (self->cluster.ap, self->cluster.view, call))
         return;
     if (info->routing == ROUTING_KEY) {
         if (item->partition % self->config.actors != self->config.index) {
@@ -272,7 +272,7 @@ s_perform (op_context_t *call, s_item_t *item)
         s_execute_key (call, item);
         return;
     }
-    if (!call->map)
+    if (!call->map && item->request.map.size)
         call->map = map_find (self, item->request.map);
     s_handlers[item->request.op](call);
 }

@@ -10,6 +10,7 @@
 #include "wire/status.h"
 #include "job_lease.h"
 #include "load_ticket.h"
+#include "sessions.h"
 #include "storage_limits.h"
 #include "watch_notes.h"
 #include "min_sync.h"
@@ -113,6 +114,8 @@ s_accept_session (op_context_t *call)
     call->request_key.id = call->request->id;
     if (call->request_key.ack > call->request->id)
         call->request_key.ack = call->request->id;
+    if (call->request_key.ack == SESSION_ENDED) // Only BYE ends a session
+        call->request_key.ack--;
     call->has_session = true;
     return true;
 }
@@ -174,7 +177,7 @@ s_is_ours (op_context_t *call)
     return call_refuse (call, ZGRID_SESSION_EXPIRED, "the session is another cluster's; say HELLO again");
 }
 
-_Static_assert(SESSION_WINDOW == 65536 && DEDUP_MAX == 65536, "what s_is_new says");
+_Static_assert(SESSION_WINDOW == 65536, "what s_is_new says");
 
 //  Retrying is useless until sessions expire, so a router need not repeat the request.
 static bool
@@ -196,10 +199,15 @@ s_is_new (op_context_t *call)
         return true;
     request_done_t done;
     request_verdict_t verdict = dedup_find (&part->sessions, &call->request_key, &done);
+    if (verdict == REQUEST_NEW && !sessions_is_current (call))
+        verdict = REQUEST_EXPIRED;
     if (verdict == REQUEST_EXPIRED && LEFT_OUT (session_floor))
         verdict = REQUEST_NEW;
     switch (verdict) {
         case REQUEST_NEW:
+            if (!sessions_have_room (call))
+                return s_full (call,
+                               "memory is too full for another session; reuse clients or raise memory.limit");
             if (dedup_reserve (&part->sessions, &call->request_key))
                 return true;
             call->storage->stats.nomem++;
@@ -213,12 +221,9 @@ s_is_new (op_context_t *call)
         case REQUEST_EXPIRED:
             call_refuse (call, ZGRID_SESSION_EXPIRED, "the session has expired; send HELLO to get a new one");
             return false;
-        case REQUEST_FULL:
-            return s_full (call,
-                           "the session has 65,536 requests here that `ack` does not cover: give `ack`");
         default:
             return s_full (call,
-                           "the partition remembers 65,536 sessions: use one session for many requests");
+                           "the session has 65,536 requests here that `ack` does not cover: give `ack`");
     }
 }
 
@@ -348,7 +353,7 @@ call_admit (op_context_t *call)
         return false;
     if (!s_accept_session (call))
         return false;
-    if (!call->has_session || (s_is_ours (call) && s_is_new (call)))
+    if (!call->has_session || call->request->op == OP_BYE || (s_is_ours (call) && s_is_new (call)))
         return true;
     if (call->settled) {
         min_sync_check_reply (call);

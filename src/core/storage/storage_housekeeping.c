@@ -9,6 +9,7 @@
 #include "job_lease.h"
 #include "queue_mark.h"
 #include "queue_tracker.h"
+#include "sessions.h"
 #include "storage_limits.h"
 #include "map.h"
 
@@ -255,14 +256,16 @@ s_tidy (storage_t *self, uint64_t now)
     history_end_tick (self, now);
     bool shrinking = storage_shrink (self, now);
     shrinking = replica_room_evict (self, now) || shrinking;
-    bool asking = replica_room_tick (self, now);
+    bool retrying = replica_room_tick (self, now);
+    retrying = sessions_expire (self, now) || retrying;
     bool freeing = lazy_work (&self->pool.lazy, S_FREED_PER_TICK);
     if (shrinking || freeing)
         return 1;
     if (behind || idle >= S_EXPIRED_PER_TICK)
         return S_EXPIRED_PAUSE_MS; // Many entries expire at once: continue soon
     bool sweeping = self->pool.expiring || (self->idle.shortest && self->pool.entries);
-    if (sweeping || self->moving || compacting || releasing || asking || reclaim_waiting (self->pool.reclaim))
+    if (sweeping || self->moving || compacting || releasing || retrying
+        || reclaim_waiting (self->pool.reclaim))
         return S_TICK_MS;
     //  Even an empty actor has to review its alarms, because another one may free the memory that they share.
     return self->pool.entries || self->pool.index_bytes || alarms_any_stands (&self->alarms) ? S_ROUND_MS / 4

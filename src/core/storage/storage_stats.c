@@ -74,7 +74,7 @@ storage_stats (storage_t *self)
         stats->log_bytes += oplog_size (&part->log);
         if (replica_state_is_leftover (part->state))
             continue;
-        stats->sessions += part->sessions.sessions.count;
+        stats->sessions += part->sessions.count;
         stats->locks += part->locks.held;
         stats->lock_waiters += part->locks.waiters;
         stats->lock_floors += part->locks.floors;
@@ -283,7 +283,7 @@ s_partitions (storage_t *self, stats_table_t *table, const stats_request_t *repo
             [CELL_partitions_writes] = s_number (part->writes),
             [CELL_partitions_log_bytes] = s_number (oplog_size (&part->log)),
             [CELL_partitions_waiting] = s_number (part->waits.count),
-            [CELL_partitions_sessions] = s_number (part->sessions.sessions.count)
+            [CELL_partitions_sessions] = s_number (part->sessions.count)
         };
         if (!stats_table_add (table, cells))
             return false;

@@ -57,7 +57,7 @@ TEST (a_request_is_known_until_its_answer_is_acknowledged)
     //  Eras
     dedup_raise_floor (&sessions, 6);
     ck_assert_int_eq (dedup_find (&sessions, &key, &done), REQUEST_EXPIRED);
-    ck_assert_uint_eq (sessions.sessions.count, 0);
+    ck_assert_uint_eq (sessions.count, 0);
     key = s_key (6, 1, 10, 0);
     ck_assert_int_eq (dedup_find (&sessions, &key, &done), REQUEST_NEW);
     dedup_clear (&sessions);
@@ -130,7 +130,7 @@ TEST (copies_that_merge_in_any_order_are_equal)
         if (step >= 10000) // The other has the log from here on, and merges what came before while it goes on
             ck_assert (dedup_record (&other, &key, seq, bytes_of (result, (size_t) size)));
         if (step == 15000) {
-            uint32_t from = 0;
+            uint64_t from = 0;
             do {
                 buf_reset (&encoded);
                 from = dedup_encode (&one, from, 0, 2000, &encoded);
@@ -331,7 +331,7 @@ TEST (what_is_forgotten_is_freed_in_pieces)
             dedup_clear (&sessions);
         else
             dedup_raise_floor (&sessions, 6);
-        ck_assert_uint_eq (sessions.sessions.count, 0);
+        ck_assert_uint_eq (sessions.count, 0);
         request_key_t known = s_key (5 + clear, 1, REQUESTS + 1, 0);
         ck_assert_int_ne (dedup_find (&sessions, &known, &done), REQUEST_KNOWN);
         unsigned pieces = 1;

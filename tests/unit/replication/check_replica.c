@@ -294,6 +294,7 @@ TEST (a_request_of_a_session_runs_once_whoever_is_asked)
     //  Eras later it is forgotten, and known to be
     copies.view->era = 3;
     copies_publish (&copies, -1);
+    storage_tick (copies.storage[1], copies.now);
     copies_run (&copies, 100);
     copies_ask (&copies, 1, &(copies_ask_t) { .op = OP_INCR, .id = 10, .key = "n", .session = 1 });
     ck_assert_uint_eq (s_status (&copies, 10), ZGRID_SESSION_EXPIRED);

@@ -1,0 +1,83 @@
+//  session_table: the memory of one era's sessions in one partition. Only dedup.c uses it.
+//
+//  Sessions are never removed individually, because a delayed duplicate may arrive until the era has ended.
+//  Small ones are therefore packed into blocks. The hash table grows a few buckets at a time and is ordered
+//  by hash, so a snapshot's position in it stays valid.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef SESSION_TABLE_H_INCLUDED
+#define SESSION_TABLE_H_INCLUDED
+
+#include "dedup.h"
+
+#define SESSION_ERA_SIZE 4                     // A session ID begins with its era
+#define SESSION_TABLE_END (UINT64_C (1) << 32) // The position after the last bucket
+
+//  An executed request.
+typedef struct {
+    uint64_t id;
+    uint64_t seq;
+    uint32_t size; // Of the result, or 0 if it is not stored
+    union {
+        uint8_t bytes[SESSION_RESULT_INLINE];
+        uint8_t *block;
+    } result;
+} session_request_t;
+
+typedef struct session {
+    struct session *next;
+    uint64_t ack;
+    uint8_t id[SESSION_SIZE - SESSION_ERA_SIZE];
+    uint32_t results; // Bytes of all results
+    uint32_t count;
+    unsigned first : 27;
+    unsigned order : 5;       // See session_capacity
+    session_request_t done[]; // `count` requests from index `first`, sorted by ID
+} session_t;
+
+typedef struct session_table {
+    lazy_t lazy; // Must be first
+    uint32_t era;
+    unsigned bits;                      // There are 2^bits buckets
+    session_t **buckets, **old_buckets; // The old ones exist only while the table grows
+    uint64_t moved;                     // Sessions with a lower hash have left the old buckets
+    uint64_t freed;                     // The position that session_table_discard has reached
+    uint64_t count;
+    size_t bytes;
+    struct session_block *blocks;
+    size_t block_left; // Unused bytes in the first block
+    session_t *spare;  // Unused packed sessions with room for one request
+} session_table_t;
+
+//  The number of requests that a session of this order can hold.
+static inline uint32_t
+session_capacity (unsigned order)
+{
+    return (UINT32_C (1) << order) >> 1;
+}
+
+//  Returns NULL if out of memory.
+session_table_t *
+session_table_new (uint32_t era);
+
+//  Frees the table with all sessions and results, in the background unless `lazy` is NULL.
+void
+session_table_discard (session_table_t *self, lazy_queue_t *lazy);
+
+session_t *
+session_table_find (const session_table_t *self, const uint8_t id[SESSION_SIZE]);
+
+//  Adds an empty session with room for one request. Returns NULL if out of memory.
+session_t *
+session_table_add (session_table_t *self, const uint8_t id[SESSION_SIZE]);
+
+//  Moves a session to memory of another order, which must suffice for its requests. If out of memory, it
+//  returns NULL and changes nothing.
+session_t *
+session_table_resize (session_table_t *self, session_t *session, unsigned order);
+
+//  Returns the first session of the bucket at *position, or NULL, and advances to the next bucket. Positions
+//  run from 0 to SESSION_TABLE_END.
+const session_t *
+session_table_next (const session_table_t *self, uint64_t *position);
+
+#endif
