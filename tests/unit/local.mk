@@ -155,6 +155,7 @@ CORE_TESTS += tests/unit/redis/check_upstream
 
 CORE_TESTS += tests/unit/replication/check_apply
 CORE_TESTS += tests/unit/replication/check_barrier
+CORE_TESTS += tests/unit/replication/check_replica_history
 CORE_TESTS += tests/unit/replication/check_change_feed
 CORE_TESTS += tests/unit/replication/check_commit_waits
 CORE_TESTS += tests/unit/replication/check_dedup

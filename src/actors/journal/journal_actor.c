@@ -365,6 +365,7 @@ s_sample_usage (s_journal_t *self, uint64_t now)
         if (self->clients[actor].route_size == 0)
             return;
         usage.live += self->status->live_bytes[actor];
+        usage.expanded += self->status->expanded_bytes[actor];
     }
     journal_shrink_sample (&self->shrink, journal_writer_table (self->writer), &usage, now);
 }

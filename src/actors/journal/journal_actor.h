@@ -29,6 +29,7 @@ typedef struct {
     _Atomic uint64_t disk_bytes;                     // That and the space in use
     _Atomic uint64_t work[DISK_WORK_KINDS]; // See disk_watch.h
     _Atomic uint64_t live_bytes[JOURNAL_ACTORS_MAX]; // Written by each storage actor: storage_live_bytes
+    _Atomic uint64_t expanded_bytes[JOURNAL_ACTORS_MAX]; // Likewise: storage_expanded_bytes
     //  Written by the first storage actor, which watches these counters
     _Atomic uint64_t pending_ms; // For how long the oldest pending call has made no progress
     _Atomic bool hung;

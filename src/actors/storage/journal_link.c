@@ -268,6 +268,7 @@ journal_link_turn (journal_link_t *self, storage_t *storage, uint64_t now)
         s_watch_disk (self, now);
         s_probe_disk (self, storage, now);
         self->status->live_bytes[self->index] = storage_live_bytes (storage);
+        self->status->expanded_bytes[self->index] = storage_expanded_bytes (storage);
     }
     storage_halt (storage, s_halt (self), now);
     if (hung != self->hung) // The next turn reports the alarm

@@ -4,6 +4,15 @@
 
 #define S_QUIET_BYTES (1u << 20) // In one period
 #define S_FULL_PART 32           // On a full disk, removing this part of the data is enough for a pass
+#define S_REPLAY_BYTES (UINT64_C (16) << 30) // Copying this much takes a few seconds
+#define S_REPLAY_FACTOR 32                   // Keeps passes rare if there is much to rewrite
+
+//  A log of edits to large watched strings is small, but its replay copies each resulting value.
+static bool
+s_is_slow_to_replay (const journal_shrink_t *self, const journal_usage_t *usage)
+{
+    return usage->expanded - self->expanded > S_REPLAY_BYTES + S_REPLAY_FACTOR * usage->stored;
+}
 
 //  A pass rewrites the live data, so each rule waits until that is at most twice what the pass will free.
 static bool
@@ -38,7 +47,7 @@ journal_shrink_sample (journal_shrink_t *self, const journal_table_t *table, con
     s_measure_growth (self, usage->written, now);
     if (self->running)
         return;
-    if (!s_is_needed (self, usage))
+    if (!s_is_needed (self, usage) && !s_is_slow_to_replay (self, usage))
         self->due_at = 0;
     else if (self->due_at == 0)
         self->due_at = now + JOURNAL_SHRINK_DELAY_MS;
@@ -49,6 +58,7 @@ journal_shrink_sample (journal_shrink_t *self, const journal_table_t *table, con
         self->before = usage->end;
         self->numbers = table->numbers;
         self->written = usage->written;
+        self->expanded = usage->expanded;
     }
     self->running = begins || (self->retry_at && now >= self->retry_at);
     self->next = 0;

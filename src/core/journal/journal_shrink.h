@@ -17,6 +17,7 @@ typedef struct {
     uint64_t stored;  // Bytes of the snapshots, and of the log that is needed beside them
     uint64_t written; // Bytes written to the log since the start
     uint64_t end;     // Position of the log's end
+    uint64_t expanded; // The sum of storage_expanded_bytes
     bool full;        // The disk is full
 } journal_usage_t;
 
@@ -29,7 +30,7 @@ typedef struct {
     //  The last pass
     uint64_t before;  // It rewrites places with records before this position; 0: there was none
     uint64_t numbers; // Snapshots up to this number are older than the pass
-    uint64_t written;
+    uint64_t written, expanded;
     uint32_t next;     // The place to look at next
     bool running;
     uint64_t retry_at; // 0: it is complete

@@ -224,6 +224,7 @@ history_recorder_add (history_recorder_t *self, const change_t *change)
     if (entry) {
         result.kind = CHANGE_PUT;
         result.value = LEFT_OUT (history_edit) ? change->value : entry_value (entry);
+        storage->histories.expanded += result.value.size;
     }
     s_record_watched (storage, self->part, &result, self->seq, self->now);
     partition_histories_t *all = &storage->histories.partitions[s_local (storage, self->part)];
@@ -240,6 +241,13 @@ replica_count_edit (storage_t *self, const partition_t *part, uint64_t seq, size
         all->edit_bytes = 0;
     }
     all->edit_bytes += value_size;
+    self->histories.expanded += value_size;
+}
+
+uint64_t
+storage_expanded_bytes (const storage_t *self)
+{
+    return self->histories.expanded;
 }
 
 void

@@ -402,6 +402,9 @@ storage_halt (storage_t *self, halt_t halt, uint64_t now);
 //  Bytes of the entries in memory, which is about what snapshots of them need.
 uint64_t
 storage_live_bytes (storage_t *self);
+//  Bytes that edits of watched strings have copied since the start. Replaying their log copies them again.
+uint64_t
+storage_expanded_bytes (const storage_t *self);
 
 //  In clusters: the number of partitions of which a copy is on disk, and how many of these are not in sync.
 uint32_t

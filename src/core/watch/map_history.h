@@ -98,6 +98,7 @@ typedef struct {
 typedef struct {
     uint64_t limit, bytes, records;
     uint64_t appended; // Bytes of all changes that were ever appended
+    uint64_t expanded; // Bytes of the values that edits have produced for them
     uint64_t dropped;  // Records removed because of the limit
     uint64_t count;    // Of histories
     uint64_t ended;    // Histories that this storage actor has ended as their primary

@@ -57,6 +57,16 @@ TEST (removing_a_third_of_the_data_begins_a_pass)
     ck_assert (!s_begins_within (60, MIB));
 }
 
+TEST (a_small_log_that_would_be_slow_to_replay_begins_one_pass)
+{
+    s_usage.expanded = 10000 * MIB;
+    ck_assert (!s_begins_within (60, 1000));
+    s_usage.expanded = 20000 * MIB;
+    ck_assert (s_begins_within (3, 1000));
+    ck_assert_uint_eq (s_next (), UINT32_MAX);
+    ck_assert (!s_begins_within (60, 1000));
+}
+
 TEST (on_a_full_disk_smaller_removals_are_enough)
 {
     s_usage.full = true;
