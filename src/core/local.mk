@@ -94,6 +94,8 @@ libzgrid_core_la_SOURCES += src/core/storage/alarm.c src/core/storage/alarm.h sr
     src/core/storage/storage_housekeeping.c src/core/storage/storage_stats.c src/core/storage/storage.h \
     src/core/storage/storage_impl.h src/core/storage/storage_limits.c src/core/storage/storage_maps.c \
     src/core/storage/storage_reader.c src/core/storage/storage_reader.h
+libzgrid_core_la_SOURCES += src/core/storage/map_review.c src/core/storage/map_review.h \
+    src/core/storage/map_use.h
 libzgrid_core_la_SOURCES += src/core/store/access_clock.c src/core/store/access_clock.h \
     src/core/store/entry.h src/core/store/fifo.c \
     src/core/store/fifo.h src/core/store/ghost.c src/core/store/ghost.h src/core/store/index.c \

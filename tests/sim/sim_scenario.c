@@ -6,6 +6,7 @@
 
 #include "cluster/view_delta.h"
 #include "sim.h"
+#include "sim_idle.h"
 #include "sim_settings.h"
 #include "sim_verify.h"
 #include "wire/status.h"
@@ -306,6 +307,8 @@ static const struct {
                     { "lease_cfg", s_lease_cfg, false },
                     { "lease_after", s_lease_after, false },
                     { "delta_base", s_delta_base, false },
+                    { "access_sweep", scenario_access_sweep, false },
+                    { "idle_untimed", scenario_idle_untimed, false },
                     { "agreed_lease", scenario_agreed_lease, true },
                     { "agreed_renewal", scenario_agreed_renewal, true },
                     { "agreed_former_lease", scenario_agreed_former_lease, true },

@@ -235,6 +235,7 @@ CORE_TESTS += tests/unit/storage/check_scan_page
 CORE_TESTS += tests/unit/storage/check_storage
 CORE_TESTS += tests/unit/storage/check_storage_limits
 CORE_TESTS += tests/unit/storage/check_storage_maps
+CORE_TESTS += tests/unit/storage/check_map_review
 CORE_TESTS += tests/unit/storage/check_storage_reader
 
 CORE_TESTS += tests/unit/store/check_access_clock

@@ -2,9 +2,10 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "ap_impl.h"
 
-#define S_BUCKETS 4096 // Buckets scanned in one sweep
-#define S_FREED 2048   // Steps of lazy_free.h per tick
-#define S_TRIM 1024    // Pages returned per tick, for each heap
+#define S_BUCKETS 4096  // Buckets scanned in one sweep
+#define S_RESTAMPED 256 // Buckets per tick for the access clock
+#define S_FREED 2048    // Steps of lazy_free.h per tick
+#define S_TRIM 1024     // Pages returned per tick, for each heap
 
 ap_t *
 ap_new (const ap_config_t *config, const uint8_t seed[HASH_SEED_SIZE], node_id_t self_id,
@@ -28,7 +29,10 @@ ap_new (const ap_config_t *config, const uint8_t seed[HASH_SEED_SIZE], node_id_t
     self->pool.heap = slab_new ();
     self->pool.tables = slab_new ();
     self->pool.reclaim = reclaim_new (NULL); // Only the actor reads it
-    if (!self->pool.heap || !self->pool.tables || !self->pool.reclaim)
+    self->ages.store_at = ap_store_at;
+    self->ages.owner = self;
+    self->vacant = mem_alloc_zero (1, sizeof (ap_map_t) + self->local_partitions * sizeof (share_t *));
+    if (!self->vacant || !self->pool.heap || !self->pool.tables || !self->pool.reclaim)
         ap_destroy (&self);
     return self;
 }
@@ -39,11 +43,9 @@ ap_destroy (ap_t **self_p)
     ap_t *self = *self_p;
     if (!self)
         return;
-    for (uint32_t index = 0; index < self->maps_count; index++) {
-        for (uint32_t local = 0; local < self->local_partitions; local++)
-            ap_drop_share (self, self->maps[index], local);
-        mem_free (self->maps[index]);
-    }
+    for (uint32_t number = 0; number < self->maps_count; number++)
+        ap_remove_map (self, number);
+    mem_free (self->vacant);
     mem_free (self->maps);
     reclaim_destroy (&self->pool.reclaim);
     lazy_finish (&self->pool.lazy);
@@ -136,13 +138,16 @@ ap_tick (ap_t *self, uint64_t now)
 {
     if (!self->clock_known || !self->view)
         return UINT64_MAX;
+    access_clock_time (&self->ages, now);
+    bool restamping = access_clock_sweep (&self->ages, S_RESTAMPED);
     bool moving = s_sweep (self, now);
+    ap_review_maps (self, now);
     reclaim_tick (self->pool.reclaim);
     bool burying = ap_write_tombstones (self, now);
     bool freeing = lazy_work (&self->pool.lazy, S_FREED);
     bool trimmed = slab_trim (self->pool.heap, S_TRIM) + slab_trim (self->pool.tables, S_TRIM) > 0;
     uint64_t wait = ap_sync_tick (self, now);
-    if ((moving || trimmed || self->pool.expiring) && wait > AP_TICK)
+    if ((moving || restamping || trimmed || self->pool.expiring) && wait > AP_TICK)
         wait = AP_TICK;
     if (freeing || burying)
         wait = 1;

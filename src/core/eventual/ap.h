@@ -23,6 +23,7 @@ typedef struct {
     uint64_t round; // Milliseconds between comparisons of digests: 10,000
     uint64_t ahead; // Versions further in the future than so many milliseconds do not advance this clock: 500
     const regex_port_t *regex; // NULL: SCAN without regular expressions
+    struct budgets *budgets;   // For storage/map_use.h; may be NULL
 } ap_config_t;
 
 //  Callbacks. They must not call functions of this file.
@@ -136,7 +137,9 @@ typedef struct {
     size_t data_bytes, used_bytes; // Of the former; of both
     map_counts_t counts;
 } ap_map_info_t;
-//  The name of map `number`, from 0; empty: none.
+//  Maps are numbered from 0 to below this count. A vacant number has an empty name.
+uint32_t
+ap_map_count (const ap_t *self);
 bytes_t
     ap_map_name (const ap_t *self, uint32_t number);
 ap_map_info_t

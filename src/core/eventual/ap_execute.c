@@ -152,7 +152,7 @@ s_op_get (s_run_t *run)
 {
     if (!run->alive)
         return s_absent (run);
-    entry_touch (run->place.entry, entry_clock (run->call->moment.now));
+    entry_touch (run->place.entry, ap_access_stamp (run->ap, run->call->moment.now));
     meta_t meta = { .given = META_ttl, .ttl = s_ttl (run) };
     bool with_ttl = run->call->options->given & OPT_withttl;
     wire_reply (run->call->out, run->call->request->id, ZGRID_OK, value_bytes (run->record.value),
@@ -202,7 +202,7 @@ s_op_exists (s_run_t *run)
     if (!run->alive)
         return s_absent (run);
     if (run->call->request->op == OP_TOUCH)
-        entry_touch (run->place.entry, entry_clock (run->call->moment.now));
+        entry_touch (run->place.entry, ap_access_stamp (run->ap, run->call->moment.now));
     return ap_reply (run->call, ZGRID_OK, value_nil (), run->record.version);
 }
 
@@ -218,8 +218,9 @@ s_op_idle (s_run_t *run)
 {
     if (!run->alive)
         return s_absent (run);
-    uint32_t ticks = entry_age (run->place.entry, entry_clock (run->call->moment.now));
-    return ap_reply (run->call, ZGRID_OK, value_int ((int64_t) ticks << 8), run->record.version);
+    access_clock_time (&run->ap->ages, run->call->moment.now);
+    uint64_t idle = access_clock_since (&run->ap->ages, entry_access (run->place.entry));
+    return ap_reply (run->call, ZGRID_OK, value_int ((int64_t) idle), run->record.version);
 }
 
 //  Writes the present value again with a new expiry time.
@@ -521,10 +522,16 @@ ap_try_execute (ap_t *self, const view_t *view, struct op_context *call)
 //  ------------------------------------------------------------------------------------------------
 //  Statistics of maps
 
+uint32_t
+ap_map_count (const ap_t *self)
+{
+    return self->maps_count;
+}
+
 bytes_t
 ap_map_name (const ap_t *self, uint32_t number)
 {
-    return number < self->maps_count ? self->maps[number]->name : bytes_of (NULL, 0);
+    return self->maps[number]->name;
 }
 
 ap_map_info_t

@@ -8,6 +8,8 @@
 
 #include "base/mem.h"
 #include "journal/journal_block.h"
+#include "storage/map_use.h"
+#include "store/access_clock.h"
 #include "wire/slot.h"
 #include "wire/status.h"
 #include "ap.h"
@@ -62,7 +64,8 @@ typedef struct share {
 typedef struct {
     uint64_t hash;
     bytes_t name;
-    uint32_t number; // In order of creation
+    uint32_t number; // Never changes, but a later map may reuse it
+    map_use_t use;
     map_counts_t counts;
     share_t *shares[]; // By local partition; NULL: empty
 } ap_map_t;
@@ -92,7 +95,9 @@ struct ap {
     const view_t *view;
     uint32_t local_partitions;
     ap_map_t **maps;
+    ap_map_t *vacant; // Stands in for removed maps, so that the others keep their numbers
     uint32_t maps_count, last_map;
+    uint64_t review_at; // When to look for empty maps again
     uint64_t live;          // Readable entries of all shares
     share_t *destroyed;     // Shares with tombstones still to write
     uint64_t tombstones_at; // When tombstones were last written
@@ -113,7 +118,15 @@ struct ap {
     ap_stats_t stats;
     buf_t scratch, entries;
     scan_regex_t regex;
+    access_clock_t ages;
 };
+
+static inline uint32_t
+ap_access_stamp (ap_t *self, uint64_t now)
+{
+    access_clock_time (&self->ages, now);
+    return access_clock_stamp (&self->ages);
+}
 
 static inline uint64_t
 ap_wall (const ap_t *self, uint64_t now)
@@ -160,6 +173,14 @@ ap_map_t *
     ap_map (ap_t *self, bytes_t name, bool make);
 share_t *
     ap_share (ap_t *self, ap_map_t *map, uint32_t local, bool make);
+//  Frees the map with its shares, and leaves its number vacant.
+void
+ap_remove_map (ap_t *self, uint32_t number);
+//  Removes the maps that have stayed empty, if a review is due.
+void
+ap_review_maps (ap_t *self, uint64_t now);
+//  Lists the stores of an ap_t for its access clock.
+access_store_fn ap_store_at;
 void
     ap_drop_share (ap_t *self, ap_map_t *map, uint32_t local);
 //  Drops a share that other replicas have, from memory and from the disk.

@@ -15,24 +15,67 @@ s_is_empty (const ap_t *self, const ap_map_t *map)
     return true;
 }
 
-//  Removes an empty map to make room for another one. Returns its number, or maps_count if there is none.
-static uint32_t
-s_evict_empty_map (ap_t *self)
+void
+ap_remove_map (ap_t *self, uint32_t number)
 {
-    uint32_t number = 0;
-    while (number < self->maps_count && !s_is_empty (self, self->maps[number]))
-        number++;
-    if (number == self->maps_count)
-        return number;
+    ap_map_t *map = self->maps[number];
+    if (map == self->vacant)
+        return;
     for (uint32_t local = 0; local < self->local_partitions; local++)
-        ap_drop_share (self, self->maps[number], local);
-    return number;
+        ap_drop_share (self, map, local);
+    map_use_close (&map->use, self->config.budgets);
+    mem_free (map);
+    self->maps[number] = self->vacant;
+}
+
+void
+ap_review_maps (ap_t *self, uint64_t now)
+{
+    if (now < self->review_at)
+        return;
+    self->review_at = now + MAP_USE_REVIEW_MS;
+    for (uint32_t number = 0; number < self->maps_count; number++) {
+        ap_map_t *map = self->maps[number];
+        if (map == self->vacant)
+            continue;
+        if (!s_is_empty (self, map))
+            map_use_note (&map->use, now);
+        else if (map_use_is_over (&map->use, now))
+            ap_remove_map (self, number);
+    }
+}
+
+bool
+ap_store_at (void *owner, uint64_t number, store_t **store)
+{
+    const ap_t *self = owner;
+    if (number >= (uint64_t) self->maps_count * self->local_partitions)
+        return false;
+    share_t *share = self->maps[number / self->local_partitions]->shares[number % self->local_partitions];
+    *store = share ? share->store : NULL;
+    return true;
+}
+
+//  Returns a vacant number, or maps_count if there is none. At the limit, it removes an empty map to get one.
+static uint32_t
+s_find_number (ap_t *self)
+{
+    for (uint32_t number = 0; number < self->maps_count; number++)
+        if (self->maps[number] == self->vacant)
+            return number;
+    for (uint32_t number = 0; self->maps_count >= self->config.maps_max && number < self->maps_count;
+         number++)
+        if (s_is_empty (self, self->maps[number])) {
+            ap_remove_map (self, number);
+            return number;
+        }
+    return self->maps_count;
 }
 
 static ap_map_t *
 s_make_map (ap_t *self, bytes_t name, uint64_t hash)
 {
-    uint32_t number = self->maps_count >= self->config.maps_max ? s_evict_empty_map (self) : self->maps_count;
+    uint32_t number = s_find_number (self);
     if (number >= self->config.maps_max)
         return NULL;
     if (number == self->maps_count) {
@@ -52,8 +95,7 @@ s_make_map (ap_t *self, bytes_t name, uint64_t hash)
     map->number = number;
     if (number == self->maps_count)
         self->maps_count++;
-    else
-        mem_free (self->maps[number]);
+    map_use_open (&map->use, self->config.budgets, name, self->ages.now);
     self->maps[number] = map;
     return map;
 }

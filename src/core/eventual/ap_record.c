@@ -139,7 +139,7 @@ s_put (ap_t *self, share_t *share, lookup_t *place, const ap_record_t *record, u
     memcpy (head + 9, &record->base, 8);
     memcpy (head + 17, &record->ends, 8);
     if (!store_set (share->store, place, bytes_of (head, sizeof head), record->value, record->version,
-                    s_deadline (self, record, now), entry_clock (now)))
+                    s_deadline (self, record, now), ap_access_stamp (self, now)))
         return false;
     if (had)
         s_account (self, share, place->hash, &before, false);

@@ -59,6 +59,7 @@ s_begin (storage_t *self, const uint8_t seed[HASH_SEED_SIZE])
                        .partitions = config->partitions,
                        .maps_max = config->maps_max,
                        .regex = config->regex,
+                       .budgets = config->budgets,
                        .value_max = config->value_max,
                        .grace = config->ap_grace,
                        .round = config->ap_round };

@@ -160,7 +160,7 @@ struct budgets {
     uint64_t working_peak, working_until; // Its recent maximum, and for how long that counts
     uint64_t overhead;                    // What the process needed beyond its entries before that
     _Atomic uint64_t grace_bytes, grace_until, garbage_until;
-    atomic_flag busy; // Guards the list; held only for a few steps, when a view has changed
+    atomic_flag busy; // Guards the list; held briefly when a map or its limits come or go
     s_map_t *maps;
 };
 

@@ -71,6 +71,7 @@ void
 
 typedef struct {
     budget_t entries, bytes;
+    _Atomic uint64_t used_at; // Only for a map: see map_use.h
 } budget_pair_t;
 
 //  The budgets of a node: its own limits, and those of maps that have some. Thread-safe.

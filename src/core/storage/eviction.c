@@ -14,6 +14,14 @@
 #define S_STALE 1024 // Stale queue items skipped at a time
 #define S_CLOCKS 16  // The clock ticks as if at least this fraction of all entries could be evicted
 
+//  The word of an item in the S3-FIFO queue holds the map (16 bits), the local partition (14 bits) and the
+//  access clock when it was added (34 bits).
+#define S_MAP_MAX (1u << 16)
+#define S_MAP_SHIFT 48
+#define S_LOCAL_MAX (1u << 14)
+#define S_LOCAL_SHIFT 34
+#define S_ADDED_MASK ((UINT64_C (1) << S_LOCAL_SHIFT) - 1)
+
 void
 eviction_open (eviction_t *self, map_t *map, size_t *bytes)
 {
@@ -82,17 +90,10 @@ s_collect (storage_t *storage, eviction_t *self, s_sample_t *sample)
     }
 }
 
-static uint32_t
-s_age (const storage_t *storage, uint32_t access)
+static uint64_t
+s_order (const storage_t *storage, const entry_t *entry)
 {
-    return (storage->ages.clock - access) & ENTRY_ACCESS_MASK;
-}
-
-//  Expired entries go first.
-static uint32_t
-s_rank (const storage_t *storage, const candidate_t *candidate)
-{
-    return candidate->expired ? UINT32_MAX : s_age (storage, candidate->access);
+    return access_clock_order (&storage->ages, entry_access (entry));
 }
 
 //  S3-FIFO: the entry is in the queue of new entries, and the queue still contains it.
@@ -102,13 +103,14 @@ s_is_fresh (const storage_t *storage, const eviction_t *self, const entry_t *ent
     if (self->policy != MAP_POLICY_S3FIFO || !(entry_marks (entry) & ENTRY_FRESH))
         return false;
     const fifo_item_t *first = fifo_peek (&self->fresh);
-    return first
-           && s_age (storage, entry_access (entry))
-                  <= s_age (storage, (uint32_t) first->word & ENTRY_ACCESS_MASK);
+    if (!first)
+        return false;
+    uint64_t age = ((uint64_t) storage->ages.clock - first->word) & S_ADDED_MASK;
+    return s_order (storage, entry) >= access_clock_order_of_age (&storage->ages, age);
 }
 
 static void
-s_consider (storage_t *storage, eviction_t *self, const candidate_t *candidate)
+s_consider (eviction_t *self, const candidate_t *candidate)
 {
     unsigned youngest = 0;
     for (unsigned at = 0; at < self->pool_count; at++) {
@@ -116,12 +118,12 @@ s_consider (storage_t *storage, eviction_t *self, const candidate_t *candidate)
             self->pool[at] = *candidate;
             return;
         }
-        if (s_rank (storage, &self->pool[at]) < s_rank (storage, &self->pool[youngest]))
+        if (self->pool[at].order > self->pool[youngest].order)
             youngest = at;
     }
     if (self->pool_count < EVICTION_POOL)
         self->pool[self->pool_count++] = *candidate;
-    else if (s_rank (storage, candidate) > s_rank (storage, &self->pool[youngest]))
+    else if (candidate->order < self->pool[youngest].order)
         self->pool[youngest] = *candidate;
 }
 
@@ -148,8 +150,8 @@ s_sample (storage_t *storage, eviction_t *self, const entry_t *keep, uint64_t no
                                   .map = ((map_t *) store->map)->number,
                                   .local = store->partition,
                                   .access = entry_access (entry),
-                                  .expired = expired };
-        s_consider (storage, self, &candidate);
+                                  .order = expired ? 0 : s_order (storage, entry) };
+        s_consider (self, &candidate);
     }
 }
 
@@ -160,7 +162,7 @@ s_pop_oldest (storage_t *storage, eviction_t *self, const entry_t *keep, store_t
     while (self->pool_count) {
         unsigned oldest = 0;
         for (unsigned at = 1; at < self->pool_count; at++)
-            if (s_rank (storage, &self->pool[at]) > s_rank (storage, &self->pool[oldest]))
+            if (self->pool[at].order < self->pool[oldest].order)
                 oldest = at;
         candidate_t candidate = self->pool[oldest];
         self->pool[oldest] = self->pool[--self->pool_count];
@@ -212,10 +214,6 @@ s_evict_lru (storage_t *storage, eviction_t *self, const entry_t *keep, uint64_t
 //  ------------------------------------------------------------------------------------------------
 //  S3-FIFO
 
-//  Fields of an item's word: map (24 bits), local partition (18 bits), clock when added (22 bits)
-#define S_MAP_MAX (1u << 24)
-#define S_LOCAL_MAX (1u << 18)
-
 //  Equal keys in different maps have equal hashes.
 static uint64_t
 s_ghost_hash (const map_t *map, uint64_t hash)
@@ -229,8 +227,8 @@ s_next_fresh (storage_t *storage, eviction_t *self, store_t **store, lookup_t *p
 {
     fifo_item_t item;
     for (unsigned stale = 0; stale < S_STALE && fifo_pop (&self->fresh, &item); stale++) {
-        uint32_t local = (uint32_t) (item.word >> ENTRY_ACCESS_BITS) & (S_LOCAL_MAX - 1);
-        map_t *map = map_numbered (storage, (uint32_t) (item.word >> 40));
+        uint32_t local = (uint32_t) (item.word >> S_LOCAL_SHIFT) & (S_LOCAL_MAX - 1);
+        map_t *map = map_numbered (storage, (uint32_t) (item.word >> S_MAP_SHIFT));
         *store = map && map->tally.all == &self->all ? map_store (map, local) : NULL;
         slot_t *slot = *store ? index_find_marked (&(*store)->index, item.hash, ENTRY_FRESH) : NULL;
         if (!slot)
@@ -250,7 +248,7 @@ s_renew (const storage_t *storage, const store_t *store, entry_t *entry, uint32_
     entry_set_marks (entry, hits);
     if (!(atomic_load_explicit (&((store_t *) (uintptr_t) store)->notes, memory_order_relaxed)
           & STORE_NOTES_TIME))
-        entry_touch (entry, storage->ages.clock);
+        entry_touch (entry, storage_access_clock (storage));
 }
 
 //  Evicts from the queue of new entries. True: one was removed. *left: the queue was not empty.
@@ -318,8 +316,8 @@ eviction_added (storage_t *storage, eviction_t *self, const store_t *store, entr
         return;
     if (map->number >= S_MAP_MAX || store->partition >= S_LOCAL_MAX)
         return;
-    uint64_t word = (uint64_t) map->number << 40 | (uint64_t) store->partition << ENTRY_ACCESS_BITS
-                    | entry_access (entry);
+    uint64_t word = (uint64_t) map->number << S_MAP_SHIFT | (uint64_t) store->partition << S_LOCAL_SHIFT
+                    | ((uint64_t) storage->ages.clock & S_ADDED_MASK);
     if (!fifo_push (&self->fresh, (fifo_item_t) { hash, word }))
         return;
     entry_set_marks (entry, ENTRY_FRESH);
@@ -509,7 +507,7 @@ s_disuse (const storage_t *storage, const eviction_t *self, const entry_t *entry
     if (entry_expired (entry, now))
         return UINT64_MAX;
     uint64_t misses = self->policy == MAP_POLICY_S3FIFO ? ENTRY_HITS - (entry_marks (entry) & ENTRY_HITS) : 0;
-    return misses << 32 | s_age (storage, entry_access (entry));
+    return misses / ENTRY_HIT * ACCESS_CLOCK_ORDER_END + (ACCESS_CLOCK_ORDER_END - s_order (storage, entry));
 }
 
 bool

@@ -29,8 +29,8 @@ typedef struct {
     slot_t *slot;
     entry_t *entry;
     uint32_t map, local; // Its location
-    uint32_t access;     // Its access clock at that time
-    bool expired;        // It had expired
+    uint32_t access;     // Its access stamp at that time
+    uint64_t order;      // The lowest is evicted first: access_clock_order, or 0 if it had expired
 } candidate_t;
 
 //  Prefix sums of weights, for weighted random choices; recomputed regularly.

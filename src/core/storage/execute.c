@@ -410,7 +410,7 @@ s_execute_group (storage_t *self, request_batch_t *batch, s_item_t *items, unsig
                  size_t reply_max)
 {
     unsigned at = 0, counted = 0;
-    uint32_t gone = atomic_load_explicit (&self->maps_gone, memory_order_relaxed);
+    uint64_t gone = atomic_load_explicit (&self->maps_gone, memory_order_relaxed);
     for (; at < count && (at == 0 || out->size < reply_max); at++) {
         bool alone = op_info (items[at].request.op)->routing == ROUTING_PART; // It may take long
         if (alone) {
@@ -425,7 +425,7 @@ s_execute_group (storage_t *self, request_batch_t *batch, s_item_t *items, unsig
             counted = at + 1;
         }
         //  An empty map may have given up its name to a new one
-        uint32_t now_gone = atomic_load_explicit (&self->maps_gone, memory_order_relaxed);
+        uint64_t now_gone = atomic_load_explicit (&self->maps_gone, memory_order_relaxed);
         for (unsigned rest = at + 1; gone != now_gone && rest < count; rest++) {
             items[rest].map = NULL;
             items[rest].store = NULL;

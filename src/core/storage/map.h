@@ -5,22 +5,25 @@
 
 #include "replication/partition.h"
 #include "cache_exemption.h"
+#include "map_use.h"
 #include "storage_impl.h"
 
 struct map {
     map_t *next; // In the list of retired maps
     uint64_t hash;
-    uint32_t number; // In the order of creation
+    uint32_t number; // Never changes, but a later map may reuse it
     uint32_t name_size;
     char *name;
-    uint64_t ttl;                 // From the view, in milliseconds; 0: none
-    _Atomic uint32_t idle;        // Limit in ticks of the access clock for entries without access; 0: none
-    uint64_t told;                // Number of events sent
-    uint64_t tracked;             // Number of changes sent for CLIENT TRACKING
-    map_counts_t *counts;         // Separate, because local readers use the cache lines here
-    usage_t tally;                // Of the partitions whose primary is here
-    eviction_t *eviction;         // NULL: the node's policy applies
-    weights_t weights;            // Of its partitions, for eviction
+    uint64_t ttl;          // From the view, in milliseconds; 0: none
+    _Atomic uint32_t idle; // Limit in ticks of the access clock for entries without access; 0: none
+    uint64_t told;         // Number of events sent
+    uint64_t tracked;      // Number of changes sent for CLIENT TRACKING
+    map_counts_t *counts;  // Separate, because local readers use the cache lines here
+    usage_t tally;         // Of the partitions whose primary is here
+    eviction_t *eviction;  // NULL: the node's policy applies
+    weights_t weights;     // Of its partitions, for eviction
+    map_use_t use;
+    uint64_t timed_since;         // Reads have recorded their time since then
     uint8_t notes;                // STORE_NOTES_… of its stores
     bool held;                    // It keeps its name, even if it is empty
     _Atomic (store_t *) stores[]; // By local partition: partition / actors
@@ -28,8 +31,9 @@ struct map {
 
 //  The maps by name. Immutable once published, and replaced as a whole.
 typedef struct directory {
-    uint32_t room; // A power of two
-    uint32_t count;
+    uint32_t room;  // A power of two
+    uint32_t count; // Of numbers, including the vacant ones
+    uint32_t named; // Of maps
     map_t *slots[]; // By name, `room` of them; then `room` more by number
 } directory_t;
 
@@ -52,12 +56,18 @@ map_search (const directory_t *directory, uint64_t hash, bytes_t name)
             return map;
     }
 }
-//  The map with that number; NULL after the last one.
+//  The map with that number; NULL after the last one. A vacant number has a map without a name or stores.
 static inline map_t *
 map_numbered (storage_t *self, uint32_t number)
 {
     directory_t *directory = map_directory (self);
     return directory && number < directory->count ? directory->slots[directory->room + number] : NULL;
+}
+static inline uint32_t
+map_count (storage_t *self)
+{
+    const directory_t *directory = map_directory (self);
+    return directory ? directory->named : 0;
 }
 static inline map_t *
 map_find (storage_t *self, bytes_t name)
@@ -73,6 +83,14 @@ map_make (storage_t *self, bytes_t name, unsigned *status);
 //  its entries were written, and may have been lowered. NULL: no memory.
 map_t *
 map_find_or_copy (storage_t *self, bytes_t name);
+//  Retires these empty maps. Does nothing if memory is short, or while a learner depends on their numbers.
+void
+map_remove (storage_t *self, map_t *const *maps, uint32_t count);
+//  Retires and frees all maps. There must be no local readers.
+void
+map_free_all (storage_t *self);
+//  Lists the stores of a storage_t for its access clock.
+access_store_fn map_store_at;
 //  Frees the maps that were retired before this turn.
 void
 map_free_retired (storage_t *self);
@@ -103,10 +121,9 @@ storage_apply_settings (storage_t *self);
 static inline uint32_t
 storage_access_clock (const storage_t *self)
 {
-    return self->ages.clock;
+    return access_clock_stamp (&self->ages);
 }
-//  The access clock, `ms` milliseconds ago: an entry not used since then has an earlier entry_access, modulo
-//  2^22; for its precision see store/access_clock.h.
+//  The stamp for an access `ms` milliseconds ago.
 static inline uint32_t
 storage_access_before (const storage_t *self, uint64_t ms)
 {
@@ -115,23 +132,23 @@ storage_access_before (const storage_t *self, uint64_t ms)
 
 //  True if the entry has exceeded the map's idle time. Only for the primary, since others do not see all
 //  accesses. After a change of the primary no entry is idle before the new one has been primary for the idle
-//  time.
+//  time. The same applies after reads have begun to record their time.
 static inline bool
 entry_is_idle (const storage_t *self, const map_t *map, const partition_t *part, const entry_t *entry,
                uint64_t now)
 {
     uint32_t ticks = atomic_load_explicit (&map->idle, memory_order_relaxed);
-    uint32_t clock = storage_access_clock (self), age = entry_age (entry, clock);
-    //  The access clock may run ahead of real time, never behind: then it is looked up
-    if (!ticks || age < ticks)
+    if (!ticks || access_stamp_is_within (entry_access (entry), storage_access_clock (self), ticks))
         return false;
-    uint32_t most = (clock - storage_access_before (self, (uint64_t) ticks << 8)) & ENTRY_ACCESS_MASK;
-    return age >= most && now >= part->primary.since + ((uint64_t) ticks << 8)
+    //  access_clock_since has already deducted the tick in which the access happened.
+    uint64_t timeout = (uint64_t) ticks << ACCESS_CLOCK_TICK_SHIFT;
+    return access_clock_since (&self->ages, entry_access (entry)) >> ACCESS_CLOCK_TICK_SHIFT >= ticks - 1
+           && now >= part->primary.since + timeout && now >= map->timed_since + timeout
            && !entry_is_cache_exempt (part, map_name (map), entry);
 }
 
-//  Milliseconds since the entry was last used, as seen by this primary: up to two ticks of the access clock
-//  and 1/64 less. Where accesses are not noted (store.h): since it was written.
+//  Milliseconds since the entry was last used, as seen by this primary: see access_clock_since for the
+//  precision. Where accesses are not noted (store.h): since it was written.
 uint64_t
 entry_idle (const storage_t *self, const partition_t *part, const entry_t *entry, uint64_t now);
 

@@ -73,6 +73,8 @@ storage_new (const storage_config_t *config, epochs_t *epochs)
     self->pool.expire = s_expire;
     self->pool.expire_arg = self;
     self->pool.queue_bytes = head_queue_bytes;
+    self->ages.store_at = map_store_at;
+    self->ages.owner = self;
     self->epochs = epochs;
     self->random = 0x9e3779b97f4a7c15 ^ config->index;
     self->local_partitions = (config->partitions - config->index + config->actors - 1) / config->actors;
@@ -108,19 +110,6 @@ storage_new (const storage_config_t *config, epochs_t *epochs)
         read_guard_serve (part->shared, 0, SHARED_COMMIT_ALL, 0);
     }
     return self;
-}
-
-static void
-s_free_map (storage_t *self, map_t *map)
-{
-    for (uint32_t local = 0; local < self->local_partitions; local++) {
-        store_t *store = map_store (map, local);
-        store_destroy (&store);
-    }
-    weights_close (&map->weights);
-    mem_free (map->name);
-    mem_free (map->counts);
-    mem_free (map);
 }
 
 static void
@@ -177,14 +166,9 @@ storage_destroy (storage_t **self_p)
     parked_polls_clear (&self->polls);
     histories_clear (&self->histories);
     limits_close (self);
-    map_free_retired (self);
-    directory_t *directory = map_directory (self);
-    for (uint32_t at = 0; directory && at < directory->room; at++)
-        if (directory->slots[at])
-            s_free_map (self, directory->slots[at]);
+    map_free_all (self);
     reclaim_destroy (&self->pool.reclaim);
     lazy_finish (&self->pool.lazy);
-    mem_free (directory);
     slab_destroy (&self->pool.heap);
     slab_destroy (&self->pool.tables);
     buf_clear (&self->scratch);

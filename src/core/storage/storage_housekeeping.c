@@ -23,6 +23,7 @@
 #define S_STORES_PER_TICK 64
 #define S_MOVED_PER_TICK 512     // Buckets of tables that are being resized
 #define S_COMPACTED_PER_TICK 512 // Buckets
+#define S_RESTAMPED_PER_TICK 256 // Buckets
 #define S_FREED_PER_TICK 2048    // Steps of lazy_free.h, every millisecond while there is something to free
 #define S_SEARCH_BUCKETS 32      // Per tick, to find large entries
 
@@ -30,7 +31,8 @@ void
 storage_turn (storage_t *self, uint64_t now)
 {
     access_clock_time (&self->ages, now);
-    atomic_store_explicit (&self->clock, self->ages.clock, memory_order_relaxed);
+    atomic_store_explicit (&self->clock, storage_access_clock (self), memory_order_relaxed);
+    atomic_store_explicit (&self->clock_tick, now >> ACCESS_CLOCK_TICK_SHIFT, memory_order_release);
     map_free_retired (self);
     past_versions_expire (&self->past_versions, now);
     //  Ordinary transactions need not report
@@ -243,6 +245,8 @@ s_tidy (storage_t *self, uint64_t now)
         s_find_large_entries (self);
     }
     size_t idle = storage_sweep_idle (self, S_EXPIRED_PER_TICK, now);
+    bool restamping = access_clock_sweep (&self->ages, S_RESTAMPED_PER_TICK);
+    bool reviewing = map_review_tick (self, now) || self->retired;
     bool compacting = !self->due.garbage.size && s_is_fragmented (self); // Garbage is not worth moving
     if (compacting)
         s_compact (self, steps);
@@ -263,13 +267,15 @@ s_tidy (storage_t *self, uint64_t now)
         return 1;
     if (behind || idle >= S_EXPIRED_PER_TICK)
         return S_EXPIRED_PAUSE_MS; // Many entries expire at once: continue soon
-    bool sweeping = self->pool.expiring || (self->idle.shortest && self->pool.entries);
+    bool sweeping = restamping || reviewing || self->pool.expiring
+                    || (self->idle.shortest && self->pool.entries);
     if (sweeping || self->moving || compacting || releasing || retrying
         || reclaim_waiting (self->pool.reclaim))
         return S_TICK_MS;
     //  Even an empty actor has to review its alarms, because another one may free the memory that they share.
-    return self->pool.entries || self->pool.index_bytes || alarms_any_stands (&self->alarms) ? S_ROUND_MS / 4
-                                                                                             : UINT64_MAX;
+    if (self->pool.entries || self->pool.index_bytes || alarms_any_stands (&self->alarms))
+        return S_ROUND_MS / 4;
+    return map_count (self) ? S_ROUND_MS : UINT64_MAX;
 }
 
 //  Garbage is freed every millisecond. The other work takes larger steps, so it must keep its slower pace.

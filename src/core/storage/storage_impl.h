@@ -16,6 +16,7 @@
 #include "eviction.h"
 #include "footprint.h"
 #include "key_waiters.h"
+#include "map_review.h"
 #include "tickets.h"
 #include "missing_keys.h"
 #include "scan_filter.h"
@@ -42,9 +43,11 @@ struct storage {
     map_t *intents;               // WIRE_INTENT_MAP; NULL: there is none
     map_t *retired;               // Maps that have given up their names: freed in the next turn
     uint32_t spare_at;            // Number of the next map to be checked for emptiness
-    _Atomic uint32_t maps_gone;   // Number of names given up: results found earlier may be invalid
-    buf_t related_key;            // Of a schedule or a dead-letter queue (job_schedule.h)
-    room_t promised;              // The sum over the partitions' lock indexes
+    map_t *vacant;                // Stands in for removed maps, so that the others keep their numbers
+    map_review_t review;
+    _Atomic uint64_t maps_gone; // Number of names given up: results found earlier may be invalid
+    buf_t related_key;          // Of a schedule or a dead-letter queue (job_schedule.h)
+    room_t promised;            // The sum over the partitions' lock indexes
     missing_keys_t missing_keys;
     missing_keys_t loads; // load_ticket.h
     uint64_t load_serial;
@@ -65,20 +68,21 @@ struct storage {
     bool cannot_evict;        // A limit of the node needed an eviction, and none was possible here
     footprint_t footprint;
     //  For local readers
-    _Atomic uint32_t clock;   // The access clock
-    _Atomic bool ap_declared; // There is a map in ap mode, whose entries only the actor reads
-    read_guard_t *words;      // By local partition
-    const lease_t *lease;     // NULL: there is no view, so no other member can be the owner
+    _Atomic uint32_t clock;      // The stamp for an access,
+    _Atomic uint64_t clock_tick; // and the boot clock at that time, in its ticks
+    _Atomic bool ap_declared;    // There is a map in ap mode, whose entries only the actor reads
+    read_guard_t *words;         // By local partition
+    const lease_t *lease;        // NULL: there is no view, so no other member can be the owner
     replication_t cluster;
     alarms_t alarms;
     uint64_t alarm_bytes;     // Size of the last write that memory.limit refused
     uint64_t alarm_map_bytes; // And of the last one that a map's limit refused
     //  Feed of committed changes
-    change_feed_t *feed;    // NULL: none
-    bool feed_all;          // Of all maps, not only of those with events
-    bool feeding;           // Any changes at all
-    op_stats_t *op_stats;   // NULL: no statistics beside stats
-    store_tally_t *tallies; // By local partition
+    change_feed_t *feed;          // NULL: none
+    bool feed_all;                // Of all maps, not only of those with events
+    bool feeding;                 // Any changes at all
+    op_stats_t *op_stats;         // NULL: no statistics beside stats
+    store_tally_t *tallies;       // By local partition
     struct queue_tracker *queues; // NULL without op_stats
     //  Housekeeping
     store_cursor_t look;    // Searches for large entries

@@ -12,6 +12,8 @@
 static void
 s_set_notes (storage_t *self, map_t *map, uint8_t notes)
 {
+    if (!(map->notes & STORE_NOTES_TIME) && !LEFT_OUT (idle_untimed))
+        map->timed_since = self->ages.now;
     map->notes = notes;
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         store_t *store = map_store (map, local);
@@ -656,8 +658,7 @@ storage_review_alarms (storage_t *self)
                   !evicts && s_is_full (&self->bytes, usage.bytes, self->alarm_bytes));
     alarms_stand (&self->alarms, FINDING_ENTRIES, !evicts && s_is_full (&self->entries, usage.entries, 1));
     alarms_stand (&self->alarms, FINDING_MAP_FULL, s_is_map_full (self));
-    const directory_t *maps = map_directory (self); // NULL: there never was a map
-    alarms_stand (&self->alarms, FINDING_MAPS, maps && maps->count >= self->config.maps_max);
+    alarms_stand (&self->alarms, FINDING_MAPS, map_count (self) >= self->config.maps_max);
 }
 
 const char *

@@ -1,7 +1,7 @@
 //  storage_maps: the maps of a storage actor by name.
 //
-//  The directory is replaced as a whole when a map is added, so that local readers can use it. A map without
-//  entries keeps its name until another map needs the place.
+//  The directory is replaced as a whole when maps come or go, so that local readers can use it. A map
+//  without entries keeps its name until map_review.c removes it or another map needs the place.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 
@@ -15,12 +15,11 @@
 static void
 s_insert (directory_t *directory, map_t *map)
 {
-    directory->slots[directory->room + map->number] = map;
     uint32_t at = (uint32_t) map->hash & (directory->room - 1);
     while (directory->slots[at])
         at = (at + 1) & (directory->room - 1);
     directory->slots[at] = map;
-    directory->count++;
+    directory->named++;
 }
 
 static void
@@ -80,14 +79,22 @@ s_new_map (storage_t *self, bytes_t name)
     return map;
 }
 
-//  Finds a map without entries in any role. NULL: not found; the next search continues after it. While a
-//  learner remembers removed entries by the numbers of their maps, these stay.
-static map_t *
-s_find_empty (storage_t *self, const directory_t *directory)
+//  While a learner remembers removed entries by the numbers of their maps, no number may pass to another map.
+static bool
+s_are_numbers_pinned (const storage_t *self)
 {
     for (uint32_t local = 0; local < self->local_partitions; local++)
         if (self->partitions[local].follower.by_number)
-            return NULL;
+            return true;
+    return false;
+}
+
+//  Finds a map without entries in any role. NULL: not found; the next search continues after it.
+static map_t *
+s_find_empty (storage_t *self, const directory_t *directory)
+{
+    if (s_are_numbers_pinned (self))
+        return NULL;
     uint32_t looked = 0;
     for (uint32_t maps = 0; maps < directory->count && looked < S_LOOK_MAX; maps++) {
         map_t *map = directory->slots[directory->room + self->spare_at++ % directory->count];
@@ -109,6 +116,7 @@ static void
 s_retire (storage_t *self, map_t *map)
 {
     limits_end_map (self, map);
+    map_use_close (&map->use, self->config.budgets);
     map->next = self->retired;
     self->retired = map;
     self->last_map = NULL;
@@ -141,34 +149,99 @@ map_free_retired (storage_t *self)
     }
 }
 
-//  NULL: out of memory. empty: the map that gives up its name, or NULL.
-static map_t *
-s_make (storage_t *self, bytes_t name, map_t *empty)
+void
+map_free_all (storage_t *self)
 {
-    directory_t *old = map_directory (self);
+    directory_t *directory = map_directory (self);
+    for (uint32_t at = 0; directory && at < directory->room; at++)
+        if (directory->slots[at])
+            s_retire (self, directory->slots[at]);
+    if (self->vacant)
+        s_retire (self, self->vacant);
+    map_free_retired (self);
+    atomic_store_explicit (&self->directory, NULL, memory_order_relaxed);
+    mem_free (directory);
+}
+
+//  Copies the maps by number, with room for one more. Returns NULL if out of memory.
+static directory_t *
+s_copy_directory (storage_t *self)
+{
+    const directory_t *old = map_directory (self);
     uint32_t count = old ? old->count : 0, room = 8;
     while (room < (count + 1) * 2)
         room *= 2;
     directory_t *directory = mem_alloc_zero (1, sizeof (directory_t) + 2 * room * sizeof (map_t *));
+    if (!directory)
+        return NULL;
+    directory->room = room;
+    directory->count = count;
+    if (old)
+        memcpy (directory->slots + room, old->slots + old->room, count * sizeof (map_t *));
+    return directory;
+}
+
+//  Indexes the copy by name, and replaces the directory with it.
+static void
+s_publish (storage_t *self, directory_t *directory)
+{
+    directory_t *old = map_directory (self);
+    for (uint32_t number = 0; number < directory->count; number++)
+        if (directory->slots[directory->room + number] != self->vacant)
+            s_insert (directory, directory->slots[directory->room + number]);
+    atomic_store_explicit (&self->directory, directory, memory_order_release);
+    if (old)
+        reclaim_later (self->pool.reclaim, s_free_directory, NULL, old, sizeof (directory_t));
+}
+
+//  NULL: out of memory. empty: the map that gives up its name, or NULL.
+static map_t *
+s_make (storage_t *self, bytes_t name, map_t *empty)
+{
+    directory_t *directory = s_copy_directory (self);
     map_t *map = directory ? s_new_map (self, name) : NULL;
     if (!map) {
         mem_free (directory);
         return NULL;
     }
-    directory->room = room;
-    map->number = empty ? empty->number : count;
-    for (uint32_t at = 0; old && at < old->room; at++)
-        if (old->slots[at] && old->slots[at] != empty)
-            s_insert (directory, old->slots[at]);
-    s_insert (directory, map);
+    map_use_open (&map->use, self->config.budgets, name, self->ages.now);
+    map_t **numbered = directory->slots + directory->room, *replaced = empty ? empty : self->vacant;
+    while (map->number < directory->count && numbered[map->number] != replaced)
+        map->number++;
+    numbered[map->number] = map;
+    directory->count += map->number == directory->count;
     if (bytes_equal (name, intent_map ()))
         self->intents = map;
-    atomic_store_explicit (&self->directory, directory, memory_order_release);
+    s_publish (self, directory);
     if (empty)
         s_retire (self, empty);
-    if (old)
-        reclaim_later (self->pool.reclaim, s_free_directory, NULL, old, sizeof (directory_t));
     return map;
+}
+
+void
+map_remove (storage_t *self, map_t *const *maps, uint32_t count)
+{
+    if (s_are_numbers_pinned (self) || (!self->vacant && !(self->vacant = s_new_map (self, bytes_str ("")))))
+        return;
+    self->vacant->held = true;
+    directory_t *directory = s_copy_directory (self);
+    if (!directory)
+        return;
+    for (uint32_t at = 0; at < count; at++)
+        directory->slots[directory->room + maps[at]->number] = self->vacant;
+    s_publish (self, directory);
+    for (uint32_t at = 0; at < count; at++)
+        s_retire (self, maps[at]);
+}
+
+bool
+map_store_at (void *owner, uint64_t number, store_t **store)
+{
+    storage_t *self = owner;
+    uint32_t partitions = self->local_partitions;
+    const map_t *map = partitions ? map_numbered (self, (uint32_t) (number / partitions)) : NULL;
+    *store = map ? map_store (map, (uint32_t) (number % partitions)) : NULL;
+    return map != NULL;
 }
 
 //  True if the limit is reached; *empty: a map that can give up its name, or NULL.
@@ -176,7 +249,7 @@ static bool
 s_is_full (storage_t *self, map_t **empty)
 {
     const directory_t *directory = map_directory (self);
-    bool full = directory && directory->count >= self->config.maps_max;
+    bool full = directory && directory->named >= self->config.maps_max;
     *empty = full ? s_find_empty (self, directory) : NULL;
     return full;
 }
@@ -209,6 +282,7 @@ map_make_store (storage_t *self, map_t *map, uint32_t local)
     store = store_new (&self->pool);
     if (!store)
         return NULL;
+    map_use_note (&map->use, self->ages.now);
     store->map = map;
     store->partition = local;
     store->transient = map == self->intents;
@@ -235,7 +309,7 @@ s_refuse_map (op_context_t *call, bytes_t name, unsigned status)
     if (status == ZGRID_NOMEM)
         self->stats.nomem++;
     else
-        alarms_raise (&self->alarms, FINDING_MAPS, map_directory (self)->count, self->config.maps_max, name,
+        alarms_raise (&self->alarms, FINDING_MAPS, map_count (self), self->config.maps_max, name,
                       call->moment.now);
     return call_refuse (call, status,
                         status == ZGRID_NOMEM ? "out of memory"

@@ -19,7 +19,7 @@ typedef struct {
     storage_t *storage;
     const read_guard_t *guard;
     _Atomic (store_t *) *place; // Of the map below; NULL: not looked up, or there is no such map yet
-    uint32_t gone;              // Value of maps_gone at that time
+    uint64_t gone;              // Value of maps_gone at that time
     uint32_t index;             // Among the partitions of its storage actor
 } s_part_t;
 
@@ -81,6 +81,7 @@ storage_hash (const storage_t *self, bytes_t key)
 typedef struct {
     uint64_t word; // Its read guard before the lookup; 0: not served here
     const read_guard_t *guard;
+    storage_t *storage; // Each storage actor has its own access clock
     uint64_t hash;
     store_t *store;       // NULL: the map has nothing in this partition
     const slot_t *bucket; // Where to look for the entry next; NULL: nowhere
@@ -117,7 +118,9 @@ S_STEP s_spot_t
 s_locate (storage_reader_t *self, bytes_t key)
 {
     s_part_t *part = &self->parts[slot_partition (slot_of_key (key), self->partitions)];
-    s_spot_t spot = { .word = read_guard_begin (part->guard), .guard = part->guard };
+    s_spot_t spot = { .word = read_guard_begin (part->guard),
+                      .guard = part->guard,
+                      .storage = part->storage };
     if (!spot.word)
         return spot;
     //  The secret came with the first view, before any read guard was valid
@@ -150,12 +153,18 @@ s_probe (s_spot_t *spot)
     }
 }
 
-//  True if the owner must decide whether the entry is still there: it knows all accesses.
+//  True if the owner must decide whether the entry is still there: it knows all accesses. That includes times
+//  when the owner is late in advancing its clock, because a stale stamp would make the entry time out early.
 S_STEP bool
-s_is_idle (const store_t *store, const entry_t *entry, uint32_t clock)
+s_may_be_idle (const storage_reader_t *self, const s_spot_t *spot, const entry_t *entry)
 {
-    uint32_t idle = atomic_load_explicit (&((map_t *) store->map)->idle, memory_order_relaxed);
-    return idle && entry_age (entry, clock) >= idle;
+    uint32_t idle = atomic_load_explicit (&((map_t *) spot->store->map)->idle, memory_order_relaxed);
+    if (!idle)
+        return false;
+    uint64_t tick = atomic_load_explicit (&spot->storage->clock_tick, memory_order_acquire);
+    uint32_t present = atomic_load_explicit (&spot->storage->clock, memory_order_relaxed);
+    return self->now () >> ACCESS_CLOCK_TICK_SHIFT > tick + 1
+           || !access_stamp_is_within (entry_access (entry), present, idle);
 }
 
 //  Checks the entry and copies its value. Returns the status.
@@ -175,8 +184,7 @@ s_read (const storage_reader_t *self, const s_spot_t *spot, bytes_t key, buf_t *
     //  version
     uint64_t deadline = atomic_load_explicit (&entry->life, memory_order_acquire) >> ENTRY_ACCESS_BITS;
     uint64_t version = atomic_load_explicit (&entry->version, memory_order_acquire);
-    uint32_t clock = atomic_load_explicit (&self->storage->clock, memory_order_relaxed);
-    if (entry_has_flag (entry, ENTRY_COLLECTION | ENTRY_MUTABLE) || s_is_idle (spot->store, entry, clock)
+    if (entry_has_flag (entry, ENTRY_COLLECTION | ENTRY_MUTABLE) || s_may_be_idle (self, spot, entry)
         || !read_guard_end (spot->guard, spot->word, version))
         return LOCAL_ASK;
     //  How a TTL beyond the usual limit is reported depends on the request's options
@@ -184,7 +192,7 @@ s_read (const storage_reader_t *self, const s_spot_t *spot, bytes_t key, buf_t *
         && ((result->ttl_ms = (int64_t) (deadline - self->now ())) <= 0
             || result->ttl_ms > (int64_t) WIRE_TTL_MAX))
         return LOCAL_ASK;
-    store_touch (spot->store, entry, clock);
+    store_touch (spot->store, entry, atomic_load_explicit (&spot->storage->clock, memory_order_relaxed));
     bytes_t value = entry_value (entry);
     buf_add (copy, value.data, value.size);
     if (copy->failed) {

@@ -36,7 +36,6 @@ storage_stats (storage_t *self)
 {
     stats_t *stats = &self->stats;
     const pool_t *pool = &self->pool;
-    directory_t *directory = map_directory (self);
     stats->entries = pool->entries;
     stats->expiring = pool->expiring;
     stats->data_bytes = pool->data_bytes;
@@ -45,7 +44,8 @@ storage_stats (storage_t *self)
     stats->retired_bytes = reclaim_waiting (pool->reclaim) + pool->lazy_bytes;
     stats->reserved_bytes = slab_reserved (pool->heap) + slab_reserved (pool->tables) + pool->index_bytes
                             - slab_used (pool->tables);
-    stats->maps = directory ? directory->count : 0;
+    stats->maps = map_count (self);
+    stats->maps_configured = self->cluster.view ? self->cluster.view->maps_count : 0;
     stats->capacity_bytes = self->config.memory_limit;
     stats->capacity_entries = self->config.entries_limit;
     stats->evicting = self->eviction.policy != MAP_POLICY_NONE;
@@ -239,11 +239,10 @@ s_maps (storage_t *self, stats_table_t *table, const stats_request_t *report)
     for (uint32_t number = 0; (map = map_numbered (self, number)); number++)
         if (bytes_compare (map_name (map), report->after) > 0 && !is_companion (map_name (map)))
             more |= s_rank (maps, &count, most, (s_map_t) { map_name (map), map, number });
-    bytes_t name;
     const ap_t *ap = self->cluster.ap;
-    for (uint32_t number = 0; ap && (name = ap_map_name (ap, number)).size; number++)
-        if (bytes_compare (name, report->after) > 0)
-            more |= s_rank (maps, &count, most, (s_map_t) { name, NULL, number });
+    for (uint32_t number = 0; ap && number < ap_map_count (ap); number++)
+        if (bytes_compare (ap_map_name (ap, number), report->after) > 0)
+            more |= s_rank (maps, &count, most, (s_map_t) { ap_map_name (ap, number), NULL, number });
     for (uint32_t at = 0; at < count && added; at++)
         added = s_add_map (self, table, &maps[at]);
     mem_free (maps);

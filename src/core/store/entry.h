@@ -5,7 +5,7 @@
 //      | version|  life  | sizes | wide sizes, or not | key | value |
 //      +--------+--------+-------+--------------------+-----+-------+
 //
-//  life  = deadline (42 bits, ms of the boot clock, 0: none) << 22 | access (22 bits)
+//  life  = deadline (42 bits, ms of the boot clock, 0: none) << 22 | access stamp (22 bits)
 //  sizes = wide (bit 31), or key size (8 bits) << 20 | value size (20 bits); and marks of eviction: fresh
 //          (bit 30), hits (bits 28 and 29)
 //  wide sizes (8 bytes) = key size (u32), value size (u32); only if wide
@@ -214,20 +214,15 @@ entry_hit (entry_t *self)
                                                  memory_order_relaxed, memory_order_relaxed);
 }
 
-//  Clock of access times for entries that are not evicted: ticks of 256 ms, wraps after 12 days. Others use
-//  access_clock.h.
-static inline uint32_t
-entry_clock (uint64_t now)
+//  Rewrites the access stamp (access_clock.h), unless a local reader has just recorded a new access.
+static inline void
+entry_restamp (entry_t *self, uint32_t old, uint32_t stamp)
 {
-    return (uint32_t) (now >> 8) & ENTRY_ACCESS_MASK;
-}
-
-//  Ticks since the last access. If a reader's clock was slightly ahead, the age is 0.
-static inline uint32_t
-entry_age (const entry_t *self, uint32_t clock)
-{
-    uint32_t age = (clock - entry_access (self)) & ENTRY_ACCESS_MASK;
-    return age > ENTRY_ACCESS_MASK - 1024 ? 0 : age;
+    uint64_t rest = atomic_load_explicit (&self->life, memory_order_relaxed) & ~(uint64_t) ENTRY_ACCESS_MASK;
+    uint64_t life = rest | old;
+    if (stamp != old)
+        atomic_compare_exchange_strong_explicit (&self->life, &life, rest | stamp, memory_order_relaxed,
+                                                 memory_order_relaxed);
 }
 
 //  Records an access. Any thread may call it; it never overwrites a deadline set by the owner.
@@ -235,10 +230,11 @@ static inline void
 entry_touch (entry_t *self, uint32_t clock)
 {
     uint64_t life = atomic_load_explicit (&self->life, memory_order_relaxed);
-    if ((life & ENTRY_ACCESS_MASK) != clock)
-        atomic_compare_exchange_strong_explicit (&self->life, &life,
-                                                 (life & ~(uint64_t) ENTRY_ACCESS_MASK) | clock,
-                                                 memory_order_relaxed, memory_order_relaxed);
+    while ((life & ENTRY_ACCESS_MASK) != clock
+           && !atomic_compare_exchange_weak_explicit (&self->life, &life,
+                                                      (life & ~(uint64_t) ENTRY_ACCESS_MASK) | clock,
+                                                      memory_order_relaxed, memory_order_relaxed))
+        continue; // The access must not be lost to entry_restamp
 }
 
 #endif

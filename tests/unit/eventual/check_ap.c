@@ -528,3 +528,36 @@ TEST (whole_maps_of_a_member_that_is_alone)
     storage_destroy (&storage);
     ap_net_stop ();
 }
+
+TEST_CASE ("age", .timeout = TEST_TIMEOUT);
+
+TEST (an_idle_time_does_not_wrap)
+{
+    const int64_t day = 86400000;
+    ap_net_start (2, 1);
+    ap_net_put (0, "k", "value");
+    for (int64_t days = 1; days <= 40; days++) {
+        ap_net.now += (uint64_t) day - 100;
+        ap_net_run (100);
+        int64_t idle = ap_net_ask (0, OP_IDLE, "k", value_nil (), NULL).value.integer;
+        ck_assert (idle <= days * day && idle > days * day - 300000);
+    }
+    ap_net_stop ();
+}
+
+TEST (a_map_goes_after_its_last_tombstone_and_can_return)
+{
+    ap_net_start (2, 1);
+    for (unsigned round = 0; round < 2; round++) {
+        ap_net_put (0, "k", "value");
+        ap_net_run (1000);
+        ap_net_expect_everywhere (2, "k", "value");
+        ck_assert_uint_eq (ap_net_ask (0, OP_DEL, "k", value_nil (), NULL).status, ZGRID_OK);
+        ap_net_run (AP_GRACE + 90000);
+        for (unsigned node = 0; node < 2; node++) {
+            ap_t *ap = ap_net.nodes[node].ap;
+            ck_assert (ap_map_count (ap) == 1 && ap_map_name (ap, 0).size == 0 && ap_stats (ap).bytes == 0);
+        }
+    }
+    ap_net_stop ();
+}

@@ -130,9 +130,11 @@ TEST (a_copy_takes_every_step_and_everything_with_it)
     ck_assert_uint_eq (storage_moves (copies.storage[0], moves, 2), 0);
     //  How long ago it was used, how long it lives, which version it has
     const entry_t *from = s_entry (&copies, 0, "old", "key"), *to = s_entry (&copies, 1, "old", "key");
-    ck_assert_uint_eq (entry_access (from), entry_clock (old));
-    int distance = (int) entry_access (to) - (int) entry_access (from);
-    ck_assert_int_le (abs (distance), 900000 / 256 / 32 + 4); // A 64th each way
+    for (int index = 0; index < 2; index++) {
+        const access_clock_t *ages = &copies.storage[index]->ages;
+        ck_assert_uint_le (ages->now - old - access_clock_since (ages, entry_access (index ? to : from)),
+                           1024);
+    }
     ck_assert_uint_eq (entry_version (to), entry_version (from));
     from = s_entry (&copies, 0, "new", "key");
     to = s_entry (&copies, 1, "new", "key");

@@ -220,13 +220,90 @@ TEST (an_idle_time_that_is_taken_back_ends_at_once)
     s_close (&rig);
 }
 
-//  A reader's clock may be ahead of the batch that looks.
-TEST (an_access_from_the_future_was_just_now)
+static void
+s_put_numbered (rig_t *rig, const char *map, unsigned number)
 {
-    entry_t entry = { .life = entry_life (0, entry_clock (1000000)) };
-    ck_assert_uint_eq (entry_age (&entry, entry_clock (1000000)), 0);
-    ck_assert_uint_eq (entry_age (&entry, entry_clock (1000000 - 2000)), 0);
-    ck_assert_uint_eq (entry_age (&entry, entry_clock (1000000 + 2560)), 10);
+    rig_request_t request = rig_words (OP_PUT, "", "v", "");
+    request.map = bytes_str (map);
+    request.key = bytes_of (&number, sizeof number);
+    ck_assert_uint_eq (rig_ask (rig, &request).status, ZGRID_OK);
+}
+
+static void
+s_pass_hours (rig_t *rig, unsigned hours, unsigned evictions_per_hour)
+{
+    while (hours--) {
+        for (unsigned count = 0; count < evictions_per_hour; count++)
+            access_clock_evicted (&rig->storage[0]->ages, 1000);
+        rig->moment.now += HOUR;
+        storage_tick (rig->storage[0], rig->moment.now);
+    }
+}
+
+TEST_LOOP (an_idle_timeout_is_punctual_at_any_eviction_rate, 0, 3)
+{
+    static const unsigned rates[] = { 0, 11500, 50000 };
+    rig_t rig;
+    s_open (&rig, 0, 168 * HOUR);
+    s_pass_hours (&rig, 200, rates[_i]);
+    rig_do (&rig, OP_PUT, "k", "v", "");
+    s_pass_hours (&rig, 168, rates[_i]);
+    ck_assert (s_has (&rig, "k"));
+    rig.moment.now += _i ? 40 * MINUTE : 1024;
+    ck_assert (!s_has (&rig, "k"));
+    s_close (&rig);
+}
+
+TEST (an_idle_timeout_on_an_old_map_removes_exactly_the_old_entries)
+{
+    rig_t rig;
+    s_open (&rig, 0, 0);
+    for (unsigned day = 0; day < 100; day++) {
+        s_put_numbered (&rig, "m", day);
+        s_pass_hours (&rig, 24, 0);
+    }
+    s_settings (&rig, 0, 80 * HOUR);
+    rig_pass (&rig, MINUTE);
+    ck_assert_uint_eq (rig_stats (&rig).entries, 3);
+    s_close (&rig);
+}
+
+static void
+s_limit (rig_t *rig, map_policy_t policy, uint64_t entries)
+{
+    map_settings_t map = { .name = "m", .min_sync = 1, .policy = policy, .max_entries = entries };
+    ck_assert (view_set_map (s_view, &map));
+    s_view->version++;
+    ck_assert (storage_set_view (rig->storage[0], s_view, rig->moment.now));
+}
+
+TEST (lru_evicts_entries_from_months_ago_before_those_from_last_week)
+{
+    rig_t rig;
+    s_open (&rig, 0, 0);
+    for (unsigned number = 0; number < 300; number++)
+        s_put_numbered (&rig, "m", number);
+    s_pass_hours (&rig, 1300, 0);
+    rig_do (&rig, OP_PUT, "newer", "v", "");
+    s_pass_hours (&rig, 200, 0); // The others are now just over five times 2^22 ticks old
+    s_limit (&rig, MAP_POLICY_LRU, 60);
+    rig_pass (&rig, 1000);
+    ck_assert (rig_stats (&rig).entries == 60 && s_has (&rig, "newer"));
+    s_close (&rig);
+}
+
+TEST (s3fifo_resists_a_scan_while_the_clock_in_its_queue_wraps)
+{
+    rig_t rig;
+    s_open (&rig, 0, 0);
+    s_limit (&rig, MAP_POLICY_S3FIFO, 300);
+    rig.storage[0]->ages.clock = rig.storage[0]->ages.swept_at = (INT64_C (1) << 34) - 1000;
+    for (unsigned use = 0; use < 4; use++)
+        rig_do (&rig, OP_PUT, "hot", "v", "");
+    for (unsigned number = 0; number < 3000; number++)
+        s_put_numbered (&rig, "m", number);
+    ck_assert (rig_stats (&rig).entries == 300 && s_has (&rig, "hot"));
+    s_close (&rig);
 }
 
 //  The wall clock goes back and forth by an hour: only what names a date knows of it, once, when it is asked.
