@@ -131,6 +131,7 @@ CLUSTER_TESTS = tests/system/check_cluster_kill.py tests/system/check_cluster_ki
     tests/system/check_cluster_sick.py tests/system/check_backup.py tests/system/check_backup_retention.py \
     tests/system/check_backup_moment.py tests/system/check_backup_collections.py
 CLUSTER_TESTS += tests/system/check_bank.py
+CLUSTER_TESTS += tests/system/check_empty_maps.py
 CLUSTER_TESTS += tests/system/check_operations.py tests/system/check_five_lines.py tests/system/check_kubernetes.py tests/system/check_confine.py
 dist_check_SCRIPTS += $(CLUSTER_TESTS) tests/system/check_clock.py tests/system/check_http.py \
     tests/system/check_notify.py tests/system/check_overview.py tests/system/check_reload.py

@@ -38,6 +38,9 @@ ap_review_maps (ap_t *self, uint64_t now)
         ap_map_t *map = self->maps[number];
         if (map == self->vacant)
             continue;
+        for (uint32_t local = 0; local < self->local_partitions; local++)
+            if (map->shares[local] && !store_entries (map->shares[local]->store))
+                ap_drop_share (self, map, local);
         if (!s_is_empty (self, map))
             map_use_note (&map->use, now);
         else if (map_use_is_over (&map->use, now))

@@ -1,5 +1,5 @@
 //  map_review: frees a storage actor's empty stores, and removes maps that have stayed empty. Each replica
-//  does this by itself, because no request can tell an empty map from one that does not exist.
+//  does so independently, because no request can tell an empty map from one that does not exist.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef MAP_REVIEW_H_INCLUDED
 #define MAP_REVIEW_H_INCLUDED
