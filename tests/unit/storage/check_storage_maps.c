@@ -268,6 +268,19 @@ TEST (an_idle_timeout_on_an_old_map_removes_exactly_the_old_entries)
     s_close (&rig);
 }
 
+//  The index holds deadlines modulo 17 minutes.
+TEST (the_sweep_expires_an_entry_on_time_after_its_code_has_wrapped)
+{
+    rig_t rig;
+    s_open (&rig, HOUR, 0);
+    rig_do (&rig, OP_PUT, "k", "v", "");
+    rig_pass (&rig, HOUR - 1);
+    ck_assert_uint_eq (rig_stats (&rig).entries, 1);
+    rig_pass (&rig, 2000);
+    ck_assert_uint_eq (rig_stats (&rig).entries, 0);
+    s_close (&rig);
+}
+
 static void
 s_limit (rig_t *rig, map_policy_t policy, uint64_t entries)
 {
