@@ -175,6 +175,7 @@ libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c sr
     src/core/cluster/plan.h src/core/cluster/quarantine.c src/core/cluster/recovery.c src/core/cluster/recovery.h \
     src/core/cluster/second_opinion.c src/core/cluster/sizes.c src/core/cluster/sizes.h \
     src/core/cluster/slow_members.c src/core/cluster/sound_to.h src/core/cluster/standby.c src/core/cluster/survey.c \
+    src/core/cluster/numbering.c src/core/cluster/numbering.h \
     src/core/cluster/swim.c src/core/cluster/swim.h src/core/cluster/view.c src/core/cluster/view.h \
     src/core/cluster/view_codec.c src/core/cluster/view_codec.h src/core/cluster/view_delta.c \
     src/core/cluster/view_delta.h src/core/cluster/view_field.c src/core/cluster/view_field.def \
@@ -209,6 +210,7 @@ libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/ar
     src/core/replication/log_check.c src/core/replication/log_check.h \
     src/core/replication/diverged.c src/core/replication/diverged.h \
     src/core/replication/former_replicas.c src/core/replication/former_replicas.h \
+    src/core/replication/log_range.c src/core/replication/log_range.h \
     src/core/replication/replica_room.c src/core/replication/replica_room.h src/core/replication/replica_state.c \
     src/core/replication/replica_state.def src/core/replication/replica_state.h src/core/replication/replica_view.c \
     src/core/replication/replication.c src/core/replication/replication.h src/core/replication/session_id.c \

@@ -46,6 +46,8 @@ for copies in 2 3; do
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --mishaps --locks --ap || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --rollbacks --commits || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --rollbacks --locks || exit 1
+    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --wraps --mishaps || exit 1
+    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --wraps --rollbacks --locks || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --mishaps --backup || exit 1
     "$sim" --first 1 --count $((count / 20 + 20)) --copies $copies --jobs "$jobs" --zones --locks || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --zones --disks || exit 1

@@ -2,6 +2,7 @@
 #  Whole clusters of the cores on one thread: see tests/sim/README.md
 SIM_SOURCES = tests/sim/sim.h tests/sim/sim_actor.c tests/sim/sim_ap.c tests/sim/sim_full.c tests/sim/sim_check.c \
     tests/sim/sim_clocks.c tests/sim/sim_clocks.h \
+    tests/sim/sim_wraps.c tests/sim/sim_wraps.h \
     tests/sim/sim_rollback.c tests/sim/sim_rollback.h tests/sim/sim_scenario_rollback.c \
     tests/sim/sim_backup.c tests/sim/sim_mishap.c tests/sim/sim_scenario_disk.c \
     tests/sim/sim_scenario_recover.c tests/sim/sim_collection.c tests/sim/sim_collection_nodes.c \

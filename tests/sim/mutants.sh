@@ -27,7 +27,8 @@ for rule in $($sim --list); do
         vote_* | stall_*) side=--slow ;;
         stuck_reported) side=--lasting ;;
         compare_* | former_*) side=--rollbacks ;;
-        archive_kept | restore_anew) side=--backup ;;
+        range_limit | range_extended) side=--wraps ;;
+        archive_kept | restore_anew | range_restore) side=--backup ;;
         *) side= ;;
     esac
     for copies in 2 3; do

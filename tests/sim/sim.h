@@ -669,6 +669,7 @@ struct plan {
     bool mishaps;       // Disks are lost, damaged and copied;
     bool reckless;      // also those with the last copy
     uint64_t return_wait; // cluster.return_wait
+    numbering_t numbering; // All 0 selects the default
     bool backup;        // Backups are made, or one is restored
     uint64_t zones;     // Four bits for each slot, which choose its zone; 0: there are no zones
     bool on_time;   // No faults, no drift: for figures
@@ -738,6 +739,7 @@ struct sim {
 #define SIDE_LASTING 256u // The usual faults are followed by some that last
 #define SIDE_MISHAPS 1024u // And their disks are lost, damaged and copied
 #define SIDE_ROLLBACKS 268435456u // Or they are shortened or restored from snapshots
+#define SIDE_WRAPS 8192u // Epochs have tiny ranges of log numbers
 #define SIDE_BACKUP 2048u // Backups are made, and the last one is restored into another cluster with disks
 #define SIDE_TRANSACT 262144u // Clients send each TRANSACT to several members
 #define SIDE_JOINED 4194304u // Gateways join waiting transactions into one commit

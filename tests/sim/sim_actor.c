@@ -9,6 +9,7 @@
 #include "sim_verify.h"
 #include "wire/status.h"
 #include "sim_intents.h"
+#include "sim_wraps.h"
 
 #define S_WALL UINT64_C (1700000000000)
 #define S_REPLY_MAX (4u << 20)
@@ -134,6 +135,8 @@ s_on_ask (sim_t *sim, event_t *event)
 static void
 s_ask (void *arg, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node)
 {
+    if (wraps_drops_request (arg, what))
+        return;
     actor_t *self = arg;
     sim_t *sim = self->process->sim;
     event_t *event = event_new (s_on_ask, bytes_of (NULL, 0));

@@ -10,8 +10,7 @@
 #include "replication/log_entry.h"
 #include "sim.h"
 #include "wire/slot.h"
-
-#define S_SEQ_MASK ((UINT64_C (1) << 40) - 1) // Above it: the epoch in which a partition began
+#include "sim_wraps.h"
 
 //  Of an entry without its TTLs and leases: they grow shorter while it waits on a disk.
 static uint64_t
@@ -259,13 +258,13 @@ s_check_recovery (const actor_t *actor, uint32_t partition, uint64_t epoch, uint
     check_t *check = &sim->check;
     const part_fork_t *fork =
         &check->views[s_version_before (check, partition, epoch + 1)]->parts[partition].fork;
-    bool forked = fork->alone && fork->epoch > check->base[partition] >> 40;
+    bool forked = fork->alone && wraps_range_start (sim, fork->epoch) > check->base[partition];
     uint64_t version = s_version_before (check, partition, forked ? fork->epoch : epoch);
     //  A former replica that has claimed the partition must have everything that the in-sync ones must have.
     bool claimed = forked && version
                    && !part_has (&check->views[version]->parts[partition], actor->process->id);
     uint64_t stored = claimed ? fork->last : actor->stored[partition];
-    uint64_t kept = stored > check->base[partition] ? stored & S_SEQ_MASK : 0;
+    uint64_t kept = stored > check->base[partition] ? stored - wraps_base_of (sim, partition, stored) : 0;
     if (forked)
         version = s_version_of_return (check, partition, version);
     if (check->accepted[partition] && check->accepted[partition] < version) // It may have skipped views
@@ -304,7 +303,7 @@ static void
 s_check_base (const actor_t *actor, uint32_t partition, uint64_t epoch, uint64_t base)
 {
     sim_t *sim = actor->process->sim;
-    uint64_t restored = (uint64_t) check_newest (sim)->restored << 40;
+    uint64_t restored = wraps_range_start (sim, check_newest (sim)->restored);
     if (base >= restored && restored > sim->check.base[partition]) { // Clients were kept out so far
         sim->check.kept[partition] = restored;
         s_begin_anew (&sim->check, partition, restored);
@@ -314,7 +313,7 @@ s_check_base (const actor_t *actor, uint32_t partition, uint64_t epoch, uint64_t
     //  A member without a disk can only continue from a claim, which records a fork.
     const view_t *view = sim->check.views[s_version_before (&sim->check, partition, epoch + 1)];
     if (actor->process->disk
-        || (view && view->parts[partition].fork.epoch > sim->check.base[partition] >> 40))
+        || (view && wraps_range_start (sim, view->parts[partition].fork.epoch) > sim->check.base[partition]))
         s_check_recovery (actor, partition, epoch, base);
 }
 
@@ -328,7 +327,8 @@ s_is_left_over (const actor_t *actor, uint32_t partition, uint64_t seq)
 {
     const check_t *check = &actor->process->sim->check;
     uint64_t version = check->accepted[partition];
-    return version && seq <= actor->stored[partition] && seq >> 40 <= check->base[partition] >> 40
+    return version && seq <= actor->stored[partition]
+           && wraps_base_of (actor->process->sim, partition, seq) <= check->base[partition]
            && !part_has (&check->views[version]->parts[partition], actor->process->id);
 }
 
@@ -338,7 +338,7 @@ check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, by
     const actor_t *actor = arg;
     sim_t *sim = actor->process->sim;
     check_t *check = &sim->check;
-    uint64_t base = seq & ~S_SEQ_MASK; // A partition that begins anew begins there
+    uint64_t base = wraps_base_of (sim, partition, seq);
     if (check->ignores_logs || s_is_left_over (actor, partition, seq))
         return;
     s_check_base (actor, partition, epoch, base);
@@ -348,7 +348,7 @@ check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, by
         sim_fail (sim, "I3: p%" PRIu32 " begins anew, entries up to %" PRIu64 " were committed", partition,
                   check->last[partition]);
     check->base[partition] = base;
-    seq &= S_SEQ_MASK;
+    seq -= base;
     check->log[partition] = s_grow (check->log[partition], &check->room[partition], seq,
                                     sizeof (committed_t));
     committed_t *place = &check->log[partition][seq];
@@ -366,10 +366,10 @@ check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, by
                  actor->process->slot, partition, epoch, seq, place->content ? " again" : "");
     if (!place->content) {
         *place = (committed_t) { content, epoch, sim->now };
-        watch_side_committed (sim, partition, seq | base, entry);
-        lock_side_committed (sim, partition, seq | base, entry);
-        collection_side_committed (sim, partition, seq | base, entry);
-        backup_side_committed (sim, partition, seq | base, entry);
+        watch_side_committed (sim, partition, base + seq, entry);
+        lock_side_committed (sim, partition, base + seq, entry);
+        collection_side_committed (sim, partition, base + seq, entry);
+        backup_side_committed (sim, partition, base + seq, entry);
     }
     if (seq > check->last[partition])
         check->last[partition] = seq;
@@ -390,7 +390,8 @@ s_check_primary (actor_t *actor, uint32_t partition, const partition_state_t *be
     if (before->role == ROLE_PRIMARY || check->ignores_logs)
         return;
     sim->totals.takeovers++;
-    s_check_base (actor, partition, now->epoch, now->last & ~S_SEQ_MASK);
+    uint64_t base = wraps_base_of (sim, partition, now->last);
+    s_check_base (actor, partition, now->epoch, base);
     uint64_t seq = check->last[partition];
     bool empty = !actor->process->disk && !before->leftover
                  && (before->role == ROLE_NONE || (before->role == ROLE_LEARNER && !before->complete));
@@ -399,7 +400,7 @@ s_check_primary (actor_t *actor, uint32_t partition, const partition_state_t *be
     if (seq && empty)
         sim_fail (sim, "I4: n%" PRIu32 " takes over p%" PRIu32 " in epoch %" PRIu64 " without data",
                   actor->process->slot, partition, now->epoch);
-    if (seq && (now->last & S_SEQ_MASK) < seq)
+    if (seq && now->last - base < seq)
         sim_fail (sim,
                   "I4: n%" PRIu32 " takes over p%" PRIu32 " in epoch %" PRIu64 " with entries up to %" PRIu64
                   ", committed were %" PRIu64,
@@ -414,6 +415,7 @@ s_check_state (actor_t *actor, uint32_t partition, const partition_state_t *befo
     uint32_t slot = actor->process->slot;
     bool had = before->role == ROLE_PRIMARY || before->role == ROLE_BACKUP;
     bool has = now->role == ROLE_PRIMARY || now->role == ROLE_BACKUP;
+    wraps_check_position (actor, partition, now);
     if (now->commit > now->last)
         sim_fail (sim, "I5: n%" PRIu32 " p%" PRIu32 ": commit %" PRIu64 " is after the last entry %" PRIu64,
                   slot, partition, now->commit, now->last);

@@ -21,6 +21,7 @@
 //    sim --disks                and members keep their data on disks, and may all end at once
 //    sim --mishaps              and disks are lost, damaged and copied
 //    sim --rollbacks            or they are shortened or restored from snapshots
+//    sim --wraps                disks, with logs that keep running out of numbers
 //    sim --backup               and backups are made; the last one is restored into another cluster
 //    sim --partial              instead of the usual faults: one member is sick in some way, and then dies
 //    sim --slow                 the same with slow disks and CPUs, for which members are quarantined
@@ -100,6 +101,7 @@ static const struct {
     { "disks", SIDE_DISKS },
     { "mishaps", SIDE_MISHAPS },
     { "rollbacks", SIDE_DISKS | SIDE_ROLLBACKS },
+    { "wraps", SIDE_DISKS | SIDE_WRAPS },
     { "backup", SIDE_BACKUP },
     { "partial", SIDE_PARTIAL },
     { "full", SIDE_FULL },

@@ -298,6 +298,7 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
         .moves_max = 2,
         .return_wait = plan->return_wait,
         .slow_wait = plan->slow_wait,
+        .numbering = plan->numbering,
         .vote = vote,
         .sound_to = sound_to,
         .load_time = clocks_start (self, vote != NULL),

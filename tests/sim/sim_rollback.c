@@ -7,6 +7,7 @@
 
 #include "cluster/start_number.h"
 #include "replication/diverged.h"
+#include "sim_wraps.h"
 
 #define S_FAULTS_END (6 * SIM_SECOND)
 
@@ -28,7 +29,7 @@ rollback_save_diverged (actor_t *actor)
         //  A fork is recorded before the primary commits again, which is when the other judges see the loss.
         const check_t *check = &sim->check;
         const part_fork_t *fork = &actor->view->parts[partition].fork;
-        bool is_losing = fork->epoch > check->base[partition] >> 40 && fork->alone
+        bool is_losing = wraps_range_start (sim, fork->epoch) > check->base[partition] && fork->alone
                          && fork->last < check->base[partition] + check->last[partition];
         if (!check->accepted[partition] && !check->cut[partition] && !is_losing)
             sim_fail (sim, "n%" PRIu32 " reports that p%" PRIu32 " has diverged, but nothing was lost",

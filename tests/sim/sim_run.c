@@ -11,6 +11,7 @@
 #include "sim_intents.h"
 #include "sim_rollback.h"
 #include "sim_settings.h"
+#include "sim_wraps.h"
 
 #define S_PATIENCE (60 * SIM_SECOND) // After the faults, until everything must be well
 #define S_BACKUP_AGE 3600000         // Milliseconds between the foundings of the two clusters
@@ -300,7 +301,9 @@ s_live (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_t
     sim->trace = trace;
     sim->backup = *backup;
     sim->wall = *backup ? S_BACKUP_AGE : 0;
-    s_plan (sim, copies, sides);
+    s_plan (sim, copies, sides & ~SIDE_WRAPS);
+    if (sides & SIDE_WRAPS)
+        wraps_plan (&sim->plan, &sim->chance);
     if (sides & SIDE_FAULTLESS)
         s_plan_faultless (&sim->plan);
     s_set_up (sim);

@@ -163,6 +163,7 @@ STORAGE_TESTS = tests/system/check_storage.py tests/system/check_storage_ap.py t
     tests/system/check_load_tickets.py tests/system/check_pure_actors.py tests/system/check_quiet_watch.py \
     tests/system/check_watch_cost.py \
     tests/system/check_storage_formats.py tests/system/check_storage_cluster.py \
+    tests/system/check_storage_numbers.py \
     tests/system/check_storage_disks.py tests/system/check_storage_power_cluster.py \
     tests/system/check_storage_power_later.py tests/system/check_storage_damage.py \
     tests/system/check_disk_failures.py tests/system/check_disk_failures_all.py \
@@ -174,6 +175,7 @@ tests_system_ordered_writer_CPPFLAGS = $(USER_CPPFLAGS) $(CZMQ_CFLAGS) $(ZMQ_CFL
 tests_system_ordered_writer_LDADD = libzgrid.la $(CZMQ_LIBS) $(ZMQ_LIBS)
 dist_check_SCRIPTS += $(STORAGE_TESTS)
 TESTS += $(STORAGE_TESTS)
+EXTRA_DIST += tests/system/old_directory.py
 EXTRA_DIST += tests/system/storage.py tests/system/storage-format-1.tar.gz \
     tests/system/storage-format-2.tar.gz tests/system/storage-format-3.tar.gz \
     tests/system/storage-format-4.tar.gz tests/system/storage-format-5.tar.gz \

@@ -62,6 +62,7 @@ CORE_TESTS += tests/unit/cluster/check_survey
 CORE_TESTS += tests/unit/cluster/check_swim
 CORE_TESTS += tests/unit/cluster/check_view
 CORE_TESTS += tests/unit/cluster/check_view_delta
+CORE_TESTS += tests/unit/cluster/check_numbering
 CORE_TESTS += tests/unit/cluster/check_voters
 #  The files that contain mutation points are compiled again with those enabled. The library has the rest.
 tests_unit_cluster_check_rules_SOURCES = tests/unit/cluster/check_rules.c src/core/cluster/coordinator_failover.c \
@@ -169,6 +170,7 @@ CORE_TESTS += tests/unit/replication/check_range_sums
 CORE_TESTS += tests/unit/replication/check_read_guard
 CORE_TESTS += tests/unit/replication/check_replica
 CORE_TESTS += tests/unit/replication/check_log_check
+CORE_TESTS += tests/unit/replication/check_log_range
 CORE_TESTS += tests/unit/replication/check_replica_room
 CORE_TESTS += tests/unit/replication/check_replica_ap
 CORE_TESTS += tests/unit/replication/check_replica_intents

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "collection/companion_name.h"
 #include "replication/snapshot_chunk.h"
+#include "cluster/numbering.h"
 #include "wire/wire.h"
 #include "collection/pages.h"
 
@@ -310,7 +311,9 @@ s_begins (archive_part_t *self, const journal_record_t *record)
     self->begun = true;
     self->number = record->number;
     self->moment = record->commit;
-    self->epoch = record->tenure;
+    //  The log may have entered another range while the backup followed it.
+    uint64_t reached = record->number >> NUMBERING_WIDE_BITS;
+    self->epoch = reached > record->tenure ? reached : record->tenure;
     self->bytes = bytes_load8 (record->body.data);
     return true;
 }

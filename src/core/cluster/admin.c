@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/utf8.h"
-#include "lock/lock.h"
 #include "wire/status.h"
 #include "cluster_impl.h"
 #include "recovery.h"
@@ -533,20 +532,6 @@ s_upgrade (draft_t *draft, order_t *request)
     }
 }
 
-//  Sets one epoch, larger than that number and all epochs so far. False: it is too large.
-static bool
-s_begin_anew (view_t *view, uint64_t epoch)
-{
-    for (uint32_t at = 0; at < view->partitions; at++)
-        epoch = view->parts[at].epoch > epoch ? view->parts[at].epoch : epoch;
-    if (++epoch > LOCK_EPOCH_MAX)
-        return false;
-    for (uint32_t at = 0; at < view->partitions; at++)
-        view->parts[at].epoch = epoch;
-    view->restored = (uint32_t) epoch;
-    return true;
-}
-
 //  For `zgrid restore`. "begin ID" keeps clients out; "empty EPOCH" lets all partitions begin anew, once,
 //  above the epochs of the backup; "end" lets clients in. "abort" does the same, unless something may have
 //  been stored, which must be removed first. The answer "begun" or "remove" tells that partitions have begun
@@ -568,7 +553,7 @@ s_restoring (view_t *view, order_t *request, bytes_t verb, uint64_t number)
     } else if (bytes_is (verb, "abort")) {
         snprintf (request->text, sizeof request->text, "%s", begun ? "remove" : "");
         return begun ? VIEW_EMPTIED : 0;
-    } else if (begun || s_begin_anew (view, number))
+    } else if (begun || numbering_restore (view, number))
         return restoring | VIEW_EMPTIED;
     else
         s_refuse (request, ZGRID_OVERFLOW, "the backup's partition epochs are too large");

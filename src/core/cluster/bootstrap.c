@@ -353,6 +353,9 @@ s_found (cluster_t *self)
     view->copies = config->copies;
     view->on_lost = config->on_lost;
     view->move_rate = config->move_rate;
+    if (view->level >= FEATURE_WIDE_NUMBERS)
+        view->numbering = config->numbering.epoch ? config->numbering
+                                                  : (numbering_t) { 0, 1, NUMBERING_BITS };
     bool whole = s_add_member (view, &config->self);
     for (uint32_t index = 0; index < self->contacts_count && view->members_count < VIEW_MEMBERS_MAX;
          index++) {

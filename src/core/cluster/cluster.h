@@ -79,6 +79,7 @@ typedef struct {
     const map_settings_t *maps; // Declared when this node bootstraps a cluster. Must live as long
     uint32_t maps_count;
     cluster_timing_t timing;
+    numbering_t numbering; // For a cluster that this node bootstraps; all 0 selects the default
     uint8_t random[48]; // From the system: cluster id, hash seed, timeouts
 } cluster_config_t;
 

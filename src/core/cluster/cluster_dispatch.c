@@ -65,6 +65,7 @@ static cluster_handler_fn *const s_handlers[PEER_LIMIT] = {
     [PEER_DROP_REPLICA] = coordinator_on_request,
     [PEER_COMMIT_ALONE] = coordinator_on_request,
     [PEER_FORK] = coordinator_on_request,
+    [PEER_EXTEND] = coordinator_on_request,
     [PEER_CLAIM] = coordinator_on_request,
     [PEER_RELOADING] = recovery_on_reloading,
     [PEER_LINK_DOWN] = coordinator_on_request,

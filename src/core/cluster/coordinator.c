@@ -235,6 +235,10 @@ s_carry_out (draft_t *draft, const coordinator_request_t *ask)
         case PEER_FORK:
             recovery_record_fork (draft, ask->partition, ask->node);
             break;
+        case PEER_EXTEND:
+            if (draft->view->numbering.epoch && part_raise (draft, ask->partition))
+                part->epoch = numbering_extend (&draft->view->numbering, ask->epoch, ask->node);
+            break;
         case PEER_CLAIM:
             recovery_grant_claim (draft, ask->partition, ask->from, ask->node);
             break;
@@ -296,6 +300,7 @@ s_decide (cluster_t *self)
     coordinator_copies (&draft);
     coordinator_voters (&draft);
     standby_review (&draft);
+    draft.changed |= numbering_upgrade (draft.view);
     if (draft.changed)
         coordinator_total (&draft);
     if (!draft.changed) {

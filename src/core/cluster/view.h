@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/msgpack_reader.h"
 #include "feature.h"
+#include "numbering.h"
 
 //  A member: random, never 0 (ADR 31). 0: none. It belongs to a process from its start to its end, and is
 //  never reused; or to a folder on disk (storage.path), and then all processes that use the folder have it
@@ -42,7 +43,7 @@ typedef uint64_t node_id_t;
 #define VIEW_IDLE_MAX (UINT64_C (7) * 24 * 3600 * 1000)        // The clock of accesses wraps after 12 days
 #define VIEW_TIMEOUT_MAX 60000 // Milliseconds
 #define VIEW_LIMIT_MAX ((uint64_t) INT64_MAX)
-#define VIEW_EPOCH_MAX ((UINT64_C (1) << 24) - 1) // Versions and tokens are epoch << 40 | count
+#define VIEW_EPOCH_MAX ((UINT64_C (1) << 24) - 1) // So that every range of log numbers fits in 64 bits
 
 typedef enum { MEMBER_UP, MEMBER_SUSPECT, MEMBER_LEAVING } member_status_t;
 
@@ -227,6 +228,7 @@ typedef struct view {
     agreed_settings_t agreed;
     uint64_t former_lease;  // A longer lease that some member may still hold, or 0
     uint64_t lease_version; // The version that replaced it
+    numbering_t numbering;
 } view_t;
 
 //  The memory.policy in force, or MAP_POLICY_NODE if this member's own applies. Accepts NULL. An only member

@@ -113,6 +113,7 @@ struct collection_op {
     bool omits_elements;        // The command runs only to find the nodes that it reads
     bool is_converted;          // `pages` is already open, with the fields of a small hash
     uint64_t due, tag;          // For job_list.h. Popping one element of a list sets `tag`
+    uint64_t version;           // For returning a job: the next version of its partition
     //  Results
     unsigned status;
     const char *error;

@@ -42,31 +42,44 @@ s_parse (bytes_t element)
     return is_valid ? parsed : (scheduled_job_t) { .job = element };
 }
 
-typedef bool (job_test_fn) (const tree_item_t *item, uint64_t limit);
+typedef bool (job_test_fn) (const tree_item_t *item, const collection_op_t *op);
 
-static bool
-s_was_taken_before (const tree_item_t *item, uint64_t order)
+//  Orders wrap, so jobs are compared by how many versions ago they were first taken.
+static uint64_t
+s_age (const collection_op_t *op, uint64_t tag)
 {
-    return job_order (item->key) && job_order (item->key) < order;
+    return (job_order_of_version (op->version) + JOB_ORDER_MAX - job_order (tag)) % JOB_ORDER_MAX;
 }
 
 static bool
-s_is_due_after (const tree_item_t *item, uint64_t time)
+s_was_taken_before (const tree_item_t *item, const collection_op_t *op)
 {
-    return s_parse (item->payload).due > time;
+    return job_order (item->key) && job_order (op->tag) && s_age (op, item->key) > s_age (op, op->tag);
+}
+
+static bool
+s_is_due_later (const tree_item_t *item, const collection_op_t *op)
+{
+    return s_parse (item->payload).due > op->due;
+}
+
+static bool
+s_is_not_due (const tree_item_t *item, const collection_op_t *op)
+{
+    return s_parse (item->payload).due > op->wall;
 }
 
 //  Counts the items at one end that pass the test. The search is exponential, because there are usually few.
 static uint32_t
-s_count_at_end (pages_t *pages, bool is_back, job_test_fn *test, uint64_t limit)
+s_count_at_end (const collection_op_t *op, bool is_back, job_test_fn *test)
 {
+    pages_t *pages = op->pages;
     uint32_t length = tree_count (pages), low = 0, high = length;
     tree_cursor_t cursor;
     tree_item_t item;
     while (low < high) {
         uint32_t half = (high - low) / 2, probe = low + (low < half ? low : half);
-        if (tree_read_rank (&cursor, pages, is_back ? length - 1 - probe : probe, &item)
-            && test (&item, limit))
+        if (tree_read_rank (&cursor, pages, is_back ? length - 1 - probe : probe, &item) && test (&item, op))
             low = probe + 1;
         else
             high = probe;
@@ -91,15 +104,9 @@ s_return (collection_op_t *op)
     if (!op_open (op))
         return;
     bool is_back = op_has (op, VARIANT_BACK);
-    uint32_t earlier = s_count_at_end (op->pages, is_back, s_was_taken_before, job_order (op->tag));
+    uint32_t earlier = s_count_at_end (op, is_back, s_was_taken_before);
     s_insert (op, is_back ? op_length (op) - earlier : earlier, op->tag, op->args, 1);
     wire_add_uint (op->reply, op_length (op));
-}
-
-static uint32_t
-s_count_due_by (collection_op_t *op, uint64_t time)
-{
-    return op_length (op) - s_count_at_end (op->pages, true, s_is_due_after, time);
 }
 
 static void
@@ -110,7 +117,7 @@ s_schedule (collection_op_t *op)
         return;
     snprintf (text, sizeof text, "%0*" PRIu64 " %0*u ", S_TIME_DIGITS, op->due, S_ATTEMPTS_DIGITS,
               job_attempts (op->tag));
-    uint32_t rank = s_count_due_by (op, op->due);
+    uint32_t rank = op_length (op) - s_count_at_end (op, true, s_is_due_later);
     for (uint32_t at = 0; at < op->count && op_is_sound (op); at++)
         s_insert (op, rank + at, 0, (bytes_t[]) { bytes_str (text), op->args[at] }, 2);
     wire_add_uint (op->reply, op_length (op));
@@ -120,7 +127,7 @@ static void
 s_count_due (collection_op_t *op)
 {
     if (op_open (op))
-        wire_add_uint (op->reply, s_count_due_by (op, op->wall));
+        wire_add_uint (op->reply, op_length (op) - s_count_at_end (op, true, s_is_not_due));
 }
 
 static void
@@ -133,7 +140,7 @@ s_pop_due (collection_op_t *op)
         return;
     tree_walk_begin (&walk, op->pages, 0, op_length (op), false);
     for (; count < S_DUE_JOBS_MAX && op->reply->size < S_DUE_BYTES && tree_walk_next (&walk, &item)
-           && !s_is_due_after (&item, op->wall);
+           && !s_is_not_due (&item, op);
          count++)
         wire_add_bytes (op->reply, item.payload);
     if (count)

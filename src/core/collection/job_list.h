@@ -4,7 +4,7 @@
 //  in a second list, the schedule, in the order of their due times. Its elements carry everything as text,
 //  so that dumps and mirrors preserve it:
 //
-//      tag       = attempts (16 bits), the version of the first TAKE or 0 (48 bits)
+//      tag       = attempts (16 bits), the order of the first TAKE or 0 (48 bits)
 //      scheduled = Unix time in milliseconds (14 digits), " ", attempts (5 digits), " ", job
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef JOB_LIST_H_INCLUDED
@@ -14,12 +14,20 @@
 
 #define JOB_ATTEMPTS_MAX 65535
 #define JOB_ORDER_BITS 48
+#define JOB_ORDER_MAX ((UINT64_C (1) << JOB_ORDER_BITS) - 1)
 #define JOB_SCHEDULED_SIZE 21 // The text before a scheduled job
 
 static inline uint64_t
 job_order (uint64_t tag)
 {
-    return tag & ((UINT64_C (1) << JOB_ORDER_BITS) - 1);
+    return tag & JOB_ORDER_MAX;
+}
+
+//  The order of the TAKE with that version. It wraps from JOB_ORDER_MAX to 1, because 0 means no order.
+static inline uint64_t
+job_order_of_version (uint64_t version)
+{
+    return (version - 1) % JOB_ORDER_MAX + 1;
 }
 
 static inline unsigned

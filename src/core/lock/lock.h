@@ -107,10 +107,10 @@ lock_waiter (const lock_t *lock, const lock_request_t *request);
 bool
 locks_apply (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t now);
 
-//  The next token in that epoch, at that format level; 0 if tokens are exhausted. `wall` is the cluster's
-//  time in milliseconds since 1970.
+//  The next token at that format level; 0 if tokens are exhausted. `base` is the start of the epoch's range
+//  (cluster/numbering.h), and `wall` is the cluster's time in milliseconds since 1970.
 uint64_t
-locks_token (const locks_t *self, uint64_t epoch, unsigned level, uint64_t wall);
+locks_token (const locks_t *self, uint64_t base, unsigned level, uint64_t wall);
 
 //  ------------------------------------------------------------------------------------------------
 //  For the primary

@@ -151,11 +151,13 @@ s_add_record (const archive_t *archive, journal_record_t record, bytes_t body, b
 static void
 s_add_beginning (storage_t *self, archive_t *archive, buf_t *out)
 {
+    const view_t *view = self->cluster.view;
     uint64_t bytes = snapshot_reader_estimate (self, archive->part);
+    uint64_t epoch = view ? numbering_backup_epoch (&view->numbering, archive->part->epoch)
+                          : archive->part->epoch;
     s_add_record (archive,
-                  (journal_record_t) { .what = JOURNAL_MOMENT,
-                                       .commit = archive->since.wall,
-                                       .tenure = (uint32_t) archive->part->epoch },
+                  (journal_record_t) {
+                      .what = JOURNAL_MOMENT, .commit = archive->since.wall, .tenure = (uint32_t) epoch },
                   bytes_of (&bytes, sizeof bytes), out);
 }
 

@@ -19,9 +19,9 @@ diverged_on_leave (storage_t *self, partition_t *part)
 static bool
 s_is_beyond_fork (const view_t *view, const replica_recovery_t *replica, const part_t *row)
 {
-    uint64_t jump = replica->left_commit >> REPLICA_FRESH_SHIFT;
-    uint64_t tenure = replica->left_tenure > jump ? replica->left_tenure : jump;
-    if (replica->left_commit == 0 || jump < view->restored)
+    uint64_t earliest = numbering_epoch_of (&view->numbering, replica->left_commit);
+    uint64_t tenure = replica->left_tenure > earliest ? replica->left_tenure : earliest;
+    if (replica->left_commit == 0 || earliest < view->restored)
         return false;
     if (tenure > row->epoch) // The view itself was rolled back
         return true;

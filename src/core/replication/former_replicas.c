@@ -99,8 +99,8 @@ static bool
 s_is_usable (const storage_t *self, const partition_t *part)
 {
     uint64_t commit = part->recovery.left_commit;
-    return replica_state_is_leftover (part->state) && commit && !replica_is_jump (commit)
-           && commit >> REPLICA_FRESH_SHIFT >= self->cluster.view->restored && !part->standby;
+    return replica_state_is_leftover (part->state) && commit && !replica_precedes_restore (self, commit)
+           && !part->standby;
 }
 
 //  True if this replica has committed entries beyond the candidate's log, in the same history.
@@ -113,6 +113,7 @@ s_is_ahead (const storage_t *self, const partition_t *part, const log_end_msg_t 
     bool same_history = tenure ? tenure >= candidate->tenure
                                : view->copies <= 2 || !view->parts[part->id].fork.epoch;
     return s_is_usable (self, part) && self->cluster.halt < HALT_FULL
+           && !replica_is_jump (self, part->recovery.left_commit, candidate->last)
            && HOLDS (former_ahead, same_history && part->recovery.left_commit > candidate->last);
 }
 
@@ -138,5 +139,6 @@ former_replicas_on_request (storage_t *self, partition_t *part, node_id_t from, 
 bool
 former_replicas_has_claimed (const storage_t *self, const partition_t *part, const part_t *row)
 {
-    return row->fork.alone && row->fork.epoch > part->epoch && s_is_usable (self, part);
+    return row->fork.alone && row->fork.epoch > part->epoch && s_is_usable (self, part)
+           && !replica_is_jump (self, part->recovery.left_commit, row->fork.last);
 }

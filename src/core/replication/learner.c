@@ -248,7 +248,7 @@ static bool
 s_may_compare (const storage_t *self, const partition_t *part, uint64_t base)
 {
     return replica_is (part, REPLICA_HEAD_START) && part->commit && part->commit <= base
-           && part->commit >> REPLICA_FRESH_SHIFT >= self->cluster.view->restored;
+           && !replica_precedes_restore (self, part->commit);
 }
 
 //  The log continues after `base`, on top of the present entries. Sessions, locks and history come whole.

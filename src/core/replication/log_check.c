@@ -94,7 +94,7 @@ s_must_record_fork (const storage_t *self, const partition_t *part, const part_t
     if (part->check.fork_epoch && fork->epoch > part->check.fork_epoch && fork->last == part->sequence)
         return false;
     //  No other replica has been in sync since the recorded fork, so that one still matters most.
-    return !fork->alone || part->sequence >> REPLICA_FRESH_SHIFT < fork->epoch;
+    return !fork->alone || part->sequence < replica_range_start (self, fork->epoch);
 }
 
 //  The coordinator chooses among replicas that may lack their last writes. It does not see their logs, so
@@ -147,7 +147,7 @@ log_check_on_answer (storage_t *self, partition_t *part, node_id_t from, const p
         copy->compared = true;
     } else if (!s_has_compare_messages (self) && message->type == PEER_NEW_EPOCH_ACK) {
         uint64_t last = message->new_epoch_ack.last;
-        copy->end.last = copy->end.commit = replica_is_jump (last) ? 0 : last;
+        copy->end.last = copy->end.commit = replica_is_jump (self, last, part->sequence) ? 0 : last;
         copy->compared = true;
     } else if (!s_has_compare_messages (self) && message->type == PEER_DECLINE)
         copy->compared = true;
@@ -279,10 +279,11 @@ log_check_may_follow (storage_t *self, partition_t *part, const new_epoch_msg_t 
     replica_check_t *check = &part->check;
     if (part->follower.epoch == part->epoch)
         return true;
-    bool ahead = part->commit > message->tenure_start && part->commit > message->commit;
+    uint64_t primary_end = message->tenure_start > message->commit ? message->tenure_start : message->commit;
+    bool ahead = part->commit > primary_end;
     bool behind = check->unchecked && part->sequence < message->commit;
     check->conflicts = (check->conflicts && check->rival == part->primary_id)
-                       || (ahead && !replica_is_jump (part->commit));
+                       || (ahead && !replica_is_jump (self, part->commit, primary_end));
     if (behind)
         s_report_behind (self, part);
     if (ahead || behind || check->conflicts || s_has_unproven_entries (self, part, message)) {

@@ -103,18 +103,12 @@ replica_send (storage_t *self, partition_t *part, uint64_t now)
 //  ------------------------------------------------------------------------------------------------
 //  Acknowledgements
 
-//  True if a backup is ahead only because its log starts at a jump that this log lacks (replication 14, rule
-//  12). One with committed entries after the jump is not given up, because it may have their only copy.
-static bool
-s_is_at_unknown_jump (const partition_t *part, uint64_t last)
-{
-    return last > part->sequence && replica_is_jump (last);
-}
-
+//  A backup cannot follow if its log starts at a jump that this log lacks (replication 14, rule 12). One with
+//  committed entries after the jump is not given up, because it may have their only copy.
 void
 replica_new_epoch_ack (storage_t *self, partition_t *part, copy_t *copy, uint64_t last, uint64_t now)
 {
-    bool cannot_follow = last < part->log.base || s_is_at_unknown_jump (part, last);
+    bool cannot_follow = last < part->log.base || replica_is_jump (self, last, part->sequence);
     if (s_is_learner (part, copy) || copy->mismatched || (last > part->sequence && !cannot_follow))
         return;
     copy->last_heard_at = now;

@@ -3,6 +3,7 @@
 #include "wire/status.h"
 #include "storage/intents.h"
 #include "archive.h"
+#include "log_range.h"
 #include "replica.h"
 
 //  A lease counts only if it belongs to the generation of this actor's view (replication 4).
@@ -58,6 +59,8 @@ replica_serves (const storage_t *self, const partition_t *part)
 bool
 replica_full (const storage_t *self, const partition_t *part)
 {
+    if (log_range_is_exhausted (part))
+        return true;
     //  An empty log accepts one entry of any size (replication 5, rule 6)
     return part->log.count && !self->cluster.alone
            && (part->log.count >= self->config.log_records

@@ -17,7 +17,6 @@
 #define REPLICA_PARTS 16                 // Parts of one entry in flight
 #define REPLICA_CHUNKS 8                 // Snapshot chunks in flight
 #define REPLICA_CHUNK_MAX (4u << 20)     // Bytes of one chunk; only sessions exceed REPLICA_MESSAGE_MAX
-#define REPLICA_FRESH_SHIFT 40 // A partition that starts anew goes on at epoch << 40, above its old versions
 #define REPLICA_SEALED 1000    // Milliseconds until a handover that has not been requested is given up
 #define REPLICA_AHEAD 60000    // Milliseconds for which a returned member keeps copies that others do without
 #define REPLICA_IDLE 1000      // Milliseconds between messages to an idle copy
@@ -37,11 +36,24 @@ replica_find (storage_t *self, uint64_t partition)
     return own ? &self->partitions[partition / self->config.actors] : NULL;
 }
 
-//  True if the position is where a log starts or has jumped to, and not the number of an entry.
-static inline bool
-replica_is_jump (uint64_t position)
+//  The position to which a log jumps in that epoch.
+static inline uint64_t
+replica_range_start (const storage_t *self, uint64_t epoch)
 {
-    return position % (UINT64_C (1) << REPLICA_FRESH_SHIFT) == 0;
+    return numbering_start (&self->cluster.view->numbering, epoch);
+}
+
+static inline bool
+replica_precedes_restore (const storage_t *self, uint64_t position)
+{
+    return position < replica_range_start (self, self->cluster.view->restored);
+}
+
+//  See numbering_is_jump.
+static inline bool
+replica_is_jump (const storage_t *self, uint64_t position, uint64_t other)
+{
+    return numbering_is_jump (&self->cluster.view->numbering, position, other);
 }
 
 //  Sends the ready records of the replies that are split (request_batch_t.split).

@@ -274,7 +274,9 @@ s_leave (storage_t *self, partition_t *part, waiter_t *waiter, bool over, uint64
 uint64_t
 replica_lock_token (const storage_t *self, const partition_t *part, uint64_t now)
 {
-    return locks_token (&part->locks, part->epoch, storage_level (self), now + self->wall_offset);
+    uint64_t base = self->cluster.view ? replica_range_start (self, part->epoch)
+                                       : part->epoch << LOCK_COUNT_BITS;
+    return locks_token (&part->locks, base, storage_level (self), now + self->wall_offset);
 }
 
 static bool

@@ -111,7 +111,7 @@ static void
 s_begin_empty (storage_t *self, partition_t *part, const part_t *row)
 {
     bool fresh = row->epoch > 1 && !(self->config.returns && row->reps_count > 1);
-    replica_begin (self, part, fresh ? row->epoch << REPLICA_FRESH_SHIFT : 0, JOURNAL_BEGINS_EMPTY);
+    replica_begin (self, part, fresh ? replica_range_start (self, row->epoch) : 0, JOURNAL_BEGINS_EMPTY);
 }
 
 static bool
@@ -134,7 +134,7 @@ s_is_from_disk (const partition_t *part)
 static void
 s_go_on (storage_t *self, partition_t *part, const part_t *row)
 {
-    uint64_t next = row->epoch << REPLICA_FRESH_SHIFT;
+    uint64_t next = replica_range_start (self, row->epoch);
     bool watched = self->cluster.watch && s_is_from_disk (part) && replica_is (part, REPLICA_VERIFIED);
     for (uint64_t seq = part->commit + 1; watched && seq <= part->sequence; seq++)
         if (seq > part->log.base)
@@ -226,7 +226,7 @@ s_become_backup (storage_t *self, partition_t *part, const part_t *row, uint64_t
 static void
 s_renew (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
 {
-    uint64_t start = (uint64_t) self->cluster.view->restored << REPLICA_FRESH_SHIFT;
+    uint64_t start = replica_range_start (self, self->cluster.view->restored);
     if (part->sequence >= start || !part_has (row, self->cluster.self))
         return;
     if (row->reps_count == 1 && !s_has_data (part)) // It is lost, and its numbers have gone on since
@@ -291,7 +291,7 @@ storage_offer (storage_t *self, uint32_t partition, uint64_t epoch)
     uint64_t offer = replica_state_is_leftover (part->state) ? part->recovery.commit + 1 : 0;
     if (part->role == ROLE_LEARNER && replica_learn_complete (&part->follower))
         offer = part->commit + 1;
-    if (part->sequence >> REPLICA_FRESH_SHIFT < view->restored || self->cluster.halt == HALT_FAILED)
+    if (replica_precedes_restore (self, part->sequence) || self->cluster.halt == HALT_FAILED)
         offer = 0;
     part->recovery.offered = offer ? epoch : 0;
     self->cluster.port.ask (self->cluster.port.arg, PEER_OFFER, partition, epoch, offer);
@@ -327,7 +327,7 @@ s_check_min_sync (storage_t *self, partition_t *part)
 static void
 s_wake_polls (storage_t *self, const partition_t *part, const part_t *row)
 {
-    bool renews = part->sequence >> REPLICA_FRESH_SHIFT < self->cluster.view->restored;
+    bool renews = replica_precedes_restore (self, part->sequence);
     if (part->role == ROLE_PRIMARY && (row->primary != self->cluster.self || renews))
         replica_wake_polls (self, UINT64_MAX);
 }
@@ -514,6 +514,7 @@ storage_set_view (storage_t *self, const view_t *view, uint64_t now)
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         partition_t *part = &self->partitions[local];
         const part_t *row = &copy->parts[part->id];
+        part->hard_limit = numbering_hard_limit (&copy->numbering, row->epoch);
         if (row->epoch > part->epoch || (alone && part->check.is_candidate))
             replica_apply_row (self, part, row, now);
         else if (part->role == ROLE_PRIMARY || part->check.is_candidate)

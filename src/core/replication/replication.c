@@ -5,6 +5,7 @@
 #include "storage/storage_limits.h"
 #include "former_replicas.h"
 #include "log_check.h"
+#include "log_range.h"
 #include "replica_room.h"
 #include "verifier.h"
 #include "wire/status.h"
@@ -285,8 +286,10 @@ storage_replicate (storage_t *self, uint64_t now)
     uint64_t ap = cluster->ap ? ap_tick (cluster->ap, now) : UINT64_MAX;
     ap = ap < locks ? ap : locks;
     ap = ap < barrier ? ap : barrier;
-    if (now >= cluster->commit_waits.stalls_at)
+    if (now >= cluster->commit_waits.stalls_at) {
         commit_stalls_tick (self, now);
+        log_range_tick (self, now);
+    }
     ap = sooner (ap, verifier_tick (self, now));
     if (!cluster->waits && cluster->pending_replies.count) { // See replica_order_step
         replica_late (self, now);

@@ -11,20 +11,25 @@
 #define S_NODES_PER_STEP 32  // Takes about as long as a request, so that no client notices
 #define S_BACKLOG_PER_STEP 4 // A tick takes one more step for this many waiting collections
 
+static const entry_t *
+s_find (storage_t *storage, const companion_item_t *due, const map_t **map_p)
+{
+    const map_t *map = *map_p = map_numbered (storage, due->map);
+    store_t *store = map && is_companion (map_name (map)) ? map_store (map, due->local) : NULL;
+    bytes_t key = bytes_of (due->key, due->key_size);
+    return store ? store_find (store, hash_key (&storage->secret, key), key).entry : NULL;
+}
+
 //  Takes the last item from a list. Returns its entry, or NULL if there is nothing to do for it now.
 static const entry_t *
 s_pop (storage_t *storage, buf_t *list, companion_item_t *due, const map_t **map_p)
 {
     list->size -= sizeof *due;
     memcpy (due, list->data + list->size, sizeof *due);
-    const map_t *map = *map_p = map_numbered (storage, due->map);
     const partition_t *part = &storage->partitions[due->local];
-    store_t *store = map && is_companion (map_name (map)) ? map_store (map, due->local) : NULL;
-    bytes_t key = bytes_of (due->key, due->key_size);
-    if (!store || !replica_serves (storage, part) || replica_full (storage, part)
-        || storage->cluster.restoring)
+    if (!replica_serves (storage, part) || replica_full (storage, part) || storage->cluster.restoring)
         return NULL;
-    return store_find (store, hash_key (&storage->secret, key), key).entry;
+    return s_find (storage, due, map_p);
 }
 
 bool
@@ -66,8 +71,12 @@ companion_sort_leases (storage_t *storage)
     size_t count = storage->due.leases.size / sizeof *leases;
     if (count < 2)
         return;
-    for (size_t at = 0; at < count; at++)
-        leases[at].order = ~lease_version (storage, leases[at].key); // The list is read from its end
+    for (size_t at = 0; at < count; at++) {
+        const map_t *map;
+        const entry_t *lease = leases[at].key_size == LEASE_KEY_SIZE ? s_find (storage, &leases[at], &map)
+                                                                     : NULL;
+        leases[at].order = lease ? ~lease_version (storage, lease) : 0; // The list is read from its end
+    }
     qsort (leases, count, sizeof *leases, bytes_compare8);
 }
 

@@ -16,10 +16,13 @@ lease_receipt (const storage_t *storage, uint64_t version)
     return version ^ hash_key (&storage->secret, bytes_str ("receipt"));
 }
 
+//  Masking twice unmasks. A lease that was restored from another cluster has a different mask, so the result
+//  is a huge random number. The entry's version, which is that of the TAKE or of an extension, replaces it.
 uint64_t
-lease_version (const storage_t *storage, const uint8_t key[LEASE_KEY_SIZE])
+lease_version (const storage_t *storage, const entry_t *entry)
 {
-    return lease_receipt (storage, bytes_load8 (key + PAGES_TAG_SIZE)); // Masking twice unmasks
+    uint64_t unmasked = lease_receipt (storage, bytes_load8 (entry_key (entry).data + PAGES_TAG_SIZE));
+    return unmasked < entry_version (entry) ? unmasked : entry_version (entry);
 }
 
 void

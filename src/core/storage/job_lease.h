@@ -63,9 +63,9 @@ lease_count (job_lease_t lease);
 //  The receipt for the TAKE with that version.
 uint64_t
 lease_receipt (const storage_t *storage, uint64_t version);
-//  The version of the TAKE that created the lease with this key.
+//  The version of the TAKE that created this lease.
 uint64_t
-lease_version (const storage_t *storage, const uint8_t key[LEASE_KEY_SIZE]);
+lease_version (const storage_t *storage, const entry_t *entry);
 void
 lease_print_receipt (uint64_t receipt, char text[LEASE_RECEIPT_DIGITS]);
 bool

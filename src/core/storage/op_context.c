@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "replication/log_range.h"
 #include "replication/archive.h"
 #include "replication/replica.h"
 #include "replication/session_id.h"
@@ -343,6 +344,9 @@ call_admit (op_context_t *call)
 {
     call->out_at = call->out->size;
     call->before = call->partition->sequence;
+    if (log_range_is_exhausted (call->partition)
+        && (op_info (call->request->op)->writes || call->options.given & OPT_fence))
+        return call_again (call, 50);
     if (!call->storage->cluster.alone && !s_may_serve (call))
         return false;
     if (call->options.given & OPT_after && !s_follows_predecessor (call))

@@ -138,7 +138,7 @@ s_collect_lease (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     job_lease_t lease;
     (void) slot;
     if (hash >= scan->span->scan && entry_key (entry).size == LEASE_KEY_SIZE
-        && lease_version (scan->poll->storage, entry_key (entry).data) <= scan->span->seq
+        && lease_version (scan->poll->storage, entry) <= scan->span->seq
         && lease_decode (entry_value (entry), &lease)
         && watch_filter_matches (&scan->poll->request->filter, lease.queue))
         buf_add (&scan->found, &(s_found_t) { hash, entry, true }, sizeof (s_found_t));
@@ -153,7 +153,7 @@ s_add_entry (s_poll_t *self, const watch_span_t *span, const s_found_t *found)
     job_lease_t lease;
     entry_parts (found->entry, &change.key, &change.value);
     if (found->is_lease && lease_decode (change.value, &lease)) {
-        version = lease_version (self->storage, change.key.data);
+        version = lease_version (self->storage, found->entry);
         watch_note_encode_lease (note, change.key, &lease);
         self->out->failed |= note->failed;
         change = (history_change_t) { HISTORY_COLLECTION, lease.queue, buf_bytes (note), change.deadline, 0 };

@@ -253,7 +253,8 @@ s_plan_return (op_context_t *call, const request_t *queue, const job_lease_t *le
     plan->op.command = &job_commands[is_front ? JOB_RETURN_FRONT : JOB_RETURN_BACK];
     plan->event = is_front ? COLLECTION_LPUSH : COLLECTION_RPUSH;
     if (lease->is_queue && storage_level (call->storage) >= FEATURE_JOBS)
-        plan->op.tag = job_tag (attempts, job_order (lease->tag) ? lease->tag : taken);
+        plan->op.tag = job_tag (attempts, job_order (lease->tag) ? lease->tag : job_order_of_version (taken));
+    plan->op.version = call->partition->sequence + 1;
     if (counts && lease->max_attempts && attempts >= lease->max_attempts)
         return s_plan_dead_letter (call, queue, plan);
     return !options_delay (&call->options) || s_plan_delay (call, queue, plan);
@@ -326,7 +327,7 @@ s_release (op_context_t *call, const request_t *queue, const lease_address_t *ad
         plan.op = (collection_op_t) { .command = &collection_commands[COLLECTION_ZADD],
                                       .args = zadd,
                                       .count = 3 };
-    else if (!s_plan_return (call, queue, lease, lease_version (call->storage, address->key), &plan))
+    else if (!s_plan_return (call, queue, lease, lease_version (call->storage, call->place.entry), &plan))
         return;
     write_set_begin (call);
     if (lease->is_batch ? !s_put_back_batch (call, queue, *lease)

@@ -140,6 +140,7 @@ __wrap_nanosleep (const struct timespec *time, struct timespec *left)
 
 static char s_parent[64], s_path[80];
 static journal_load_t s_load;
+static uint64_t s_skipped_snapshots; // The next start skips this many snapshot numbers
 static journal_writer_t *s_writer;
 static copies_t s_copies;
 static buf_t s_why;
@@ -159,8 +160,11 @@ s_start (void)
     buf_reset (&s_why);
     if (journal_load_open (&s_load, &config, &s_why)
         && journal_load_read (&s_load, &config, &storage, 1, &s_why)
-        && journal_load_begin (&s_load, &config, &s_why))
+        && journal_load_begin (&s_load, &config, &s_why)) {
+        s_load.state.table.numbers += s_skipped_snapshots;
         s_writer = journal_writer_new (&s_load.state, 0, true, &s_why);
+    }
+    s_skipped_snapshots = 0;
     copies_adopt (&s_copies, storage, ++s_epoch, 1000);
     return s_writer != NULL;
 }
@@ -292,6 +296,8 @@ TEST_LOOP (no_failed_call_loses_an_acknowledged_write, 0, sizeof s_faults / size
         s_saved_version = s_epoch = 0;
         s_disk_failed = false;
         s_failed_call = NULL;
+        //  The second snapshot's number is the first that does not fit in the position of a block.
+        s_skipped_snapshots = call % 2 ? (UINT64_MAX >> JOURNAL_SHIFT) - 1 : 0;
         s_calls_left = call;
         s_failures_left = s_faults[_i].count;
         for (unsigned run = 0; run < RUNS; run++)

@@ -9,6 +9,8 @@
 #include "lock/lock_waiters.h"
 #include "base/mem.h"
 
+#define BASE(epoch) ((uint64_t) (epoch) << LOCK_COUNT_BITS)
+
 #define NAMES 12
 #define QUEUE 40
 
@@ -90,7 +92,7 @@ s_step (m_t *self)
         case LOCK_GRANTED:
             if (lock->token)
                 return true;
-            change.token = locks_token (&self->table, 3, 2, 0);
+            change.token = locks_token (&self->table, BASE (3), 2, 0);
             ck_assert_uint_eq (change.token, UINT64_C (3) << LOCK_COUNT_BITS | (self->grants + 1));
             change.number = lock->count ? lock->queue[at].number : 0;
             break;
@@ -276,32 +278,32 @@ TEST (no_bytes_break_it)
 TEST (tokens_are_used_up_at_their_end)
 {
     locks_t table = { .last = 7 };
-    ck_assert_uint_eq (locks_token (&table, 2, 2, 0), UINT64_C (2) << LOCK_COUNT_BITS | 8);
-    ck_assert_uint_eq (locks_token (&table, LOCK_EPOCH_MAX, 2, 0) >> 63, 0);
-    ck_assert_uint_ne (locks_token (&table, LOCK_EPOCH_MAX, 2, 0), 0);
-    ck_assert_uint_eq (locks_token (&table, LOCK_EPOCH_MAX + 1, 2, 0), 0);
+    ck_assert_uint_eq (locks_token (&table, BASE (2), 2, 0), UINT64_C (2) << LOCK_COUNT_BITS | 8);
+    ck_assert_uint_eq (locks_token (&table, BASE (LOCK_EPOCH_MAX), 2, 0) >> 63, 0);
+    ck_assert_uint_ne (locks_token (&table, BASE (LOCK_EPOCH_MAX), 2, 0), 0);
+    ck_assert_uint_eq (locks_token (&table, BASE (LOCK_EPOCH_MAX + 1), 2, 0), 0);
     table.last = (UINT64_C (1) << LOCK_COUNT_BITS) - 2;
-    ck_assert_uint_ne (locks_token (&table, 1, 2, 0), 0);
+    ck_assert_uint_ne (locks_token (&table, BASE (1), 2, 0), 0);
     table.last++;
-    ck_assert_uint_eq (locks_token (&table, 1, 2, 0), 0);
+    ck_assert_uint_eq (locks_token (&table, BASE (1), 2, 0), 0);
 }
 
 TEST (tokens_follow_the_clock_and_never_go_back)
 {
     const uint64_t wall = UINT64_C (1800000000000), first = LOCK_CLOCK_BASE + wall * 1000;
     locks_t table = { .last = 0 };
-    ck_assert_uint_eq (locks_token (&table, 1, 2, wall), UINT64_C (1) << LOCK_COUNT_BITS | 1);
-    ck_assert_uint_eq (locks_token (&table, 1, 3, wall), first);
+    ck_assert_uint_eq (locks_token (&table, BASE (1), 2, wall), UINT64_C (1) << LOCK_COUNT_BITS | 1);
+    ck_assert_uint_eq (locks_token (&table, BASE (1), 3, wall), first);
     ck_assert_uint_lt (first, UINT64_C (1) << 53);
     table.last = first;
-    ck_assert_uint_eq (locks_token (&table, 1, 3, wall), first + 1);
-    ck_assert_uint_eq (locks_token (&table, 2, 3, wall - 86400000), first + 1);
-    ck_assert_uint_eq (locks_token (&table, 2, 3, wall + 1), first + 1000);
-    ck_assert_uint_eq (locks_token (&table, 2, 3, UINT64_MAX), first + 1);
+    ck_assert_uint_eq (locks_token (&table, BASE (1), 3, wall), first + 1);
+    ck_assert_uint_eq (locks_token (&table, BASE (2), 3, wall - 86400000), first + 1);
+    ck_assert_uint_eq (locks_token (&table, BASE (2), 3, wall + 1), first + 1000);
+    ck_assert_uint_eq (locks_token (&table, BASE (2), 3, UINT64_MAX), first + 1);
     table.last = 7; // Granted at level 2, in an epoch whose tokens are ahead of the clock
-    ck_assert_uint_eq (locks_token (&table, 9000, 3, wall), UINT64_C (9000) << LOCK_COUNT_BITS | 8);
+    ck_assert_uint_eq (locks_token (&table, BASE (9000), 3, wall), UINT64_C (9000) << LOCK_COUNT_BITS | 8);
     table.last = INT64_MAX;
-    ck_assert_uint_eq (locks_token (&table, 1, 3, wall), 0);
+    ck_assert_uint_eq (locks_token (&table, BASE (1), 3, wall), 0);
 }
 
 TEST (older_format_levels_get_only_the_count)

@@ -1,0 +1,52 @@
+//  sim_wraps: see sim_wraps.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "sim_wraps.h"
+
+#include <inttypes.h>
+
+#define S_BITS 6
+
+void
+wraps_plan (plan_t *plan, chance_t *chance)
+{
+    static const uint64_t starts[] = { 0, 0, (UINT64_C (1) << 40) - (8 << S_BITS),
+                                       (UINT64_C (1) << 48) - (8 << S_BITS) };
+    plan->numbering = (numbering_t) { starts[chance_below (chance, 4)], 1, S_BITS };
+    plan->partitions = 2;
+    plan->operations *= 3;
+    plan->think /= chance_of (chance, 0.5) ? 3 : 20;
+    plan->log_records = 8; // As in a real cluster, the uncommitted entries are far fewer than a jump skips
+}
+
+bool
+wraps_drops_request (const actor_t *actor, peer_type_t what)
+{
+    const sim_t *sim = actor->process->sim;
+    return what == PEER_EXTEND && sim->seed % 3 == 0 && sim->now < sim->plan.quiet;
+}
+
+uint64_t
+wraps_range_start (const sim_t *sim, uint64_t epoch)
+{
+    return numbering_start (&check_newest (sim)->numbering, epoch);
+}
+
+uint64_t
+wraps_base_of (const sim_t *sim, uint32_t partition, uint64_t position)
+{
+    const numbering_t *numbering = &check_newest (sim)->numbering;
+    uint64_t size = UINT64_C (1) << (numbering->epoch ? numbering->bits : NUMBERING_WIDE_BITS);
+    uint64_t base = sim->check.base[partition], start = position - position % size;
+    bool has_counted_on = start >= base && start < base + sim->check.last[partition] + size / 4;
+    return has_counted_on ? base : start;
+}
+
+void
+wraps_check_position (const actor_t *actor, uint32_t partition, const partition_state_t *state)
+{
+    sim_t *sim = actor->process->sim;
+    if (sim->plan.numbering.epoch && state->role == ROLE_PRIMARY
+        && state->last > wraps_range_start (sim, state->epoch + 1) - (1 << S_BITS) / 4)
+        sim_fail (sim, "I14: p%" PRIu32 " has used number %" PRIu64 ", beyond the limit of epoch %" PRIu64,
+                  partition, state->last, state->epoch);
+}
