@@ -38,7 +38,9 @@ groups:
           manual: doc/troubleshooting.md#zgridpartitionslost
       - alert: ZgridMemoryFull
         expr: >-
-          (zgrid_used_bytes + zgrid_index_bytes) / zgrid_memory_limit_bytes > 0.9
+          (zgrid_used_bytes + zgrid_index_bytes
+          + (zgrid_lock_bytes + zgrid_fence_bytes + zgrid_session_bytes or 0 * zgrid_used_bytes))
+          / zgrid_memory_limit_bytes > 0.9
           or zgrid_process_resident_memory_bytes / zgrid_memory_process_limit_bytes > 0.9
           or zgrid_entries / zgrid_memory_entries_limit > 0.9
         for: 5m

@@ -57,6 +57,10 @@ libzgrid_core_la_SOURCES += src/core/storage/resume.c
 libzgrid_core_la_SOURCES += src/core/storage/write_set.c src/core/storage/write_set.h
 libzgrid_core_la_SOURCES += src/core/storage/min_sync.c src/core/storage/min_sync.h
 libzgrid_core_la_SOURCES += src/core/storage/intent_monitor.c src/core/storage/intent_monitor.h
+libzgrid_core_la_SOURCES += src/core/base/linear_table.c src/core/base/linear_table.h
+libzgrid_core_la_SOURCES += src/core/lock/lock_reader.c src/core/lock/lock_reader.h
+libzgrid_core_la_SOURCES += src/core/storage/metadata_memory.c src/core/storage/metadata_memory.h
+libzgrid_core_la_SOURCES += src/core/storage/table_limits.c src/core/storage/table_limits.h
 libzgrid_core_la_SOURCES += src/core/storage/lock_index.c src/core/storage/lock_index.h
 libzgrid_core_la_SOURCES += src/core/http/overview.c src/core/http/overview.h \
     src/core/router/watch_monitor.c src/core/router/watch_monitor.h src/core/stats/queue_flow.c \

@@ -195,7 +195,7 @@ s_verify_lock (void *arg, lock_t *lock)
     sum->waiters += waiters;
     sum->floors += lock->fence != 0;
     sum->timers += waiters + (lock->lease.place != 0) + (lock->floor.place != 0);
-    sum->bytes += sizeof (lock_t) + lock->map_size + lock->key_size + waiters * sizeof (waiter_t);
+    sum->bytes += lock_bytes (lock_map (lock), lock_key (lock)) + waiters * sizeof (waiter_t);
 }
 
 void
@@ -206,8 +206,7 @@ locks_verify (const locks_t *self)
     assert (sum.count == self->names.count && sum.held == self->held);
     assert (sum.waiters == self->waiters && sum.floors == self->floors);
     assert (sum.timers == self->timers.count);
-    assert (sum.bytes + self->names.room * sizeof (lock_t *) + self->timers.room * sizeof (heap_timer_t *)
-            == self->bytes);
+    assert (sum.bytes == self->bytes && (self->fence_bytes > 0) == (self->floors > 0));
     for (uint32_t place = 1; place <= self->timers.count; place++) {
         const heap_timer_t *timer = self->timers.timers[place - 1];
         assert (timer->place == place);

@@ -9,7 +9,7 @@ jobs=$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
 [ "$jobs" -gt 16 ] && jobs=16
 for rule in $($sim --list); do
     case $rule in
-        lock*) side=--locks ;;
+        lock* | fence_*) side=--locks ;;
         exec* | write_set*) side=--exec ;;
         history_checkpoint) side=--replays ;;
         watch_* | history_*) side=--watches ;;

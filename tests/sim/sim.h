@@ -820,6 +820,9 @@ scenario_fn scenario_offer_best, scenario_offer_living, scenario_only_jumps, sce
 //  one after the other.
 bool
     moves_run (void);
+//  Fences change while their partition migrates. The scenario starts a separate cluster.
+void
+    scenario_moving_fences (sim_t *unused, char *why, size_t size);
 
 //  How many messages a member sends and receives, by the size of the cluster. False: they
 //  grow more than they may.

@@ -20,6 +20,7 @@ static struct {
     process_t *source; // NULL: not yet
     bool struck;
     node_id_t target;
+    options_t options; // Of all requests
 } s_plan;
 
 //  A step of the move: what was planned happens when the turn in which it was taken is over.
@@ -57,7 +58,7 @@ s_ask (sim_t *sim, op_t op, unsigned number)
         return ZGRID_MOVED;
     value_t value = value_bytes (key);
     wire_begin (&request);
-    wire_request (&request, 1, op, bytes_str ("map"), &key, op == OP_PUT ? &value : NULL, NULL);
+    wire_request (&request, 1, op, bytes_str ("map"), &key, op == OP_PUT ? &value : NULL, &s_plan.options);
     wire_begin (&out);
     request_batch_t batch = { .moment = actor_moment (actor), .body_size = request.size };
     bool good = wire_open (buf_bytes (&request), &batch.reader);
@@ -132,6 +133,51 @@ s_play (sim_t *sim, char *why, size_t size)
         if (status != ZGRID_OK)
             snprintf (why, size, "entry %u: %s", number, status_name (status));
     }
+}
+
+static void
+s_note_join (sim_t *sim, process_t *source, const migration_info_t *move)
+{
+    (void) sim;
+    if (move->partition == s_plan.partition && move->state == MOVE_DONE)
+        s_plan.source = source;
+}
+
+//  Raises some of the fences every millisecond, until the lock table has reached a learner in many chunks.
+static void
+s_move_fences (sim_t *sim, char *why, size_t size)
+{
+    const process_t *target = s_member (sim, false);
+    sim->on_move = s_note_join;
+    for (unsigned round = 0; round < 2000 && !s_plan.source && !sim->failed; round++) {
+        s_plan.options = (options_t) { .given = OPT_fence, .fence = round + 1 };
+        for (unsigned number = round % 50; number < 20 * S_ENTRIES; number += 50)
+            s_ask (sim, OP_GET, number);
+        if (round == 50)
+            s_order (sim, "learner", target);
+        quiet_run (sim, sim->now + SIM_SECOND / 1000);
+    }
+    if (!s_plan.source)
+        snprintf (why, size, "the learner has not joined");
+    else if (quiet_settle (sim, why, size))
+        why[0] = 0;
+}
+
+void
+scenario_moving_fences (sim_t *unused, char *why, size_t size)
+{
+    static sim_t sim;
+    (void) unused;
+    memset (&sim, 0, sizeof sim);
+    memset (&s_plan, 0, sizeof s_plan);
+    quiet_plan (&sim, S_MEMBERS);
+    sim.plan.move_bytes = 100;
+    quiet_start (&sim);
+    if (quiet_settle (&sim, why, size))
+        s_move_fences (&sim, why, size);
+    if (sim.failed)
+        snprintf (why, size, "%s", sim.why);
+    quiet_tear_down (&sim);
 }
 
 static bool

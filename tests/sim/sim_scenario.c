@@ -303,6 +303,7 @@ static const struct {
 } s_scenarios[] = { { "single_vote", s_single_vote, false },
                     { "range_replaced", s_head_start, false },
                     { "range_logged", s_head_start, false },
+                    { "lock_preserved", scenario_moving_fences, false },
                     { "lease_view", s_lease_view, false },
                     { "lease_cfg", s_lease_cfg, false },
                     { "lease_after", s_lease_after, false },

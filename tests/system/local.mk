@@ -26,6 +26,8 @@ TESTS += tests/system/check_copied_maps.py
 #  Members at their memory limits
 dist_check_SCRIPTS += tests/system/check_cluster_memory.py
 TESTS += tests/system/check_cluster_memory.py
+dist_check_SCRIPTS += tests/system/check_many_fences.py
+TESTS += tests/system/check_many_fences.py
 dist_check_SCRIPTS += tests/system/check_cluster_settings.py
 TESTS += tests/system/check_cluster_settings.py
 #  Nodes that find each other
@@ -110,6 +112,7 @@ RELEASE_TESTS = tests/release/check_release.py tests/release/check_release_0_2.p
 RELEASE_TESTS += tests/release/check_tool_output.py
 EXTRA_DIST += tests/release/pinned_output.py tests/release/tool-output.txt
 RELEASE_TESTS += tests/release/check_release_0_4.py tests/release/check_files_0_4.py tests/release/check_new_options.py
+RELEASE_TESTS += tests/release/check_full_upgrade.py
 check_PROGRAMS += tests/release/new_options
 tests_release_new_options_SOURCES = tests/release/new_options.c
 tests_release_new_options_CPPFLAGS = $(USER_CPPFLAGS) $(CZMQ_CFLAGS) $(ZMQ_CFLAGS)

@@ -9,6 +9,7 @@ CORE_TESTS += tests/unit/base/check_decimal
 CORE_TESTS += tests/unit/base/check_endpoint
 CORE_TESTS += tests/unit/base/check_glob
 CORE_TESTS += tests/unit/base/check_hash_table
+CORE_TESTS += tests/unit/base/check_linear_table
 CORE_TESTS += tests/unit/base/check_histogram
 CORE_TESTS += tests/unit/base/check_key_index
 CORE_TESTS += tests/unit/base/check_lazy_free
@@ -104,6 +105,7 @@ CORE_TESTS += tests/unit/journal/check_directory_clock
 CORE_TESTS += tests/unit/journal/check_journal_table
 
 CORE_TESTS += tests/unit/lock/check_lock
+CORE_TESTS += tests/unit/lock/check_lock_reader
 
 CORE_TESTS += tests/unit/pubsub/check_backlog
 CORE_TESTS += tests/unit/pubsub/check_event_heartbeat
@@ -230,6 +232,8 @@ CORE_TESTS += tests/unit/storage/check_parked_requests
 CORE_TESTS += tests/unit/router/check_forward_permission
 CORE_TESTS += tests/unit/storage/check_op_key
 CORE_TESTS += tests/unit/storage/check_op_lock
+CORE_TESTS += tests/unit/storage/check_table_limits
+CORE_TESTS += tests/unit/storage/check_metadata_memory
 CORE_TESTS += tests/unit/storage/check_op_scan
 CORE_TESTS += tests/unit/storage/check_resident
 CORE_TESTS += tests/unit/storage/check_scan_filter

@@ -23,7 +23,8 @@ s_add_usage (storage_actor_t *self, stats_table_t *table)
     const memory_limits_t *limits = &self->applied_limits;
     cell_t cells[STATS_TABLE_COLUMNS_MAX] = {
         [CELL_usage_member] = { .bytes = bytes_str (self->info.name) },
-        [CELL_usage_memory_bytes] = { .number = stats->used_bytes + stats->index_bytes },
+        [CELL_usage_memory_bytes] = { .number = stats->used_bytes + stats->index_bytes + stats->lock_bytes
+                                                + stats->fence_bytes + stats->session_bytes },
         [CELL_usage_memory_limit] = { .number = limits->bytes },
         [CELL_usage_process_bytes] = { .number = self->index == 0 ? process_info_resident () : 0 },
         [CELL_usage_process_limit] = { .number = limits->process },

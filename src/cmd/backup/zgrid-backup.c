@@ -147,8 +147,7 @@ s_begin_record (const backup_t *self, journal_what_t what, buf_t *out)
 {
     journal_record_t record = { .partition = (uint16_t) self->part.row.partition,
                                 .what = (uint16_t) what,
-                                .number = self->position,
-                                .count = what == JOURNAL_STATE ? CHUNK_LOCKS : 0 };
+                                .number = self->position };
     if (what == JOURNAL_MOMENT) {
         record.commit = self->source.begun ? self->source.moment : self->manifest.head.wall;
         record.tenure = self->source.epoch;
@@ -186,6 +185,7 @@ s_end_file (backup_t *self)
     buf_add (&self->manifest.rows, &self->part.row, sizeof self->part.row);
     self->manifest.has_collections |= self->part.has_collections;
     self->manifest.needs_level_4 |= self->part.needs_level_4;
+    self->manifest.needs_level_5 |= self->part.needs_level_5;
     self->entries += archive_row_keys (self->part.row);
     self->bytes += self->part.row.size;
     self->done++;
@@ -454,10 +454,21 @@ s_write_beginning (backup_t *self, archive_merge_t *merge, bytes_t snapshot)
         return false;
     if (self->manifest.map.size)
         return true;
-    buf_t out = BUF_INIT;
-    size_t begin = s_begin_record (self, JOURNAL_STATE, &out);
-    archive_merge_locks (merge, locks, self->position, now, &out);
-    return s_write_record (self, &out, begin);
+    buf_t merged = BUF_INIT;
+    archive_merge_locks (merge, locks, self->position, now, &merged);
+    merge->failed |= merged.failed;
+    bool good = true;
+    for (size_t at = 0; good && at < merged.size; at += BLOCK_BYTES) {
+        buf_t out = BUF_INIT;
+        size_t begin = s_begin_record (self, JOURNAL_STATE, &out), left = merged.size - at;
+        buf_add (&out, merged.data + at, left > BLOCK_BYTES ? BLOCK_BYTES : left);
+        if (!out.failed)
+            journal_record_turn (&out, begin, JOURNAL_STATE,
+                                 CHUNK_LOCKS | (left > BLOCK_BYTES ? CHUNK_MORE : 0));
+        good = s_write_record (self, &out, begin);
+    }
+    buf_clear (&merged);
+    return good;
 }
 
 static bool

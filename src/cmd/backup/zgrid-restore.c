@@ -473,6 +473,9 @@ s_look (restore_t *self, int *code)
     self->partitions = (uint32_t) cluster_number (tree, "partitions");
     self->level = (unsigned) cluster_number (tree, "level");
     json_decref (tree);
+    if (self->manifest.needs_level_5 && self->level < FEATURE_MANY_FENCES)
+        return tool_reject (
+            self->tool, "the backup needs format level 5; run `zgrid upgrade finish`. Nothing was restored");
     self->keys = cluster_partition_keys (self->partitions);
     self->batches = calloc (self->partitions, sizeof *self->batches);
     return (self->keys && self->batches) || s_fail (self, ZGRID_NOMEM, NULL);

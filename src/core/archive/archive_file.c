@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "collection/companion_name.h"
+#include "lock/lock.h"
 #include "replication/snapshot_chunk.h"
 #include "cluster/numbering.h"
 #include "wire/wire.h"
@@ -18,6 +19,7 @@
 #define S_VERSION_ONE_MAP 2
 #define S_VERSION_COLLECTIONS 3
 #define S_VERSION_LEVEL_4 4
+#define S_VERSION_LEVEL_5 5
 
 //  All formats have the same head, but versions of their own.
 static journal_state_t
@@ -45,7 +47,8 @@ archive_row (const archive_manifest_t *self, uint32_t at)
 static void
 s_add_tree (const archive_manifest_t *self, buf_t *out)
 {
-    bool names_map = self->map.size || self->has_collections;
+    bool counts_hidden = self->has_collections || self->needs_level_5; // As in all versions from 3 on
+    bool names_map = self->map.size || counts_hidden;
     wire_add_array (out, S_FIELDS + names_map + (self->barrier > 0));
     wire_add_uint (out, self->partitions);
     wire_add_uint (out, self->epoch);
@@ -53,12 +56,12 @@ s_add_tree (const archive_manifest_t *self, buf_t *out)
     wire_add_array (out, archive_rows (self));
     for (uint32_t at = 0; at < archive_rows (self); at++) {
         archive_row_t row = archive_row (self, at);
-        wire_add_array (out, S_ROW_FIELDS + self->has_collections);
+        wire_add_array (out, S_ROW_FIELDS + counts_hidden);
         wire_add_uint (out, row.partition);
         wire_add_uint (out, row.size);
         wire_add_uint (out, row.entries);
         wire_add_uint (out, row.sum);
-        if (self->has_collections)
+        if (counts_hidden)
             wire_add_uint (out, row.hidden);
     }
     wire_add_array (out, self->orders_count);
@@ -76,7 +79,8 @@ archive_manifest_encode (const archive_manifest_t *self, buf_t *out)
     uint64_t size = 0;
     journal_head_t named = self->head;
     named.kind = S_MANIFEST;
-    named.version = self->needs_level_4     ? S_VERSION_LEVEL_4
+    named.version = self->needs_level_5     ? S_VERSION_LEVEL_5
+                    : self->needs_level_4   ? S_VERSION_LEVEL_4
                     : self->has_collections ? S_VERSION_COLLECTIONS
                     : self->map.size        ? S_VERSION_ONE_MAP
                                             : S_VERSION_WHOLE;
@@ -130,6 +134,7 @@ s_read_tree (archive_manifest_t *self, bytes_t tree)
     self->partitions = (uint32_t) partitions;
     self->has_collections = self->head.version >= S_VERSION_COLLECTIONS;
     self->needs_level_4 = self->head.version >= S_VERSION_LEVEL_4;
+    self->needs_level_5 = self->head.version >= S_VERSION_LEVEL_5;
     while (rows--) {
         archive_row_t row = { .size = 0 };
         if (!s_read_row (&reader, self->has_collections, &row))
@@ -298,8 +303,11 @@ s_join (archive_part_t *self, const journal_record_t *record, bytes_t *what)
         *what = record->body;
     if (more || large->failed)
         return large->failed ? ARCHIVE_DAMAGED : ARCHIVE_END;
-    if (record->what == JOURNAL_STATE)
+    if (record->what == JOURNAL_STATE) {
+        self->needs_level_5 |= locks_encoded_count (*what) > LOCKS_LEVEL_4_NAMES
+                               || what->size > LOCKS_LEVEL_4_BYTES;
         return ARCHIVE_LOCKS;
+    }
     return s_count_entries (self, *what) ? ARCHIVE_ENTRIES : ARCHIVE_DAMAGED;
 }
 

@@ -7,6 +7,7 @@
 #include "mem.h"
 
 #define S_ROOM_FIRST 8
+#define S_ROOM_KEPT 64
 
 //  A copy of each timer's time follows the pointers, so that comparisons need not visit the timers.
 static uint64_t *
@@ -30,6 +31,19 @@ timer_heap_reserve (timer_heap_t *self, uint32_t timers)
     self->timers = more;
     self->room = room;
     return true;
+}
+
+void
+timer_heap_trim (timer_heap_t *self, uint32_t timers)
+{
+    if (self->room <= S_ROOM_KEPT || timers > self->room / 4)
+        return;
+    const uint64_t *times = s_times (self);
+    self->room /= 2;
+    memcpy (s_times (self), times, self->count * sizeof *times);
+    heap_timer_t **fewer = mem_resize (self->timers, self->room * (sizeof *fewer + sizeof *times));
+    if (fewer)
+        self->timers = fewer;
 }
 
 static void

@@ -28,6 +28,9 @@ typedef struct {
 //  Reserves space for so many timers in total. False: out of memory.
 bool
     timer_heap_reserve (timer_heap_t *self, uint32_t timers);
+//  Returns memory if far more is reserved than this many timers need.
+void
+timer_heap_trim (timer_heap_t *self, uint32_t timers);
 //  Sets or moves a timer; needs reserved space.
 void
     timer_heap_set (timer_heap_t *self, heap_timer_t *timer, uint64_t at);

@@ -105,7 +105,7 @@ s_store (s_run_t *run, bytes_t value, uint64_t ends)
                    : s_no_memory (run);
     if (!run->share && !(run->share = ap_share (self, run->map, run->local, true)))
         return s_no_memory (run);
-    if (!record_fits (self, &record, &run->place, run->call->moment.now))
+    if (!record_fits (self, &record, &run->place, false, run->call->moment.now))
         return ap_fail (run->call, ZGRID_NOMEM, "reached memory.limit, memory.process or memory.entries");
     if (!s_put (self, run->share, &run->place, &record, run->call->moment.now))
         return s_no_memory (run);

@@ -234,7 +234,8 @@ ap_record_t
     record_bury (const ap_t *self, const ap_record_t *present, uint64_t destroyed);
 //  True if the node's limits allow storing it there.
 bool
-    record_fits (const ap_t *self, const ap_record_t *record, const lookup_t *place, uint64_t now);
+    record_fits (const ap_t *self, const ap_record_t *record, const lookup_t *place, bool is_merge,
+                 uint64_t now);
 typedef enum {
     MERGE_REFUSED, // To be sent again later
     MERGE_KNOWN,   // Accepted, or already superseded here

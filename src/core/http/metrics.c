@@ -388,7 +388,8 @@ s_limits (s_writer_t *self, const metrics_t *from)
 {
     if (from->memory_limit)
         s_one (self, "zgrid_memory_limit_bytes",
-               "memory.limit, which applies to zgrid_used_bytes plus zgrid_index_bytes", from->memory_limit);
+               "memory.limit, which applies to entries, indexes, locks, fences and sessions",
+               from->memory_limit);
     if (from->memory_process)
         s_one (self, "zgrid_memory_process_limit_bytes",
                "memory.process, which applies to zgrid_process_resident_memory_bytes", from->memory_process);

@@ -6,9 +6,12 @@
 
 #include "base/mem.h"
 #include "base/fault_rules.h"
+#include "lock_reader.h"
 
 //  A clock beyond the year 2112 is wrong. It is ignored, because tokens could never come back from there.
 #define S_WALL_MAX (LOCK_CLOCK_BASE / 1000)
+#define S_NAMES_MAX (1U << 29) // Keeps the number of timers within 32 bits. That many take over 80 GB
+#define S_FREED_AT_ONCE 1024   // Larger tables are freed in steps
 
 //  ------------------------------------------------------------------------------------------------
 //  Hash table
@@ -22,7 +25,7 @@ s_hash (const locks_t *self, bytes_t map, bytes_t key)
 static lock_t *
 s_search (const locks_t *self, uint64_t hash, bytes_t map, bytes_t key)
 {
-    for (hash_link_t *link = hash_table_find (&self->names, hash); link; link = hash_table_next (link)) {
+    for (hash_link_t *link = linear_table_find (&self->names, hash); link; link = hash_table_next (link)) {
         lock_t *lock = (lock_t *) link;
         if (bytes_equal (lock_map (lock), map) && bytes_equal (lock_key (lock), key))
             return lock;
@@ -36,28 +39,18 @@ locks_find (const locks_t *self, bytes_t map, bytes_t key)
     return self->names.count ? s_search (self, s_hash (self, map, key), map, key) : NULL;
 }
 
-static size_t
-s_room (const locks_t *self)
-{
-    return self->names.room * sizeof (lock_t *) + self->timers.room * sizeof (heap_timer_t *);
-}
-
 //  Reserves space for one more lock or waiter. False: out of memory.
 static bool
 s_reserve (locks_t *self, uint32_t locks, uint32_t waiters)
 {
-    size_t before = s_room (self);
-    bool done = hash_table_reserve (&self->names)
-                && timer_heap_reserve (&self->timers,
-                                       2 * (self->names.count + locks) + self->waiters + waiters);
-    self->bytes += s_room (self) - before;
-    return done;
+    return (locks == 0 || (self->names.count < S_NAMES_MAX && linear_table_reserve (&self->names)))
+           && timer_heap_reserve (&self->timers, 2 * (self->names.count + locks) + self->waiters + waiters);
 }
 
 static size_t
 s_size (const lock_t *lock)
 {
-    return sizeof (lock_t) + lock->map_size + lock->key_size;
+    return lock_bytes (lock_map (lock), lock_key (lock));
 }
 
 lock_t *
@@ -75,6 +68,7 @@ lock_make (locks_t *self, bytes_t map, bytes_t key)
     *lock = (lock_t) { .lease = { .kind = LOCK_TIMER_LEASE },
                        .floor = { .kind = LOCK_TIMER_FLOOR },
                        .link.hash = hash,
+                       .generation = self->generation,
                        .map_size = (uint8_t) map.size,
                        .key_size = (uint32_t) key.size };
     TAILQ_INIT (&lock->queue);
@@ -82,7 +76,7 @@ lock_make (locks_t *self, bytes_t map, bytes_t key)
         memcpy (lock->name, map.data, map.size);
     if (key.size)
         memcpy (lock->name + map.size, key.data, key.size);
-    hash_table_add (&self->names, &lock->link);
+    linear_table_add (&self->names, &lock->link);
     self->bytes += s_size (lock);
     return lock;
 }
@@ -93,27 +87,52 @@ lock_drop (locks_t *self, lock_t *lock)
 {
     if (lock->token || !TAILQ_EMPTY (&lock->queue) || lock->fence)
         return;
-    hash_table_remove (&self->names, &lock->link);
+    linear_table_remove (&self->names, &lock->link);
     timer_heap_unset (&self->timers, &lock->lease);
     timer_heap_unset (&self->timers, &lock->floor);
     self->bytes -= s_size (lock);
     mem_free (lock);
+    timer_heap_trim (&self->timers, 2 * self->names.count + self->waiters);
+}
+
+typedef struct {
+    lock_visit_fn *visit;
+    void *arg;
+} s_visitor_t;
+
+static void
+s_visit (void *arg, hash_link_t *link)
+{
+    const s_visitor_t *visitor = arg;
+    visitor->visit (visitor->arg, (lock_t *) link);
+}
+
+void
+locks_visit_range (const locks_t *self, uint64_t from, uint64_t to, lock_visit_fn *visit, void *arg)
+{
+    s_visitor_t visitor = { visit, arg };
+    while (from < to)
+        from = linear_table_visit (&self->names, from, to, s_visit, &visitor);
 }
 
 void
 locks_visit (const locks_t *self, lock_visit_fn *visit, void *arg)
 {
-    size_t place = 0;
-    for (hash_link_t *link = hash_table_each (&self->names, &place, NULL), *next; link; link = next) {
-        next = hash_table_each (&self->names, &place, link);
-        visit (arg, (lock_t *) link);
-    }
+    locks_visit_range (self, 0, LINEAR_TABLE_END, visit, arg);
+}
+
+void
+locks_visit_contended (const locks_t *self, lock_visit_fn *visit, void *arg)
+{
+    const waiter_t *waiter;
+    LIST_FOREACH (waiter, &self->all_waiters, in_table)
+        if (waiter == TAILQ_FIRST (&waiter->lock->queue))
+            visit (arg, waiter->lock);
 }
 
 static void
-s_free (void *arg, lock_t *lock)
+s_free (lock_t *lock)
 {
-    (void) arg;
     for (waiter_t *waiter = TAILQ_FIRST (&lock->queue), *next; waiter; waiter = next) {
         next = TAILQ_NEXT (waiter, place);
         mem_free (waiter);
@@ -121,14 +140,53 @@ s_free (void *arg, lock_t *lock)
     mem_free (lock);
 }
 
+//  Returns true once everything is freed.
+static bool
+s_free_contents (locks_t *self, uint32_t *steps)
+{
+    for (; self->names.used && *steps; lazy_spend (steps, 2))
+        for (hash_link_t *link = self->names.buckets[--self->names.used], *next; link; link = next) {
+            next = link->next;
+            s_free ((lock_t *) link);
+        }
+    if (self->names.used)
+        return false;
+    linear_table_clear (&self->names);
+    mem_free (self->timers.timers);
+    return true;
+}
+
+static bool
+s_free_some (lazy_t *item, uint32_t *steps)
+{
+    if (!s_free_contents ((locks_t *) item, steps))
+        return false;
+    mem_free (item);
+    return true;
+}
+
+void
+locks_free_retired (locks_t *self)
+{
+    if (self->lazy)
+        lazy_add (self->lazy, &self->garbage, s_free_some);
+    else
+        s_free_some (&self->garbage, &(uint32_t) { UINT32_MAX });
+}
+
 void
 locks_clear (locks_t *self)
 {
-    const hash_secret_t *secret = self->secret;
-    locks_visit (self, s_free, NULL);
-    hash_table_clear (&self->names, NULL);
-    mem_free (self->timers.timers);
-    *self = (locks_t) { .secret = secret };
+    locks_t *retired = !self->readers && self->names.count > S_FREED_AT_ONCE ? mem_alloc (sizeof *self)
+                                                                             : NULL;
+    if (retired) {
+        *retired = *self;
+        locks_free_retired (retired);
+    } else if (self->readers)
+        self->readers->take_over (self);
+    else
+        s_free_contents (self, &(uint32_t) { UINT32_MAX });
+    *self = (locks_t) { .secret = self->secret, .lazy = self->lazy };
 }
 
 lock_t *
@@ -173,6 +231,7 @@ lock_add_waiter (locks_t *self, lock_t *lock)
     waiter->timer.kind = LOCK_TIMER_WAITER;
     waiter->lock = lock;
     TAILQ_INSERT_TAIL (&lock->queue, waiter, place);
+    LIST_INSERT_HEAD (&self->all_waiters, waiter, in_table);
     lock->waiters++;
     self->waiters++;
     self->bytes += sizeof (waiter_t);
@@ -185,6 +244,7 @@ s_remove_waiter (locks_t *self, waiter_t *waiter)
     lock_t *lock = waiter->lock;
     assert (!waiter->parked);
     TAILQ_REMOVE (&lock->queue, waiter, place);
+    LIST_REMOVE (waiter, in_table);
     timer_heap_unset (&self->timers, &waiter->timer);
     lock->waiters--;
     self->waiters--;
@@ -257,7 +317,7 @@ void
 locks_take_over (locks_t *self, uint64_t until)
 {
     s_take_over_t over = { self, until };
-    locks_visit (self, s_take_over, &over);
+    (LEFT_OUT (lock_left) ? locks_visit : locks_visit_contended) (self, s_take_over, &over);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -356,6 +416,18 @@ s_leave (locks_t *self, lock_t *lock, const lock_change_t *change, uint64_t now)
     lock_drop (self, lock);
 }
 
+void
+lock_set_fence (locks_t *self, lock_t *lock, uint64_t fence, uint64_t seq, uint64_t now)
+{
+    self->floors += (fence != 0) - (lock->fence != 0);
+    self->fence_bytes += fence ? s_size (lock) : 0;
+    self->fence_bytes -= lock->fence ? s_size (lock) : 0;
+    lock->fence = fence;
+    lock->fence_seq = seq;
+    lock->fence_idle = false;
+    locks_postpone (self, &lock->floor, fence ? now + LOCK_FLOOR : UINT64_MAX);
+}
+
 static bool
 s_fence (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t now)
 {
@@ -363,14 +435,8 @@ s_fence (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t now)
                                  : locks_find (self, change->map, change->key);
     if (!lock)
         return change->token == 0;
-    self->floors += (change->token != 0) - (lock->fence != 0);
-    lock->fence = change->token;
-    lock->fence_seq = seq;
-    lock->fence_idle = false;
-    if (lock->fence)
-        timer_heap_set (&self->timers, &lock->floor, now + LOCK_FLOOR);
-    else
-        timer_heap_unset (&self->timers, &lock->floor);
+    if (change->token || lock->fence_seq < seq)
+        lock_set_fence (self, lock, change->token, seq, now);
     lock_drop (self, lock);
     return true;
 }
@@ -378,8 +444,13 @@ s_fence (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t now)
 bool
 locks_apply (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t now)
 {
-    if (seq <= self->snapshot)
+    //  A learner stores fences before its snapshot arrives, so the snapshot cannot stand in for a removal.
+    bool removes_fence = change->kind == LOCK_FENCE && change->token == 0;
+    if (seq <= self->snapshot && !removes_fence)
         return true;
+    lock_t *changing = self->readers ? locks_find (self, change->map, change->key) : NULL;
+    if (changing && !self->readers->preserve (self, changing))
+        return false;
     switch (change->kind) {
         case LOCK_WAITS:
             return s_wait (self, change, seq, now);

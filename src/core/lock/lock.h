@@ -10,16 +10,18 @@
 
 #include "base/buf.h"
 #include "base/hash.h"
-#include "base/hash_table.h"
+#include "base/lazy_free.h"
+#include "base/linear_table.h"
 #include "base/timer_heap.h"
 #include "cluster/feature.h"
 #include "lock_change.h"
 
 //  Limits; beyond them LOCK returns BUSY.
-#define LOCKS_MAX 65536             // Names in one partition: held, waited for, or with a floor
-#define LOCK_WAITERS_MAX 4096       // Of one lock
-#define LOCKS_WAITERS_MAX 65536     // Of one partition
-#define LOCKS_BYTES_MAX (32u << 20) // Of one partition
+#define LOCK_WAITERS_MAX 4096   // Of one lock
+#define LOCKS_WAITERS_MAX 65536 // Of one partition
+//  Below FEATURE_MANY_FENCES, a partition's table must stay small enough for release 0.4 to load it.
+#define LOCKS_LEVEL_4_NAMES 65536
+#define LOCKS_LEVEL_4_BYTES (36u << 20)
 //  Milliseconds
 #define LOCK_LEASE 30000 // Default for the options ex and px
 #define LOCK_LEASE_MAX 3600000
@@ -44,6 +46,7 @@ typedef struct waiter {
     heap_timer_t timer; // Must be first. End of the wait, or of the time to reconnect
     struct lock *lock;
     TAILQ_ENTRY (waiter) place;
+    LIST_ENTRY (waiter) in_table;
     uint64_t number; // Sequence number of its log entry: identifies it on every copy
     uint64_t lease;  // Requested lease in milliseconds
     uint64_t ends;   // End of the wait
@@ -60,26 +63,41 @@ typedef struct lock {
     uint64_t seq;              // Log entry that granted it or changed its lease
     uint64_t fence;            // Fencing floor; 0: none
     uint64_t fence_seq;
-    bool fence_idle; // Its entry did not exist at the last check
+    uint64_t generation; // The table's generation when the lock was created or preserved (lock_reader.h)
     TAILQ_HEAD (waiters, waiter) queue;
     uint32_t waiters;
+    bool fence_idle; // Its entry did not exist at the last check, and the fence was not used since
     uint8_t map_size;
     uint32_t key_size;
     uint8_t name[]; // Map and key
 } lock_t;
 
 typedef struct {
+    lazy_t garbage; // Must be first. Used once the table is retired
     const hash_secret_t *secret; // Set it first
-    hash_table_t names;          // Of lock_t
+    lazy_queue_t *lazy; // Frees a cleared table in small steps; may be NULL
+    linear_table_t names;          // Of lock_t
     uint32_t held, waiters, floors;
     timer_heap_t timers;
     uint64_t last;     // The last token granted in this partition, or only its count (locks_encode)
     uint64_t released; // Log entry that last freed a lock
     uint64_t snapshot; // Last log entry included in a snapshot; earlier changes are skipped
     size_t bytes;      // Total memory
+    size_t fence_bytes; // The part of it for names with a floor
+    LIST_HEAD (, waiter) all_waiters;
+    struct lock_reader *readers;
+    uint64_t generation; // Counts the readers that were ever opened
+    bool is_retired; // These are the former contents of a cleared table
 } locks_t;
 
-//  Frees everything except `secret`. No reply may be parked.
+//  The memory for one name, including its bucket, its timer and the allocator's overhead.
+static inline size_t
+lock_bytes (bytes_t map, bytes_t key)
+{
+    return sizeof (lock_t) + 40 + map.size + key.size;
+}
+
+//  Empties the table, but keeps `secret` and `lazy`. No reply may be parked.
 void
 locks_clear (locks_t *self);
 
@@ -151,6 +169,12 @@ locks_postpone (locks_t *self, heap_timer_t *timer, uint64_t at);
 typedef void (lock_visit_fn) (void *arg, lock_t *lock);
 void
 locks_visit (const locks_t *self, lock_visit_fn *visit, void *arg);
+//  The same for the locks in a range of positions (linear_table.h).
+void
+locks_visit_range (const locks_t *self, uint64_t from, uint64_t to, lock_visit_fn *visit, void *arg);
+//  The same for the locks that have waiters. The callback must not add or remove any.
+void
+locks_visit_contended (const locks_t *self, lock_visit_fn *visit, void *arg);
 
 //  ------------------------------------------------------------------------------------------------
 //  Transfer to other copies (lock_code.c)
@@ -164,5 +188,22 @@ locks_encode (const locks_t *self, uint64_t seq, unsigned level, uint64_t now, b
 typedef enum { LOCKS_DECODED, LOCKS_NO_MEMORY, LOCKS_MALFORMED } locks_decode_result_t;
 locks_decode_result_t
 locks_decode (locks_t *self, bytes_t encoded, uint64_t now);
+
+//  The number of names in an encoded table.
+uint32_t
+locks_encoded_count (bytes_t encoded);
+
+//  Decodes a table that arrives in pieces, which may be cut anywhere. Start with a zeroed decoder, and free
+//  `rest` when you are done.
+typedef struct {
+    buf_t rest; // The beginning of an incomplete lock
+    uint32_t left; // Locks still to come
+    bool has_head;
+    locks_decode_result_t result; // A failure is final, because part of the piece may have been stored
+} locks_decoder_t;
+
+//  The table may already contain fences from the log. The newer fence of each name is kept.
+locks_decode_result_t
+locks_decode_piece (locks_t *self, locks_decoder_t *decoder, bytes_t piece, bool is_last, uint64_t now);
 
 #endif

@@ -7,6 +7,12 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "lock_impl.h"
 
+#include "base/fault_rules.h"
+
+#define S_HEAD_SIZE 28
+#define S_LOCK_SIZE 49 // Without its name and waiters
+#define S_WAITER_SIZE 49
+
 typedef struct {
     buf_t *out;
     uint64_t now;
@@ -24,11 +30,16 @@ s_put_left (const s_encode_t *encode, uint64_t at)
     s_put64 (encode->out, at > encode->now ? at - encode->now : 0);
 }
 
-static void
-s_encode_lock (void *arg, lock_t *lock)
+size_t
+lock_encoded_size (const lock_t *lock)
 {
-    s_encode_t *encode = arg;
-    buf_t *out = encode->out;
+    return S_LOCK_SIZE + (size_t) lock->waiters * S_WAITER_SIZE + lock->map_size + lock->key_size;
+}
+
+void
+lock_encode (const lock_t *lock, uint64_t now, buf_t *out)
+{
+    const s_encode_t *encode = &(s_encode_t) { out, now };
     buf_add (out, &lock->map_size, sizeof lock->map_size);
     buf_add (out, &lock->key_size, sizeof lock->key_size);
     buf_add (out, &lock->waiters, sizeof lock->waiters);
@@ -51,14 +62,27 @@ s_encode_lock (void *arg, lock_t *lock)
 }
 
 void
-locks_encode (const locks_t *self, uint64_t seq, unsigned level, uint64_t now, buf_t *out)
+locks_encode_head (const locks_t *self, uint64_t seq, unsigned level, buf_t *out)
 {
-    s_encode_t encode = { out, now };
     s_put64 (out, seq);
     bool whole = level >= LOCK_CLOCK_LEVEL && self->last >= LOCK_CLOCK_BASE;
     s_put64 (out, whole ? self->last : self->last & LOCK_COUNT_MAX);
     s_put64 (out, self->released);
     buf_add (out, &self->names.count, sizeof self->names.count);
+}
+
+static void
+s_encode_lock (void *arg, lock_t *lock)
+{
+    const s_encode_t *encode = arg;
+    lock_encode (lock, encode->now, encode->out);
+}
+
+void
+locks_encode (const locks_t *self, uint64_t seq, unsigned level, uint64_t now, buf_t *out)
+{
+    s_encode_t encode = { out, now };
+    locks_encode_head (self, seq, level, out);
     locks_visit (self, s_encode_lock, &encode);
 }
 
@@ -106,48 +130,81 @@ s_decode_lock (locks_t *self, bytes_t *from, uint64_t now)
         || !bytes_take (from, &waiters, 4) || !bytes_take (from, &token, 8) || !bytes_take (from, &seq, 8)
         || !bytes_take (from, &left, 8) || !bytes_take (from, &fence, 8) || !bytes_take (from, &fence_seq, 8)
         || !s_read_name (from, &map, map_size) || !s_read_name (from, &key, key_size)
-        || (!token && !fence && !waiters) || waiters > LOCK_WAITERS_MAX || left > LOCK_LEASE_MAX
-        || locks_find (self, map, key))
+        || (!token && !fence && !waiters) || waiters > LOCK_WAITERS_MAX || left > LOCK_LEASE_MAX)
         return LOCKS_MALFORMED;
     lock_t *lock = lock_make (self, map, key);
     if (!lock)
         return LOCKS_NO_MEMORY;
+    if (lock->token || lock->waiters) // The name occurs twice
+        return LOCKS_MALFORMED;
     lock->token = token;
     lock->seq = seq;
-    lock->fence = fence;
-    lock->fence_seq = fence_seq;
+    if (fence_seq >= lock->fence_seq || LEFT_OUT (fence_newer))
+        lock_set_fence (self, lock, fence, fence_seq, now);
     self->held += token != 0;
-    self->floors += fence != 0;
     if (token || waiters)
         timer_heap_set (&self->timers, &lock->lease, now + left);
-    if (fence)
-        timer_heap_set (&self->timers, &lock->floor, now + LOCK_FLOOR);
     locks_decode_result_t taken = LOCKS_DECODED;
     while (waiters-- && taken == LOCKS_DECODED)
         taken = s_decode_waiter (self, lock, from, now);
     return taken;
 }
 
+uint32_t
+locks_encoded_count (bytes_t encoded)
+{
+    return encoded.size < S_HEAD_SIZE ? 0 : bytes_load4 (encoded.data + S_HEAD_SIZE - sizeof (uint32_t));
+}
+
+static bool
+s_starts_with_whole_lock (bytes_t from)
+{
+    if (from.size < S_LOCK_SIZE)
+        return false;
+    uint64_t key_size = bytes_load4 (from.data + 1), waiters = bytes_load4 (from.data + 5);
+    return from.size - S_LOCK_SIZE >= from.data[0] + key_size + waiters * S_WAITER_SIZE;
+}
+
+//  Decodes all that is complete, and leaves the remainder in `from`.
+static locks_decode_result_t
+s_decode_some (locks_t *self, locks_decoder_t *decoder, bytes_t *from, bool is_last, uint64_t now)
+{
+    if (!decoder->has_head && from->size >= S_HEAD_SIZE)
+        decoder->has_head = bytes_take (from, &self->snapshot, 8) && bytes_take (from, &self->last, 8)
+                            && bytes_take (from, &self->released, 8) && bytes_take (from, &decoder->left, 4);
+    for (; decoder->left && s_starts_with_whole_lock (*from); decoder->left--) {
+        locks_decode_result_t result = s_decode_lock (self, from, now);
+        if (result != LOCKS_DECODED)
+            return result;
+    }
+    bool is_complete = decoder->has_head && decoder->left == 0;
+    return (is_complete ? from->size > 0 : is_last) ? LOCKS_MALFORMED : LOCKS_DECODED;
+}
+
+locks_decode_result_t
+locks_decode_piece (locks_t *self, locks_decoder_t *decoder, bytes_t piece, bool is_last, uint64_t now)
+{
+    buf_t *rest = &decoder->rest;
+    if (decoder->result != LOCKS_DECODED)
+        return decoder->result;
+    buf_add (rest, piece.data, piece.size);
+    bytes_t from = buf_bytes (rest);
+    decoder->result = rest->failed ? LOCKS_NO_MEMORY : s_decode_some (self, decoder, &from, is_last, now);
+    rest->size = from.size;
+    if (from.size)
+        memmove (rest->data, from.data, from.size);
+    else
+        buf_clear (rest);
+    return decoder->result;
+}
+
 locks_decode_result_t
 locks_decode (locks_t *self, bytes_t encoded, uint64_t now)
 {
-    uint64_t seq, last, released;
-    uint32_t count;
+    locks_decoder_t decoder = { .left = 0 };
     locks_clear (self);
-    if (!bytes_take (&encoded, &seq, 8) || !bytes_take (&encoded, &last, 8)
-        || !bytes_take (&encoded, &released, 8) || !bytes_take (&encoded, &count, 4) || count > LOCKS_MAX)
-        return LOCKS_MALFORMED;
-    locks_decode_result_t taken = LOCKS_DECODED;
-    while (count-- && taken == LOCKS_DECODED)
-        taken = s_decode_lock (self, &encoded, now);
-    if (taken == LOCKS_DECODED && encoded.size)
-        taken = LOCKS_MALFORMED;
-    if (taken != LOCKS_DECODED) {
+    locks_decode_result_t result = s_decode_some (self, &decoder, &encoded, true, now);
+    if (result != LOCKS_DECODED)
         locks_clear (self);
-        return taken;
-    }
-    self->snapshot = seq;
-    self->last = last;
-    self->released = released;
-    return LOCKS_DECODED;
+    return result;
 }

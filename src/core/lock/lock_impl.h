@@ -11,5 +11,19 @@ lock_t *
 //  Appends a waiter to the queue. NULL if out of memory.
 waiter_t *
     lock_add_waiter (locks_t *self, lock_t *lock);
+//  Sets a lock's floor, or removes it if `fence` is 0.
+void
+lock_set_fence (locks_t *self, lock_t *lock, uint64_t fence, uint64_t seq, uint64_t now);
+//  Frees an allocated table with all its locks, in small steps if it has a queue for that.
+void
+locks_free_retired (locks_t *self);
+
+//  lock_code.c: the parts of locks_encode.
+void
+locks_encode_head (const locks_t *self, uint64_t seq, unsigned level, buf_t *out);
+void
+lock_encode (const lock_t *lock, uint64_t now, buf_t *out);
+size_t
+lock_encoded_size (const lock_t *lock);
 
 #endif

@@ -23,12 +23,11 @@ struct archive {
     uint64_t pieces;  // Number of those given
     uint64_t entries; // In them
     buf_t piece;      // The last one
-    buf_t locks;      // As of that moment
-    size_t locks_at;  // Bytes given
-    buf_t kept;       // Records with entries that have changed since
-    size_t kept_at;   // Bytes given
-    size_t open;      // Where the last record begins, which gets more; SIZE_MAX: none
-    uint32_t map;     // Of the last entry in it
+    lock_reader_t locks;
+    buf_t kept;     // Records with entries that have changed since
+    size_t kept_at; // Bytes given
+    size_t open;    // Where the last record begins, which gets more; SIZE_MAX: none
+    uint32_t map;   // Of the last entry in it
     bool whole;
 };
 
@@ -105,7 +104,7 @@ archive_end (storage_t *self)
     self->stats.archive_ended += !archive->whole;
     snapshot_reader_end (&archive->reader);
     buf_clear (&archive->piece);
-    buf_clear (&archive->locks);
+    lock_reader_close (&archive->locks);
     buf_clear (&archive->kept);
     mem_free (archive);
     self->archive = NULL;
@@ -131,8 +130,7 @@ s_begin (storage_t *self, partition_t *part, uint64_t id, timestamps_t moment)
     };
     //  What is not committed yet will be, or the partition gets another primary, which knows no archive
     snapshot_reader_begin (&archive->reader, part->sequence, self->config.move_bytes);
-    locks_encode (&part->locks, part->sequence, LOCK_CLOCK_LEVEL, moment.now, &archive->locks);
-    return !archive->locks.failed;
+    return lock_reader_open (&archive->locks, &part->locks, part->sequence, LOCK_CLOCK_LEVEL, moment.now);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -164,16 +162,13 @@ s_add_beginning (storage_t *self, archive_t *archive, buf_t *out)
 static void
 s_add_locks (archive_t *archive, buf_t *out)
 {
-    size_t left = archive->locks.size - archive->locks_at, most = archive->reader.most;
-    size_t size = left < most ? left : most;
-    s_add_record (
-        archive,
-        (journal_record_t) { .what = JOURNAL_STATE, .count = CHUNK_LOCKS | (size < left ? CHUNK_MORE : 0) },
-        bytes_of (archive->locks.data + archive->locks_at, size), out);
-    archive->locks_at += size;
-    if (archive->locks_at == archive->locks.size)
-        buf_clear (&archive->locks);
-    archive->locks_at = archive->locks.size ? archive->locks_at : 0;
+    buf_t piece = BUF_INIT;
+    lock_reader_read (&archive->locks, archive->reader.most, &piece);
+    unsigned flags = CHUNK_LOCKS | (lock_reader_is_open (&archive->locks) ? CHUNK_MORE : 0);
+    s_add_record (archive, (journal_record_t) { .what = JOURNAL_STATE, .count = flags }, buf_bytes (&piece),
+                  out);
+    out->failed |= piece.failed;
+    buf_clear (&piece);
 }
 
 //  Whole records, at least one.
@@ -232,7 +227,7 @@ s_add_piece (storage_t *self, archive_t *archive, buf_t *out)
     const snapshot_reader_t *reader = &archive->reader;
     if (archive->pieces == 0)
         s_add_beginning (self, archive, out);
-    if (archive->locks.size) {
+    if (lock_reader_is_open (&archive->locks)) {
         s_add_locks (archive, out);
         return;
     }
@@ -243,6 +238,7 @@ s_add_piece (storage_t *self, archive_t *archive, buf_t *out)
     }
     if (reader->stage == SNAPSHOT_READER_AT_ENTRIES && s_add_entries (self, archive, out))
         return;
+    lock_reader_close (&archive->reader.locks); // It was opened after the last entry, and is not needed
     archive->whole = true;
     s_add_record (archive, (journal_record_t) { .what = JOURNAL_WHOLE },
                   bytes_of (&archive->entries, sizeof archive->entries), out);

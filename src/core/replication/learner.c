@@ -42,10 +42,11 @@ struct receiver {
     uint64_t wanted;  // It has a head start, and asks for so many ranges; 0: it began empty
     uint64_t brought; // The memory of the entries that it has kept for an incremental resync
     range_sums_t ranges;
-    bool reports;           // Which ranges differ: the last accepted chunk had the last sums
-    uint64_t from;          // It needs the log from that entry on, and no chunks; 0: it needs them
-    uint64_t batch;         // The last chunk was given to the disk in that one; UINT64_MAX: it was not
-    buf_t large;            // Data split over several chunks
+    bool reports;   // Which ranges differ: the last accepted chunk had the last sums
+    uint64_t from;  // It needs the log from that entry on, and no chunks; 0: it needs them
+    uint64_t batch; // The last chunk was given to the disk in that one; UINT64_MAX: it was not
+    buf_t large;    // Data split over several chunks
+    locks_decoder_t locks;
     bool has_locks;         // The primary's locks have arrived; later changes are applied directly
     buf_t late;             // Before that they are queued: (seq u64, entry with one change)…
     uint64_t newest;        // Newest version in the chunks
@@ -125,6 +126,7 @@ replica_learn_end (storage_t *self, partition_t *part)
         return;
     s_end_chunks (self, part);
     buf_clear (&part->follower.receiver->large);
+    buf_clear (&part->follower.receiver->locks.rest);
     buf_clear (&part->follower.receiver->late);
     mem_free (part->follower.receiver);
     part->follower.receiver = NULL;
@@ -470,6 +472,10 @@ s_is_sound (const receiver_t *receiver, uint64_t flags, bytes_t entries)
 {
     if (flags & (CHUNK_SUMS | CHUNK_AHEAD | CHUNK_REMOVAL))
         return false;
+    if (flags & CHUNK_LOCKS)
+        return !receiver->large.size && !(flags & (CHUNK_SESSIONS | CHUNK_LAST));
+    if (receiver->locks.left) // The pieces of the lock table are consecutive
+        return false;
     if (flags & CHUNK_SESSIONS)
         return !receiver->large.size && !(flags & CHUNK_MORE);
     return flags & S_LARGE || receiver->large.size || snapshot_chunk_is_sound (entries);
@@ -480,24 +486,25 @@ static bool
 s_is_small (const storage_t *self, const receiver_t *receiver, uint64_t flags, bytes_t entries)
 {
     uint64_t value_max = self->config.value_max + self->config.key_max + (1u << 20);
-    uint64_t large_max = flags & CHUNK_LOCKS ? 2u * LOCKS_BYTES_MAX : value_max;
     if (flags & CHUNK_SESSIONS)
         return entries.size <= REPLICA_CHUNK_MAX;
     bool large = flags & S_LARGE || receiver->large.size;
     return entries.size <= REPLICA_MESSAGE_MAX
-           && (!large || receiver->large.size + entries.size <= large_max);
+           && (!large || receiver->large.size + receiver->locks.rest.size + entries.size <= value_max);
 }
 
 typedef enum { S_TAKEN, S_NOT_YET, S_NO_ROOM, S_BROKEN } s_applied_t;
 
-//  Loads the locks, then applies the queued changes.
+//  Loads a piece of the lock table. After the last one, it applies the queued changes.
 static s_applied_t
-s_apply_locks (storage_t *self, partition_t *part, bytes_t encoded, uint64_t now)
+s_apply_locks (storage_t *self, partition_t *part, bytes_t piece, bool is_last, uint64_t now)
 {
     receiver_t *receiver = part->follower.receiver;
-    locks_decode_result_t applied = locks_decode (&part->locks, encoded, now);
+    locks_decode_result_t applied = locks_decode_piece (&part->locks, &receiver->locks, piece, is_last, now);
     if (applied != LOCKS_DECODED)
         return applied == LOCKS_MALFORMED ? S_BROKEN : S_NO_ROOM;
+    if (!is_last)
+        return S_TAKEN;
     bytes_t late = buf_bytes (&receiver->late);
     while (late.size) {
         log_entry_t decoded;
@@ -522,7 +529,9 @@ replica_learn_lock (storage_t *self, partition_t *part, const lock_change_t *cha
                     uint64_t now)
 {
     receiver_t *receiver = part->follower.receiver;
-    if (!receiver || receiver->complete || receiver->has_locks || LEFT_OUT (lock_replay))
+    //  A new fence does not depend on earlier changes, so any number of them can bypass the queue.
+    bool sets_fence = change->kind == LOCK_FENCE && change->token;
+    if (!receiver || receiver->complete || receiver->has_locks || sets_fence || LEFT_OUT (lock_replay))
         return replica_lock_change (self, part, change, seq, now);
     buf_t *late = &receiver->late;
     if (late->size > S_LATE_MAX)
@@ -560,8 +569,7 @@ s_apply_large (storage_t *self, partition_t *part, uint64_t flags, bytes_t entri
     }
     if (flags & CHUNK_MORE)
         return S_TAKEN;
-    s_applied_t applied = flags & CHUNK_LOCKS     ? s_apply_locks (self, part, buf_bytes (large), now)
-                          : flags & CHUNK_HISTORY ? s_apply_history (self, part, buf_bytes (large), now)
+    s_applied_t applied = flags & CHUNK_HISTORY ? s_apply_history (self, part, buf_bytes (large), now)
                           : !snapshot_chunk_is_sound (buf_bytes (large))         ? S_BROKEN
                           : s_apply_entries (self, part, buf_bytes (large), now) ? S_TAKEN
                                                                                  : S_NO_ROOM;
@@ -577,12 +585,14 @@ s_apply_sound (storage_t *self, partition_t *part, uint64_t flags, bytes_t entri
 {
     if (flags & CHUNK_SESSIONS)
         return dedup_merge (&part->sessions, entries) ? S_TAKEN : S_NO_ROOM;
+    if (flags & CHUNK_LOCKS)
+        return s_apply_locks (self, part, entries, !(flags & CHUNK_MORE), now);
     if (flags & S_LARGE || part->follower.receiver->large.size)
         return s_apply_large (self, part, flags, entries, now);
     return s_apply_entries (self, part, entries, now) ? S_TAKEN : S_NO_ROOM;
 }
 
-//  Only entries count toward the limit. In an incremental resync they mostly replace ones that are here
+//  Only entries need room (ADR 87). In an incremental resync they mostly replace ones that are here
 //  already, so a member that was over its limit before a restart still gets its replicas back.
 static bool
 s_needs_room (const storage_t *self, const partition_t *part, uint64_t flags, bytes_t entries)

@@ -424,6 +424,9 @@ replica_lock_expire (storage_t *self, partition_t *part, lock_t *lock, uint64_t 
 //  Frees all held locks of a map; waiters are served next. False: not possible now, some are left.
 bool
 replica_lock_free_map (storage_t *self, partition_t *part, bytes_t map, uint64_t now);
+//  True if an entry has the name of this lock or fence.
+bool
+replica_lock_has_entry (storage_t *self, const partition_t *part, bytes_t name, bytes_t key);
 //  The partition's next fencing token; 0 if tokens are exhausted.
 uint64_t
 replica_lock_token (const storage_t *self, const partition_t *part, uint64_t now);

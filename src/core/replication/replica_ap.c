@@ -22,9 +22,11 @@ s_send (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message)
 }
 
 static bool
-s_room (void *arg, uint64_t entries, uint64_t bytes, uint64_t now)
+s_room (void *arg, uint64_t entries, uint64_t bytes, bool is_merge, uint64_t now)
 {
-    return storage_make_room_of_node (arg, (room_t) { entries, bytes }, now) == NULL;
+    room_t room = { entries, bytes };
+    return !(is_merge ? storage_make_room_for_merge (arg, room, now)
+                      : storage_make_room_of_node (arg, room, now));
 }
 
 static buf_t *

@@ -6,8 +6,9 @@
 #include "replica.h"
 #include "storage/min_sync.h"
 
-#define S_AGAIN 20      // Milliseconds until a retry, if nothing can be changed now
-#define S_PER_TURN 1024 // Expirations per partition and turn, so that others are not delayed
+#define S_AGAIN 20              // Milliseconds until a retry, if nothing can be changed now
+#define S_AFTER_MIGRATION 60000 // The same for the removal of a floor during a migration
+#define S_PER_TURN 1024         // Expirations per partition and turn, so that others are not delayed
 
 //  ------------------------------------------------------------------------------------------------
 //  Replies
@@ -160,7 +161,7 @@ storage_detach_waiters (storage_t *self, storage_connected_fn *is_connected, voi
         s_sweep_t sweep = { self, &self->partitions[local], is_connected, arg, now };
         if (!sweep.part->locks.waiters)
             continue;
-        locks_visit (&sweep.part->locks, s_detach_disconnected, &sweep);
+        locks_visit_contended (&sweep.part->locks, s_detach_disconnected, &sweep);
         replica_lock_wake (self, sweep.part);
     }
 }
@@ -170,7 +171,7 @@ replica_lock_abandon (storage_t *self, partition_t *part)
 {
     s_abandon_t abandon = { self, part };
     if (part->locks.waiters)
-        locks_visit (&part->locks, s_abandon, &abandon);
+        locks_visit_contended (&part->locks, s_abandon, &abandon);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -323,20 +324,23 @@ replica_lock_serve (storage_t *self, partition_t *part, lock_t *lock, uint64_t n
     return true;
 }
 
-static bool
-s_has_entry (storage_t *self, const partition_t *part, const lock_t *lock)
+bool
+replica_lock_has_entry (storage_t *self, const partition_t *part, bytes_t name, bytes_t key)
 {
-    map_t *map = map_find (self, lock_map (lock));
+    map_t *map = map_find (self, name);
     store_t *store = map ? map_store (map, (uint32_t) (part - self->partitions)) : NULL;
-    return store && store_find (store, hash_key (&self->secret, lock_key (lock)), lock_key (lock)).entry;
+    return store && store_find (store, hash_key (&self->secret, key), key).entry;
 }
 
 void
 replica_lock_keep_token (storage_t *self, partition_t *part, const lock_t *lock, uint64_t now)
 {
-    //  Floors that no request has asked for must leave room for locks
-    bool room = part->locks.names.count < LOCKS_MAX / 2 && part->locks.bytes < LOCKS_BYTES_MAX / 2;
-    if (lock->fence >= lock->token || !(lock->fence || (room && s_has_entry (self, part, lock))))
+    //  Where the table has a fixed size, floors that no request has asked for must leave room for locks
+    bool room = storage_level (self) >= FEATURE_MANY_FENCES
+                || (part->locks.names.count < LOCKS_LEVEL_4_NAMES / 2
+                    && part->locks.bytes < LOCKS_LEVEL_4_BYTES / 2);
+    if (lock->fence >= lock->token
+        || !(lock->fence || (room && replica_lock_has_entry (self, part, lock_map (lock), lock_key (lock)))))
         return;
     lock_change_t change = {
         .kind = LOCK_FENCE, .map = lock_map (lock), .key = lock_key (lock), .token = lock->token
@@ -393,10 +397,14 @@ replica_lock_free_map (storage_t *self, partition_t *part, bytes_t map, uint64_t
 static bool
 s_end_floor (storage_t *self, partition_t *part, lock_t *lock, uint64_t now)
 {
-    bool there = s_has_entry (self, part, lock);
+    bool there = replica_lock_has_entry (self, part, lock_map (lock), lock_key (lock));
     if (there || !lock->fence_idle) {
         lock->fence_idle = !there;
         locks_postpone (&part->locks, &lock->floor, now + LOCK_FLOOR);
+        return true;
+    }
+    if (part->primary.sender) { // A learner would have to queue the removal, and its queue is bounded
+        locks_postpone (&part->locks, &lock->floor, now + S_AFTER_MIGRATION);
         return true;
     }
     lock_change_t change = { .kind = LOCK_FENCE, .map = lock_map (lock), .key = lock_key (lock) };

@@ -130,8 +130,9 @@ s_add_maps (s_walk_t *walk, storage_t *storage, uint32_t local, uint64_t low)
 
 //  The end of a lease is left out, because a restart renews it on one replica only.
 static void
-s_add_lock (s_walk_t *walk, const lock_t *lock)
+s_add_lock (void *arg, lock_t *lock)
 {
+    s_walk_t *walk = arg;
     uint64_t sum = hash_mix (hash_key (walk->secret, lock_map (lock)))
                    + hash_key (walk->secret, lock_key (lock));
     sum = hash_mix (hash_mix (sum + lock->token) + lock->fence);
@@ -141,19 +142,6 @@ s_add_lock (s_walk_t *walk, const lock_t *lock)
     walk->digest->sum += sum;
     walk->digest->items++;
     walk->lock = lock;
-}
-
-//  The lock table is indexed by the lowest bits of a hash, so a slice selects those in reverse order.
-static void
-s_add_locks (s_walk_t *walk, const hash_table_t *table, slice_t slice)
-{
-    uint64_t stride = UINT64_C (1) << slice.bits, ending = 0;
-    for (unsigned bit = 0; bit < slice.bits; bit++)
-        ending = ending << 1 | (slice.index >> bit & 1);
-    for (uint64_t at = ending & (table->room - 1); at < table->room; at += stride)
-        for (const hash_link_t *link = table->buckets[at]; link; link = link->next)
-            if ((link->hash & (stride - 1)) == ending)
-                s_add_lock (walk, (const lock_t *) link);
 }
 
 static void
@@ -204,7 +192,7 @@ slice_digest_read (slice_digest_t *self, storage_t *storage, const partition_t *
     if (!s_add_maps (&walk, storage, local, slice_low (slice)))
         return false;
     if (!LEFT_OUT (verify_locks))
-        s_add_locks (&walk, &part->locks.names, slice);
+        locks_visit_range (&part->locks, slice_low (slice), walk.high, s_add_lock, &walk);
     if (storage->cluster.ap)
         self->ap = ap_digest_range (storage->cluster.ap, local, slice_low (slice), walk.high);
     if (self->items == 1 && walk.lock)

@@ -9,6 +9,7 @@
 #include "storage/map.h"
 
 #define S_PIECE_BUCKETS 4096 // Buckets scanned for one piece, if few entries qualify
+#define S_LOCK_PIECES 2      // Pieces of the lock table that are encoded at a time
 #define S_HISTORY_PIECES 2   // Pieces of history that are encoded at a time
 
 void
@@ -22,6 +23,7 @@ snapshot_reader_end (snapshot_reader_t *self)
 {
     buf_clear (&self->large);
     buf_clear (&self->items);
+    lock_reader_close (&self->locks);
     range_sums_end (&self->ranges);
 }
 
@@ -327,9 +329,10 @@ s_read_large (snapshot_reader_t *self, buf_t *out, snapshot_reader_piece_t *piec
 {
     size_t left = self->large.size - self->large_at;
     size_t size = left < self->most ? left : self->most;
+    bool continues = size < left || lock_reader_is_open (&self->locks);
     *piece = (snapshot_reader_piece_t) {
         .kind = SNAPSHOT_READER_LARGE,
-        .flags = (size < left ? CHUNK_MORE : 0) | (self->stage == SNAPSHOT_READER_AT_LOCKS ? CHUNK_LOCKS : 0)
+        .flags = (continues ? CHUNK_MORE : 0) | (self->stage == SNAPSHOT_READER_AT_LOCKS ? CHUNK_LOCKS : 0)
                  | (self->stage == SNAPSHOT_READER_AT_HISTORY ? CHUNK_HISTORY : 0),
         .begin = self->large_at,
         .end = self->large_at + size
@@ -338,7 +341,7 @@ s_read_large (snapshot_reader_t *self, buf_t *out, snapshot_reader_piece_t *piec
     if (out->failed)
         return;
     self->large_at = piece->end;
-    if (self->stage == SNAPSHOT_READER_AT_LOCKS && size == left)
+    if (self->stage == SNAPSHOT_READER_AT_LOCKS && !continues)
         self->stage = SNAPSHOT_READER_AT_HISTORY;
 }
 
@@ -349,17 +352,20 @@ s_applied (const partition_t *part)
     return part->role == ROLE_PRIMARY ? part->sequence : part->commit;
 }
 
-//  Encodes all locks at once: there are few, and each must be sent with its waiters. They use the buffer for
-//  large entries, and wait until it is free.
+//  Locks cannot be read a second time, so they stay in the buffer for large entries until they have arrived.
 static void
-s_load_locks (snapshot_reader_t *self, const partition_t *part, unsigned level, uint64_t now)
+s_load_locks (snapshot_reader_t *self, partition_t *part, unsigned level, uint64_t now)
 {
-    const locks_t none = { .names = { .room = 0 } };
-    if (self->large.size == 0)
-        locks_encode (LEFT_OUT (locks_move) ? &none : &part->locks, s_applied (part), level, now,
-                      &self->large);
-    else if (self->large_at == self->large.size)
-        self->large_waits = true;
+    if (self->large.size)
+        self->large_waits = self->large_at == self->large.size;
+    else if (LEFT_OUT (locks_move))
+        locks_encode (&(locks_t) { .held = 0 }, s_applied (part), level, now, &self->large);
+    else if (lock_reader_is_open (&self->locks)
+             || lock_reader_open (&self->locks, &part->locks, s_applied (part), level, now))
+        lock_reader_read (&self->locks, S_LOCK_PIECES * self->most, &self->large);
+    else
+        self->large.failed = true;
+    self->tired = self->large.size == 0 && !self->large.failed;
 }
 
 //  The history is sent through the same buffer, because one change may be larger than a piece.

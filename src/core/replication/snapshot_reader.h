@@ -6,6 +6,7 @@
 #ifndef SNAPSHOT_READER_H_INCLUDED
 #define SNAPSHOT_READER_H_INCLUDED
 
+#include "lock/lock_reader.h"
 #include "watch/history_chunk.h"
 #include "range_sums.h"
 
@@ -40,9 +41,10 @@ typedef struct snapshot_reader {
     uint64_t upto;                 // The log's last entry at the latest read
     size_t most;                   // Maximum size of a piece
     snapshot_reader_place_t place; // Start of the next piece
+    lock_reader_t locks;
     history_chunk_place_t history;
     uint64_t sessions_at;
-    buf_t large; // An entry too large for one piece, the locks or some history; and the bytes already sent
+    buf_t large; // An entry too large for one piece, some locks or some history; and the bytes already sent
     size_t large_at;
     bool large_waits; // The next entry is large too: wait until the learner has this one
     bool tired;       // It scanned many buckets without finding entries to send; continues later

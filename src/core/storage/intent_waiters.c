@@ -7,8 +7,6 @@
 #include "intents.h"
 #include "replication/replica.h"
 
-#define S_BYTES_MAX (64U << 20)
-
 void
 intent_waiters_remove (intent_waiters_t *self, intent_waiter_t *waiter)
 {
@@ -61,7 +59,7 @@ s_park (op_context_t *call)
     const request_batch_t *batch = call->batch;
     bytes_t record = call->request->raw;
     if (!s_stands_alone (call) || lock_waiters_full (&self->envelopes)
-        || self->bytes + record.size > S_BYTES_MAX || !s_make_queues (call->storage))
+        || self->bytes + record.size > WAITER_BYTES_MAX || !s_make_queues (call->storage))
         return false;
     intent_waiter_t *waiter = mem_alloc (sizeof *waiter + record.size);
     if (!waiter)

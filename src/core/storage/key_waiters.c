@@ -7,7 +7,6 @@
 #include "op_context.h"
 #include "job_schedule.h"
 
-#define S_BYTES_MAX (64u << 20)
 //  A woken waiter may have gone away. The next one therefore looks after this long whether an element is
 //  left.
 #define S_RECHECK_MS 10
@@ -130,7 +129,7 @@ s_park (op_context_t *call, uint64_t wait, uint64_t due)
     const request_batch_t *batch = call->batch;
     bytes_t map = call->request->map, key = call->request->key;
     bool has_version = call->options.given & OPT_ifversion;
-    if (lock_waiters_full (&self->envelopes) || self->bytes > S_BYTES_MAX
+    if (lock_waiters_full (&self->envelopes) || self->bytes > WAITER_BYTES_MAX
         || !timer_heap_reserve (&self->timers, self->timers.count + 1))
         return false;
     s_waiter_t *waiter = mem_alloc_zero (1, s_size (map, key));

@@ -364,6 +364,17 @@ s_restore_entries (op_context_t *call, bytes_t chunk)
     }
 }
 
+//  A restore into fewer partitions could build a table that release 0.4 cannot load. Only the lock that
+//  carries the last token is exempt, because it is gone after a millisecond.
+static bool
+s_overfills_locks (const op_context_t *call, const lock_change_t *change)
+{
+    const locks_t *locks = &call->partition->locks;
+    return storage_level (call->storage) < FEATURE_MANY_FENCES && change->left != 1
+           && (locks->names.count >= LOCKS_LEVEL_4_NAMES || locks->bytes >= LOCKS_LEVEL_4_BYTES)
+           && !locks_find (locks, change->map, change->key);
+}
+
 //  With px the lock is held, else the token is the smallest that a write may carry.
 static void
 s_restore_lock (op_context_t *call)
@@ -376,6 +387,9 @@ s_restore_lock (op_context_t *call)
                                    .left = options->given & OPT_px ? options->time : 0 };
     if (change.left > LOCK_LEASE_MAX || ((options->given & OPT_px) && change.left == 0))
         call_malformed (call, "a lease must be between 1 and 3,600,000 ms");
+    else if (s_overfills_locks (call, &change))
+        call_refuse (call, ZGRID_TOOBIG,
+                     "too many locks and fenced keys for one partition; run `zgrid upgrade finish`");
     else if (call_change_lock (call, &change))
         call_answer (call, ZGRID_OK, value_nil (), 0);
 }

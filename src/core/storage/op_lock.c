@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "replication/replica.h"
 #include "op_context.h"
+#include "storage_limits.h"
 
 static void
 s_too_big (op_context_t *call, const char *why)
@@ -112,6 +113,23 @@ s_find (op_context_t *call, lock_t **lock)
     return done || s_busy (call, "the partition's replicas are lagging");
 }
 
+//  Checks that the lock table may take another name. Returns false after replying.
+static bool
+s_admit_name (op_context_t *call, metadata_kind_t kind, bytes_t map, bytes_t key)
+{
+    storage_t *self = call->storage;
+    const locks_t *locks = &call->partition->locks;
+    if (storage_level (self) < FEATURE_MANY_FENCES
+        && (locks->names.count >= LOCKS_LEVEL_4_NAMES || locks->bytes >= LOCKS_LEVEL_4_BYTES))
+        return s_busy (call, "the partition has too many locks and fenced keys; run `zgrid upgrade finish`");
+    if (metadata_admit_name (self, limits_bytes_left (self), kind, lock_bytes (map, key), call->moment.now))
+        return true;
+    storage_alarm_full (self, lock_bytes (map, key), call->moment.now);
+    self->stats.nomem++;
+    return call_refuse (call, ZGRID_NOMEM,
+                        "reached memory.limit or memory.process, which include locks and fences");
+}
+
 //  A change made by the record.
 static bool
 s_change (op_context_t *call, lock_change_t *change)
@@ -179,8 +197,10 @@ static void
 s_queue (op_context_t *call, lock_t *lock, uint64_t lease, uint64_t wait)
 {
     locks_t *locks = &call->partition->locks;
-    if (lock->waiters >= LOCK_WAITERS_MAX || locks->waiters >= LOCKS_WAITERS_MAX
-        || locks->bytes >= LOCKS_BYTES_MAX) {
+    alarms_check_limit (&call->storage->alarms, lock->waiters, LOCK_WAITERS_MAX,
+                        "requests waiting for one lock; spread the work over several locks",
+                        call->moment.now);
+    if (lock->waiters >= LOCK_WAITERS_MAX || locks->waiters >= LOCKS_WAITERS_MAX) {
         s_busy (call, "too many requests are waiting for locks in this partition");
         return;
     }
@@ -238,7 +258,6 @@ s_detach (op_context_t *call)
 void
 op_lock (op_context_t *call)
 {
-    locks_t *locks = &call->partition->locks;
     lock_t *lock;
     uint64_t lease, wait;
     if (call->options.given & OPT_detach) {
@@ -247,9 +266,9 @@ op_lock (op_context_t *call)
     }
     if (!s_lease (call, &lease) || !s_wait (call, &wait) || s_again (call) || !s_find (call, &lock))
         return;
-    if (!lock && (locks->names.count >= LOCKS_MAX || locks->bytes >= LOCKS_BYTES_MAX))
-        s_busy (call, "the partition has too many locks");
-    else if (!lock || (!lock->token && !lock->waiters))
+    if (!lock && !s_admit_name (call, METADATA_LOCK, call->request->map, call->request->key))
+        return;
+    if (!lock || (!lock->token && !lock->waiters))
         s_grant (call, lease);
     else if (wait == 0) {
         call->storage->stats.lock_refused++;
@@ -335,8 +354,10 @@ call_fence_key (op_context_t *call, bytes_t map, bytes_t key)
     partition_t *part = call->partition;
     locks_t *locks = &part->locks;
     uint64_t fence = call->options.fence;
-    const lock_t *lock = locks_find (locks, map, key);
+    lock_t *lock = locks_find (locks, map, key);
     uint64_t floor = lock ? lock->fence : 0;
+    if (lock && fence == floor) // The entry may come and go between two checks of the floor
+        lock->fence_idle = false;
     //  The reply must wait until the state that it depends on is committed
     if (lock && lock->fence_seq > call->saw)
         call->saw = lock->fence_seq;
@@ -349,8 +370,13 @@ call_fence_key (op_context_t *call, bytes_t map, bytes_t key)
         call->storage->stats.lock_fenced++;
         return call_refuse (call, ZGRID_FENCED, NULL);
     }
-    if (!lock && (locks->names.count >= LOCKS_MAX || locks->bytes >= LOCKS_BYTES_MAX))
-        return s_busy (call, "the partition has too many locks");
+    if (!lock
+        && !s_admit_name (call,
+                          replica_lock_has_entry (call->storage, part, map, key)
+                              ? METADATA_FENCE_OF_ENTRY
+                              : METADATA_FENCE_OF_MISSING_KEY,
+                          map, key))
+        return false;
     //  An own log entry: a fence that was seen stays, even if the write fails
     lock_change_t change = { .kind = LOCK_FENCE, .map = map, .key = key, .token = fence };
     if (!replica_lock_log (call->storage, part, &change, call->moment.now))

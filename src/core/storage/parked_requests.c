@@ -77,7 +77,7 @@ parked_requests_check (storage_t *storage, permission_fn *may, void *arg, uint64
         check.part = &storage->partitions[local];
         if (!check.part->locks.waiters)
             continue;
-        locks_visit (&check.part->locks, s_check_lock, &check);
+        locks_visit_contended (&check.part->locks, s_check_lock, &check);
         replica_lock_wake (storage, check.part);
     }
     s_check_polls (&check);

@@ -104,6 +104,7 @@ storage_new (const storage_config_t *config, epochs_t *epochs)
         part->id = local * config->actors + config->index;
         part->role = ROLE_PRIMARY; // Until it joins a cluster
         part->state = (replica_condition_t) { REPLICA_NORMAL, REPLICA_VERIFIED };
+        part->locks.lazy = &self->pool.lazy;
         part->locks.secret = &self->secret;
         part->sessions.lazy = &self->pool.lazy;
         part->shared = &self->words[local];

@@ -43,6 +43,7 @@ storage_turn (storage_t *self, uint64_t now)
     limits_report_intents (self, now);
     reclaim_turn (self->pool.reclaim);
     storage_follow (self);
+    metadata_follow (self, now);
 }
 
 //  Returns the store at the cursor, or NULL at the end of a round or when *steps is used up.
@@ -253,6 +254,7 @@ s_tidy (storage_t *self, uint64_t now)
     if (self->limits_due)
         limits_refresh (self);
     storage_review_alarms (self);
+    table_limits_review (self, now);
     queue_mark_review_alarm (self);
     queue_report_tick (self, now);
     archive_tick (self, now);
@@ -272,6 +274,8 @@ s_tidy (storage_t *self, uint64_t now)
     if (sweeping || self->moving || compacting || releasing || retrying
         || reclaim_waiting (self->pool.reclaim))
         return S_TICK_MS;
+    if (self->metadata.published || self->table_limits.is_near)
+        return S_ROUND_MS / 4;
     //  Even an empty actor has to review its alarms, because another one may free the memory that they share.
     if (self->pool.entries || self->pool.index_bytes || alarms_any_stands (&self->alarms))
         return S_ROUND_MS / 4;

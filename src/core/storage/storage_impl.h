@@ -15,8 +15,10 @@
 #include "past_versions.h"
 #include "eviction.h"
 #include "footprint.h"
+#include "metadata_memory.h"
 #include "key_waiters.h"
 #include "map_review.h"
+#include "table_limits.h"
 #include "tickets.h"
 #include "missing_keys.h"
 #include "scan_filter.h"
@@ -67,6 +69,7 @@ struct storage {
     uint8_t fit;              // This member's member_fit_t; FIT_ENOUGH where no verdict will come
     bool cannot_evict;        // A limit of the node needed an eviction, and none was possible here
     footprint_t footprint;
+    metadata_memory_t metadata;
     //  For local readers
     _Atomic uint32_t clock;      // The stamp for an access,
     _Atomic uint64_t clock_tick; // and the boot clock at that time, in its ticks
@@ -75,6 +78,7 @@ struct storage {
     const lease_t *lease;        // NULL: there is no view, so no other member can be the owner
     replication_t cluster;
     alarms_t alarms;
+    table_limits_t table_limits;
     uint64_t alarm_bytes;     // Size of the last write that memory.limit refused
     uint64_t alarm_map_bytes; // And of the last one that a map's limit refused
     //  Feed of committed changes

@@ -543,8 +543,9 @@ s_raise (storage_t *self, finding_kind_t kind, const portion_t *portion, uint64_
 {
     budget_t *budget = portion->budget;
     uint64_t limit = budget ? atomic_load (&budget->limit) : portion->share;
-    alarms_raise (&self->alarms, kind, budget ? limit - (uint64_t) atomic_load (&budget->left) : used, limit,
-                  map, now);
+    used = budget ? limit - (uint64_t) atomic_load (&budget->left) : used;
+    alarms_raise (&self->alarms, kind, used + (kind == FINDING_MEMORY ? metadata_node_bytes (self) : 0),
+                  limit, map, now);
 }
 
 static const char *
@@ -589,9 +590,8 @@ s_evicts (const storage_t *self)
     return evicts;
 }
 
-//  Records that a limit of the node has refused this many bytes.
-static void
-s_alarm_full (storage_t *self, uint64_t bytes, uint64_t now)
+void
+storage_alarm_full (storage_t *self, uint64_t bytes, uint64_t now)
 {
     s_usage_t usage = s_usage (self, NULL);
     bool entries = self->entries.share && portion_room (&self->entries, usage.entries) == 0;
@@ -611,7 +611,19 @@ s_make_node_room (storage_t *self, const entry_t *keep, s_usage_t more, size_t l
     if ((!limit.entries->share && !limit.bytes->share)
         || s_make_room (self, &limit, keep, more, largest, now))
         return NULL;
-    s_alarm_full (self, more.bytes, now);
+    storage_alarm_full (self, more.bytes, now);
+    return S_NODE_FULL;
+}
+
+//  Unlike data from other members, a client's write must also leave room for the metadata.
+static const char *
+s_make_write_room (storage_t *self, const entry_t *keep, s_usage_t more, size_t largest, uint64_t now)
+{
+    const char *why = s_make_node_room (self, keep, more, largest, now);
+    if (why || !self->bytes.share || !metadata_node_bytes (self)
+        || metadata_admit_write (self, limits_bytes_left (self), more.bytes, now))
+        return why;
+    storage_alarm_full (self, more.bytes, now);
     return S_NODE_FULL;
 }
 
@@ -655,7 +667,9 @@ storage_review_alarms (storage_t *self)
     alarms_stand (&self->alarms, FINDING_COPY_REFUSED,
                   s_missing (self, self->bytes.share / S_COPY_ROOM) > footprint_node_evictable (self));
     alarms_stand (&self->alarms, FINDING_MEMORY,
-                  !evicts && s_is_full (&self->bytes, usage.bytes, self->alarm_bytes));
+                  !evicts
+                      && (s_is_full (&self->bytes, usage.bytes, self->alarm_bytes)
+                          || metadata_excess (self, limits_bytes_left (self), self->alarm_bytes)));
     alarms_stand (&self->alarms, FINDING_ENTRIES, !evicts && s_is_full (&self->entries, usage.entries, 1));
     alarms_stand (&self->alarms, FINDING_MAP_FULL, s_is_map_full (self));
     alarms_stand (&self->alarms, FINDING_MAPS, map_count (self) >= self->config.maps_max);
@@ -667,7 +681,7 @@ storage_make_room (storage_t *self, const map_t *map, const entry_t *keep, size_
     size_t present = keep ? slab_block_size (entry_size (keep)) : 0;
     s_usage_t more = { keep ? 0 : 1, needed > present ? needed - present : 0 };
     const char *why = s_make_map_room (self, map, keep, more, needed, now);
-    return why ? why : s_make_node_room (self, keep, more, needed, now);
+    return why ? why : s_make_write_room (self, keep, more, needed, now);
 }
 
 static bool
@@ -738,6 +752,12 @@ storage_make_room_of_map (storage_t *self, const map_t *map, room_t room, uint64
 const char *
 storage_make_room_of_node (storage_t *self, room_t room, uint64_t now)
 {
+    return s_make_write_room (self, NULL, (s_usage_t) { room.entries, room.bytes }, room.bytes, now);
+}
+
+const char *
+storage_make_room_for_merge (storage_t *self, room_t room, uint64_t now)
+{
     return s_make_node_room (self, NULL, (s_usage_t) { room.entries, room.bytes }, room.bytes, now);
 }
 
@@ -789,6 +809,25 @@ s_shrink (storage_t *self, const s_limit_t *limit, unsigned *budget, uint64_t no
     return left && *budget == 0;
 }
 
+//  Makes room for writes that found their memory taken by metadata. Returns true if there is more to do.
+static bool
+s_repay (storage_t *self, unsigned *budget, uint64_t now)
+{
+    uint64_t debt = metadata_take_debt (self, limits_bytes_left (self));
+    if (debt == 0)
+        return false;
+    bool left = true;
+    while (left && debt && *budget) {
+        uint64_t before = s_usage (self, NULL).bytes;
+        left = s_evict (self, NULL, NULL, now);
+        *budget -= left;
+        debt -= sooner (debt, before - sooner (before, s_usage (self, NULL).bytes));
+    }
+    metadata_defer_debt (self, debt, left);
+    storage_follow (self);
+    return left && debt;
+}
+
 bool
 storage_shrink (storage_t *self, uint64_t now)
 {
@@ -799,5 +838,5 @@ storage_shrink (storage_t *self, uint64_t now)
         limit = s_map_limit (self->evictors[at]);
         more = s_shrink (self, &limit, &budget, now) || more;
     }
-    return more;
+    return s_repay (self, &budget, now) || more;
 }

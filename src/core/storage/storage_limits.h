@@ -15,6 +15,9 @@ const char *
 storage_make_room_of_map (storage_t *self, const map_t *map, room_t room, uint64_t now);
 const char *
 storage_make_room_of_node (storage_t *self, room_t room, uint64_t now);
+//  The same for an AP record from another member or the disk, which need not leave room for metadata.
+const char *
+storage_make_room_for_merge (storage_t *self, room_t room, uint64_t now);
 //  True if this growth stays within the limits on entries, and exceeds those on bytes by a sixteenth at most.
 //  The map may be NULL.
 bool
@@ -28,6 +31,9 @@ storage_is_returning_to_limits (const storage_t *self, uint64_t now);
 //  Evicts nothing. Returns NULL, or the limit that this many new bytes would exceed even after eviction.
 const char *
 storage_check_evictable (storage_t *self, const map_t *map, uint64_t bytes, uint64_t now);
+//  Records that a limit of the node has refused this many bytes.
+void
+storage_alarm_full (storage_t *self, uint64_t bytes, uint64_t now);
 //  Records that there is no room for a partition's copy.
 void
 storage_alarm_copy (storage_t *self, uint64_t now);

@@ -79,6 +79,11 @@ storage_stats (storage_t *self)
         stats->lock_waiters += part->locks.waiters;
         stats->lock_floors += part->locks.floors;
     }
+    metadata_bytes_t metadata = metadata_measure (self);
+    stats->lock_bytes = metadata.locks;
+    stats->fence_bytes = metadata.fences;
+    stats->session_bytes = metadata.sessions;
+    stats->waiter_bytes = table_limits_waiter_bytes (self);
     //  Local readers count for the node; the first actor reports them
     stats->local_reads = self->epochs && self->config.index == 0 ? epochs_reads (self->epochs) : 0;
     return stats;

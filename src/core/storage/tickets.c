@@ -6,7 +6,6 @@
 #include "commit/intent.h"
 #include "op_context.h"
 
-#define S_BYTES_MAX (64U << 20)
 #define S_PATIENCE_MS 500 // How long a ticket lasts without a WAIT
 #define S_ORDER_MS 10     // How long a ticket with an element waits for those of other gateways before it
 #define S_DELAY_MS 1000   // How long a key that never runs empty can delay other requests
@@ -142,7 +141,7 @@ static wait_ticket_t *
 s_new_ticket (const op_context_t *call)
 {
     tickets_t *self = &call->storage->tickets;
-    if (self->bytes > S_BYTES_MAX || !hash_table_reserve (&self->tickets)
+    if (self->bytes > WAITER_BYTES_MAX || !hash_table_reserve (&self->tickets)
         || !timer_heap_reserve (&self->timers, self->timers.count + 1))
         return NULL;
     wait_ticket_t *ticket = mem_alloc (sizeof *ticket);

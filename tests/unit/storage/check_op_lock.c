@@ -216,6 +216,16 @@ TEST (a_floor_stays_as_long_as_its_entry_and_an_hour)
     ck_assert_uint_eq (s_do (OP_PUT, "a", "6", "fence=9").status, ZGRID_OK);
 }
 
+TEST (a_floor_stays_if_its_entry_came_and_went_between_two_checks)
+{
+    s_do (OP_GET, "a", NULL, "fence=10");
+    s_hours (1);
+    s_do (OP_PUT, "a", "5", "fence=10");
+    s_do (OP_DEL, "a", NULL, "");
+    s_hours (1);
+    ck_assert_uint_eq (s_do (OP_PUT, "a", "6", "fence=9").status, ZGRID_FENCED);
+}
+
 TEST (without_memory_nothing_has_changed)
 {
     s_do (OP_PUT, "long enough that buffers need not grow", "the same for the value of a request", "px=1000");
@@ -269,17 +279,17 @@ TEST (a_token_is_told_again_even_if_nothing_could_be_kept_of_it)
     ck_assert_uint_eq (rig_stats (&rig).locks, 30);
 }
 
-TEST (what_a_partition_may_hold_is_bounded)
+TEST (a_partition_holds_any_number_of_locks_and_expires_them_in_steps)
 {
     rig_t small;
     rig_open (&small, 1, 1);
-    for (unsigned at = 0; at < LOCKS_MAX; at++) {
+    for (unsigned at = 0; at < LOCKS_LEVEL_4_NAMES; at++) {
         char key[16];
         snprintf (key, sizeof key, "key%u", at);
         ck_assert_uint_eq (rig_do (&small, OP_TRYLOCK, key, NULL, "ex=1000").status, ZGRID_OK);
     }
-    ck_assert_uint_eq (rig_do (&small, OP_TRYLOCK, "more", NULL, "").status, ZGRID_BUSY);
-    ck_assert_uint_eq (rig_do (&small, OP_PUT, "more", "v", "fence=1").status, ZGRID_BUSY);
+    ck_assert_uint_eq (rig_do (&small, OP_TRYLOCK, "more", NULL, "").status, ZGRID_OK);
+    ck_assert_uint_eq (rig_do (&small, OP_PUT, "other", "v", "fence=1").status, ZGRID_OK);
     ck_assert_uint_eq (rig_do (&small, OP_PUT, "key1", "v", "fence=9007199254740992").status, ZGRID_OK);
     ck_assert_uint_eq (rig_do (&small, OP_TRYLOCK, "key1", NULL, "").status, ZGRID_LOCKED);
     //  All at once, a piece in each turn

@@ -197,7 +197,8 @@ s_clients (const info_gateway_t *gateway, buf_t *out)
 static void
 s_memories (const info_facts_t *facts, const info_gateway_t *gateway, buf_t *out)
 {
-    uint64_t used = facts->used_bytes + facts->index_bytes;
+    uint64_t used = facts->used_bytes + facts->index_bytes + facts->lock_bytes + facts->fence_bytes
+                    + facts->session_bytes;
     s_memory (out, "used_memory", used);
     s_memory (out, "used_memory_rss", facts->rss_bytes);
     s_memory (out, "used_memory_peak", facts->rss_max_bytes);

@@ -23,6 +23,7 @@ enum {
     FACT (pid) FACT (cores) FACT (uptime_ms) FACT (rss_bytes) FACT (rss_max_bytes)             \
     FACT (cpu_user_ms) FACT (cpu_system_ms) FACT (entries) FACT (data_bytes) FACT (used_bytes) \
     FACT (index_bytes) FACT (reserved_bytes) FACT (expiring) FACT (expired) FACT (idled)       \
+    FACT (lock_bytes) FACT (fence_bytes) FACT (session_bytes)                                  \
     FACT (evicted) FACT (get_hits) FACT (get_misses) FACT (records) FACT (files_max)
 
 typedef struct {

@@ -1,0 +1,65 @@
+//  metadata_memory: counts locks, fences and sessions toward memory.limit (replication 19).
+//
+//  They are never evicted. Entries make room for them, but only when a client's write adds data. Loading,
+//  replicating or upgrading therefore never evicts or rejects anything because of them (ADR 87).
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef METADATA_MEMORY_H_INCLUDED
+#define METADATA_MEMORY_H_INCLUDED
+
+#include <stdbool.h>
+#include <stdint.h>
+
+//  These sizes are per storage actor.
+#define METADATA_UNCOUNTED (256U << 10)   // A few sessions must not crowd the entries out of a small limit
+#define METADATA_LOCK_RESERVE (4U << 20)  // Locks up to this size are granted even if memory is full
+#define METADATA_FENCE_RESERVE (1U << 20) // The same for the fences of missing keys
+
+typedef struct {
+    uint64_t locks, fences, sessions;
+} metadata_bytes_t;
+
+typedef struct {
+    metadata_bytes_t bytes; // The last measurement, plus what was admitted since
+    uint64_t due_at;        // Of the next measurement
+    uint64_t published;     // This actor's part of the node's total
+    uint64_t debt;          // Bytes to evict for writes that were admitted without room
+} metadata_memory_t;
+
+struct storage;
+
+//  Adds up the tables of all replicas in this actor.
+metadata_bytes_t
+metadata_measure (const struct storage *storage);
+
+//  Keeps the node's total up to date. Call it once a turn.
+void
+metadata_follow (struct storage *storage, uint64_t now);
+
+//  The bytes that count toward the node's limit, from all actors.
+uint64_t
+metadata_node_bytes (const struct storage *storage);
+
+//  In the following functions, `left` is the result of limits_bytes_left.
+
+//  Returns by how much the node would exceed its limit with `more` bytes, or 0 if no metadata counts.
+uint64_t
+metadata_excess (const struct storage *storage, int64_t left, uint64_t more);
+
+//  Returns true if a write may add this many bytes, because they fit or eviction will make room for them.
+bool
+metadata_admit_write (struct storage *storage, int64_t left, uint64_t bytes, uint64_t now);
+
+//  The same for a new name in a lock table. Neither function evicts, so pointers to entries stay valid.
+typedef enum { METADATA_LOCK, METADATA_FENCE_OF_ENTRY, METADATA_FENCE_OF_MISSING_KEY } metadata_kind_t;
+bool
+metadata_admit_name (struct storage *storage, int64_t left, metadata_kind_t kind, uint64_t bytes,
+                     uint64_t now);
+
+//  Returns the bytes that this actor should evict now. Pass what remains of them to metadata_defer_debt,
+//  which leaves it to the other actors if this one has nothing to evict.
+uint64_t
+metadata_take_debt (struct storage *storage, int64_t left);
+void
+metadata_defer_debt (struct storage *storage, uint64_t bytes, bool can_evict);
+
+#endif

@@ -1,0 +1,26 @@
+//  table_limits: warns before one of a storage actor's bounded tables of waiting requests or locks is full.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef TABLE_LIMITS_H_INCLUDED
+#define TABLE_LIMITS_H_INCLUDED
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define WAITER_BYTES_MAX (64U << 20) // For each of key_waiters.h, tickets.h and intent_waiters.h
+
+typedef struct {
+    uint64_t due_at;
+    bool is_near; // A table is more than half full, so the reviews must continue even if the actor is idle
+} table_limits_t;
+
+struct storage;
+
+//  Raises FINDING_NEAR_LIMIT for each table that is nearly full. Call it once a tick.
+void
+table_limits_review (struct storage *storage, uint64_t now);
+
+//  The memory of all waiting requests, except for the replicated queues of locks.
+uint64_t
+table_limits_waiter_bytes (const struct storage *storage);
+
+#endif

@@ -1,0 +1,88 @@
+#!/usr/bin/python3 -B
+"""check_full_upgrade: release 0.4 did not count fences toward memory.limit. A node or cluster that it has filled keeps every
+entry through the upgrade, later restarts and migrations.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import json
+import tempfile
+
+from releases import build
+from deployment import NAMES, Deployment
+from cluster import BUILD, check, main, say, wait, zgp
+
+OLD = build("0.4")
+LIMIT = 4 << 20
+BATCH = 200
+
+
+def stats(node):
+    return wait("statistics", lambda: node.ask(10, "STATS"), 60).value
+
+
+def key(number):
+    """With one hash tag, the lock table is larger than a chunk, and rebalancing cannot overfill a member."""
+    return b"{tag}%d" % number
+
+
+def fill(cluster):
+    count = 0
+    with cluster.peer() as peer:
+        while max(one["used_bytes"] + one["index_bytes"] for one in map(stats, cluster.living)) < 0.93 * LIMIT:
+            requests = [("PUT", "m", key(count + at), b"v" * 200, {"fence": 5}) for at in range(BATCH)]
+            wait("the keys are stored", lambda: all(reply.status == zgp.OK for reply in peer.batch(requests)), 60)
+            count += BATCH
+    return count
+
+
+def verify(cluster, count, when):
+    def is_complete():
+        members = [stats(node) for node in cluster.living]
+        check(not any(one["evicted"] or one["nomem"] for one in members), "data was evicted or refused " + when)
+        return all(sum(one[name] for one in members) == count * min(2, cluster.size) for name in ("entries", "lock_floors"))
+    with cluster.peer() as peer:
+        requests = [("PUT", "m", key(number), b"stale", {"fence": 4}) for number in range(0, count, 50)]
+        wait("stale tokens are refused " + when, lambda: all(reply.status == zgp.FENCED for reply in peer.batch(requests)), 60)
+    wait("every replica is complete " + when, is_complete, 60)
+    say("complete " + when)
+
+
+def move_primary(cluster):
+    """Copies the partition to the member that has no replica of it."""
+    row = json.loads(cluster.tool(BUILD, "--json", "owner", "{tag}"))
+    target, = set(NAMES) - set(row["copies"])
+    cluster.tool(BUILD, "move", str(row["partition"]), row["copies"][0], target)
+
+
+def upgrade(scratch, names, policy):
+    settings = {"memory.limit": LIMIT, "memory.policy": policy, "storage.log_bytes": "1MiB", "cluster.move_rate": "0"}
+    with Deployment(OLD, scratch, names, settings) as cluster:
+        cluster.launch(OLD, *names)
+        count = fill(cluster)
+        for name in names:
+            cluster.relaunch(BUILD, name, crash=False)
+            for _ in range(2 if name != names[-1] else 0):  # Between the releases, in both directions
+                move_primary(cluster)
+            verify(cluster, count, "after upgrading " + name)
+        cluster.tool(BUILD, "upgrade", "finish")
+        check(max(one["used_bytes"] + one["fence_bytes"] for one in map(stats, cluster.living)) > 1.3 * LIMIT, "it is not full")
+        verify(cluster, count, "after upgrade finish")
+        cluster.crash_all()
+        cluster.launch(BUILD, *names)
+        if len(names) > 1:
+            move_primary(cluster)
+        verify(cluster, count, "after a restart")
+        with cluster.peer() as peer:
+            check(peer.ask("TRYLOCK", "m", b"{tag}leader").status == zgp.OK, "no lock is granted")
+            status = peer.ask("PUT", "m", key(count), b"v").status
+            check(status == (zgp.NOMEM if policy == "none" else zgp.OK), "a new key gets status %d" % status)
+
+
+def scenario():
+    with tempfile.TemporaryDirectory(prefix="zgrid-release-") as scratch:
+        upgrade(scratch, NAMES[:1], "none")
+        upgrade(scratch, NAMES[:1], "lru")
+        upgrade(scratch, NAMES, "lru")
+
+
+main("upgrade of full nodes", scenario, 400)
