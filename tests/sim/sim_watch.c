@@ -225,8 +225,10 @@ s_hasten_sweep (process_t *process)
         return;
     process->forward->watchers.sweep.due_at = 1;
     for (uint32_t actor = 0; actor < process->actors_count; actor++)
-        if (process->actors[actor].storage)
+        if (process->actors[actor].storage) {
             process->actors[actor].storage->histories.abandoned_ms = 1000;
+            process->actors[actor].storage->histories.sweep_above = 0;
+        }
 }
 
 //  Opens watches that nobody reads, and makes the routers sweep several times a second.

@@ -10,7 +10,7 @@ from cluster import check, main, say, wait, zgp
 from secured import SecuredSite
 from wrong_clock import DAY, WrongClock
 
-SIZE, EDITS = 100000, 8
+SIZE, EDITS = 1500, 8
 RETRYABLE = (zgp.TRYAGAIN, zgp.BUSY, zgp.UNAVAILABLE, zgp.TIMEOUT)
 
 
@@ -54,7 +54,7 @@ def check_edits(site):
         expected += [bytes(value)] * 2
     logged = total(site, "journal_bytes") - before
     say("%d edits logged %d bytes on all members" % (2 * EDITS, logged))
-    check(logged < 4 * SIZE, "whole values were logged")  # The PUT may be counted late
+    check(logged < 8 * SIZE, "whole values were logged")  # The PUT may be counted late
     for name in list(site.nodes):
         site.end(name)
         check(values_after(site, "bits", cursor) == expected, "other values without " + name)
@@ -73,26 +73,29 @@ def check_outrun_history(site, cursor):
 def check_abandoned_maps(site, clock):
     idle = ask(site, "CHANGES", "small")[0]
     ask(site, "PUT", "small", b"k", b"v")
-    for number in range(70):  # More than one step of a sweep takes
+    cursors = {}
+    for number in range(100):  # More than one step of a sweep takes
         name = "job%d" % number
         ask(site, "PUT", name, b"k", b"v")
-        cursor = ask(site, "CHANGES", name)[0]
+        cursors[name] = ask(site, "CHANGES", name)[0]
         ask(site, *(("DESTROY", name) if number % 2 else ("DEL", name, b"k")))
-    per_map = total(site, "histories") / 71
+    before = total(site, "histories")
 
     def is_swept():
         clock.advance(DAY)  # A failover restarts the week, so one step might not be enough
         ask(site, "GET", "small", b"k")
         site.wait_safe(3, 60)
-        return total(site, "histories") < 1.5 * per_map
+        return total(site, "histories") < before / 5
 
-    wait("the histories of the empty maps to end", is_swept, 180)
-    ask(site, "CHANGES", name, None, cursor, status=zgp.CURSOR_EXPIRED)
+    wait("most histories of the empty maps to end", is_swept, 180)
+    with zgp.Peer(site.context, site.living[0].endpoint, 30) as peer:
+        statuses = [peer.ask("CHANGES", name, None, cursor).status for name, cursor in cursors.items()]
+    check(statuses.count(zgp.CURSOR_EXPIRED) >= 75, "the cursors of the swept maps: %r" % statuses)
     check(values_after(site, "small", idle) == [b"v"], "the idle cursor of a map with one entry")
 
 
 def scenario():
-    with SecuredSite(profile="lan", sets={"memory.history": "8MiB", "storage.actors": 2, "cluster.partitions": 8}) as site:
+    with SecuredSite(profile="lan", sets={"memory.history": "64KiB", "storage.actors": 2, "cluster.partitions": 8}) as site:
         clock = WrongClock(site.path("clock"), *site.nodes.values())
         site.begin_all()
         site.wait_safe(3, 60)

@@ -198,7 +198,8 @@ void
 history_end_sweep (storage_t *self, const watch_poll_t *request, uint64_t now, buf_t *out)
 {
     if (request->sweep == WATCH_SWEEP_LIST) {
-        s_list_abandoned (self, request, now, out);
+        if (self->histories.count > self->histories.sweep_above)
+            s_list_abandoned (self, request, now, out);
         return;
     }
     bytes_t names = request->filter.key, map;

@@ -104,6 +104,7 @@ typedef struct {
     uint64_t ended;    // Histories that this storage actor has ended as their primary
     uint64_t review_at;    // When history_end_tick is due
     uint64_t abandoned_ms; // How long the history of an empty map outlives its last use
+    uint64_t sweep_above;  // With no more histories than this, even those of abandoned maps stay
     uint64_t serial;
     uint64_t time; // Of the last change that was appended
     hash_table_t maps;

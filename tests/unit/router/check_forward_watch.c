@@ -618,6 +618,7 @@ TEST (a_parked_poll_keeps_a_history_that_has_outrun_its_cursor)
 
 TEST (an_idle_cursor_of_a_small_map_stays_valid_for_a_year)
 {
+    s_config.history_bytes = 1000; // So little that the sweep looks for abandoned maps
     s_restart (0, false);
     s_open (NULL, 0);
     s_put ("k", "1");
@@ -629,8 +630,22 @@ TEST (an_idle_cursor_of_a_small_map_stays_valid_for_a_year)
     s_expect ("put k=1");
 }
 
-TEST_LOOP (the_history_of_an_empty_map_ends_a_week_after_its_last_use, 0, 2)
+TEST (with_default_settings_the_cursor_of_an_emptied_map_stays_valid_for_a_year)
 {
+    s_config.history_bytes = 0;
+    s_restart (0, false);
+    s_put ("k", "1");
+    s_open (NULL, 0);
+    rig_do (&s_rig, OP_DEL, "k", NULL, "");
+    for (int week = 0; week < 53; week++)
+        s_skip_time (HISTORY_ABANDONED_MS);
+    s_expect ("delete k");
+}
+
+TEST_LOOP (among_too_many_the_history_of_an_empty_map_ends_a_week_after_its_last_use, 0, 2)
+{
+    s_config.history_bytes = 1000;
+    s_restart (0, false);
     const uint64_t most_of_a_week = HISTORY_ABANDONED_MS / 7 * 6;
     s_put ("k", "1");
     s_open (NULL, 0);
