@@ -4,24 +4,25 @@ CLIENT_TESTS = tests/system/check_client_python.py tests/system/check_client_nod
     tests/system/check_client_java.py tests/system/check_client_go.py tests/system/check_client_caches.py \
     tests/system/check_client_installed.py tests/system/check_client_readmes.py \
     tests/system/check_client_features.py tests/system/check_client_sources.sh tests/system/check_client_outage.py \
-    tests/system/check_native_waits.py tests/system/check_exactly_once.py
+    tests/system/check_native_waits.py tests/system/check_exactly_once.py tests/system/check_client_close.py
 dist_check_SCRIPTS += $(CLIENT_TESTS)
 TESTS += $(CLIENT_TESTS)
 PYTHON_CLIENT = __init__.py _caches.py _core.py _grid.py _locks.py _near.py _network.py _plans.py _safety.py _search.py \
     _settings.py _sockets.py _streams.py _topics.py _url.py _wire.py aio.py cachelib.py codecs.py django.py errors.py \
     flask.py py.typed _async.py _blocking.py _elections.py _loading.py _renewal.py _runtime.py _tasks.py _threads.py \
     _transactions.py _watches.py _queues.py _async_collections.py _blocking_collections.py _commands.py _ordering.py \
-    _requests.py
+    _requests.py _sessions.py
 PYTHON_CLIENT_TESTS = cachelib cases django features frameworks history kill ordering server service settings
 EXTRA_DIST += clients/cases.json clients/packages.sh clients/python/README.md clients/python/pyproject.toml \
     clients/python/tests/bank.py clients/python/tests/worker.py clients/python/tests/counting_worker.py \
+    clients/python/tests/closer.py \
     $(PYTHON_CLIENT:%=clients/python/zgrid/%) $(PYTHON_CLIENT_TESTS:%=clients/python/tests/check_%.py)
 NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.js keyv.cjs keyv.d.cts keyv.d.ts keyv.js \
     package.json lib/codecs.js lib/core.js lib/dial.js lib/errors.js lib/grid.js lib/keyv.js lib/msgpack.js lib/near.js \
     lib/package.json lib/resolver.js lib/safety.js lib/search.js lib/settings.js lib/sockets.js lib/topics.js lib/url.js \
     lib/wire.js test/cases.js test/history.js test/keyv.test.js test/kill.js test/server.js test/settings.js \
     test/types.ts lib/calls.js lib/elections.js lib/loading.js lib/locks.js lib/renewal.js lib/timing.js \
-    lib/transactions.js lib/watch.js test/bank.js test/features.js lib/queues.js test/worker.js \
+    lib/transactions.js lib/watch.js test/bank.js test/features.js lib/queues.js test/worker.js lib/sessions.js test/closer.js \
     lib/collections.js lib/options.js lib/ordering.js lib/runs.js test/ordering.js test/service.js test/old-server.js test/quiet-watch.js
 EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
 JAVA_CLIENT = AsyncMap Call Callbacks Change Codec ConnectOptions Connection ConnectionState ElectionOptions Feed \
@@ -30,7 +31,7 @@ JAVA_CLIENT = AsyncMap Call Callbacks Change Codec ConnectOptions Connection Con
     PollingIterator QueueStats ReadTurn Release Renewal Request Resolver Runs Safety Scan Scored Sealed Search Session \
     Settings Sockets StateFeed Status Step Subscriber Subscription Take Transaction TransactionMap TransactionOptions \
     TransactionQueue Url Versioned Views Watch WatchBuilder Wire Workers ZgridException
-JAVA_CLIENT_TESTS = Bank CasesTest FeatureCases Features History KeyOrderTest Kill Server Service Worker
+JAVA_CLIENT_TESTS = Bank CasesTest Closer FeatureCases Features History KeyOrderTest Kill Server Service Worker
 EXTRA_DIST += clients/java/README.md clients/java/checkstyle.xml clients/java/pom.xml \
     $(JAVA_CLIENT:%=clients/java/src/main/java/zgrid/%.java) \
     $(JAVA_CLIENT_TESTS:%=clients/java/src/test/java/zgrid/%.java)
@@ -41,5 +42,5 @@ GO_CLIENT = README.md bank_test.go cases_test.go codec.go commit.go contracts_te
     socket_unix.go sockets.go state.go subscriber.go timeout_linux.go timeout_other.go topics.go transaction.go url.go \
     watch.go wire.go worker_test.go \
     collection.go collection_test.go hash.go jobs_test.go list.go loader_test.go order.go set.go shutdown.go \
-    order_test.go shutdown_test.go sorted_set.go watch_test.go quiet_watch_test.go
+    order_test.go shutdown_test.go sorted_set.go watch_test.go quiet_watch_test.go sessions.go closer_test.go
 EXTRA_DIST += $(GO_CLIENT:%=clients/go/%)

@@ -262,6 +262,7 @@ type machine struct {
 	session      string // LOCK waits, and would hold back the ack of the others,
 	lockSession  string // so that it has its own
 	era, lockEra int64
+	use, lockUse sessionUse
 	window       int
 	batch        int
 	windowBytes  int
@@ -476,6 +477,7 @@ func (m *machine) place(r *request) {
 			}
 			return
 		}
+		m.useOf(r).add(r.slot)
 	}
 	link := m.target(r)
 	if link == nil {

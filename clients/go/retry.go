@@ -434,6 +434,7 @@ func (m *machine) giveUp(r *request) {
 	}
 	if r.kind != read && (sent || r.doubt) {
 		status = StatusMaybe
+		m.useOf(r).written = nil // See endSessions
 	} else if r.refused == StatusUnavailable || r.refused == StatusBusy || r.refused == StatusTryAgain {
 		status = r.refused
 	} else if m.router == nil {

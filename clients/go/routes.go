@@ -20,6 +20,8 @@ type hello struct {
 	windowBytes int
 	batch       int
 	frame       int
+	partitions  int
+	bye         bool // The session can be ended with BYE
 	isolated    bool // The member has had no quorum for a while
 }
 
@@ -33,7 +35,8 @@ func helloOf(answer *request) *hello {
 	return &hello{cluster: textOf(value["cluster"]), epoch: uint64(numberOf(value["epoch"])),
 		era: numberOf(value["era"]), session: textOf(value["session"]), window: int(numberOf(window[0])),
 		windowBytes: int(numberOf(window[1])), batch: max(1, int(numberOf(value["batch"]))),
-		frame: int(numberOf(value["frame"])), isolated: numberOf(value["isolated"]) != 0}
+		frame: int(numberOf(value["frame"])), isolated: numberOf(value["isolated"]) != 0,
+		partitions: int(numberOf(value["partitions"])), bye: numberOf(value["bye"]) != 0}
 }
 
 // link is the one to an endpoint. nil: it cannot be reached from here.
@@ -97,12 +100,12 @@ func (m *machine) takeHello(hello *hello) {
 	m.batch = min(hello.batch, batchMost)
 	m.frameMax = hello.frame
 	if m.session == "" || hello.era > m.era {
-		m.session, m.era = hello.session, hello.era
+		m.session, m.era, m.use = hello.session, hello.era, newSessionUse(hello)
 		if m.lockSession == "" {
 			m.learnSoon()
 		}
 	} else if m.lockSession == "" || hello.era > m.lockEra {
-		m.lockSession, m.lockEra = hello.session, hello.era
+		m.lockSession, m.lockEra, m.lockUse = hello.session, hello.era, newSessionUse(hello)
 	} else {
 		return
 	}
@@ -216,6 +219,7 @@ func (m *machine) settle(router *link, hello *hello, anew bool) {
 func (m *machine) beginAnew(router *link) {
 	m.owners, m.epoch, m.older = nil, 0, 0
 	m.session, m.lockSession, m.era, m.lockEra = "", "", -1, -1
+	m.lockUse.written = nil
 	for _, r := range all(&m.open, &m.locks) {
 		if r.kind != read && (r.doubt || r.state == flying) {
 			m.finish(r, StatusMaybe, nil, 0, map[string]any{"error": "the cluster was restarted"})

@@ -4,6 +4,9 @@ package zgrid
 
 import "time"
 
+// linger limits the wait for the last message to leave. With TLS, another goroutine writes it.
+const linger = 250 * time.Millisecond
+
 // close lets open requests finish, releases the renewing locks, and returns when the connections are gone.
 func (s *sockets) close() {
 	s.closeOnce.Do(func() {
@@ -20,6 +23,9 @@ func (s *sockets) close() {
 		s.waitFor(max(time.Until(deadline), releaseGrace), func() bool {
 			return s.holders == 0 && m.open.first == nil && m.locks.first == nil
 		})
+		m.endSessions()
+		s.act()
+		s.waitFor(linger, func() bool { return m.router == nil || m.router.transport == nil || !m.router.transport.writing })
 		s.disconnect()
 	})
 	s.running.Wait()

@@ -408,5 +408,8 @@ func (s *sockets) sendUnsent(t *transport) {
 			}
 		}
 		t.writing = false
+		if s.closing {
+			tell(s.progress)
+		}
 	}()
 }

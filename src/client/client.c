@@ -255,6 +255,7 @@ zgrid_client_destroy (zgrid_client_t **self_p)
         future_abandon (self);
     if (self->renewer)
         self->stop_renewer (self->renewer);
+    session_end_all (self);
     client_set_state (self, ZGRID_STATE_CLOSED);
     //  Their records were freed with them; no item uses a connection now
     for (size_t at = 0; at < self->connection_count; at++)

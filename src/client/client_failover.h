@@ -7,7 +7,8 @@
 typedef struct {
     bytes_t session, cluster; // Empty: none
     bytes_t node, pubsub;     // The same; pubsub: endpoint for subscribers
-    uint64_t era, epoch;
+    uint64_t era, epoch, partitions;
+    uint64_t bye;      // 1 if the session can be ended with BYE
     uint64_t isolated; // 1 if the member has had no quorum for a while
 } hello_t;
 

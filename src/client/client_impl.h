@@ -260,6 +260,12 @@ typedef struct {
     bool apart; // For LOCK
 } client_session_t;
 
+//  Where a session has written, so that a closing client can end it there.
+typedef struct {
+    uint32_t partitions; // Their number in the cluster, or 0 if the session must be left to expire
+    uint8_t slots[SLOT_COUNT / 8];
+} session_use_t;
+
 typedef struct {
     client_request_t **slots; // By id modulo size
     size_t size;              // Power of two
@@ -403,6 +409,7 @@ struct zgrid_client {
     char cause[160];      // and its text
     char error[320];
     runs_t runs;
+    session_use_t session_uses[2]; // For `guard` and `guard_apart`
 };
 
 //  Reports a change of the connection state.

@@ -92,11 +92,16 @@ void
     learn_from (zgrid_client_t *client, connection_t *other);
 
 //  ------------------------------------------------------------------------------------------------
-//  session.c
+//  session.c, session_end.c
 
 //  Stores a session, if it is valid, and newer than the present one or that has expired.
 void
-    session_accept (zgrid_client_t *client, bytes_t session, uint64_t era);
+    session_accept (zgrid_client_t *client, const hello_t *hello);
+
+//  Tells the router that the current sessions have ended. It never connects or waits, because a session
+//  expires anyway if the message is lost.
+void
+    session_end_all (zgrid_client_t *client);
 
 //  Finds a session by number; NULL: none, or forgotten.
 static inline const client_session_t *

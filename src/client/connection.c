@@ -285,6 +285,7 @@ s_pack (connection_t *self, zgrid_client_t *client, const s_plan_t *plan, const 
         if (item->guarded) {
             item->guard = plan->guard;
             item->apart = guard && guard->apart;
+            client->session_uses[item->apart].slots[item->slot / 8] |= (uint8_t) (1u << item->slot % 8);
         }
         at = runs_send (client, item, at, request_copy (at, item, small));
         STAILQ_REMOVE_HEAD (&self->queue, place);
@@ -459,6 +460,9 @@ connection_end (zgrid_client_t *client, client_request_t *item)
         near_cache_ended (client, item);
     if (item->ticket)
         order_end (client, item);
+    //  BYE could overtake and cancel an unanswered write, such as the release of a lock.
+    if (item->guard && (item->state == ITEM_SENT || item->doubt))
+        client->session_uses[item->apart].partitions = 0;
     if (item->state == ITEM_SENT)
         connection_land (client, item);
     if (item->id)

@@ -108,9 +108,11 @@ hello_read (bytes_t tree, hello_t *hello)
                      : bytes_equal (name, bytes_str ("node"))    ? mp_bytes (&reader, &hello->node)
                      : bytes_equal (name, bytes_str ("pubsub"))  ? mp_bytes (&reader, &hello->pubsub)
                      : bytes_equal (name, bytes_str ("epoch"))   ? mp_uint (&reader, &hello->epoch)
-                     : bytes_equal (name, bytes_str ("isolated")) ? mp_uint (&reader, &hello->isolated)
-                     : bytes_equal (name, bytes_str ("era"))      ? mp_uint (&reader, &hello->era)
-                                                                  : mp_skip (&reader);
+                     : bytes_equal (name, bytes_str ("isolated"))   ? mp_uint (&reader, &hello->isolated)
+                     : bytes_equal (name, bytes_str ("partitions")) ? mp_uint (&reader, &hello->partitions)
+                     : bytes_equal (name, bytes_str ("bye"))        ? mp_uint (&reader, &hello->bye)
+                     : bytes_equal (name, bytes_str ("era"))        ? mp_uint (&reader, &hello->era)
+                                                                    : mp_skip (&reader);
         if (!taken)
             return false;
     }
@@ -143,7 +145,7 @@ s_accept_first (zgrid_client_t *self, s_probe_t *probe, bytes_t tree)
     if (!hello_read (tree, &hello) || !hello_ours (self, &hello, probe->connection))
         return false;
     probe->isolated = hello.isolated;
-    session_accept (self, hello.session, hello.era);
+    session_accept (self, &hello);
     self->router_epoch = hello.epoch;
     return true;
 }
@@ -414,7 +416,7 @@ learn_hello (zgrid_client_t *client, connection_t *connection, bytes_t tree)
         scout_begin (client, true);
         return;
     }
-    session_accept (client, hello.session, hello.era);
+    session_accept (client, &hello);
     if (client->awaits_session)
         retry_now (client);
     client->awaits_session = false;

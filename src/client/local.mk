@@ -8,7 +8,7 @@ libzgrid_inner_la_SOURCES += src/client/adopt.c src/client/api.c src/client/batc
     src/client/local_read.c src/client/many.c \
     src/client/near_cache.c src/client/pending.c src/client/pipeline.c src/client/reply.c \
     src/client/reply_memory.c src/client/request.c src/client/retry.c src/client/routes.c \
-    src/client/server_key.c src/client/server_key.h \
+    src/client/server_key.c src/client/server_key.h src/client/session_end.c \
     src/client/session.c src/client/stream.c src/client/stream.h src/client/subscriber.c src/client/subscriber_impl.h \
     src/client/subscriber_actor.c src/client/subscriber_inner.h src/client/watch.c src/client/watch_actor.c \
     src/client/transaction.c src/client/loader.c src/client/lock.c src/client/lock_steps.c src/client/observer.c \

@@ -67,8 +67,10 @@ s_is (const client_session_t *present, bytes_t session)
 }
 
 void
-session_accept (zgrid_client_t *client, bytes_t session, uint64_t era)
+session_accept (zgrid_client_t *client, const hello_t *hello)
 {
+    bytes_t session = hello->session;
+    uint64_t era = hello->era;
     const client_session_t *present = session_find (client, client->guard);
     const client_session_t *other = session_find (client, client->guard_apart);
     bool apart = !s_wants (present, era);
@@ -82,6 +84,9 @@ session_accept (zgrid_client_t *client, bytes_t session, uint64_t era)
     *self = (client_session_t) { .era = era, .apart = apart };
     memcpy (self->session, session.data, session.size);
     s_encode (self);
+    bool can_end = hello->bye && hello->partitions <= SLOT_COUNT;
+    client->session_uses[apart] = (session_use_t) { .partitions = can_end ? (uint32_t) hello->partitions
+                                                                          : 0 };
     client->guard_last = number;
     *(apart ? &client->guard_apart : &client->guard) = number;
     client->counters.sessions += !apart;

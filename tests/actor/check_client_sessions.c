@@ -95,6 +95,12 @@ s_total (void)
     return total;
 }
 
+static void
+s_offer_session (bytes_t session, uint64_t era)
+{
+    session_accept (s_client, &(hello_t) { .session = session, .era = era });
+}
+
 TEST_CASE ("sessions", .setup = s_setup, .teardown = s_teardown, .timeout = TEST_TIMEOUT);
 
 TEST (a_write_whose_answer_was_lost_happens_once)
@@ -249,7 +255,7 @@ TEST (a_body_has_one_session)
     zgrid_future_t *before = s_incr_future (0);
     while (s_count (FAKE_SILENT))
         ;
-    session_accept (s_client, bytes_str ("0000000400000777"), 4);
+    s_offer_session (bytes_str ("0000000400000777"), 4);
     client_request_t *item = s_client->pending.slots[s_client->pending.last & (s_client->pending.size - 1)];
     retry_resend (s_client, item);
     zgrid_future_t *after = zgrid_client_incr_future (s_client, "map", zgrid_str ("n"), 1, NULL);
@@ -285,16 +291,16 @@ TEST (an_expired_session_is_replaced_whatever_the_era)
 {
     bytes_t other = bytes_str ("another session!");
     uint16_t guard = s_client->guard;
-    session_accept (s_client, other, 3);
+    s_offer_session (other, 3);
     ck_assert_uint_eq (s_client->guard, guard);
     session_expired (s_client, guard);
 
-    session_accept (s_client, other, 2);
+    s_offer_session (other, 2);
 
     uint16_t next = s_client->guard;
     ck_assert_uint_ne (next, guard);
     session_expired (s_client, next);
-    session_accept (s_client, other, 2); // The same again is of no use
+    s_offer_session (other, 2); // The same again is of no use
     ck_assert_uint_eq (s_client->guard, next);
 
     //  A server says so
@@ -484,7 +490,7 @@ TEST (sessions_of_a_stranger_are_checked)
     while (s_count (FAKE_SILENT))
         ;
     for (uint64_t era = 10; era < 100; era++)
-        session_accept (s_client, bytes_of (&"0123456789abcdef0123456789abcdef"[era % 16], 16), era);
+        s_offer_session (bytes_of (&"0123456789abcdef0123456789abcdef"[era % 16], 16), era);
     ck_assert_uint_ne (s_client->guard % CLIENT_GUARDS, guard % CLIENT_GUARDS);
     ck_assert_uint_ne (s_client->guard % CLIENT_GUARDS, s_client->guard_apart % CLIENT_GUARDS);
 

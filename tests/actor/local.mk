@@ -13,6 +13,7 @@ LIBRARY_TESTS += tests/actor/check_beacon
 LIBRARY_TESTS += tests/actor/check_borrow
 LIBRARY_TESTS += tests/actor/check_client_age
 LIBRARY_TESTS += tests/actor/check_client_calls
+LIBRARY_TESTS += tests/actor/check_client_end
 LIBRARY_TESTS += tests/actor/check_client_failover
 LIBRARY_TESTS += tests/actor/check_client_faults
 LIBRARY_TESTS += tests/actor/check_client_futures

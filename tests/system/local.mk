@@ -91,6 +91,10 @@ check_PROGRAMS += tests/system/c_client
 tests_system_c_client_SOURCES = tests/system/c_client.c
 tests_system_c_client_CPPFLAGS = $(USER_CPPFLAGS)
 tests_system_c_client_LDADD = libzgrid.la
+check_PROGRAMS += tests/system/closer
+tests_system_closer_SOURCES = tests/system/closer.c
+tests_system_closer_CPPFLAGS = $(USER_CPPFLAGS)
+tests_system_closer_LDADD = libzgrid.la
 NETWORK_TESTS = tests/system/check_network_clients.py tests/system/check_network_members.py \
     tests/system/check_network_names.py tests/system/check_addresses.py
 dist_check_SCRIPTS += $(NETWORK_TESTS)

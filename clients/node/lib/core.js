@@ -16,6 +16,7 @@ const { Decoder, encode, encodeRecord } = require('./msgpack.js');
 const { Ordering } = require('./ordering.js');
 const { Runs } = require('./runs.js');
 const { Search } = require('./search.js');
+const { SessionUse } = require('./sessions.js');
 const { Broken, Frames, SIGNATURE, frame } = require('./wire.js');
 
 const [QUEUED, FLYING, LATER, DONE, HELD] = [0, 1, 2, 3, 4];
@@ -135,6 +136,7 @@ class Machine {
     this.session = this.lockSession = null; // LOCK waits, and would hold back the ack of the others
     this.heads = new Map(); // Encoded WITH records, by session
     this.era = this.lockEra = -1;
+    this.use = this.lockUse = new SessionUse();
     this.window = this.batch = 1;
     this.hasRuns = false; // The servers know the option `after`.
     this.windowBytes = this.frameMax = 1 << 16;
@@ -186,6 +188,16 @@ class Machine {
       //  It stays open, because only its reply has the receipt with which the job can be released.
       this.finished.push(Object.assign(request, { forsaken: true, status: S.MAYBE, deadline: now + 2 * this.timeout }));
     } else this.giveUp(request);
+  }
+
+  //  Tells the router that the sessions have ended. Nothing waits for a reply, because they expire anyway.
+  endSessions() {
+    //  BYE could overtake and cancel an unanswered write, such as the release of a lock.
+    if (this.router?.state !== OPEN || this.open.size || this.locks.size) return;
+    const parts = [...this.use.byeRecords(), ...this.lockUse.byeRecords()].slice(0, this.window)
+      .map((record) => encodeRecord(++this.lastId, record));
+    while (parts.length) this.router.out.push(frame([SIGNATURE, ...parts.splice(0, Math.max(1, this.batch))]));
+    this.sends.push(this.router);
   }
 
   get idle() {
@@ -277,6 +289,10 @@ class Machine {
     return kind < WAITS ? this.open : kind === WAITS ? this.locks : this.polls;
   }
 
+  useOf({ kind }) {
+    return kind === WAITS ? this.lockUse : this.use;
+  }
+
   target(request) {
     const { owners } = this;
     if (owners.length && request.slot >= 0 && request.moves <= 3) {
@@ -307,6 +323,7 @@ class Machine {
         else this.search.begin(true);
         return;
       }
+      this.useOf(request).add(request.slot);
     }
     const link = this.target(request);
     if (!link) {
@@ -707,6 +724,7 @@ class Machine {
       status = S.UNAVAILABLE;
       request.cause = this.search.cause();
     }
+    if (status === S.MAYBE) this.useOf(request).canEnd = false; // See endSessions.
     this.finish(request, status, null, 0, request.cause ? { error: request.cause } : null);
   }
 
@@ -778,10 +796,11 @@ class Machine {
     const era = hello.era ?? 0;
     const session = Buffer.from(hello.session);
     if (!this.session || era > this.era) {
-      [this.session, this.era] = [session, era];
+      [this.session, this.era, this.use] = [session, era, new SessionUse(session, hello)];
       if (!this.lockSession) this.learnSoon();
-    } else if (!this.lockSession || era > this.lockEra) [this.lockSession, this.lockEra] = [session, era];
-    else return;
+    } else if (!this.lockSession || era > this.lockEra) {
+      [this.lockSession, this.lockEra, this.lockUse] = [session, era, new SessionUse(session, hello)];
+    } else return;
     this.resume();
   }
 
@@ -840,6 +859,7 @@ class Machine {
 
   beginAnew(router) {
     Object.assign(this, { owners: [], epoch: 0, older: 0, session: null, lockSession: null, era: -1, lockEra: -1 });
+    this.lockUse.canEnd = false;
     for (const request of [...this.open.values(), ...this.locks.values()]) {
       if (request.kind !== READ && (request.doubt || request.state === FLYING))
         this.finish(request, S.MAYBE, null, 0, { error: 'the cluster was restarted' });

@@ -195,6 +195,8 @@ class Sockets {
   //  Resolves when the connections are gone.
   async close() {
     if (this.closed) return;
+    this.machine.endSessions();
+    this.act();
     this.closed = true;
     clearTimeout(this.timer);
     const { machine } = this;

@@ -17,6 +17,7 @@ from ._ordering import Lane, Runs, TransactionGate
 from ._requests import (CONNECTING, DONE, FLYING, IDLE, LATER, NEVER, OPEN, POLL_SLOT, POLLS, QUEUED, READ, UNGUARDED, WAITS,
                         WRITE, Call, Link, Request)
 from ._search import Search
+from ._sessions import SessionUse
 from ._wire import SIGNATURE, Broken, Frames, User, frame, packer, unpacker
 
 RELEASE_TIME = 0.5  # Seconds that closing still has for releasing locks if other requests use up its timeout
@@ -49,6 +50,7 @@ class Machine:
         self.heads: Dict[bytes, bytes] = {}  # Encoded WITH records, by session
         self.lock_session: Optional[bytes] = None  # LOCK waits, and would hold back the ack of the others
         self.era = self.lock_era = -1
+        self.use, self.lock_use = SessionUse({}), SessionUse({})
         self.window, self.window_bytes, self.batch, self.frame_max = 1, 1 << 16, 1, 1 << 16
         self.now = 0.0              # As the front end said last
         self.last_id = 1            # 1 is the id of WITH
@@ -99,6 +101,7 @@ class Machine:
                     if link is not None and not link.shunned_until:  # The usual case, without calls
                         if request.kind:
                             request.guard = self.session
+                            self.use.slots[request.slot] = 1
                         request.link = link
                         if not link.dirty:
                             link.dirty = True
@@ -135,6 +138,7 @@ class Machine:
         link.flying, link.bytes = 1, len(data) + CHARGE
         if request.kind == WRITE:
             request.guard = self.session
+            self.use.slots[request.slot] = 1
             data = self._head(self.session, self.open) + data
         return frame(SIGNATURE + data)
 
@@ -167,6 +171,18 @@ class Machine:
         for request in self.unfinished():
             if request.call and request.ends_on_close:
                 self.abandon(request.call, now)
+
+    def end_sessions(self) -> None:
+        """Tells the router that the sessions have ended. Nothing waits for a reply, because they expire anyway."""
+        #  BYE could overtake and cancel an unanswered write, such as the release of a lock.
+        if self.router is None or self.router.state != OPEN or not self.is_idle():
+            return
+        records = (self.use.bye_records() + self.lock_use.bye_records())[:self.window]
+        parts = [self.pack((number,) + record) for number, record in enumerate(records, self.last_id + 1)]
+        self.last_id += len(parts)
+        for at in range(0, len(parts), self.batch):
+            self.router.out.append(frame(SIGNATURE + b"".join(parts[at:at + self.batch])))
+        self.sends.append(self.router)
 
     def is_idle(self) -> bool:
         return not (self.open or self.locks)
@@ -273,6 +289,9 @@ class Machine:
     def _table(self, request: Request) -> Dict[int, Request]:
         return self.open if request.kind < WAITS else self.locks if request.kind == WAITS else self.polls
 
+    def _use_of(self, request: Request) -> SessionUse:
+        return self.lock_use if request.kind == WAITS else self.use
+
     def _target(self, request: Request) -> Optional[Link]:
         owners = self.owners
         if owners and request.slot >= 0 and request.moves <= 3:
@@ -318,6 +337,7 @@ class Machine:
                 else:
                     self.search.begin(True)
                 return
+            self._use_of(request).slots[request.slot] = 1
         link = self._target(request)
         if link is None:
             self._postpone(request, NEVER)
@@ -758,6 +778,7 @@ class Machine:
             self.runs.abandon(request)
         if request.writes and (flying or request.doubt):
             status = E.MAYBE
+            self._use_of(request).can_end = False  # See end_sessions.
         elif request.refused in (E.UNAVAILABLE, E.BUSY, E.TRYAGAIN):
             status = request.refused
         elif self.router is None:
@@ -838,10 +859,11 @@ class Machine:
         era, session = hello.get("era", 0), hello["session"]
         if self.session is None or era > self.era:
             self.session, self.era, self.session_from = session, era, self.last_id
+            self.use = SessionUse(hello)
             if self.lock_session is None:
                 self.learn_soon()
         elif self.lock_session is None or era > self.lock_era:
-            self.lock_session, self.lock_era = session, era
+            self.lock_session, self.lock_era, self.lock_use = session, era, SessionUse(hello)
         else:
             return
         self.resume()
@@ -907,6 +929,7 @@ class Machine:
     def _begin_anew(self, router: Link) -> None:
         self.owners, self.epoch, self.older = [], 0, 0
         self.session = self.lock_session = None
+        self.lock_use.can_end = False
         self.era = self.lock_era = -1
         for request in list(self.open.values()) + list(self.locks.values()):
             if request.kind != READ and (request.doubt or request.state == FLYING):

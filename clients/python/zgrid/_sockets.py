@@ -130,6 +130,9 @@ class Sockets:
                 self.close_by = max(self.close_by, monotonic() + RELEASE_TIME)
                 self.machine.ask(Call(requests), monotonic())
                 self._drain()
+            if not self.damaged:
+                self.machine.end_sessions()
+                self._act(monotonic())
         self.closer = None
         try:
             with contextlib.suppress(Stalled):

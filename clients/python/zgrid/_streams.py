@@ -223,6 +223,8 @@ class Streams:
                 if requests := releases():
                     self.machine.ask(Call(requests), self.loop.time())
                     await self._drain(max(end, self.loop.time() + RELEASE_TIME))
+                self.machine.end_sessions()
+                self.act()
             finally:
                 await self._disconnect()
 

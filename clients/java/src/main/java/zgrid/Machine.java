@@ -142,6 +142,25 @@ final class Machine {
         }
     }
 
+    /** Tells the router that the sessions have ended. Nothing waits for a reply, because they expire anyway. */
+    void endSessions() {
+        //  BYE could overtake and cancel an unanswered write, such as the release of a lock
+        if (router == null || router.state != Link.State.OPEN || !open.isEmpty() || !locks.isEmpty()) return;
+        List<byte[]> records = new ArrayList<>();
+        if (session != null) records.addAll(session.byeRecords());
+        if (lockSession != null) records.addAll(lockSession.byeRecords());
+        session = lockSession = null;
+        for (byte[] record : records) Pack.setId(record, ++lastId);
+        int count = (int) Math.min(records.size(), window);
+        int step = (int) Math.max(1, batch);
+        for (int at = 0; at < count; at += step) {
+            List<byte[]> parts = new ArrayList<>(records.subList(at, Math.min(count, at + step)));
+            parts.add(0, Wire.SIGNATURE);
+            router.out.add(Wire.frame(parts));
+        }
+        sends.add(router);
+    }
+
     /** Puts what was asked since the last time into messages. */
     void flush(long at) {
         now = at;
@@ -264,6 +283,7 @@ final class Machine {
                 else search.begin(true);
                 return;
             }
+            request.guard.addWrite(request.slot);
         }
         Link link = target(request);
         if (link == null) {
@@ -673,6 +693,7 @@ final class Machine {
             status = Status.UNAVAILABLE;
             request.cause = search.cause();
         }
+        if (status == Status.MAYBE && request.guard != null) request.guard.leaveToExpire(); // See endSessions
         finish(request, status);
     }
 
@@ -758,7 +779,7 @@ final class Machine {
         frameMax = (Long) hello.get("frame");
         hasRuns = Runs.areSupportedBy(hello);
         long its = hello.get("era") instanceof Long number ? number : 0;
-        Session given = new Session((byte[]) hello.get("session"));
+        Session given = new Session(hello);
         if (session == null || its > era) {
             session = given;
             era = its;

@@ -2,14 +2,22 @@
 package zgrid;
 
 import java.util.Arrays;
+import java.util.BitSet;
+import java.util.List;
+import java.util.Map;
 
 /** Under which the server executes each write once, and the record WITH that names it. */
 final class Session {
     final byte[] name;
     private final byte[] head;
+    private final int partitions;
+    private final BitSet written = new BitSet(); // By partition
+    private boolean canEnd;
 
-    Session(byte[] name) {
-        this.name = name;
+    Session(Map<?, ?> hello) {
+        name = (byte[]) hello.get("session");
+        partitions = hello.get("partitions") instanceof Long count ? (int) Math.max(1, Math.min(count, 1 << 14)) : 1;
+        canEnd = hello.get("bye") instanceof Long flag && flag != 0;
         head = Pack.record("WITH", null, null, null, Pack.options("session", name, "ack", 1L << 32));
         Pack.setId(head, 1);
     }
@@ -19,6 +27,21 @@ final class Session {
         byte[] data = head.clone();
         Pack.setLast(data, ack);
         return data;
+    }
+
+    void addWrite(int slot) {
+        if (slot >= 0) written.set(slot * partitions >> 14);
+    }
+
+    void leaveToExpire() {
+        canEnd = false;
+    }
+
+    /** Returns one record for each partition in which the session has written. */
+    List<byte[]> byeRecords() {
+        if (!canEnd) return List.of();
+        return written.stream().mapToObj(index ->
+            Pack.record("BYE", null, null, null, Pack.options("partition", (long) index, "session", name))).toList();
     }
 
     boolean is(Session other) {

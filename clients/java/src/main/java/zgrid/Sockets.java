@@ -392,7 +392,16 @@ final class Sockets {
 
     /** Returns when the connections are gone. */
     void close() {
-        closed = true;
+        lock.lock();
+        try {
+            if (!closed && inbox.isEmpty()) {
+                machine.endSessions();
+                send();
+            }
+        } finally {
+            closed = true;
+            lock.unlock();
+        }
         turn.recall();
         selector.wakeup();
         callbacks.beforeBlocking();
