@@ -278,6 +278,8 @@ class Fake:
             self.ignored += set_aside(op, options)
         if op == "WITH":
             return self.sessions.take_with(options)
+        if op == "BYE":
+            return self.sessions.end(options)
         if op in ("CLUSTER", "ADMIN") and index < 0:
             return self.ask_cluster(op)
         if op == "HELLO" and options.get("views"):

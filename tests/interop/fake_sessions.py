@@ -16,7 +16,7 @@ class Sessions:
     def __init__(self, wrong):
         self.wrong = wrong
         self.issued, self.given = 0, set()
-        self.done, self.low = {}, {}
+        self.done, self.low, self.ended = {}, {}, set()
         self.watchers, self.listeners = [], []
         self.body()
 
@@ -36,6 +36,14 @@ class Sessions:
         self.ack = options.get("ack", self.ack)
         return None if 54 not in self.wrong else (OK, None, 0, None)
 
+    def end(self, options):
+        place = (options.get("session", self.session), options.get("partition"))
+        if None in place:
+            raise Refused(MALFORMED, "BYE needs a session and a partition")
+        if place in self.low:
+            self.ended.add(place)
+        return OK, None, 0, None
+
     def once(self, number, partition, op, options, execute):
         """Executes a request unless it was executed before."""
         session, ack = self.session, options.get("ack", self.ack)
@@ -48,6 +56,8 @@ class Sessions:
             raise Refused(MALFORMED, "a session has 16 bytes")
         if session not in self.given and 58 not in self.wrong:
             raise Refused(SESSION_EXPIRED, "nobody here has given this session")
+        if (session, partition) in self.ended:
+            raise Refused(SESSION_EXPIRED, "the session has ended")
         request = (session if 56 not in self.wrong else b"", number)
         if request in self.done and 55 not in self.wrong:
             return self.done[request]

@@ -26,7 +26,7 @@ def request_for(op: str, name: str) -> tuple[Any, Any, dict[str, Any]]:
     values.update(EXPIRE=100, PEXPIRE=100000, EXPIREAT=LATER, PEXPIREAT=LATER * 1000)
     values.update(RENAME=OTHER, COPY=OTHER, ACK="0" * 15 + "1")
     values.update(EXEC=transaction, TRANSACT=transaction, QUERY=["LLEN"], UPDATE=["RPUSH", "x"], NUMSUB=["c"])
-    needed = {"CAS": {"ifeq": b"1"}, "LOCK": {"wait": 0}}.get(op, {})
+    needed = {"CAS": {"ifeq": b"1"}, "LOCK": {"wait": 0}, "BYE": {"partition": 0, "session": bytes(16)}}.get(op, {})
     return b"{t}lock" if "LOCK" in op else KEY, values.get(op), needed
 
 

@@ -62,7 +62,7 @@ s_needs (uint32_t rights, op_t op, const value_t *value, const options_t *option
 
 TEST (every_operation_needs_its_rights)
 {
-    static const op_t open[] = { OP_HELLO, OP_ROUTES, OP_PING, OP_WITH, OP_EXEC, OP_TRANSACT };
+    static const op_t open[] = { OP_HELLO, OP_ROUTES, OP_PING, OP_WITH, OP_EXEC, OP_TRANSACT, OP_BYE };
     for (unsigned op = 1; op < OP_LIMIT; op++) {
         if (!op_info (op)->name)
             continue;
@@ -71,7 +71,7 @@ TEST (every_operation_needs_its_rights)
             free = free || open[at] == op;
         ck_assert_msg (free == !op_info (op)->rights, "%s", op_info (op)->name);
         ck_assert_msg (!op_info (op)->writes || op_info (op)->rights & ~(uint32_t) RIGHT_READ || op == OP_EXEC
-                           || op == OP_TRANSACT,
+                           || op == OP_TRANSACT || op == OP_BYE,
                        "%s writes", op_info (op)->name);
         if (op != OP_EXEC && op != OP_TRANSACT)
             s_needs (op_info (op)->rights, (op_t) op, NULL, NULL);
