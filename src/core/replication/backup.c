@@ -46,6 +46,12 @@ replica_send_ack (storage_t *self, partition_t *part)
 {
     uint64_t kept = replica_kept (self, part);
     uint64_t bytes = part->follower.partial_seq == kept + 1 ? part->follower.partial.size : 0;
+    //  Until NEW_EPOCH arrives, only committed entries are known to match this epoch's log. The primary would
+    //  count the others if this message were overtaken by NEW_EPOCH_ACK.
+    if (part->role == ROLE_BACKUP && part->follower.epoch != part->epoch && !LEFT_OUT (repl_epoch)) {
+        kept = sooner (kept, part->commit);
+        bytes = 0;
+    }
     if (!replica_reply (self, part,
                         PEER_MESSAGE (REPL_ACK, .snapshot = replica_learn_id (&part->follower), .last = kept,
                                       .bytes = bytes, .commit = part->commit)))

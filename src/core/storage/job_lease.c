@@ -229,6 +229,7 @@ lease_replay (op_context_t *call, uint64_t seq)
     const request_t *asked = call->request;
     lease_address_t address;
     job_lease_t lease;
+    call->saw = call->partition->sequence; // An uncommitted write may have ended or extended the lease
     if (lease_find (call, &address, lease_receipt (call->storage, seq), &lease))
         lease_answer_taken (call, &lease, seq, entry_deadline (call->place.entry));
     else

@@ -334,3 +334,43 @@ TEST (a_late_chunk_does_not_bring_back_a_lease_that_was_extended_and_acknowledge
     s_assert_equal ();
     copies_close (&s_copies);
 }
+
+//  ------------------------------------------------------------------------------------------------
+//  Uncommitted entries
+
+TEST (a_backup_acknowledges_no_uncommitted_entry_before_it_follows_the_new_epoch)
+{
+    s_open (2);
+    s_copies.cut[1][0] = true;
+    s_push (10);
+    copies_pump (&s_copies);
+    s_copies.cut[0][1] = true;
+    s_change_view (2, 0);
+    s_copies.cut[1][0] = false;
+    replica_send_ack (s_copies.storage[1], s_replica (1));
+    replica_touch (s_copies.storage[1], s_replica (1));
+    storage_flush (s_copies.storage[1], s_copies.now);
+    partition_t *primary = s_replica (0);
+    uint64_t commit = primary->commit;
+    //  The answer to NEW_EPOCH overtakes that acknowledgement
+    replica_new_epoch_ack (s_copies.storage[0], primary, primary->primary.others, commit, s_copies.now);
+    copies_pump (&s_copies);
+    ck_assert_uint_eq (primary->commit, commit);
+    copies_close (&s_copies);
+}
+
+TEST (a_repeated_take_waits_until_the_end_of_its_lease_is_committed)
+{
+    s_open (2);
+    s_push (1000);
+    const copies_ask_t take = { .op = OP_TAKE, .key = "queue", .id = ++s_id, .session = 1 };
+    copies_ask (&s_copies, 0, &take);
+    copies_run (&s_copies, 50);
+    copies_ask (&s_copies, 0, &(copies_ask_t) { .op = OP_DESTROY, .id = ++s_id });
+    s_copies.reply_count = 0;
+    copies_ask (&s_copies, 0, &take);
+    ck_assert_ptr_null (copies_reply (&s_copies, take.id));
+    copies_run (&s_copies, 50);
+    ck_assert_uint_eq (copies_reply (&s_copies, take.id)->status, ZGRID_NOTFOUND);
+    copies_close (&s_copies);
+}
