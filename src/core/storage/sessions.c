@@ -5,12 +5,13 @@
 #include "collection/collection.h"
 #include "commit/intent.h"
 #include "replication/replica.h"
-#include "footprint.h"
+#include "metadata_memory.h"
 #include "storage_limits.h"
 
 #define S_ERAS_AHEAD 64        // No primary's view lags this far, and such a session might never expire
 #define S_ALWAYS_ADMITTED 1024 // A partition with fewer sessions is not the reason why memory is full
 #define S_OVERDRAFT 16         // Sessions may exceed the memory limit by one part in this many
+#define S_SESSION_BYTES 100    // About what a new session takes
 
 //  A partition raises its floor only if it has sessions to drop, so the view has to be checked as well.
 bool
@@ -53,12 +54,12 @@ sessions_have_room (const op_context_t *call)
     if (sessions->count < S_ALWAYS_ADMITTED)
         return true;
     int64_t left = limits_bytes_left (self);
-    if (left >= 0 || (uint64_t) -left <= portion_most (&self->bytes) / S_OVERDRAFT
-        || dedup_is_open (sessions, call->request_key.session) || !s_only_stores (call->request)
-        || limits_have_grace (self, left, call->moment.now))
+    uint64_t excess = metadata_excess (self, left, 0), now = call->moment.now;
+    if (excess == 0 || dedup_is_open (sessions, call->request_key.session)
+        || metadata_admit_write (self, left, S_SESSION_BYTES, now))
         return true;
-    footprint_measure (self, call->moment.now);
-    return (uint64_t) -left <= footprint_node_evictable (self);
+    return excess <= portion_most (&self->bytes) / S_OVERDRAFT || !s_only_stores (call->request)
+           || limits_have_grace (self, -(int64_t) excess, now);
 }
 
 //  Returns false if the partition cannot take a log entry now.

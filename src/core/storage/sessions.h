@@ -9,7 +9,7 @@
 bool
 sessions_is_current (const op_context_t *call);
 
-//  True if memory allows the call to add its session to the partition.
+//  True if memory allows the call to add its session to the partition. Entries may be evicted for it later.
 bool
 sessions_have_room (const op_context_t *call);
 

@@ -85,11 +85,14 @@ TEST_LOOP (an_ended_session_executes_nothing, 1, 3)
 TEST (with_full_memory_a_new_session_may_only_remove_data)
 {
     s_open (1);
-    for (int session = 1; session <= 2000; session++)
-        ck_assert_uint_eq (s_ask (OP_INCR, "n", session, 1), ZGRID_OK);
-    storage_set_limits (s_copies.storage[0], &(memory_limits_t) { .bytes = 16, .policy = MAP_POLICY_NONE });
-    ck_assert_uint_eq (s_ask (OP_INCR, "n", 2001, 1), ZGRID_BUSY);
-    s_expect_sessions (2000);
+    storage_t *storage = s_copies.storage[0];
+    storage_set_limits (storage, &(memory_limits_t) { .bytes = 200000, .policy = MAP_POLICY_NONE });
+    int session = 0;
+    do
+        storage_turn (storage, s_copies.now += ++session % 100 ? 0 : 10);
+    while (s_ask (OP_INCR, "n", session, 1) != ZGRID_BUSY && session < 60000);
+    ck_assert (session > 2000 && session < 60000);
+    s_expect_sessions ((uint64_t) session - 1);
     ck_assert_uint_eq (s_ask (OP_INCR, "n", 1, 2), ZGRID_OK);
-    ck_assert_uint_eq (s_ask (OP_DEL, "n", 2001, 2), ZGRID_OK);
+    ck_assert_uint_eq (s_ask (OP_DEL, "n", session, 2), ZGRID_OK);
 }
