@@ -480,6 +480,7 @@ void
 lock_replay (op_context_t *call, uint64_t seq)
 {
     const lock_t *lock = locks_find (&call->partition->locks, call->request->map, call->request->key);
+    call->saw = call->partition->sequence; // An uncommitted write may have released or renewed the lock
     if (lock && lock->token && lock->seq == seq) {
         uint64_t now = call->moment.now;
         lock_reply (call->out, call->request->id, lock->token,
