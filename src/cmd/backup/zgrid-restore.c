@@ -15,10 +15,12 @@
 #include "cmd/zgrid/zgrid-cluster.h"
 #include "zgrid-restore.h"
 
-#define BATCH_BYTES (64u << 10)           // Of entries for one partition, unless one is larger
-#define WAITING_BYTES (64u << 20)         // Of all batches that are not full
-#define NAME_MAX_BYTES 256                // Longer keys are not sent twice
-#define WINDOW 32                         // Batches in flight
+#define BATCH_BYTES (64u << 10)   // Of entries for one partition, unless one is larger
+#define WAITING_BYTES (64u << 20) // Of all batches that are not full
+#define NAME_MAX_BYTES 256        // Longer keys are not sent twice
+#define WINDOW 1024               // Requests in flight. Each lock or fence takes one
+#define LOCKS_PER_MESSAGE 256
+#define BATCHES 32                        // Batches in flight
 #define FLYING_BYTES (4u << 20)           // Their bytes, unless one is larger
 #define ID_MASK UINT64_C (0xfffffffffffe) // Of a backup's id, what the cluster keeps
 
@@ -106,7 +108,11 @@ static bool
 s_send (restore_t *self, const char *map, zgrid_bytes_t key, const zgrid_bytes_t *value,
         zgrid_options_t options)
 {
-    if (!s_land (self, self->next) || !s_land_most (self, FLYING_BYTES))
+    bool good = true;
+    for (unsigned at = 0; self->next % LOCKS_PER_MESSAGE == 0 && at < LOCKS_PER_MESSAGE; at++)
+        good = s_land (self, self->next + at) && good;
+    if (!good || (value && !s_land (self, (self->next + WINDOW - BATCHES) % WINDOW))
+        || !s_land_most (self, FLYING_BYTES))
         return false;
     zgrid_future_t *flight = zgrid_client_call_future (self->tool->client, "RESTORE", map, &key, value,
                                                        &options);
@@ -116,7 +122,8 @@ s_send (restore_t *self, const char *map, zgrid_bytes_t key, const zgrid_bytes_t
     self->next = (self->next + 1) % WINDOW;
     if (!flight)
         return s_fail (self, ZGRID_NOMEM, NULL);
-    zgrid_client_flush (self->tool->client);
+    if (value || self->next % LOCKS_PER_MESSAGE == 0)
+        zgrid_client_flush (self->tool->client);
     return true;
 }
 
