@@ -30,7 +30,7 @@ s_bucket (const linear_table_t *self, uint64_t hash)
 static bool
 s_resize (linear_table_t *self, uint32_t room)
 {
-    hash_link_t **buckets = room ? mem_resize (self->buckets, room * sizeof *buckets) : NULL;
+    hash_link_t **buckets = room ? mem_resize (self->buckets, room * sizeof (hash_link_t *)) : NULL;
     if (!buckets)
         return false;
     self->buckets = buckets;
