@@ -5,6 +5,7 @@
 
 #include "actors/router/router_actor.h"
 #include "actors/runtime/storage_msg.h"
+#include "clients/push.h"
 #include "lib/test.h"
 #include "wire/slot.h"
 #include "wire/status.h"
@@ -459,6 +460,31 @@ TEST (who_wants_to_is_told_of_views)
         "ZG\x01\x95\x00\xa4VIEW\x92\xb1tcp://127.0.0.1:1\xb1tcp://127.0.0.1:1\x02\xc0";
     ck_assert_uint_eq (zframe_size (frame), sizeof s_push - 1);
     ck_assert_mem_eq (zframe_data (frame), s_push, sizeof s_push - 1);
+}
+
+TEST (closed_embedded_clients_do_not_displace_an_open_client)
+{
+    options_t options = { .given = OPT_views | OPT_events };
+    s_begin (s_ours, 1, true);
+    s_await_view ();
+    s_send (1, OP_HELLO, 0, &options);
+    ck_assert_uint_eq (s_reply ().status, ZGRID_OK);
+    zsock_t *first = s_rig.client;
+    for (unsigned at = 0; at < PUSH_MAX; at++) {
+        s_rig.client = talk_socket (ZMQ_DEALER, "inproc://test-router", false);
+        s_send (1, OP_HELLO, 0, &options);
+        zmsg_t *reply = zmsg_recv (s_rig.client);
+        ck_assert_ptr_nonnull (reply);
+        zmsg_destroy (&reply);
+        zsock_destroy (&s_rig.client);
+    }
+    s_rig.client = first;
+    ck_assert_uint_lt (s_rig.directory.routers[0].push_clients, PUSH_MAX / 2);
+    s_tell_view (s_mine, 1, true);
+    zmsg_destroy (&s_rig.reply);
+    s_rig.reply = zmsg_recv (first);
+    ck_assert_ptr_nonnull (s_rig.reply);
+    ck_assert_mem_eq (zframe_data (zmsg_last (s_rig.reply)), "ZG\x01\x95\x00\xa4VIEW", 10);
 }
 
 //  Sends the router an event as the beacon does.

@@ -4,6 +4,7 @@
 SPDX-License-Identifier: MPL-2.0
 """
 import itertools
+import resource
 import socket
 
 import zmq
@@ -16,6 +17,8 @@ TIMEOUT = 60 * PATIENCE
 BATCH = 2000
 SOFT_BACKLOG = 16384
 TABLE_CLIENTS = 4096
+HELLO = [1, "HELLO", None, None, None, {"views": True}]
+GET = [2, "GET", "cached", b"key", None, {"track": True}]
 NAMES = (b"replies-to-the-worker-with-the-number:%d" % number for number in itertools.count())
 
 
@@ -122,17 +125,16 @@ class Dealer(Sub):
 
 
 def connections():
-    hello, get = [1, "HELLO", None, None, None, {"views": True}], [2, "GET", "cached", b"key", None, {"track": True}]
     with server("--set", "storage.actors=1", "--set", "node.routers=1") as words, zmq.Context() as context, \
             zgp.Peer(context, words["client"], TIMEOUT) as admin:
         storage = admin.ask("ROUTES").value["endpoints"][0]
         admin.ask("PUT", "cached", b"key", b"1")
-        veterans = [Dealer(words["client"], hello), Dealer(storage, hello)]
+        veterans = [Dealer(words["client"], HELLO), Dealer(storage, HELLO)]
         for _ in range(TABLE_CLIENTS):
-            Dealer(words["client"], hello).link.close()
-            Dealer(storage, hello, get).link.close()
+            Dealer(words["client"], HELLO).link.close()
+            Dealer(storage, HELLO, GET).link.close()
         wait("closed connections track no keys", lambda: admin.stats()["tracked"] == 0, 20)
-        newcomer = Dealer(storage, get)
+        newcomer = Dealer(storage, GET)
         check(admin.stats()["tracked_clients"] == 1, "a new client cannot use its near cache")
         admin.ask("PUT", "cached", b"key", b"2")
         check(b"key" in newcomer.frame()[1], "the invalidation does not name the key")
@@ -146,9 +148,45 @@ def connections():
         wait("a finding about master names", lambda: "26 of at most 32 Sentinel" in str(admin.ask("CLUSTER").value), 30)
 
 
+def nearly_full(at_storage, request, gauge, finding):
+    count = TABLE_CLIENTS - TABLE_CLIENTS // 5
+    with server("--set", "storage.actors=1", "--set", "node.routers=1") as words, zmq.Context() as context, \
+            zgp.Peer(context, words["client"], TIMEOUT) as admin:
+        endpoint = admin.ask("ROUTES").value["endpoints"][0] if at_storage else words["client"]
+        clients = [Dealer(endpoint, request) for _ in range(count)]
+        wait("%s counts the clients" % gauge, lambda: admin.stats()[gauge] == count, 20)
+        text = "%d of at most %d %s" % (count, TABLE_CLIENTS, finding)
+        wait("the finding '%s'" % text, lambda: text in str(admin.ask("CLUSTER").value), 30)
+        for client in clients:
+            client.link.close()
+        wait("%s returns to zero" % gauge, lambda: admin.stats()[gauge] == 0, 20)
+
+
+def gateway_gauges():
+    with server() as words, zmq.Context() as context, zgp.Peer(context, words["client"], TIMEOUT) as admin:
+        client = Redis(HOST, int(words["client"].rpartition(":")[2]))
+        for text in b"return 1", b"return 2", b"return 1":
+            client.call(b"SCRIPT", b"LOAD", text, lines=2)
+        wait("two cached scripts", lambda: admin.stats()["gateway_script_texts"] == 2, 20)
+        wait("their size", lambda: admin.stats()["gateway_script_text_bytes"] == 16, 20)
+        client.call(b"SCRIPT", b"FLUSH")
+        wait("no cached scripts", lambda: admin.stats()["gateway_script_texts"] == 0, 20)
+        client.call(b"CLIENT", b"TRACKING", b"ON")
+        wait("a tracked key", lambda: client.call(b"GET", b"key") and admin.stats()["gateway_tracked_keys"] == 1, 20)
+        client.call(b"SET", b"key", b"1")
+        wait("no tracked keys", lambda: admin.stats()["gateway_tracked_keys"] == 0, 20)
+
+
 def scenario():
     connections()
     say("closed connections leave nothing behind")
+    hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard_limit, 65536), hard_limit))
+    for at_storage in False, True:
+        nearly_full(at_storage, HELLO, "push_clients", "connections that receive pushes")
+    nearly_full(True, GET, "tracked_clients", "near cache connections")
+    gateway_gauges()
+    say("gauges and findings show how full the tables are")
     subscriptions()
 
 

@@ -88,7 +88,8 @@ s_destroy (void **self_p)
 static void
 s_forget_client (void *arg, bytes_t route)
 {
-    const router_t *self = arg;
+    router_t *self = arg;
+    self->maintenance_due = true; // Updates the gauge
     push_remove (self->push, route);
     push_remove (self->listeners, route);
 }

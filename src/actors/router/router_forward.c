@@ -190,6 +190,19 @@ s_push_event (void *arg, bytes_t route, const bytes_t *frames, size_t count)
 }
 
 static uint64_t
+s_send_pushes (router_t *self)
+{
+    push_probe (self->push, CONN_ID_SIZE, client_socket_push, self->clients);
+    push_probe (self->listeners, CONN_ID_SIZE, client_socket_push, self->clients);
+    uint64_t next = push_turn (self->push, client_socket_push, self->clients, self->now);
+    next = sooner (next, push_turn (self->listeners, s_push_event, self->clients, self->now));
+    uint32_t most = MAX (push_count (self->push), push_count (self->listeners));
+    self->counters.push_clients = most;
+    self->directory->routers[self->index].push_clients = most;
+    return next;
+}
+
+static uint64_t
 s_follow_isolation (router_t *self)
 {
     if (!self->lease)
@@ -203,14 +216,13 @@ uint64_t
 router_maintain (router_t *self)
 {
     uint64_t next = beacon_link_turn (&self->beacon, self->now);
-    next = sooner (next, push_turn (self->push, client_socket_push, self->clients, self->now));
     next = sooner (next, s_follow_isolation (self));
     next = sooner (next, router_reach (self));
     next = sooner (next, router_send_relays (self));
     next = sooner (next,
                    watch_monitor_turn (self->forward, client_socket_is_connected, self->clients, self->now));
     next = sooner (next, reject_log_turn (&self->reject_log, &self->logger, "router", self->now));
-    return sooner (next, push_turn (self->listeners, s_push_event, self->clients, self->now));
+    return sooner (next, s_send_pushes (self));
 }
 
 //  ------------------------------------------------------------------------------------------------

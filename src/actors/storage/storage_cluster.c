@@ -92,6 +92,7 @@ storage_actor_turn_cluster (storage_actor_t *self, uint64_t now)
     next = sooner (next,
                    cluster_link_report_alarms (self->cluster_link, storage_alarms (self->storage), now));
     cluster_link_report_sizes (self->cluster_link, self->storage, now);
+    push_probe (self->push, CONN_ID_SIZE, client_socket_push, self->clients);
     next = sooner (next, push_turn (self->push, client_socket_push, self->clients, now));
     return self->view_waits ? sooner (next, BEACON_LINK_RETRY_MS) : next;
 }

@@ -71,6 +71,7 @@ s_update_counters (storage_actor_t *self)
     const peer_links_stats_t *links = cluster_link_links (self->cluster_link);
     self->counters->peer_sent = links->sent;
     self->counters->peer_dropped = links->dropped;
+    self->counters->push_clients = push_count (self->push);
     actor_t *actor = self->directory->storages[self->index];
     self->counters->borrow_wait = actor ? actor_borrow_wait_ns (actor) : 0;
     if (self->moves) {
@@ -160,6 +161,13 @@ storage_actor_check_limits (storage_actor_t *self)
         names += self->gateway[at].sentinel_names;
     alarms_check_limit (alarms, names, SENTINEL_NAMES_MAX,
                         "Sentinel master names; list yours in gateway.sentinel_names", self->now);
+    uint32_t most = push_count (self->push);
+    for (size_t at = 0; self->index == 0 && at < NODE_ROUTERS_MAX; at++) {
+        uint32_t count = self->directory->routers[at].push_clients;
+        most = count > most ? count : most;
+    }
+    alarms_check_limit (alarms, most, PUSH_MAX, "connections that receive pushes; open fewer clients",
+                        self->now);
     alarms_check_limit (alarms, self->counters->tracked_clients, INVALIDATION_CLIENTS_MAX,
                         "near cache connections; enable the cache in fewer clients", self->now);
 }

@@ -24,6 +24,7 @@ typedef struct {
 
 struct push {
     uint32_t most, count, room;
+    uint64_t arrivals; // New clients since the last probe
     s_place_t *places;
     uint64_t version;
     bool behind;      // Some clients may not have the newest version
@@ -166,6 +167,7 @@ push_add (push_t *self, bytes_t route, const bytes_t *envelope, size_t envelope_
     }
     client->sent_version = known < sent_version ? known : sent_version;
     self->places[self->count++] = (s_place_t) { hash, client };
+    self->arrivals += sent_version == UINT64_MAX;
     self->behind = self->behind || client->sent_version < self->version;
     return true;
 }
@@ -232,6 +234,28 @@ s_push (const s_client_t *client, bytes_t body, backpressure_send_fn *send, void
     }
     frames[client->envelope_count] = body;
     return send (arg, bytes_of (client->data, client->route_size), frames, client->envelope_count + 1);
+}
+
+void
+push_probe (push_t *self, size_t reported_size, backpressure_send_fn *send, void *arg)
+{
+    if (self->arrivals < PUSH_PROBE_EVERY)
+        return;
+    buf_reset (&self->body);
+    wire_begin (&self->body);
+    wire_add_array (&self->body, 5);
+    wire_add_uint (&self->body, 0);
+    wire_add_text (&self->body, "PROBE");
+    buf_add (&self->body, "\xc0\x00\xc0", 3); // nil, 0, nil
+    if (self->body.failed)
+        return;
+    self->arrivals = 0;
+    for (uint32_t at = self->count; at > 0; at--) {
+        const s_client_t *client = self->places[at - 1].client;
+        if (client->route_size != reported_size
+            && s_push (client, buf_bytes (&self->body), send, arg) == BACKPRESSURE_GONE)
+            s_forget (self, at - 1);
+    }
 }
 
 //  Sends to one client what it does not have yet.

@@ -12,6 +12,7 @@
 #define PUSH_MAX 4096        // Clients per client socket
 #define PUSH_INTERVAL 250    // Minimum milliseconds between two pushes
 #define PUSH_ROUTERS 16      // Public endpoints listed in a push of a view
+#define PUSH_PROBE_EVERY 256 // New clients
 #define PUSH_ENVELOPE_MAX 64 // Maximum bytes of envelope frames
 
 typedef struct push push_t;
@@ -39,6 +40,11 @@ bool
 //  Removes a client that has disconnected, so that it cannot displace a connected one. Accepts NULL.
 void
     push_remove (push_t *self, bytes_t route);
+
+//  Only a failed push reveals that an inproc client has closed. So once enough new clients have arrived, this
+//  sends each client a push that it ignores. It skips routes of `reported_size`, which get push_remove.
+void
+    push_probe (push_t *self, size_t reported_size, backpressure_send_fn *send, void *arg);
 
 //  Announces a new version; older ones are skipped.
 void

@@ -231,3 +231,25 @@ TEST (without_memory_nobody_is_added)
     ck_assert_uint_eq (push_turn (s_watchers, s_send, &world, 1250), UINT64_MAX);
     ck_assert_uint_eq (world.sent, 1);
 }
+
+TEST (clients_that_close_unnoticed_do_not_displace_open_ones)
+{
+    s_world_t world = { .refused = 'x', .refusal = BACKPRESSURE_GONE };
+    push_destroy (&s_watchers);
+    s_watchers = push_new (PUSH_MAX);
+    s_add ("a", 1);
+    s_add ("tcp", 1);
+    for (unsigned at = 2; at < 2 * PUSH_MAX; at++) {
+        char route[16];
+        snprintf (route, sizeof route, "x%04u", at);
+        s_add (route, 1);
+        push_probe (s_watchers, strlen ("tcp"), s_send, &world);
+    }
+    ck_assert_uint_eq (push_count (s_watchers), 2);
+    ck_assert_uint_eq (world.sent, 2 * PUSH_MAX / PUSH_PROBE_EVERY);
+    ck_assert_mem_eq (world.body, "ZG\x01\x95\x00\xa5PROBE\xc0\x00\xc0", 14);
+    world.routes[0] = 0;
+    push_publish (s_watchers, 2);
+    push_turn (s_watchers, s_send, &world, 1000);
+    ck_assert_str_eq (world.routes, "atcp");
+}

@@ -604,6 +604,20 @@ TEST (a_history_ends_once_it_has_outrun_its_cursors)
     ck_assert_int_eq (s_ask_in ("m", NULL, cursor, (options_t) { 0 }), ZGRID_CURSOR_EXPIRED);
 }
 
+TEST (a_finding_comes_before_the_limit_of_watched_maps)
+{
+    s_config.maps_max = 10;
+    s_restart (0, false);
+    const alarm_t *alarm = &s_rig.storage[0]->alarms.list[FINDING_NEAR_LIMIT - ALARM_FIRST];
+    for (char map[] = "1"; map[0] <= '8'; map[0]++) {
+        ck_assert_uint_eq (alarm->count, 0);
+        ck_assert_int_eq (s_ask_in (map, NULL, NULL, (options_t) { 0 }), ZGRID_OK);
+        s_skip_time (10000);
+    }
+    ck_assert (alarm->number == 8 && alarm->limit == 10);
+    ck_assert_ptr_nonnull (strstr (alarm->map, "watched maps"));
+}
+
 TEST (a_parked_poll_keeps_a_history_that_has_outrun_its_cursor)
 {
     s_open ("quiet", OPT_prefix);

@@ -223,3 +223,20 @@ TEST (a_map_stays_while_it_numbers_events)
     copies_publish (&s_copies, -1);
     storage_verify (s_copies.storage[0]);
 }
+
+TEST (a_finding_comes_before_the_limit_of_configured_maps)
+{
+    const alarm_t *alarm = &s_copies.storage[0]->alarms.list[FINDING_NEAR_LIMIT - ALARM_FIRST];
+    for (uint32_t count = 819; count <= 820; count++) {
+        ck_assert_uint_eq (alarm->count, 0);
+        while (s_copies.view->maps_count < count) {
+            map_settings_t settings = { .min_sync = 1, .ttl = 1000 };
+            snprintf (settings.name, sizeof settings.name, "map%04u", s_copies.view->maps_count);
+            ck_assert (view_set_map (s_copies.view, &settings));
+        }
+        copies_publish (&s_copies, -1);
+        s_expect_maps_later (0, 0);
+    }
+    ck_assert (alarm->number == 820 && alarm->limit == VIEW_MAPS_MAX);
+    ck_assert_ptr_nonnull (strstr (alarm->map, "maps with settings"));
+}

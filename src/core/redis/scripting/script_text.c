@@ -146,6 +146,7 @@ script_texts_add (script_texts_t *self, bytes_t text, const char *id)
     unsigned group = s_group (id);
     script_text_t *place = &self->texts[group][self->next[group]];
     self->next[group] = (uint8_t) ((self->next[group] + 1) % SCRIPT_PLACES);
+    self->count += !place->data;
     self->bytes += text.size;
     self->bytes -= place->data ? place->size : 0;
     mem_free (place->data);

@@ -24,7 +24,7 @@ typedef struct {
     script_text_t texts[SCRIPT_GROUPS][SCRIPT_PLACES];
     uint8_t next[SCRIPT_GROUPS]; // The place that is replaced next
     const script_text_t *by_text[SCRIPT_GROUPS]; // By a cheap hash of the text. It may have been replaced
-    uint64_t bytes;
+    uint64_t count, bytes;
 } script_texts_t;
 
 //  The SHA-1 as text.
