@@ -25,6 +25,7 @@ storage_actor_open_feed (storage_actor_t *self, const storage_actor_args_t *give
     if (!self->feed || !self->track || (given->events_inproc && !self->events))
         return false;
     storage_feed (self->storage, self->feed);
+    storage_feed_topics (self->storage, self->events_wanted);
     return true;
 }
 

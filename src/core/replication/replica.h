@@ -458,4 +458,9 @@ replica_feed_gone (storage_t *self, const partition_t *part);
 void
 replica_feed_view (storage_t *self);
 
+//  True if anybody waits for reports of changes. Ask only after readers can see the change, or a client could
+//  subscribe and cache the old value in between.
+bool
+replica_feed_is_wanted (const storage_t *self);
+
 #endif

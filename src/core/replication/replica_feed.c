@@ -6,11 +6,18 @@
 #include "storage/map.h"
 #include "replica.h"
 
+bool
+replica_feed_is_wanted (const storage_t *self)
+{
+    return self->feeding && (!self->feed_only_tracking || !self->feed_topics || *self->feed_topics);
+}
+
 void
 replica_feed (storage_t *self, const partition_t *part, change_feed_change_t change)
 {
     const view_t *view = self->cluster.view;
-    if (is_companion (change.map))
+    //  A removal can get here while readers still see the entry, which is too early to ask who wants it.
+    if ((change.kind == CHANGE_FEED_PUT && !replica_feed_is_wanted (self)) || is_companion (change.map))
         return;
     const map_settings_t *settings = view && view->maps_count ? view_map (view, change.map) : NULL;
     bool event = settings && (settings->events & key_event_mask (&change));
@@ -31,7 +38,7 @@ replica_feed_entry (storage_t *self, const partition_t *part, uint64_t seq, byte
 {
     log_entry_t decoded;
     change_t change;
-    if (seq <= part->primary.reported || !log_entry_open (entry, &decoded))
+    if (seq <= part->primary.reported || !replica_feed_is_wanted (self) || !log_entry_open (entry, &decoded))
         return;
     while (log_entry_next (&decoded, &change)) {
         if (change.kind > CHANGE_DESTROY && change.kind != CHANGE_PATCH && change.kind != CHANGE_STRING_PATCH)
@@ -66,16 +73,18 @@ void
 replica_feed_view (storage_t *self)
 {
     const view_t *view = self->cluster.view;
-    bool wanted = self->feed_all;
-    for (uint32_t at = 0; view && at < view->maps_count; at++)
-        wanted = wanted || view->maps[at].events || view->maps[at].tracking;
+    bool wanted = self->feed_all, tracked = false, was_wanted = replica_feed_is_wanted (self);
+    for (uint32_t at = 0; view && at < view->maps_count; at++) {
+        wanted = wanted || view->maps[at].events;
+        tracked = tracked || view->maps[at].tracking;
+    }
     //  Changes that are being gathered for the journal came before that
-    for (uint32_t at = 0; !self->feeding && self->cluster.gather_until && at < self->cluster.dirty_count;
-         at++) {
+    for (uint32_t at = 0; !was_wanted && self->cluster.gather_until && at < self->cluster.dirty_count; at++) {
         partition_t *part = &self->partitions[self->cluster.dirty[at]];
         part->primary.reported = part->sequence;
     }
-    self->feeding = self->feed && wanted;
+    self->feeding = self->feed && (wanted || tracked);
+    self->feed_only_tracking = !wanted;
 }
 
 void
@@ -90,4 +99,10 @@ storage_feed_all (storage_t *self, bool all)
 {
     self->feed_all = all;
     replica_feed_view (self);
+}
+
+void
+storage_feed_topics (storage_t *self, const _Atomic uint64_t *topics)
+{
+    self->feed_topics = topics;
 }

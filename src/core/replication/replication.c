@@ -251,7 +251,7 @@ storage_flush_soon (storage_t *self, uint64_t now)
     replication_t *cluster = &self->cluster;
     if (cluster->has_ready_replies)
         replica_send_ready_replies (self);
-    if (cluster->dirty_count && cluster->flushes && !cluster->waits && !self->feeding
+    if (cluster->dirty_count && cluster->flushes && !cluster->waits && !replica_feed_is_wanted (self)
         && !cluster->gathered_much) {
         if (cluster->gather_until == 0)
             cluster->gather_until = now + REPLICA_GATHER_MS;

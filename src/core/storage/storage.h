@@ -467,6 +467,11 @@ storage_feed (storage_t *self, change_feed_t *feed);
 void
 storage_feed_all (storage_t *self, bool all);
 
+//  While *topics is 0, nobody subscribes to changes, so none are reported for CLIENT TRACKING. Another thread
+//  must raise it before it confirms a subscription. NULL: there are always subscribers.
+void
+storage_feed_topics (storage_t *self, const _Atomic uint64_t *topics);
+
 //  ------------------------------------------------------------------------------------------------
 //  Housekeeping (storage_housekeeping.c)
 

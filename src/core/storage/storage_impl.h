@@ -85,6 +85,8 @@ struct storage {
     change_feed_t *feed;          // NULL: none
     bool feed_all;                // Of all maps, not only of those with events
     bool feeding;                 // Any changes at all
+    bool feed_only_tracking;      // Nothing but CLIENT TRACKING needs the feed
+    const _Atomic uint64_t *feed_topics; // See storage_feed_topics
     op_stats_t *op_stats;         // NULL: no statistics beside stats
     store_tally_t *tallies;       // By local partition
     struct queue_tracker *queues; // NULL without op_stats

@@ -291,6 +291,39 @@ TEST (gathered_entries_are_no_events_for_who_subscribes_later)
     change_feed_destroy (&feed);
 }
 
+TEST_LOOP (a_tracked_map_reports_writes_only_while_it_has_subscribers, 0, 2)
+{
+    change_feed_t *feed = change_feed_new (1u << 16);
+    change_feed_change_t change;
+    _Atomic uint64_t topics = 0;
+    s_open (&s_live, _i ? DURABLE_LATER : DURABLE_NOT);
+    storage_t *storage = s_live.storage[0];
+    s_live.gathers = true;
+    s_live.view->level = VIEW_LEVEL;
+    ck_assert (view_set_map (s_live.view, &(map_settings_t) { .name = "map", .min_sync = 1, .tracking = 1 }));
+    copies_publish (&s_live, 0);
+    storage_feed (storage, feed);
+    storage_feed_topics (storage, &topics);
+    for (uint64_t round = 1; round <= 2; round++) {
+        topics = 0;
+        storage_flush (storage, s_live.now);
+        size_t written = s_live.journal[0].size;
+        s_put (&s_live, 2 * round, "a", "1");
+        ck_assert_uint_eq (s_live.journal[0].size, written); // The journal batches writes again
+        storage_flush (storage, s_live.now);
+        ck_assert (!change_feed_next (feed, &change));
+        topics = 1;
+        s_put (&s_live, 2 * round + 1, "a", "2");
+        ck_assert (change_feed_next (feed, &change) && change.tracking_number == round);
+    }
+    topics = 0;
+    storage_feed_all (storage, true); // Near caches need no subscription
+    s_put (&s_live, 9, "a", "3");
+    ck_assert (change_feed_next (feed, &change));
+    copies_close (&s_live);
+    change_feed_destroy (&feed);
+}
+
 TEST (what_is_read_back_is_what_was_there)
 {
     dice_t dice = { .seed = dice_seed (5) };
