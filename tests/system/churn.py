@@ -23,10 +23,12 @@ except ImportError:
 
 TIMEOUT = 60
 ABANDONED_SESSIONS = 100
-ARCHIVE = {"record-%d" % number: random.Random(number).randbytes(100).hex() for number in range(2000)}
+HISTORY_BYTES = 65536
+ARCHIVE = {"record-%d" % number: random.Random(number).randbytes(100).hex() for number in range(100)}
+ARCHIVE_MAPS = ["archive-%d" % number for number in range(20)]
 #  HTTP is off by default. Once it is on, the client port serves /metrics too. A watched map's history grows up to its limit by
 #  design, so the limit is one that the load soon reaches.
-SETTINGS = {"http.endpoint": "tcp://127.0.0.1:0", "memory.history": "64KiB", "storage.ap_grace": "10m"}
+SETTINGS = {"http.endpoint": "tcp://127.0.0.1:0", "memory.history": HISTORY_BYTES, "storage.ap_grace": "10m"}
 
 
 def expect(what, found, wanted):
@@ -63,8 +65,8 @@ def add_and_remove_member(site, name):
 class Churn(contextlib.ExitStack):
     """The load on a SecuredSite. Its long-lived connections go to n1, which must stay up.
 
-    Unused fences are kept for hours, and histories for days. A run that is shorter than that passes `reuse_after`, the number
-    of rounds after which their names repeat."""
+    Unused fences, including those of elections, are kept for hours, and histories for days. A shorter run passes
+    `reuse_after`, the number of rounds after which their names repeat."""
 
     def __init__(self, site, reuse_after=sys.maxsize):
         super().__init__()
@@ -77,8 +79,9 @@ class Churn(contextlib.ExitStack):
         site.tool("map", "set", "cache", "max_entries", "600", "policy", "lru")
         site.tool("map", "set", "logins", "idle", "7d")
         site.tool("map", "create", "available", "--mode", "ap")
-        self.grid.map("archive").set_many(ARCHIVE)
-        self.grid.map("archive").set("contract", "valid", ttl=10 * 365 * 86400)
+        for name in ARCHIVE_MAPS:
+            self.grid.map(name).set_many(ARCHIVE)
+            self.grid.map(name).set("contract", "valid", ttl=10 * 365 * 86400)
         self.grid.map("logins").set("regular", "here")
         self.grid.map("bank").update(left="100", right="0")
         self.stale_token = self.write_fenced("deed", "deed")
@@ -97,7 +100,7 @@ class Churn(contextlib.ExitStack):
         member = self.site.names[self.rounds % len(self.site.names)]
         for step in (self.clients, self.locks, self.fences, self.elections, self.queues, self.channels, self.maps,
                      self.caches, self.loaders, self.scripts, self.watches, self.transactions):
-            number = self.rounds % self.reuse_after if step in (self.fences, self.loaders, self.watches) else self.rounds
+            number = self.rounds % self.reuse_after if step in (self.fences, self.elections, self.watches) else self.rounds
             step("%s-%06d" % (step.__name__, number), member)
         self.keep_alive()
 
@@ -111,7 +114,8 @@ class Churn(contextlib.ExitStack):
         self.expect_increase("version", change.version)
 
     def check_lasting_data(self):
-        expect("the archive", dict(self.grid.map("archive").items()), dict(ARCHIVE, contract="valid"))
+        for name in ARCHIVE_MAPS:
+            expect(name, self.grid.map(name).get_many([*ARCHIVE, "contract"]), dict(ARCHIVE, contract="valid"))
         expect("the visit counter", self.grid.map("counters").get("visits"), str(self.visits))
         self.expect_fenced("deed", self.stale_token)
 

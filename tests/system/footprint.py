@@ -11,13 +11,27 @@ import os
 import re
 import statistics
 
-from churn import TIMEOUT, credentials
-from cluster import check
+from churn import HISTORY_BYTES, TIMEOUT, credentials
+from cluster import STORAGE_ACTORS, check
 
-#  Gauges that do not measure a resource of the cluster
-IGNORED = re.compile(r".*_seconds|.*_free_bytes|view_version|partition_epoch|log_position|member_starts")
-#  Each primary keeps up to this much of its log for members that restart (replica.c), so only the excess counts as growth.
-BACKLOG_BYTES = 65536
+#  Times, free space, sequence numbers, and other views of history_bytes
+IGNORED = re.compile(r".*_seconds|.*_free_bytes|view_version|partition_epoch|log_position|member_starts"
+                     r"|pubsub_unconfirmed_changes|history_changes|watcher_expiry_percent")
+
+
+def allowances(members, partitions):
+    """Returns the gauges that move freely below a fixed bound. Only what exceeds the bound counts as growth."""
+    polls = 2 * STORAGE_ACTORS * members  # Of the long-lived watch
+    return {
+        "log_bytes": 65536 * partitions,  # Primaries keep this much for members that restart (replica.c)
+        "history_bytes": HISTORY_BYTES * members,
+        #  Unused histories may take an eighth of memory.history (ADR 88). The long-lived watch has one in each replica.
+        "histories": HISTORY_BYTES // 8 // 150 * members + min(2, members) * partitions,
+        "watch_polls": polls,
+        "forward_records": polls,
+        "forward_bytes": 512 * polls,
+        "http_connections": members,  # The scrape does not always count itself
+    }
 
 
 def scrape(site, node):
@@ -41,19 +55,21 @@ def measure_disks(site):
 
 
 def measure(site):
-    """Returns the gauges, the number of metric series and the disk use. They are summed over the members, so that it does not
+    """Returns the gauges, the disk use and the number of distinct metric series of all members together, so that it does not
     matter where the partitions are."""
-    totals = collections.Counter(disk_bytes=measure_disks(site))
+    totals, series = collections.Counter(disk_bytes=measure_disks(site)), set()
     for name in site.names:
         page = scrape(site, site.nodes[name])
         gauges = set(re.findall(r"^# TYPE zgrid_(\w+) gauge$", page, re.MULTILINE))
-        for metric, value in re.findall(r"^zgrid_(\w+).* (\S+)$", page, re.MULTILINE):
-            totals["metric_series"] += 1
+        for metric, labels, value in re.findall(r"^zgrid_(\w+)(.*) (\S+)$", page, re.MULTILINE):
+            series.add(metric + labels)
             if metric in gauges and not IGNORED.fullmatch(metric):
                 totals[metric] += float(value)
+    totals["metric_series"] = len(series)
     for required in ("sessions", "used_bytes", "process_open_fds", "process_resident_memory_bytes"):
         check(required in totals, "/metrics has no gauge " + required)
-    totals["log_bytes"] = max(totals["log_bytes"], BACKLOG_BYTES * totals["partitions"] / len(site.names))
+    for name, bound in allowances(len(site.names), totals["partitions"] / len(site.names)).items():
+        totals[name] = max(totals[name], bound)
     return totals
 
 
