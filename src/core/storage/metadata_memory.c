@@ -32,6 +32,12 @@ s_counts (const storage_t *storage)
            && !storage->cluster.restoring;
 }
 
+static uint64_t
+s_configured_limit (const storage_t *storage)
+{
+    return storage->bytes.share * (storage->bytes.budget ? storage->config.actors : 1);
+}
+
 static void
 s_publish (storage_t *storage)
 {
@@ -41,6 +47,29 @@ s_publish (storage_t *storage)
     if (storage->bytes.budget && bytes != self->published)
         atomic_fetch_add (&storage->bytes.budget->metadata, bytes - self->published);
     self->published = bytes;
+}
+
+//  Returns 0 if the node does not evict.
+static uint64_t
+s_cache_share (const storage_t *storage, unsigned percent)
+{
+    bool evicts = s_counts (storage) && storage->eviction.policy != MAP_POLICY_NONE;
+    return evicts ? s_configured_limit (storage) / 100 * percent : 0;
+}
+
+bool
+metadata_crowds_out_cache (const storage_t *storage, unsigned percent)
+{
+    uint64_t share = s_cache_share (storage, percent);
+    return share && metadata_node_bytes (storage) >= share;
+}
+
+void
+metadata_check_limit (storage_t *storage, uint64_t now)
+{
+    alarms_check_limit (&storage->alarms, metadata_node_bytes (storage),
+                        s_cache_share (storage, METADATA_NAMES_PERCENT),
+                        "bytes for locks, fences and sessions in a cache; raise memory.limit", now);
 }
 
 void
@@ -69,7 +98,7 @@ metadata_excess (const storage_t *storage, int64_t left, uint64_t more)
     if (metadata == 0 || !s_counts (storage))
         return 0;
     //  If memory.process has lowered the limit, that already accounts for the metadata.
-    uint64_t configured = storage->bytes.share * (storage->bytes.budget ? storage->config.actors : 1);
+    uint64_t configured = s_configured_limit (storage);
     metadata -= sooner (metadata, configured - sooner (configured, portion_most (&storage->bytes)));
     int64_t excess = (int64_t) (metadata + more) - left;
     return excess > 0 ? (uint64_t) excess : 0;
@@ -89,7 +118,7 @@ metadata_admit_write (storage_t *storage, int64_t left, uint64_t bytes, uint64_t
     return true;
 }
 
-//  A full node must still elect a leader, and let it delete entries with its token. The entries bound the
+//  A full node must still grant a lock, and let its holder delete entries. The entries bound the
 //  number of their own fences.
 bool
 metadata_admit_name (storage_t *storage, int64_t left, metadata_kind_t kind, uint64_t bytes, uint64_t now)
@@ -98,8 +127,9 @@ metadata_admit_name (storage_t *storage, int64_t left, metadata_kind_t kind, uin
         return true;
     uint64_t *used = kind == METADATA_LOCK ? &storage->metadata.bytes.locks : &storage->metadata.bytes.fences;
     uint64_t reserve = kind == METADATA_LOCK ? METADATA_LOCK_RESERVE : METADATA_FENCE_RESERVE;
-    if (!metadata_admit_write (storage, left, bytes, now) && kind != METADATA_FENCE_OF_ENTRY
-        && *used + bytes > reserve)
+    bool fits = !metadata_crowds_out_cache (storage, METADATA_NAMES_PERCENT)
+                && metadata_admit_write (storage, left, bytes, now);
+    if (!fits && kind != METADATA_FENCE_OF_ENTRY && *used + bytes > reserve)
         return false;
     *used += bytes;
     s_publish (storage);

@@ -14,6 +14,11 @@
 #define METADATA_LOCK_RESERVE (4U << 20)  // Locks up to this size are granted even if memory is full
 #define METADATA_FENCE_RESERVE (1U << 20) // The same for the fences of missing keys
 
+//  A node that evicts stops adding metadata at these shares of its limit. Otherwise it would evict every
+//  entry, and then refuse all writes. Sessions get more, so that fences cannot lock out new clients.
+#define METADATA_NAMES_PERCENT 75
+#define METADATA_SESSIONS_PERCENT 90
+
 typedef struct {
     uint64_t locks, fences, sessions;
 } metadata_bytes_t;
@@ -38,6 +43,13 @@ metadata_follow (struct storage *storage, uint64_t now);
 //  The bytes that count toward the node's limit, from all actors.
 uint64_t
 metadata_node_bytes (const struct storage *storage);
+
+//  True if the node evicts, and metadata takes at least this share of its limit.
+bool
+metadata_crowds_out_cache (const struct storage *storage, unsigned percent);
+//  Raises FINDING_NEAR_LIMIT before that happens.
+void
+metadata_check_limit (struct storage *storage, uint64_t now);
 
 //  In the following functions, `left` is the result of limits_bytes_left.
 

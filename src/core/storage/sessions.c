@@ -53,6 +53,8 @@ sessions_have_room (const op_context_t *call)
     const dedup_t *sessions = &call->partition->sessions;
     if (sessions->count < S_ALWAYS_ADMITTED)
         return true;
+    if (metadata_crowds_out_cache (self, METADATA_SESSIONS_PERCENT))
+        return dedup_is_open (sessions, call->request_key.session) || !s_only_stores (call->request);
     int64_t left = limits_bytes_left (self);
     uint64_t excess = metadata_excess (self, left, 0), now = call->moment.now;
     if (excess == 0 || dedup_is_open (sessions, call->request_key.session)

@@ -101,6 +101,15 @@ TEST (another_actor_evicts_entries_to_make_room_for_fences)
     ck_assert (s_used () > LIMIT - SLACK && s_used () < LIMIT + SLACK);
 }
 
+TEST (the_fences_of_evicted_keys_leave_room_for_other_writes)
+{
+    s_set_limit (LIMIT, MAP_POLICY_LRU);
+    ck_assert_uint_lt (s_repeat (OP_PUT, "{a}", "fence=5", 50000), 50000);
+    ck_assert_uint_eq (s_repeat (OP_PUT, "plain", "", 10000), 10000);
+    ck_assert_uint_gt (rig_stats (&s_rig).used_bytes, LIMIT / 8);
+    ck_assert_uint_gt (s_rig.storage[0]->alarms.list[FINDING_NEAR_LIMIT - ALARM_FIRST].count, 0);
+}
+
 TEST (an_excess_of_metadata_evicts_nothing_until_clients_add_data)
 {
     s_set_limit (0, MAP_POLICY_LRU);
