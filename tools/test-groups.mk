@@ -17,6 +17,7 @@ ONLY_IN_ALL = \
     tests/system/check_moves_odd.py \
     tests/system/check_progress_all.py \
     tests/system/check_write_faults_all.py \
+    tests/system/check_year_all.py \
     tests/system/check_disk_failures_all.py \
     tests/system/check_storage_power_later.py
 

@@ -175,6 +175,12 @@ STORAGE_TESTS = tests/system/check_storage.py tests/system/check_storage_ap.py t
     tests/system/check_storage_power_later.py tests/system/check_storage_damage.py \
     tests/system/check_disk_failures.py tests/system/check_disk_failures_all.py \
     tests/system/check_storage_hang.py tests/system/check_storage_space.py tests/system/check_storage_clock.py
+STORAGE_TESTS += tests/system/check_year.py tests/system/check_year_all.py
+EXTRA_DIST += tests/system/year.py
+check_PROGRAMS += tests/system/year_application
+tests_system_year_application_SOURCES = tests/system/year_application.c
+tests_system_year_application_CPPFLAGS = $(USER_CPPFLAGS)
+tests_system_year_application_LDADD = libzgrid.la
 STORAGE_TESTS += tests/system/check_c_order.py
 check_PROGRAMS += tests/system/ordered_writer
 tests_system_ordered_writer_SOURCES = tests/system/ordered_writer.c
