@@ -8,6 +8,7 @@
 #define S_INTERVAL_MS 10
 #define S_REPAYMENT 2 // A write evicts twice its size, so that a node above its limit returns to it
 #define S_LAG 16      // Measurements of evictable bytes may be behind by this fraction of the limit
+#define S_NOTABLE 10  // Below this fraction of the limit, the metadata is not why a node is full
 
 metadata_bytes_t
 metadata_measure (const storage_t *storage)
@@ -65,11 +66,17 @@ metadata_crowds_out_cache (const storage_t *storage, unsigned percent)
 }
 
 void
-metadata_check_limit (storage_t *storage, uint64_t now)
+metadata_check_limit (storage_t *storage, int64_t left, uint64_t now)
 {
-    alarms_check_limit (&storage->alarms, metadata_node_bytes (storage),
-                        s_cache_share (storage, METADATA_NAMES_PERCENT),
-                        "bytes for locks, fences and sessions in a cache; raise memory.limit", now);
+    uint64_t bytes = metadata_node_bytes (storage);
+    if (!s_counts (storage) || bytes < s_configured_limit (storage) / S_NOTABLE)
+        return;
+    //  Without eviction, the metadata may take whatever the entries leave.
+    uint64_t room = s_cache_share (storage, METADATA_NAMES_PERCENT);
+    if (room == 0)
+        room = left > (int64_t) bytes ? (uint64_t) left : bytes;
+    alarms_check_limit (&storage->alarms, bytes, room,
+                        "bytes for locks, fences and sessions; raise memory.limit", now);
 }
 
 void

@@ -47,9 +47,9 @@ metadata_node_bytes (const struct storage *storage);
 //  True if the node evicts, and metadata takes at least this share of its limit.
 bool
 metadata_crowds_out_cache (const struct storage *storage, unsigned percent);
-//  Raises FINDING_NEAR_LIMIT before that happens.
+//  Raises FINDING_NEAR_LIMIT before that happens, or before metadata fills a node that does not evict.
 void
-metadata_check_limit (struct storage *storage, uint64_t now);
+metadata_check_limit (struct storage *storage, int64_t left, uint64_t now);
 
 //  In the following functions, `left` is the result of limits_bytes_left.
 

@@ -206,7 +206,7 @@ s_is_new (op_context_t *call)
         verdict = REQUEST_NEW;
     switch (verdict) {
         case REQUEST_NEW:
-            if (!sessions_have_room (call))
+            if (!sessions_admit (call))
                 return s_full (call,
                                "memory is too full for another session; reuse clients or raise memory.limit");
             if (dedup_reserve (&part->sessions, &call->request_key))

@@ -46,8 +46,8 @@ s_only_stores (const request_t *request)
     }
 }
 
-bool
-sessions_have_room (const op_context_t *call)
+static bool
+s_have_room (const op_context_t *call)
 {
     storage_t *self = call->storage;
     const dedup_t *sessions = &call->partition->sessions;
@@ -62,6 +62,15 @@ sessions_have_room (const op_context_t *call)
         return true;
     return excess <= portion_most (&self->bytes) / S_OVERDRAFT || !s_only_stores (call->request)
            || limits_have_grace (self, -(int64_t) excess, now);
+}
+
+bool
+sessions_admit (const op_context_t *call)
+{
+    if (s_have_room (call))
+        return true;
+    storage_alarm_full (call->storage, S_SESSION_BYTES, call->moment.now);
+    return false;
 }
 
 //  Returns false if the partition cannot take a log entry now.

@@ -10,8 +10,9 @@ bool
 sessions_is_current (const op_context_t *call);
 
 //  True if memory allows the call to add its session to the partition. Entries may be evicted for it later.
+//  A refusal raises FINDING_MEMORY.
 bool
-sessions_have_room (const op_context_t *call);
+sessions_admit (const op_context_t *call);
 
 //  Drops the expired sessions of the partitions whose primary is here. Returns true if some have to wait.
 bool

@@ -4,6 +4,7 @@
 
 #include "replication/partition.h"
 #include "storage_impl.h"
+#include "storage_limits.h"
 
 #define S_INTERVAL_MS 1000
 #define S_WAITING "waiting requests in one storage actor; use fewer blocked clients, or add members"
@@ -34,7 +35,7 @@ table_limits_review (storage_t *storage, uint64_t now)
     s_check_waiters (storage, &storage->waiters.envelopes, storage->waiters.bytes, now);
     s_check_waiters (storage, &storage->intent_waiters.envelopes, storage->intent_waiters.bytes, now);
     s_check (storage, storage->tickets.bytes, WAITER_BYTES_MAX, "bytes of " S_WAITING, now);
-    metadata_check_limit (storage, now);
+    metadata_check_limit (storage, limits_bytes_left (storage), now);
     if (storage_level (storage) >= FEATURE_MANY_FENCES)
         return;
     for (uint32_t local = 0; local < storage->local_partitions; local++) {

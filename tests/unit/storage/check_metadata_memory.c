@@ -69,6 +69,8 @@ TEST (a_node_that_is_full_of_fences_still_grants_locks_and_deletes)
     s_repeat (OP_PUT, "{a}plain", "", 10);
     ck_assert_uint_lt (s_repeat (OP_PUT, "{a}", "fence=5", 50000), 50000);
     ck_assert (s_used () > LIMIT - SLACK && s_used () < LIMIT + SLACK);
+    rig_pass (&s_rig, 10000);
+    ck_assert_uint_gt (s_rig.storage[0]->alarms.list[FINDING_NEAR_LIMIT - ALARM_FIRST].count, 0);
     ck_assert_uint_lt (s_repeat (OP_GET, "{a}missing", "fence=5", 100), 100);
     ck_assert_uint_eq (s_repeat (OP_TRYLOCK, "{a}lock", "", 100), 100);
     ck_assert_uint_eq (s_repeat (OP_DEL, "{a}plain", "fence=5", 10), 10);

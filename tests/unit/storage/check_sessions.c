@@ -93,6 +93,7 @@ TEST (with_full_memory_a_new_session_may_only_remove_data)
     while (s_ask (OP_INCR, "n", session, 1) != ZGRID_BUSY && session < 60000);
     ck_assert (session > 2000 && session < 60000);
     s_expect_sessions ((uint64_t) session - 1);
+    ck_assert (storage->alarms.list[FINDING_MEMORY - ALARM_FIRST].stands);
     ck_assert_uint_eq (s_ask (OP_INCR, "n", 1, 2), ZGRID_OK);
     ck_assert_uint_eq (s_ask (OP_DEL, "n", session, 2), ZGRID_OK);
 }
