@@ -4,6 +4,7 @@
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
+#include "replication/dedup.h"
 #include "lock/lock.h"
 #include "base/mem.h"
 #include "replication/session_id.h"
@@ -286,6 +287,28 @@ TEST (a_wait_ends_and_leaves_the_queue_to_others)
     ck_assert_uint_eq (s_status (&copies, 2), ZGRID_LOCKED);
     ck_assert_uint_eq (s_status (&copies, 3), ZGRID_OK);
     s_check_equal (&copies, 0, 1);
+    copies_close (&copies);
+}
+
+TEST (a_retry_whose_result_was_dropped_waits_for_an_uncommitted_unlock)
+{
+    copies_t copies;
+    s_open (&copies, 2, 2);
+    //  Unacknowledged grants use up the session's room for results. Large IDs keep them from being inline.
+    uint64_t id = 1ULL << 40, token = 0;
+    for (unsigned count = 0; count < SESSION_RESULTS_MAX / SESSION_RESULT_INLINE; count++) {
+        if (token)
+            s_unlock (&copies, 0, 1, token);
+        s_lock (&copies, 0, ++id, 1, 5000, 0);
+        copies_pump (&copies);
+        token = s_token (&copies, id);
+        copies.reply_count = 0;
+    }
+    s_unlock (&copies, 0, 1, token);
+    s_lock (&copies, 0, id, 1, 5000, 0);
+    ck_assert_uint_eq (s_status (&copies, id), WAITS);
+    copies_run (&copies, 50);
+    ck_assert_uint_eq (s_status (&copies, id), ZGRID_LOCKED);
     copies_close (&copies);
 }
 
