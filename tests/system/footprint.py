@@ -30,6 +30,7 @@ def allowances(members, partitions):
         "watch_polls": polls,
         "forward_records": polls,
         "forward_bytes": 512 * polls,
+        "push_clients": 256,  # Closed embedded clients are only noticed after this many new ones (push.h)
         "http_connections": members,  # The scrape does not always count itself
     }
 
