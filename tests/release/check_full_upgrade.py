@@ -5,6 +5,8 @@ entry through the upgrade, later restarts and migrations.
 SPDX-License-Identifier: MPL-2.0
 """
 import json
+import os
+import subprocess
 import tempfile
 
 from releases import build
@@ -54,6 +56,20 @@ def move_primary(cluster):
     cluster.tool(BUILD, "move", str(row["partition"]), row["copies"][0], target)
 
 
+def warnings(cluster, *words):
+    return subprocess.run([os.path.join(BUILD, "zgrid"), "-s", cluster.endpoints, "--key", cluster.key, *words],
+                          check=True, capture_output=True, text=True, timeout=60).stderr.splitlines()
+
+
+def finish(cluster, policy):
+    """Only the members that hold the partition are too small."""
+    effect = "reject new data" if policy == "none" else "keep fewer entries"
+    for words in ("upgrade",), ("upgrade", "finish"):
+        lines = warnings(cluster, *words)
+        check(sum(line.endswith(effect) for line in lines) == min(2, cluster.size), "%s warns: %r" % (words, lines))
+    wait("the warnings end", lambda: not any(effect in line for line in warnings(cluster, "upgrade")), 60)
+
+
 def upgrade(scratch, names, policy):
     settings = {"memory.limit": LIMIT, "memory.policy": policy, "storage.log_bytes": "1MiB", "cluster.move_rate": "0"}
     with Deployment(OLD, scratch, names, settings) as cluster:
@@ -64,7 +80,7 @@ def upgrade(scratch, names, policy):
             for _ in range(2 if name != names[-1] else 0):  # Between the releases, in both directions
                 move_primary(cluster)
             verify(cluster, count, "after upgrading " + name)
-        cluster.tool(BUILD, "upgrade", "finish")
+        finish(cluster, policy)
         check(max(one["used_bytes"] + one["fence_bytes"] for one in map(stats, cluster.living)) > 1.3 * LIMIT, "it is not full")
         verify(cluster, count, "after upgrade finish")
         cluster.crash_all()

@@ -42,7 +42,7 @@ void
     alarms_raise (alarms_t *self, finding_kind_t kind, uint64_t number, uint64_t limit, bytes_t map,
                   uint64_t now);
 
-//  Raises FINDING_NEAR_LIMIT if four fifths of a limit are used. The alarm ends by itself, so call this at
+//  Raises FINDING_NEAR_LIMIT if four fifths of a limit are used. The alarm expires, so call this at
 //  least once a minute. `what` names the unit and says what to do, as in "maps; raise limits.maps".
 void
     alarms_check_limit (alarms_t *self, uint64_t used, uint64_t limit, const char *what, uint64_t now);

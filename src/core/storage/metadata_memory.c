@@ -126,7 +126,7 @@ metadata_admit_write (storage_t *storage, int64_t left, uint64_t bytes, uint64_t
 }
 
 //  A full node must still grant a lock, and let its holder delete entries. The entries bound the
-//  number of their own fences.
+//  number of fences that they can have.
 bool
 metadata_admit_name (storage_t *storage, int64_t left, metadata_kind_t kind, uint64_t bytes, uint64_t now)
 {
