@@ -21,7 +21,7 @@ s_mask (const linear_table_t *self, uint64_t hash)
     return (hash & (power - 1)) < self->used - power ? 2 * power - 1 : power - 1;
 }
 
-static hash_link_t **
+static linear_link_t **
 s_bucket (const linear_table_t *self, uint64_t hash)
 {
     return &self->buckets[hash & s_mask (self, hash)];
@@ -30,7 +30,7 @@ s_bucket (const linear_table_t *self, uint64_t hash)
 static bool
 s_resize (linear_table_t *self, uint32_t room)
 {
-    hash_link_t **buckets = room ? mem_resize (self->buckets, room * sizeof (hash_link_t *)) : NULL;
+    linear_link_t **buckets = room ? mem_resize (self->buckets, room * sizeof (linear_link_t *)) : NULL;
     if (!buckets)
         return false;
     self->buckets = buckets;
@@ -39,25 +39,26 @@ s_resize (linear_table_t *self, uint32_t room)
 }
 
 static void
-s_link (linear_table_t *self, hash_link_t *link)
+s_link (linear_table_t *self, linear_link_t *link)
 {
-    hash_link_t **bucket = s_bucket (self, link->hash);
+    linear_link_t **bucket = s_bucket (self, self->hash_of (link));
     link->next = *bucket;
     *bucket = link;
 }
 
 bool
-linear_table_reserve (linear_table_t *self)
+linear_table_reserve (linear_table_t *self, linear_hash_fn *hash_of)
 {
+    self->hash_of = hash_of;
     if (self->count < self->used)
         return true;
     if (self->used == self->room && !s_resize (self, self->room ? 2 * self->room : S_ROOM_FIRST))
         return false;
     uint32_t added = self->used++, split = added ? added - s_power (added) : 0;
     self->buckets[added] = NULL;
-    hash_link_t *link = self->buckets[split];
+    linear_link_t *link = self->buckets[split];
     self->buckets[split] = NULL;
-    for (hash_link_t *next; link; link = next) {
+    for (linear_link_t *next; link; link = next) {
         next = link->next;
         s_link (self, link);
     }
@@ -65,7 +66,7 @@ linear_table_reserve (linear_table_t *self)
 }
 
 void
-linear_table_add (linear_table_t *self, hash_link_t *link)
+linear_table_add (linear_table_t *self, linear_link_t *link)
 {
     s_link (self, link);
     self->count++;
@@ -76,7 +77,7 @@ static void
 s_merge_last (linear_table_t *self)
 {
     uint32_t last = --self->used;
-    hash_link_t **end = &self->buckets[last - s_power (last)];
+    linear_link_t **end = &self->buckets[last - s_power (last)];
     while (*end)
         end = &(*end)->next;
     *end = self->buckets[last];
@@ -84,13 +85,26 @@ s_merge_last (linear_table_t *self)
         (void) s_resize (self, self->room / 2);
 }
 
-void
-linear_table_remove (linear_table_t *self, hash_link_t *link)
+static linear_link_t **
+s_pointer_to (const linear_table_t *self, const linear_link_t *link)
 {
-    hash_link_t **at = s_bucket (self, link->hash);
+    linear_link_t **at = s_bucket (self, self->hash_of (link));
     while (*at != link)
         at = &(*at)->next;
-    *at = link->next;
+    return at;
+}
+
+void
+linear_table_replace (linear_table_t *self, const linear_link_t *old, linear_link_t *link)
+{
+    link->next = old->next;
+    *s_pointer_to (self, old) = link;
+}
+
+void
+linear_table_remove (linear_table_t *self, linear_link_t *link)
+{
+    *s_pointer_to (self, link) = link->next;
     self->count--;
     while (self->used > S_ROOM_FIRST && self->used / 2 > self->count)
         s_merge_last (self);
@@ -103,10 +117,10 @@ linear_table_clear (linear_table_t *self)
     *self = (linear_table_t) { .count = 0 };
 }
 
-hash_link_t *
+linear_link_t *
 linear_table_find (const linear_table_t *self, uint64_t hash)
 {
-    return self->used ? hash_table_same (*s_bucket (self, hash), hash) : NULL;
+    return self->used ? *s_bucket (self, hash) : NULL;
 }
 
 //  Reversing the low 32 bits makes the positions in each bucket consecutive.
@@ -127,8 +141,8 @@ linear_table_visit (const linear_table_t *self, uint64_t from, uint64_t to, line
     uint64_t hash = linear_table_position (from); // The reversal is its own inverse
     uint64_t end = (from | linear_table_position (~s_mask (self, hash))) + 1;
     end = end < to ? end : to;
-    for (hash_link_t *link = *s_bucket (self, hash), *next; link; link = next) {
-        uint64_t position = linear_table_position (link->hash);
+    for (linear_link_t *link = *s_bucket (self, hash), *next; link; link = next) {
+        uint64_t position = linear_table_position (self->hash_of (link));
         next = link->next;
         if (position >= from && position < end)
             visit (arg, link);

@@ -22,12 +22,18 @@ s_hash (const locks_t *self, bytes_t map, bytes_t key)
     return hash_key (self->secret, key) * 31 + hash_key (self->secret, map);
 }
 
+static uint64_t
+s_hash_of (const linear_link_t *link)
+{
+    return ((const lock_t *) link)->hash;
+}
+
 static lock_t *
 s_search (const locks_t *self, uint64_t hash, bytes_t map, bytes_t key)
 {
-    for (hash_link_t *link = linear_table_find (&self->names, hash); link; link = hash_table_next (link)) {
+    for (linear_link_t *link = linear_table_find (&self->names, hash); link; link = link->next) {
         lock_t *lock = (lock_t *) link;
-        if (bytes_equal (lock_map (lock), map) && bytes_equal (lock_key (lock), key))
+        if (lock->hash == hash && bytes_equal (lock_map (lock), map) && bytes_equal (lock_key (lock), key))
             return lock;
     }
     return NULL;
@@ -43,7 +49,7 @@ locks_find (const locks_t *self, bytes_t map, bytes_t key)
 static bool
 s_reserve (locks_t *self, uint32_t locks, uint32_t waiters)
 {
-    return (locks == 0 || (self->names.count < S_NAMES_MAX && linear_table_reserve (&self->names)))
+    return (locks == 0 || (self->names.count < S_NAMES_MAX && linear_table_reserve (&self->names, s_hash_of)))
            && timer_heap_reserve (&self->timers, 2 * (self->names.count + locks) + self->waiters + waiters);
 }
 
@@ -67,7 +73,7 @@ lock_make (locks_t *self, bytes_t map, bytes_t key)
         return NULL;
     *lock = (lock_t) { .lease = { .kind = LOCK_TIMER_LEASE },
                        .floor = { .kind = LOCK_TIMER_FLOOR },
-                       .link.hash = hash,
+                       .hash = hash,
                        .generation = self->generation,
                        .map_size = (uint8_t) map.size,
                        .key_size = (uint32_t) key.size };
@@ -101,7 +107,7 @@ typedef struct {
 } s_visitor_t;
 
 static void
-s_visit (void *arg, hash_link_t *link)
+s_visit (void *arg, linear_link_t *link)
 {
     const s_visitor_t *visitor = arg;
     visitor->visit (visitor->arg, (lock_t *) link);
@@ -145,7 +151,7 @@ static bool
 s_free_contents (locks_t *self, uint32_t *steps)
 {
     for (; self->names.used && *steps; lazy_spend (steps, 2))
-        for (hash_link_t *link = self->names.buckets[--self->names.used], *next; link; link = next) {
+        for (linear_link_t *link = self->names.buckets[--self->names.used], *next; link; link = next) {
             next = link->next;
             s_free ((lock_t *) link);
         }

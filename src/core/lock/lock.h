@@ -57,7 +57,8 @@ typedef struct waiter {
 } waiter_t;
 
 typedef struct lock {
-    hash_link_t link;
+    linear_link_t link;
+    uint64_t hash;
     heap_timer_t lease, floor; // lease: while held, its end; otherwise when to process the queue again
     uint64_t token;            // 0: free
     uint64_t seq;              // Log entry that granted it or changed its lease

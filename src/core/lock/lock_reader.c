@@ -22,11 +22,11 @@ s_take_over (const locks_t *locks)
 static bool
 s_needs (const lock_reader_t *self, const lock_t *lock)
 {
-    return lock->generation < self->generation && linear_table_position (lock->link.hash) >= self->position;
+    return lock->generation < self->generation && linear_table_position (lock->hash) >= self->position;
 }
 
 static void
-s_add (void *arg, hash_link_t *link)
+s_add (void *arg, linear_link_t *link)
 {
     lock_reader_t *self = arg;
     if (!s_needs (self, (const lock_t *) link))

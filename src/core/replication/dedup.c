@@ -58,7 +58,7 @@ static void
 s_drop_oldest_tables (dedup_t *self, uint32_t count)
 {
     for (uint32_t at = 0; at < count; at++) {
-        self->count -= self->tables[at]->count;
+        self->count -= self->tables[at]->by_id.count;
         self->bytes -= self->tables[at]->bytes;
         session_table_discard (self->tables[at], self->lazy);
     }
@@ -289,9 +289,18 @@ dedup_raise_floor (dedup_t *self, uint32_t era)
 //  Format for other copies: floor u32, then for each session: session 16, ack u64, count u32, (id u64, seq
 //  u64, size u32, result)…
 
+typedef struct {
+    uint32_t era;
+    buf_t *out;
+} s_encoder_t;
+
 static void
-s_encode (uint32_t era, const session_t *session, buf_t *out)
+s_encode (void *arg, linear_link_t *link)
 {
+    const s_encoder_t *encoder = arg;
+    const session_t *session = (const session_t *) link;
+    uint32_t era = encoder->era;
+    buf_t *out = encoder->out;
     const uint8_t prefix[] = { (uint8_t) (era >> 24), (uint8_t) (era >> 16), (uint8_t) (era >> 8),
                                (uint8_t) era };
     if (session->ack == SESSION_ENDED && LEFT_OUT (ended_sessions_move))
@@ -321,11 +330,11 @@ dedup_encode (const dedup_t *self, uint64_t from, uint64_t to, size_t most, buf_
     for (uint32_t at = s_table_index (self, (uint32_t) (from >> 32)); at < self->tables_count; at++) {
         const session_table_t *table = self->tables[at];
         uint64_t start = (uint64_t) table->era << 32;
-        for (uint64_t position = from > start ? from - start : 0; position < SESSION_TABLE_END;) {
+        for (uint64_t position = from > start ? from - start : 0; position < LINEAR_TABLE_END;) {
             if ((to && start + position >= to) || out->size - begin >= most)
                 return start + position;
-            for (const session_t *each = session_table_next (table, &position); each; each = each->next)
-                s_encode (table->era, each, out);
+            position = linear_table_visit (&table->by_id, position, LINEAR_TABLE_END, s_encode,
+                                           &(s_encoder_t) { table->era, out });
         }
     }
     return 0;
@@ -383,9 +392,9 @@ dedup_digest (const dedup_t *self)
     uint64_t sum = self->floor;
     for (uint32_t at = 0; at < self->tables_count; at++) {
         const session_table_t *table = self->tables[at];
-        for (uint64_t position = 0; position < SESSION_TABLE_END;)
-            for (const session_t *each = session_table_next (table, &position); each; each = each->next)
-                sum += s_digest (table->era, each);
+        for (uint32_t bucket = 0; bucket < table->by_id.used; bucket++)
+            for (const linear_link_t *link = table->by_id.buckets[bucket]; link; link = link->next)
+                sum += s_digest (table->era, (const session_t *) link);
     }
     return sum;
 }

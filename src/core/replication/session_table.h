@@ -1,16 +1,15 @@
 //  session_table: the memory of one era's sessions in one partition. Only dedup.c uses it.
 //
 //  Sessions are never removed individually, because a delayed duplicate may arrive until the era has ended.
-//  Small ones are therefore packed into blocks. The hash table grows a few buckets at a time and is ordered
-//  by hash, so a snapshot's position in it stays valid.
+//  Small ones are therefore packed into blocks.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SESSION_TABLE_H_INCLUDED
 #define SESSION_TABLE_H_INCLUDED
 
+#include "base/linear_table.h"
 #include "dedup.h"
 
-#define SESSION_ERA_SIZE 4                     // A session ID begins with its era
-#define SESSION_TABLE_END (UINT64_C (1) << 32) // The position after the last bucket
+#define SESSION_ERA_SIZE 4 // A session ID begins with its era
 
 //  An executed request.
 typedef struct {
@@ -24,7 +23,7 @@ typedef struct {
 } session_request_t;
 
 typedef struct session {
-    struct session *next;
+    linear_link_t link;
     uint64_t ack;
     uint8_t id[SESSION_SIZE - SESSION_ERA_SIZE];
     uint32_t results; // Bytes of all results
@@ -37,11 +36,7 @@ typedef struct session {
 typedef struct session_table {
     lazy_t lazy; // Must be first
     uint32_t era;
-    unsigned bits;                      // There are 2^bits buckets
-    session_t **buckets, **old_buckets; // The old ones exist only while the table grows
-    uint64_t moved;                     // Sessions with a lower hash have left the old buckets
-    uint64_t freed;                     // The position that session_table_discard has reached
-    uint64_t count;
+    linear_table_t by_id;
     size_t bytes;
     struct session_block *blocks;
     size_t block_left; // Unused bytes in the first block
@@ -74,10 +69,5 @@ session_table_add (session_table_t *self, const uint8_t id[SESSION_SIZE]);
 //  returns NULL and changes nothing.
 session_t *
 session_table_resize (session_table_t *self, session_t *session, unsigned order);
-
-//  Returns the first session of the bucket at *position, or NULL, and advances to the next bucket. Positions
-//  run from 0 to SESSION_TABLE_END.
-const session_t *
-session_table_next (const session_table_t *self, uint64_t *position);
 
 #endif

@@ -8,23 +8,28 @@
 #define STAYING 100
 
 static linear_table_t s_table;
-static hash_link_t s_items[ITEMS];
+static linear_link_t s_items[ITEMS];
 static unsigned s_visits[ITEMS];
+
+static uint64_t
+s_hash (const linear_link_t *link)
+{
+    return hash_mix ((uint64_t) (link - s_items) + 1);
+}
 
 static void
 s_add (unsigned from, unsigned to)
 {
     for (unsigned at = from; at < to; at++) {
-        s_items[at].hash = hash_mix (at + 1);
         s_visits[at] = 0;
-        if (!linear_table_reserve (&s_table))
+        if (!linear_table_reserve (&s_table, s_hash))
             ck_abort ();
         linear_table_add (&s_table, &s_items[at]);
     }
 }
 
 static void
-s_count (void *table, hash_link_t *link)
+s_count (void *table, linear_link_t *link)
 {
     s_visits[link - s_items]++;
     if (table)
@@ -36,8 +41,12 @@ TEST_CASE ("linear table", .timeout = TEST_TIMEOUT);
 TEST (an_iteration_may_remove_every_item_and_the_memory_is_returned)
 {
     s_add (0, ITEMS);
-    for (unsigned at = 0; at < ITEMS; at++)
-        ck_assert_ptr_eq (linear_table_find (&s_table, s_items[at].hash), &s_items[at]);
+    for (unsigned at = 0; at < ITEMS; at++) {
+        const linear_link_t *link = linear_table_find (&s_table, s_hash (&s_items[at]));
+        while (link && link != &s_items[at])
+            link = link->next;
+        ck_assert_ptr_nonnull (link);
+    }
     for (uint64_t position = 0; position < LINEAR_TABLE_END;)
         position = linear_table_visit (&s_table, position, LINEAR_TABLE_END, s_count, &s_table);
     ck_assert_uint_eq (s_table.count, 0);
