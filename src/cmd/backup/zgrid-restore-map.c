@@ -107,7 +107,7 @@ s_declare (const tool_t *tool, bytes_t order)
     int status = zgrid_client_call (tool->client, "ADMIN", tool->map, NULL, &value, NULL, &entry);
     if (status == ZGRID_OK)
         return EXIT_DONE;
-    int code = tool_fail (tool, status, entry.error);
+    int code = cluster_refused (tool, status, &entry);
     tool_complain (tool,
                    "cannot apply the settings of map %s; create it with `zgrid map create %s` to restore it "
                    "without them, and give it any setting if clients track it. Nothing was restored",

@@ -32,8 +32,13 @@ cluster_order (tool_t *self, const char *const *words, size_t count, zgrid_entry
 }
 
 int
-cluster_refused (tool_t *self, int status, const zgrid_entry_t *entry)
+cluster_refused (const tool_t *self, int status, const zgrid_entry_t *entry)
 {
+    //  For any other operation, TIMEOUT means that the request was not executed.
+    if (status == ZGRID_TIMEOUT)
+        return tool_report (self, status,
+                            "no coordinator answered in time; the request may still take effect, so run "
+                            "`zgrid status` before you repeat it");
     //  The generic texts of these statuses are about keys and requests, and would obscure the server's reason
     bool generic = status == ZGRID_NOTFOUND || status == ZGRID_EXISTS || status == ZGRID_MISMATCH
                    || status == ZGRID_MALFORMED;

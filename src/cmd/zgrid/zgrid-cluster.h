@@ -51,7 +51,7 @@ int
 
 //  Prints why a request was refused. Returns the exit code.
 int
-    cluster_refused (tool_t *self, int status, const zgrid_entry_t *entry);
+    cluster_refused (const tool_t *self, int status, const zgrid_entry_t *entry);
 
 //  The map `health`, or an empty map: never NULL for the functions below.
 json_t *
