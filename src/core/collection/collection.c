@@ -202,6 +202,7 @@ collection_execute (collection_op_t *op)
         [PAGES_TOO_LARGE] = { ZGRID_TOOBIG,
                               "the command changes too much of a collection at once; split it up, "
                               "or raise limits.value_max" },
+        [PAGES_EXHAUSTED] = { ZGRID_TOOBIG, "the collection cannot grow any further; continue in a new key" },
         [PAGES_DAMAGED] = { ZGRID_MISMATCH, "the collection is damaged; delete the key or restore a backup" }
     };
     pages_t *pages = op->pages;

@@ -225,7 +225,7 @@ group_items_new_number (group_items_t *self)
     uint32_t number = flags & HEAD_GROUPS ? bytes_load4 (pages_head (pages) + HEAD_LAST_GROUP) + 1 : 1;
     const uint32_t fields[] = { tree_count (pages) - self->first, number };
     if (number == 0)
-        return pages_fail (pages, PAGES_TOO_LARGE);
+        return pages_fail (pages, PAGES_EXHAUSTED);
     return s_set_flags (pages, flags | HEAD_GROUPS)
                    && pages_set (pages, HEAD_GROUP_ITEMS, fields, sizeof fields)
                ? number

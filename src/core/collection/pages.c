@@ -194,7 +194,9 @@ s_next_number (pages_t *self)
     uint64_t number = pages_load6 (pages_head (self) + HEAD_NEXT) + 1;
     if (number == 1)
         pages_set (self, HEAD_ID, self->source.id, PAGES_ID_SIZE);
-    if (number >> 8 * PAGES_NUMBER_SIZE || s_find (self, number))
+    if (number >> 8 * PAGES_NUMBER_SIZE)
+        return pages_fail (self, PAGES_EXHAUSTED);
+    if (s_find (self, number))
         return pages_fail (self, PAGES_DAMAGED);
     return pages_set (self, HEAD_NEXT, &number, PAGES_NUMBER_SIZE) ? number : 0;
 }

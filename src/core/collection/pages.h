@@ -85,7 +85,7 @@ typedef struct page {
     uint8_t bytes[]; // `room` bytes for the data; then the patch, if `room` is PAGE_ROOM
 } tree_page_t;
 
-typedef enum { PAGES_OK, PAGES_NO_MEMORY, PAGES_TOO_LARGE, PAGES_DAMAGED } pages_status_t;
+typedef enum { PAGES_OK, PAGES_NO_MEMORY, PAGES_TOO_LARGE, PAGES_EXHAUSTED, PAGES_DAMAGED } pages_status_t;
 
 typedef struct {
     //  Fills in the data, size, version and `stored` of a node. Returns false if it does not exist.

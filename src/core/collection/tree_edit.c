@@ -224,7 +224,7 @@ tree_insert (tree_cursor_t *self, uint64_t key, const bytes_t *parts, size_t cou
     uint8_t item[TREE_ITEM_MAX];
     s_path_t path;
     if (tree_count (pages) >= S_COUNT_MAX)
-        return pages_fail (pages, PAGES_TOO_LARGE);
+        return pages_fail (pages, PAGES_EXHAUSTED);
     size_t size = s_encode (pages, key, parts, count, item);
     return size && s_edit_path (&path, self, 1, 0)
            && pages_splice (pages, path.nodes[path.leaf], path.at[path.leaf], 0, bytes_of (item, size))

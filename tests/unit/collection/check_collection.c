@@ -216,3 +216,46 @@ TEST_LOOP (damaged_nodes_cause_errors_and_the_key_can_be_deleted, 0, S_TYPES)
     }
     ck_assert_uint_gt (damaged, 20);
 }
+
+//  Sets a counter in the head of the key `k` to one below its maximum.
+static void
+s_age_counter (size_t offset, size_t width)
+{
+    storage_t *storage = s_rig.storage[0];
+    store_t *store = map_store (map_find (storage, bytes_str ("m")), 0);
+    lookup_t place = store_find (store, hash_key (&storage->secret, bytes_str ("k")), bytes_str ("k"));
+    uint8_t head[PAGE_ROOM];
+    bytes_t value = entry_value (place.entry);
+    memcpy (head, value.data, value.size);
+    memset (head + offset, 0xff, width);
+    head[offset]--;
+    ck_assert (store_set_typed (store, &place, bytes_of (head, value.size), true, entry_version (place.entry),
+                                0, 0));
+}
+
+TEST (node_numbers_end_without_wrapping)
+{
+    RIG_EXPECT (&s_rig, "6", "RPUSH k first v*900 v*900 v*900 v*900 v*900");
+    s_age_counter (HEAD_NEXT, PAGES_NUMBER_SIZE);
+    for (unsigned count = 0; count < 100; count++)
+        s_run ("RPUSH k v*200", 0);
+    uint64_t digest = s_digest ();
+    ck_assert_uint_eq (s_run ("RPUSH k v*200", 0).status, ZGRID_TOOBIG);
+    ck_assert_uint_eq (s_digest (), digest);
+    RIG_EXPECT (&s_rig, "first", "LPOP k");
+    RIG_EXPECT (&s_rig, "OK", "LTRIM k 1 0");
+    RIG_EXPECT (&s_rig, "4", "RPUSH k v*900 v*900 v*900 v*900");
+}
+
+TEST (group_numbers_end_without_wrapping)
+{
+    RIG_EXPECT (&s_rig, "1-1", "XADD k 1-1 f v");
+    RIG_EXPECT (&s_rig, "OK", "XGROUP_CREATE k first 0");
+    s_age_counter (HEAD_LAST_GROUP, sizeof (uint32_t));
+    RIG_EXPECT (&s_rig, "OK", "XGROUP_CREATE k last 0");
+    ck_assert_uint_eq (s_run ("XGROUP_CREATE k further 0", 0).status, ZGRID_TOOBIG);
+    ck_assert_uint_eq (s_run ("XREADGROUP k last a > 5", 0).status, ZGRID_OK);
+    RIG_EXPECT (&s_rig, "0", "XACK k first 1-1");
+    RIG_EXPECT (&s_rig, "1", "XACK k last 1-1");
+    RIG_EXPECT (&s_rig, "1", "XGROUP_DESTROY k last");
+}
