@@ -295,6 +295,16 @@ resolver_prefer (const endpoint_t *endpoint, const resolver_address_t *address)
     pthread_mutex_unlock (&s_mutex);
 }
 
+size_t
+resolver_count (void)
+{
+    pthread_once (&s_once, s_watch_forks);
+    pthread_mutex_lock (&s_mutex);
+    size_t count = s_names_count;
+    pthread_mutex_unlock (&s_mutex);
+    return count;
+}
+
 const char *
 resolver_error (const resolver_answer_t *answer)
 {

@@ -47,6 +47,10 @@ bool
 void
     resolver_prefer (const endpoint_t *endpoint, const resolver_address_t *address);
 
+//  Returns the number of cached names.
+size_t
+    resolver_count (void);
+
 //  Explains why an answer has no address.
 const char *
     resolver_error (const resolver_answer_t *answer);

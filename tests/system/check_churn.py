@@ -169,12 +169,21 @@ def gateway_gauges():
             client.call(b"SCRIPT", b"LOAD", text, lines=2)
         wait("two cached scripts", lambda: admin.stats()["gateway_script_texts"] == 2, 20)
         wait("their size", lambda: admin.stats()["gateway_script_text_bytes"] == 16, 20)
+        wait("two compiled scripts", lambda: admin.stats()["compiled_scripts"] == 2, 20)
         client.call(b"SCRIPT", b"FLUSH")
         wait("no cached scripts", lambda: admin.stats()["gateway_script_texts"] == 0, 20)
+        client.call(b"SCRIPT", b"LOAD", b"return 3", lines=2)
+        wait("only the new script is compiled", lambda: admin.stats()["compiled_scripts"] == 1, 20)
         client.call(b"CLIENT", b"TRACKING", b"ON")
         wait("a tracked key", lambda: client.call(b"GET", b"key") and admin.stats()["gateway_tracked_keys"] == 1, 20)
         client.call(b"SET", b"key", b"1")
         wait("no tracked keys", lambda: admin.stats()["gateway_tracked_keys"] == 0, 20)
+        wait("a source of heartbeats", lambda: admin.stats()["gateway_event_sources"] == 1, 20)
+        client.call(b"WATCH", b"list")
+        wait("a watched missing key", lambda: admin.stats()["missing_keys"] == 1, 20)
+        client.call(b"RPUSH", b"list", b"1")
+        wait("a tracked list", lambda: admin.stats()["tracked_queues"] == 1, 20)
+        wait("no missing keys", lambda: admin.stats()["missing_keys"] == 0, 20)
 
 
 def scenario():

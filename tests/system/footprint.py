@@ -14,9 +14,9 @@ import statistics
 from churn import HISTORY_BYTES, TIMEOUT, credentials
 from cluster import STORAGE_ACTORS, check
 
-#  Times, free space, sequence numbers, and other views of history_bytes
+#  Times, free space, sequence numbers, other views of history_bytes, and the occupancy of a preallocated table
 IGNORED = re.compile(r".*_seconds|.*_free_bytes|view_version|partition_epoch|log_position|member_starts"
-                     r"|pubsub_unconfirmed_changes|history_changes|watcher_expiry_percent")
+                     r"|pubsub_unconfirmed_changes|history_changes|watcher_expiry_percent|missing_keys")
 
 
 def allowances(members, partitions):
@@ -30,7 +30,8 @@ def allowances(members, partitions):
         "watch_polls": polls,
         "forward_records": polls,
         "forward_bytes": 512 * polls,
-        "push_clients": 256,  # Closed embedded clients are only noticed after this many new ones (push.h)
+        "push_clients": 4 * members,  # The open clients may or may not share a router
+        "compiled_scripts": (2 * 3 + STORAGE_ACTORS) * members,  # Each interpreter keeps its last script until its next use
         "http_connections": members,  # The scrape does not always count itself
     }
 

@@ -50,6 +50,7 @@ typedef struct {
     buf_t text;                             // A string that a library function is building
     int globals, hidden, guards, functions; // In the registry: the tables of lua_machine.c
     uint32_t functions_count;
+    uint64_t flushes; // The number of flushes that `functions` reflects
 } machine_t;
 
 //  lua_limits.c: the machine that a state belongs to.

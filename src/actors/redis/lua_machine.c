@@ -5,6 +5,14 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "lua_machine.h"
 
+static _Atomic uint64_t s_compiled_scripts;
+
+uint64_t
+lua_compiled_scripts (void)
+{
+    return s_compiled_scripts;
+}
+
 #ifdef HAVE_LUA
 #    include <math.h>
 #    include <string.h>
@@ -484,14 +492,24 @@ s_forget_words (lua_State *lua)
     lua_pop (lua, 1);
 }
 
+static _Atomic uint64_t s_flushes;
+
+static void
+s_flush (void)
+{
+    s_flushes++;
+}
+
 //  Pushes the compiled script, or the reason why it is none.
 static bool
 s_push_function (lua_State *lua, bytes_t text, const char *id)
 {
     machine_t *self = machine_of (lua);
-    if (self->functions_count >= S_FUNCTIONS) {
+    if (self->functions_count >= S_FUNCTIONS || self->flushes != s_flushes) {
+        self->flushes = s_flushes;
         lua_newtable (lua);
         lua_rawseti (lua, LUA_REGISTRYINDEX, self->functions);
+        s_compiled_scripts -= self->functions_count;
         self->functions_count = 0;
     }
     lua_rawgeti (lua, LUA_REGISTRYINDEX, self->functions);
@@ -506,6 +524,7 @@ s_push_function (lua_State *lua, bytes_t text, const char *id)
         lua_pushvalue (lua, -1);
         lua_setfield (lua, -3, id);
         self->functions_count++;
+        s_compiled_scripts++;
     }
     lua_remove (lua, -2);
     return true;
@@ -599,6 +618,8 @@ s_close (machine_t *self)
     if (self->state)
         lua_close (self->state);
     self->state = NULL;
+    s_compiled_scripts -= self->functions_count;
+    self->functions_count = 0;
 }
 
 //  Makes a new state if there is none. False: there is no memory.
@@ -608,7 +629,6 @@ s_begin (machine_t *self)
     if (self->state)
         return true;
     self->dirty = false;
-    self->functions_count = 0;
     self->state = lua_newstate (machine_allocate, self);
     if (self->state)
         lua_atpanic (self->state, s_panic);
@@ -738,7 +758,7 @@ s_create (uint64_t memory)
 const interpreter_port_t *
 lua_interpreter (void)
 {
-    static const interpreter_port_t port = { s_create, s_destroy, s_compile_script, s_run_script };
+    static const interpreter_port_t port = { s_create, s_destroy, s_compile_script, s_run_script, s_flush };
     return &port;
 }
 

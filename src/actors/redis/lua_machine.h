@@ -11,4 +11,8 @@
 const interpreter_port_t *
     lua_interpreter (void);
 
+//  Counts the compiled scripts of all interpreters in the process. Any thread may call it.
+uint64_t
+    lua_compiled_scripts (void);
+
 #endif

@@ -3,7 +3,9 @@
 #include "storage_actor_impl.h"
 #include "storage/alarm.h"
 
+#include "actors/redis/lua_machine.h"
 #include "actors/runtime/process_info.h"
+#include "host/resolver.h"
 
 static void
 s_hello (storage_actor_t *self, const request_t *request, buf_t *out)
@@ -72,6 +74,8 @@ s_update_counters (storage_actor_t *self)
     self->counters->peer_sent = links->sent;
     self->counters->peer_dropped = links->dropped;
     self->counters->push_clients = push_count (self->push);
+    self->counters->compiled_scripts = lua_compiled_scripts ();
+    self->counters->host_names = resolver_count ();
     actor_t *actor = self->directory->storages[self->index];
     self->counters->borrow_wait = actor ? actor_borrow_wait_ns (actor) : 0;
     if (self->moves) {

@@ -177,6 +177,8 @@ ap_stats (ap_t *self)
     stats.entries = self->live;
     stats.tombstones = self->pool.entries - stats.entries;
     stats.bytes = self->pool.used_bytes + self->pool.index_bytes;
+    for (unsigned job = 0; job < AP_JOBS_MAX; job++)
+        stats.repairs += self->jobs[job].to != 0;
     return stats;
 }
 

@@ -125,6 +125,7 @@ typedef struct {
     uint64_t merged;      // Entries accepted from other replicas
     uint64_t refused;     // Entries refused from others: too far in the future, malformed, out of memory
     uint64_t repaired;    // Entries sent because digests differed
+    uint64_t repairs;     // Repairs in progress
     uint64_t handed_over; // Stores dropped after this member stopped being a replica
 } ap_stats_t;
 ap_stats_t

@@ -12,7 +12,6 @@
 #include "replica_room.h"
 
 #define S_TOMBS_MAX (64u << 20) // Bytes of tombstones
-#define S_LATE_MAX (16u << 20)  // Bytes of lock changes that wait for the locks
 #define S_LEARNING 4            // Learners of a storage actor that get their full credit; more share it
 #define S_GROWTH 8              // A resync may grow a replica by this fraction before it needs room
 #define S_LARGE (CHUNK_MORE | CHUNK_LOCKS | CHUNK_HISTORY) // Chunks that are collected before use
@@ -524,6 +523,12 @@ s_apply_locks (storage_t *self, partition_t *part, bytes_t piece, bool is_last, 
     return S_TAKEN;
 }
 
+size_t
+replica_lock_backlog (const partition_t *part)
+{
+    return part->role == ROLE_LEARNER && part->follower.receiver ? part->follower.receiver->late.size : 0;
+}
+
 bool
 replica_learn_lock (storage_t *self, partition_t *part, const lock_change_t *change, uint64_t seq,
                     uint64_t now)
@@ -534,7 +539,7 @@ replica_learn_lock (storage_t *self, partition_t *part, const lock_change_t *cha
     if (!receiver || receiver->complete || receiver->has_locks || sets_fence || LEFT_OUT (lock_replay))
         return replica_lock_change (self, part, change, seq, now);
     buf_t *late = &receiver->late;
-    if (late->size > S_LATE_MAX)
+    if (late->size > REPLICA_LOCK_BACKLOG_MAX)
         return false;
     if (!buf_reserve (late, 8 + log_entry_size (change->map, change->key.size, LOCK_VALUE_MAX))) {
         late->failed = false;

@@ -274,6 +274,11 @@ replica_begin (storage_t *self, partition_t *part, uint64_t start, journal_begin
 //  In clusters: entries behind `last` are void.
 void
 replica_void (storage_t *self, partition_t *part, uint64_t last);
+//  Returns the bytes of lock changes that a learner has queued until the snapshot's locks arrive.
+#define REPLICA_LOCK_BACKLOG_MAX (16u << 20)
+size_t
+replica_lock_backlog (const partition_t *part);
+
 //  Gives a piece that a learner has taken to the journal. Returns its batch; 0: out of memory.
 uint64_t
 replica_write_piece (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries);

@@ -45,6 +45,7 @@ missing_keys_forget (missing_keys_t *self, uint64_t id)
     for (; way + 1 < MISSING_KEYS_WAYS; way++)
         bucket[way] = bucket[way + 1];
     bucket[way] = (s_slot_t) { 0, 0 };
+    self->count--;
 }
 
 uint64_t
@@ -57,6 +58,7 @@ missing_keys_watch (missing_keys_t *self, uint64_t id, uint64_t removed)
         return version; // It is still safe, but changes with the next removal of any key
     missing_keys_forget (self, id);
     s_slot_t *bucket = s_bucket (self, id);
+    self->count += bucket[MISSING_KEYS_WAYS - 1].version == 0;
     for (unsigned way = MISSING_KEYS_WAYS - 1; way > 0; way--)
         bucket[way] = bucket[way - 1];
     bucket[0] = (s_slot_t) { id, version };
@@ -67,5 +69,5 @@ void
 missing_keys_clear (missing_keys_t *self)
 {
     mem_free (self->slots);
-    self->slots = NULL;
+    *self = (missing_keys_t) { .slots = NULL };
 }

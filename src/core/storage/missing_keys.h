@@ -17,6 +17,7 @@
 //  Initialise with zeros. The table takes 1 MiB from the first watch on.
 typedef struct {
     struct missing_key *slots;
+    uint32_t count;
 } missing_keys_t;
 
 //  In all functions, `id` is a hash that identifies the key, and `removed` is the log number of the last

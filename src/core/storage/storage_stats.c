@@ -59,6 +59,7 @@ storage_stats (storage_t *self)
         stats->ap_merged = ap.merged;
         stats->ap_refused = ap.refused;
         stats->ap_repaired = ap.repaired;
+        stats->ap_repairs = ap.repairs;
     }
     stats->sessions = stats->log_bytes = stats->locks = stats->lock_waiters = stats->lock_floors = 0;
     stats->history_changes = self->histories.records;
@@ -83,7 +84,7 @@ storage_stats (storage_t *self)
     stats->lock_bytes = metadata.locks;
     stats->fence_bytes = metadata.fences;
     stats->session_bytes = metadata.sessions;
-    stats->waiter_bytes = table_limits_waiter_bytes (self);
+    table_limits_report (self, stats);
     //  Local readers count for the node; the first actor reports them
     stats->local_reads = self->epochs && self->config.index == 0 ? epochs_reads (self->epochs) : 0;
     return stats;

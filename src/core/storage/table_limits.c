@@ -2,7 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "table_limits.h"
 
-#include "replication/partition.h"
+#include "queue_tracker.h"
+#include "replication/replica.h"
 #include "storage_impl.h"
 #include "storage_limits.h"
 
@@ -25,12 +26,25 @@ s_check_waiters (storage_t *storage, const lock_waiters_t *envelopes, size_t byt
     s_check (storage, bytes, WAITER_BYTES_MAX, "bytes of " S_WAITING, now);
 }
 
+static uint64_t
+s_learner_lock_bytes (const storage_t *storage)
+{
+    uint64_t largest = 0;
+    for (uint32_t local = 0; storage->cluster.learning && local < storage->local_partitions; local++) {
+        uint64_t bytes = replica_lock_backlog (&storage->partitions[local]);
+        largest = bytes > largest ? bytes : largest;
+    }
+    return largest;
+}
+
 void
 table_limits_review (storage_t *storage, uint64_t now)
 {
     if (now < storage->table_limits.due_at)
         return;
     storage->table_limits = (table_limits_t) { .due_at = now + S_INTERVAL_MS };
+    s_check (storage, s_learner_lock_bytes (storage), REPLICA_LOCK_BACKLOG_MAX,
+             "bytes of lock changes in one migration; reduce the load until it ends", now);
     s_check_waiters (storage, &storage->cluster.parked, 0, now);
     s_check_waiters (storage, &storage->waiters.envelopes, storage->waiters.bytes, now);
     s_check_waiters (storage, &storage->intent_waiters.envelopes, storage->intent_waiters.bytes, now);
@@ -47,9 +61,13 @@ table_limits_review (storage_t *storage, uint64_t now)
     }
 }
 
-uint64_t
-table_limits_waiter_bytes (const storage_t *storage)
+void
+table_limits_report (const storage_t *storage, stats_t *stats)
 {
-    return storage->cluster.parked.bytes + storage->waiters.envelopes.bytes + storage->waiters.bytes
-           + storage->intent_waiters.envelopes.bytes + storage->intent_waiters.bytes + storage->tickets.bytes;
+    stats->learner_lock_bytes = s_learner_lock_bytes (storage);
+    stats->tracked_queues = storage->queues ? storage->queues->by_name.count : 0;
+    stats->missing_keys = (uint64_t) storage->missing_keys.count + storage->loads.count;
+    stats->waiter_bytes = storage->cluster.parked.bytes + storage->waiters.envelopes.bytes
+                          + storage->waiters.bytes + storage->intent_waiters.envelopes.bytes
+                          + storage->intent_waiters.bytes + storage->tickets.bytes;
 }

@@ -3,8 +3,7 @@
 #ifndef TABLE_LIMITS_H_INCLUDED
 #define TABLE_LIMITS_H_INCLUDED
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "storage/storage.h"
 
 #define WAITER_BYTES_MAX (64U << 20) // For each of key_waiters.h, tickets.h and intent_waiters.h
 
@@ -19,8 +18,8 @@ struct storage;
 void
 table_limits_review (struct storage *storage, uint64_t now);
 
-//  The memory of all waiting requests, except for the replicated queues of locks.
-uint64_t
-table_limits_waiter_bytes (const struct storage *storage);
+//  Sets the gauges of the bounded tables.
+void
+table_limits_report (const struct storage *storage, stats_t *stats);
 
 #endif

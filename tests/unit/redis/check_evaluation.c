@@ -110,7 +110,7 @@ s_run (void *machine, const script_run_t *run, buf_t *reply)
     return SCRIPT_ENDED;
 }
 
-static const interpreter_port_t s_interpreter = { s_create, s_destroy, s_compile, s_run };
+static const interpreter_port_t s_interpreter = { s_create, s_destroy, s_compile, s_run, NULL };
 
 //  ------------------------------------------------------------------------------------------------
 

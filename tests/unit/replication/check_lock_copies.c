@@ -451,6 +451,7 @@ TEST (locks_travel_to_a_learner_while_they_change)
     copies_run (&copies, 100);
     ck_assert_uint_eq (s_status (&copies, 2), ZGRID_OK);
     ck_assert_uint_eq (copies.asked[PEER_JOIN], 0);
+    ck_assert_uint_gt (storage_stats (copies.storage[1])->learner_lock_bytes, 0);
     copies.room = SIZE_MAX;
     storage_stream (copies.storage[0], copies.now);
     s_unlock (&copies, 0, 7, s_token (&copies, 2));
@@ -459,6 +460,7 @@ TEST (locks_travel_to_a_learner_while_they_change)
     ck_assert_uint_eq (s_status (&copies, 3), ZGRID_OK);
     s_check_equal (&copies, 0, 1);
     const stats_t *stats = storage_stats (copies.storage[1]);
+    ck_assert_uint_eq (stats->learner_lock_bytes, 0);
     ck_assert_uint_eq (stats->locks, 1);
     ck_assert_uint_eq (stats->lock_waiters, 2);
     ck_assert_uint_eq (stats->lock_floors, 1);

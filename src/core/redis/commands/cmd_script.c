@@ -7,6 +7,7 @@
 
 #include "wire/slot.h"
 #include "commands.h"
+#include "redis/scripting/interpreter.h"
 #include "redis/scripting/evaluation.h"
 #include "redis/transactions/optimistic.h"
 #include "redis/connection/far_expiry.h"
@@ -421,6 +422,8 @@ s_flush (void *arg, gateway_t *gateway)
 {
     (void) arg;
     script_texts_clear (&gateway->texts);
+    if (gateway->config.interpreter && gateway->config.interpreter->flush)
+        gateway->config.interpreter->flush ();
 }
 
 void

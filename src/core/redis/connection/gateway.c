@@ -470,7 +470,9 @@ gateway_stats (gateway_t *self)
     self->stats.subscriptions = subscriptions->subscriptions;
     self->stats.heard = subscriptions->delivered;
     self->stats.rounds_late = subscriptions->late;
-    self->stats.tracked_keys = tracking_stats (self->tracking).items;
+    tracking_stats_t tracking = tracking_stats (self->tracking);
+    self->stats.tracked_keys = tracking.items;
+    self->stats.event_sources = tracking.sources;
     self->stats.script_texts = self->texts.count;
     self->stats.script_text_bytes = self->texts.bytes;
     return &self->stats;

@@ -478,6 +478,7 @@ tracking_stats (const tracking_t *self)
     return (tracking_stats_t) { .clients = self->trackers_count,
                                 .keys = invalidation_distinct_keys (self->keys),
                                 .items = invalidation_keys (self->keys),
+                                .sources = self->heartbeats.sources.count,
                                 .prefixes = self->prefixes.prefixes.count };
 }
 

@@ -50,6 +50,7 @@ void
 typedef struct {
     uint64_t clients, prefixes;
     uint64_t keys, items; // Tracked keys: counted once, and counted for each client
+    uint64_t sources;     // See event_heartbeat_source_t
 } tracking_stats_t;
 
 //  Accepts NULL.

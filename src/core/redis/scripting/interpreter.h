@@ -60,6 +60,8 @@ typedef struct interpreter_port {
     bool (*compile) (void *machine, bytes_t text, const char *id, buf_t *why);
     //  Adds the reply in RESP.
     script_end_t (*run) (void *machine, const script_run_t *run, buf_t *reply);
+    //  Makes every machine drop its compiled scripts at its next use. Any thread may call it. May be NULL.
+    void (*flush) (void);
 } interpreter_port_t;
 
 #endif
