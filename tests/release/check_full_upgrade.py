@@ -1,12 +1,10 @@
 #!/usr/bin/python3 -B
 """check_full_upgrade: release 0.4 did not count fences toward memory.limit. A node or cluster that it has filled keeps every
-entry through the upgrade, later restarts and migrations.
+entry through the upgrade, later restarts and migrations, and still accepts new fenced keys.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import json
-import os
-import subprocess
 import tempfile
 
 from releases import build
@@ -29,11 +27,8 @@ def key(number):
 
 def fill(cluster):
     count = 0
-    with cluster.peer() as peer:
-        while max(one["used_bytes"] + one["index_bytes"] for one in map(stats, cluster.living)) < 0.93 * LIMIT:
-            requests = [("PUT", "m", key(count + at), b"v" * 200, {"fence": 5}) for at in range(BATCH)]
-            wait("the keys are stored", lambda: all(reply.status == zgp.OK for reply in peer.batch(requests)), 60)
-            count += BATCH
+    while max(one["used_bytes"] + one["index_bytes"] for one in map(stats, cluster.living)) < 0.93 * LIMIT:
+        count = add_keys(cluster, count)
     return count
 
 
@@ -56,18 +51,22 @@ def move_primary(cluster):
     cluster.tool(BUILD, "move", str(row["partition"]), row["copies"][0], target)
 
 
-def warnings(cluster, *words):
-    return subprocess.run([os.path.join(BUILD, "zgrid"), "-s", cluster.endpoints, "--key", cluster.key, *words],
-                          check=True, capture_output=True, text=True, timeout=60).stderr.splitlines()
+def add_keys(cluster, count):
+    with cluster.peer() as peer:
+        requests = [("PUT", "m", key(count + at), b"v" * 200, {"fence": 5}) for at in range(BATCH)]
+        wait("the keys are stored", lambda: all(reply.status == zgp.OK for reply in peer.batch(requests)), 60)
+    return count + BATCH
 
 
-def finish(cluster, policy):
-    """Only the members that hold the partition are too small."""
-    effect = "reject new data" if policy == "none" else "keep fewer entries"
-    for words in ("upgrade",), ("upgrade", "finish"):
-        lines = warnings(cluster, *words)
-        check(sum(line.endswith(effect) for line in lines) == min(2, cluster.size), "%s warns: %r" % (words, lines))
-    wait("the warnings end", lambda: not any(effect in line for line in warnings(cluster, "upgrade")), 60)
+def check_fences_are_bounded(cluster, allowance):
+    with cluster.peer() as peer:
+        for first in range(0, (LIMIT + allowance) // 4000, BATCH):
+            requests = [("GET", "m", key(first + at).ljust(4000), None, {"fence": 5}) for at in range(BATCH)]
+            if any(reply.status == zgp.NOMEM for reply in peer.batch(requests)):
+                break
+        else:
+            check(False, "fences exceed the limit and the allowance")
+        check(peer.ask("TRYLOCK", "m", b"{tag}leader").status == zgp.OK, "no lock is granted")
 
 
 def upgrade(scratch, names, policy):
@@ -80,18 +79,17 @@ def upgrade(scratch, names, policy):
             for _ in range(2 if name != names[-1] else 0):  # Between the releases, in both directions
                 move_primary(cluster)
             verify(cluster, count, "after upgrading " + name)
-        finish(cluster, policy)
+        cluster.tool(BUILD, "upgrade", "finish")
+        count = add_keys(cluster, count)
         check(max(one["used_bytes"] + one["fence_bytes"] for one in map(stats, cluster.living)) > 1.3 * LIMIT, "it is not full")
         verify(cluster, count, "after upgrade finish")
         cluster.crash_all()
         cluster.launch(BUILD, *names)
         if len(names) > 1:
             move_primary(cluster)
+        count = add_keys(cluster, count)
         verify(cluster, count, "after a restart")
-        with cluster.peer() as peer:
-            check(peer.ask("TRYLOCK", "m", b"{tag}leader").status == zgp.OK, "no lock is granted")
-            status = peer.ask("PUT", "m", key(count), b"v").status
-            check(status == (zgp.NOMEM if policy == "none" else zgp.OK), "a new key gets status %d" % status)
+        check_fences_are_bounded(cluster, max(stats(node)["allowance_bytes"] for node in cluster.living))
 
 
 def scenario():

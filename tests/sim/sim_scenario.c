@@ -6,6 +6,7 @@
 
 #include "cluster/view_delta.h"
 #include "sim.h"
+#include "sim_fences.h"
 #include "sim_idle.h"
 #include "sim_settings.h"
 #include "sim_verify.h"
@@ -304,6 +305,8 @@ static const struct {
                     { "range_replaced", s_head_start, false },
                     { "range_logged", s_head_start, false },
                     { "lock_preserved", scenario_moving_fences, false },
+                    { "fence_clock", scenario_fence_clock, true },
+                    { "fence_revived", scenario_fence_revived, true },
                     { "lease_view", s_lease_view, false },
                     { "lease_cfg", s_lease_cfg, false },
                     { "lease_after", s_lease_after, false },

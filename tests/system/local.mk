@@ -28,6 +28,8 @@ dist_check_SCRIPTS += tests/system/check_cluster_memory.py
 TESTS += tests/system/check_cluster_memory.py
 dist_check_SCRIPTS += tests/system/check_many_fences.py
 TESTS += tests/system/check_many_fences.py
+dist_check_SCRIPTS += tests/system/check_fence_expiry.py
+TESTS += tests/system/check_fence_expiry.py
 dist_check_SCRIPTS += tests/system/check_cluster_settings.py
 TESTS += tests/system/check_cluster_settings.py
 #  Nodes that find each other

@@ -4,8 +4,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "cluster/feature.h"
-#include "storage/metadata_memory.h"
 #include "zgrid-cluster.h"
 #include "zgrid-member-clients.h"
 #include "zgrid-progress.h"
@@ -13,34 +11,10 @@
 #define WAIT_MS 15000 // For the report of a member that has just restarted, unless --timeout is given
 #define PAUSE_NS 200000000
 
-//  Locks, fences and sessions begin to count toward memory.limit when the upgrade is finished, which can
-//  fill a member that has room now.
-static void
-s_warn_about_memory (const tool_t *self, zgrid_client_t *client, const char *name)
-{
-    zgrid_entry_t reply;
-    if (zgrid_client_call (client, "STATS", self->map, NULL, NULL, NULL, &reply) != ZGRID_OK
-        || !reply.has_value)
-        return;
-    json_t *stats = tree_to_json (reply.value);
-    json_int_t limit = cluster_number (stats, "capacity_bytes");
-    json_int_t added = cluster_number (stats, "lock_bytes") + cluster_number (stats, "fence_bytes")
-                       + cluster_number (stats, "session_bytes");
-    json_int_t needed = cluster_number (stats, "used_bytes") + cluster_number (stats, "index_bytes") + added;
-    if (limit && needed > limit && added > METADATA_UNCOUNTED)
-        tool_warn (self,
-                   "from format level %d, locks, fences and sessions count toward memory.limit, so member %s "
-                   "needs %lld bytes but may use only %lld; raise its limit and run `zgrid reload`, or %s",
-                   FEATURE_MANY_FENCES, name, (long long) needed, (long long) limit,
-                   cluster_number (stats, "evicting") ? "it will keep fewer entries"
-                                                      : "it will reject new data");
-    json_decref (stats);
-}
-
 //  Reads the cluster's state, and adds what each member says about itself, because the others learn the
 //  release of a restarted member only a little later. Those that answered are marked as "confirmed".
 static json_t *
-s_read (tool_t *self, bool warn, int *code)
+s_read (tool_t *self, int *code)
 {
     json_t *tree = cluster_read (self, code), *member;
     member_clients_t clients = { .timeout_ms = self->timeout_ms };
@@ -63,8 +37,6 @@ s_read (tool_t *self, bool warn, int *code)
                                                    cluster_number (report, "level_known"), "release",
                                                    cluster_text (report, "release")));
         }
-        if (warn && report && cluster_number (tree, "level") < FEATURE_MANY_FENCES)
-            s_warn_about_memory (self, client, cluster_text (report, "name"));
         json_decref (own);
     }
     member_clients_end (&clients);
@@ -187,9 +159,9 @@ s_finish (tool_t *self)
 {
     const char *const words[] = { "upgrade", "finish" };
     double until = progress_now () + (self->timeout_ms ? self->timeout_ms : WAIT_MS) / 1000.0;
-    for (bool first = true;; first = false, nanosleep (&(struct timespec) { .tv_nsec = PAUSE_NS }, NULL)) {
+    for (;; nanosleep (&(struct timespec) { .tv_nsec = PAUSE_NS }, NULL)) {
         int code = EXIT_DONE;
-        json_t *tree = s_read (self, first, &code);
+        json_t *tree = s_read (self, &code);
         if (!tree)
             return code;
         s_survey_t survey = s_survey (tree);
@@ -221,7 +193,7 @@ command_upgrade (tool_t *self)
         return s_finish (self);
     }
     int code = EXIT_DONE;
-    json_t *tree = s_read (self, true, &code), *list = json_array (), *member;
+    json_t *tree = s_read (self, &code), *list = json_array (), *member;
     if (tree && self->json) {
         size_t index;
         json_array_foreach (json_object_get (tree, "members"), index, member)

@@ -11,7 +11,9 @@
 //  A clock beyond the year 2112 is wrong. It is ignored, because tokens could never come back from there.
 #define S_WALL_MAX (LOCK_CLOCK_BASE / 1000)
 #define S_NAMES_MAX (1U << 29) // Keeps the number of timers within 32 bits. That many take over 80 GB
-#define S_FREED_AT_ONCE 1024   // Larger tables are freed in steps
+//  The restarts of an upgrade prolong old fences, which can double their number for a while.
+#define S_ALLOWANCE_FACTOR 2
+#define S_FREED_AT_ONCE 1024 // Larger tables are freed in steps
 
 //  ------------------------------------------------------------------------------------------------
 //  Hash table
@@ -97,6 +99,7 @@ lock_drop (locks_t *self, lock_t *lock)
     timer_heap_unset (&self->timers, &lock->lease);
     timer_heap_unset (&self->timers, &lock->floor);
     self->bytes -= s_size (lock);
+    self->reserved -= lock->reserved;
     mem_free (lock);
     timer_heap_trim (&self->timers, 2 * self->names.count + self->waiters);
 }
@@ -422,28 +425,65 @@ s_leave (locks_t *self, lock_t *lock, const lock_change_t *change, uint64_t now)
     lock_drop (self, lock);
 }
 
-void
-lock_set_fence (locks_t *self, lock_t *lock, uint64_t fence, uint64_t seq, uint64_t now)
+bool
+locks_inherit (locks_t *self, uint64_t bytes)
 {
+    uint64_t before = self->allowance;
+    self->allowance = s_larger (before, S_ALLOWANCE_FACTOR * sooner (bytes, LOCKS_LEVEL_4_BYTES));
+    return self->allowance > before;
+}
+
+void
+locks_set_clock (locks_t *self, locks_clock_t clock, uint64_t allowance)
+{
+    if (clock.seq >= self->clock.seq) // A learner applies new fences before its snapshot
+        self->clock = clock;
+    if (allowance >= self->allowance) {
+        self->allowance = allowance;
+        self->must_log_allowance = false;
+    }
+}
+
+//  The first check comes soon, because the change may be an old one from a disk or a snapshot.
+void
+lock_set_fence (locks_t *self, lock_t *lock, uint64_t fence, uint64_t ends, uint64_t seq, uint64_t now)
+{
+    self->expiring += (ends != 0) - (lock->fence_ends != 0);
     self->floors += (fence != 0) - (lock->fence != 0);
     self->fence_bytes += fence ? s_size (lock) : 0;
     self->fence_bytes -= lock->fence ? s_size (lock) : 0;
     lock->fence = fence;
     lock->fence_seq = seq;
-    lock->fence_idle = false;
-    locks_postpone (self, &lock->floor, fence ? now + LOCK_FLOOR : UINT64_MAX);
+    lock->fence_ends = ends;
+    lock->fence_idle = ends != 0;
+    locks_postpone (self, &lock->floor, fence ? now + LOCK_FLOOR_STEP : UINT64_MAX);
 }
 
 static bool
 s_fence (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t now)
 {
-    lock_t *lock = change->token ? lock_make (self, change->map, change->key)
-                                 : locks_find (self, change->map, change->key);
-    if (!lock)
-        return change->token == 0;
-    if (change->token || lock->fence_seq < seq)
-        lock_set_fence (self, lock, change->token, seq, now);
-    lock_drop (self, lock);
+    if (change->token) {
+        lock_t *lock = lock_make (self, change->map, change->key);
+        if (!lock)
+            return false;
+        uint64_t ends = change->timed && change->over ? change->number + LOCK_FLOOR : 0;
+        lock_set_fence (self, lock, change->token, ends, seq, now);
+    }
+    if (change->timed)
+        locks_set_clock (self, (locks_clock_t) { change->number, seq, now }, change->lease);
+    else
+        locks_inherit (self, self->bytes);
+    return true;
+}
+
+static bool
+s_remove_fence (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t now)
+{
+    lock_t *lock = locks_find (self, change->map, change->key);
+    if (lock && lock->fence_seq < seq) {
+        lock_set_fence (self, lock, 0, 0, seq, now);
+        lock_drop (self, lock);
+    }
     return true;
 }
 
@@ -451,7 +491,7 @@ bool
 locks_apply (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t now)
 {
     //  A learner stores fences before its snapshot arrives, so the snapshot cannot stand in for a removal.
-    bool removes_fence = change->kind == LOCK_FENCE && change->token == 0;
+    bool removes_fence = change->kind == LOCK_FENCE && change->token == 0 && !change->timed;
     if (seq <= self->snapshot && !removes_fence)
         return true;
     lock_t *changing = self->readers ? locks_find (self, change->map, change->key) : NULL;
@@ -463,7 +503,7 @@ locks_apply (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t 
         case LOCK_GRANTED:
             return s_grant (self, change, seq, now);
         case LOCK_FENCE:
-            return s_fence (self, change, seq, now);
+            return removes_fence ? s_remove_fence (self, change, seq, now) : s_fence (self, change, seq, now);
         default:
             break;
     }

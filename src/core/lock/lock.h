@@ -30,6 +30,7 @@
 //  After a failover or a lost connection: time for waiters to resend before they lose their place
 #define LOCK_REATTACH 2000
 #define LOCK_FLOOR 3600000 // Minimum time that a floor is kept after its entry was removed
+#define LOCK_FLOOR_STEP 60000 // Until the first check of a floor, and between two records of the clock
 //  Tokens are positive as signed numbers. Up to format level 2 a token is epoch << 40 | count. From level 3
 //  on it is also at least LOCK_CLOCK_BASE plus the wall clock in microseconds, so that it exceeds the tokens
 //  of earlier clusters (ADR 48). Until the year 2112 that stays below 2^53, and so fits a JavaScript number.
@@ -64,14 +65,24 @@ typedef struct lock {
     uint64_t seq;              // Log entry that granted it or changed its lease
     uint64_t fence;            // Fencing floor; 0: none
     uint64_t fence_seq;
+    uint64_t fence_ends; // When the floor expires on the table's clock, or 0 if it is in use
     uint64_t generation; // The table's generation when the lock was created or preserved (lock_reader.h)
     TAILQ_HEAD (waiters, waiter) queue;
     uint32_t waiters;
     bool fence_idle; // Its entry did not exist at the last check, and the fence was not used since
     uint8_t map_size;
     uint32_t key_size;
+    uint32_t reserved; // Bytes taken from this member's reserve for elections; not replicated
     uint8_t name[]; // Map and key
 } lock_t;
+
+//  Counts the milliseconds that a partition has been running, across restarts and changes of its primary. It
+//  can lose time but never gains any, and it does not depend on wall clocks.
+typedef struct {
+    uint64_t value; // As of the last timed change
+    uint64_t seq;   // The log entry of that change, or 0 if there was none
+    uint64_t at;    // When this replica applied it, on the boot clock
+} locks_clock_t;
 
 typedef struct {
     lazy_t garbage; // Must be first. Used once the table is retired
@@ -85,6 +96,11 @@ typedef struct {
     uint64_t snapshot; // Last log entry included in a snapshot; earlier changes are skipped
     size_t bytes;      // Total memory
     size_t fence_bytes; // The part of it for names with a floor
+    size_t reserved; // The sum of lock_t.reserved
+    uint32_t expiring; // Floors that have fence_ends
+    locks_clock_t clock;
+    uint64_t allowance; // Bytes of the partition's metadata that do not count toward memory.limit
+    bool must_log_allowance; // A restart would lose the allowance
     LIST_HEAD (, waiter) all_waiters;
     struct lock_reader *readers;
     uint64_t generation; // Counts the readers that were ever opened
@@ -97,6 +113,17 @@ lock_bytes (bytes_t map, bytes_t key)
 {
     return sizeof (lock_t) + 40 + map.size + key.size;
 }
+
+static inline uint64_t
+locks_time (const locks_t *self, uint64_t now)
+{
+    return self->clock.value + (self->clock.seq && now > self->clock.at ? now - self->clock.at : 0);
+}
+
+//  Raises the allowance to cover this much metadata from a time when it did not count toward memory.limit.
+//  Returns true if the allowance has grown.
+bool
+locks_inherit (locks_t *self, uint64_t bytes);
 
 //  Empties the table, but keeps `secret` and `lazy`. No reply may be parked.
 void
@@ -199,7 +226,7 @@ locks_encoded_count (bytes_t encoded);
 typedef struct {
     buf_t rest; // The beginning of an incomplete lock
     uint32_t left; // Locks still to come
-    bool has_head;
+    bool has_head, timed;
     locks_decode_result_t result; // A failure is final, because part of the piece may have been stored
 } locks_decoder_t;
 

@@ -2,13 +2,15 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "lock_change.h"
 
-#define S_OVER 1u // Flag
+#define S_OVER 1u // Flags
+#define S_TIMED 2u
 #define S_FIXED 32
 
 size_t
 lock_change_encode (const lock_change_t *change, uint8_t value[LOCK_VALUE_MAX])
 {
-    uint64_t numbers[4] = { change->over ? S_OVER : 0, change->token, change->number, change->lease };
+    uint64_t flags = (change->over ? S_OVER : 0) | (change->timed ? S_TIMED : 0);
+    uint64_t numbers[4] = { flags, change->token, change->number, change->lease };
     memcpy (value, numbers, S_FIXED);
     if (!change->has_request)
         return S_FIXED;
@@ -25,6 +27,7 @@ lock_change_decode (bytes_t value, lock_change_t *change)
         return false;
     memcpy (numbers, value.data, S_FIXED);
     change->over = numbers[0] & S_OVER;
+    change->timed = numbers[0] & S_TIMED;
     change->token = numbers[1];
     change->number = numbers[2];
     change->lease = numbers[3];

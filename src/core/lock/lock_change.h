@@ -20,7 +20,7 @@ typedef enum {
     LOCK_FREED,   // token was released, or (over) its lease expired
     LOCK_LEASED,  // token: its lease was changed to left
     LOCK_LEFT,    // number: that waiter is removed; over: its wait timed out, otherwise it did not reconnect
-    LOCK_FENCE,   // token: the new fencing floor; 0: it is removed
+    LOCK_FENCE,   // token: the new fencing floor; 0: it is removed. See also `timed`
     LOCK_KINDS
 } lock_kind_t;
 
@@ -32,12 +32,15 @@ typedef struct {
     uint64_t number;
     uint64_t lease;
     bool over;
+    //  For LOCK_FENCE from level 5 on: `number` is the table's clock, `lease` is its allowance, and `over`
+    //  starts the floor's last hour. Without a token, the change only records the clock and the allowance.
+    bool timed;
     bool has_request;
     lock_request_t request; // For WAITS, GRANTED and LEFT
 } lock_change_t;
 
-//  The value of a change in the log: flags u64 (1: over), token u64, number u64, lease u64 and optionally the
-//  request: session 16 bytes, id u64.
+//  The value of a change in the log: flags u64 (1: over, 2: timed), token u64, number u64, lease u64 and
+//  optionally the request: session 16 bytes, id u64.
 #define LOCK_VALUE_MAX 56
 size_t
     lock_change_encode (const lock_change_t *change, uint8_t value[LOCK_VALUE_MAX]);

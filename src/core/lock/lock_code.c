@@ -1,9 +1,11 @@
 //  lock_code: encodes the locks of a partition, for another copy.
 //
-//      all    = seq u64, last token u64, released u64, count u32, lock…
+//      all    = seq u64, last token u64, released u64, count u32, [clock u64, allowance u64], lock…
 //      lock   = map size u8, key size u32, waiters u32, token u64, seq u64, left u64, fence u64,
-//               fence seq u64, map, key, waiter…
+//               fence seq u64, [fence ends u64], map, key, waiter…
 //      waiter = number u64, lease u64, left u64, has request u8, session 16 bytes, id u64
+//
+//  The fields in brackets need FEATURE_MANY_FENCES. The top bit of `count` or `waiters` announces them.
 //  SPDX-License-Identifier: MPL-2.0
 #include "lock_impl.h"
 
@@ -12,10 +14,13 @@
 #define S_HEAD_SIZE 28
 #define S_LOCK_SIZE 49 // Without its name and waiters
 #define S_WAITER_SIZE 49
+#define S_TIMED (1U << 31)
+#define S_CLOCK_SIZE 16
 
 typedef struct {
     buf_t *out;
     uint64_t now;
+    unsigned level;
 } s_encode_t;
 
 static void
@@ -33,21 +38,26 @@ s_put_left (const s_encode_t *encode, uint64_t at)
 size_t
 lock_encoded_size (const lock_t *lock)
 {
-    return S_LOCK_SIZE + (size_t) lock->waiters * S_WAITER_SIZE + lock->map_size + lock->key_size;
+    return S_LOCK_SIZE + sizeof lock->fence_ends + (size_t) lock->waiters * S_WAITER_SIZE + lock->map_size
+           + lock->key_size;
 }
 
 void
-lock_encode (const lock_t *lock, uint64_t now, buf_t *out)
+lock_encode (const lock_t *lock, unsigned level, uint64_t now, buf_t *out)
 {
-    const s_encode_t *encode = &(s_encode_t) { out, now };
+    const s_encode_t *encode = &(s_encode_t) { out, now, level };
+    bool timed = level >= FEATURE_MANY_FENCES && lock->fence_ends;
+    uint32_t waiters = lock->waiters | (timed ? S_TIMED : 0);
     buf_add (out, &lock->map_size, sizeof lock->map_size);
     buf_add (out, &lock->key_size, sizeof lock->key_size);
-    buf_add (out, &lock->waiters, sizeof lock->waiters);
+    buf_add (out, &waiters, sizeof waiters);
     s_put64 (out, lock->token);
     s_put64 (out, lock->seq);
     s_put_left (encode, lock->token ? lock->lease.at : 0);
     s_put64 (out, lock->fence);
     s_put64 (out, lock->fence_seq);
+    if (timed)
+        s_put64 (out, lock->fence_ends);
     buf_add (out, lock->name, (size_t) lock->map_size + lock->key_size);
     const waiter_t *waiter;
     TAILQ_FOREACH (waiter, &lock->queue, place) {
@@ -68,20 +78,26 @@ locks_encode_head (const locks_t *self, uint64_t seq, unsigned level, buf_t *out
     bool whole = level >= LOCK_CLOCK_LEVEL && self->last >= LOCK_CLOCK_BASE;
     s_put64 (out, whole ? self->last : self->last & LOCK_COUNT_MAX);
     s_put64 (out, self->released);
-    buf_add (out, &self->names.count, sizeof self->names.count);
+    bool timed = level >= FEATURE_MANY_FENCES && self->clock.seq;
+    uint32_t count = self->names.count | (timed ? S_TIMED : 0);
+    buf_add (out, &count, sizeof count);
+    if (timed) {
+        s_put64 (out, self->clock.value);
+        s_put64 (out, self->allowance);
+    }
 }
 
 static void
 s_encode_lock (void *arg, lock_t *lock)
 {
     const s_encode_t *encode = arg;
-    lock_encode (lock, encode->now, encode->out);
+    lock_encode (lock, encode->level, encode->now, encode->out);
 }
 
 void
 locks_encode (const locks_t *self, uint64_t seq, unsigned level, uint64_t now, buf_t *out)
 {
-    s_encode_t encode = { out, now };
+    s_encode_t encode = { out, now, level };
     locks_encode_head (self, seq, level, out);
     locks_visit (self, s_encode_lock, &encode);
 }
@@ -124,12 +140,15 @@ s_decode_lock (locks_t *self, bytes_t *from, uint64_t now)
 {
     uint8_t map_size;
     uint32_t key_size, waiters;
-    uint64_t token, seq, left, fence, fence_seq;
+    uint64_t token, seq, left, fence, fence_seq, ends = 0;
     bytes_t map, key;
     if (!bytes_take (from, &map_size, 1) || !bytes_take (from, &key_size, 4)
         || !bytes_take (from, &waiters, 4) || !bytes_take (from, &token, 8) || !bytes_take (from, &seq, 8)
         || !bytes_take (from, &left, 8) || !bytes_take (from, &fence, 8) || !bytes_take (from, &fence_seq, 8)
-        || !s_read_name (from, &map, map_size) || !s_read_name (from, &key, key_size)
+        || ((waiters & S_TIMED) && !bytes_take (from, &ends, 8)))
+        return LOCKS_MALFORMED;
+    waiters &= ~S_TIMED;
+    if ((ends && !fence) || !s_read_name (from, &map, map_size) || !s_read_name (from, &key, key_size)
         || (!token && !fence && !waiters) || waiters > LOCK_WAITERS_MAX || left > LOCK_LEASE_MAX)
         return LOCKS_MALFORMED;
     lock_t *lock = lock_make (self, map, key);
@@ -140,7 +159,7 @@ s_decode_lock (locks_t *self, bytes_t *from, uint64_t now)
     lock->token = token;
     lock->seq = seq;
     if (fence_seq >= lock->fence_seq || LEFT_OUT (fence_newer))
-        lock_set_fence (self, lock, fence, fence_seq, now);
+        lock_set_fence (self, lock, fence, ends, fence_seq, now);
     self->held += token != 0;
     if (token || waiters)
         timer_heap_set (&self->timers, &lock->lease, now + left);
@@ -153,7 +172,9 @@ s_decode_lock (locks_t *self, bytes_t *from, uint64_t now)
 uint32_t
 locks_encoded_count (bytes_t encoded)
 {
-    return encoded.size < S_HEAD_SIZE ? 0 : bytes_load4 (encoded.data + S_HEAD_SIZE - sizeof (uint32_t));
+    return encoded.size < S_HEAD_SIZE
+               ? 0
+               : bytes_load4 (encoded.data + S_HEAD_SIZE - sizeof (uint32_t)) & ~S_TIMED;
 }
 
 static bool
@@ -162,21 +183,42 @@ s_starts_with_whole_lock (bytes_t from)
     if (from.size < S_LOCK_SIZE)
         return false;
     uint64_t key_size = bytes_load4 (from.data + 1), waiters = bytes_load4 (from.data + 5);
-    return from.size - S_LOCK_SIZE >= from.data[0] + key_size + waiters * S_WAITER_SIZE;
+    uint64_t ends_size = waiters & S_TIMED ? sizeof (uint64_t) : 0;
+    return from.size - S_LOCK_SIZE
+           >= ends_size + from.data[0] + key_size + (waiters & ~S_TIMED) * S_WAITER_SIZE;
+}
+
+//  Does nothing until the whole head has arrived.
+static void
+s_decode_head (locks_t *self, locks_decoder_t *decoder, bytes_t *from, uint64_t now)
+{
+    if (from->size < S_HEAD_SIZE)
+        return;
+    decoder->timed = bytes_load4 (from->data + S_HEAD_SIZE - sizeof (uint32_t)) & S_TIMED;
+    if (decoder->timed && from->size < S_HEAD_SIZE + S_CLOCK_SIZE)
+        return;
+    decoder->has_head = bytes_take (from, &self->snapshot, 8) && bytes_take (from, &self->last, 8)
+                        && bytes_take (from, &self->released, 8) && bytes_take (from, &decoder->left, 4);
+    decoder->left &= ~S_TIMED;
+    uint64_t clock, allowance;
+    if (decoder->timed && bytes_take (from, &clock, 8) && bytes_take (from, &allowance, 8))
+        locks_set_clock (self, (locks_clock_t) { clock, self->snapshot, now }, allowance);
 }
 
 //  Decodes all that is complete, and leaves the remainder in `from`.
 static locks_decode_result_t
 s_decode_some (locks_t *self, locks_decoder_t *decoder, bytes_t *from, bool is_last, uint64_t now)
 {
-    if (!decoder->has_head && from->size >= S_HEAD_SIZE)
-        decoder->has_head = bytes_take (from, &self->snapshot, 8) && bytes_take (from, &self->last, 8)
-                            && bytes_take (from, &self->released, 8) && bytes_take (from, &decoder->left, 4);
+    if (!decoder->has_head)
+        s_decode_head (self, decoder, from, now);
+    uint32_t floors = self->floors;
     for (; decoder->left && s_starts_with_whole_lock (*from); decoder->left--) {
         locks_decode_result_t result = s_decode_lock (self, from, now);
         if (result != LOCKS_DECODED)
             return result;
     }
+    if (!decoder->timed && self->floors > floors)
+        locks_inherit (self, self->bytes);
     bool is_complete = decoder->has_head && decoder->left == 0;
     return (is_complete ? from->size > 0 : is_last) ? LOCKS_MALFORMED : LOCKS_DECODED;
 }

@@ -13,7 +13,10 @@ waiter_t *
     lock_add_waiter (locks_t *self, lock_t *lock);
 //  Sets a lock's floor, or removes it if `fence` is 0.
 void
-lock_set_fence (locks_t *self, lock_t *lock, uint64_t fence, uint64_t seq, uint64_t now);
+lock_set_fence (locks_t *self, lock_t *lock, uint64_t fence, uint64_t ends, uint64_t seq, uint64_t now);
+//  Takes the clock and the allowance from a log entry or a snapshot.
+void
+locks_set_clock (locks_t *self, locks_clock_t clock, uint64_t allowance);
 //  Frees an allocated table with all its locks, in small steps if it has a queue for that.
 void
 locks_free_retired (locks_t *self);
@@ -22,7 +25,8 @@ locks_free_retired (locks_t *self);
 void
 locks_encode_head (const locks_t *self, uint64_t seq, unsigned level, buf_t *out);
 void
-lock_encode (const lock_t *lock, uint64_t now, buf_t *out);
+lock_encode (const lock_t *lock, unsigned level, uint64_t now, buf_t *out);
+//  An upper bound for all format levels.
 size_t
 lock_encoded_size (const lock_t *lock);
 

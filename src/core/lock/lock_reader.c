@@ -31,7 +31,7 @@ s_add (void *arg, linear_link_t *link)
     lock_reader_t *self = arg;
     if (!s_needs (self, (const lock_t *) link))
         return;
-    lock_encode ((const lock_t *) link, self->now, &self->encoded);
+    lock_encode ((const lock_t *) link, self->level, self->now, &self->encoded);
     self->left--;
 }
 
@@ -57,6 +57,7 @@ lock_reader_open (lock_reader_t *self, locks_t *locks, uint64_t seq, unsigned le
                               .spare = mem_alloc (sizeof (locks_t)),
                               .generation = ++locks->generation,
                               .now = now,
+                              .level = level,
                               .left = locks->names.count,
                               .preserve = s_preserve,
                               .take_over = s_take_over };

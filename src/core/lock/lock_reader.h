@@ -14,6 +14,7 @@ typedef struct lock_reader {
     uint64_t generation;      // Locks of this or a later generation have changed since the beginning
     uint64_t position;        // All locks before it are encoded
     uint64_t now;
+    unsigned level;
     uint32_t left; // Locks that remain to be encoded
     buf_t encoded;
     size_t returned; // How much of `encoded` the caller has

@@ -3,12 +3,12 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "wire/status.h"
 #include "storage/op_context.h"
+#include "fence_expiry.h"
 #include "replica.h"
 #include "storage/min_sync.h"
 
-#define S_AGAIN 20              // Milliseconds until a retry, if nothing can be changed now
-#define S_AFTER_MIGRATION 60000 // The same for the removal of a floor during a migration
-#define S_PER_TURN 1024         // Expirations per partition and turn, so that others are not delayed
+#define S_AGAIN 20      // Milliseconds until a retry, if nothing can be changed now
+#define S_PER_TURN 1024 // Expirations per partition and turn, so that others are not delayed
 
 //  ------------------------------------------------------------------------------------------------
 //  Replies
@@ -342,9 +342,7 @@ replica_lock_keep_token (storage_t *self, partition_t *part, const lock_t *lock,
     if (lock->fence >= lock->token
         || !(lock->fence || (room && replica_lock_has_entry (self, part, lock_map (lock), lock_key (lock)))))
         return;
-    lock_change_t change = {
-        .kind = LOCK_FENCE, .map = lock_map (lock), .key = lock_key (lock), .token = lock->token
-    };
+    lock_change_t change = fence_change (self, part, lock_map (lock), lock_key (lock), lock->token, now);
     (void) replica_lock_log (self, part, &change, now); // If the log is full, the release fails as well
 }
 
@@ -393,21 +391,19 @@ replica_lock_free_map (storage_t *self, partition_t *part, bytes_t map, uint64_t
 //  ------------------------------------------------------------------------------------------------
 //  Timers
 
-//  A floor is needed as long as its entry exists, and for some time after.
 static bool
 s_end_floor (storage_t *self, partition_t *part, lock_t *lock, uint64_t now)
 {
-    bool there = replica_lock_has_entry (self, part, lock_map (lock), lock_key (lock));
-    if (there || !lock->fence_idle) {
-        lock->fence_idle = !there;
-        locks_postpone (&part->locks, &lock->floor, now + LOCK_FLOOR);
-        return true;
-    }
-    if (part->primary.sender) { // A learner would have to queue the removal, and its queue is bounded
-        locks_postpone (&part->locks, &lock->floor, now + S_AFTER_MIGRATION);
-        return true;
-    }
-    lock_change_t change = { .kind = LOCK_FENCE, .map = lock_map (lock), .key = lock_key (lock) };
+    bool has_entry = replica_lock_has_entry (self, part, lock_map (lock), lock_key (lock));
+    lock_change_t change;
+    return !fence_expiry_check (self, part, lock, has_entry, now, &change)
+           || replica_lock_log (self, part, &change, now);
+}
+
+static bool
+s_log_clock (storage_t *self, partition_t *part, uint64_t now)
+{
+    lock_change_t change = fence_change (self, part, bytes_str (""), bytes_str (""), 0, now);
     return replica_lock_log (self, part, &change, now);
 }
 
@@ -463,9 +459,11 @@ replica_lock_tick (storage_t *self, uint64_t now)
         for (unsigned count = 0; able && count < S_PER_TURN && (timer = locks_due (&part->locks, now));
              count++)
             able = s_end (self, part, timer, now);
+        if (able && fence_clock_due (self, part) <= now)
+            able = s_log_clock (self, part, now);
         if (part->sequence != before)
             replica_advance (self, part, now);
-        first = locks_next (&part->locks);
+        first = sooner (locks_next (&part->locks), fence_clock_due (self, part));
         if (first <= now) // Incomplete, or not possible now; other copies have nothing to do
             first = part->role != ROLE_PRIMARY ? UINT64_MAX : able ? now + 1 : now + S_AGAIN;
         else if (part->role != ROLE_PRIMARY && !LEFT_OUT (lock_clock))

@@ -505,6 +505,7 @@ storage_set_view (storage_t *self, const view_t *view, uint64_t now)
     cluster->flushes = waits || self->config.durable;
     cluster->generation = me ? me->generation : 0;
     cluster->restoring = copy->restoring;
+    self->locks_at = 0; // The end of an upgrade or restore changes fence_clock_due
     if (copy->agreed.detection) {
         self->config.silence = copy->agreed.detection;
         self->config.slow_wait = copy->agreed.slow_wait;

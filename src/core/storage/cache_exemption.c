@@ -2,11 +2,9 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "cache_exemption.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "replication/partition.h"
 #include "wire/wire.h"
+#include "election_reserve.h"
 
 //  A leader holds the lock with the entry's name, and stores "TOKEN IDENTITY" with the lease as its TTL.
 static bool
@@ -14,13 +12,7 @@ s_names_leader (const partition_t *part, bytes_t map, const entry_t *entry)
 {
     if (part->locks.names.count == 0 || !entry_deadline (entry))
         return false;
-    const lock_t *lock = locks_find (&part->locks, map, entry_key (entry));
-    if (!lock || !lock->token)
-        return false;
-    char prefix[24];
-    size_t size = (size_t) snprintf (prefix, sizeof prefix, "%" PRIu64 " ", lock->token);
-    bytes_t value = entry_value (entry);
-    return value.size >= size && memcmp (value.data, prefix, size) == 0;
+    return election_names_holder (locks_find (&part->locks, map, entry_key (entry)), entry_value (entry));
 }
 
 bool

@@ -13,7 +13,7 @@
 metadata_bytes_t
 metadata_measure (const storage_t *storage)
 {
-    metadata_bytes_t sum = { 0, 0, 0 };
+    metadata_bytes_t sum = { .locks = 0 };
     for (uint32_t local = 0; local < storage->local_partitions; local++) {
         const partition_t *part = &storage->partitions[local];
         if (replica_state_is_leftover (part->state))
@@ -21,6 +21,7 @@ metadata_measure (const storage_t *storage)
         sum.locks += part->locks.bytes - part->locks.fence_bytes;
         sum.fences += part->locks.fence_bytes;
         sum.sessions += part->sessions.bytes;
+        sum.allowance += part->locks.allowance;
     }
     return sum;
 }
@@ -44,7 +45,8 @@ s_publish (storage_t *storage)
 {
     metadata_memory_t *self = &storage->metadata;
     uint64_t bytes = self->bytes.locks + self->bytes.fences + self->bytes.sessions;
-    bytes -= sooner (bytes, METADATA_UNCOUNTED);
+    //  During a restore, every actor has to see the whole excess (s_is_inheriting).
+    bytes -= sooner (bytes, METADATA_UNCOUNTED + (storage->cluster.restoring ? 0 : self->bytes.allowance));
     if (storage->bytes.budget && bytes != self->published)
         atomic_fetch_add (&storage->bytes.budget->metadata, bytes - self->published);
     self->published = bytes;
@@ -79,15 +81,36 @@ metadata_check_limit (storage_t *storage, int64_t left, uint64_t now)
                         "bytes for locks, fences and sessions; raise memory.limit", now);
 }
 
+//  A backup does not record allowances. If its metadata does not fit, its source is assumed to have had them.
+static bool
+s_is_inheriting (const storage_t *storage, int64_t left)
+{
+    if (storage_level (storage) < FEATURE_MANY_FENCES)
+        return true;
+    uint64_t bytes = storage->cluster.restoring ? metadata_node_bytes (storage) : 0;
+    return bytes && (int64_t) bytes > left;
+}
+
+static void
+s_inherit (storage_t *storage)
+{
+    for (uint32_t local = 0; local < storage->local_partitions; local++) {
+        partition_t *part = &storage->partitions[local];
+        if (locks_inherit (&part->locks, part->locks.bytes + part->sessions.bytes))
+            part->locks.must_log_allowance = true;
+    }
+}
+
 void
-metadata_follow (storage_t *storage, uint64_t now)
+metadata_follow (storage_t *storage, int64_t left, uint64_t now)
 {
     metadata_memory_t *self = &storage->metadata;
-    if (now < self->due_at)
-        return;
     self->due_at = now + S_INTERVAL_MS;
-    self->bytes = s_counts (storage) ? metadata_measure (storage) : (metadata_bytes_t) { 0, 0, 0 };
+    bool measures = storage->bytes.share && storage_level (storage) >= FEATURE_MANY_FENCES;
+    self->bytes = measures ? metadata_measure (storage) : (metadata_bytes_t) { .locks = 0 };
     s_publish (storage);
+    if (storage->bytes.share && s_is_inheriting (storage, left))
+        s_inherit (storage);
 }
 
 uint64_t

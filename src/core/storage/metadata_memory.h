@@ -2,6 +2,8 @@
 //
 //  They are never evicted. Entries make room for them, but only when a client's write adds data. Loading,
 //  replicating or upgrading therefore never evicts or rejects anything because of them (ADR 87).
+//
+//  A partition that had them before they counted keeps an allowance (lock.h), so its workload still fits.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef METADATA_MEMORY_H_INCLUDED
 #define METADATA_MEMORY_H_INCLUDED
@@ -21,6 +23,7 @@
 
 typedef struct {
     uint64_t locks, fences, sessions;
+    uint64_t allowance; // This much of their sum does not count
 } metadata_bytes_t;
 
 typedef struct {
@@ -36,9 +39,9 @@ struct storage;
 metadata_bytes_t
 metadata_measure (const struct storage *storage);
 
-//  Keeps the node's total up to date. Call it once a turn.
+//  Keeps the node's total up to date. Call it at `due_at`, with the result of limits_bytes_left.
 void
-metadata_follow (struct storage *storage, uint64_t now);
+metadata_follow (struct storage *storage, int64_t left, uint64_t now);
 
 //  The bytes that count toward the node's limit, from all actors.
 uint64_t

@@ -6,6 +6,7 @@
 #include "replication/snapshot_chunk.h"
 #include "replication/archive.h"
 #include "replication/log_tail.h"
+#include "replication/fence_expiry.h"
 #include "replication/replica.h"
 #include "op_context.h"
 #include "storage_limits.h"
@@ -380,11 +381,12 @@ static void
 s_restore_lock (op_context_t *call)
 {
     const options_t *options = &call->options;
-    const lock_change_t change = { .kind = options->given & OPT_px ? LOCK_GRANTED : LOCK_FENCE,
-                                   .map = call->request->map,
-                                   .key = call->request->key,
-                                   .token = options->fence,
-                                   .left = options->given & OPT_px ? options->time : 0 };
+    bytes_t map = call->request->map, key = call->request->key;
+    lock_change_t change = {
+        .kind = LOCK_GRANTED, .map = map, .key = key, .token = options->fence, .left = options->time
+    };
+    if (!(options->given & OPT_px))
+        change = fence_change (call->storage, call->partition, map, key, options->fence, call->moment.now);
     if (change.left > LOCK_LEASE_MAX || ((options->given & OPT_px) && change.left == 0))
         call_malformed (call, "a lease must be between 1 and 3,600,000 ms");
     else if (s_overfills_locks (call, &change))

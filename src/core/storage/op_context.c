@@ -6,9 +6,11 @@
 #include "base/mem.h"
 #include "replication/log_range.h"
 #include "replication/archive.h"
+#include "replication/fence_expiry.h"
 #include "replication/replica.h"
 #include "replication/session_id.h"
 #include "wire/status.h"
+#include "election_reserve.h"
 #include "job_lease.h"
 #include "load_ticket.h"
 #include "sessions.h"
@@ -206,7 +208,7 @@ s_is_new (op_context_t *call)
         verdict = REQUEST_NEW;
     switch (verdict) {
         case REQUEST_NEW:
-            if (!sessions_admit (call))
+            if (!sessions_admit (call) && !election_is_announcement (call))
                 return s_full (call,
                                "memory is too full for another session; reuse clients or raise memory.limit");
             if (dedup_reserve (&part->sessions, &call->request_key))
@@ -740,7 +742,7 @@ call_make_room (op_context_t *call, size_t value_size)
     uint64_t entries = store_entries (call->store);
     size_t needed = slab_block_size (entry_size_for (call->place.key.size, value_size));
     const char *why = storage_make_room (self, call->map, call->place.entry, needed, call->moment.now);
-    if (why) {
+    if (why && !(limits_is_node_refusal (why) && election_reserve_admit (call))) {
         self->stats.nomem++;
         return call_refuse (call, ZGRID_NOMEM, why);
     }
@@ -812,6 +814,8 @@ s_announce (op_context_t *call, bool is_new, uint32_t before)
     storage_t *self = call->storage;
     if (is_new && self->missing_keys.slots && !LEFT_OUT (intent_watch))
         missing_keys_forget (&self->missing_keys, call_missing_id (call));
+    if (is_new && call->partition->locks.floors)
+        fence_expiry_cancel (self, call->partition, map_name (call->map), call->place.key, call->moment.now);
     if (is_new) {
         load_ticket_revoke (call);
         eviction_added (self, call->map->eviction ? call->map->eviction : &self->eviction, call->store,

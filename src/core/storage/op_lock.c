@@ -1,6 +1,8 @@
 //  op_lock: LOCK, TRYLOCK, UNLOCK, LEASE, and the option fence (doc/dev/replication.md 10).
 //  SPDX-License-Identifier: MPL-2.0
+#include "replication/fence_expiry.h"
 #include "replication/replica.h"
+#include "election_reserve.h"
 #include "op_context.h"
 #include "storage_limits.h"
 
@@ -113,16 +115,18 @@ s_find (op_context_t *call, lock_t **lock)
     return done || s_busy (call, "the partition's replicas are lagging");
 }
 
-//  Checks that the lock table may take another name. Returns false after replying.
+//  Checks that the lock table may take another lock or fence. Returns false after replying.
 static bool
 s_admit_name (op_context_t *call, metadata_kind_t kind, bytes_t map, bytes_t key)
 {
     storage_t *self = call->storage;
     const locks_t *locks = &call->partition->locks;
     if (storage_level (self) < FEATURE_MANY_FENCES
-        && (locks->names.count >= LOCKS_LEVEL_4_NAMES || locks->bytes >= LOCKS_LEVEL_4_BYTES))
+        && (locks->names.count >= LOCKS_LEVEL_4_NAMES || locks->bytes >= LOCKS_LEVEL_4_BYTES)
+        && !locks_find (locks, map, key))
         return s_busy (call, "the partition has too many locks and fenced keys; run `zgrid upgrade finish`");
-    if (metadata_admit_name (self, limits_bytes_left (self), kind, lock_bytes (map, key), call->moment.now))
+    if (metadata_admit_name (self, limits_bytes_left (self), kind, lock_bytes (map, key), call->moment.now)
+        || election_reserve_admit (call))
         return true;
     storage_alarm_full (self, lock_bytes (map, key), call->moment.now);
     self->stats.nomem++;
@@ -364,13 +368,15 @@ call_fence_key (op_context_t *call, bytes_t map, bytes_t key)
     bool passed_on = lock && fence < lock->token; // The lock of the same name has a later holder
     if (passed_on && lock->seq > call->saw)
         call->saw = lock->seq;
-    if ((fence == floor && !passed_on) || (fence < floor && LEFT_OUT (lock_fence)))
+    bool is_expiring = lock && lock->fence_ends; // The replicas must learn that it is in use again
+    if ((fence == floor && !passed_on && !is_expiring) || (fence < floor && LEFT_OUT (lock_fence)))
         return true;
     if (fence < floor || passed_on) {
         call->storage->stats.lock_fenced++;
         return call_refuse (call, ZGRID_FENCED, NULL);
     }
-    if (!lock
+    //  A fence outlives a lock of the same name, so it needs room even if that lock is held.
+    if (!floor
         && !s_admit_name (call,
                           replica_lock_has_entry (call->storage, part, map, key)
                               ? METADATA_FENCE_OF_ENTRY
@@ -378,7 +384,7 @@ call_fence_key (op_context_t *call, bytes_t map, bytes_t key)
                           map, key))
         return false;
     //  An own log entry: a fence that was seen stays, even if the write fails
-    lock_change_t change = { .kind = LOCK_FENCE, .map = map, .key = key, .token = fence };
+    lock_change_t change = fence_change (call->storage, part, map, key, fence, call->moment.now);
     if (!replica_lock_log (call->storage, part, &change, call->moment.now))
         return s_busy (call, "the partition's replicas are lagging, or memory is low");
     call->before = call->saw = part->sequence;

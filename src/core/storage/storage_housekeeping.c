@@ -43,7 +43,8 @@ storage_turn (storage_t *self, uint64_t now)
     limits_report_intents (self, now);
     reclaim_turn (self->pool.reclaim);
     storage_follow (self);
-    metadata_follow (self, now);
+    if (now >= self->metadata.due_at)
+        metadata_follow (self, limits_bytes_left (self), now);
 }
 
 //  Returns the store at the cursor, or NULL at the end of a round or when *steps is used up.

@@ -684,6 +684,12 @@ storage_make_room (storage_t *self, const map_t *map, const entry_t *keep, size_
     return why ? why : s_make_write_room (self, keep, more, needed, now);
 }
 
+bool
+limits_is_node_refusal (const char *why)
+{
+    return strcmp (why, S_NODE_FULL) == 0;
+}
+
 static bool
 s_nearly_fits (const portion_t *entries, const portion_t *bytes, s_usage_t usage, room_t room)
 {

@@ -9,6 +9,9 @@
 //  not evicted. Returns NULL, or the limit that prevents it.
 const char *
 storage_make_room (storage_t *self, const map_t *map, const entry_t *keep, size_t needed, uint64_t now);
+//  True if that refusal is due to a limit of the node, and not to one of the map.
+bool
+limits_is_node_refusal (const char *why);
 //  The same for several entries at once, by their total growth: one function for the map's limits, one for
 //  the node's.
 const char *

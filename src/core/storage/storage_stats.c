@@ -61,7 +61,8 @@ storage_stats (storage_t *self)
         stats->ap_repaired = ap.repaired;
         stats->ap_repairs = ap.repairs;
     }
-    stats->sessions = stats->log_bytes = stats->locks = stats->lock_waiters = stats->lock_floors = 0;
+    stats->sessions = stats->log_bytes = stats->locks = stats->lock_waiters = stats->lock_floors =
+        stats->election_reserve_bytes = 0;
     stats->history_changes = self->histories.records;
     stats->history_bytes = self->histories.bytes;
     stats->histories = self->histories.count;
@@ -79,12 +80,14 @@ storage_stats (storage_t *self)
         stats->locks += part->locks.held;
         stats->lock_waiters += part->locks.waiters;
         stats->lock_floors += part->locks.floors;
+        stats->election_reserve_bytes += part->locks.reserved;
     }
     metadata_bytes_t metadata = metadata_measure (self);
     stats->lock_bytes = metadata.locks;
     stats->fence_bytes = metadata.fences;
     stats->session_bytes = metadata.sessions;
     table_limits_report (self, stats);
+    stats->allowance_bytes = metadata.allowance;
     //  Local readers count for the node; the first actor reports them
     stats->local_reads = self->epochs && self->config.index == 0 ? epochs_reads (self->epochs) : 0;
     return stats;

@@ -124,6 +124,22 @@ TEST (an_excess_of_metadata_evicts_nothing_until_clients_add_data)
     ck_assert_uint_lt (s_used (), LIMIT + SLACK);
 }
 
+TEST_LOOP (a_restore_gets_an_allowance_only_if_its_fences_do_not_fit, 0, 2)
+{
+    s_set_limit (0, MAP_POLICY_NONE);
+    s_repeat (OP_PUT, "{a}", "fence=5", _i ? 14000 : 5000);
+    s_set_limit (LIMIT, MAP_POLICY_NONE);
+    s_rig.storage[0]->cluster.restoring = s_rig.storage[1]->cluster.restoring = VIEW_EMPTIED;
+    rig_pass (&s_rig, 300);
+    s_rig.storage[0]->cluster.restoring = s_rig.storage[1]->cluster.restoring = 0;
+    rig_pass (&s_rig, 300);
+    uint64_t allowance = rig_stats (&s_rig).allowance_bytes;
+    ck_assert_int_eq (allowance > 0, _i);
+    ck_assert_uint_eq (s_repeat (OP_PUT, "{a}new", "fence=5", 500), 500);
+    ck_assert_uint_lt (s_repeat (OP_GET, "{a}missing", "fence=5", 50000), 50000);
+    ck_assert_uint_lt (s_used (), LIMIT + allowance + SLACK);
+}
+
 TEST (sessions_take_room_from_entries_but_are_not_refused)
 {
     for (uint64_t client = 0; rig_stats (&s_rig).session_bytes < LIMIT + SLACK; client++) {
