@@ -149,6 +149,7 @@ libzgrid_core_la_SOURCES += src/core/base/args.h src/core/base/buf.c src/core/ba
     src/core/base/tsan_annotate.h src/core/base/url.c src/core/base/url.h src/core/base/utf8.h
 libzgrid_core_la_SOURCES += src/core/base/string_patch.c src/core/base/string_patch.h src/core/collection/hyperloglog.c \
     src/core/collection/hyperloglog.h src/core/collection/string_commands.c src/core/collection/string_commands.h \
+    src/core/collection/bitfield.c src/core/collection/bitfield.h \
     src/core/redis/commands/cmd_bits.c src/core/storage/string_write.c src/core/storage/string_write.h
 libzgrid_core_la_SOURCES += src/core/collection/collection.c src/core/collection/collection.h \
     src/core/collection/collection_args.c src/core/collection/collection_command.def \

@@ -152,12 +152,28 @@ s_send (sim_t *sim, uint32_t client, uint32_t slot, buf_t *body)
 //  ------------------------------------------------------------------------------------------------
 //  The writer, which ignores its replies
 
+//  The offsets make the string long enough for these writes to be logged as patches.
 static void
-s_add_setbit (sim_t *sim, uint32_t key, buf_t *out)
+s_add_range (sim_t *sim, uint32_t key, uint32_t dice, buf_t *out)
 {
+    bytes_t name = bytes_str (sim->watches->keys[key]);
+    value_t value = value_bytes (bytes_of (&dice, sizeof dice));
+    options_t options = { .given = dice % 4 ? 0 : OPT_offset, .offset = 1020 + dice % 13 };
+    wire_request (out, ++sim->watches->last_id, options.given ? OP_SETRANGE : OP_APPEND, bytes_str (S_MAP),
+                  &name, &value, &options);
+}
+
+static void
+s_add_edit (sim_t *sim, uint32_t key, buf_t *out)
+{
+    uint32_t dice = chance_below (&sim->chance, 2000);
+    if (dice < 500) {
+        s_add_range (sim, key, dice, out);
+        return;
+    }
     char offset[16];
     buf_t words = BUF_INIT;
-    snprintf (offset, sizeof offset, "%" PRIu32, (uint32_t) chance_below (&sim->chance, 2000));
+    snprintf (offset, sizeof offset, "%" PRIu32, dice);
     wire_add_array (&words, 3);
     wire_add_text (&words, "SETBIT");
     wire_add_text (&words, offset);
@@ -175,7 +191,7 @@ s_add_write (sim_t *sim, uint32_t key, buf_t *out)
     char text[320];
     uint32_t dice = chance_below (&sim->chance, 10);
     if (dice >= 6) {
-        s_add_setbit (sim, key, out);
+        s_add_edit (sim, key, out);
         return;
     }
     int width = chance_of (&sim->chance, 0.1) ? 300 : 1; // Larger than some schedules' chunks

@@ -10,7 +10,7 @@ from cluster import check, main, say, wait, zgp
 from secured import SecuredSite
 from wrong_clock import DAY, WrongClock
 
-SIZE, EDITS = 1500, 8
+SIZE, EDITS = 1500, 4
 RETRYABLE = (zgp.TRYAGAIN, zgp.BUSY, zgp.UNAVAILABLE, zgp.TIMEOUT)
 
 
@@ -52,8 +52,17 @@ def check_edits(site):
         ask(site, "EXPIRE", "bits", b"k", 1000 * DAY)
         value[number] = 1
         expected += [bytes(value)] * 2
+        ask(site, "APPEND", "bits", b"k", b"more")
+        value += b"more"
+        expected.append(bytes(value))
+        ask(site, "SETRANGE", "bits", b"k", bytes([100 + number]))
+        value[0] = 100 + number
+        expected.append(bytes(value))
+        ask(site, "UPDATE", "bits", b"k", ["BITFIELD", "INCRBY", "u8", "0", "50"])
+        value[0] += 50
+        expected.append(bytes(value))
     logged = total(site, "journal_bytes") - before
-    say("%d edits logged %d bytes on all members" % (2 * EDITS, logged))
+    say("%d edits logged %d bytes on all members" % (len(expected), logged))
     check(logged < 8 * SIZE, "whole values were logged")  # The PUT may be counted late
     for name in list(site.nodes):
         site.end(name)

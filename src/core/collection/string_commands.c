@@ -5,6 +5,7 @@
 #include <limits.h>
 
 #include "base/string_patch.h"
+#include "bitfield.h"
 #include "collection_impl.h"
 #include "hyperloglog.h"
 #include "small_hash.h"
@@ -34,6 +35,42 @@ s_is_string (collection_op_t *op)
 {
     return (!op->stored.is_collection && !small_hash_is_one (s_value (op)))
            || s_check_type (op, COLLECTION_WRONG_TYPE);
+}
+
+static int64_t
+s_clamp (int64_t index, int64_t length, int64_t most)
+{
+    if (index < 0)
+        index = index < -length ? 0 : index + length;
+    return index < most ? index : most;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Substrings
+
+void
+string_length (collection_op_t *op)
+{
+    if (s_is_string (op))
+        wire_add_uint (op->reply, s_value (op).size);
+}
+
+bytes_t
+string_range (bytes_t value, int64_t first, int64_t last)
+{
+    int64_t size = (int64_t) value.size;
+    int64_t start = s_clamp (first, size, size), end = s_clamp (last, size, size - 1) + 1;
+    if (start >= end || (first < 0 && last < first))
+        return bytes_str ("");
+    return bytes_of (value.data + start, (size_t) (end - start));
+}
+
+void
+string_get_range (collection_op_t *op)
+{
+    int64_t first, last;
+    if (op_int (op, 0, &first) && op_int (op, 1, &last) && s_is_string (op))
+        wire_add_bytes (op->reply, string_range (s_value (op), first, last));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -103,14 +140,6 @@ s_read_unit (collection_op_t *op, uint32_t index, bit_range_t *range)
         return true;
     range->unit = 1;
     return word_is (op->args[index], "BIT") || op_reject (op, COLLECTION_SYNTAX);
-}
-
-static int64_t
-s_clamp (int64_t index, int64_t length, int64_t most)
-{
-    if (index < 0)
-        index = index < -length ? 0 : index + length;
-    return index < most ? index : most;
 }
 
 //  Converts a range to offsets of bits within the value. It is empty if `first` is above `last`.
@@ -189,6 +218,18 @@ bitmap_find (collection_op_t *op)
         wire_add_int (op->reply, s_find_bit (s_value (op), s_resolve (range, s_value (op)), bit, has_end));
 }
 
+void
+bitmap_fields (collection_op_t *op)
+{
+    bitfield_t command;
+    const char *error = bitfield_parse (&command, op->args, op->count, op->command->access != ACCESS_READS);
+    if (error)
+        op_reject (op, error);
+    else if (s_is_string (op))
+        bitfield_execute (&command, s_value (op), op->stored.value.version, op->reply,
+                          command.size ? op->patch : NULL);
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  HyperLogLogs
 
@@ -252,6 +293,20 @@ distinct_count (collection_op_t *op)
 
 //  ------------------------------------------------------------------------------------------------
 
+static size_t
+s_bitfield_size (bytes_t first, mp_reader_t rest)
+{
+    buf_t args = BUF_INIT;
+    bitfield_t command;
+    buf_add (&args, &first, sizeof first);
+    for (bytes_t word; mp_bytes (&rest, &word);)
+        buf_add (&args, &word, sizeof word);
+    uint32_t count = (uint32_t) (args.size / sizeof first);
+    bool is_valid = !args.failed && !bitfield_parse (&command, (const void *) args.data, count, true);
+    buf_clear (&args);
+    return is_valid ? command.size : 0;
+}
+
 size_t
 string_command_size_after (value_t words, size_t size)
 {
@@ -265,6 +320,8 @@ string_command_size_after (value_t words, size_t size)
     size_t needed;
     if (word_is (name, "SETBIT"))
         needed = s_parse_offset (first, &offset) ? (size_t) (offset / CHAR_BIT) + 1 : 0;
+    else if (word_is (name, "BITFIELD"))
+        needed = s_bitfield_size (first, reader);
     else {
         needed = (size ? size : S_SPARSE_EMPTY)
                  + (word_is (name, "PFADD") ? (size_t) count * S_SPARSE_GROWTH : first.size);

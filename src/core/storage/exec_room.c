@@ -7,6 +7,8 @@
 #include "commit/intent.h"
 #include "storage_limits.h"
 
+#define S_NUMBER_SIZE 24 // The most bytes that a number takes as a value
+
 //  An element takes a little more room than its arguments, and a sorted set has an index besides.
 static room_t
 s_room_of_update (const op_context_t *call, const request_t *request)
@@ -18,41 +20,74 @@ s_room_of_update (const op_context_t *call, const request_t *request)
     return (room_t) { .entries = !call->place.entry, .bytes = head + request->value.bytes.size * 3 / 2 };
 }
 
+typedef struct {
+    size_t value, block;
+} string_size_t;
+
 //  The sizes that strings will have after the records so far, because many SETBITs grow a string only once.
 typedef struct {
     key_index_t keys;
-    buf_t sizes; // size_t
+    buf_t sizes; // string_size_t
 } string_sizes_t;
 
 static bool
 s_patches_string (const request_t *request)
 {
+    if (request->op == OP_APPEND || request->op == OP_SETRANGE)
+        return true;
     const collection_command_t *command = request->op == OP_UPDATE ? collection_command_of (request->value)
                                                                    : NULL;
     return command && command->type == COLLECTION_STRING && command->access != ACCESS_READS;
 }
 
-//  Without memory for `strings`, the estimate is merely too high.
+static size_t
+s_value_size (const request_t *request)
+{
+    return request->value.kind == VALUE_BYTES ? request->value.bytes.size : S_NUMBER_SIZE;
+}
+
+static uint64_t
+s_size_after_patch (const request_t *request, size_t before)
+{
+    options_t options;
+    const char *why;
+    if (request->op == OP_UPDATE)
+        return string_command_size_after (request->value, before);
+    uint64_t end = s_value_size (request);
+    if (request->op == OP_APPEND)
+        return before + end;
+    if (end && options_decode (request->options, &options, &why) && options.given & OPT_offset)
+        end += sooner (options.offset, UINT32_MAX);
+    return end > before ? end : before;
+}
+
+//  Without memory for `strings`, the estimate is merely less exact.
 static room_t
 s_room_of_patch (op_context_t *call, const request_t *request, string_sizes_t *strings)
 {
     call_turn_to (call, request);
-    size_t before = call->place.entry ? entry_value (call->place.entry).size : 0;
+    const entry_t *entry = call->place.entry;
+    string_size_t before = { 0, 0 };
     uint32_t offset = key_index_find (&strings->keys, 0, request->key);
     uint8_t *known = offset < strings->sizes.size ? strings->sizes.data + offset : NULL;
     if (known)
         memcpy (&before, known, sizeof before);
-    size_t after = string_command_size_after (request->value, before);
-    if (after > call->storage->config.value_max) // It will be refused
+    else if (entry)
+        before = (string_size_t) { entry_value (entry).size, slab_block_size (entry_size (entry)) };
+    uint64_t size = s_size_after_patch (request, before.value);
+    if (size > call->storage->config.value_max) // It will be refused
         return (room_t) { 0, 0 };
+    string_size_t after = { (size_t) size, before.block };
+    size_t needed = entry_size_for (request->key.size, after.value);
+    if (needed > before.block)
+        after.block = slab_block_size (before.block && size > SLAB_SMALL_MAX ? entry_padded_size (needed)
+                                                                             : needed);
     if (known)
         memcpy (known, &after, sizeof after);
     else if (buf_reserve (&strings->sizes, sizeof after)
              && key_index_add (&strings->keys, 0, request->key, (uint32_t) strings->sizes.size))
         buf_add (&strings->sizes, &after, sizeof after);
-    size_t taken = known || call->place.entry ? slab_block_size (entry_size_for (request->key.size, before))
-                                              : 0;
-    return (room_t) { !taken, slab_block_size (entry_size_for (request->key.size, after)) - taken };
+    return (room_t) { !before.block, after.block - before.block };
 }
 
 //  Estimated growth of the map by a record.
@@ -65,7 +100,7 @@ s_room_of (op_context_t *call, const request_t *request)
     call_turn_to (call, request);
     size_t present = call->place.entry ? entry_value (call->place.entry).size : 0;
     size_t taken = call->place.entry ? slab_block_size (entry_size (call->place.entry)) : 0;
-    size_t size = request->value.kind == VALUE_BYTES ? request->value.bytes.size : 24;
+    size_t size = s_value_size (request);
     switch (request->op) {
         case OP_RENAME:
         case OP_COPY:
@@ -74,10 +109,6 @@ s_room_of (op_context_t *call, const request_t *request)
             break;
         case OP_UPDATE:
             return s_room_of_update (call, request);
-        case OP_APPEND:
-        case OP_SETRANGE:
-            size += present;
-            break;
         case OP_PUT:
         case OP_GETPUT:
         case OP_CAS:

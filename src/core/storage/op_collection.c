@@ -288,6 +288,10 @@ s_update_string (op_context_t *call, collection_op_t op)
     uint64_t version = 0;
     op.patch = &patch;
     call->command = (uint8_t) (LOG_CAUSE_SETBIT + (op.command - &collection_commands[COLLECTION_SETBIT]));
+    if (op.command == &collection_commands[COLLECTION_BITFIELD]) {
+        call->command = OP_PUT; // Subscribers get the same event as when a gateway replaces the value
+        call->keeps_result = true;
+    }
     if (call->place.entry) // A counter that rarely changes any more is still in use
         store_touch (call->store, call->place.entry, storage_access_clock (call->storage));
     if (call_run_command (call, &op) && s_make_room (call, &op)

@@ -3,6 +3,7 @@
 #include "load_ticket.h"
 #include "op_collection.h"
 #include "queue_mark.h"
+#include "string_write.h"
 
 //  Remaining milliseconds, -1 without a TTL. A key that an intent has locked may outlive its deadline.
 static int64_t
@@ -264,7 +265,8 @@ op_append (op_context_t *call)
         return;
     bytes_t present = call->place.entry ? entry_value (call->place.entry) : bytes_of (NULL, 0);
     int64_t length = (int64_t) (present.size + value.size);
-    if (call_store (call, present, value, deadline, past, &version))
+    if (past ? call_store (call, present, value, deadline, true, &version)
+             : call_write_range (call, present.size, value, deadline, &version))
         call_answer (call, ZGRID_OK, value_int (length), version);
 }
 
@@ -286,23 +288,9 @@ op_set_range (op_context_t *call)
         call_refuse (call, ZGRID_TOOBIG, "the value would be longer than limits.value_max");
         return;
     }
-    buf_t *scratch = &call->storage->scratch;
     size_t size = offset + value.size > present.size ? offset + value.size : present.size;
-    buf_reset (scratch);
-    if (!buf_reserve (scratch, size)) {
-        scratch->failed = false;
-        call->storage->stats.nomem++;
-        call_refuse (call, ZGRID_NOMEM, "out of memory");
-        return;
-    }
-    memset (scratch->data, 0, size);
-    if (present.size)
-        memcpy (scratch->data, present.data, present.size);
-    memcpy (scratch->data + offset, value.data, value.size);
-    if (call_store (call, bytes_of (scratch->data, size), bytes_of (NULL, 0), s_deadline (call), false,
-                    &version))
+    if (call_write_range (call, offset, value, s_deadline (call), &version))
         call_answer (call, ZGRID_OK, value_int ((int64_t) size), version);
-    buf_trim (scratch, 1u << 20);
 }
 
 void

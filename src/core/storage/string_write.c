@@ -5,6 +5,9 @@
 #include "base/string_patch.h"
 #include "replication/replica.h"
 
+#define S_PATCHED_MIN 1024 // Shorter strings are cheap to store whole, which lets local readers use them
+#define S_KEEP (1U << 20)  // Buffer size that is kept between writes
+
 //  Replicas of earlier releases can record only whole values for watchers. If those of a transaction do not
 //  fit into its log entry, the history gets a gap instead, because a watch must not make a write fail.
 static bool
@@ -40,6 +43,15 @@ s_store_whole (op_context_t *call, bytes_t patch, uint64_t deadline, uint64_t *v
     return is_stored;
 }
 
+static bool
+s_make_room (op_context_t *call, size_t size, uint64_t deadline)
+{
+    size_t bytes = entry_size_for (call->place.key.size, size);
+    size_t padding = store_patch_pads (call->place.entry, size, deadline) ? entry_padded_size (bytes) - bytes
+                                                                          : 0;
+    return call_make_room (call, size + padding);
+}
+
 bool
 call_patch_string (op_context_t *call, bytes_t patch, uint64_t deadline, uint64_t *version_p)
 {
@@ -55,6 +67,39 @@ call_patch_string (op_context_t *call, bytes_t patch, uint64_t deadline, uint64_
     //  A write set keeps every copy of the string until it ends, so copies count against its limit.
     bool counts_copy = !call->decided && !store_patch_fits (entry, size, deadline);
     return call_count_change (call, "all values together", counts_copy ? size : patch.size, 0)
-           && (call->grouped || call_make_room (call, size))
+           && (call->grouped || s_make_room (call, size, deadline))
            && call_put (call, &(call_value_t) { patch, .is_string_patch = true }, deadline, version_p);
+}
+
+//  A sandbox must count the most that its commit can log, and the primary may still store whole values. Below
+//  level 5, a patch in a transaction could leave a gap in the history of a watched map.
+static bool
+s_should_patch_range (op_context_t *call, size_t size)
+{
+    storage_t *storage = call->storage;
+    return size >= S_PATCHED_MIN && call->place.entry && !storage->sandbox.read_node && !call->store->hidden
+           && !call->store->transient
+           && (storage_level (storage) >= FEATURE_STRING_EDITS
+               || !replica_history (storage, call->partition, call->request->map));
+}
+
+bool
+call_write_range (op_context_t *call, size_t offset, bytes_t bytes, uint64_t deadline, uint64_t *version_p)
+{
+    const entry_t *entry = call->place.entry;
+    bytes_t old = entry ? entry_value (entry) : bytes_of (NULL, 0);
+    size_t end = offset + bytes.size, size = end > old.size ? end : old.size;
+    bool patches = s_should_patch_range (call, size);
+    if (!patches && offset <= old.size && end == size)
+        return call_store (call, bytes_of (old.data, offset), bytes, deadline, false, version_p);
+    buf_t *patch = &call->storage->scratch;
+    buf_reset (patch);
+    string_patch_begin (patch, entry ? entry_version (entry) : 0, size);
+    string_patch_add (patch, offset, bytes);
+    bool is_stored = patch->failed ? call_refuse_no_memory (call)
+                     : patches     ? call_patch_string (call, buf_bytes (patch), deadline, version_p)
+                                   : s_store_whole (call, buf_bytes (patch), deadline, version_p);
+    buf_reset (patch);
+    buf_trim (patch, S_KEEP);
+    return is_stored;
 }

@@ -10,4 +10,9 @@
 bool
 call_patch_string (op_context_t *call, bytes_t patch, uint64_t deadline, uint64_t *version_p);
 
+//  The same for writing bytes at an offset, as APPEND and SETRANGE do. A gap is filled with zeros. The offset
+//  must not exceed both the string's size and limits.value_max.
+bool
+call_write_range (op_context_t *call, size_t offset, bytes_t bytes, uint64_t deadline, uint64_t *version_p);
+
 #endif

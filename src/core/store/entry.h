@@ -43,6 +43,7 @@ _Static_assert(offsetof (entry_t, data) == ENTRY_HEAD, "the layout of entries");
 #define ENTRY_FAR 1u        // Only together with ENTRY_WIDE
 #define ENTRY_COLLECTION 2u // The same. The value is the head of a collection (collection/pages.h)
 #define ENTRY_MUTABLE 4u    // The same. The value is a string that is patched in place
+#define ENTRY_PADDED 8u     // Only with ENTRY_MUTABLE. The string has room to grow (entry_padded_size)
 #define ENTRY_FAR_HEAD (ENTRY_HEAD + 16)
 #define ENTRY_FRESH 0x40000000u // In the S3-FIFO queue of new entries (storage/eviction.h)
 #define ENTRY_HIT 0x10000000u
@@ -146,12 +147,23 @@ entry_value (const entry_t *self)
     return value;
 }
 
+//  Rounds a size up by at most a sixteenth, so that a string that keeps growing is copied only 16 times while
+//  it doubles. The capacity follows from the size, and therefore need not be stored.
+static inline size_t
+entry_padded_size (size_t size)
+{
+    size_t step = (size_t) 1 << (63 - __builtin_clzll (size / 16 | 1));
+    return (size + step - 1) & ~(step - 1);
+}
+
+//  The bytes that were allocated for the entry.
 static inline size_t
 entry_size (const entry_t *self)
 {
     bytes_t key, value;
     entry_parts (self, &key, &value);
-    return (size_t) (key.data - (const uint8_t *) self) + key.size + value.size;
+    size_t size = (size_t) (key.data - (const uint8_t *) self) + key.size + value.size;
+    return key.data != self->data && entry_has_flag (self, ENTRY_PADDED) ? entry_padded_size (size) : size;
 }
 
 static inline uint64_t

@@ -224,15 +224,17 @@ s_set_in_place (store_t *self, lookup_t *place, bytes_t first, bytes_t second, u
     return true;
 }
 
+//  If `second` has a size but no data, the caller fills in those bytes.
 static entry_t *
 s_new_entry (store_t *self, bytes_t key, bytes_t first, bytes_t second, uint64_t life, uint64_t deadline,
              uint64_t version, uint32_t flags)
 {
     size_t value_size = first.size + second.size;
     bool far = deadline > ENTRY_DEADLINE_MAX;
-    entry_t *entry = slab_alloc (self->pool->heap, far     ? ENTRY_FAR_HEAD + key.size + value_size
-                                                   : flags ? ENTRY_HEAD + 8 + key.size + value_size
-                                                           : entry_size_for (key.size, value_size));
+    size_t size = far     ? ENTRY_FAR_HEAD + key.size + value_size
+                  : flags ? ENTRY_HEAD + 8 + key.size + value_size
+                          : entry_size_for (key.size, value_size);
+    entry_t *entry = slab_alloc (self->pool->heap, flags & ENTRY_PADDED ? entry_padded_size (size) : size);
     if (!entry)
         return NULL;
     atomic_store_explicit (&entry->version, version, memory_order_relaxed);
@@ -244,7 +246,7 @@ s_new_entry (store_t *self, bytes_t key, bytes_t first, bytes_t second, uint64_t
         memcpy (at, key.data, key.size);
     if (first.size)
         memcpy (at + key.size, first.data, first.size);
-    if (second.size)
+    if (second.size && second.data)
         memcpy (at + key.size + first.size, second.data, second.size);
     return entry;
 }
@@ -452,11 +454,27 @@ store_set_deadline (store_t *self, lookup_t *place, uint64_t version, uint64_t d
     return true;
 }
 
+static size_t
+s_value_offset (const entry_t *entry)
+{
+    return (size_t) (entry_value (entry).data - (const uint8_t *) entry);
+}
+
 bool
 store_patch_fits (const entry_t *entry, size_t size, uint64_t deadline)
 {
-    size_t before = entry_size (entry), after = before - entry_value (entry).size + size;
-    return deadline <= ENTRY_DEADLINE_MAX && slab_block_size (after) == slab_block_size (before);
+    size_t after = s_value_offset (entry) + size;
+    if (entry_has_flag (entry, ENTRY_PADDED))
+        after = entry_padded_size (after);
+    return deadline <= ENTRY_DEADLINE_MAX && slab_block_size (after) == slab_block_size (entry_size (entry));
+}
+
+//  Small strings need no padding, because their size classes leave about as much room.
+bool
+store_patch_pads (const entry_t *entry, size_t size, uint64_t deadline)
+{
+    return size > SLAB_SMALL_MAX && size > entry_value (entry).size
+           && !store_patch_fits (entry, size, deadline);
 }
 
 static void
@@ -464,7 +482,7 @@ s_patch_in_place (store_t *self, const lookup_t *place, bytes_t patch, uint64_t 
 {
     entry_t *entry = place->entry;
     size_t before = entry_value (entry).size, after = string_patch_size (patch);
-    string_patch_apply (patch, (uint8_t *) entry + entry_size (entry) - before, before);
+    string_patch_apply (patch, (uint8_t *) entry + s_value_offset (entry), before);
     entry_resize_value (entry, (uint32_t) after);
     s_add_up (self, after - before, 0, 0);
     s_retime (self, place, version, deadline);
@@ -498,14 +516,15 @@ store_patch (store_t *self, lookup_t *place, bytes_t patch, uint64_t version, ui
         s_patch_in_place (self, place, patch, version, deadline);
         return true;
     }
-    bytes_t old = entry_value (place->entry);
-    buf_t value = BUF_INIT;
-    buf_add (&value, old.data, old.size);
-    bool is_stored = string_patch_apply_to_buffer (patch, &value)
-                     && s_set (self, place, buf_bytes (&value), bytes_of (NULL, 0), version, deadline, clock,
-                               ENTRY_MUTABLE);
-    buf_clear (&value);
-    return is_stored;
+    size_t size = string_patch_size (patch);
+    bytes_t kept = entry_value (place->entry);
+    kept.size = kept.size < size ? kept.size : size;
+    uint32_t flags = ENTRY_MUTABLE | (store_patch_pads (place->entry, size, deadline) ? ENTRY_PADDED : 0);
+    if (!s_set (self, place, kept, (bytes_t) { .size = size - kept.size }, version, deadline, clock, flags))
+        return false;
+    //  Local readers can already find the new entry, but they never read a mutable value.
+    string_patch_apply (patch, (uint8_t *) place->entry + s_value_offset (place->entry), kept.size);
+    return true;
 }
 
 void

@@ -132,6 +132,9 @@ store_patch (store_t *self, lookup_t *place, bytes_t patch, uint64_t version, ui
              uint32_t clock);
 bool
 store_patch_fits (const entry_t *entry, size_t size, uint64_t deadline);
+//  True if such a patch moves the string to a block with room for further growth (ENTRY_PADDED).
+bool
+store_patch_pads (const entry_t *entry, size_t size, uint64_t deadline);
 
 //  Replace a value in two steps, of which only the first can fail. They are for narrow entries without a far
 //  deadline, in stores that local readers never look at. *spare_p is set to a new block, or to NULL if the

@@ -13,7 +13,6 @@
 #define S_BLOCK_SHARE 16  // A block holds this share of a map's history, so little space is unused
 #define S_SLACK_SHARE 256 // Trimming in batches may go this share below the limit
 #define S_BATCH_SHARE 64  // One batch spans at most this share of the history's age
-#define S_FIXED_SHARE 8   // Histories without records may take this share of the limit before any is swept
 #define S_CACHE_LINE 64
 #define S_WRITE_AHEAD 384 // Bytes that are prefetched after a new record
 #define S_READ_AHEAD 32   // Records that are prefetched for a reader
@@ -427,7 +426,7 @@ histories_init (histories_t *self, uint32_t partitions, uint64_t limit)
 {
     *self = (histories_t) { .limit = limit,
                             .abandoned_ms = HISTORY_ABANDONED_MS,
-                            .sweep_above = limit / S_FIXED_SHARE / sizeof (map_history_t) };
+                            .sweep_above = limit / sizeof (map_history_t) };
     self->partitions = mem_alloc_zero (partitions + 1, sizeof (partition_histories_t));
     if (!self->partitions)
         return false;

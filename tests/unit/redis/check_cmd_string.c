@@ -361,3 +361,27 @@ TEST (bitmaps_and_hyperloglogs_need_format_level_4)
     redis_rig_set_view (&s_rig, 2, 4, 1);
     REDIS_PLAY (&s_rig, lines);
 }
+
+TEST_LOOP (parts_of_strings_are_the_same_at_the_gateway_and_at_the_primary, 4, 6)
+{
+    static const redis_line_t lines[] = {
+        { "BITFIELD a", "*0" },
+        { "BITFIELD a GET u8 0", "*1\r\n:0" },
+        { "GETRANGE a 0 -1", "$0\r\n" },
+        { "EXISTS a", ":0" },
+        { "BITFIELD a SET u16 56 16706 INCRBY u8 64 1 GET u16 56", "*3\r\n:0\r\n:67\r\n:16707" },
+        { "GETRANGE a -2 100", "$2\r\nAC" },
+        { "SUBSTR a -20 -30", "$0\r\n" },
+        { "BITFIELD a OVERFLOW FAIL SET u2 800 4", "*1\r\n$-1" },
+        { "BITFIELD a SET u8 56 65 GET i64 9000", "*2\r\n:65\r\n:0" },
+        { "STRLEN a", ":101" },
+        { "BITFIELD_RO a SET u8 0 1", "-ERR BITFIELD_RO only supports the GET subcommand" },
+        { "MULTI", "+OK" },
+        { "BITFIELD a INCRBY u8 56 1", "+QUEUED" },
+        { "GETRANGE a 7 7", "+QUEUED" },
+        { "EXEC", "*2\r\n*1\r\n:66\r\n$1\r\nB" },
+    };
+    redis_rig_set_view (&s_rig, 1, (uint8_t) _i, 1);
+    REDIS_PLAY (&s_rig, lines);
+    ck_assert (_i < 5 || s_rig.reads <= 1); // Only EXISTS may fetch the string
+}

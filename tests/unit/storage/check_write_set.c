@@ -210,3 +210,63 @@ TEST (a_bitmap_is_copied_once_and_then_hidden_from_local_readers)
     rig_close (&rig);
     epochs_destroy (&epochs);
 }
+
+static const entry_t *
+s_entry (const char *name)
+{
+    storage_t *storage = s_rig.storage[0];
+    const store_t *store = map_store (map_find (storage, bytes_str ("m")), 0);
+    return store_find (store, storage_hash (storage, bytes_str (name)), bytes_str (name)).entry;
+}
+
+TEST (edits_of_a_growing_string_are_rolled_back_or_kept_together)
+{
+    static char expected[400000];
+    char text[3001] = { 0 }, option[32], line[64];
+    size_t size = 0;
+    dice_t dice = { .seed = dice_seed (3) };
+    for (unsigned round = 0; round < 100; round++) {
+        memset (text, 'a' + (int) (round % 26), sizeof text - 1);
+        const char *tail = text + dice_roll (&dice, sizeof text - 1);
+        s_add (rig_words (OP_APPEND, "k", tail, ""));
+        size += (size_t) sprintf (expected + size, "%s", tail);
+
+        size_t offset = round % 2 ? size + dice_roll (&dice, 500) : dice_roll (&dice, (unsigned) size);
+        snprintf (option, sizeof option, "offset=%zu", offset);
+        s_add (rig_words (OP_SETRANGE, "k", "!", option));
+        expected[offset] = '!';
+        size = offset < size ? size : offset + 1;
+
+        offset = dice_roll (&dice, (unsigned) size);
+        snprintf (line, sizeof line, "BITFIELD k SET u8 #%zu 64 INCRBY u4 #%zu 1", offset, 2 * offset + 1);
+        s_add (rig_command_request (line));
+        expected[offset] = 'A';
+
+        s_add_failure ();
+        rig_request_t exec = s_exec (OPT_result);
+        ck_assert_uint_eq (s_try (&exec, 0), ZGRID_WRONGTYPE);
+        exec.options.given = 0;
+        for (unsigned failing = 1; s_try (&exec, failing) != ZGRID_OK; failing++)
+            ck_assert_uint_lt (failing, 100);
+        ck_assert (bytes_equal (entry_value (s_entry ("k")), bytes_of (expected, size)));
+    }
+}
+
+TEST (appending_copies_a_constant_multiple_of_the_string)
+{
+    char text[1001] = { 0 };
+    size_t copied = 0, size = 0;
+    uintptr_t address = 0;
+    memset (text, 'a', sizeof text - 1);
+    while (size < 4000000) {
+        answer_t answer = rig_do (&s_rig, OP_APPEND, "k", text, "");
+        ck_assert_uint_eq (answer.status, ZGRID_OK);
+        const entry_t *entry = s_entry ("k");
+        ck_assert_ptr_nonnull (entry);
+        copied += (uintptr_t) entry == address ? 0 : size;
+        address = (uintptr_t) entry;
+        size = (size_t) answer.value.integer;
+        ck_assert_uint_le (entry_size (entry), size + size / 16 + 64);
+    }
+    ck_assert_uint_lt (copied, 32 * size);
+}

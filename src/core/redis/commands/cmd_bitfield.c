@@ -1,276 +1,138 @@
-//  cmd_bitfield: BITFIELD and BITFIELD_RO, which treat a string as an array of integers of any width. Sidekiq
-//  keeps its metrics this way. A change replaces the whole value optimistically (optimistic.h).
+//  cmd_bitfield: BITFIELD and BITFIELD_RO, which run at the key's primary (collection/bitfield.h). Below
+//  format level 5, the gateway fetches the string instead, and replaces it optimistically (optimistic.h).
 //  SPDX-License-Identifier: MPL-2.0
-#include <assert.h>
+#include <stdio.h>
 #include <zgrid_error.h>
 
-#include "base/args.h"
+#include "base/string_patch.h"
+#include "collection/bitfield.h"
+#include "collection_reply.h"
 #include "commands.h"
+#include "redis/connection/request_impl.h"
 #include "redis/transactions/optimistic.h"
 
-#define S_OFFSET_LIMIT (INT64_C (1) << 32) // The bits in Redis's longest string
+#define S_RESULT_SIZE 9 // The longest integer or array header in MessagePack
 
-typedef enum { S_GET, S_SET, S_INCRBY, S_OVERFLOW } s_action_t;
-typedef enum { S_WRAP, S_SATURATE, S_FAIL } s_overflow_t;
-
-//  One subcommand
-typedef struct {
-    s_action_t action;
-    s_overflow_t overflow; // Carries over to the following subcommands
-    bool is_signed;
-    unsigned width;
-    uint64_t offset;
-    int64_t operand;
-} s_step_t;
-
-typedef struct {
-    uint32_t replies;
-    uint64_t size; // The bytes that the writes need, or 0 if there are no writes
-} s_plan_t;
-
+//  The results are kept here during the commit, which uses the request's scratch buffer.
 typedef struct {
     optimistic_t attempt;
-    s_plan_t plan;
+    size_t size;
+    uint8_t results[];
 } s_update_t;
 
-//  ------------------------------------------------------------------------------------------------
-//  Arguments. The parsers return false after they have answered the request with an error.
+static const char *
+s_parse (const redis_request_t *request, bitfield_t *command)
+{
+    return bitfield_parse (command, request_args (request) + 2, request_count (request) - 2,
+                           request_command (request)->flags & COMMAND_WRITE);
+}
 
+//  Leaves the results in the request's scratch buffer. Returns false if out of memory.
 static bool
-s_parse_field (redis_request_t *request, bytes_t type, bytes_t offset, s_step_t *step)
+s_execute (redis_request_t *request, bytes_t value, buf_t *patch)
 {
-    int64_t width, position;
-    step->is_signed = type.size && type.data[0] == 'i';
-    if (!type.size || (!step->is_signed && type.data[0] != 'u')
-        || !word_int (bytes_of (type.data + 1, type.size - 1), &width) || width < 1
-        || width > (step->is_signed ? 64 : 63))
-        return request_fail (request,
-                             "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is "
-                             "not supported but i64 is.");
-    bool is_index = offset.size && offset.data[0] == '#';
-    if (!word_int (is_index ? bytes_of (offset.data + 1, offset.size - 1) : offset, &position) || position < 0
-        || position >= S_OFFSET_LIMIT || (is_index && position * width >= S_OFFSET_LIMIT))
-        return request_fail (request, "ERR bit offset is not an integer or out of range");
-    step->width = (unsigned) width;
-    step->offset = (uint64_t) (is_index ? position * width : position);
-    return true;
-}
-
-//  Parses the subcommand at argument *next, and moves past it.
-static bool
-s_parse_step (redis_request_t *request, uint32_t *next, s_step_t *step)
-{
-    static const char *const actions[] = { "GET", "SET", "INCRBY", "OVERFLOW" };
-    static const uint32_t lengths[] = { 3, 4, 4, 2 };
-    static const char *const overflows[] = { "WRAP", "SAT", "FAIL" };
-    uint32_t first = *next;
-    step->action = S_GET;
-    while (step->action < S_OVERFLOW && !word_is (request_arg (request, first), actions[step->action]))
-        step->action++;
-    *next += lengths[step->action];
-    if (!word_is (request_arg (request, first), actions[step->action]) || *next > request_count (request))
-        return request_fail_syntax (request);
-    if (step->action == S_OVERFLOW) {
-        for (step->overflow = S_WRAP; step->overflow <= S_FAIL; step->overflow++)
-            if (word_is (request_arg (request, first + 1), overflows[step->overflow]))
-                return true;
-        return request_fail (request, "ERR Invalid OVERFLOW type specified");
-    }
-    if (!s_parse_field (request, request_arg (request, first + 1), request_arg (request, first + 2), step))
-        return false;
-    return step->action == S_GET || word_int (request_arg (request, first + 3), &step->operand)
-           || request_fail_integer (request);
-}
-
-static bool
-s_parse (redis_request_t *request, s_plan_t *plan)
-{
-    s_step_t step = { .overflow = S_WRAP };
-    *plan = (s_plan_t) { 0 };
-    for (uint32_t next = 2; next < request_count (request);) {
-        if (!s_parse_step (request, &next, &step))
-            return false;
-        plan->replies += step.action != S_OVERFLOW;
-        uint64_t end = (step.offset + step.width + 7) / 8;
-        if ((step.action == S_SET || step.action == S_INCRBY) && end > plan->size)
-            plan->size = end;
-    }
-    return true;
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  Fields
-
-static int64_t
-s_maximum (const s_step_t *step)
-{
-    return (int64_t) ((UINT64_C (1) << (step->width - step->is_signed)) - 1);
-}
-
-//  The number that the lowest bits represent in this field.
-static int64_t
-s_wrap (const s_step_t *step, uint64_t bits)
-{
-    uint64_t magnitude = (uint64_t) s_maximum (step);
-    return (int64_t) (step->is_signed && bits & (magnitude + 1) ? bits | ~magnitude : bits & magnitude);
-}
-
-//  Bits beyond the end of the value are zero.
-static int64_t
-s_load (const s_step_t *step, bytes_t value)
-{
-    uint64_t bits = 0;
-    for (uint64_t bit = step->offset; bit < step->offset + step->width; bit++)
-        bits = bits << 1 | (bit / 8 < value.size && value.data[bit / 8] & (0x80 >> bit % 8));
-    return s_wrap (step, bits);
+    bitfield_t command;
+    buf_t *results = request_scratch (request);
+    (void) s_parse (request, &command); // The arguments are valid, but request_keep has moved them
+    buf_reset (results);
+    bitfield_execute (&command, value, 0, results, patch);
+    return !results->failed && !(patch && patch->failed);
 }
 
 static void
-s_store (const s_step_t *step, uint8_t *data, int64_t number)
+s_answer (redis_request_t *request, bytes_t encoded)
 {
-    uint64_t bits = (uint64_t) number;
-    for (uint64_t bit = step->offset + step->width; bit-- > step->offset; bits >>= 1) {
-        unsigned mask = 0x80u >> bit % 8;
-        data[bit / 8] = (uint8_t) (bits & 1 ? data[bit / 8] | mask : data[bit / 8] & ~mask);
-    }
-}
-
-//  Computes what SET or INCRBY stores. Returns false if that does not fit and the step is to fail.
-static bool
-s_calculate (const s_step_t *step, int64_t old, int64_t *result)
-{
-    int64_t maximum = s_maximum (step), minimum = step->is_signed ? -maximum - 1 : 0;
-    bool overflowed = __builtin_add_overflow (step->action == S_SET ? 0 : old, step->operand, result);
-    if (!overflowed && *result >= minimum && *result <= maximum)
-        return true;
-    //  For Redis, a negative number in an unsigned SET is a very large one
-    bool too_large = step->operand > 0 || (step->action == S_SET && !step->is_signed);
-    *result = step->overflow == S_WRAP ? s_wrap (step, (uint64_t) *result) : too_large ? maximum : minimum;
-    return step->overflow != S_FAIL;
-}
-
-//  Runs the subcommands, which s_parse has accepted. Writes go to `writable`, which is the data of `value`.
-//  Their results go to the client if `answer` is set.
-static void
-s_execute (redis_request_t *request, bytes_t value, uint8_t *writable, bool answer)
-{
-    s_step_t step = { .overflow = S_WRAP };
-    for (uint32_t next = 2; next < request_count (request) && s_parse_step (request, &next, &step);) {
-        if (step.action == S_OVERFLOW)
-            continue;
-        int64_t old = s_load (&step, value), result = old;
-        bool fits = step.action == S_GET || s_calculate (&step, old, &result);
-        if (fits && step.action != S_GET && writable)
-            s_store (&step, writable, result);
-        if (answer && fits)
-            resp_write_int (request_writer (request), step.action == S_SET ? old : result);
-        else if (answer)
-            resp_write_nil (request_writer (request));
-    }
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  Commands
-
-static void
-s_answer (redis_request_t *request, uint32_t replies, bytes_t value, uint8_t *writable)
-{
-    resp_write_array (request_writer (request), replies);
-    s_execute (request, value, writable, true);
+    mp_reader_t results = mp_of (encoded);
+    collection_write_next (request_writer (request), &results);
     request_done (request);
 }
 
 static void
-s_read (redis_request_t *request, const reply_t *reply, uint64_t replies)
+s_read (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
     char room[24];
-    if (reply->status == ZGRID_OK)
-        s_answer (request, (uint32_t) replies, request_value (&reply->value, room), NULL);
-    else if (reply->status == ZGRID_NOTFOUND)
-        s_answer (request, (uint32_t) replies, bytes_of (NULL, 0), NULL);
-    else
+    (void) mark;
+    if (reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND)
         request_fail_status (request, reply);
-}
-
-//  Copies the value that was read, and pads it with zeros for the writes. Returns NULL if out of memory.
-static buf_t *
-s_copy_value (optimistic_t *attempt)
-{
-    bytes_t value = buf_bytes (&attempt->keys.keys[0].value);
-    size_t needed = (size_t) ((s_update_t *) attempt)->plan.size;
-    size_t padding = needed > value.size ? needed - value.size : 0;
-    buf_t *copy = request_scratch (attempt->request);
-    buf_reset (copy);
-    buf_add (copy, value.data, value.size);
-    if (copy->failed || !buf_reserve (copy, padding))
-        return NULL;
-    memset (copy->data + copy->size, 0, padding);
-    copy->size += padding;
-    return copy;
+    else if (s_execute (request, request_value (&reply->value, room), NULL))
+        s_answer (request, buf_bytes (request_scratch (request)));
+    else
+        request_fail (request, REDIS_OOM);
 }
 
 static void
 s_compute (optimistic_t *attempt)
 {
     redis_request_t *request = attempt->request;
-    buf_t *value = s_copy_value (attempt);
-    if (!value || attempt->keys.keys[0].is_collection) {
+    bytes_t old = buf_bytes (&attempt->keys.keys[0].value);
+    buf_t value = BUF_INIT, patch = BUF_INIT;
+    buf_add (&value, old.data, old.size);
+    bool has_memory = !value.failed && s_execute (request, old, &patch)
+                      && (patch.size == 0 || string_patch_apply_to_buffer (buf_bytes (&patch), &value));
+    if (!has_memory || attempt->keys.keys[0].is_collection) {
         optimistic_end (attempt);
-        request_fail (request, value ? REDIS_WRONG_TYPE : REDIS_OOM);
-        return;
+        request_fail (request, has_memory ? REDIS_WRONG_TYPE : REDIS_OOM);
+    } else {
+        s_update_t *self = (s_update_t *) attempt;
+        self->size = request_scratch (request)->size;
+        memcpy (self->results, request_scratch (request)->data, self->size);
+        options_t options = { .given = OPT_keepttl };
+        grid_request_t record = {
+            OP_PUT, request_map (request), request_arg (request, 1), true, value_bytes (buf_bytes (&value)),
+            NULL
+        };
+        optimistic_commit_record (attempt, &record, &options);
     }
-    s_execute (request, buf_bytes (value), value->data, false);
-    options_t options = { .given = OPT_keepttl };
-    grid_request_t record = { OP_PUT, request_map (request),           request_arg (request, 1),
-                              true,   value_bytes (buf_bytes (value)), NULL };
-    optimistic_commit_record (attempt, &record, &options);
+    buf_clear (&value);
+    buf_clear (&patch);
 }
 
-//  The results are computed again for the reply, which saves keeping them during the commit.
 static void
 s_finish (optimistic_t *attempt, const reply_t *outcome)
 {
-    if (outcome->status != ZGRID_OK) {
+    const s_update_t *self = (s_update_t *) attempt;
+    if (outcome->status == ZGRID_OK)
+        s_answer (attempt->request, bytes_of (self->results, self->size));
+    else
         request_fail_status (attempt->request, outcome);
-        return;
-    }
-    buf_t *value = s_copy_value (attempt);
-    assert (value); // s_compute has already grown the buffer to this size
-    s_answer (attempt->request, ((s_update_t *) attempt)->plan.replies, buf_bytes (value), value->data);
 }
 
 static void
-s_bitfield (redis_request_t *request, bool may_write)
+s_replace_value (redis_request_t *request, size_t results)
 {
     static const optimistic_ops_t ops = { .compute = s_compute, .finish = s_finish };
-    s_plan_t plan;
-    if (!s_parse (request, &plan))
+    optimistic_t *attempt = optimistic_new (request, &ops,
+                                            sizeof (s_update_t) + (results + 1) * S_RESULT_SIZE);
+    if (!attempt)
         return;
-    if (plan.size == 0) {
-        if (request_keep (request))
-            request_read (request, request_arg (request, 1), false, s_read, plan.replies);
-    } else if (!may_write)
-        request_fail (request, "ERR BITFIELD_RO only supports the GET subcommand");
-    else if (plan.size > request_config (request)->value_max)
-        request_fail_long (request);
-    else {
-        s_update_t *self = optimistic_new (request, &ops, sizeof (s_update_t));
-        if (!self)
-            return;
-        self->plan = plan;
-        optimistic_declare (&self->attempt, request_database (request), request_arg (request, 1));
-        optimistic_start (&self->attempt, optimistic_queue_of (&self->attempt, request_arg (request, 1)));
-    }
+    request->yields = true; // Later commands must wait even if the format level rises meanwhile
+    optimistic_declare (attempt, request_database (request), request_arg (request, 1));
+    optimistic_start (attempt, optimistic_queue_of (attempt, request_arg (request, 1)));
 }
 
 void
 cmd_bitfield (redis_request_t *request)
 {
-    s_bitfield (request, true);
+    bitfield_t command;
+    const char *error = s_parse (request, &command);
+    if (error) {
+        char text[WIRE_ERROR_MAX];
+        snprintf (text, sizeof text, "ERR %s", error);
+        request_fail (request, text);
+    } else if (command.size > request_config (request)->value_max)
+        request_fail_long (request);
+    else if (command.size && request_has_feature (request, FEATURE_STRING_EDITS))
+        collection_send (request, COLLECTION_BITFIELD);
+    else if (command.size)
+        s_replace_value (request, command.results);
+    else if (collection_can_query_strings (request))
+        collection_send (request, COLLECTION_BITFIELD_RO);
+    else if (request_keep (request))
+        request_read (request, request_arg (request, 1), false, s_read, 0);
 }
 
 void
 cmd_bitfield_ro (redis_request_t *request)
 {
-    s_bitfield (request, false);
+    cmd_bitfield (request);
 }

@@ -34,11 +34,18 @@ s_send (redis_request_t *request, const collection_command_t *command, bytes_t k
 }
 
 void
-cmd_collection (redis_request_t *request)
+collection_send (redis_request_t *request, collection_command_id_t command)
 {
     buf_t *words = request_words (request);
-    s_send (request,
-            collection_find (bytes_of (request_command (request)->name, request_command (request)->size)),
-            request_arg (request, 1), request_args (request) + 2, request_count (request) - 2);
+    s_send (request, &collection_commands[command], request_arg (request, 1), request_args (request) + 2,
+            request_count (request) - 2);
     buf_trim (words, REQUEST_WORDS_KEEP);
+}
+
+void
+cmd_collection (redis_request_t *request)
+{
+    const command_t *command = request_command (request);
+    const collection_command_t *found = collection_find (bytes_of (command->name, command->size));
+    collection_send (request, (collection_command_id_t) (found - collection_commands));
 }

@@ -6,6 +6,8 @@
 
 #include <zgrid_error.h>
 
+#include "collection/string_commands.h"
+#include "collection_reply.h"
 #include "commands.h"
 #include "redis/transactions/exec_value.h"
 #include "collection/small_hash.h"
@@ -88,7 +90,10 @@ s_length (redis_request_t *request, const reply_t *reply, uint64_t mark)
 void
 cmd_strlen (redis_request_t *request)
 {
-    request_read (request, request_arg (request, 1), false, s_length, 0);
+    if (collection_can_query_strings (request))
+        collection_send (request, COLLECTION_STRLEN);
+    else
+        request_read (request, request_arg (request, 1), false, s_length, 0);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -110,21 +115,17 @@ s_part (redis_request_t *request, const reply_t *reply, uint64_t mark)
         return;
     }
     bytes_t value = reply->status == ZGRID_OK ? request_value (&reply->value, room) : bytes_of (NULL, 0);
-    int64_t size = (int64_t) value.size, start = range->start, end = range->end;
-    bool none = start < 0 && end < 0 && start > end;
-    start = start < 0 ? (start + size < 0 ? 0 : start + size) : start;
-    end = end < 0 ? (end + size < 0 ? 0 : end + size) : end;
-    end = end >= size ? size - 1 : end;
-    if (none || size == 0 || start > end)
-        resp_write_text (request_writer (request), "");
-    else
-        resp_write_bulk (request_writer (request), bytes_of (value.data + start, (size_t) (end - start + 1)));
+    resp_write_bulk (request_writer (request), string_range (value, range->start, range->end));
     request_done (request);
 }
 
 void
 cmd_getrange (redis_request_t *request)
 {
+    if (collection_can_query_strings (request)) {
+        collection_send (request, COLLECTION_GETRANGE);
+        return;
+    }
     s_range_t *range = request_state (request, sizeof (s_range_t));
     if (!range)
         return;

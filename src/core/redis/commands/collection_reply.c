@@ -36,6 +36,15 @@ collection_has_groups (redis_request_t *request)
            || request_fail (request, "ERR " COLLECTION_GROUPS_TOO_EARLY);
 }
 
+bool
+collection_can_query_strings (const redis_request_t *request)
+{
+    const view_t *view = request_view (request);
+    bytes_t map = request_map (request);
+    return request_has_feature (request, FEATURE_STRING_EDITS) && map.size < WIRE_MAP_NAME_MAX
+           && !(view && view_map (view, map)->mode == MAP_AP);
+}
+
 static bool
 s_has_error_code (bytes_t text)
 {

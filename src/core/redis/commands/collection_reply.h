@@ -27,4 +27,12 @@ collection_write_next (resp_writer_t writer, mp_reader_t *result);
 void
 collection_write (resp_writer_t writer, value_t result, collection_shape_t shape);
 
+//  True if a primary can return a part of a string. Otherwise the gateway has to fetch all of it.
+bool
+collection_can_query_strings (const redis_request_t *request);
+
+//  cmd_collection.c: runs a command with the request's key and arguments, and replies with its result.
+void
+collection_send (redis_request_t *request, collection_command_id_t command);
+
 #endif

@@ -43,6 +43,7 @@ enum {
     COMMAND_WAITS_FOR_LOCK = 1u << 26, // Its client counts as blocked until the reply
     COMMAND_TOPOLOGY = 1u << 27,       // Cluster clients route their requests by its reply
     COMMAND_ALL_DATABASES = 1u << 28,  // Requires write permission for every database
+    COMMAND_OLD_BITFIELD = 1u << 29,   // Below format level 5 it is also ALONE and REHEARSED
     COMMAND_CHAINS = 1u << 30,         // Despite ALONE, it is prepared while earlier scripts are running
 };
 

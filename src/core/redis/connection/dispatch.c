@@ -126,6 +126,8 @@ s_must_wait (redis_connection_t *self, const command_t *command, const bytes_t *
     const gateway_t *gateway = self->gateway;
     bool is_upgraded = gateway_has_collections (gateway) && gateway->moment.now >= gateway->upgrading_until;
     uint32_t alone = COMMAND_ALONE | (is_upgraded ? 0 : COMMAND_OLD_HASH);
+    if (gateway_level (gateway) < FEATURE_STRING_EDITS)
+        alone |= COMMAND_OLD_BITFIELD;
     if (!locked && !self->last->yields && !(command && command->flags & alone)
         && !(self->last->command->flags & alone))
         return false;

@@ -117,15 +117,18 @@ multi_end_of_step (queued_t *first)
 }
 
 static bool
-s_needs_sandbox (const queued_t *queued, bool has_old_hashes)
+s_needs_sandbox (const queued_t *queued, const multi_t *multi)
 {
     const command_t *command = queued->command;
     command_keys_t keys;
     uint32_t slot = 0;
     //  Reads need it too, because the hash may be converted while the transaction is on its way.
-    if (has_old_hashes && command->group == COMMAND_GROUP_HASH)
+    if (multi->has_old_hashes && command->group == COMMAND_GROUP_HASH)
         return true;
-    if (!(command->flags & COMMAND_TOGETHER) || (command->flags & COMMAND_REHEARSED && !has_old_hashes))
+    if (command->flags & COMMAND_OLD_BITFIELD)
+        return multi->has_old_bitfield;
+    if (!(command->flags & COMMAND_TOGETHER)
+        || (command->flags & COMMAND_REHEARSED && !multi->has_old_hashes))
         return command->flags & (COMMAND_REHEARSED | COMMAND_MOVABLEKEYS);
     command_keys (command, queued->args, queued->count, &keys);
     return !s_take_all (&slot, queued->args, &keys);
@@ -141,7 +144,7 @@ typedef struct {
 
 //  With watched keys, no command may run before they have been checked.
 static s_step_t
-s_survey (queued_t *first, const queued_t *end, bool watches, bool has_old_hashes)
+s_survey (queued_t *first, const queued_t *end, bool watches, const multi_t *multi)
 {
     s_step_t step = { .first = watches ? first : NULL };
     bool listed = false;
@@ -153,7 +156,7 @@ s_survey (queued_t *first, const queued_t *end, bool watches, bool has_old_hashe
         step.first = step.first ? step.first : queued;
         step.last = queued;
         step.last_write = writes ? queued : step.last_write;
-        step.sandboxed = step.sandboxed || s_needs_sandbox (queued, has_old_hashes) || (listed && writes);
+        step.sandboxed = step.sandboxed || s_needs_sandbox (queued, multi) || (listed && writes);
     }
     return step;
 }
@@ -177,8 +180,7 @@ multi_plan (multi_t *self, const command_t **culprit_p)
 {
     for (queued_t *first = self->first, *end; first; first = end ? end->next : NULL) {
         end = multi_end_of_step (first);
-        s_step_t step = s_survey (first, end, first == self->first && self->watched_count,
-                                  self->has_old_hashes);
+        s_step_t step = s_survey (first, end, first == self->first && self->watched_count, self);
         bool before_write = step.last_write != NULL;
         for (queued_t *queued = step.first; step.last && queued != step.last->next; queued = queued->next) {
             const command_t *command = queued->command;
