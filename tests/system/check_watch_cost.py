@@ -104,7 +104,7 @@ def check_abandoned_maps(site, clock):
 
 
 def scenario():
-    with SecuredSite(profile="lan", sets={"memory.history": "64KiB", "storage.actors": 2, "cluster.partitions": 8}) as site:
+    with SecuredSite(profile="lan", sets={"memory.history": "64KiB", "storage.actors": 2, "cluster.partitions": 64}) as site:
         clock = WrongClock(site.path("clock"), *site.nodes.values())
         site.begin_all()
         site.wait_safe(3, 60)

@@ -25,8 +25,8 @@ def allowances(members, partitions):
     return {
         "log_bytes": 65536 * partitions,  # Primaries keep this much for members that restart (replica.c)
         "history_bytes": HISTORY_BYTES * members,
-        #  Unused histories may take an eighth of memory.history (ADR 88). The long-lived watch has one in each replica.
-        "histories": HISTORY_BYTES // 8 // 150 * members + min(2, members) * partitions,
+        #  Unused histories may take as much as memory.history (ADR 88). The long-lived watch has one in each replica.
+        "histories": HISTORY_BYTES // 150 * members + min(2, members) * partitions,
         "watch_polls": polls,
         "forward_records": polls,
         "forward_bytes": 512 * polls,

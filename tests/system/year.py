@@ -138,7 +138,7 @@ class Year:
             restart_member(self.site, "n3")
         for _ in range(rounds):
             self.work()
-        for number in range(10):  # Together, these histories would exceed their allowance in footprint.py
+        for number in range(120):  # Together, these histories would exceed their allowance in footprint.py
             self.churn.grid.map("watched-%02d-%d" % (month, number)).watch("key").close()
         for _ in range(QUIET_STEPS):
             self.rest(STEP)

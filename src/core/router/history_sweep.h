@@ -1,5 +1,5 @@
 //  history_sweep: ends the histories of abandoned maps, which have been empty and unread for a week.
-//  Their cursors could still resume, so this happens only at a storage actor that has many histories.
+//  Their cursors could still resume, so this happens only when histories have used up memory.history.
 //
 //  A storage actor cannot decide that alone. A small map is empty in most partitions, and ending its history
 //  in one of them would expire every cursor of the whole map. So once an hour, a router asks each storage

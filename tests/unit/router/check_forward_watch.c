@@ -644,9 +644,9 @@ TEST (an_idle_cursor_of_a_small_map_stays_valid_for_a_year)
     s_expect ("put k=1");
 }
 
-TEST (with_default_settings_the_cursor_of_an_emptied_map_stays_valid_for_a_year)
+TEST (the_cursor_of_an_emptied_map_stays_valid_while_all_histories_fit_into_the_limit)
 {
-    s_config.history_bytes = 0;
+    s_config.history_bytes = S_PARTITIONS * sizeof (map_history_t);
     s_restart (0, false);
     s_put ("k", "1");
     s_open (NULL, 0);
