@@ -2,6 +2,7 @@
 libzgrid_inner_la_SOURCES += src/actors/reach.h
 libzgrid_inner_la_SOURCES += src/actors/beacon/beacon_actor.c src/actors/beacon/beacon_actor.h \
     src/actors/beacon/beacon_alarms.c src/actors/beacon/beacon_impl.h src/actors/beacon/beacon_log.c \
+    src/actors/beacon/load_announcer.c src/actors/beacon/load_announcer.h \
     src/actors/beacon/beacon_log.h src/actors/beacon/beacon_requests.c src/actors/beacon/beacon_view.c \
     src/actors/beacon/discover.c src/actors/beacon/discover.h src/actors/beacon/probe.c \
     src/actors/beacon/probe.h

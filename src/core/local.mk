@@ -215,6 +215,7 @@ libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/ar
     src/core/replication/replica_migration.c src/core/replication/replica_restore.c \
     src/core/cluster/start_number.h \
     src/core/replication/log_check.c src/core/replication/log_check.h \
+    src/core/cluster/forks.c src/core/cluster/forks.h \
     src/core/replication/diverged.c src/core/replication/diverged.h \
     src/core/replication/former_replicas.c src/core/replication/former_replicas.h \
     src/core/replication/log_range.c src/core/replication/log_range.h \

@@ -357,8 +357,11 @@ s_start_all (zgrid_node_t *self)
         || !s_make_storages (self))
         return false;
     context_t *before = context_enter (self->context);
-    bool started = s_start_listeners (self) && s_start_storages (self) && node_start_rebalancer (self)
-                   && node_start_beacon (self) && node_start_bridge (self) && node_test_ports (self, false);
+    bool started = s_start_listeners (self) && node_start_announcer (self) && s_start_storages (self)
+                   && node_start_rebalancer (self);
+    actor_destroy (&self->announcer, 0);
+    started = started && node_start_beacon (self) && node_start_bridge (self)
+              && node_test_ports (self, false);
     context_enter (before);
     return started;
 }

@@ -4,6 +4,7 @@
 #include <sys/random.h>
 #include <time.h>
 
+#include "actors/beacon/load_announcer.h"
 #include "host/probe.h"
 #include "base/endpoint.h"
 #include "node_impl.h"
@@ -158,6 +159,18 @@ s_keep_view (void *arg, const view_t *view, bytes_t encoded)
 {
     s_compare_maps (arg, view);
     return node_keep_view (arg, view, encoded);
+}
+
+bool
+node_start_announcer (zgrid_node_t *self)
+{
+    const view_t *view = self->disk.member ? self->disk.view : NULL;
+    if (!view || view->level < FEATURE_HISTORY_CHECK || !node_has_peers (self))
+        return true;
+    uint64_t detection = view->agreed.detection ? view->agreed.detection : self->timing.detection;
+    load_announcer_args_t args = { .view = view, .id = self->id, .interval = detection / 8 };
+    self->announcer = node_start_actor (self, "announcer", &load_announcer_spec, &args);
+    return self->announcer != NULL;
 }
 
 bool

@@ -56,6 +56,7 @@ struct zgrid_node {
     actor_t *rebalancer; // NULL: a node without cluster, or a witness
     actor_t *pubsub;
     actor_t *beacon;
+    actor_t *announcer; // Runs while the data directory is loaded
     actor_t *http; // NULL: there is none
     bridge_t *bridge;
     actor_t *limiter; // NULL: there are no public endpoints
@@ -435,6 +436,10 @@ node_note_rejection (zgrid_node_t *self, const char *why);
 //  Creates a new node id, and sets the timing from the settings.
 bool
 node_begin_life (zgrid_node_t *self);
+
+//  Starts the load announcer, if this is a returning member.
+bool
+node_start_announcer (zgrid_node_t *self);
 
 //  Starts the beacon, after storage actors and router, whose ports it advertises.
 bool

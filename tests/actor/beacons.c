@@ -141,9 +141,9 @@ beacons_end (void)
 static void
 s_ask (const beacons_node_t *node, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t other)
 {
-    node_msg_t ask = {
-        .kind = NODE_MSG_ASK, .what = what, .partition = partition, .epoch = epoch, .node = other
-    };
+    node_msg_t ask = { .kind = NODE_MSG_ASK,
+                       .what = what,
+                       .request = { .partition = partition, .epoch = epoch, .node = other } };
     node_msg_send (zsock_resolve (node->storage), NULL, &ask);
 }
 

@@ -251,13 +251,13 @@ TEST (the_beacon_is_told_of_a_copy_that_is_silent)
         ask = stage_heard (); // Perhaps of other partitions before it
         ck_assert_uint_eq (ask.kind, NODE_MSG_ASK);
         ck_assert_uint_eq (ask.what, PEER_RECONF);
-    } while (ask.partition != repl.fields[0]);
-    ck_assert_uint_eq (ask.epoch, 1);
-    ck_assert_uint_eq (ask.node, STAGE_OTHER);
+    } while (ask.request.partition != repl.fields[0]);
+    ck_assert_uint_eq (ask.request.epoch, 1);
+    ck_assert_uint_eq (ask.request.node, STAGE_OTHER);
     //  It is removed: the write is committed without it
     view_t *view = stage_view (true, 2);
-    view->parts[ask.partition].epoch = 2;
-    view->parts[ask.partition].reps_count = 1;
+    view->parts[ask.request.partition].epoch = 2;
+    view->parts[ask.request.partition].reps_count = 1;
     stage_publish (view);
     ck_assert_uint_eq (stage_reply (client).status, ZGRID_OK);
     zsock_destroy (&client);
@@ -279,12 +279,12 @@ TEST (a_partition_is_handed_over)
     do
         ask = stage_heard (); // Perhaps of other partitions before it
     while (ask.what != PEER_HANDOVER);
-    ck_assert_uint_eq (ask.partition, repl.fields[0]);
-    ck_assert_uint_eq (ask.node, STAGE_OTHER);
+    ck_assert_uint_eq (ask.request.partition, repl.fields[0]);
+    ck_assert_uint_eq (ask.request.node, STAGE_OTHER);
     ck_assert_uint_ne (stage_ask (client, OP_GET, "key", NULL, NULL).status, ZGRID_OK); // Sealed
     view_t *view = stage_view (true, 2);
-    view->parts[ask.partition].epoch = 2;
-    view->parts[ask.partition].primary = STAGE_OTHER;
+    view->parts[ask.request.partition].epoch = 2;
+    view->parts[ask.request.partition].primary = STAGE_OTHER;
     stage_publish (view);
     reply_t moved;
     do

@@ -52,13 +52,14 @@ s_moved (void *arg, const migration_info_t *move)
 }
 
 static void
-s_ask (void *arg, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node)
+s_ask (void *arg, peer_type_t what, const request_msg_t *request)
 {
     copies_end_t *end = arg;
     //  PEER_WAITS carries a measurement in place of the epoch.
-    assert (partition == 0 && (what == PEER_WAITS || epoch <= copies_part (end->copies)->epoch));
+    assert (request->partition == 0
+            && (what == PEER_WAITS || request->epoch <= copies_part (end->copies)->epoch));
     end->copies->asked[what]++;
-    end->copies->asked_node = node;
+    end->copies->asked_node = request->node;
 }
 
 static buf_t *

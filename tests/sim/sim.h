@@ -351,7 +351,7 @@ disk_state_t
 
 //  What storage actors and operators ask of its beacon.
 void
-    process_ask (process_t *self, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node);
+    process_ask (process_t *self, peer_type_t what, const request_msg_t *request);
 void
     process_leave (process_t *self);
 uint64_t
@@ -600,7 +600,7 @@ const view_t *
     TOTAL (syncs) TOTAL (snapshots) TOTAL (torn) TOTAL (restarts) TOTAL (blackouts) TOTAL (full_disks) \
     TOTAL (recovered) TOTAL (cut_off) TOTAL (ranges_equal) TOTAL (ranges_replaced) \
     TOTAL (lost_disks) TOTAL (damages) TOTAL (moved_disks) TOTAL (outdated_disks) TOTAL (accepted_losses) \
-    TOTAL (rollbacks) TOTAL (diverged) \
+    TOTAL (rollbacks) TOTAL (diverged) TOTAL (unconfirmed) \
     TOTAL (renewed_disks) TOTAL (quarantines) TOTAL (bad_links) TOTAL (slow_members) TOTAL (hung_disks) \
     TOTAL (slow_disks) \
     TOTAL (evictions) \

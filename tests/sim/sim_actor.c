@@ -127,24 +127,23 @@ s_on_ask (sim_t *sim, event_t *event)
     if (process->alive) {
         if (process_defer (process, event))
             return;
-        process_ask (process, (peer_type_t) event->kind, event->number, event->a, event->b);
+        request_msg_t request;
+        memcpy (&request, event_body (event).data, sizeof request);
+        process_ask (process, (peer_type_t) event->kind, &request);
     }
     event_free (event);
 }
 
 static void
-s_ask (void *arg, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node)
+s_ask (void *arg, peer_type_t what, const request_msg_t *request)
 {
     if (wraps_drops_request (arg, what))
         return;
     actor_t *self = arg;
     sim_t *sim = self->process->sim;
-    event_t *event = event_new (s_on_ask, bytes_of (NULL, 0));
+    event_t *event = event_new (s_on_ask, bytes_of (request, sizeof *request));
     event->process = self->process->index;
     event->kind = what;
-    event->number = partition;
-    event->a = epoch;
-    event->b = node;
     sim_at (sim, sim->now + chance_between (&sim->chance, 20, sim->plan.inner_delay), event);
 }
 

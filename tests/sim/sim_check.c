@@ -257,7 +257,7 @@ s_check_recovery (const actor_t *actor, uint32_t partition, uint64_t epoch, uint
     sim_t *sim = actor->process->sim;
     check_t *check = &sim->check;
     const part_fork_t *fork =
-        &check->views[s_version_before (check, partition, epoch + 1)]->parts[partition].fork;
+        &check->views[s_version_before (check, partition, epoch + 1)]->parts[partition].forks[0];
     bool forked = fork->alone && wraps_range_start (sim, fork->epoch) > check->base[partition];
     uint64_t version = s_version_before (check, partition, forked ? fork->epoch : epoch);
     //  A former replica that has claimed the partition must have everything that the in-sync ones must have.
@@ -313,7 +313,8 @@ s_check_base (const actor_t *actor, uint32_t partition, uint64_t epoch, uint64_t
     //  A member without a disk can only continue from a claim, which records a fork.
     const view_t *view = sim->check.views[s_version_before (&sim->check, partition, epoch + 1)];
     if (actor->process->disk
-        || (view && wraps_range_start (sim, view->parts[partition].fork.epoch) > sim->check.base[partition]))
+        || (view
+            && wraps_range_start (sim, view->parts[partition].forks[0].epoch) > sim->check.base[partition]))
         s_check_recovery (actor, partition, epoch, base);
 }
 

@@ -256,7 +256,8 @@ s_report_requests (sim_t *sim)
     for (uint32_t slot = 0; slot < sim->plan.slots; slot++) {
         process_t *process = process_at (sim, slot);
         if (process && process != victim && sim->network->impairments[CHANNEL_REQUESTS][1][slot].loss == 1)
-            process_ask (process, PEER_LINK_DOWN, 0, LINK_REQUESTS, victim->id);
+            process_ask (process, PEER_LINK_DOWN,
+                         &(request_msg_t) { .epoch = LINK_REQUESTS, .node = victim->id });
     }
 }
 

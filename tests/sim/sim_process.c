@@ -431,9 +431,9 @@ process_kill (process_t *self, uint64_t again_after)
 //  What others ask of its beacon
 
 void
-process_ask (process_t *self, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node)
+process_ask (process_t *self, peer_type_t what, const request_msg_t *request)
 {
-    cluster_request (self->cluster, what, partition, epoch, node, process_local (self));
+    cluster_submit (self->cluster, what, request, process_local (self));
     s_after (self);
 }
 

@@ -26,9 +26,14 @@ rollback_save_diverged (actor_t *actor)
 {
     sim_t *sim = actor->process->sim;
     for (uint32_t partition; (partition = diverged_next (actor->storage)) != DIVERGED_NONE;) {
+        if (diverged_is_unconfirmed (actor->storage, partition)) {
+            sim->totals.unconfirmed++;
+            diverged_release (actor->storage, partition);
+            continue;
+        }
         //  A fork is recorded before the primary commits again, which is when the other judges see the loss.
         const check_t *check = &sim->check;
-        const part_fork_t *fork = &actor->view->parts[partition].fork;
+        const part_fork_t *fork = &actor->view->parts[partition].forks[0];
         bool is_losing = wraps_range_start (sim, fork->epoch) > check->base[partition] && fork->alone
                          && fork->last < check->base[partition] + check->last[partition];
         if (!check->accepted[partition] && !check->cut[partition] && !is_losing)

@@ -277,6 +277,175 @@ s_former_replica_has_less (sim_t *sim)
     s_return_to_former_replica (sim, false);
 }
 
+//  Stops the backup before its disk knows that "b" is committed, and rolls back the primary, which has kept
+//  running for that many milliseconds. Returns the backup's slot.
+static uint32_t
+s_lose_last_write (sim_t *sim, uint64_t outlives)
+{
+    uint32_t backup = s_holder (sim, false), primary = s_holder (sim, true);
+    disk_take_snapshot (sim->disks[primary]);
+    s_put (sim, "b", 50);
+    process_kill (sim->at[backup], S_NEVER);
+    s_run_for (sim, outlives);
+    s_stop_all (sim);
+    disk_roll_back (sim->disks[primary]);
+    return backup;
+}
+
+static void
+s_former_replica_has_a_tail (sim_t *sim)
+{
+    s_lose_last_write (sim, 6000);
+    s_expect (sim, 'b', false);
+}
+
+//  The primary reported its commit index when it had the backup removed.
+static void
+s_view_proves_the_loss (sim_t *sim)
+{
+    s_allow_loss (sim);
+    s_start_all_but (sim, s_lose_last_write (sim, 6000));
+    s_expect (sim, 'a', true);
+}
+
+static void
+s_repeated_start_proves_the_loss (sim_t *sim)
+{
+    uint32_t absent = s_holder (sim, true), restored = s_holder (sim, false);
+    s_stop_all (sim);
+    disk_take_snapshot (sim->disks[restored]);
+    s_start_all_but (sim, S_MEMBERS);
+    s_put (sim, "b", 50);
+    s_stop_all (sim);
+    disk_roll_back (sim->disks[restored]);
+    s_allow_loss (sim);
+    s_start_all_but (sim, absent);
+    s_expect (sim, 'a', true);
+}
+
+//  The disks look as if the power had failed before the primary synced "b".
+static void
+s_nothing_proves_the_loss (sim_t *sim)
+{
+    s_allow_loss (sim);
+    s_start_all_but (sim, s_lose_last_write (sim, 0));
+    s_expect (sim, 'a', false);
+    if (sim->totals.unconfirmed != 1)
+        sim_fail (sim, "%" PRIu64 " replicas were saved as unconfirmed", sim->totals.unconfirmed);
+}
+
+//  A failover replaces the primary's uncommitted entries, so a later fork is no reason to save them.
+static void
+s_superseded_tail (sim_t *sim)
+{
+    uint32_t former = s_holder (sim, true);
+    for (uint32_t slot = 0; slot < S_MEMBERS; slot++)
+        network_cut (sim, former, slot);
+    for (unsigned count = 0; count < 5; count++)
+        s_put (sim, "x", 10);
+    process_kill (sim->at[former], S_NEVER);
+    network_heal (sim);
+    s_run_for (sim, 4000);
+    s_put (sim, "b", 1000);
+    s_stop_all (sim);
+    s_start_all_but (sim, former);
+    s_expect (sim, 'b', false);
+    if (sim->totals.unconfirmed)
+        sim_fail (sim, "entries that were never committed have been saved");
+}
+
+//  The intact replica stays away through a fork, a rebuild on the third member, and a second fork.
+static void
+s_two_forks (sim_t *sim)
+{
+    uint32_t absent = s_leave_primary_alone (sim);
+    s_stop_all (sim);
+    disk_roll_back (sim->disks[s_holder (sim, true)]);
+    s_allow_loss (sim);
+    s_start_all_but (sim, absent);
+    s_put (sim, "c", sim->plan.return_wait + 10000);
+    const part_t *row = &check_newest (sim)->parts[s_partition (sim)];
+    if (row->reps_count < 2) {
+        sim_fail (sim, "the replica was not rebuilt");
+        return;
+    }
+    //  A shortened backup leaves the set, and the primary restarts before it has caught up.
+    uint32_t first = row->forks[0].epoch, backup = s_holder (sim, false);
+    disk_take_snapshot (sim->disks[backup]);
+    s_put (sim, "d", 2000);
+    s_stop_all (sim);
+    disk_roll_back (sim->disks[backup]);
+    process_start (sim, backup);
+    process_start (sim, s_holder (sim, true));
+    for (unsigned tries = 0; tries < 10000 && check_newest (sim)->parts[s_partition (sim)].reps_count > 1;
+         tries++)
+        s_run_for (sim, 1);
+    s_stop_all (sim);
+    s_start_all_but (sim, absent);
+    if (check_newest (sim)->parts[s_partition (sim)].forks[0].epoch == first)
+        sim_fail (sim, "no second fork was recorded");
+    s_expect (sim, 'd', true);
+}
+
+//  Starts the others, and stands in for the load announcer of one member for that many milliseconds.
+static void
+s_load_slowly (sim_t *sim, uint32_t slow, uint64_t milliseconds)
+{
+    buf_t body = BUF_INIT;
+    for (uint64_t passed = 0; passed < milliseconds; passed += 100) {
+        for (uint32_t slot = 0; slot < S_MEMBERS; slot++) {
+            if (slot == slow)
+                continue;
+            if (!sim->at[slot]->alive)
+                process_start (sim, slot);
+            process_t *voter = sim->at[slot];
+            buf_reset (&body);
+            peer_begin (&body, &(peer_head_t) { check_newest (sim)->cluster, sim->at[slow]->id, voter->id });
+            peer_encode (&body, PEER_MESSAGE (LOADING, .has_more = false));
+            cluster_receive (voter->cluster, buf_bytes (&body), process_local (voter));
+        }
+        s_run_for (sim, 100);
+    }
+    buf_clear (&body);
+}
+
+static void
+s_intact_member_loads_slowly (sim_t *sim)
+{
+    s_load_slowly (sim, s_lose_last_write (sim, 0), 20000);
+    s_expect (sim, 'b', false);
+}
+
+//  In the next three scenarios, s_put fails unless the partition serves without the member that loads.
+static void
+s_load_never_ends (sim_t *sim)
+{
+    s_stop_all (sim);
+    s_load_slowly (sim, s_holder (sim, false), sim->plan.return_wait + 1000);
+    s_put (sim, "b", 1000);
+    s_expect (sim, 'b', false);
+}
+
+static void
+s_member_dies_while_loading (sim_t *sim)
+{
+    s_stop_all (sim);
+    s_load_slowly (sim, s_holder (sim, false), 5000);
+    s_run_for (sim, 4 * sim->plan.timing.detection);
+    s_put (sim, "b", 1000);
+    s_expect (sim, 'b', false);
+}
+
+static void
+s_only_the_primary_restarts (sim_t *sim)
+{
+    uint32_t primary = s_holder (sim, true);
+    process_kill (sim->at[primary], S_NEVER);
+    s_load_slowly (sim, primary, 2 * sim->plan.timing.detection);
+    s_put (sim, "b", 1000);
+    s_expect (sim, 'b', false);
+}
+
 //  The disks are restored from snapshots taken one after another, and the backup's is the last.
 static void
 s_staggered_snapshots (sim_t *sim)
@@ -311,14 +480,27 @@ s_rolled_back_quorum (sim_t *sim)
 static const struct {
     const char *name; // A rule's name if the scenario fails without that rule
     void (*run) (sim_t *sim);
-} s_scenarios[] = {
-    { "compare_length", s_longest_log },           { "compare_tenure", s_longer_stale_log },
-    { "compare_tail", s_equally_long_stale_log },  { "compare_contents", s_two_histories },
-    { "fork_recorded", s_absent_backup },          { "former_asked", s_former_replica_has_more },
-    { "former_ahead", s_former_replica_has_less }, { "former_awaited", s_former_replica_starts_late },
-    { "absent_primary", s_absent_primary },        { "staggered_snapshots", s_staggered_snapshots },
-    { "abandoned_view", s_rolled_back_quorum }
-};
+} s_scenarios[] = { { "compare_length", s_longest_log },
+                    { "compare_tenure", s_longer_stale_log },
+                    { "compare_tail", s_equally_long_stale_log },
+                    { "compare_contents", s_two_histories },
+                    { "fork_recorded", s_absent_backup },
+                    { "former_asked", s_former_replica_has_more },
+                    { "former_ahead", s_former_replica_has_less },
+                    { "former_awaited", s_former_replica_starts_late },
+                    { "absent_primary", s_absent_primary },
+                    { "staggered_snapshots", s_staggered_snapshots },
+                    { "abandoned_view", s_rolled_back_quorum },
+                    { "former_tail", s_former_replica_has_a_tail },
+                    { "fork_evidence", s_view_proves_the_loss },
+                    { "repeated_start", s_repeated_start_proves_the_loss },
+                    { "fork_tail", s_nothing_proves_the_loss },
+                    { "superseded_tail", s_superseded_tail },
+                    { "fork_history", s_two_forks },
+                    { "load_awaited", s_intact_member_loads_slowly },
+                    { "endless_load", s_load_never_ends },
+                    { "aborted_load", s_member_dies_while_loading },
+                    { "single_load", s_only_the_primary_restarts } };
 #define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])
 
 bool

@@ -4,13 +4,16 @@ Each attempt gets a settled cluster and its workload, and leaves all members run
 
 SPDX-License-Identifier: MPL-2.0
 """
+import contextlib
+import fcntl
 import glob
 import os
 import shutil
+import signal
 import subprocess
 
 from check_cluster_keys import tool
-from cluster import BUILD, check, say, wait
+from cluster import BUILD, check, say, wait, zgp
 from every_write import EveryWrite, Plain
 from secured import SecuredSite
 from storage import Disk
@@ -215,13 +218,68 @@ def an_absent_replica_has_more(site, writes):
     check_saved(site, lost)
 
 
+def lose_last_write(site, prefix):
+    """Writes a key of n1 and n3, kills all members before a disk records the commit, and rolls back n1."""
+    table = site.newest()["table"]
+    keys = ("%s-%d" % (prefix, number) for number in range(1000))
+    key = next(key for key in keys if {"n1", "n3"} <= set(table[zgp.partition_of(key.encode(), len(table))][3]))
+    take_snapshot(site, "n1")
+    #  The command-line client would end its session, and that log entry would record the commit.
+    with zgp.Peer(site.context, site.nodes["n1"].endpoint, 30) as peer:
+        check(peer.ask("PUT", "default", key.encode(), b"kept").status == zgp.OK, "the write has failed")
+        site.end(*site.names)
+    roll_back(site, "n1")
+    return key
+
+
+def await_out_of_sync(site, name):
+    wait(name + " has left the in-sync sets", lambda: all(name not in row[3] for row in site.newest()["table"]), 60)
+
+
+def an_absent_replica_has_the_last_write(site, writes):
+    """The write must be in a backup, whether or not a disk knows that it was committed."""
+    key = lose_last_write(site, "tail")
+    for node in [site.begin(name) for name in ("n1", "n2")]:
+        node.ready()
+    await_out_of_sync(site, "n3")
+    wait("the cluster continues without the write", lambda: command(site, "get", key).returncode == 1, 60)
+    site.begin_all()
+    site.wait_settled(3)
+    with Disk() as spare:
+        spare.begin()
+        for name in site.names:
+            for backup in files(site, name, "diverged-*"):
+                say(os.path.basename(backup))
+                check(not backup.endswith("-unconfirmed") or backup in site.said(name), "a backup was not logged")
+                tool("--server", spare.endpoints, "restore", backup, "--map", "default", "--merge")
+        check(tool("--server", spare.endpoints, "get", key).strip() == "kept", "%s was not saved" % key)
+    discard_diverged(site)
+
+
+def the_intact_member_loads_slowly(site, writes):
+    """A lease on a file blocks every open() of it, so n3 keeps loading until the others have removed its replicas."""
+    signal.signal(signal.SIGIO, signal.SIG_IGN)
+    key = lose_last_write(site, "slow")
+    with contextlib.ExitStack() as leases:
+        for path in files(site, "n3", "part-*") or files(site, "n3", "log-*")[:1]:
+            fcntl.fcntl(leases.enter_context(open(path, "rb")), fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        for node in [site.begin(name) for name in ("n3", "n1", "n2")][1:]:
+            node.ready()
+        await_out_of_sync(site, "n3")
+        check(command(site, "--timeout", "2s", "get", key).returncode > 2, "the partition does not wait for n3")
+        check(health(site).returncode != 0, "the cluster counts as healthy")
+    site.begin_all()
+    site.wait_settled(3)
+    check(command(site, "get", key).stdout.strip() == "kept", "%s is lost" % key)
+
+
 def the_last_replica_is_rolled_back(site, writes):
     """The intact member has left the in-sync sets, but is running when the rolled-back one returns."""
     take_snapshot(site, "n1")
     with EveryWrite(site, kinds=[Plain], width=32, prefix="last") as late:
         late.write(2)
         check(site.nodes["n3"].leave() == 0, "the member has not stopped cleanly")
-        wait("n3 has left the in-sync sets", lambda: all("n3" not in row[3] for row in site.newest()["table"]), 60)
+        await_out_of_sync(site, "n3")
         site.end("n1")
         roll_back(site, "n1")
         site.begin("n3").ready()

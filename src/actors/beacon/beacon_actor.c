@@ -111,7 +111,10 @@ s_receive_peer (beacon_t *self)
         return true;
     }
     beacon_seen_t *heard = head.cluster && head.to == self->id ? beacon_last_seen (self, head.from) : NULL;
-    if (heard) {
+    //  A member that is loading has restarted. It must still be probed, or its failover would take longer.
+    uint32_t fields;
+    bool is_loading = peer_next (&reader, &fields) == PEER_LOADING;
+    if (heard && !is_loading) {
         heard->heard = self->now;
         if (self->view->members[heard - self->heard].status == MEMBER_UP)
             atomic_store (&self->status->heard, self->now);

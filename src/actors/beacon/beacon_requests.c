@@ -294,8 +294,7 @@ beacon_receive_inner (beacon_t *self)
             s_update_actor (self, self->frames.frames[0], &message);
             break;
         case NODE_MSG_ASK:
-            cluster_request (self->cluster, message.what, message.partition, message.epoch, message.node,
-                             self->now);
+            cluster_submit (self->cluster, message.what, &message.request, self->now);
             break;
         case NODE_MSG_RECORD:
             message.number = message.number * NODE_ROUTERS_MAX + (message.index - NODE_MSG_ROUTER);

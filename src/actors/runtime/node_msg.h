@@ -35,9 +35,10 @@ typedef struct {
     node_msg_kind_t kind;
     uint32_t index;       // HERE, RECORD, APPLIED: of the storage actor, or NODE_MSG_ROUTER…
     peer_type_t what;     // ASK
-    uint32_t partition;   // ASK, HAND_OVER, OFFER, MOVED
-    uint64_t epoch;       // ASK, HAND_OVER, OFFER, MOVED
-    node_id_t node;       // ASK, HAND_OVER, MOVED: its target
+    request_msg_t request; // ASK
+    uint32_t partition;   // HAND_OVER, OFFER, MOVED
+    uint64_t epoch;       // HAND_OVER, OFFER, MOVED
+    node_id_t node;       // HAND_OVER, MOVED: its target
     uint64_t number;      // RECORD, ANSWER: chosen by the router, returned with the reply
     bytes_t view;         // VIEW: view_encode
     bytes_t hello;        // VIEW: pairs of the HELLO map, encoded, without the map's head…

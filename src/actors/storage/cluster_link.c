@@ -175,15 +175,9 @@ cluster_link_send (cluster_link_t *self, node_id_t to, uint32_t actor, bytes_t b
 }
 
 bool
-cluster_link_request (cluster_link_t *self, peer_type_t what, uint32_t partition, uint64_t epoch,
-                      node_id_t node)
+cluster_link_request (cluster_link_t *self, peer_type_t what, const request_msg_t *request)
 {
-    node_msg_t ask = { .kind = NODE_MSG_ASK,
-                       .index = self->index,
-                       .what = what,
-                       .partition = partition,
-                       .epoch = epoch,
-                       .node = node };
+    node_msg_t ask = { .kind = NODE_MSG_ASK, .index = self->index, .what = what, .request = *request };
     return node_msg_send (self->beacon.socket, NULL, &ask);
 }
 

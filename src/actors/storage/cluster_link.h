@@ -83,8 +83,7 @@ void
 
 //  Sends a request to the beacon (cluster_request). False: it was lost.
 bool
-    cluster_link_request (cluster_link_t *self, peer_type_t what, uint32_t partition, uint64_t epoch,
-                      node_id_t node);
+    cluster_link_request (cluster_link_t *self, peer_type_t what, const request_msg_t *request);
 
 //  Reports the state of a migration to the beacon. It may get lost.
 void

@@ -19,6 +19,7 @@
 #include "storage/alarm.h"
 
 #define S_PREFIX "diverged-"
+#define S_UNCONFIRMED "-unconfirmed"
 #define S_POLL_MS 2
 #define S_RETRY_MS 5000
 #define S_SCAN_MS 1000
@@ -26,10 +27,12 @@
 struct diverged_saver {
     storage_t *storage;
     const char *data_directory, *release;
+    log_fn_t logger;
     uint64_t retry_at, scan_at;
     bool alarmed;
     //  Replicas that are found together share one backup.
     archive_manifest_t manifest; // Its ID is 0 between backups
+    bool unconfirmed;
     char path[PATH_MAX];
     archive_part_t part;
     uint64_t piece; // The next piece of that partition; 0 between partitions
@@ -40,7 +43,7 @@ struct diverged_saver {
 };
 
 diverged_saver_t *
-diverged_saver_new (storage_t *storage, const char *data_directory, const char *release)
+diverged_saver_new (storage_t *storage, const char *data_directory, const char *release, log_fn_t logger)
 {
     diverged_saver_t *self = mem_alloc_zero (1, sizeof *self);
     if (!self)
@@ -48,6 +51,7 @@ diverged_saver_new (storage_t *storage, const char *data_directory, const char *
     self->storage = storage;
     self->data_directory = data_directory;
     self->release = release;
+    self->logger = logger;
     return self;
 }
 
@@ -135,7 +139,8 @@ s_scan (diverged_saver_t *self, uint64_t now)
     if (!list)
         return;
     for (const struct dirent *entry; !found && (entry = readdir (list));)
-        found = strncmp (entry->d_name, S_PREFIX, strlen (S_PREFIX)) == 0;
+        found = strncmp (entry->d_name, S_PREFIX, strlen (S_PREFIX)) == 0
+                && !strstr (entry->d_name, S_UNCONFIRMED);
     closedir (list);
     if (found && !self->alarmed)
         s_raise_alarm (self,
@@ -168,14 +173,18 @@ s_begin_partition (diverged_saver_t *self, uint32_t partition, uint64_t wall)
 {
     archive_manifest_t *manifest = &self->manifest;
     uint8_t head[JOURNAL_HEAD];
+    bool unconfirmed = diverged_is_unconfirmed (self->storage, partition);
+    if (unconfirmed != self->unconfirmed)
+        s_end_backup (self);
+    self->unconfirmed = unconfirmed;
     for (uint32_t at = 0; at < archive_rows (manifest); at++)
         if (archive_row (manifest, at).partition == partition)
             s_end_backup (self);
     if (manifest->head.folder == 0) {
         *manifest = diverged_manifest (self->storage, partition, wall);
         manifest->release = bytes_str (self->release);
-        snprintf (self->path, sizeof self->path, "%s/" S_PREFIX "%" PRIu64 "-%" PRIu32, self->data_directory,
-                  wall, partition);
+        snprintf (self->path, sizeof self->path, "%s/" S_PREFIX "%" PRIu64 "-%" PRIu32 "%s",
+                  self->data_directory, wall, partition, unconfirmed ? S_UNCONFIRMED : "");
     }
     archive_part_end (&self->part);
     archive_part_begin (&self->part, manifest->head.folder, partition);
@@ -237,11 +246,24 @@ s_save_piece (diverged_saver_t *self, uint32_t partition, timestamps_t moment)
 }
 
 static void
+s_log_unconfirmed (const diverged_saver_t *self)
+{
+    const char *hint =
+        "if a member's disk was restored or has lost data, recover them with `zgrid restore` on "
+        "a spare node; otherwise delete this backup";
+    self->logger.line (self->logger.arg, LOG_FN_WARNING,
+                       "saving unconfirmed writes that the cluster has continued without",
+                       (const char *const[]) { "path", self->path, "hint", hint, NULL });
+}
+
+static void
 s_on_written (diverged_saver_t *self, uint64_t now)
 {
     if (self->error)
         s_fail (self, self->error, now);
     else if (self->part.whole) {
+        if (self->unconfirmed && archive_rows (&self->manifest) == 0)
+            s_log_unconfirmed (self);
         self->manifest.rows.size += sizeof self->part.row;
         self->piece = 0;
         diverged_release (self->storage, self->part.row.partition);

@@ -46,10 +46,10 @@ s_port_moved (void *arg, const migration_info_t *move)
 }
 
 static void
-s_port_request (void *arg, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node)
+s_port_request (void *arg, peer_type_t what, const request_msg_t *request)
 {
     storage_actor_t *self = arg;
-    cluster_link_request (self->cluster_link, what, partition, epoch, node);
+    cluster_link_request (self->cluster_link, what, request);
 }
 
 static buf_t *
@@ -125,7 +125,8 @@ s_join (storage_actor_t *self, const storage_actor_args_t *given, buf_t *why)
     if (!self->stream || (given->journal_inproc && !self->journal))
         return false;
     if (self->journal && given->journal) {
-        self->saver = diverged_saver_new (self->storage, given->journal->path, given->info->version);
+        self->saver = diverged_saver_new (self->storage, given->journal->path, given->info->version,
+                                          given->journal->logger);
         if (!self->saver)
             return false;
     }

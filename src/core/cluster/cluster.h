@@ -130,6 +130,10 @@ void
 void
     cluster_unreachable (cluster_t *self, node_id_t node, uint64_t now);
 
+//  Writes the endpoint of a member's beacon, in at most CLUSTER_ENDPOINT_MAX bytes.
+void
+    member_endpoint (const member_t *member, char *endpoint);
+
 //  From a storage actor of this node, the partition's primary: PEER_RECONF, PEER_DROP_REPLICA,
 //  PEER_COMMIT_ALONE, PEER_JOIN, PEER_HANDOVER or PEER_DROP_LEARNER. The caller repeats it until the epoch
 //  changes. Or PEER_OFFER, once, with the offer as `node`. Or PEER_LINK_DOWN, with a link_kind_t as `epoch`,
@@ -138,6 +142,9 @@ void
 void
     cluster_request (cluster_t *self, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node,
                  uint64_t now);
+//  The same for a request that may also describe the replica's log.
+void
+cluster_submit (cluster_t *self, peer_type_t what, const request_msg_t *request, uint64_t now);
 
 //  An operator's request, carried to the coordinator if that is another node:
 //    "upgrade" "finish": raises the format level to the newest one that all members know
@@ -154,6 +161,7 @@ uint64_t
 
 //  True once the request was done or refused; status is a ZGRID_… number, text the reason (valid until the
 //  next call of any function). Each number is answered once. After 5 s without an answer: TIMEOUT.
+#define CLUSTER_ENDPOINT_MAX (VIEW_HOST_MAX + 16)
 #define CLUSTER_TEXT_MAX 200 // Bytes of the text
 bool
     cluster_answer (cluster_t *self, uint64_t number, unsigned *status, const char **text, uint64_t now);

@@ -67,6 +67,7 @@ static cluster_handler_fn *const s_handlers[PEER_LIMIT] = {
     [PEER_FORK] = coordinator_on_request,
     [PEER_EXTEND] = coordinator_on_request,
     [PEER_CLAIM] = coordinator_on_request,
+    [PEER_LOADING] = recovery_on_loading,
     [PEER_RELOADING] = recovery_on_reloading,
     [PEER_LINK_DOWN] = coordinator_on_request,
     [PEER_OFFER] = coordinator_on_request,
@@ -126,22 +127,29 @@ cluster_unreachable (cluster_t *self, node_id_t node, uint64_t now)
 }
 
 void
-cluster_request (cluster_t *self, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node,
-                 uint64_t now)
+cluster_submit (cluster_t *self, peer_type_t what, const request_msg_t *request, uint64_t now)
 {
     cluster_set_now (self, now);
-    if (self->state != CLUSTER_MEMBER || partition >= self->config.partitions)
+    if (self->state != CLUSTER_MEMBER || request->partition >= self->config.partitions)
         return;
     if (what == PEER_WAITS) {
         unsigned cause;
-        wait_summary_t summary = wait_summary_unpack (epoch, &cause);
-        slow_members_report (self, node, (link_kind_t) cause, summary);
+        wait_summary_t summary = wait_summary_unpack (request->epoch, &cause);
+        slow_members_report (self, request->node, (link_kind_t) cause, summary);
         return;
     }
-    if (consensus_coordinates (self)) {
-        coordinator_request_t ask = { what, partition, epoch, self->id, node };
-        coordinator_accept (self, &ask);
-        return;
-    }
-    admin_post (self, &(peer_message_t) { what, .request = { partition, epoch, node } });
+    peer_message_t message = { what, .request = *request };
+    message.request.adopted = self->adopted;
+    if (consensus_coordinates (self))
+        coordinator_on_request (self, self->id, &message);
+    else
+        admin_post (self, &message);
+}
+
+void
+cluster_request (cluster_t *self, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node,
+                 uint64_t now)
+{
+    cluster_submit (self, what, &(request_msg_t) { .partition = partition, .epoch = epoch, .node = node },
+                    now);
 }

@@ -16,7 +16,6 @@
 #include "wait_window.h"
 
 #define CLUSTER_NEVER UINT64_MAX
-#define CLUSTER_ENDPOINT_MAX (VIEW_HOST_MAX + 16)
 #define CLUSTER_CONTACTS_MAX (VIEW_MEMBERS_MAX + CLUSTER_SEEDS_MAX) // Nodes and addresses, before joining
 #define CLUSTER_OTHERS_MAX 64    // Of them in one MEET_ANSWER
 #define CLUSTER_SEEDS_MAX 64
@@ -115,6 +114,7 @@ typedef struct {
     uint64_t fresh_at;            // The latest reading of our clock that it has echoed
     uint64_t met_at;              // Its last MEET or answer to one, or 0
     uint64_t lives_at;            // Its last heartbeat as a process that the view lists, or 0
+    uint64_t loading_since, loading_at; // Its first and latest LOADING since it last ran, or 0
     uint64_t reloading_at;        // When it last announced that it will reload its data, or 0
     uint64_t later, later_at;     // A later start of its data directory, and when we first heard of that
     uint64_t missed_since;        // Since when heartbeats with it have been failing, or 0
@@ -137,6 +137,7 @@ typedef struct {
     uint64_t suspect_version;       // The view with that status, or a later one
     uint64_t reported_renewal;      // The latest renewal by the voters that have accepted the proposal
     uint64_t last_renewal;          // That time at `suspect_at`. No lease of the member began later
+    uint64_t repeated_start; // The last start number that it listed in the same block as the one before
     uint64_t listed_at;             // When it listed a new start of the member, or 0
     uint64_t deaf_hold, held_until; // How long a flapping member stays SUSPECT, and until when
     bool stops;                     // The member itself has asked to leave
@@ -243,6 +244,8 @@ typedef struct {
     uint32_t partition;
     uint64_t epoch;
     node_id_t from, node;
+    uint64_t tenure, commit; // Of the sender's log; 0 if unknown
+    bool adopted; // The sender's data directory is an adopted copy
 } coordinator_request_t;
 
 typedef struct {
@@ -531,8 +534,6 @@ bool
     peers_follow (cluster_t *self, const edition_t *known, const edition_t *accepted);
 void
     peers_free (cluster_t *self);
-void
-    member_endpoint (const member_t *member, char *endpoint);
 bool
     gone_has (const cluster_t *self, node_id_t id);
 gone_t *

@@ -172,8 +172,16 @@ coordinator_on_request (cluster_t *self, node_id_t from, const peer_message_t *m
     const request_msg_t *request = &message->request;
     if (request->partition >= self->config.partitions)
         return false;
-    coordinator_request_t ask = { message->type, (uint32_t) request->partition, request->epoch, from,
-                                  request->node };
+    coordinator_request_t ask = { .what = message->type,
+                                  .partition = (uint32_t) request->partition,
+                                  .epoch = request->epoch,
+                                  .from = from,
+                                  .node = request->node };
+    if (request->has_log && request->tenure <= VIEW_EPOCH_MAX) {
+        ask.tenure = request->tenure;
+        ask.commit = request->commit;
+        ask.adopted = request->adopted;
+    }
     coordinator_accept (self, &ask);
     return true;
 }
@@ -215,7 +223,7 @@ s_carry_out (draft_t *draft, const coordinator_request_t *ask)
                 && part_raise (draft, ask->partition)) {
                 part->reps[part->reps_count++] = ask->node;
                 part->learner = 0;
-                part->fork.alone = false;
+                part->forks[0].alone = false;
                 coordinator_unblock (self, ask->node);
             }
             break;
@@ -233,14 +241,14 @@ s_carry_out (draft_t *draft, const coordinator_request_t *ask)
                 part->electable = false;
             break;
         case PEER_FORK:
-            recovery_record_fork (draft, ask->partition, ask->node);
+            recovery_record_fork (draft, ask);
             break;
         case PEER_EXTEND:
             if (draft->view->numbering.epoch && part_raise (draft, ask->partition))
                 part->epoch = numbering_extend (&draft->view->numbering, ask->epoch, ask->node);
             break;
         case PEER_CLAIM:
-            recovery_grant_claim (draft, ask->partition, ask->from, ask->node);
+            recovery_grant_claim (draft, ask);
             break;
         case PEER_OFFER:
             coordinator_promote_standby (draft, ask->partition);
@@ -261,6 +269,10 @@ s_carry_out (draft_t *draft, const coordinator_request_t *ask)
         default:
             break;
     }
+    //  The row changes anyway, so this evidence against a rolled-back disk costs no extra view.
+    if (part->epoch != ask->epoch && ask->commit > part->committed
+        && draft->view->level >= FEATURE_HISTORY_CHECK)
+        part->committed = ask->commit;
 }
 
 static void

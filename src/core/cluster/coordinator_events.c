@@ -38,7 +38,7 @@ s_members (cluster_t *self, const view_t *before, const view_t *after)
 static void
 s_primary (cluster_t *self, uint32_t partition, const part_t *before, const part_t *after)
 {
-    bool claimed = after->fork.epoch == after->epoch; // By a former replica with more data
+    bool claimed = after->forks[0].epoch == after->epoch; // By a former replica with more data
     bool kept = claimed || (before->electable && before->standby == after->primary);
     for (unsigned index = 0; index < before->reps_count; index++)
         kept |= part_has (after, before->reps[index]);

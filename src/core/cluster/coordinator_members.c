@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "cluster_impl.h"
 #include "recovery.h"
+#include "start_number.h"
 
 void
 coordinator_join (cluster_t *self, const member_t *member, uint8_t level)
@@ -54,6 +55,8 @@ s_list (draft_t *draft, member_t *member, const member_t *now)
     peer_t *peer = peer_find (draft->cluster, member->id);
     if (peer) {
         peer->coord.listed_at = draft->cluster->now;
+        if (start_number_repeats (member_starts (member), member_starts (now)))
+            peer->coord.repeated_start = member_starts (now);
         //  These reports describe its last run, and the restart may have been the repair.
         peer->slowness.disk = peer->slowness.cpu = peer->slowness.stall = (wait_report_t) { 0 };
     }

@@ -12,6 +12,7 @@
 //  An outdated copy of a data directory has forgotten votes. Running members reject it within this many
 //  detection times. After that it votes, because the others may have no quorum without it.
 #define S_ABSTAINS 10
+#define S_LOADING_SILENCE 3 // Detection times in which a member that has finished loading must be listed
 #define S_PATIENCE_MS (CLUSTER_ADMIN_MS - 1000) // Leaves time to tell the operator who has not answered
 
 //  ------------------------------------------------------------------------------------------------
@@ -494,6 +495,29 @@ s_is_reloading (const cluster_t *self, const peer_t *peer)
            && peer->liveness.lives_at <= since + 4 * cluster_heartbeat (self);
 }
 
+//  A member that keeps crashing while it loads does not restart the wait.
+bool
+recovery_on_loading (cluster_t *self, node_id_t from, const peer_message_t *message)
+{
+    (void) message;
+    peer_t *peer = peer_find (self, from);
+    if (!peer)
+        return true;
+    uint64_t previous = peer->liveness.loading_at;
+    if (peer->liveness.lives_at >= previous || self->now - previous > self->config.return_wait)
+        peer->liveness.loading_since = self->now;
+    peer->liveness.loading_at = self->now;
+    return true;
+}
+
+static bool
+s_is_loading (const cluster_t *self, const peer_t *peer)
+{
+    return peer->liveness.loading_at > peer->liveness.lives_at && !LEFT_OUT (load_awaited)
+           && self->now - peer->liveness.loading_at <= S_LOADING_SILENCE * self->config.timing.detection
+           && self->now - peer->liveness.loading_since < self->config.return_wait;
+}
+
 //  True if a member outside the in-sync set is about to return, or has returned so recently that the
 //  partition's primary may not have asked it for its replica yet.
 static bool
@@ -505,42 +529,66 @@ s_expects_member (const draft_t *draft, const part_t *part)
         const peer_t *peer = peer_find (self, member->id);
         if (!peer || member->id == self->id || member->witness || part_has (part, member->id))
             continue;
-        if (recovery_may_be_starting (self, member, peer) || s_is_reloading (self, peer)
+        if (recovery_may_be_starting (self, member, peer) || s_is_loading (self, peer)
+            || s_is_reloading (self, peer)
             || (peer->coord.listed_at && self->now - peer->coord.listed_at < cluster_heartbeat (self)))
             return true;
     }
     return false;
 }
 
-static void
-s_set_fork (part_t *part, uint64_t last)
+//  True if the sender's log lacks a commit that the view records, or if its disk has forgotten a whole start.
+//  An adopted copy repeats a start by design.
+static bool
+s_has_lost_writes (const draft_t *draft, const coordinator_request_t *ask)
 {
-    part->fork = (part_fork_t) { .last = last,
-                                 .epoch = (uint32_t) part->epoch,
-                                 .alone = part->reps_count == 1 };
+    const view_t *view = draft->view;
+    const peer_t *peer = peer_find (draft->cluster, ask->from);
+    const member_t *member = view_member (view, ask->from);
+    uint64_t committed = view->parts[ask->partition].committed;
+    if (committed > ask->node && !numbering_is_jump (&view->numbering, committed, ask->node))
+        return true;
+    return peer && member && !ask->adopted && peer->coord.repeated_start
+           && peer->coord.repeated_start == member_starts (member);
+}
+
+static void
+s_add_fork (draft_t *draft, const coordinator_request_t *ask)
+{
+    part_t *part = &draft->view->parts[ask->partition];
+    part_fork_t fork = { .last = ask->node,
+                         .epoch = (uint32_t) part->epoch,
+                         .tenure = (uint32_t) ask->tenure,
+                         .alone = part->reps_count == 1,
+                         .jumps = part->reps_count == 1,
+                         .has_tail = ask->commit < ask->node,
+                         .lost = s_has_lost_writes (draft, ask) && !LEFT_OUT (fork_evidence) };
+    forks_add (part->forks, fork);
+    part->committed = ask->commit;
     part->electable = false;
 }
 
 void
-recovery_record_fork (draft_t *draft, uint32_t partition, uint64_t last)
+recovery_record_fork (draft_t *draft, const coordinator_request_t *ask)
 {
-    part_t *part = &draft->view->parts[partition];
+    uint32_t partition = ask->partition;
+    const part_t *part = &draft->view->parts[partition];
     //  A SUSPECT primary is about to lose its lease, and then its standby is needed.
     if (draft->view->level < FEATURE_HISTORY_CHECK || member_is (draft->view, part->primary, MEMBER_SUSPECT)
         || s_expects_member (draft, part) || !part_raise (draft, partition))
         return;
-    s_set_fork (part, last);
+    s_add_fork (draft, ask);
 }
 
 //  No lease has to expire, because the primary has served nothing in this epoch.
 void
-recovery_grant_claim (draft_t *draft, uint32_t partition, node_id_t id, uint64_t last)
+recovery_grant_claim (draft_t *draft, const coordinator_request_t *ask)
 {
-    part_t *part = &draft->view->parts[partition];
-    const member_t *member = view_member (draft->view, id);
+    const part_t *part = &draft->view->parts[ask->partition];
+    const member_t *member = view_member (draft->view, ask->from);
     if (draft->view->level >= FEATURE_HISTORY_CHECK && member && member->status != MEMBER_SUSPECT
-        && !s_expects_member (draft, part) && s_keep_only (draft, partition, id))
-        s_set_fork (part, last);
+        && !s_expects_member (draft, part) && s_keep_only (draft, ask->partition, ask->from))
+        s_add_fork (draft, ask);
 }
 
 bool

@@ -72,16 +72,17 @@ bool
 //  Applies the rule above to one partition.
 void
     recovery_choose_replica (draft_t *draft, uint32_t partition);
-//  Records that the partition's primary is about to continue from a log that ends at `last`. It does
+//  Records that the partition's primary is about to continue from a log that ends at ask->node. It does
 //  nothing while a member that may have more is about to return, and the primary then asks again.
 void
-    recovery_record_fork (draft_t *draft, uint32_t partition, uint64_t last);
-//  The same for a former replica that has committed more than the primary, and replaces it.
+    recovery_record_fork (draft_t *draft, const coordinator_request_t *ask);
+//  The same for a former replica that has more than the primary, and replaces it.
 void
-    recovery_grant_claim (draft_t *draft, uint32_t partition, node_id_t id, uint64_t last);
+    recovery_grant_claim (draft_t *draft, const coordinator_request_t *ask);
 //  True while a restarted coordinator gives a member that it has not heard yet time to appear.
 bool
     recovery_may_be_starting (const cluster_t *self, const member_t *member, const peer_t *peer);
+cluster_handler_fn recovery_on_loading; // PEER_LOADING
 cluster_handler_fn recovery_on_reloading; // PEER_RELOADING
 //  Continues a lost partition from an unverified replica, or else empty. Returns false if no member can.
 bool

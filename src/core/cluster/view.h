@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/msgpack_reader.h"
 #include "feature.h"
+#include "forks.h"
 #include "numbering.h"
 
 //  A member: random, never 0 (ADR 31). 0: none. It belongs to a process from its start to its end, and is
@@ -143,14 +144,6 @@ member_port (const member_t *self, uint32_t actor)
     return self->router_port && actor < self->actors ? self->client_ports[actor] : 0;
 }
 
-//  Where a partition last continued from a disk that could not be compared with all replicas. An absent
-//  replica that has committed more than that has diverged (replication 14).
-typedef struct {
-    uint64_t last;  // The end of the log on that disk
-    uint32_t epoch; // The epoch that recorded the fork; 0 if there is none
-    bool alone;     // The partition has had only one in-sync replica ever since
-} part_fork_t;
-
 //  One row of the partition table.
 typedef struct {
     uint64_t epoch;
@@ -165,7 +158,9 @@ typedef struct {
     //  From level 4 on
     node_id_t replaced; // The replica that is removed once the learner is in sync; 0: placement decides
     bool pinned;        // An operator has placed its replicas, so balancing leaves them alone
-    part_fork_t fork;   // From level 5 on
+    //  From level 5 on
+    uint64_t committed; // The highest commit index that a primary has reported with a request
+    part_fork_t forks[FORKS_MAX]; // The newest comes first
 } part_t;
 
 typedef enum { MAP_CP, MAP_AP } map_mode_t;

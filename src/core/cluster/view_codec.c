@@ -109,8 +109,8 @@ part_encode (const view_t *self, const part_t *part, buf_t *out)
     if (self->level >= VIEW_LEVEL_MOVES)
         wire_add_uint (out, replaced << 1 | part->pinned);
     if (self->level >= FEATURE_HISTORY_CHECK) {
-        wire_add_uint (out, (uint64_t) part->fork.epoch << 1 | part->fork.alone);
-        wire_add_uint (out, part->fork.last);
+        wire_add_uint (out, part->committed);
+        forks_encode (part->forks, out);
     }
     for (unsigned rep = 0; rep < part->reps_count; rep++)
         wire_add_uint (out, s_member_place (self, part->reps[rep]));
@@ -353,17 +353,15 @@ part_decode (const view_t *self, part_t *part, mp_reader_t *reader)
 {
     memset (part, 0, sizeof *part);
     uint32_t fields, head = s_part_fields (self);
-    uint64_t primary, learner, rep, standby = 0, move = 0, fork = 0;
+    uint64_t primary, learner, rep, standby = 0, move = 0;
     if (!mp_array (reader, &fields) || fields < head || fields > head + VIEW_REPS_MAX
         || !s_number (reader, 0, VIEW_EPOCH_MAX, &part->epoch) || !mp_uint (reader, &primary)
         || !mp_uint (reader, &learner) || (head > PART_FIELDS && !mp_uint (reader, &standby))
         || (self->level >= VIEW_LEVEL_MOVES && !mp_uint (reader, &move)))
         return false;
     if (self->level >= FEATURE_HISTORY_CHECK
-        && (!s_number (reader, 0, part->epoch << 1 | 1, &fork) || !mp_uint (reader, &part->fork.last)))
+        && (!mp_uint (reader, &part->committed) || !forks_decode (part->forks, part->epoch, reader)))
         return false;
-    part->fork.epoch = (uint32_t) (fork >> 1);
-    part->fork.alone = fork & 1;
     part->reps_count = (uint8_t) (fields - head);
     for (unsigned index = 0; index < part->reps_count; index++) {
         if (!mp_uint (reader, &rep) || (part->reps[index] = s_holder (self, rep)) == 0)

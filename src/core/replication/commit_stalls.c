@@ -10,8 +10,10 @@ static void
 s_blame (storage_t *self, node_id_t node, uint64_t stalled)
 {
     if (stalled >= REPLICA_SLOW_DISK && !LEFT_OUT (stall_reported))
-        self->cluster.port.ask (self->cluster.port.arg, PEER_WAITS, 0,
-                                wait_summary_pack (wait_summary_of_stall (stalled), LINK_STUCK), node);
+        self->cluster.port.ask (
+            self->cluster.port.arg, PEER_WAITS,
+            &(request_msg_t) { .epoch = wait_summary_pack (wait_summary_of_stall (stalled), LINK_STUCK),
+                               .node = node });
 }
 
 //  The first backup that lacks the oldest uncommitted entry, or NULL.

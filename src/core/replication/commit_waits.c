@@ -114,8 +114,9 @@ static void
 s_report (storage_t *self, node_id_t node, link_kind_t cause, wait_summary_t summary)
 {
     if (summary.peak > self->config.slow_wait / S_REPORTED)
-        self->cluster.port.ask (self->cluster.port.arg, PEER_WAITS, 0, wait_summary_pack (summary, cause),
-                                node);
+        self->cluster.port.ask (
+            self->cluster.port.arg, PEER_WAITS,
+            &(request_msg_t) { .epoch = wait_summary_pack (summary, cause), .node = node });
 }
 
 static void

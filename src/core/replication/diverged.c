@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "diverged.h"
 
-#include "log_check.h"
+#include "replica.h"
 
 #define S_ARCHIVE_ID UINT64_MAX // Backups choose their IDs at random
 
@@ -10,24 +10,27 @@
 void
 diverged_on_leave (storage_t *self, partition_t *part)
 {
-    bool is_learner = part->check.unchecked ? part->journal.unjoined || part->commit <= part->recovery.learned
+    bool is_learner = part->check.unchecked ? part->journal.unjoined || part->recovery.learned == UINT64_MAX
                                             : part->role == ROLE_LEARNER;
-    part->recovery.left_commit = is_learner ? 0 : part->commit;
-    part->recovery.left_tenure = log_check_tenure (self, part);
+    bool has_commits = !is_learner && (!part->check.unchecked || part->commit > part->recovery.learned);
+    bool has_entries = !is_learner && (!part->check.unchecked || part->sequence > part->recovery.learned);
+    part->recovery.left = (fork_log_t) {
+        .last = has_entries ? part->sequence : 0,
+        .commit = has_commits ? part->commit : 0,
+        .tenure = replica_log_tenure (part, self->config.member),
+        .earliest = numbering_epoch_of (&self->cluster.view->numbering, part->commit),
+        .followed = part->tenure > part->follower.tenure ? part->tenure : part->follower.tenure
+    };
 }
 
-static bool
-s_is_beyond_fork (const view_t *view, const replica_recovery_t *replica, const part_t *row)
+static fork_verdict_t
+s_judge (const view_t *view, const fork_log_t *log, const part_t *row)
 {
-    uint64_t earliest = numbering_epoch_of (&view->numbering, replica->left_commit);
-    uint64_t tenure = replica->left_tenure > earliest ? replica->left_tenure : earliest;
-    if (replica->left_commit == 0 || earliest < view->restored)
-        return false;
-    if (tenure > row->epoch) // The view itself was rolled back
-        return true;
-    //  A lone replica jumps at a fork. Several do not, and then only the tenure tells the branches apart.
-    bool is_dated = replica->left_tenure || row->fork.alone || view->copies <= 2;
-    return is_dated && tenure < row->fork.epoch && replica->left_commit > row->fork.last;
+    if (log->last == 0 || log->earliest < view->restored)
+        return FORK_CONTAINED;
+    if (log->tenure > row->epoch || log->earliest > row->epoch) // The view itself was rolled back
+        return FORK_DIVERGED;
+    return forks_judge (row->forks, log);
 }
 
 bool
@@ -35,10 +38,13 @@ diverged_detect (storage_t *self, partition_t *part, const part_t *row)
 {
     if (part->recovery.diverged)
         return true;
-    if (!part->check.conflicts && !s_is_beyond_fork (self->cluster.view, &part->recovery, row))
+    fork_verdict_t verdict = part->check.conflicts ? FORK_DIVERGED
+                                                   : s_judge (self->cluster.view, &part->recovery.left, row);
+    if (verdict == FORK_CONTAINED || (verdict == FORK_UNCONFIRMED && !self->config.member))
         return false;
-    part->recovery.left_commit = 0;
+    part->recovery.left = (fork_log_t) { .last = 0 };
     part->recovery.diverged = self->config.member;
+    part->recovery.unconfirmed = verdict == FORK_UNCONFIRMED;
     self->cluster.has_diverged = true;
     if (!self->config.member)
         alarms_raise (&self->alarms, FINDING_DIVERGED, part->id, 0,
@@ -49,11 +55,22 @@ diverged_detect (storage_t *self, partition_t *part, const part_t *row)
 uint32_t
 diverged_next (storage_t *self)
 {
-    for (uint32_t local = 0; self->cluster.has_diverged && local < self->local_partitions; local++)
-        if (self->partitions[local].recovery.diverged)
-            return self->partitions[local].id;
-    self->cluster.has_diverged = false;
-    return DIVERGED_NONE;
+    uint32_t next = DIVERGED_NONE;
+    for (uint32_t local = 0; self->cluster.has_diverged && local < self->local_partitions; local++) {
+        const partition_t *part = &self->partitions[local];
+        if (part->recovery.diverged && !part->recovery.unconfirmed)
+            return part->id;
+        if (part->recovery.diverged && next == DIVERGED_NONE)
+            next = part->id;
+    }
+    self->cluster.has_diverged = next != DIVERGED_NONE;
+    return next;
+}
+
+bool
+diverged_is_unconfirmed (storage_t *self, uint32_t partition)
+{
+    return replica_find (self, partition)->recovery.unconfirmed;
 }
 
 archive_manifest_t

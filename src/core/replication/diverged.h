@@ -1,4 +1,4 @@
-//  diverged: finds replicas with committed entries that their partition has continued without, and keeps
+//  diverged: finds replicas with entries that their partition has continued without, and keeps
 //  them in memory and on disk until they have been saved (replication 14).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef DIVERGED_H_INCLUDED
@@ -19,9 +19,13 @@ diverged_on_leave (storage_t *self, struct partition *part);
 bool
 diverged_detect (storage_t *self, struct partition *part, const part_t *row);
 
-//  Returns a partition that waits to be saved, or DIVERGED_NONE.
+//  Returns a partition that waits to be saved, or DIVERGED_NONE. Unconfirmed ones come last.
 uint32_t
 diverged_next (storage_t *self);
+
+//  True if that replica is saved only as a precaution (FORK_UNCONFIRMED), which is not a fault.
+bool
+diverged_is_unconfirmed (storage_t *self, uint32_t partition);
 
 //  Returns the empty manifest of a backup that begins with that partition, at a Unix time in milliseconds.
 archive_manifest_t

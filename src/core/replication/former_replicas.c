@@ -94,27 +94,41 @@ former_replicas_on_answer (storage_t *self, partition_t *part, node_id_t from, c
 //  ------------------------------------------------------------------------------------------------
 //  A member outside the in-sync set
 
-//  left_commit is 0 for a learner's data, and for a replica that has diverged at an earlier fork.
+//  `left` is empty for a learner's data, and for a replica that has diverged at an earlier fork.
 static bool
 s_is_usable (const storage_t *self, const partition_t *part)
 {
-    uint64_t commit = part->recovery.left_commit;
-    return replica_state_is_leftover (part->state) && commit && !replica_precedes_restore (self, commit)
+    uint64_t commit = part->recovery.left.commit;
+    bool has_log = commit || (part->recovery.left.last && replica_is (part, REPLICA_HEAD_START));
+    return replica_state_is_leftover (part->state) && has_log && !replica_precedes_restore (self, commit)
            && !part->standby;
 }
 
-//  True if this replica has committed entries beyond the candidate's log, in the same history.
+//  True if the candidate's log is a proper prefix of this one, which was loaded from disk. A disk learns of
+//  commits late, so the rest may have been acknowledged. If it was not, committing it now does no harm,
+//  because nothing has been written in its place.
+static bool
+s_continues (const partition_t *part, const log_end_msg_t *candidate)
+{
+    const fork_log_t *log = &part->recovery.left;
+    return replica_is (part, REPLICA_HEAD_START) && log->last > candidate->last && !LEFT_OUT (former_tail)
+           && (log->commit == candidate->last || (log->tenure && log->tenure == candidate->tenure));
+}
+
+//  True if this replica has entries beyond the candidate's log, in the same history.
 static bool
 s_is_ahead (const storage_t *self, const partition_t *part, const log_end_msg_t *candidate)
 {
     const view_t *view = self->cluster.view;
-    uint64_t tenure = part->recovery.left_tenure;
+    uint64_t tenure = part->recovery.left.tenure;
     //  Several replicas continue at a fork without a jump, so only the tenure tells those branches apart.
     bool same_history = tenure ? tenure >= candidate->tenure
-                               : view->copies <= 2 || !view->parts[part->id].fork.epoch;
+                               : view->copies <= 2 || !view->parts[part->id].forks[0].epoch;
     return s_is_usable (self, part) && self->cluster.halt < HALT_FULL
-           && !replica_is_jump (self, part->recovery.left_commit, candidate->last)
-           && HOLDS (former_ahead, same_history && part->recovery.left_commit > candidate->last);
+           && !replica_is_jump (self, part->recovery.left.commit, candidate->last)
+           && HOLDS (former_ahead,
+                     same_history
+                         && (part->recovery.left.commit > candidate->last || s_continues (part, candidate)));
 }
 
 void
@@ -126,19 +140,19 @@ former_replicas_on_request (storage_t *self, partition_t *part, node_id_t from, 
     if (message->type == PEER_COMPARE) {
         log_end_msg_t end = { .last = 0 };
         if (ahead)
-            end = (log_end_msg_t) { .tenure = part->recovery.left_tenure,
+            end = (log_end_msg_t) { .tenure = part->recovery.left.tenure,
                                     .last = part->sequence,
-                                    .commit = part->recovery.left_commit };
+                                    .commit = part->recovery.left.commit };
         s_send (self, part, view_member (self->cluster.view, from), PEER_MESSAGE (COMPARE_ACK, .end = end));
     } else if (ahead) {
         part->recovery.offered = part->epoch;
-        self->cluster.port.ask (self->cluster.port.arg, PEER_CLAIM, part->id, part->epoch, part->sequence);
+        replica_send_request (self, part, PEER_CLAIM, part->sequence);
     }
 }
 
 bool
 former_replicas_has_claimed (const storage_t *self, const partition_t *part, const part_t *row)
 {
-    return row->fork.alone && row->fork.epoch > part->epoch && s_is_usable (self, part)
-           && !replica_is_jump (self, part->recovery.left_commit, row->fork.last);
+    return row->forks[0].alone && row->forks[0].epoch > part->epoch && s_is_usable (self, part)
+           && !replica_is_jump (self, part->recovery.left.commit, row->forks[0].last);
 }

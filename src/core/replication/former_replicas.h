@@ -2,9 +2,8 @@
 //  disk has lost committed entries (replication 14).
 //
 //  Before a candidate (log_check.h) records a fork, it sends COMPARE to the live members outside the set. If
-//  some have committed entries beyond its log, it sends TAKE_OVER to the best one, which sends CLAIM to the
-//  coordinator. A claim and a fork both end the epoch, so only one of them takes effect. An intact in-sync
-//  replica has every committed entry, so it is never replaced.
+//  some have entries beyond its log that may have been acknowledged, it sends TAKE_OVER to the best one,
+//  which sends CLAIM to the coordinator. A claim and a fork both end the epoch, so only one takes effect.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef FORMER_REPLICAS_H_INCLUDED
 #define FORMER_REPLICAS_H_INCLUDED

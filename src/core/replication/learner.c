@@ -304,7 +304,7 @@ s_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint
     part->follower.commit = base;
     part->follower.tenure = begin->tenure;
     part->follower.tenure_start = begin->base;
-    part->recovery.left_commit = 0;
+    part->recovery.left = (fork_log_t) { .last = 0 };
     receiver->counted = !receiver->complete;
     self->cluster.learning += receiver->counted;
 }

@@ -132,7 +132,8 @@ s_tick_link (storage_t *self, outbox_t *outbox, uint64_t timeout)
     if (now - link->failing_since >= timeout && now - link->reported_at >= interval) {
         bool first = link->reported_at == 0;
         link->reported_at = now;
-        cluster->port.ask (cluster->port.arg, PEER_LINK_DOWN, 0, LINK_REPLICATION, outbox->node);
+        cluster->port.ask (cluster->port.arg, PEER_LINK_DOWN,
+                           &(request_msg_t) { .epoch = LINK_REPLICATION, .node = outbox->node });
         if (first)
             alarms_raise (&self->alarms, FINDING_LINK, 0, 0, bytes_str (member->name), now);
     }

@@ -22,14 +22,6 @@ log_check_begin (storage_t *self, partition_t *part)
         part->check.checksum = range_sums_total (self, part) | 1;
 }
 
-uint64_t
-log_check_tenure (const storage_t *self, const partition_t *part)
-{
-    if (self->config.member)
-        return part->journal.tenure;
-    return part->tenure > part->follower.tenure ? part->tenure : part->follower.tenure;
-}
-
 //  ------------------------------------------------------------------------------------------------
 //  Comparing two logs
 
@@ -38,7 +30,7 @@ s_own_end (const storage_t *self, const partition_t *part)
 {
     if (replica_is (part, REPLICA_MISSING) || replica_is (part, REPLICA_BROKEN))
         return (log_end_msg_t) { .last = 0 };
-    return (log_end_msg_t) { .tenure = log_check_tenure (self, part),
+    return (log_end_msg_t) { .tenure = replica_log_tenure (part, self->config.member),
                              .last = part->sequence,
                              .commit = part->commit,
                              .checksum = part->check.checksum,
@@ -84,7 +76,7 @@ s_report_behind (storage_t *self, partition_t *part)
 static bool
 s_must_record_fork (const storage_t *self, const partition_t *part, const part_t *row)
 {
-    const part_fork_t *fork = &row->fork;
+    const part_fork_t *fork = &row->forks[0];
     if (!s_has_compare_messages (self) || row->reps_count >= self->cluster.view->copies
         || LEFT_OUT (fork_recorded))
         return false;
@@ -198,7 +190,7 @@ s_request_fork (storage_t *self, partition_t *part, const log_end_msg_t *own, ui
     if (former_replicas_ask (self, part, own, now)) {
         part->check.fork_epoch = part->epoch;
         replica_request (self, part, PEER_FORK, part->sequence, now);
-    } else if (part->check.search.best && replica_is (part, REPLICA_VERIFIED))
+    } else if (part->check.search.best_end.commit > own->last && replica_is (part, REPLICA_VERIFIED))
         s_report_behind (self, part);
 }
 

@@ -15,10 +15,6 @@
 void
 log_check_begin (storage_t *self, partition_t *part);
 
-//  The tenure in which the replica's log last grew, or 0 if that is unknown.
-uint64_t
-log_check_tenure (const storage_t *self, const partition_t *part);
-
 //  Call before a row is applied. Returns true if the replica has to be a candidate instead of the primary.
 bool
 log_check_defers (storage_t *self, partition_t *part, const part_t *row);

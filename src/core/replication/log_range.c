@@ -29,7 +29,7 @@ s_check_primary (storage_t *self, partition_t *part, uint64_t now)
     bool runs_out = part->sequence >= numbering_soft_limit (numbering, part->epoch)
                     || s_tokens_run_out (self, part, now);
     if (runs_out && !LEFT_OUT (range_extended))
-        self->cluster.port.ask (self->cluster.port.arg, PEER_EXTEND, part->id, part->epoch, part->sequence);
+        replica_send_request (self, part, PEER_EXTEND, part->sequence);
 }
 
 static void

@@ -45,6 +45,18 @@ replica_reply (storage_t *self, const partition_t *part, peer_message_t *message
 }
 
 void
+replica_send_request (storage_t *self, const partition_t *part, peer_type_t what, node_id_t node)
+{
+    request_msg_t request = { .partition = part->id,
+                              .epoch = part->epoch,
+                              .node = node,
+                              .has_log = self->cluster.view->level >= FEATURE_HISTORY_CHECK,
+                              .tenure = replica_log_tenure (part, self->config.member),
+                              .commit = part->commit };
+    self->cluster.port.ask (self->cluster.port.arg, what, &request);
+}
+
+void
 replica_decline (storage_t *self, const partition_t *part, unsigned status)
 {
     if (part->role == ROLE_BACKUP && self->cluster.view->level >= VIEW_LEVEL_QUARANTINE)

@@ -123,8 +123,9 @@ typedef struct {
     uint64_t commit;     // Leftover: its commit index when it left the in-sync set
     uint64_t keep_until; // Leftover: it is dropped after this time, if other members have all replicas
     uint64_t offered;    // The epoch in which it last offered its data to the coordinator
-    uint64_t left_commit, left_tenure; // Leftover: what it knew to be committed, and its log's tenure
-    bool diverged;                     // Leftover: it must be saved before it is dropped (diverged.h)
+    fork_log_t left;     // Leftover: its log when it left the in-sync set; `last` is 0 if that proves nothing
+    bool diverged;       // Leftover: it must be saved before it is dropped (diverged.h)
+    bool unconfirmed;    // Nothing shows that the entries for which it is saved were acknowledged
 } replica_recovery_t;
 
 //  A candidate's search for a better replica outside the in-sync set (former_replicas.h).
@@ -200,6 +201,15 @@ static inline bool
 replica_is_in_sync (const partition_t *part)
 {
     return part->role == ROLE_PRIMARY || (part->role == ROLE_BACKUP && !replica_is (part, REPLICA_MISSING));
+}
+
+//  The tenure in which the replica's log last grew, or 0 if that is unknown.
+static inline uint64_t
+replica_log_tenure (const partition_t *part, bool on_disk)
+{
+    if (on_disk)
+        return part->journal.tenure;
+    return part->tenure > part->follower.tenure ? part->tenure : part->follower.tenure;
 }
 
 //  The only function that changes a primary's state. A primary with backups must log its writes.

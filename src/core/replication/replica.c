@@ -427,7 +427,7 @@ replica_request (storage_t *self, partition_t *part, peer_type_t what, node_id_t
     if (part->primary.requested_at && now - part->primary.requested_at < self->config.resend)
         return;
     part->primary.requested_at = now;
-    self->cluster.port.ask (self->cluster.port.arg, what, part->id, part->epoch, node);
+    replica_send_request (self, part, what, node);
 }
 
 void

@@ -119,6 +119,9 @@ replica_log_watch (storage_t *self, partition_t *part, bytes_t map, bool starts,
 //  Sends a request to the coordinator, with a limited rate.
 void
 replica_request (storage_t *self, partition_t *part, peer_type_t what, node_id_t node, uint64_t now);
+//  The same without a limit on the rate.
+void
+replica_send_request (storage_t *self, const partition_t *part, peer_type_t what, node_id_t node);
 //  Removes an entry without a request, and counts the reason. False: it must stay for now.
 bool
 replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reason, uint64_t now);

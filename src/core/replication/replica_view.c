@@ -294,7 +294,7 @@ storage_offer (storage_t *self, uint32_t partition, uint64_t epoch)
     if (replica_precedes_restore (self, part->sequence) || self->cluster.halt == HALT_FAILED)
         offer = 0;
     part->recovery.offered = offer ? epoch : 0;
-    self->cluster.port.ask (self->cluster.port.arg, PEER_OFFER, partition, epoch, offer);
+    replica_send_request (self, part, PEER_OFFER, offer);
 }
 
 //  ------------------------------------------------------------------------------------------------

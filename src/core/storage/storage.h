@@ -282,7 +282,7 @@ typedef struct {
     void (*moved) (void *arg, const struct migration_info *move);
     //  Asks the beacon for PEER_RECONF, PEER_JOIN, PEER_HANDOVER or PEER_DROP_LEARNER (cluster_request).
     //  Repeated until the epoch changes.
-    void (*ask) (void *arg, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node);
+    void (*ask) (void *arg, peer_type_t what, const request_msg_t *request);
     //  The buffer for records to the journal (journal/journal_block.h), to which those of this batch are
     //  added. When they are on disk, storage_synced is called. Only with config.durable.
     buf_t *(*journal) (void *arg, uint64_t batch);

@@ -416,13 +416,11 @@ s_nobody_send (void *arg, node_id_t to, uint32_t actor, bytes_t body)
 }
 
 static void
-s_nobody_ask (void *arg, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node)
+s_nobody_ask (void *arg, peer_type_t what, const request_msg_t *request)
 {
     (void) arg;
     (void) what;
-    (void) partition;
-    (void) epoch;
-    (void) node;
+    (void) request;
 }
 
 static reply_t

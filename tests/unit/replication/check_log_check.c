@@ -175,7 +175,9 @@ TEST_LOOP (a_former_replica_with_more_commits_takes_over, 0, 2)
         s_copies.cut[0][1] = true;
         s_restart (0);
     }
-    row->fork = (part_fork_t) { last, (uint32_t) row->epoch + 1, true };
+    row->forks[0] = (part_fork_t) {
+        .last = last, .epoch = (uint32_t) row->epoch + 1, .alone = true, .jumps = true
+    };
     row->primary = row->reps[0] = 2;
     s_next_epoch ();
     storage_synced (s_copies.storage[1], s_copies.batch[1], s_copies.now);
@@ -208,7 +210,9 @@ TEST (a_replica_beyond_the_fork_is_rebuilt_only_once_it_is_saved)
     copies_publish (&s_copies, -1);
     ck_assert_uint_eq (s_get (0, 3), ZGRID_TRYAGAIN);
     ck_assert_uint_gt (s_copies.asked[PEER_FORK], 0);
-    row->fork = (part_fork_t) { s_copies.asked_node, (uint32_t) row->epoch + 1, true };
+    row->forks[0] = (part_fork_t) {
+        .last = s_copies.asked_node, .epoch = (uint32_t) row->epoch + 1, .alone = true, .jumps = true
+    };
     row->learner = 2;
     s_copies.view->members[1].status = MEMBER_UP;
     s_next_epoch ();

@@ -1,0 +1,17 @@
+//  load_announcer: tells the other members that this one is loading its data directory, until its beacon
+//  starts. They then wait for its replicas instead of continuing from a shorter log (replication 14).
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef LOAD_ANNOUNCER_H_INCLUDED
+#define LOAD_ANNOUNCER_H_INCLUDED
+
+#include "actors/runtime/actor.h"
+
+typedef struct {
+    const view_t *view; // From the data directory; the actor copies it
+    node_id_t id;
+    uint64_t interval; // In milliseconds
+} load_announcer_args_t;
+
+extern const actor_spec_t load_announcer_spec;
+
+#endif
