@@ -129,6 +129,29 @@ s_doubts_best (sim_t *sim, char *why, size_t size)
         snprintf (why, size, "no two copies were in doubt");
 }
 
+//  All lose power, and one stays away. A replica that may lack writes must not continue without it.
+static void
+s_doubts_all (sim_t *sim, char *why, size_t size)
+{
+    const view_t *before = check_newest (sim);
+    node_id_t absent = sim->at[0]->id;
+    uint32_t waiting = 0;
+    for (uint32_t slot = 0; slot < sim->plan.slots; slot++)
+        process_kill (sim->at[slot], slot ? 1000 : S_NEVER);
+    s_run_for (sim, 6 * SIM_SECOND);
+    for (uint32_t at = 0; at < before->partitions; at++) {
+        const part_t *row = &before->parts[at];
+        const process_t *other = process_of (sim, row->reps[row->reps[0] == absent]);
+        if (!part_has (row, absent) || !disk_state (other->disk).sound_to[at])
+            continue;
+        waiting++;
+        if (!part_has (&check_newest (sim)->parts[at], absent))
+            snprintf (why, size, "p%" PRIu32 " continues without a replica that may have more", at);
+    }
+    if (waiting == 0)
+        snprintf (why, size, "no partition had to wait");
+}
+
 static const struct {
     const char *rule;
     scenario_fn *run;
@@ -136,6 +159,7 @@ static const struct {
 } s_scenarios[] = { { "return_wait", s_return_wait, false },
                     { "promote_heard", s_promote_heard, false },
                     { "doubts_start", s_doubts_start, true },
+                    { "doubts_all", s_doubts_all, true },
                     { "doubts_best", s_doubts_best, true },
                     { "offer_best", scenario_offer_best, false },
                     { "offer_living", scenario_offer_living, false },
