@@ -9,6 +9,7 @@
 #include "base/stall_timer.h"
 #include "checkup/checkup.h"
 #include "checkup/stuck_threads.h"
+#include "sim_stalls.h"
 #include "storage/alarm.h"
 #include "wire/slot.h"
 #include "wire/status.h"
@@ -211,8 +212,10 @@ s_on_step (sim_t *sim, event_t *event)
     const view_t *view = check_newest (sim);
     uint32_t unavailable = s_find_unavailable (sim);
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++)
-        if (process_at (sim, slot) && process_is_up (process_at (sim, slot)))
+        if (process_at (sim, slot) && process_is_up (process_at (sim, slot))) {
             s_watch_threads (process_at (sim, slot));
+            stalls_check (process_at (sim, slot));
+        }
     if (unavailable == SIM_NOBODY)
         s_state.denied_at = 0;
     else if (s_state.denied_at && sim->now > s_state.denied_at + S_RETRIES)

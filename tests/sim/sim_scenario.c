@@ -9,6 +9,7 @@
 #include "sim_fences.h"
 #include "sim_idle.h"
 #include "sim_settings.h"
+#include "sim_stalls.h"
 #include "sim_verify.h"
 #include "wire/status.h"
 
@@ -319,6 +320,7 @@ static const struct {
                     { "agreed_by_all", scenario_agreed_by_all, true },
                     { "agreed_policy", scenario_agreed_policy, true },
                     { "too_small", scenario_too_small, true },
+                    { "backup_stall", scenario_backup_stall, true },
                     { "read_confirm", s_read_confirm, true },
                     { "renewal_restart", s_renewal_restart, true },
                     { "renewal_voters", s_renewal_voters, true } };

@@ -1,5 +1,6 @@
 //  commit_stalls: finds commits that stand still, whatever the cause (ADR 85). It raises an alarm for the
 //  oldest one, and tells the voters which member it waits for. cluster/slow_members.c draws the conclusions.
+//  It also times the progress of each backup, which primary.c acts on.
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
@@ -45,6 +46,20 @@ s_report_oldest (storage_t *self, const partition_t *part, uint64_t now)
         s_blame (self, copy->id, sooner (part->commit_stall.stalled, now - copy->progress_at));
 }
 
+//  A backup must first apply what is committed, and then acknowledge the rest. Acknowledgements alone would
+//  hide one that cannot apply its log. Time counts only while it answers over a link that works, because
+//  otherwise the fault may be this member's.
+static void
+s_time_backup (storage_t *self, const partition_t *part, copy_t *copy, uint64_t now)
+{
+    bool applying = copy->commit_has < part->commit;
+    bool pending = copy->synced && (applying || copy->ack < part->sequence)
+                   && now <= copy->last_heard_at + STALL_MS && self->cluster.halt < HALT_FULL;
+    const outbox_t *outbox = pending ? link_monitor_outbox (self, copy->id, copy->actor) : NULL;
+    uint64_t position = copy->commit_has + copy->part + (applying ? 0 : copy->ack);
+    stall_timer_sample (&copy->stall, stall_counter (position, outbox && !outbox->link.relays), now);
+}
+
 void
 commit_stalls_tick (storage_t *self, uint64_t now)
 {
@@ -60,6 +75,8 @@ commit_stalls_tick (storage_t *self, uint64_t now)
         if (stalled >= STALL_MS && (!oldest || stalled > oldest->commit_stall.stalled))
             oldest = part;
         awaits_journal = awaits_journal || commit_waits_for_journal (self, part);
+        for (unsigned at = 0; part->role == ROLE_PRIMARY && at < part->primary.others_count; at++)
+            s_time_backup (self, part, &part->primary.others[at], now);
     }
     if (oldest)
         s_report_oldest (self, oldest, now);

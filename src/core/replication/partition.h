@@ -32,6 +32,7 @@ typedef struct {
     uint64_t commit_has;
     uint64_t progress_at; // When ack last grew, or nothing was outstanding
     uint64_t last_heard_at, sent_at;
+    stall_timer_t stall; // How long it has answered without making progress (commit_stalls.c)
     bool declined; // It has said that it cannot store entries, or lacks some that the log has dropped
     bool mismatched;   // It has said that its log does not fit the primary's
     bool compared;     // It has told a candidate where its log ends (log_check.h)

@@ -4,6 +4,9 @@
 #include "replica.h"
 #include "wire/slot.h"
 
+//  This leaves time for a quarantine, which is the better remedy if the backup's whole member is stuck.
+#define S_STALL_MAX_MS (UINT64_C (2) * REPLICA_SLOW_DISK)
+
 static bool
 s_is_learner (const partition_t *part, const copy_t *copy)
 {
@@ -212,11 +215,13 @@ replica_check_backup (storage_t *self, partition_t *part, const copy_t *copy, ui
                                                       : replica_suspect_silence (self) + s_patience (part));
     if (copy->up && (gone || now - copy->progress_at > silence / 2))
         link_monitor_doubt (self, copy->id, copy->actor);
-    bool declined = copy->declined && self->cluster.view->level >= VIEW_LEVEL_QUARANTINE;
+    //  Its own answers show that it cannot follow, so the coordinator needs no second member's report.
+    bool stalled = copy->stall.stalled >= S_STALL_MAX_MS && !LEFT_OUT (backup_stall);
+    bool declined = (copy->declined || stalled) && self->cluster.view->level >= VIEW_LEVEL_QUARANTINE;
     //  A slow backup still makes progress. It stays in sync until it is replaced or holds up a commit.
     bool slow = !copy->up && part->commit < part->sequence
                 && member_is_slow (view_member (self->cluster.view, copy->id));
-    if ((stuck || gone || slow || copy->mismatched) && replica_lease (self, now))
+    if ((stuck || stalled || gone || slow || copy->mismatched) && replica_lease (self, now))
         replica_request (self, part, declined ? PEER_DROP_REPLICA : PEER_RECONF, copy->id, now);
 }
 

@@ -374,3 +374,37 @@ TEST (a_repeated_take_waits_until_the_end_of_its_lease_is_committed)
     ck_assert_uint_eq (copies_reply (&s_copies, take.id)->status, ZGRID_NOTFOUND);
     copies_close (&s_copies);
 }
+
+//  ------------------------------------------------------------------------------------------------
+//  Backups that answer but make no progress
+
+TEST_LOOP (a_backup_that_lacks_an_acknowledged_entry_is_removed_with_or_without_later_writes, 0, 2)
+{
+    s_open (2);
+    s_push (10);
+    copies_lose (&s_copies);
+    s_replica (0)->primary.others[0].ack = s_replica (0)->sequence;
+    if (_i)
+        s_push (10);
+    copies_run (&s_copies, 19000);
+    ck_assert_uint_eq (s_copies.asked[PEER_DROP_REPLICA], 0);
+    ck_assert ((s_copies.asked[PEER_RECONF] > 0) == _i); // The coordinator ignores this for a healthy member
+    copies_run (&s_copies, 3000);
+    ck_assert_uint_gt (s_copies.asked[PEER_DROP_REPLICA], 0);
+    copies_close (&s_copies);
+}
+
+TEST (a_backup_is_not_blamed_for_entries_that_cannot_reach_it)
+{
+    s_open (2);
+    s_copies.cut[0][1] = true;
+    s_push (10);
+    for (unsigned second = 0; second < 30; second++) {
+        replica_touch (s_copies.storage[1], s_replica (1)); // It repeats its last acknowledgement
+        copies_run (&s_copies, 1000);
+    }
+    s_copies.cut[0][1] = false;
+    copies_run (&s_copies, 1000);
+    ck_assert_uint_eq (s_copies.asked[PEER_DROP_REPLICA], 0);
+    copies_close (&s_copies);
+}
