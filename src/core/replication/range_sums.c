@@ -1,6 +1,7 @@
 //  range_sums: see range_sums.h.
 //  SPDX-License-Identifier: MPL-2.0
 #include "range_sums.h"
+#include "slice_digest.h"
 #include "storage/map.h"
 
 #include <stdlib.h>
@@ -10,6 +11,7 @@
 #define S_SUMS_HEAD 12
 #define S_REMOVAL_HEAD 12
 #define S_FILTER 512 // Words of the filter in front of the search for names
+#define S_WORDS 4096 // Sums and TTLs in one chunk; sorting that many takes less than a millisecond
 
 static bool
 s_bit (const buf_t *bits, uint32_t range)
@@ -72,6 +74,10 @@ typedef struct {
     size_t room;            // For so many more
     bytes_t names;          // Learner
     const uint64_t *filter; // A bit for the end of each of them
+    bool has_ttls;
+    uint64_t now;
+    uint64_t ttl_counts[RANGE_SUMS_SPAN];
+    buf_t ttls; // A sort key and a TTL for each summed entry with a deadline
 } s_span_t;
 
 static void
@@ -81,6 +87,7 @@ s_visit (s_span_t *span, storage_t *storage, const partition_t *part, index_visi
     uint64_t high = (uint64_t) (span->first + span->count) << (32 - span->bits);
     map_t *map;
     span->secret = &storage->secret;
+    span->now = storage->cluster.now;
     for (uint32_t number = 0; (map = map_numbered (storage, number)) != NULL; number++) {
         span->store = map_store (map, (uint32_t) (part - storage->partitions));
         span->map = hash_mix (map->hash); // Else key "a" of map "b" had the name of key "b" of map "a"
@@ -112,8 +119,43 @@ s_term (const s_span_t *span, const entry_t *entry, uint64_t name)
            ^ hash_key (span->secret, entry_value (entry));
 }
 
+static void
+s_add_entry (s_span_t *span, uint32_t range, const entry_t *entry, uint64_t name)
+{
+    span->sums[range] += s_term (span, entry, name);
+    if (!span->has_ttls || !entry_deadline (entry))
+        return;
+    uint64_t pair[2] = { (uint64_t) range << 56 | name >> 8, slice_ttl (entry, span->now) };
+    buf_add (&span->ttls, pair, sizeof pair);
+    span->ttl_counts[range]++;
+}
+
+//  Each member visits its entries in a different order, so this sorts the TTLs. It removes the sort keys.
+static void
+s_sort_ttls (buf_t *ttls)
+{
+    size_t count = ttls->size / 16;
+    if (count)
+        qsort (ttls->data, count, 16, bytes_compare8);
+    for (size_t at = 0; at < count; at++)
+        memcpy (ttls->data + at * 8, ttls->data + at * 16 + 8, 8);
+    ttls->size = count * 8;
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Primary
+
+static uint64_t
+s_count_expiring (storage_t *storage, const partition_t *part)
+{
+    uint64_t count = 0;
+    map_t *map;
+    for (uint32_t number = 0; (map = map_numbered (storage, number)) != NULL; number++) {
+        const store_t *store = map_store (map, (uint32_t) (part - storage->partitions));
+        count += store ? store->expiring : 0;
+    }
+    return count;
+}
 
 bool
 range_sums_begin (range_sums_t *self, storage_t *storage, const partition_t *part, uint64_t since,
@@ -123,6 +165,8 @@ range_sums_begin (range_sums_t *self, storage_t *storage, const partition_t *par
     *self = (range_sums_t) { .since = since, .bits = RANGE_SUMS_BITS_MIN };
     while (self->bits < RANGE_SUMS_BITS_MAX && UINT64_C (1) << self->bits < (own > wanted ? own : wanted))
         self->bits++;
+    if (storage->cluster.view->level >= FEATURE_VERIFY && !LEFT_OUT (range_deadlines))
+        self->expiring = s_count_expiring (storage, part);
     return s_make_bits (&self->differ, self->bits) && s_make_bits (&self->newer, self->bits);
 }
 
@@ -136,7 +180,7 @@ s_sum_or_name (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
         return;
     uint64_t name = s_name (span, hash);
     if (entry_version (entry) <= span->since) {
-        span->sums[range] += s_term (span, entry, name);
+        s_add_entry (span, range, entry, name);
         return;
     }
     s_set_bit (span->newer, span->first + range);
@@ -161,7 +205,8 @@ range_sums_write (range_sums_t *self, storage_t *storage, const partition_t *par
 {
     uint64_t sums[RANGE_SUMS_SPAN] = { 0 };
     size_t fit = most / 2 / sizeof *sums + 1; // Half for the sums, half for the names
-    uint32_t count = fit < RANGE_SUMS_SPAN ? (uint32_t) fit : RANGE_SUMS_SPAN;
+    uint64_t range_words = self->expiring ? 2 + (self->expiring >> self->bits) : 1;
+    uint32_t count = (uint32_t) sooner (sooner (fit - 1, S_WORDS) / range_words + 1, RANGE_SUMS_SPAN);
     uint32_t left = (1u << self->bits) - first;
     s_span_t span = { .since = self->since,
                       .bits = self->bits,
@@ -170,17 +215,25 @@ range_sums_write (range_sums_t *self, storage_t *storage, const partition_t *par
                       .sums = sums,
                       .newer = &self->newer,
                       .out = out,
+                      .has_ttls = self->expiring != 0,
                       .room = fit < RANGE_SUMS_NAMES ? fit : RANGE_SUMS_NAMES };
-    uint32_t head[] = { span.bits, span.first, span.count };
+    uint32_t head[] = { span.bits | (span.has_ttls ? RANGE_SUMS_TTLS : 0), span.first, span.count };
     buf_add (out, head, sizeof head);
-    size_t sums_at = out->size, names_at = sums_at + span.count * sizeof *sums;
-    buf_add (out, sums, names_at - sums_at);
+    size_t sums_size = span.count * sizeof *sums, counts_size = span.has_ttls ? sums_size : 0;
+    size_t sums_at = out->size, names_at = sums_at + sums_size + counts_size;
+    buf_add (out, sums, sums_size);
+    buf_add (out, span.ttl_counts, counts_size);
     s_visit (&span, storage, part, s_sum_or_name);
-    if (out->failed)
-        return first;
-    memcpy (out->data + sums_at, sums, names_at - sums_at);
-    qsort (out->data + names_at, (out->size - names_at) / sizeof *sums, sizeof *sums, bytes_compare8);
-    return first + span.count;
+    out->failed = out->failed || span.ttls.failed;
+    if (!out->failed) {
+        memcpy (out->data + sums_at, sums, sums_size);
+        memcpy (out->data + sums_at + sums_size, span.ttl_counts, counts_size);
+        qsort (out->data + names_at, (out->size - names_at) / sizeof *sums, sizeof *sums, bytes_compare8);
+        s_sort_ttls (&span.ttls);
+        buf_add (out, span.ttls.data, span.ttls.size);
+    }
+    buf_clear (&span.ttls);
+    return out->failed ? first : first + span.count;
 }
 
 bool
@@ -224,17 +277,55 @@ s_bits_are_sound (uint32_t bits)
     return bits >= RANGE_SUMS_BITS_MIN && bits <= RANGE_SUMS_BITS_MAX;
 }
 
+typedef struct {
+    uint32_t bits, first, count;
+    bytes_t sums, ttl_counts, names, ttls;
+} s_chunk_t;
+
+//  Removes that many 8-byte words from the front, and returns them.
+static bytes_t
+s_take_words (bytes_t *rest, size_t count)
+{
+    bytes_t taken = bytes_of (rest->data, count * 8);
+    if (count)
+        *rest = bytes_of (rest->data + taken.size, rest->size - taken.size);
+    return taken;
+}
+
+//  Returns false if the sizes do not fit together.
+static bool
+s_parse (bytes_t bytes, s_chunk_t *chunk)
+{
+    if (bytes.size < S_SUMS_HEAD || (bytes.size - S_SUMS_HEAD) % 8 != 0)
+        return false;
+    chunk->bits = bytes_load4 (bytes.data) & ~RANGE_SUMS_TTLS;
+    chunk->first = bytes_load4 (bytes.data + 4);
+    chunk->count = bytes_load4 (bytes.data + 8);
+    size_t counts = bytes_load4 (bytes.data) & RANGE_SUMS_TTLS ? chunk->count : 0;
+    bytes_t rest = bytes_of (bytes.data + S_SUMS_HEAD, bytes.size - S_SUMS_HEAD);
+    if (chunk->count < 1 || chunk->count > RANGE_SUMS_SPAN || chunk->count + counts > rest.size / 8)
+        return false;
+    chunk->sums = s_take_words (&rest, chunk->count);
+    chunk->ttl_counts = s_take_words (&rest, counts);
+    size_t names = rest.size / 8;
+    for (size_t at = 0; at < counts; at++) {
+        uint64_t ttls = bytes_load8 (chunk->ttl_counts.data + at * 8);
+        if (ttls > names)
+            return false;
+        names -= ttls;
+    }
+    chunk->names = s_take_words (&rest, names);
+    chunk->ttls = rest;
+    return names <= RANGE_SUMS_NAMES;
+}
+
 bool
 range_sums_are_sound (const range_sums_t *self, bytes_t sums)
 {
-    if (sums.size < S_SUMS_HEAD || (sums.size - S_SUMS_HEAD) % 8 != 0)
-        return false;
-    uint32_t bits = bytes_load4 (sums.data), first = bytes_load4 (sums.data + 4),
-             count = bytes_load4 (sums.data + 8);
-    size_t numbers = (sums.size - S_SUMS_HEAD) / 8;
-    return s_bits_are_sound (bits) && (self->bits == 0 || bits == self->bits) && first == self->next
-           && count >= 1 && count <= RANGE_SUMS_SPAN && count <= (1u << bits) - first && numbers >= count
-           && numbers - count <= RANGE_SUMS_NAMES;
+    s_chunk_t chunk;
+    return s_parse (sums, &chunk) && s_bits_are_sound (chunk.bits)
+           && (self->bits == 0 || chunk.bits == self->bits) && chunk.first == self->next
+           && chunk.count <= (1u << chunk.bits) - chunk.first;
 }
 
 static bool
@@ -265,7 +356,7 @@ s_sum_unnamed (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     uint64_t name = s_name (span, hash);
     (void) slot;
     if (range < span->count && entry_version (entry) <= span->since && !s_is_named (span, name))
-        span->sums[range] += s_term (span, entry, name);
+        s_add_entry (span, range, entry, name);
 }
 
 bool
@@ -273,25 +364,35 @@ range_sums_compare (range_sums_t *self, storage_t *storage, const partition_t *p
                     buf_t *removal)
 {
     uint64_t own[RANGE_SUMS_SPAN] = { 0 }, filter[S_FILTER] = { 0 };
+    s_chunk_t chunk;
+    if (!s_parse (sums, &chunk))
+        return false;
     s_span_t span = { .since = self->since,
-                      .bits = bytes_load4 (sums.data),
+                      .bits = chunk.bits,
                       .first = self->next,
-                      .count = bytes_load4 (sums.data + 8),
+                      .count = chunk.count,
+                      .names = chunk.names,
+                      .has_ttls = chunk.ttl_counts.size != 0,
                       .sums = own,
                       .filter = filter };
     if (!buf_reserve (removal, S_REMOVAL_HEAD + span.count * sizeof span.first)
         || (self->bits == 0 && !s_make_bits (&self->differ, span.bits)))
         return false;
     self->bits = span.bits;
-    size_t names_at = S_SUMS_HEAD + span.count * sizeof *own;
-    span.names = bytes_of (sums.data + names_at, sums.size - names_at);
     for (size_t at = 0; at < span.names.size; at += 8) {
         uint64_t name = bytes_load8 (span.names.data + at);
         filter[name / 64 % S_FILTER] |= UINT64_C (1) << name % 64;
     }
     s_visit (&span, storage, part, s_sum_unnamed);
-    for (uint32_t at = 0; at < span.count; at++, self->next++) {
-        if (own[at] == bytes_load8 (sums.data + S_SUMS_HEAD + at * sizeof *own)) {
+    s_sort_ttls (&span.ttls);
+    bytes_t own_ttls = buf_bytes (&span.ttls);
+    bool complete = !span.ttls.failed;
+    for (uint32_t at = 0; complete && at < span.count; at++, self->next++) {
+        size_t count = span.has_ttls ? bytes_load8 (chunk.ttl_counts.data + at * sizeof *own) : 0;
+        //  Unlike the verifier, this adds nothing for delays and drift, because a mistake only costs a copy.
+        bool ttls_equal = slice_ttls_equal (s_take_words (&own_ttls, span.ttl_counts[at]),
+                                            s_take_words (&chunk.ttls, count), SLICE_TOLERANCE_MS);
+        if (ttls_equal && own[at] == bytes_load8 (chunk.sums.data + at * sizeof *own)) {
             storage->stats.ranges_equal++;
             continue;
         }
@@ -303,7 +404,8 @@ range_sums_compare (range_sums_t *self, storage_t *storage, const partition_t *p
         s_set_bit (&self->differ, self->next);
         storage->stats.ranges_replaced++;
     }
-    return true;
+    buf_clear (&span.ttls);
+    return complete;
 }
 
 static void

@@ -8,6 +8,10 @@
 //
 //  Numbers are little endian. A name is a hash of map and key. A sum covers names, versions, values, and
 //  whether there is a deadline.
+//
+//  From format level 5, a primary that has deadlines adds RANGE_SUMS_TTLS to `bits`. The sums are then
+//  followed by the number of TTLs in each range (u64), and the names by these TTLs (u64 milliseconds),
+//  ordered by range and name. They are compared as in slice_digest.h.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef RANGE_SUMS_H_INCLUDED
 #define RANGE_SUMS_H_INCLUDED
@@ -19,11 +23,13 @@
 #define RANGE_SUMS_BITS_MAX 20
 #define RANGE_SUMS_SPAN 128   // Ranges in one chunk: less than a millisecond of work at either end
 #define RANGE_SUMS_NAMES 4096 // Names in one chunk. The range of an entry without one may be sent whole
+#define RANGE_SUMS_TTLS 256u
 
 typedef struct range_sums {
     uint64_t since;
     uint32_t bits; // Learner: 0 until the first sums
     uint32_t next; // The first range that has not been compared
+    uint64_t expiring; // Primary: the entries with a deadline at the start, or 0 if no TTLs are sent
     buf_t differ;  // A bit for each range that is sent whole
     buf_t newer;   // Primary: a bit for each range with entries above `since`
 } range_sums_t;

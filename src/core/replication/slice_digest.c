@@ -50,8 +50,8 @@ slice_bits_needed (storage_t *storage, const partition_t *part)
     return bits;
 }
 
-static uint64_t
-s_left (const entry_t *entry, uint64_t now)
+uint64_t
+slice_ttl (const entry_t *entry, uint64_t now)
 {
     return entry_deadline (entry) > now ? entry_deadline (entry) - now : 0;
 }
@@ -90,7 +90,7 @@ s_add_entry (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     walk->entry_map = walk->map;
     walk->entry = entry;
     if (expires)
-        s_insert_ttl (&walk->bucket, (s_ttl_t) { hash, s_left (entry, walk->now) });
+        s_insert_ttl (&walk->bucket, (s_ttl_t) { hash, slice_ttl (entry, walk->now) });
 }
 
 static void
@@ -177,7 +177,7 @@ s_describe_entry (bytes_t map, const entry_t *entry, uint64_t now, buf_t *out)
     s_add_shortened (out, "key", entry_key (entry));
     wire_add_named_uint (out, "version", entry_version (entry));
     if (entry_deadline (entry))
-        wire_add_named_uint (out, "ttl", s_left (entry, now));
+        wire_add_named_uint (out, "ttl", slice_ttl (entry, now));
     wire_add_named_uint (out, "size", entry_value (entry).size);
     s_add_shortened (out, "value", entry_value (entry));
 }
@@ -203,16 +203,23 @@ slice_digest_read (slice_digest_t *self, storage_t *storage, const partition_t *
 }
 
 bool
-slice_digest_equal (const slice_digest_t *self, const slice_digest_t *other, uint64_t tolerance)
+slice_ttls_equal (bytes_t one, bytes_t other, uint64_t tolerance)
 {
-    if (self->sum != other->sum || self->ttls.size != other->ttls.size)
+    if (one.size != other.size)
         return false;
-    for (size_t at = 0; at < self->ttls.size && !LEFT_OUT (verify_deadlines); at += 8) {
-        uint64_t own = bytes_load8 (self->ttls.data + at), theirs = bytes_load8 (other->ttls.data + at);
+    for (size_t at = 0; at < one.size && !LEFT_OUT (verify_deadlines); at += 8) {
+        uint64_t own = bytes_load8 (one.data + at), theirs = bytes_load8 (other.data + at);
         if ((own > theirs ? own - theirs : theirs - own) > tolerance)
             return false;
     }
     return true;
+}
+
+bool
+slice_digest_equal (const slice_digest_t *self, const slice_digest_t *other, uint64_t tolerance)
+{
+    return self->sum == other->sum
+           && slice_ttls_equal (buf_bytes (&self->ttls), buf_bytes (&other->ttls), tolerance);
 }
 
 void

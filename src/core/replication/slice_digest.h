@@ -11,6 +11,7 @@
 
 #define SLICE_BITS_MAX 32
 #define SLICE_SAMPLE_MAX 2048 // Bytes
+#define SLICE_TOLERANCE_MS 30000 // Deadlines that differ by no more than this always count as equal
 
 //  Slice number `index` of 2^bits. Its halves are 2 * index and 2 * index + 1 with one more bit.
 typedef struct {
@@ -46,6 +47,14 @@ slice_bits_needed (storage_t *storage, const partition_t *part);
 bool
 slice_digest_read (slice_digest_t *self, storage_t *storage, const partition_t *part, slice_t slice,
                    uint64_t now);
+
+//  The milliseconds that an entry with a deadline has left.
+uint64_t
+slice_ttl (const entry_t *entry, uint64_t now);
+
+//  Compares two lists of such TTLs, of 8 bytes each. They may differ by `tolerance` milliseconds.
+bool
+slice_ttls_equal (bytes_t one, bytes_t other, uint64_t tolerance);
 
 //  Compares everything except AP maps. Deadlines may differ by `tolerance` milliseconds.
 bool

@@ -11,6 +11,9 @@ s_measure_delay (verify_state_t *state, const partition_t *part, uint64_t now)
 {
     if (state->watched_at && now > state->watched_at + state->delay)
         state->delay = now - state->watched_at;
+    //  A silent primary may have entries that it has not sent, and may fail before it can report that delay.
+    if (part->role == ROLE_BACKUP && part->follower.heard_at < state->watched_at)
+        return;
     if (part->role == ROLE_NONE || part->commit >= sooner (state->watched_seq, part->sequence)) {
         state->watched_seq = part->sequence;
         state->watched_at = now;
@@ -28,6 +31,10 @@ s_follow_role (const storage_t *storage, verify_state_t *state, const partition_
         state->is_requested = false;
         state->last.started_at = state->repair_until = 0;
     }
+    //  A member may have restarted. Unless it has needed a resync, nothing has compared its data.
+    if (state->epoch != part->epoch)
+        state->due_at = sooner (state->due_at, now + verifier_recheck (storage));
+    state->epoch = part->epoch;
     if (part->role == ROLE_PRIMARY ? part->primary.others_count == 0 : part->role != ROLE_BACKUP)
         state->differs = false;
 }

@@ -8,7 +8,7 @@
 #include "verifier.h"
 
 #define VERIFIER_INTERVAL_MS (UINT64_C (12) * 3600 * 1000) // Between two passes over a partition
-#define VERIFIER_RECHECK_MS 60000 // The same after a takeover, a difference or a repair
+#define VERIFIER_RECHECK_MS 60000 // The same after a new epoch, a difference or a repair
 #define VERIFIER_EXTRA_BITS 2     // A replica reads a slice of up to four times the usual size
 #define VERIFIER_DELAY_MAX (UINT64_C (1) << 40)
 #define VERIFIER_REPORT_MAX (VIEW_REPS_MAX * (SLICE_SAMPLE_MAX + 256))
@@ -33,7 +33,7 @@ typedef struct {
     digest_please_msg_t request; // Backup: the primary's latest request
     //  Primary
     uint64_t tenure; // The fields below belong to this tenure
-    uint64_t due_at;
+    uint64_t epoch, due_at;
     bool is_requested;    // An operator is waiting for a pass
     verify_totals_t last; // Of the last complete pass
     uint64_t repair_until; // 0: no repair is running

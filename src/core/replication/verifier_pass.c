@@ -2,10 +2,9 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "verifier_impl.h"
 
-#define S_PAUSE_MS 50        // Before each step in the background, which keeps it near 1% of a core
-#define S_ATTEMPTS 4         // At one step; the timeout doubles each time
-#define S_TOLERANCE_MS 30000 // For deadlines, in addition to measured delays and drift
-#define S_DRIFT 10000        // Two clocks may drift apart by one part in this many
+#define S_PAUSE_MS 50 // Before each step in the background, which keeps it near 1% of a core
+#define S_ATTEMPTS 4  // At one step; the timeout doubles each time
+#define S_DRIFT 10000 // Two clocks may drift apart by one part in this many
 
 bool
 verifier_can_compare (const storage_t *storage, const partition_t *part)
@@ -117,8 +116,8 @@ s_majority (const storage_t *storage, uint64_t now)
 {
     const verifier_t *self = storage->cluster.verifier;
     const verify_pass_t *pass = &self->pass;
-    uint64_t tolerance = S_TOLERANCE_MS + verifier_state (storage, pass->part)->delay + (now - pass->sent_at)
-                         + (now - self->created_at) / S_DRIFT;
+    uint64_t tolerance = SLICE_TOLERANCE_MS + verifier_state (storage, pass->part)->delay
+                         + (now - pass->sent_at) + (now - self->created_at) / S_DRIFT;
     unsigned best = 0;
     for (unsigned one = 0; one < pass->totals.replicas && best != s_all (pass); one++) {
         unsigned group = 0;

@@ -6,6 +6,7 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "replication/range_sums.h"
+#include "storage/map.h"
 #include "storage/storage_impl.h"
 
 #include <stdio.h>
@@ -61,7 +62,7 @@ s_request (int index, op_t op, unsigned number, const char *value)
                                   .map = maps[number % 3],
                                   .key = op == OP_DESTROY ? NULL : key,
                                   .value = value,
-                                  .px = op == OP_EXPIRE ? 600000 : 0 });
+                                  .token = op == OP_EXPIRE ? 600 + 60 * number : 0 });
 }
 
 static void
@@ -210,6 +211,7 @@ TEST_LOOP (writes_go_on_and_messages_are_lost_meanwhile, 0, 16)
     uint64_t random = (uint64_t) _i;
     memset (large, 'l', sizeof large - 1);
     s_open (100 + 50 * (uint64_t) _i, 900);
+    s_copies.view->level = _i % 2 ? VIEW_LEVEL : 2;
     s_restart (1);
     for (int round = 0; round < 3000 && (round <= 60 || s_copies.states[MOVE_JOINT] == 0); round++) {
         uint64_t dice = hash_random (&random);
@@ -323,6 +325,57 @@ TEST (a_newer_entry_does_not_hide_a_removal_in_another_map)
     s_learn (1);
     ck_assert_uint_eq (storage_stats (s_copies.storage[1])->ranges_replaced, 1);
     copies_close (&s_copies);
+}
+
+//  Moves the deadline of one key, and returns the new one.
+static uint64_t
+s_shift_deadline (storage_t *storage, int64_t shift)
+{
+    const bytes_t key = bytes_str ("key6");
+    store_t *store = map_store (map_find (storage, bytes_str ("first")), 0);
+    lookup_t place = store_find (store, hash_key (&storage->secret, key), key);
+    uint64_t deadline = entry_deadline (place.entry) + (uint64_t) shift;
+    ck_assert (store_set_deadline (store, &place, entry_version (place.entry), deadline));
+    return deadline;
+}
+
+//  The range of a removed key has fewer TTLs on the primary, which must not affect the ranges after it.
+TEST_LOOP (only_the_range_of_a_wrong_deadline_is_replaced, 0, 8)
+{
+    static const struct {
+        int64_t shift;
+        uint8_t level;
+        bool repaired;
+    } cases[] = { { 60000, VIEW_LEVEL, true },
+                  { -60000, VIEW_LEVEL, true },
+                  { 10000, VIEW_LEVEL, false },
+                  { 60000, 4, false } };
+    s_open (_i % 2 ? 2000 : 0, 2000);
+    s_copies.view->level = cases[_i / 2].level;
+    for (unsigned number = 0; number < 2000; number += 2)
+        s_write (OP_EXPIRE, number, NULL);
+    s_pass (2000);
+    s_restart (1);
+    s_shift_deadline (s_copies.storage[1], cases[_i / 2].shift);
+    s_write (OP_DEL, 100, NULL);
+    for (unsigned number = 200; number < 220; number++)
+        s_write (OP_EXPIRE, number, NULL);
+    ck_assert_uint_lt (s_learn (1), 200);
+    ck_assert_uint_eq (storage_stats (s_copies.storage[1])->ranges_replaced, 1 + cases[_i / 2].repaired);
+    uint64_t right = s_shift_deadline (s_copies.storage[0], 0),
+             own = s_shift_deadline (s_copies.storage[1], 0);
+    ck_assert ((own >= right && own < right + 1000) == cases[_i / 2].repaired);
+    copies_close (&s_copies);
+}
+
+TEST (ttl_counts_must_fit_into_their_chunk)
+{
+    const range_sums_t ranges = { .since = 1 };
+    uint32_t words[9] = { 3 | RANGE_SUMS_TTLS, 0, 1, 0, 0, 1 };
+    for (size_t size = 0; size <= sizeof words; size++)
+        ck_assert (range_sums_are_sound (&ranges, bytes_of (words, size)) == (size == sizeof words));
+    words[6] = 1u << 29; // The size in bytes would overflow
+    ck_assert (!range_sums_are_sound (&ranges, bytes_of (words, sizeof words)));
 }
 
 TEST (with_members_of_the_first_release_all_is_sent)

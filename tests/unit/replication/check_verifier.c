@@ -343,3 +343,25 @@ TEST_LOOP (running_out_of_memory_is_no_difference, 1, 20)
     copies_run (&s_copies, 3000);
     ck_assert (s_stats ()->verify_passes == 1 && s_stats ()->verify_differences == 0);
 }
+
+TEST (a_new_epoch_is_followed_by_a_pass_within_a_minute)
+{
+    s_open (2);
+    s_verify ();
+    s_damage (1, "key1", S_LATE);
+    copies_part (&s_copies)->epoch++;
+    copies_publish (&s_copies, -1);
+    copies_run (&s_copies, VERIFIER_RECHECK_MS + 5000);
+    ck_assert (s_has_alarm (0));
+}
+
+TEST (a_backup_counts_the_silence_of_its_primary_as_a_delay)
+{
+    s_open (2);
+    const verify_state_t *backup = &s_copies.storage[1]->cluster.verifier->states[0];
+    copies_run (&s_copies, 10000);
+    ck_assert_uint_lt (backup->delay, 3000);
+    s_copies.cut[0][1] = s_copies.cut[0][2] = true;
+    copies_run (&s_copies, 40000);
+    ck_assert_uint_gt (backup->delay, 37000);
+}
