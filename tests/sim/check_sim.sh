@@ -48,6 +48,9 @@ for copies in 2 3; do
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --rollbacks --locks || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --wraps --mishaps || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --wraps --rollbacks --locks || exit 1
+    "$sim" --first 1 --count $((few * 2)) --copies $copies --jobs "$jobs" --clocks || exit 1
+    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --clocks --commits --locks --ap || exit 1
+    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --clocks --lasting || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --mishaps --backup || exit 1
     "$sim" --first 1 --count $((count / 20 + 20)) --copies $copies --jobs "$jobs" --zones --locks || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --zones --disks || exit 1
@@ -66,6 +69,9 @@ done
 #  A member without a disk claims a partition, which must not be reported as wiped
 "$sim" --first 20033 --count 1 --copies 3 --outage || exit 1
 "$sim" --first 20033 --count 1 --copies 3 --outage --trace 2>&1 | grep 'partition wiped' && exit 1
+#  A paused member reads old clock readings; a stuck primary sends a TTL late, and then loses its role
+"$sim" --first 43 --count 2 --copies 2 --clocks --lasting || exit 1
+"$sim" --first 46 --count 1 --copies 3 --clocks --lasting || exit 1
 #  A late repetition of the first request of a backup
 "$sim" --first 10727 --count 1 --copies 2 --mishaps --backup || exit 1
 "$sim" --first 1 --count $((count / 20 + 20)) --jobs "$jobs" --mishaps --exec --commits || exit 1

@@ -19,6 +19,7 @@ for rule in $($sim --list); do
         read_lease_level) side=--levels ;;
         run_* | read_lease* | read_confirm | renewal_* | standby_lease) side=--pipelines ;;
         agreed_*) side=--settings ;;
+        clock_*) side=--clocks ;;
         joined_*) side=--joined ;;
         outcome* | min_sync_*) side=--transact ;;
         vote_synced | ack_synced | start_* | learner_synced | cut_co* | doubts | ahead_*) side=--disks ;;

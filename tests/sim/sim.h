@@ -740,6 +740,7 @@ struct sim {
 #define SIDE_MISHAPS 1024u // And their disks are lost, damaged and copied
 #define SIDE_ROLLBACKS 268435456u // Or they are shortened or restored from snapshots
 #define SIDE_WRAPS 8192u // Epochs have tiny ranges of log numbers
+#define SIDE_CLOCKS (1u << 25) // One machine has a wrong wall clock
 #define SIDE_BACKUP 2048u // Backups are made, and the last one is restored into another cluster with disks
 #define SIDE_TRANSACT 262144u // Clients send each TRANSACT to several members
 #define SIDE_JOINED 4194304u // Gateways join waiting transactions into one commit

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/fault_rules.h"
+#include "sim_clocks.h"
 #include "sim_parked.h"
 #include "sim_verify.h"
 #include "wire/status.h"
@@ -175,7 +176,8 @@ timestamps_t
 actor_moment (const actor_t *self)
 {
     return (timestamps_t) { .now = process_local (self->process),
-                            .wall = S_WALL + self->process->sim->wall + self->process->sim->now / 1000 };
+                            .wall = S_WALL + self->process->sim->wall + self->process->sim->now / 1000
+                                    + (uint64_t) clocks_error (self->process) };
 }
 
 static void

@@ -7,7 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "replication/replica.h"
 #include "sim_rollback.h"
+#include "storage/map.h"
 #include "wire/slot.h"
 #include "wire/status.h"
 
@@ -16,6 +18,7 @@
 #define S_EPOCH UINT64_C (1700000000000)
 #define S_HOUR INT64_C (3600000)
 #define S_SLACK_MS 2000
+#define S_DELAY_MS 3500 // The longest delay of a message in a random schedule
 #define S_SCHEDULES 12
 #define S_STEPS 8
 
@@ -25,13 +28,27 @@ typedef struct {
     unsigned reloads;
     uint64_t last_write;
     bool loads_slowly;
+    int64_t disk_error; // Shifts the deadlines that it loads, without anyone noticing
 } machine_t;
 
 static struct {
     bool active;
     machine_t machines[SIM_SLOTS_MAX];
     uint64_t deadline; // The true time at which the keys expire
+    //  Random schedules
+    uint32_t wrong_slot;
+    int64_t delay; // A delayed clock reading can set a starting member's time back by this much
+    bool was_wrong;
+    bool excused; // The wrong clock has been the only voter's, so the rest of the schedule ignores clocks
+    unsigned written;
+    uint64_t written_at[S_KEYS];
 } s_clocks;
+
+void
+clocks_reset (void)
+{
+    memset (&s_clocks, 0, sizeof s_clocks);
+}
 
 static uint64_t
 s_true_time (const sim_t *sim)
@@ -39,10 +56,10 @@ s_true_time (const sim_t *sim)
     return S_EPOCH + sim->now / 1000;
 }
 
-static int64_t
-s_cluster_error (const process_t *process)
+int64_t
+clocks_error (const process_t *process)
 {
-    return s_clocks.machines[process->slot].error - cluster_skew (process->cluster);
+    return s_clocks.excused ? 0 : s_clocks.machines[process->slot].error - cluster_skew (process->cluster);
 }
 
 cluster_load_time_t
@@ -58,8 +75,21 @@ clocks_start (const process_t *process, bool returns)
 uint64_t
 clocks_disk_time (const process_t *process, uint64_t present, uint64_t last_write)
 {
-    uint64_t assumed = present + (uint64_t) s_clocks.machines[process->slot].load_error;
+    const machine_t *machine = &s_clocks.machines[process->slot];
+    uint64_t assumed = present + (uint64_t) (machine->load_error + machine->disk_error);
+    if (s_clocks.excused)
+        return present;
     return assumed > last_write ? assumed : last_write;
+}
+
+//  True if the machine with the wrong clock is the only voter in this view, or is about to be.
+static bool
+s_votes_alone (sim_t *sim, const view_t *view)
+{
+    if (!view || (view->voters_count != 1 && view->voters_new_count != 1))
+        return false;
+    node_id_t voter = view->voters_count == 1 ? view->voters[0] : view->voters_new[0];
+    return process_of (sim, voter)->slot == s_clocks.wrong_slot;
 }
 
 bool
@@ -71,7 +101,11 @@ clocks_turn (process_t *process)
     machine_t *machine = &s_clocks.machines[process->slot];
     cluster_clock (process->cluster, process_local (process), s_true_time (sim) + (uint64_t) machine->error);
     cluster_time_state_t state = cluster_time_state (process->cluster);
-    int64_t error = s_cluster_error (process);
+    int64_t error = machine->error - cluster_skew (process->cluster);
+    //  The promise needs three voters. A view that a process has only read from its disk is no excuse.
+    if (s_clocks.was_wrong
+        && (s_votes_alone (sim, check_newest (sim)) || s_votes_alone (sim, cluster_view (process->cluster))))
+        s_clocks.excused = true;
     if (state == CLUSTER_TIME_RELOAD) {
         machine->load_error = error;
         machine->reloads++;
@@ -79,7 +113,7 @@ clocks_turn (process_t *process)
     } else if (state == CLUSTER_TIME_KNOWN) {
         machine->reloads = 0;
         machine->last_write = s_true_time (sim);
-        if (llabs (error) > S_SLACK_MS)
+        if (!s_clocks.excused && (error > S_SLACK_MS || error < -S_SLACK_MS - s_clocks.delay))
             sim_fail (sim, "n%" PRIu32 " uses a time that is off by %" PRId64 " ms", process->slot, error);
     }
     return state != CLUSTER_TIME_RELOAD;
@@ -161,13 +195,94 @@ s_check_after (sim_t *sim, uint64_t seconds)
 }
 
 //  ------------------------------------------------------------------------------------------------
+//  Random schedules
+
+static int64_t
+s_random_error (sim_t *sim)
+{
+    static const int64_t errors[] = { 2 * S_HOUR, -2 * S_HOUR, 5000, -5000, 0 };
+    return errors[chance_below (&sim->chance, sizeof errors / sizeof errors[0])];
+}
+
+static void
+s_send_key (sim_t *sim, const view_t *view, unsigned number)
+{
+    char text[24];
+    uint32_t partition = s_key (sim, number, text);
+    const options_t options = { .given = OPT_px, .time = S_HOUR };
+    const bytes_t key = bytes_str (text);
+    const value_t value = value_bytes (key);
+    buf_t body = BUF_INIT;
+    wire_begin (&body);
+    wire_request (&body, 1, OP_PUT, bytes_str ("expiring"), &key, &value, &options);
+    if (view->parts[partition].primary)
+        network_send_quietly (sim, view, partition, buf_bytes (&body));
+    buf_clear (&body);
+}
+
+//  A replica may have applied a write at any time since it was sent, and boot clocks drift by up to 1%.
+static void
+s_check_deadline (const process_t *process, unsigned number)
+{
+    sim_t *sim = process->sim;
+    char text[24];
+    uint32_t partition = s_key (sim, number, text);
+    storage_t *storage = process->actors[partition % process->actors_count].storage;
+    const map_t *map = map_find (storage, bytes_str ("expiring"));
+    const store_t *store = map ? map_store (map, partition / process->actors_count) : NULL;
+    const bytes_t key = bytes_str (text);
+    const entry_t *entry = store ? store_find (store, hash_key (&storage->secret, key), key).entry : NULL;
+    if (!entry || !replica_is_in_sync (replica_find (storage, partition)))
+        return;
+    int64_t left = (int64_t) (entry_deadline (entry) - process_local (process));
+    int64_t age = (int64_t) (s_true_time (sim) - s_clocks.written_at[number]);
+    if (left < S_HOUR - age - age / 100 - S_SLACK_MS || left > S_HOUR + S_SLACK_MS + S_DELAY_MS)
+        sim_fail (sim, "n%" PRIu32 ": %s has a TTL of %" PRId64 " ms after %" PRId64 " ms", process->slot,
+                  text, left, age);
+}
+
+//  The clock goes wrong once the cluster has three voters, and stays wrong after the other faults end.
+static void
+s_on_step (sim_t *sim, event_t *event)
+{
+    const view_t *view = check_newest (sim);
+    machine_t *machine = &s_clocks.machines[s_clocks.wrong_slot];
+    if (sim->faults_on && view && view->voters_count >= S_MEMBERS
+        && chance_of (&sim->chance, machine->error ? 0.05 : 0.5)) {
+        machine->error = s_random_error (sim);
+        s_clocks.was_wrong = true;
+        TRACE (sim, "the clock of n%" PRIu32 " is %" PRId64 " ms ahead", s_clocks.wrong_slot, machine->error);
+    }
+    if (sim->faults_on && view && s_clocks.written < S_KEYS) {
+        s_clocks.written_at[s_clocks.written] = s_true_time (sim);
+        s_send_key (sim, view, s_clocks.written++);
+    }
+    for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {
+        const process_t *process = process_at (sim, slot);
+        for (unsigned number = 0; process && process->actors_count && number < s_clocks.written; number++)
+            s_check_deadline (process, number);
+    }
+    sim_at (sim, sim->now + SIM_SECOND / 4, event);
+}
+
+void
+clocks_side_start (sim_t *sim)
+{
+    s_clocks.active = true;
+    s_clocks.delay = S_DELAY_MS;
+    s_clocks.wrong_slot = chance_below (&sim->chance, sim->plan.slots);
+    sim->plan.voters_max = S_MEMBERS;
+    sim->plan.memory_limit = 0;
+    sim_at (sim, SIM_SECOND / 4, event_new (s_on_step, bytes_of (NULL, 0)));
+}
+
+//  ------------------------------------------------------------------------------------------------
 //  Scenarios
 
 //  One machine's clock keeps changing, and any members restart, up to five seconds apart.
 static void
 s_random_restarts (sim_t *sim)
 {
-    static const int64_t errors[] = { 2 * S_HOUR, -2 * S_HOUR, 5000, -5000, 0 };
     machine_t *machine = &s_clocks.machines[chance_below (&sim->chance, S_MEMBERS)];
     for (unsigned step = 0; step < S_STEPS && !sim->failed; step++) {
         uint32_t victims = chance_below (&sim->chance, 1 << S_MEMBERS);
@@ -176,7 +291,7 @@ s_random_restarts (sim_t *sim)
             if (victims >> slot & 1)
                 process_kill (sim->at[slot],
                               downtime * SIM_SECOND + chance_between (&sim->chance, 1000, 5 * SIM_SECOND));
-        machine->error = errors[chance_below (&sim->chance, sizeof errors / sizeof errors[0])];
+        machine->error = s_random_error (sim);
         s_check_after (sim, downtime + 7);
     }
 }
@@ -235,15 +350,29 @@ s_lost_voter (sim_t *sim)
     s_check_after (sim, 35);
 }
 
+//  A member loads wrong deadlines, and has missed so many writes that it needs a resync.
+static void
+s_wrong_deadlines (sim_t *sim)
+{
+    process_kill (sim->at[1], 10 * SIM_SECOND);
+    s_clocks.machines[1].disk_error = S_HOUR / 2;
+    quiet_run (sim, sim->now + 5 * SIM_SECOND);
+    for (unsigned number = S_KEYS; number < 10 * S_KEYS; number++) {
+        s_send_key (sim, check_newest (sim), number);
+        quiet_run (sim, sim->now + 5000);
+    }
+    s_check_after (sim, 10);
+}
+
 static const struct {
     const char *rule;
     void (*run) (sim_t *sim);
     unsigned schedules;
-} s_scenarios[] = { { "clock_reload", s_random_restarts, S_SCHEDULES },
-                    { "clock_tie", s_late_voter, 1 },
-                    { "clock_tie_ends", s_missing_voter, 1 },
-                    { "reload_awaited", s_slow_reload, 1 },
-                    { "clock_holdover", s_lost_voter, 1 } };
+} s_scenarios[] = {
+    { "clock_reload", s_random_restarts, S_SCHEDULES }, { "clock_tie", s_late_voter, 1 },
+    { "clock_tie_ends", s_missing_voter, 1 },           { "reload_awaited", s_slow_reload, 1 },
+    { "range_deadlines", s_wrong_deadlines, 1 },        { "clock_holdover", s_lost_voter, 1 }
+};
 #define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])
 
 static void
@@ -256,6 +385,7 @@ s_play (void (*run) (sim_t *sim), unsigned seed, char *why, size_t size)
     sim.chance.state += seed;
     sim.plan.disks = true;
     sim.plan.return_wait = 60000;
+    sim.plan.log_records = run == s_wrong_deadlines ? 16 : 0;
     quiet_start (&sim);
     if (quiet_settle (&sim, why, size)) {
         why[0] = 0;
@@ -265,7 +395,7 @@ s_play (void (*run) (sim_t *sim), unsigned seed, char *why, size_t size)
     if (sim.failed)
         snprintf (why, size, "schedule %u: %.250s", seed, sim.why);
     quiet_tear_down (&sim);
-    memset (&s_clocks, 0, sizeof s_clocks);
+    clocks_reset ();
 }
 
 bool

@@ -1,5 +1,5 @@
-//  sim_clocks: members whose wall clocks are wrong (replication 10). Outside these scenarios all clocks are
-//  right, and the other functions do nothing.
+//  sim_clocks: members whose wall clocks are wrong (replication 10). Outside these scenarios and --clocks,
+//  all clocks are right, and the other functions do nothing.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SIM_CLOCKS_H_INCLUDED
 #define SIM_CLOCKS_H_INCLUDED
@@ -15,6 +15,17 @@ uint64_t
 //  Gives the beacon its machine's clock. Returns false if the process has ended in order to reload its disk.
 bool
     clocks_turn (process_t *process);
+//  How many milliseconds the cluster's time at this process is ahead of the true time.
+int64_t
+    clocks_error (const process_t *process);
+
+//  Gives one machine of a random schedule a wrong clock, and writes and checks keys with a TTL. Call it
+//  before any process starts.
+void
+    clocks_side_start (sim_t *sim);
+//  Makes all clocks right for the next simulation.
+void
+    clocks_reset (void);
 
 //  As scenario_run and scenarios_run.
 bool

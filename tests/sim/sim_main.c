@@ -22,6 +22,7 @@
 //    sim --mishaps              and disks are lost, damaged and copied
 //    sim --rollbacks            or they are shortened or restored from snapshots
 //    sim --wraps                disks, with logs that keep running out of numbers
+//    sim --clocks               disks, and one machine whose wall clock is wrong
 //    sim --backup               and backups are made; the last one is restored into another cluster
 //    sim --partial              instead of the usual faults: one member is sick in some way, and then dies
 //    sim --slow                 the same with slow disks and CPUs, for which members are quarantined
@@ -102,6 +103,7 @@ static const struct {
     { "mishaps", SIDE_MISHAPS },
     { "rollbacks", SIDE_DISKS | SIDE_ROLLBACKS },
     { "wraps", SIDE_DISKS | SIDE_WRAPS },
+    { "clocks", SIDE_DISKS | SIDE_CLOCKS },
     { "backup", SIDE_BACKUP },
     { "partial", SIDE_PARTIAL },
     { "full", SIDE_FULL },

@@ -101,7 +101,8 @@ s_after (process_t *self)
         return;
     uint64_t next = cluster_tick (self->cluster, local);
     const view_t *view = cluster_view (self->cluster);
-    if (view && (!self->view || view->version != self->view->version)) {
+    bool has_time = cluster_time_state (self->cluster) == CLUSTER_TIME_KNOWN;
+    if (view && has_time && (!self->view || view->version != self->view->version)) {
         self->view = check_view (sim, self, view);
         s_distribute (self, self->view);
         router_learn (self, self->view);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "sim_clocks.h"
 #include "sim_health.h"
 #include "sim_joined.h"
 #include "sim_pipeline.h"
@@ -207,6 +208,7 @@ s_tear_down (sim_t *sim)
     for (uint32_t slot = 0; slot < SIM_SLOTS_MAX; slot++)
         disk_destroy (&sim->disks[slot]);
     kernel_clear (sim);
+    clocks_reset ();
     mishap_destroy (sim);
     ap_side_destroy (sim);
     lock_side_destroy (sim);
@@ -301,7 +303,9 @@ s_live (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_t
     sim->trace = trace;
     sim->backup = *backup;
     sim->wall = *backup ? S_BACKUP_AGE : 0;
-    s_plan (sim, copies, sides & ~SIDE_WRAPS);
+    s_plan (sim, copies, sides & ~(SIDE_WRAPS | SIDE_CLOCKS));
+    if (sides & SIDE_CLOCKS)
+        clocks_side_start (sim);
     if (sides & SIDE_WRAPS)
         wraps_plan (&sim->plan, &sim->chance);
     if (sides & SIDE_FAULTLESS)

@@ -35,8 +35,12 @@ clock_note (cluster_t *self, peer_t *peer, const hb_ack_msg_t *ack)
     //  Release 0.1 sends no clock. It counts as agreeing, or a member could not start beside such voters.
     bool has_clock = ack->has_wall_clock && ack->wall_clock && ack->wall_clock < INT64_MAX / 2;
     int64_t offset = has_clock ? (int64_t) (ack->wall_clock - self->now) : self->clock.own;
-    //  Replies that have queued up while this process was paused would all set the time back.
+    //  Replies that have queued up while this process was paused would all set the time back. One that renews
+    //  no lease does not say which heartbeat it answers, so only a member that still needs the time uses it.
     bool is_late = ack->sent_at && self->now - ack->sent_at > S_AGREE_MS;
+    bool needs_prompt = self->clock.state == CLUSTER_TIME_KNOWN || self->now < self->clock.backlog_until;
+    if (needs_prompt && (is_late || !ack->sent_at))
+        return;
     if (self->clock.has_own
         && !(s_has_reading (self, peer, is_late ? UINT64_MAX : S_FRESH_MS) && offset < peer->wall_offset)) {
         peer->wall_offset = offset;
@@ -74,12 +78,25 @@ s_bound_median (const cluster_t *self, int64_t *low, int64_t *high)
     return true;
 }
 
+//  The view on a member's disk may date from when the cluster had one voter, whose clock the present voters
+//  would outvote. A view that lists this start is current.
+static bool
+s_may_lack_voters (const cluster_t *self)
+{
+    const view_t *view = self->known->view;
+    const member_t *member = view_member (view, self->id);
+    return self->returns && view->voters_count == 1 && member
+           && member_starts (member) < member_starts (&self->config.self);
+}
+
 //  Chooses the time of a member that has none yet. Returns false while it waits for more voters.
 static bool
 s_choose_first (cluster_t *self, int64_t low, int64_t high)
 {
     cluster_clock_t *clock = &self->clock;
     const cluster_load_time_t *load = &self->config.load_time;
+    if (s_may_lack_voters (self) && !LEFT_OUT (clock_voters))
+        return false;
     if (!clock->quorum_at)
         clock->quorum_at = self->now;
     if (load->reloads) // It has made this choice before it reloaded

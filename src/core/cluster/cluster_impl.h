@@ -94,6 +94,7 @@ typedef struct {
     bool has_own, has_agreed;
     uint64_t quorum_at;  // When a majority of the voters had first sent their clocks
     uint64_t differs_at; // When the cluster's time first contradicted the time of the load
+    uint64_t backlog_until; // Until then, replies may have queued up while this process was paused
     cluster_time_state_t state;
     uint64_t announce_at; // When the next RELOADING may be sent
 } cluster_clock_t;

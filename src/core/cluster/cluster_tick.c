@@ -28,6 +28,7 @@ s_forgive_pause (cluster_t *self)
     }
     self->reg.heard_at = s_shift_time (self->reg.heard_at, gap, self->now);
     self->unleased_at = self->now;
+    self->clock.backlog_until = self->now + cluster_heartbeat (self);
     self->ticked_at = self->now;
 }
 
