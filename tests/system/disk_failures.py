@@ -250,7 +250,8 @@ def an_absent_replica_has_the_last_write(site, writes):
         for name in site.names:
             for backup in files(site, name, "diverged-*"):
                 say(os.path.basename(backup))
-                check(not backup.endswith("-unconfirmed") or backup in site.said(name), "a backup was not logged")
+                notice = "diverged-*-unconfirmed" if backup.endswith("-unconfirmed") else "diverged-* "
+                wait("`zgrid check` names the backup", lambda: notice in health(site).stdout, 60)
                 tool("--server", spare.endpoints, "restore", backup, "--map", "default", "--merge")
         check(tool("--server", spare.endpoints, "get", key).strip() == "kept", "%s was not saved" % key)
     discard_diverged(site)

@@ -254,6 +254,9 @@ s_wording (finding_kind_t kind)
     if (kind == FINDING_DIVERGED)
         return (s_wording_t) { "this member had committed writes that the cluster has continued without",
                                "this member keeps no diverged replica any more", "detail" };
+    if (kind == FINDING_UNCONFIRMED)
+        return (s_wording_t) { "unconfirmed writes were saved; run `zgrid check`",
+                               "the backups of unconfirmed writes were removed", "detail" };
     if (kind == FINDING_CERTIFICATE_INVALID)
         return (s_wording_t) { "a TLS certificate is not valid", "all TLS certificates are valid again",
                                "detail" };

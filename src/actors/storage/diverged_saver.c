@@ -27,9 +27,8 @@
 struct diverged_saver {
     storage_t *storage;
     const char *data_directory, *release;
-    log_fn_t logger;
     uint64_t retry_at, scan_at;
-    bool alarmed;
+    bool alarmed, hinted;
     //  Replicas that are found together share one backup.
     archive_manifest_t manifest; // Its ID is 0 between backups
     bool unconfirmed;
@@ -43,7 +42,7 @@ struct diverged_saver {
 };
 
 diverged_saver_t *
-diverged_saver_new (storage_t *storage, const char *data_directory, const char *release, log_fn_t logger)
+diverged_saver_new (storage_t *storage, const char *data_directory, const char *release)
 {
     diverged_saver_t *self = mem_alloc_zero (1, sizeof *self);
     if (!self)
@@ -51,7 +50,6 @@ diverged_saver_new (storage_t *storage, const char *data_directory, const char *
     self->storage = storage;
     self->data_directory = data_directory;
     self->release = release;
-    self->logger = logger;
     return self;
 }
 
@@ -134,13 +132,17 @@ static void
 s_scan (diverged_saver_t *self, uint64_t now)
 {
     DIR *list = opendir (self->data_directory);
-    bool found = false;
+    bool found = false, unconfirmed = false;
     self->scan_at = now + S_SCAN_MS;
     if (!list)
         return;
-    for (const struct dirent *entry; !found && (entry = readdir (list));)
-        found = strncmp (entry->d_name, S_PREFIX, strlen (S_PREFIX)) == 0
-                && !strstr (entry->d_name, S_UNCONFIRMED);
+    for (const struct dirent *entry; (entry = readdir (list));) {
+        bool is_backup = strncmp (entry->d_name, S_PREFIX, strlen (S_PREFIX)) == 0;
+        if (is_backup && strstr (entry->d_name, S_UNCONFIRMED))
+            unconfirmed = true;
+        else if (is_backup)
+            found = true;
+    }
     closedir (list);
     if (found && !self->alarmed)
         s_raise_alarm (self,
@@ -148,10 +150,15 @@ s_scan (diverged_saver_t *self, uint64_t now)
                        "spare node with `zgrid restore`, copy what you need, and then move them away",
                        now);
     self->alarmed = found;
-    if (!found) {
-        alarms_stand (storage_alarms (self->storage), FINDING_DIVERGED, false);
+    alarms_t *alarms = storage_alarms (self->storage);
+    if (unconfirmed && !self->hinted)
+        alarms_raise (alarms, FINDING_UNCONFIRMED, 0, 0, bytes_str (""), now);
+    self->hinted = unconfirmed;
+    alarms_stand (alarms, FINDING_UNCONFIRMED, unconfirmed);
+    if (!found)
+        alarms_stand (alarms, FINDING_DIVERGED, false);
+    if (!found && !unconfirmed)
         self->scan_at = UINT64_MAX;
-    }
 }
 
 static void
@@ -246,24 +253,11 @@ s_save_piece (diverged_saver_t *self, uint32_t partition, timestamps_t moment)
 }
 
 static void
-s_log_unconfirmed (const diverged_saver_t *self)
-{
-    const char *hint =
-        "if a member's disk was restored or has lost data, recover them with `zgrid restore` on "
-        "a spare node; otherwise delete this backup";
-    self->logger.line (self->logger.arg, LOG_FN_WARNING,
-                       "saving unconfirmed writes that the cluster has continued without",
-                       (const char *const[]) { "path", self->path, "hint", hint, NULL });
-}
-
-static void
 s_on_written (diverged_saver_t *self, uint64_t now)
 {
     if (self->error)
         s_fail (self, self->error, now);
     else if (self->part.whole) {
-        if (self->unconfirmed && archive_rows (&self->manifest) == 0)
-            s_log_unconfirmed (self);
         self->manifest.rows.size += sizeof self->part.row;
         self->piece = 0;
         diverged_release (self->storage, self->part.row.partition);

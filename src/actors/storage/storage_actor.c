@@ -125,8 +125,7 @@ s_join (storage_actor_t *self, const storage_actor_args_t *given, buf_t *why)
     if (!self->stream || (given->journal_inproc && !self->journal))
         return false;
     if (self->journal && given->journal) {
-        self->saver = diverged_saver_new (self->storage, given->journal->path, given->info->version,
-                                          given->journal->logger);
+        self->saver = diverged_saver_new (self->storage, given->journal->path, given->info->version);
         if (!self->saver)
             return false;
     }
