@@ -72,6 +72,8 @@ done
 #  A paused member reads old clock readings; a stuck primary sends a TTL late, and then loses its role
 "$sim" --first 43 --count 2 --copies 2 --clocks --lasting || exit 1
 "$sim" --first 46 --count 1 --copies 3 --clocks --lasting || exit 1
+#  A former replica takes over with its uncommitted entries, and watchers keep their cursors
+"$sim" --first 316 --count 1 --copies 2 --watches --disks || exit 1
 #  A late repetition of the first request of a backup
 "$sim" --first 10727 --count 1 --copies 2 --mishaps --backup || exit 1
 "$sim" --first 1 --count $((count / 20 + 20)) --jobs "$jobs" --mishaps --exec --commits || exit 1

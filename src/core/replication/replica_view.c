@@ -135,8 +135,12 @@ static void
 s_go_on (storage_t *self, partition_t *part, const part_t *row)
 {
     uint64_t next = replica_range_start (self, row->epoch);
-    bool watched = self->cluster.watch && s_is_from_disk (part) && replica_is (part, REPLICA_VERIFIED);
-    for (uint64_t seq = part->commit + 1; watched && seq <= part->sequence; seq++)
+    //  The jump commits the rest of the log. After a claim, that log ends with the entry from s_end_log.
+    bool claimed = replica_is (part, REPLICA_HEAD_START) && row->forks[0].alone
+                   && row->forks[0].last + 1 == part->sequence;
+    bool watched = self->cluster.watch && (s_is_from_disk (part) || claimed)
+                   && replica_is (part, REPLICA_VERIFIED);
+    for (uint64_t seq = part->commit + 1; watched && seq <= part->sequence - claimed; seq++)
         if (seq > part->log.base)
             self->cluster.watch (self->cluster.watch_arg, part->id, part->epoch, seq,
                                  oplog_entry (&part->log, seq));
@@ -160,7 +164,8 @@ typedef enum {
     S_CONTINUES, // With the next number
     S_RESUMES,   // Likewise: it was not in the set, but nothing was committed without it
     S_JUMPS,     // Numbers behind its end may have been given
-    S_RECOVERS   // Likewise, and it was not in the set (durability 20)
+    S_RECOVERS,  // Likewise, and it was not in the set (durability 20)
+    S_CLAIMS     // Likewise, but it has more than the primary that it replaces (former_replicas.h)
 } s_start_t;
 
 //  The only copy that is read back may be one that was recovered just before its process ended: its disk does
@@ -169,11 +174,11 @@ static s_start_t
 s_start_of (const storage_t *self, const partition_t *part, const part_t *row)
 {
     bool only = row->reps_count == 1 && row->primary == self->cluster.self;
+    if (only && former_replicas_has_claimed (self, part, row))
+        return S_CLAIMS;
     if (only && part->recovery.offered && part->recovery.offered == part->epoch
         && (replica_state_is_leftover (part->state) || s_has_data (part)))
         return part->standby ? S_RESUMES : S_RECOVERS;
-    if (only && former_replicas_has_claimed (self, part, row))
-        return S_RECOVERS;
     bool jumps = s_is_from_disk (part) && (!self->config.returns || (only && !LEFT_OUT (only_jumps)));
     return jumps || !replica_is (part, REPLICA_VERIFIED) ? S_JUMPS : S_CONTINUES;
 }
@@ -183,13 +188,13 @@ static bool
 s_become_primary (storage_t *self, partition_t *part, const part_t *row, s_start_t start, uint64_t now)
 {
     if (part->role != ROLE_PRIMARY) {
-        bool has_data = s_has_data (part) || start == S_RECOVERS || start == S_RESUMES;
+        bool has_data = s_has_data (part) || start >= S_RECOVERS || start == S_RESUMES;
         if (!has_data)
             s_begin_empty (self, part, row);
         if (!s_set_role (self, part, ROLE_PRIMARY, now))
             return false;
         if (has_data) {
-            if (start == S_RECOVERS && !LEFT_OUT (log_ended))
+            if (start >= S_RECOVERS && !LEFT_OUT (log_ended))
                 s_end_log (self, part);
             if (start >= S_JUMPS && (replica_is (part, REPLICA_VERIFIED) || !LEFT_OUT (numbers_jump)))
                 s_go_on (self, part, row);
@@ -337,7 +342,10 @@ s_wake_polls (storage_t *self, const partition_t *part, const part_t *row)
 static void
 s_end_unreliable_history (storage_t *self, partition_t *part, s_start_t start, uint64_t now)
 {
-    bool unreliable = start == S_RECOVERS || part->recovery.has_holes;
+    //  A claim after an ordinary crash only adds entries that no watcher has seen.
+    const part_fork_t *fork = &self->cluster.view->parts[part->id].forks[0];
+    bool extends = start == S_CLAIMS && self->config.durable == DURABLE_ALWAYS && !fork->lost;
+    bool unreliable = (start >= S_RECOVERS && !extends) || part->recovery.has_holes;
     if (unreliable && self->histories.partitions[part - self->partitions].count
         && !replica_log_watch (self, part, bytes_str (""), false, now))
         replica_drop_history (self, part);
