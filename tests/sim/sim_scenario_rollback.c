@@ -416,6 +416,26 @@ s_intact_member_loads_slowly (sim_t *sim)
     s_expect (sim, 'b', false);
 }
 
+//  The routers still report the member as unreachable when it returns, so it starts out in quarantine.
+static void
+s_quarantined_after_loading (sim_t *sim)
+{
+    uint32_t slow = s_lose_last_write (sim, 0);
+    const request_msg_t report = { .epoch = LINK_REQUESTS, .node = sim->at[slow]->id };
+    s_load_slowly (sim, slow, 8000);
+    for (unsigned step = 0; step < 60; step++) {
+        for (uint32_t slot = 0; slot < S_MEMBERS; slot++)
+            if (slot != slow)
+                process_ask (sim->at[slot], PEER_LINK_DOWN, &report);
+        if (step == 15)
+            process_start (sim, slow);
+        s_run_for (sim, sim->plan.timing.detection / 10);
+    }
+    if (!view_member (check_newest (sim), report.node)->quarantined)
+        sim_fail (sim, "the member was not quarantined");
+    s_expect (sim, 'b', false);
+}
+
 //  In the next three scenarios, s_put fails unless the partition serves without the member that loads.
 static void
 s_load_never_ends (sim_t *sim)
@@ -498,6 +518,7 @@ static const struct {
                     { "superseded_tail", s_superseded_tail },
                     { "fork_history", s_two_forks },
                     { "load_awaited", s_intact_member_loads_slowly },
+                    { "quarantined_load", s_quarantined_after_loading },
                     { "endless_load", s_load_never_ends },
                     { "aborted_load", s_member_dies_while_loading },
                     { "single_load", s_only_the_primary_restarts } };

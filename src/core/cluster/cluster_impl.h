@@ -138,6 +138,7 @@ typedef struct {
     uint64_t suspect_version;       // The view with that status, or a later one
     uint64_t reported_renewal;      // The latest renewal by the voters that have accepted the proposal
     uint64_t last_renewal;          // That time at `suspect_at`. No lease of the member began later
+    uint64_t awaited_until; // No fork is recorded before this time, because the member is starting
     uint64_t repeated_start; // The last start number that it listed in the same block as the one before
     uint64_t listed_at;             // When it listed a new start of the member, or 0
     uint64_t deaf_hold, held_until; // How long a flapping member stays SUSPECT, and until when

@@ -142,7 +142,9 @@ coordinator_accept (cluster_t *self, const coordinator_request_t *ask)
     if (!consensus_coordinates (self))
         return;
     if (ask->what == PEER_LINK_DOWN) {
-        quarantine_on_report (self, ask);
+        //  A member cannot answer while it loads, and must not be quarantined for that when it returns.
+        if (!recovery_was_loading (self, ask->node))
+            quarantine_on_report (self, ask);
         return;
     }
     if (ask->what == PEER_OFFER)

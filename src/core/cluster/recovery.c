@@ -12,7 +12,7 @@
 //  An outdated copy of a data directory has forgotten votes. Running members reject it within this many
 //  detection times. After that it votes, because the others may have no quorum without it.
 #define S_ABSTAINS 10
-#define S_LOADING_SILENCE 3 // Detection times in which a member that has finished loading must be listed
+#define S_LOADING_SILENCE 3 // Detection times after which a silent member no longer counts as loading
 #define S_PATIENCE_MS (CLUSTER_ADMIN_MS - 1000) // Leaves time to tell the operator who has not answered
 
 //  ------------------------------------------------------------------------------------------------
@@ -510,12 +510,32 @@ recovery_on_loading (cluster_t *self, node_id_t from, const peer_message_t *mess
     return true;
 }
 
-static bool
-s_is_loading (const cluster_t *self, const peer_t *peer)
+bool
+recovery_was_loading (const cluster_t *self, node_id_t id)
 {
-    return peer->liveness.loading_at > peer->liveness.lives_at && !LEFT_OUT (load_awaited)
-           && self->now - peer->liveness.loading_at <= S_LOADING_SILENCE * self->config.timing.detection
-           && self->now - peer->liveness.loading_since < self->config.return_wait;
+    const peer_t *peer = peer_find (self, id);
+    return peer && peer->liveness.loading_at
+           && self->now - peer->liveness.loading_at <= self->config.timing.detection;
+}
+
+//  After loading, a member cannot offer its replicas until it acts on a view in which it is not SUSPECT. The
+//  wait covers that time as long as the member is heard, and two more heartbeats for the primaries to ask it.
+static bool
+s_awaits_load (const cluster_t *self, const member_t *member, peer_t *peer)
+{
+    uint64_t heard_at = peer->liveness.loading_at;
+    if (!heard_at || self->now - peer->liveness.loading_since >= self->config.return_wait
+        || LEFT_OUT (load_awaited))
+        return false;
+    bool is_ready = peer->liveness.lives_at >= heard_at && member->status != MEMBER_SUSPECT;
+    if (peer->liveness.met_at > heard_at)
+        heard_at = peer->liveness.met_at;
+    if (peer->liveness.heard && peer->liveness.heard_at > heard_at)
+        heard_at = peer->liveness.heard_at;
+    uint64_t silence = peer->liveness.lives_at >= peer->liveness.loading_at ? 1 : S_LOADING_SILENCE;
+    if (!is_ready && self->now - heard_at <= silence * self->config.timing.detection)
+        peer->coord.awaited_until = self->now + 2 * cluster_heartbeat (self);
+    return self->now < peer->coord.awaited_until;
 }
 
 //  True if a member outside the in-sync set is about to return, or has returned so recently that the
@@ -526,10 +546,10 @@ s_expects_member (const draft_t *draft, const part_t *part)
     const cluster_t *self = draft->cluster;
     for (uint32_t index = 0; index < draft->view->members_count && !LEFT_OUT (former_awaited); index++) {
         const member_t *member = &draft->view->members[index];
-        const peer_t *peer = peer_find (self, member->id);
+        peer_t *peer = peer_find (self, member->id);
         if (!peer || member->id == self->id || member->witness || part_has (part, member->id))
             continue;
-        if (recovery_may_be_starting (self, member, peer) || s_is_loading (self, peer)
+        if (recovery_may_be_starting (self, member, peer) || s_awaits_load (self, member, peer)
             || s_is_reloading (self, peer)
             || (peer->coord.listed_at && self->now - peer->coord.listed_at < cluster_heartbeat (self)))
             return true;

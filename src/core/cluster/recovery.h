@@ -82,6 +82,9 @@ void
 //  True while a restarted coordinator gives a member that it has not heard yet time to appear.
 bool
     recovery_may_be_starting (const cluster_t *self, const member_t *member, const peer_t *peer);
+//  True if the member has said within the last detection time that it is loading.
+bool
+recovery_was_loading (const cluster_t *self, node_id_t id);
 cluster_handler_fn recovery_on_loading; // PEER_LOADING
 cluster_handler_fn recovery_on_reloading; // PEER_RELOADING
 //  Continues a lost partition from an unverified replica, or else empty. Returns false if no member can.

@@ -48,11 +48,12 @@ former_replicas_ask (storage_t *self, partition_t *part, const log_end_msg_t *ow
         return true;
     if (due)
         search->resend_at = now + self->config.resend;
-    for (uint32_t at = 0; at < view->members_count && now < search->since + patience; at++) {
+    //  The questions continue after the timeout, because the coordinator may still be waiting for a member.
+    for (uint32_t at = 0; at < view->members_count; at++) {
         if (search->answered[at / 8] >> at % 8 & 1
             || !s_may_have_replica (&view->members[at], &view->parts[part->id]))
             continue;
-        complete = false;
+        complete = now >= search->since + patience;
         if (due)
             s_send (self, part, &view->members[at], PEER_MESSAGE (COMPARE, .end = *own));
     }
@@ -86,6 +87,10 @@ former_replicas_on_answer (storage_t *self, partition_t *part, node_id_t from, c
     size_t at = (size_t) (member - view->members);
     search->answered[at / 8] |= (uint8_t) (1u << at % 8);
     if (s_is_better (end, &search->best_end)) {
+        uint64_t patience = S_PATIENCE * self->config.silence;
+        if (self->cluster.now
+            > search->since + patience) // A late answer still gets the full time for its claim
+            search->since = self->cluster.now - patience;
         search->best = from;
         search->best_end = *end;
     }
