@@ -3,21 +3,30 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "port_test.h"
 
+#include <errno.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
 
 #include "actors/net/tcp_listen.h"
+#include "host/clocks.h"
 #include "host/context.h"
 #include "host/files.h"
 #include "wire/zmtp.h"
 
 #define S_PORTS_MAX 512
 #define S_WAIT_S 3 // For an answer
+#define S_ATTEMPTS 10
 #define S_GREETING 64
 #define S_VERSIONED 11 // Its bytes up to the version
 #define S_MECHANISM 12 // Its place
+
+static const char s_unreachable[] =
+    "cannot be reached from this machine for the startup self-test; check the firewall";
+static const char s_silent[] =
+    "does not answer the startup self-test; check the machine's load, and start again";
 
 //  A connection to a listening socket of this process. A port of all addresses is tried at a loopback
 //  address.
@@ -41,7 +50,6 @@ s_connect (int listener)
     int fd = socket (to.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return -1;
-    setsockopt (fd, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait);
     setsockopt (fd, SOL_SOCKET, SO_SNDTIMEO, &wait, sizeof wait);
     if (connect (fd, &to.any, size) == 0)
         return fd;
@@ -49,12 +57,16 @@ s_connect (int listener)
     return -1;
 }
 
-//  Reads until there are so many bytes. Returns how many there are; fewer: the connection has ended.
+//  Reads until there are so many bytes. Returns how many there are; fewer after a timeout or a close.
 static size_t
 s_read (int fd, uint8_t *to, size_t there, size_t wanted)
 {
-    while (there < wanted) {
-        ssize_t size = recv (fd, to + there, wanted - there, 0);
+    uint64_t now = clocks_ms (CLOCK_MONOTONIC), until = now + S_WAIT_S * UINT64_C (1000);
+    for (; there < wanted && now < until; now = clocks_ms (CLOCK_MONOTONIC)) {
+        poll (&(struct pollfd) { .fd = fd, .events = POLLIN }, 1, (int) (until - now));
+        ssize_t size = recv (fd, to + there, wanted - there, MSG_DONTWAIT);
+        if (size < 0 && errno == EAGAIN) // A signal or the timeout has ended the wait
+            continue;
         if (size <= 0)
             break;
         there += (size_t) size;
@@ -68,10 +80,10 @@ s_write (int fd, const void *data, size_t size)
     return send (fd, data, size, MSG_NOSIGNAL) == (ssize_t) size;
 }
 
-//  True if the port asks clients for a key. A server of ZeroMQ names its mechanism once it knows the version;
-//  this product's does after the client's.
-static bool
-s_wants_keys (int fd)
+//  Returns NULL if the port asks clients for a key, or else the fault. A ZeroMQ server names its mechanism
+//  once it knows the client's version, and zgrid's own server once it knows the client's mechanism.
+static const char *
+s_check_mechanism (int fd)
 {
     uint8_t greeting[S_GREETING];
     zmtp_t client;
@@ -84,8 +96,9 @@ s_wants_keys (int fd)
     if (there == S_VERSIONED)
         s_write (fd, out.data + S_VERSIONED, S_GREETING - S_VERSIONED);
     buf_clear (&out);
-    return there && s_read (fd, greeting, there, S_GREETING) == S_GREETING
-           && memcmp (greeting + S_MECHANISM, "CURVE", 6) == 0;
+    if (!there || s_read (fd, greeting, there, S_GREETING) < S_GREETING)
+        return s_silent;
+    return memcmp (greeting + S_MECHANISM, "CURVE", 6) == 0 ? NULL : "accepts clients without a key";
 }
 
 //  True if the port admits a key that nobody knows.
@@ -122,12 +135,9 @@ static const char *
 s_try (int listener, const curve_config_t *stranger)
 {
     int plain = s_connect (listener), keyed = s_connect (listener);
-    const char *fault =
-        plain < 0 || keyed < 0
-            ? "cannot be reached from this machine for the startup self-test; check the firewall"
-        : !s_wants_keys (plain)      ? "accepts clients without a key"
-        : s_admits (keyed, stranger) ? "accepts clients with an unknown key"
-                                     : NULL;
+    const char *fault = plain < 0 || keyed < 0 ? s_unreachable : s_check_mechanism (plain);
+    if (!fault && s_admits (keyed, stranger))
+        fault = "accepts clients with an unknown key";
     if (plain >= 0)
         close (plain);
     if (keyed >= 0)
@@ -145,6 +155,10 @@ port_test_all (const curve_config_t *stranger, bool (*tries) (const void *arg, u
         uint16_t port = files_port (ports[at]);
         bool tried = context_serves (port) && tries (arg, port);
         const char *fault = tried ? s_try (ports[at], stranger) : NULL;
+        //  A busy port proves nothing, and all clients reconnect just when a member restarts.
+        for (int attempt = 1; attempt < S_ATTEMPTS && (fault == s_silent || fault == s_unreachable);
+             attempt++)
+            fault = s_try (ports[at], stranger);
         if (fault) {
             char name[TCP_NAME_MAX];
             tcp_name (ports[at], false, name);

@@ -1,6 +1,9 @@
 //  check_sealed_ports: ZeroMQ's sockets in a context with keys: members reach each other, strangers nobody;
 //  and the test of ports that a node makes before it serves finds each way in which a port can stay open.
 //  SPDX-License-Identifier: MPL-2.0
+#include <signal.h>
+#include <sys/time.h>
+
 #include <sodium.h>
 
 #include "actors/runtime/bind.h"
@@ -135,6 +138,26 @@ TEST (a_port_that_got_its_keys_too_late_is_found)
     context_set_keys (s_context, &s_listens, &s_member);
     ck_assert_int_eq (sock_seal (s_pull, s_endpoint, ZAP_MEMBER), 0);
     s_expect_open ("accepts clients without a key");
+}
+
+static void
+s_ignore_signal (int number)
+{
+    (void) number;
+}
+
+TEST (signals_do_not_make_a_port_look_open)
+{
+    s_start_zap ();
+    context_set_keys (s_context, &s_listens, &s_member);
+    s_bind ();
+    struct sigaction before;
+    sigaction (SIGALRM, &(struct sigaction) { .sa_handler = s_ignore_signal }, &before);
+    setitimer (ITIMER_REAL, &(struct itimerval) { { 0, 100 }, { 0, 100 } }, NULL);
+    bool passed = port_test_all (&s_stranger, s_any, NULL, &s_why);
+    setitimer (ITIMER_REAL, &(struct itimerval) { { 0, 0 }, { 0, 0 } }, NULL);
+    sigaction (SIGALRM, &before, NULL);
+    ck_assert (passed);
 }
 
 TEST (a_port_where_nobody_judges_keys_is_found)
