@@ -20,7 +20,7 @@ from collections.abc import MutableMapping
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import zgrid  # noqa: E402
 import zgrid.aio  # noqa: E402
-from zgrid import _network, _topics  # noqa: E402
+from zgrid import _network, _sockets, _topics  # noqa: E402
 from zgrid._safety import safety_of  # noqa: E402
 
 HANG = 40  # Seconds until a check shows where it hangs. The caller kills this program after 60.
@@ -467,6 +467,36 @@ def check_threads(endpoint):
         numbers.clear()
 
 
+def check_stalled_thread(endpoint):
+    """One thread is descheduled inside poll(), which raises an error if a second thread enters it."""
+    entered, resume = threading.Event(), threading.Event()
+
+    def stall(_):
+        same("another thread is in poll()", False, entered.is_set() and not resume.is_set())
+        entered.set()
+        resume.wait(60)
+        return []
+
+    def read_until_stalled():
+        while not entered.is_set():
+            numbers.get("n")
+    with zgrid.connect(endpoint, timeout=60) as grid, ThreadPoolExecutor(1) as pool:
+        numbers = grid.map("stalled")
+        numbers["n"] = b"1"
+        for wire in gc.get_objects():
+            if isinstance(wire, _sockets.Wire) and wire.poll:
+                wire.poll = types.SimpleNamespace(poll=stall)
+        reader = pool.submit(read_until_stalled)
+        try:
+            same("the thread has stalled", True, entered.wait(60))
+            same("reads beside it", [b"1"] * 5, [numbers["n"] for _ in range(5)])
+        finally:
+            entered.set()
+            resume.set()
+        reader.result()
+        numbers.clear()
+
+
 def check_fork(endpoint):
     with zgrid.connect(endpoint) as grid:
         numbers = grid.map("fork")
@@ -557,6 +587,7 @@ def check_bad_servers(_):
 
 CHECKS = (check_names, check_steps, check_steps_aio, check_mapping, check_locks, check_messages,
           check_no_subscribers, check_aio, check_aio_loops, check_near, check_threads, check_fork, check_large, check_close,
+          check_stalled_thread,
           check_bad_servers, check_none, check_fenced_reads, check_shared_lock, check_cancelled_wait, check_signal_handler,
           check_frequent_signals, check_busy_subscriber, check_gaps, check_gaps_aio, check_unconfirmed_gap,
           check_unconfirmed_gap_aio, check_locks_aio, check_addresses)

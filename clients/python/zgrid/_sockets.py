@@ -84,6 +84,7 @@ class Sockets:
         self.selector = selectors.DefaultSelector()
         self.leading: Any = None               # The leader's call or request
         self.narrow = False                    # The leader waits for one server only
+        self.polling = False  # A replaced leader may still be in poll(), which only one thread may call.
         self.read_at = 0.0
         self.until = 0.0                       # When the leader wakes up by itself
         self.sleepers: Set[Any] = set()
@@ -352,7 +353,7 @@ class Sockets:
         machine, link = self.machine, request.link
         wire = link.transport  # type: ignore
         try:
-            sent = wire.sock.send(data) if wire.poll else 0
+            sent = wire.sock.send(data) if wire.poll and not self.polling else 0
         except OSError:
             sent = 0
         if sent < len(data):
@@ -361,12 +362,14 @@ class Sockets:
             return False
         self.leading, self.narrow, self.until = request, True, now + TURN
         try:
+            self.polling = True
             ready = self._unlocked(now + self.timeout, wire.poll.poll, TURN_MS)
         except BaseException:
             request.call = Call([request])  # The next leader gives it up.
             request.call.deadline = machine.look_at = now
             raise
         finally:
+            self.polling = False
             replaced = self.leading is not request
             if not replaced:
                 self.leading, self.narrow = None, False
