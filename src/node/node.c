@@ -310,9 +310,8 @@ s_start_listeners (zgrid_node_t *self)
         wait_reason_set (&self->waiting, FINDING_REPLAYING, "");
     else
         node_begin_waiting (self);
-    return s_name_inprocs (self) && node_open_audit (self) && node_open_keys (self) && s_open_queues (self)
-           && s_start_routers (self) && node_start_pubsub (self) && node_start_http (self)
-           && node_start_limiter (self);
+    return s_name_inprocs (self) && s_open_queues (self) && s_start_routers (self) && node_start_pubsub (self)
+           && node_start_http (self) && node_start_limiter (self);
 }
 
 static bool
@@ -353,12 +352,13 @@ static bool
 s_start_all (zgrid_node_t *self)
 {
     self->router_count = s_count_routers (self);
-    if (!node_has_means (self) || !node_begin_life (self) || !node_open_disk (self) || !s_open_context (self)
-        || !s_make_storages (self))
+    if (!node_has_means (self) || !node_begin_life (self) || !s_open_context (self))
         return false;
     context_t *before = context_enter (self->context);
-    bool started = s_start_listeners (self) && node_start_announcer (self) && s_start_storages (self)
-                   && node_start_rebalancer (self);
+    //  Even opening the data directory can take seconds, so the announcer comes first.
+    bool started = node_open_audit (self) && node_open_keys (self) && node_start_announcer (self)
+                   && node_open_disk (self) && s_make_storages (self) && s_start_listeners (self)
+                   && s_start_storages (self) && node_start_rebalancer (self);
     actor_destroy (&self->announcer, 0);
     started = started && node_start_beacon (self) && node_start_bridge (self)
               && node_test_ports (self, false);

@@ -164,13 +164,18 @@ s_keep_view (void *arg, const view_t *view, bytes_t encoded)
 bool
 node_start_announcer (zgrid_node_t *self)
 {
-    const view_t *view = self->disk.member ? self->disk.view : NULL;
-    if (!view || view->level < FEATURE_HISTORY_CHECK || !node_has_peers (self))
+    if (!node_has_disk (self) || !node_has_peers (self))
         return true;
-    uint64_t detection = view->agreed.detection ? view->agreed.detection : self->timing.detection;
-    load_announcer_args_t args = { .view = view, .id = self->id, .interval = detection / 8 };
-    self->announcer = node_start_actor (self, "announcer", &load_announcer_spec, &args);
-    return self->announcer != NULL;
+    node_id_t id;
+    view_t *view = journal_load_peek (node_text (self, SETTING_storage_path), &id);
+    bool announces = view && view->level >= FEATURE_HISTORY_CHECK;
+    if (announces) {
+        uint64_t detection = view->agreed.detection ? view->agreed.detection : self->timing.detection;
+        load_announcer_args_t args = { .view = view, .id = id, .interval = detection / 8 };
+        self->announcer = node_start_actor (self, "announcer", &load_announcer_spec, &args);
+    }
+    view_destroy (&view);
+    return !announces || self->announcer != NULL;
 }
 
 bool

@@ -98,6 +98,7 @@ s_is_renewed (const zgrid_node_t *self)
 static bool
 s_renew (zgrid_node_t *self)
 {
+    actor_destroy (&self->announcer, 0); // Nobody should wait for the member that the copy came from
     self->disk.state.node = self->id;
     self->disk.vote.adopted = false;
     if (!self->disk.member)

@@ -262,7 +262,7 @@ def the_intact_member_loads_slowly(site, writes):
     signal.signal(signal.SIGIO, signal.SIG_IGN)
     key = lose_last_write(site, "slow")
     with contextlib.ExitStack() as leases:
-        for path in files(site, "n3", "part-*") or files(site, "n3", "log-*")[:1]:
+        for path in files(site, "n3", "log-*"):
             fcntl.fcntl(leases.enter_context(open(path, "rb")), fcntl.F_SETLEASE, fcntl.F_WRLCK)
         for node in [site.begin(name) for name in ("n3", "n1", "n2")][1:]:
             node.ready()

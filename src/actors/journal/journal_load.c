@@ -38,14 +38,15 @@ s_read_vote (journal_load_t *self, const journal_register_t *kept)
 
 //  A register that cannot be read may be the newer one, so the other one must not be used instead.
 static bool
-s_read_view (journal_load_t *self, buf_t *why)
+s_read_view (journal_load_t *self, bool syncs, buf_t *why)
 {
     for (unsigned at = 0; at < 2; at++) {
         buf_t file = BUF_INIT;
         journal_register_t kept;
         const char *reason;
         const char *name = journal_register_name (at);
-        bool read = folder_uncache (&self->folder, name) && folder_read (&self->folder, name, &file);
+        bool read = (!syncs || folder_uncache (&self->folder, name))
+                    && folder_read (&self->folder, name, &file);
         if (!read && errno != ENOENT) {
             folder_fail (&self->folder, "read", name, why);
             buf_clear (&file);
@@ -416,6 +417,19 @@ s_set_clock (journal_load_t *self, const journal_load_config_t *config, uint64_t
         directory_clock_resume (clock, config->now.now, config->now.wall, config->now.wall);
 }
 
+view_t *
+journal_load_peek (const char *path, uint64_t *node)
+{
+    journal_load_t load = { .folder = { .folder = -1, .lock = -1 } };
+    buf_t why = BUF_INIT;
+    bool read = folder_open (&load.folder, path, true, &why) && s_read_view (&load, false, &why);
+    view_t *view = read && load.member ? view_copy (load.view) : NULL;
+    *node = load.state.node;
+    buf_clear (&why);
+    journal_load_end (&load);
+    return view;
+}
+
 bool
 journal_load_open (journal_load_t *self, const journal_load_config_t *config, buf_t *why)
 {
@@ -429,7 +443,7 @@ journal_load_open (journal_load_t *self, const journal_load_config_t *config, bu
     if (!journal_table_begin (&state->table, JOURNAL_PLACES * config->partitions)
         || !journal_damage_begin (&self->damage, state))
         return text_fail (why, "out of memory");
-    if (!s_list_log (self, why) || !s_read_view (self, why))
+    if (!s_list_log (self, why) || !s_read_view (self, true, why))
         return false;
     if (self->view && self->view->partitions != config->partitions)
         return text_fail (why,

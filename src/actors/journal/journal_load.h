@@ -38,6 +38,11 @@ typedef struct {
     cluster_time_t *time; // NULL: the downtime is not confirmed by a cluster
 } journal_load_config_t;
 
+//  Returns a member's last view and sets its ID, without waiting for a sync, so the view may not be durable.
+//  The caller owns it. Returns NULL if there is none; journal_load_open reports any error.
+view_t *
+    journal_load_peek (const char *path, uint64_t *node);
+
 //  Opens the folder, and reads what is needed of it. False: see why.
 bool
     journal_load_open (journal_load_t *self, const journal_load_config_t *config, buf_t *why);
