@@ -102,7 +102,9 @@ s_after (process_t *self)
     uint64_t next = cluster_tick (self->cluster, local);
     const view_t *view = cluster_view (self->cluster);
     bool has_time = cluster_time_state (self->cluster) == CLUSTER_TIME_KNOWN;
-    if (view && has_time && (!self->view || view->version != self->view->version)) {
+    //  A removed member gets its last view at format level 1, so that copy must not become the shared one.
+    bool is_early_farewell = view && view->version > sim->check.newest && !view_member (view, self->id);
+    if (view && has_time && !is_early_farewell && (!self->view || view->version != self->view->version)) {
         self->view = check_view (sim, self, view);
         s_distribute (self, self->view);
         router_learn (self, self->view);
