@@ -76,6 +76,8 @@ done
 "$sim" --first 316 --count 1 --copies 2 --watches --disks || exit 1
 #  A removed member is the first to report a view
 "$sim" --first 30169 --count 1 --copies 2 --disks --collections || exit 1
+#  The tail of a former primary takes the place of unsynced entries
+"$sim" --first 30041 --count 1 --copies 2 --disks --watches || exit 1
 #  A late repetition of the first request of a backup
 "$sim" --first 10727 --count 1 --copies 2 --mishaps --backup || exit 1
 "$sim" --first 1 --count $((count / 20 + 20)) --jobs "$jobs" --mishaps --exec --commits || exit 1

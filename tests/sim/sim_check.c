@@ -8,6 +8,7 @@
 
 #include "cluster/sound_to.h"
 #include "replication/log_entry.h"
+#include "replication/replica.h"
 #include "sim.h"
 #include "wire/slot.h"
 #include "sim_wraps.h"
@@ -333,6 +334,22 @@ s_is_left_over (const actor_t *actor, uint32_t partition, uint64_t seq)
            && !part_has (&check->views[version]->parts[partition], actor->process->id);
 }
 
+//  A former replica that claims a partition may bring its own tail in place of entries that the in-sync
+//  replicas were allowed to lose.
+static bool
+s_replaces_lost_entry (const actor_t *actor, uint32_t partition, uint64_t epoch, const committed_t *lost)
+{
+    sim_t *sim = actor->process->sim;
+    uint64_t version = s_version_before (&sim->check, partition, epoch);
+    if (!version || check_newest (sim)->parts[partition].forks[0].epoch != epoch)
+        return false;
+    const part_t *part = &sim->check.views[version]->parts[partition];
+    for (unsigned rep = 0; rep < part->reps_count; rep++)
+        if (part->reps[rep] == actor->process->id || !s_may_lack (sim, part->reps[rep], lost->at))
+            return false;
+    return true;
+}
+
 void
 check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, bytes_t entry)
 {
@@ -354,7 +371,10 @@ check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, by
                                     sizeof (committed_t));
     committed_t *place = &check->log[partition][seq];
     uint64_t content = s_hash (entry);
-    if (place->content && place->content != content)
+    bool differs = place->content && place->content != content;
+    if (differs && s_replaces_lost_entry (actor, partition, epoch, place))
+        check->cut[partition] = true;
+    else if (differs)
         sim_fail (sim,
                   "I3: p%" PRIu32 " entry %" PRIu64 " committed with two contents (epochs %" PRIu64
                   ", %" PRIu64 ")",
@@ -573,7 +593,9 @@ s_partition_settled (sim_t *sim, const view_t *view, uint32_t partition, char *w
         storage_t *storage = process->actors[partition % process->actors_count].storage;
         partition_state_t state = storage_partition_state (storage, partition);
         uint64_t mine = storage_partition_digest (storage, partition);
-        if (state.role != (rep ? ROLE_BACKUP : ROLE_PRIMARY) || state.epoch != part->epoch
+        //  A replica that knows of its damage is about to be replaced.
+        bool damaged = replica_is (replica_find (storage, partition), REPLICA_DAMAGED);
+        if (damaged || state.role != (rep ? ROLE_BACKUP : ROLE_PRIMARY) || state.epoch != part->epoch
             || state.commit != state.last || state.sealed || state.waiting
             || (rep && state.last != first.last)) {
             snprintf (why, size,
