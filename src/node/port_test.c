@@ -57,7 +57,7 @@ s_connect (int listener)
     return -1;
 }
 
-//  Reads until there are so many bytes. Returns how many there are; fewer after a timeout or a close.
+//  Reads until there are this many bytes. Returns how many there are; fewer after a timeout or a close.
 static size_t
 s_read (int fd, uint8_t *to, size_t there, size_t wanted)
 {

@@ -17,6 +17,7 @@ for rule in $($sim --list); do
         intent*synced | read_validation) side='--commits --disks' ;;
         intent* | parked_commit) side=--commits ;;
         read_lease_level) side=--levels ;;
+        ap_confirmed) side='--ap --locks --mishaps --backup' ;;
         run_* | read_lease* | read_confirm | renewal_* | standby_lease) side=--pipelines ;;
         agreed_*) side=--settings ;;
         clock_*) side=--clocks ;;

@@ -350,7 +350,7 @@ s_lost_voter (sim_t *sim)
     s_check_after (sim, 35);
 }
 
-//  A member loads wrong deadlines, and has missed so many writes that it needs a resync.
+//  A member loads wrong deadlines, and has missed this many writes that it needs a resync.
 static void
 s_wrong_deadlines (sim_t *sim)
 {

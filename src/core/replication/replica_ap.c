@@ -5,6 +5,15 @@
 #include "storage/storage_limits.h"
 #include "replica.h"
 
+#define S_HELD_MAX (4u << 20) // Further messages are dropped, and their requests are repeated
+
+//  Precedes each encoded message in replication_t.ap_held.
+typedef struct {
+    uint64_t batch;
+    node_id_t to;
+    uint32_t actor, size;
+} held_message_t;
+
 //  Replies to changes wait in a queue behind those of the partitions. What is committed there is the last
 //  batch on disk.
 static partition_t *
@@ -14,9 +23,54 @@ s_queue (const storage_t *self)
 }
 
 static void
+s_hold (replication_t *cluster, node_id_t to, uint32_t actor, const peer_message_t *message)
+{
+    buf_t *held = &cluster->ap_held;
+    held_message_t head = { .batch = cluster->ap_batch, .to = to, .actor = actor };
+    size_t begin = held->size;
+    buf_add (held, &head, sizeof head);
+    peer_encode (held, message);
+    if (held->failed || held->size > S_HELD_MAX) {
+        held->size = begin;
+        held->failed = false;
+        return;
+    }
+    head.size = (uint32_t) (held->size - begin - sizeof head);
+    memcpy (held->data + begin, &head, sizeof head);
+}
+
+static void
+s_release (storage_t *self, uint64_t batch)
+{
+    buf_t *held = &self->cluster.ap_held;
+    size_t at = 0;
+    for (held_message_t head; at < held->size; at += sizeof head + head.size) {
+        memcpy (&head, held->data + at, sizeof head);
+        if (head.batch > batch) {
+            held->size -= at;
+            memmove (held->data, held->data + at, held->size);
+            return;
+        }
+        buf_t *out = replica_out_plain (self, head.to, head.actor);
+        if (out)
+            buf_add (out, held->data + at + sizeof head, head.size);
+    }
+    buf_clear (held);
+}
+
+//  A former replica drops its entries once the others confirm that they have them. It may have the only copy
+//  on disk, so a confirmation waits until this member's entries are on disk too.
+static void
 s_send (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message)
 {
-    buf_t *out = replica_out_plain (arg, to, actor);
+    storage_t *self = arg;
+    bool confirms = message->type == PEER_AP_ACK || message->type == PEER_AP_PULL;
+    if (confirms && self->config.durable == DURABLE_ALWAYS && s_queue (self)->commit < self->cluster.ap_batch
+        && !LEFT_OUT (ap_confirmed)) {
+        s_hold (&self->cluster, to, actor, message);
+        return;
+    }
+    buf_t *out = replica_out_plain (self, to, actor);
     if (out)
         peer_encode (out, message);
 }
@@ -38,7 +92,8 @@ s_journal (void *arg, uint32_t partition, bool must)
         return NULL;
     if (!cluster->waits) // Else the actor's turn sends it
         replica_touch (self, &self->partitions[partition / self->config.actors]);
-    return cluster->port.journal (cluster->port.arg, ++cluster->batch);
+    cluster->ap_batch = ++cluster->batch;
+    return cluster->port.journal (cluster->port.arg, cluster->batch);
 }
 
 static ap_port_t
@@ -118,6 +173,7 @@ void
 replica_ap_synced (storage_t *self, uint64_t batch)
 {
     s_queue (self)->commit = batch;
+    s_release (self, batch);
     replica_answer (self, s_queue (self));
 }
 

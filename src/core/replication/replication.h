@@ -92,6 +92,8 @@ typedef struct {
     bool gathered_much;          // A partition's log has REPLICA_GATHER_BYTES
     bool orders_steps;           // Standalone: replies to transactions' steps wait for the journal
     uint32_t cut_ap;             // Journal position of the AP maps whose snapshot is being written; 0: none
+    uint64_t ap_batch; // The last journal batch with a change to an AP map
+    buf_t ap_held;     // Confirmations that wait until such a batch is on disk
     const char *halt_reason;     // `halt` in words, for clients
     uint64_t gather_until;       // See storage_flush_soon; 0: nothing is being gathered
     uint64_t halted_at;          // When the halt began

@@ -50,6 +50,7 @@ s_clear_cluster (storage_t *self)
         lock_waiters_destroy (&cluster->parked, &parked);
     buf_clear (&self->lock_result);
     ap_destroy (&cluster->ap);
+    buf_clear (&cluster->ap_held);
     view_destroy (&cluster->view);
 }
 
