@@ -122,6 +122,7 @@ s_start_storage (zgrid_node_t *self, uint32_t index, const char *endpoint, const
                                   .routers_inproc = self->routers_inprocs[index],
                                   .directory = &self->directory,
                                   .deliver = borrow ? router_actor_deliver : NULL,
+                                  .lender = borrow ? &storage_actor_lender : NULL,
                                   .beacon_inproc = self->beacon_inproc,
                                   .data_endpoint = data,
                                   .moves_inproc = self->moves_inproc,

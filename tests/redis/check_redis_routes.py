@@ -217,7 +217,7 @@ def fail_to_store():
                 client.value("SADD", trial.keys["$set"], "%04d" % number * 250000)
             check(is_refused_whole(trial), "the union is stored by %s" % (route,))
             client.value("DEL", trial.keys["$set"])
-            fill = "for i = 1, 70 do redis.call('SETRANGE', padding, 1e6, i) end"
+            fill = "for i = 1, 70 do redis.call('DEL', padding) redis.call('SETRANGE', padding, 1e6, i) end"
             check(route not in SCRIPT_ROUTES or is_refused_whole(trial, fill), "the script succeeds by %s" % (route,))
 
 

@@ -136,6 +136,7 @@ CORE_TESTS += tests/unit/redis/check_cmd_script
 CORE_TESTS += tests/unit/redis/check_cmd_string
 CORE_TESTS += tests/unit/redis/check_commit_size
 CORE_TESTS += tests/unit/redis/check_evaluation
+CORE_TESTS += tests/unit/redis/check_executor
 CORE_TESTS += tests/unit/redis/check_info
 CORE_TESTS += tests/unit/redis/check_gateway_group
 CORE_TESTS += tests/unit/redis/check_isolation

@@ -171,6 +171,7 @@ s_create (const void *args, buf_t *why)
                                           .logger = given->logger,
                                           .full = &self->counters->process_full };
     self->directory = given->directory;
+    self->lender = given->lender;
     self->deliver = given->deliver;
     self->routers = sock_new_bound (ZMQ_ROUTER, given->routers_inproc, 0,
                                     0); // The routers limit their requests

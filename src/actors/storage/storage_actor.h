@@ -28,6 +28,7 @@ typedef struct {
     const char *forward_endpoint; // For requests forwarded by other members (tcp); NULL: as for clients
     const char *routers_inproc; // For the routers (storage_msg.h)
     actor_directory_t *directory; // Must outlive the actor
+    const storage_lender_t *lender; // storage_actor_lender, or NULL if actors may not be borrowed
     //  Hands replies to a router without a message. Returns false if the router is busy. May be NULL
     bool (*deliver) (actor_t *router, bytes_t replies);
     const char *beacon_inproc; // The beacon's ROUTER "inner"; may be bound later
@@ -107,5 +108,8 @@ bool
 bool
     storage_actors_exec (actor_t *const *actors, const bytes_t *bodies, uint32_t count, buf_t *replies,
                          bool *refused);
+
+//  Its argument is the state of the storage actor that executes the RUN.
+extern const storage_lender_t storage_actor_lender;
 
 #endif

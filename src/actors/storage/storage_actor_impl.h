@@ -38,6 +38,8 @@ typedef struct {
     void *routers;
     multipart_t router_frames;
     actor_directory_t *directory;
+    const storage_lender_t *lender;
+    void *borrowed[VIEW_ACTORS_MAX]; // The states of the actors that the current RUN has borrowed
     bool (*deliver) (actor_t *router, bytes_t replies);
     buf_t replies[NODE_ROUTERS_MAX]; // Collected during this round (storage_msg.h)
     uint32_t replies_due;            // One bit for each router that has some

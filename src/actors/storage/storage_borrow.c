@@ -4,6 +4,7 @@
 
 #define S_ROUTER_WAIT_NS 1000000 // After this time, a router sends a message instead
 #define S_HOST_WAIT_NS 100000    // The same for an embedded client
+#define S_SPIN_ONLY_NS 1         // actor_borrow spins briefly before its timeout begins
 
 //  Reads the clocks after locking, so that time never goes back.
 static timestamps_t
@@ -221,3 +222,37 @@ storage_actors_exec (actor_t *const *actors, const bytes_t *bodies, uint32_t cou
     }
     return possible;
 }
+
+//  ------------------------------------------------------------------------------------------------
+//  For a RUN that needs the keys of another storage actor
+
+static storage_t *
+s_borrow_for_run (void *arg, uint32_t index, bool may_wait, timestamps_t *moment_p)
+{
+    storage_actor_t *self = arg;
+    actor_t *actor = self->directory->storages[index];
+    storage_actor_t *other = actor_borrow (actor, may_wait ? S_ROUTER_WAIT_NS : S_SPIN_ONLY_NS);
+    if (!other)
+        return NULL;
+    if (!other->serving) {
+        actor_return (actor, UINT64_MAX);
+        return NULL;
+    }
+    self->borrowed[index] = other;
+    *moment_p = s_read_clocks (other);
+    return other->storage;
+}
+
+static void
+s_return_from_run (void *arg, uint32_t index)
+{
+    const storage_actor_t *self = arg;
+    storage_actor_t *other = self->borrowed[index];
+    storage_actor_read_feed (other);
+    storage_turn (other->storage, other->now);
+    other->idle = false;
+    s_return_from_host (self->directory->storages[index], other,
+                        storage_has_unsent (other->storage) ? s_flush_lent (other) : other->tick_at);
+}
+
+const storage_lender_t storage_actor_lender = { s_borrow_for_run, s_return_from_run };

@@ -71,6 +71,7 @@ storage_actor_execute (storage_actor_t *self, const client_msg_t *arrival, const
                               .tag = back->way,
                               .before = back->late ? back->before : NULL,
                               .before_count = back->before_count,
+                              .lender = self->lender,
                               .wide = arrival->wide,
                               .tries = arrival->tries };
     storage_verdict_t verdict = STORAGE_SEND;

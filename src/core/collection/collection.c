@@ -191,8 +191,8 @@ s_open_small_hash (collection_op_t *op)
     return true;
 }
 
-void
-collection_execute (collection_op_t *op)
+static void
+s_run_command (collection_op_t *op)
 {
     static const struct {
         unsigned status;
@@ -206,16 +206,10 @@ collection_execute (collection_op_t *op)
         [PAGES_DAMAGED] = { ZGRID_MISMATCH, "the collection is damaged; delete the key or restore a backup" }
     };
     pages_t *pages = op->pages;
-    op->status = ZGRID_OK;
     op->error = NULL;
     op->created_consumer = false;
-    if (op->effects) {
-        buf_reset (&op->effects->commands);
-        op->effects->count = 0;
-    }
-    pages_close (pages);
-    op->is_converted = s_open_small_hash (op);
     op->command->function (op);
+    op->has_garbage = pages->garbage.size != 0;
     if (op_is_sound (op) && pages->garbage.size)
         garbage_settle (pages, S_FREED_AT_ONCE);
     if (op->reply->failed || pages->garbage.failed)
@@ -226,6 +220,28 @@ collection_execute (collection_op_t *op)
     }
     op->changed = op->status == ZGRID_OK && pages->changed;
     op->emptied = op->changed && tree_count (pages) == 0 && pages_type (pages) != COLLECTION_STREAM;
+}
+
+void
+collection_execute (collection_op_t *op)
+{
+    op->status = ZGRID_OK;
+    if (op->effects) {
+        buf_reset (&op->effects->commands);
+        op->effects->count = 0;
+    }
+    pages_close (op->pages);
+    op->is_converted = s_open_small_hash (op);
+    s_run_command (op);
+}
+
+void
+collection_continue (collection_op_t *op)
+{
+    op->status = ZGRID_OK;
+    op->is_converted = true;
+    op->pages->changed = false;
+    s_run_command (op);
 }
 
 bool

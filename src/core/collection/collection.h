@@ -111,7 +111,7 @@ struct collection_op {
     size_t reply_max, value_max;
     collection_inputs_t pinned; // Set by collection_decode; zeros unless the command is replayed
     bool omits_elements;        // The command runs only to find the nodes that it reads
-    bool is_converted;          // `pages` is already open, with the fields of a small hash
+    bool is_converted;          // `pages` is already open: a small hash, or see collection_continue
     uint64_t due, tag;          // For job_list.h. Popping one element of a list sets `tag`
     uint64_t version;           // For returning a job: the next version of its partition
     //  Results
@@ -120,6 +120,7 @@ struct collection_op {
     bool changed; // The pages have to be stored
     bool emptied; // And the key has to be removed
     bool created_consumer;
+    bool has_garbage; // It has detached subtrees, so no further command may use the pages
 };
 
 //  Decodes the value of a QUERY or UPDATE into `command`, `args` and `count`. The arguments are kept in
@@ -128,6 +129,10 @@ bool
 collection_decode (collection_op_t *op, value_t words, buf_t *scratch);
 void
 collection_execute (collection_op_t *op);
+//  Executes a further command on the pages that the last one has left, which must be of its type. `changed`
+//  covers only this command, in both the operation and the pages.
+void
+collection_continue (collection_op_t *op);
 
 //  SPOP, XADD and consumer groups depend on chance or on the clock. Given such a command and its result, this
 //  writes a command that always has the same effect. Returns false for all others.

@@ -29,6 +29,8 @@ struct archive {
     size_t open;    // Where the last record begins, which gets more; SIZE_MAX: none
     uint32_t map;   // Of the last entry in it
     bool whole;
+    size_t checkpoint_size; // Of `kept`
+    uint64_t checkpoint_entries;
 };
 
 //  ------------------------------------------------------------------------------------------------
@@ -84,6 +86,26 @@ archive_keep (storage_t *self, const store_t *store, const entry_t *entry)
         archive->kept.failed = true;
     if (archive->kept.failed)
         archive_end (self);
+}
+
+void
+archive_checkpoint (storage_t *self)
+{
+    archive_t *archive = self->archive;
+    s_seal (archive);
+    archive->checkpoint_size = archive->kept.size;
+    archive->checkpoint_entries = archive->entries;
+    if (archive->kept.failed)
+        archive_end (self);
+}
+
+void
+archive_roll_back (storage_t *self)
+{
+    archive_t *archive = self->archive;
+    archive->open = SIZE_MAX;
+    archive->kept.size = archive->checkpoint_size;
+    archive->entries = archive->checkpoint_entries;
 }
 
 void

@@ -34,6 +34,13 @@ archive_answer_t
 void
     archive_keep (storage_t *self, const store_t *store, const entry_t *entry);
 
+//  To be called when a write set begins, and when it is rolled back. The entries that were kept aside in
+//  between are then back in their stores, where the archive would find them a second time.
+void
+archive_checkpoint (storage_t *self);
+void
+archive_roll_back (storage_t *self);
+
 //  To be called before a map is emptied in a partition: too much to keep.
 void
     archive_give_up (storage_t *self, uint32_t local);

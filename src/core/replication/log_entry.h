@@ -109,6 +109,12 @@ log_entry_cause (buf_t *out, size_t at, uint8_t cause);
 //  Sets change_t.type for the change that begins at that offset.
 void
 log_entry_set_type (buf_t *out, size_t at, unsigned type);
+//  The same for the reason of a removal, which takes the place of the type.
+static inline void
+log_entry_set_reason (buf_t *out, size_t at, removal_t reason)
+{
+    log_entry_set_type (out, at, reason);
+}
 //  Sets LOG_ENTRY_WATCHED for the change that begins at that offset.
 void
 log_entry_set_watched (buf_t *out, size_t at);

@@ -9,6 +9,12 @@ void
 call_answer (op_context_t *call, unsigned status, value_t value, uint64_t version)
 {
     call->status = status;
+    //  Other values may not outlive the handler.
+    if (call->decoded
+        && (value.kind == VALUE_INT || value.kind == VALUE_NIL || call->request->op == OP_GET)) {
+        *call->decoded = (reply_t) { .status = status, .value = value, .version = version };
+        return;
+    }
     meta_t meta = { .given = 0 };
     if (call->stale)
         call_add_age (call, &meta);

@@ -302,6 +302,7 @@ s_execute (storage_t *self, request_batch_t *batch, s_item_t *item, buf_t *out)
     call.store = item->store;
     call.place = (lookup_t) { .entry = NULL };
     call.out = out;
+    call.decoded = NULL;
     call.options.given = call.options.ignored = call.options.unknown = 0;
     call.status = ZGRID_OK;
     call.out_at = call.out_first = out->size;
@@ -335,17 +336,23 @@ storage_execute_own (storage_t *self, const request_t *request, const options_t 
 //  ------------------------------------------------------------------------------------------------
 //  Statistics
 
+void
+storage_sample_key (storage_t *self, bytes_t map, bytes_t key, bool writes, uint64_t now)
+{
+    uint64_t hash = hash_key (&self->secret, key) ^ hash_key (&self->secret, map) * 0x9e3779b97f4a7c15;
+    hot_keys_add (self->op_stats->hot, map, key, hash, writes, now);
+}
+
 //  Samples which keys are used.
 static void
 s_sample (storage_t *self, const s_item_t *item, uint64_t now)
 {
     const request_t *request = &item->request;
     if (request->faulty || item->status == ZGRID_MALFORMED || !request->has_key
-        || op_info (request->op)->routing != ROUTING_KEY || op_is_archive (request->op))
+        || op_info (request->op)->routing != ROUTING_KEY || op_is_archive (request->op)
+        || request->op == OP_RUN)
         return;
-    uint64_t hash = hash_key (&self->secret, request->key), map = hash_key (&self->secret, request->map);
-    hot_keys_add (self->op_stats->hot, request->map, request->key, hash ^ map * 0x9e3779b97f4a7c15,
-                  op_info (request->op)->writes, now);
+    storage_sample_key (self, request->map, request->key, op_info (request->op)->writes, now);
 }
 
 //  Time is measured for groups, not records: the largest record represents the group.

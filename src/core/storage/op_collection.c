@@ -20,13 +20,12 @@
 #define S_PREFETCH (48u << 10)     // Bytes of nodes that a script gets before it asks for any
 
 static void
-s_prepare (op_context_t *call, collection_op_t *op)
+s_prepare_draft (op_context_t *call, collection_op_t *op, tree_draft_t *draft)
 {
     storage_t *storage = call->storage;
     entry_t *entry = call->place.entry;
-    draft_begin (&storage->draft, storage, call->partition, call->request->map, call_next_version (call));
-    buf_trim (&storage->result, S_KEEP);
-    op->pages = &storage->draft.pages;
+    draft_begin (draft, storage, call->partition, call->request->map, call_next_version (call));
+    op->pages = &draft->pages;
     op->key = call->request->key;
     op->stored = (collection_key_t) { .exists = entry != NULL,
                                       .is_collection = entry && entry_is_collection (entry) };
@@ -34,7 +33,6 @@ s_prepare (op_context_t *call, collection_op_t *op)
         op->stored.value = draft_view (entry);
     op->wall = call->moment.wall;
     op->random = &storage->random;
-    op->reply = &storage->result;
     op->value_max = storage->config.value_max;
     op->reply_max = storage->config.value_max + S_REPLY_SLACK;
     if (call->request->op == OP_QUERY) // A write is repeated at the primary, where its reply has to fit too
@@ -42,6 +40,14 @@ s_prepare (op_context_t *call, collection_op_t *op)
     op->omits_elements = false;
     bool is_watched = call->request->op != OP_QUERY && watch_notes_are_wanted (call, call->request->map);
     op->effects = is_watched ? &storage->effects : NULL;
+}
+
+static void
+s_prepare (op_context_t *call, collection_op_t *op)
+{
+    op->reply = &call->storage->result;
+    buf_trim (op->reply, S_KEEP);
+    s_prepare_draft (call, op, &call->storage->draft);
 }
 
 static void
@@ -86,10 +92,10 @@ call_run_command (op_context_t *call, collection_op_t *op)
 bool
 call_commit_command (op_context_t *call, const collection_op_t *op, uint64_t deadline, uint64_t *version_p)
 {
-    tree_draft_t *draft = &call->storage->draft;
-    const tree_page_t *head = draft->pages.head;
     if (!op->changed)
         return true;
+    tree_draft_t *draft = op->pages->source.arg;
+    const tree_page_t *head = draft->pages.head;
     uint64_t version = call_next_version (call);
     draft_change_t logged;
     draft_describe (draft, head, version, &logged);
@@ -215,6 +221,16 @@ s_reads_present (op_context_t *call, collection_op_t *op)
            || call_refuse_no_memory (call);
 }
 
+static void
+s_count_read (op_context_t *call)
+{
+    if (call->place.entry) {
+        CALL_COUNT (call, get_hits);
+        store_touch (call->store, call->place.entry, storage_access_clock (call->storage));
+    } else
+        CALL_COUNT (call, get_misses);
+}
+
 void
 op_query (op_context_t *call)
 {
@@ -226,11 +242,7 @@ op_query (op_context_t *call)
     if (!s_begin (call, &op, false) || (call->options.given & OPT_asof && !s_reads_present (call, &op))
         || !call_run_command (call, &op))
         return;
-    if (entry) {
-        CALL_COUNT (call, get_hits);
-        store_touch (call->store, entry, storage_access_clock (call->storage));
-    } else
-        CALL_COUNT (call, get_misses);
+    s_count_read (call);
     s_answer (call, &op, entry ? entry_version (entry) : 0);
 }
 
@@ -339,6 +351,47 @@ op_update (op_context_t *call)
     }
     call->command = 0;
     call->request = asked;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Drafts that stay open
+
+bool
+call_begin_draft (op_context_t *call, collection_op_t *op, tree_draft_t *draft)
+{
+    if (op->command->access == ACCESS_READS)
+        s_count_read (call);
+    else if (!s_check_sizes (call, op))
+        return false;
+    s_prepare_draft (call, op, draft);
+    s_execute (op);
+    return op->status == ZGRID_OK || s_refuse (call, op);
+}
+
+bool
+call_continue_draft (op_context_t *call, collection_op_t *op)
+{
+    if (op->command->access == ACCESS_READS)
+        CALL_COUNT (call, get_hits);
+    else if (!s_check_sizes (call, op))
+        return false;
+    buf_reset (op->reply);
+    collection_continue (op);
+    if (op->changed)
+        CALL_COUNT (call, puts);
+    return op->status == ZGRID_OK || s_refuse (call, op);
+}
+
+bool
+call_store_draft (op_context_t *call, const collection_op_t *op)
+{
+    uint64_t version;
+    ptrdiff_t cause = op->created_consumer ? COLLECTION_XGROUP_CREATECONSUMER
+                                           : op->command - collection_commands;
+    call->command = (uint8_t) (LOG_CAUSE_COLLECTION + cause);
+    bool is_stored = call_commit_command (call, op, queue_mark_apply (call, op, false), &version);
+    call->command = 0;
+    return is_stored;
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -17,6 +17,16 @@ call_run_command (op_context_t *call, collection_op_t *op);
 //  Stores what a command has changed, without evicting anything. *version_p stays 0 if nothing has changed.
 bool
 call_commit_command (op_context_t *call, const collection_op_t *op, uint64_t deadline, uint64_t *version_p);
+
+//  The steps of QUERY and UPDATE for a caller that has its own draft, and has set op->reply. The first
+//  command runs on the call's place, and further ones on the draft. Storing needs the same place again.
+bool
+call_begin_draft (op_context_t *call, collection_op_t *op, tree_draft_t *draft);
+bool
+call_continue_draft (op_context_t *call, collection_op_t *op);
+bool
+call_store_draft (op_context_t *call, const collection_op_t *op);
+
 //  Answers a GET with the option `nodes`, for a collection.
 void
 call_export_collection (op_context_t *call, const meta_t *meta);

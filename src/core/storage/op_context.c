@@ -441,6 +441,8 @@ s_open_group (op_context_t *call, size_t bytes)
 static uint8_t
 s_cause (const op_context_t *call)
 {
+    if (call->grouped && call->storage->write_set.reason != REMOVAL_DELETED)
+        return 0;
     if (call->options.given & OPT_cause && call->grouped && call->options.cause < LOG_CAUSE_CREATED)
         return (uint8_t) call->options.cause;
     bool timed = call->options.given & (OPT_ex | OPT_px | OPT_exat | OPT_pxat);
@@ -480,6 +482,8 @@ call_open (op_context_t *call, change_kind_t kind, bytes_t first, bytes_t second
     log_entry_change (out, kind, map, kind == CHANGE_DESTROY ? none : key, first, second,
                       s_left (call, deadline));
     log_entry_cause (out, at, s_cause (call));
+    if (kind == CHANGE_REMOVE)
+        log_entry_set_reason (out, at, call->storage->write_set.reason);
     if (call->type && (kind == CHANGE_PUT || kind == CHANGE_PATCH))
         log_entry_set_type (out, at, call->type);
     if (call->watched)
@@ -700,7 +704,7 @@ s_feed (const op_context_t *call, change_feed_kind_t kind)
     if (!primary_logs_writes (&call->partition->primary))
         write_set_feed (call->storage, call->partition,
                         &(change_feed_change_t) { .kind = (uint8_t) kind,
-                                                  .reason = REMOVAL_DELETED,
+                                                  .reason = (uint8_t) call->storage->write_set.reason,
                                                   .cause = s_cause (call),
                                                   .version = call->partition->sequence,
                                                   .map = call->request->map,
@@ -717,6 +721,7 @@ void
 call_record_change (op_context_t *call, bytes_t value, uint64_t deadline)
 {
     change_t change = { .kind = call->change,
+                        .reason = call->storage->write_set.reason,
                         .type = call->type,
                         .watched = call->watched,
                         .map = call->request->map,

@@ -19,6 +19,7 @@ typedef struct op_context {
     store_t *store; // NULL: the map has nothing in this partition
     lookup_t place; // The key's place, also if absent; never an expired entry
     buf_t *out;
+    reply_t *decoded; // If not NULL, simple replies are stored here instead of being encoded
     //  Copies and sessions
     unsigned status;  // Of the last reply
     size_t out_at;    // Offset of the reply in `out`
@@ -228,9 +229,6 @@ exec_check_place (op_context_t *call, const request_t *request);
 //  Executes EXEC, after call_admit.
 void
 exec_operation (op_context_t *call, op_fn *const handlers[OP_LIMIT]);
-//  Executes the value of an EXEC for a RUN. The reply is `answer` unless a record fails.
-void
-exec_for_script (op_context_t *call, bytes_t value, value_t answer);
 
 //  replica_lock.c: repeats the reply of log entry `seq` if it was not recorded for lack of memory.
 void

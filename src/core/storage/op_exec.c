@@ -27,16 +27,15 @@ typedef struct {
     const request_t *asked;
     exec_item_t *items; // Conditions, records; then records and conditions of the intent that it prepares
     uint32_t conditions, records, later, later_conditions;
-    bool patient;       // Of that intent
-    bool at_home;       // That intent is the first of its transaction
-    bool is_slice;      // That intent is a slice
-    promise_t promise;  // What it will store
-    bool ends;          // Its first record ends an intent
-    bool writes_intent; // Any of its records changes an intent
-    bool brief;         // It has the option `result`
-    bool needs_room;    // A record did not fit into the log entry beside values that were added for watchers
-    const value_t *answer; // Replaces the replies of the records; may be NULL
-    bytes_t reservation;   // The key of the reservation whose locks it takes over, or empty
+    bool patient;        // Of that intent
+    bool at_home;        // That intent is the first of its transaction
+    bool is_slice;       // That intent is a slice
+    promise_t promise;   // What it will store
+    bool ends;           // Its first record ends an intent
+    bool writes_intent;  // Any of its records changes an intent
+    bool brief;          // It has the option `result`
+    bool needs_room;     // A record did not fit into the log entry beside values that were added for watchers
+    bytes_t reservation; // The key of the reservation whose locks it takes over, or empty
 } s_exec_t;
 
 static bool
@@ -459,7 +458,7 @@ s_lock_readers (const s_exec_t *self)
 }
 
 //  Refuses the whole EXEC if the failure of a record demands that. Other failures concern only their record,
-//  as in a Redis transaction. A refusal always has a text, unlike a RUN that was declined.
+//  as in a Redis transaction.
 static bool
 s_abort (s_exec_t *self, unsigned op, bytes_t encoded)
 {
@@ -471,7 +470,7 @@ s_abort (s_exec_t *self, unsigned op, bytes_t encoded)
     bool is_temporary = call->status == ZGRID_TOOBIG && op == OP_UPDATE
                         && replica_snapshot_running (call->partition);
     self->needs_room = call->status == ZGRID_TOOBIG && call->has_logged_value;
-    if (!is_temporary && !self->needs_room && call->status != ZGRID_NOMEM && !self->brief && !self->answer)
+    if (!is_temporary && !self->needs_room && call->status != ZGRID_NOMEM && !self->brief)
         return false;
     if (wire_next_reply (&reader, &reply) == WIRE_RECORD)
         wire_reply_text (&reply, text);
@@ -535,13 +534,10 @@ static void
 s_reply (const s_exec_t *self, const buf_t *replies, uint64_t result)
 {
     op_context_t *call = self->call;
-    size_t size = self->answer ? self->answer->bytes.size : replies->size;
-    if (!buf_reserve (call->out, S_REPLY_HEAD + (self->brief ? 0 : size))) {
+    if (!buf_reserve (call->out, S_REPLY_HEAD + (self->brief ? 0 : replies->size))) {
         call->out->failed = false;
         call_refuse_no_memory (call);
-    } else if (self->answer)
-        call_answer (call, ZGRID_OK, *self->answer, call->group_version);
-    else if (self->brief)
+    } else if (self->brief)
         call_answer (call, ZGRID_OK, value_int ((int64_t) (result & INT64_MAX)), 0);
     else {
         wire_reply_array (call->out, call->request->id, self->records, buf_bytes (replies), NULL);
@@ -611,19 +607,5 @@ exec_operation (op_context_t *call, op_fn *const handlers[OP_LIMIT])
     s_exec (&exec);
     call->request = exec.asked;
     call_finish (call);
-    mem_free (exec.items);
-}
-
-void
-exec_for_script (op_context_t *call, bytes_t value, value_t answer)
-{
-    const request_t *run = call->request;
-    request_t request = *run;
-    request.value = (value_t) { .kind = VALUE_TREE, .bytes = value };
-    s_exec_t exec = { .call = call, .handlers = call->handlers, .asked = &request, .answer = &answer };
-    call->options.given &= ~(uint64_t) OPT_result;
-    call->group_version = 0;
-    s_exec (&exec);
-    call->request = run;
     mem_free (exec.items);
 }

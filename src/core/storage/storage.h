@@ -110,6 +110,13 @@ typedef struct {
     uint64_t wall; // Milliseconds since 1970
 } timestamps_t;
 
+//  Lets a RUN use the other storage actors of its node (in_place.h).
+typedef struct {
+    //  Returns the actor's storage and the time by its clock, or NULL if the actor is busy.
+    struct storage *(*borrow) (void *arg, uint32_t index, bool may_wait, timestamps_t *moment_p);
+    void (*give_back) (void *arg, uint32_t index);
+} storage_lender_t;
+
 //  Updates both clocks: maps in ap mode and lock tokens need the wall clock outside of requests as well.
 void
 storage_clocks (storage_t *self, timestamps_t moment);
@@ -147,7 +154,8 @@ typedef struct {
     uint64_t records; // Executed so far
     storage_node_fn *node;
     storage_track_fn *track; // NULL: clients cannot be notified of changes
-    void *node_arg;          // For both functions
+    const storage_lender_t *lender; // May be NULL
+    void *node_arg;          // For these three
     bytes_t session;         // Set by WITH for the following records; empty: none
     uint64_t ack;
     uint64_t deadline; // Milliseconds after arrival; 0: as in each record

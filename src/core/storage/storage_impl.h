@@ -155,6 +155,10 @@ storage_level (const storage_t *self)
     return self->cluster.view ? self->cluster.view->level : VIEW_LEVEL;
 }
 
+//  execute.c: adds a use of a key to the statistics of hot keys.
+void
+storage_sample_key (storage_t *self, bytes_t map, bytes_t key, bool writes, uint64_t now);
+
 //  op_poll.c: answers the parked polls that are due. Returns the milliseconds until the next one times out.
 uint64_t
 polls_answer (storage_t *self, uint64_t now);

@@ -260,6 +260,7 @@ storage_set_limits (storage_t *self, const memory_limits_t *limits)
 #define S_FREE_STEPS 64   // Steps of lazy_free.h between two checks of the limit
 #define S_FREE_SLICES 256 // Most such rounds for one write
 #define S_BORROW 16       // Borrowing stops when the limit is exceeded by this fraction of it
+#define S_HEADROOM 128    // At most this fraction of a limit is freed in advance
 #define S_FOLLOW_MAX 8    // Maps with limits whose portions are adjusted in one turn
 
 #define S_MAP_FULL "the map has reached its max_entries or max_bytes limit"
@@ -759,6 +760,49 @@ const char *
 storage_make_room_of_node (storage_t *self, room_t room, uint64_t now)
 {
     return s_make_write_room (self, NULL, (s_usage_t) { room.entries, room.bytes }, room.bytes, now);
+}
+
+static void
+s_make_headroom (storage_t *self, s_limit_t limit, room_t room, uint64_t now)
+{
+    s_usage_t more = { sooner (2 * room.entries, limit.entries->share / S_HEADROOM),
+                       sooner (2 * room.bytes, limit.bytes->share / S_HEADROOM) };
+    if (more.entries == 0 && more.bytes == 0)
+        return;
+    for (unsigned count = 0; count < S_EVICT_TICK && !s_fits (&limit, s_usage (self, limit.eviction), more);
+         count++)
+        if (!s_evict (self, limit.eviction, NULL, now))
+            break;
+}
+
+//  The excess after a large commit goes away without evictions.
+void
+limits_make_headroom (storage_t *self, const map_t *map, room_t room, uint64_t now)
+{
+    if (budgets_grace (self->config.budgets, now))
+        return;
+    if (map && map->eviction && map->eviction->policy != MAP_POLICY_NONE)
+        s_make_headroom (self, s_map_limit (map->eviction), room, now);
+    if (s_evicts (self))
+        s_make_headroom (self, s_node_limit (self), room, now);
+}
+
+static bool
+s_holds (const storage_t *self, s_limit_t limit)
+{
+    return s_fits (&limit, s_usage (self, limit.eviction), (s_usage_t) { 0, 0 });
+}
+
+bool
+limits_admit_growth (storage_t *self, const map_t *map, uint64_t bytes, uint64_t now)
+{
+    if (self->bytes.share)
+        s_free_destroyed (self, 0);
+    if (!s_holds (self, s_node_limit (self))
+        || (map && map->eviction && !s_holds (self, s_map_limit (map->eviction))))
+        return false;
+    return !self->bytes.share || !metadata_node_bytes (self)
+           || metadata_admit_write (self, limits_bytes_left (self) + (int64_t) bytes, bytes, now);
 }
 
 const char *

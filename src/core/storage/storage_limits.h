@@ -21,6 +21,13 @@ storage_make_room_of_node (storage_t *self, room_t room, uint64_t now);
 //  The same for an AP record from another member or the disk, which need not leave room for metadata.
 const char *
 storage_make_room_for_merge (storage_t *self, room_t room, uint64_t now);
+//  Evicts, where the policies allow it, until there is this much room or a small fraction of each limit. The
+//  map may be NULL, here and in the next function.
+void
+limits_make_headroom (storage_t *self, const map_t *map, room_t room, uint64_t now);
+//  True if the limits still hold after a write set has added this many bytes. Evicts nothing.
+bool
+limits_admit_growth (storage_t *self, const map_t *map, uint64_t bytes, uint64_t now);
 //  True if this growth stays within the limits on entries, and exceeds those on bytes by a sixteenth at most.
 //  The map may be NULL.
 bool

@@ -106,6 +106,13 @@ s_make_line (const op_context_t *call)
     return line;
 }
 
+bool
+tickets_have_line (const op_context_t *call)
+{
+    uint64_t hash = s_key_hash (call->storage, call->request->map, call->request->key);
+    return hash_table_find (&call->storage->tickets.lines, hash) != NULL;
+}
+
 void
 tickets_note_change (op_context_t *call)
 {

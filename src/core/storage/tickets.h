@@ -46,6 +46,9 @@ ticket_is_called (const wait_ticket_t *ticket);
 bool
 tickets_remove (struct op_context *call);
 
+//  True if clients may be blocked on the call's key.
+bool
+tickets_have_line (const struct op_context *call);
 //  To be called when the call's key has been stored.
 void
 tickets_note_change (struct op_context *call);

@@ -36,6 +36,8 @@ write_set_begin (op_context_t *call)
     self->part = call->batch->wide ? NULL : call->partition;
     self->sequence = call->partition->sequence;
     self->removed = call->partition->removed;
+    if (call->storage->archive)
+        archive_checkpoint (call->storage);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -100,26 +102,29 @@ s_send_notices (storage_t *storage)
 //  ------------------------------------------------------------------------------------------------
 //  Ending
 
+void
+write_set_rewind (partition_t *part, uint64_t sequence, uint64_t removed)
+{
+    part->sequence = sequence;
+    part->removed = removed;
+    read_guard_remove (part->shared, removed);
+}
+
 //  The version will be used again, so a local read that has found one of the changes must become invalid. A
 //  wide set has no log, and can skip its versions instead.
 static void
 s_roll_back (storage_t *storage)
 {
     const write_set_t *self = &storage->write_set;
-    partition_t *part = self->part;
-    //  A backup has copied the old entries, and would now find them a second time.
-    for (uint32_t local = 0;
-         storage->pool.undo.items.size && storage->archive && local < storage->local_partitions; local++)
-        if (!part || part == &storage->partitions[local])
-            archive_give_up (storage, local);
+    partition_t *part = self->part && self->part->sequence != self->sequence ? self->part : NULL;
+    if (storage->archive)
+        archive_roll_back (storage);
     if (part)
         read_guard_lock (part->shared, READ_GUARD_ALL_KEYS);
     store_roll_back (&storage->pool);
     if (!part)
         return;
-    part->sequence = self->sequence;
-    part->removed = self->removed;
-    read_guard_remove (part->shared, part->removed);
+    write_set_rewind (part, self->sequence, self->removed);
     intents_publish (storage, part);
 }
 
@@ -144,7 +149,12 @@ write_set_end (op_context_t *call)
         call->out->size = call->out_at;
         call_refuse_no_memory (call);
     }
-    bool publishes = call->status == ZGRID_OK || LEFT_OUT (write_set_whole);
+    write_set_close (call, call->status == ZGRID_OK || LEFT_OUT (write_set_whole));
+}
+
+void
+write_set_close (op_context_t *call, bool publishes)
+{
     if (!publishes) {
         if (call->open)
             oplog_cancel (&call->partition->log);

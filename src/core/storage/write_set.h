@@ -18,12 +18,13 @@ typedef struct {
     struct partition *part;     // NULL: the set spans the partitions of a standalone node
     uint64_t sequence, removed; // The partition's, before the first change
     buf_t notices;              // What watches, backups and key events will be told
+    removal_t reason;           // Why entries are being removed
 } write_set_t;
 
 void
 write_set_clear (struct storage *storage);
 
-//  Nothing may expire or be evicted until the set has ended, because that takes a separate log entry.
+//  replica_remove must not be called until the set has ended, because it writes a separate log entry.
 void
 write_set_begin (struct op_context *call);
 
@@ -31,6 +32,13 @@ write_set_begin (struct op_context *call);
 //  publish them, the reply becomes NOMEM. The set of a wide batch stays open for storage_end_wide.
 void
 write_set_end (struct op_context *call);
+
+//  Ends the set without a reply. It may be published only if `notices` has not failed.
+void
+write_set_close (struct op_context *call, bool publishes);
+//  Restores the versions of a partition after a rollback. The set does so for the partition where it began.
+void
+write_set_rewind (struct partition *part, uint64_t sequence, uint64_t removed);
 
 //  Like replica_record_change and replica_feed, but delayed while a set is open.
 void

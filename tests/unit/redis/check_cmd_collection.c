@@ -200,7 +200,7 @@ TEST (a_run_from_a_client_cannot_write_to_another_map)
     buf_clear (&out);
 }
 
-//  The sandbox does not know the map's default TTL, so EXPIRE NX succeeds there and fails at the primary.
+//  EXPIRE NX fails because of the map's default TTL.
 TEST_LOOP (a_job_whose_change_fails_at_the_primary_does_not_run_again, 0, 2)
 {
     s_do ("RPUSH {t}a x y z");

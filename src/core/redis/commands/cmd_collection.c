@@ -25,12 +25,19 @@ s_send (redis_request_t *request, const collection_command_t *command, bytes_t k
     if (!collection_is_available (request))
         return;
     collection_command_id_t id = (collection_command_id_t) (command - collection_commands);
+    collection_shape_t shape = command->shape == SHAPE_COUNTED && !count ? SHAPE_PLAIN : command->shape;
+    if (request_is_in_place (request) && command->type != COLLECTION_STRING) {
+        reply_t reply;
+        if (request_call_collection (request, id, key, args, count, &reply)
+            || request_fail (request, REDIS_OOM))
+            s_replied (request, &reply, shape);
+        return;
+    }
     grid_request_t record = collection_record (request, id, key, args, count, request_words (request));
     if (record.value.kind == VALUE_NIL)
         request_fail (request, REDIS_OOM);
     else
-        request_send (request, &record, s_replied,
-                      command->shape == SHAPE_COUNTED && !count ? SHAPE_PLAIN : command->shape);
+        request_send (request, &record, s_replied, shape);
 }
 
 void

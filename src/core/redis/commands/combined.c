@@ -22,18 +22,29 @@ combined_enter (redis_request_t *request)
     return request_in_sandbox (request);
 }
 
+static bool
+s_call (redis_request_t *request, collection_command_id_t command, bytes_t key, const bytes_t *args,
+        uint32_t count, reply_t *reply)
+{
+    //  A blocking move has waited for its turn, and must not yield to its own ticket (storage/tickets.h).
+    static const options_t ticket = { .given = OPT_ticket };
+    bool has_ticket = request_command (request)->flags & COMMAND_BLOCKING
+                      && request_has_feature (request, FEATURE_TICKETS);
+    if (request_is_in_place (request) && !has_ticket
+        && collection_commands[command].type != COLLECTION_STRING)
+        return request_call_collection (request, command, key, args, count, reply);
+    grid_request_t record = collection_record (request, command, key, args, count, request_words (request));
+    record.options = has_ticket ? &ticket : NULL;
+    return request_call (request, &record, reply);
+}
+
 bool
 combined_call (redis_request_t *request, collection_command_id_t command, bytes_t key, const bytes_t *args,
                uint32_t count, value_t *result)
 {
-    grid_request_t record = collection_record (request, command, key, args, count, request_words (request));
-    //  A blocking move has waited for its turn, and must not yield to its own ticket (storage/tickets.h).
-    static const options_t ticket = { .given = OPT_ticket };
-    if (request_command (request)->flags & COMMAND_BLOCKING && request_has_feature (request, FEATURE_TICKETS))
-        record.options = &ticket;
     reply_t reply;
     *result = value_nil ();
-    if (!request_call (request, &record, &reply))
+    if (!s_call (request, command, key, args, count, &reply))
         return request_fail (request, REDIS_OOM);
     if (!collection_has_result (request, &reply))
         return false;

@@ -104,6 +104,9 @@ typedef struct {
     //  Only in a sandbox: executes a record at once. The reply is valid until the next call. False: out of
     //  memory.
     bool (*call) (void *arg, const struct grid_request *record, reply_t *reply);
+    //  Only for an executor, which also has `call` and `spend`: the same for a collection_command_id_t.
+    bool (*call_collection) (void *arg, unsigned command, bytes_t key, const bytes_t *args, uint32_t count,
+                             reply_t *reply);
     //  Only in a sandbox: adds a record that cannot fail to the changes without executing it, if nothing will
     //  read its key any more. `cost` estimates its size in the log. False: it has to be executed.
     bool (*record_only) (void *arg, const struct grid_request *record, uint64_t cost);

@@ -649,6 +649,13 @@ request_send_as_server (redis_request_t *request, const grid_request_t *record, 
     options_t options;
     grid_request_t adapted;
     record = far_expiry_adapt (gateway, record, &adapted, &options);
+    if (gateway->port.call_collection) {
+        reply_t reply;
+        if (!gateway->port.call (gateway->port.arg, record, &reply))
+            return request_fail (request, REDIS_OOM);
+        then (request, &reply, mark);
+        return !request_is_done (request);
+    }
     if (request->in_multi && transaction_accepts (request->connection->multi.transaction, record)) {
         if (!transaction_add (request->connection->multi.transaction, request, record, then, mark))
             return request_fail (request, REDIS_OOM);

@@ -206,6 +206,14 @@ request_words (const redis_request_t *request);
 //  True if the command runs on copies of its keys (scripting/rehearsal.h).
 bool
 request_in_sandbox (const redis_request_t *request);
+//  True if the command runs at the primary itself (scripting/executor.h). That counts as a sandbox without
+//  copies, in which request_send calls its callback before it returns.
+bool
+request_is_in_place (const redis_request_t *request);
+//  Only there: like request_call, for a collection_command_id_t that does not work on strings.
+bool
+request_call_collection (const redis_request_t *request, unsigned command, bytes_t key, const bytes_t *args,
+                         uint32_t count, reply_t *reply);
 //  Executes a record immediately, which only a sandbox can do. Returns false if out of memory.
 bool
 request_call (const redis_request_t *request, const grid_request_t *record, reply_t *reply);

@@ -100,6 +100,20 @@ request_in_sandbox (const redis_request_t *request)
 }
 
 bool
+request_is_in_place (const redis_request_t *request)
+{
+    return request->gateway->port.call_collection != NULL;
+}
+
+bool
+request_call_collection (const redis_request_t *request, unsigned command, bytes_t key, const bytes_t *args,
+                         uint32_t count, reply_t *reply)
+{
+    return request->gateway->port.call_collection (request->gateway->port.arg, command, key, args, count,
+                                                   reply);
+}
+
+bool
 request_call (const redis_request_t *request, const grid_request_t *record, reply_t *reply)
 {
     return request->gateway->port.call (request->gateway->port.arg, record, reply);
@@ -108,7 +122,7 @@ request_call (const redis_request_t *request, const grid_request_t *record, repl
 bool
 request_load_key (const redis_request_t *request, bytes_t key)
 {
-    return request->gateway->port.load_key (request->gateway->port.arg, key);
+    return request_is_in_place (request) || request->gateway->port.load_key (request->gateway->port.arg, key);
 }
 
 bool
@@ -121,23 +135,27 @@ request_spend (redis_request_t *request, int64_t work)
 bool
 request_record_only (const redis_request_t *request, const grid_request_t *record, uint64_t cost)
 {
-    return request->gateway->port.record_only (request->gateway->port.arg, record, cost);
+    return !request_is_in_place (request)
+           && request->gateway->port.record_only (request->gateway->port.arg, record, cost);
 }
 
 void
 request_release_copies (const redis_request_t *request, const bytes_t *key)
 {
-    request->gateway->port.release_copies (request->gateway->port.arg, key);
+    if (!request_is_in_place (request))
+        request->gateway->port.release_copies (request->gateway->port.arg, key);
 }
 
 bool
 request_will_run_again (const redis_request_t *request)
 {
-    return request->gateway->port.will_run_again (request->gateway->port.arg);
+    return !request_is_in_place (request)
+           && request->gateway->port.will_run_again (request->gateway->port.arg);
 }
 
 struct read_set *
 request_own_keys (const redis_request_t *request)
 {
-    return request->gateway->port.own_keys (request->gateway->port.arg);
+    return request_is_in_place (request) ? NULL
+                                         : request->gateway->port.own_keys (request->gateway->port.arg);
 }

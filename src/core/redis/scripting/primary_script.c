@@ -5,29 +5,18 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
-#include "collection/collection.h"
-#include "replication/replica.h"
-#include "storage/intents.h"
-#include "wire/slot.h"
+#include "executor.h"
 #include "redis/commands/command.h"
 
 #define S_KEEP (256u << 10)
 
 typedef struct {
-    char map[WIRE_MAP_NAME_MAX + 1]; // The sandbox's database 0, which is the map of the current request
-    script_runner_t *runner;
+    executor_t *executor;
     script_texts_t texts;
     script_job_t job;
     uint32_t steps_used; // Steps whose buffers have to be freed in the end
-    read_set_t keys;
-    listing_t listing;
-    exec_value_t changes;
-    buf_t args, exec, answer;
-    //  Of the current run
-    op_context_t *call;
-    const request_t *request;
-    bool one_slot, is_locked, spans, uses_cache;
-    size_t bytes;
+    buf_t args, answer;
+    bool one_slot, uses_cache; // Of the current job
 } s_primary_t;
 
 //  ------------------------------------------------------------------------------------------------
@@ -195,68 +184,27 @@ s_read_job (s_primary_t *self, value_t value)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  The partition
-
-//  An expired key counts as missing. It becomes a condition, so it is removed before the changes are made.
-static read_key_t *
-s_fetch (void *arg, uint32_t database, bytes_t name)
-{
-    s_primary_t *self = arg;
-    op_context_t *call = self->call;
-    const request_t request = { .map = self->request->map, .key = name };
-    uint32_t slot = slot_of_key (name);
-    removal_t reason;
-    self->spans = self->spans || database
-                  || slot_partition (slot, call->storage->config.partitions) != call->partition->id
-                  || (self->one_slot && slot != slot_of_key (self->request->key));
-    self->is_locked = self->is_locked || (!self->spans && !intents_allow (call, NULL, &name, 1));
-    if (self->spans || self->is_locked || self->keys.count >= SCRIPT_SHORT_COMMANDS)
-        return NULL;
-    call_turn_to (call, &request);
-    call->request = self->request;
-    entry_t *entry = call->place.entry && !call_is_over (call, &reason) ? call->place.entry : NULL;
-    bytes_t value = entry ? entry_value (entry) : bytes_of (NULL, 0);
-    uint64_t deadline = entry ? entry_deadline (entry) : 0;
-    read_key_t *key = (self->bytes += value.size) <= SCRIPT_SHORT_BYTES ? read_set_add (&self->keys, 0, name)
-                                                                        : NULL;
-    if (!key
-        || !read_key_store (key, value, entry ? entry_version (entry) : 0,
-                            deadline ? (int64_t) (deadline - call->moment.now) : -1))
-        return NULL;
-    key->is_collection = entry && entry_is_collection (entry);
-    if (entry)
-        store_touch (call->store, entry, storage_access_clock (call->storage));
-    return key;
-}
-
-static node_answer_t
-s_read_node (void *arg, bytes_t map, bytes_t key, bytes_t *value)
-{
-    const s_primary_t *self = arg;
-    storage_t *storage = self->call->storage;
-    const store_t *store = companion_store (storage, self->call->partition, map);
-    const entry_t *entry = store ? store_find (store, hash_key (&storage->secret, key), key).entry : NULL;
-    if (entry)
-        *value = entry_value (entry);
-    return entry ? NODE_FOUND : NODE_ABSENT;
-}
-
-//  ------------------------------------------------------------------------------------------------
 //  Running
 
-static void
-s_decline (op_context_t *call, primary_script_reason_t reason)
-{
-    call_answer (call, ZGRID_MISMATCH, value_int (reason), 0);
-}
+_Static_assert((int) PRIMARY_SCRIPT_SPANS == IN_PLACE_SPANS
+                   && (int) PRIMARY_SCRIPT_IS_LONG == IN_PLACE_IS_LONG
+                   && (int) PRIMARY_SCRIPT_WRITES == IN_PLACE_WRITES,
+               "outcomes are sent as reasons");
 
-static void
-s_commit (s_primary_t *self)
+static value_t
+s_run_steps (void *arg)
 {
+    s_primary_t *self = arg;
     const script_job_t *job = &self->job;
     buf_t *answer = &self->answer;
-    for (const read_key_t *key = self->keys.keys; key < self->keys.keys + self->keys.count; key++)
-        exec_value_condition (&self->changes, self->request->map, buf_bytes (&key->name), key->version);
+    for (script_step_t *step = job->steps; step < job->steps + job->count; step++) {
+        buf_reset (&step->reply);
+        buf_reset (&step->messages);
+        if (step->is_script
+                ? !executor_script (self->executor, step, &step->reply, &step->messages)
+                : !executor_command (self->executor, step->args, step->count, &step->reply, &step->messages))
+            return value_nil ();
+    }
     buf_reset (answer);
     wire_add_array (answer, 2 + 2 * job->count);
     wire_add_uint (answer, job->log.count);
@@ -265,64 +213,34 @@ s_commit (s_primary_t *self)
         wire_add_bytes (answer, buf_bytes (&job->steps[at].reply));
         wire_add_bytes (answer, buf_bytes (&job->steps[at].messages));
     }
-    buf_reset (&self->exec);
-    self->call->keeps_result = true;
-    if (answer->failed || !exec_value_write (&self->changes, &self->exec))
-        call_refuse_no_memory (self->call);
-    else if (self->changes.records_count > SCRIPT_SHORT_COMMANDS || answer->size > SCRIPT_SHORT_BYTES)
-        s_decline (self->call, PRIMARY_SCRIPT_DECLINED);
-    else
-        exec_for_script (self->call, buf_bytes (&self->exec),
-                         (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (answer) });
+    if (answer->failed)
+        executor_decline (self->executor);
+    return (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (answer) };
 }
 
 static void
 s_execute (s_primary_t *self, op_context_t *call)
 {
-    script_job_t *job = &self->job;
-    memcpy (self->map, call->request->map.data, call->request->map.size);
-    self->map[call->request->map.size] = 0;
-    self->call = call;
-    self->request = call->request;
-    self->is_locked = self->spans = false;
-    self->bytes = 0;
-    job->sandbox = (rehearsal_script_t) { .keys = &self->keys,
-                                          .listing = &self->listing,
-                                          .keys_max = SCRIPT_SHORT_COMMANDS,
-                                          .moment = call->moment,
-                                          .changes = &self->changes,
-                                          .level = storage_level (call->storage),
-                                          .work = SCRIPT_SHORT_WORK,
-                                          .fetch = s_fetch,
-                                          .read_node = s_read_node,
-                                          .arg = self };
-    script_runner_run (self->runner, job);
-    if (self->is_locked && !self->spans)
-        intent_waiters_add (call);
-    else if (job->end == SCRIPT_LONG || job->end == SCRIPT_LARGE)
-        s_decline (call, PRIMARY_SCRIPT_IS_LONG);
-    else if (job->end != SCRIPT_ENDED || job->status != ZGRID_OK || job->error.size)
-        s_decline (call, self->spans ? PRIMARY_SCRIPT_SPANS : PRIMARY_SCRIPT_DECLINED);
-    else if (self->changes.records_count && call->options.given & OPT_read)
-        s_decline (call, PRIMARY_SCRIPT_WRITES);
-    else
-        s_commit (self);
-    read_set_reset (&self->keys);
+    const executor_job_t job = { .body = s_run_steps,
+                                 .arg = self,
+                                 .protocol = self->job.protocol,
+                                 .seed = self->job.seed,
+                                 .one_slot = self->one_slot,
+                                 .log = &self->job.log };
+    in_place_outcome_t outcome = executor_run (self->executor, call, &job);
+    if (outcome != IN_PLACE_DONE && outcome != IN_PLACE_REFUSED)
+        call_answer (call, ZGRID_MISMATCH, value_int (outcome), 0);
 }
 
 static void
 s_end (void **state_p)
 {
     s_primary_t *self = *state_p;
-    script_runner_destroy (&self->runner);
+    executor_destroy (&self->executor);
     script_texts_clear (&self->texts);
     self->job.count = self->steps_used;
     script_job_clear (&self->job);
-    read_set_clear (&self->keys);
-    listing_clear (&self->listing);
-    exec_value_clear (&self->changes);
     buf_clear (&self->args);
-    buf_clear (&self->exec);
     buf_clear (&self->answer);
     mem_free (self);
     *state_p = NULL;
@@ -332,36 +250,19 @@ static s_primary_t *
 s_new (const gateway_config_t *config, const storage_t *storage)
 {
     s_primary_t *self = mem_alloc_zero (1, sizeof *self);
-    gateway_config_t own = *config;
     if (!self)
         return NULL;
-    own.map = self->map;
-    memcpy (own.seed, storage->secret.bytes, sizeof own.seed);
-    self->keys.index.secret = self->listing.pages.index.secret = &storage->secret;
-    self->runner = script_runner_new (&own, sooner (own.script_steps, SCRIPT_SHORT_STEPS),
-                                      sooner (own.script_bytes, SCRIPT_SHORT_BYTES));
-    if (self->runner)
+    self->executor = executor_new (config, storage);
+    if (self->executor)
         return self;
     mem_free (self);
     return NULL;
-}
-
-//  Any client can send a RUN, and only its own map has been checked against the user's permissions. Besides,
-//  the sandbox calls that map database 0, so COPY with DB would confuse it with the real one.
-static bool
-s_stays_in_map (const script_job_t *job)
-{
-    for (const script_step_t *step = job->steps; step < job->steps + job->count; step++)
-        if (!step->is_script && !rehearsal_is_for_scripts (step->args, step->count))
-            return false;
-    return true;
 }
 
 static void
 s_run (op_context_t *call, const void *config, void **state_p)
 {
     s_primary_t *self = *state_p = *state_p ? *state_p : s_new (config, call->storage);
-    bytes_t map = call->request->map;
     unsigned status = self ? s_read_job (self, call->request->value) : ZGRID_NOMEM;
     if (status == ZGRID_NOMEM)
         call_refuse_no_memory (call);
@@ -369,9 +270,6 @@ s_run (op_context_t *call, const void *config, void **state_p)
         call_malformed (call, "RUN is internal; send scripts with the Redis protocol");
     else if (status != ZGRID_OK)
         call_answer (call, status, value_nil (), 0);
-    else if (memchr (map.data, 0, map.size) || bytes_is (map, WIRE_INTENT_MAP) || !s_stays_in_map (&self->job)
-             || (self->job.scripts && !((const gateway_config_t *) config)->interpreter))
-        s_decline (call, PRIMARY_SCRIPT_DECLINED);
     else
         s_execute (self, call);
     for (uint32_t at = 0; self && at < self->job.count; at++) {
@@ -380,7 +278,6 @@ s_run (op_context_t *call, const void *config, void **state_p)
     }
     if (self) {
         buf_trim (&self->args, S_KEEP);
-        buf_trim (&self->exec, S_KEEP);
         buf_trim (&self->answer, S_KEEP);
     }
 }

@@ -1,7 +1,6 @@
 //  primary_script: the operation RUN, which executes a script at the primary of its keys (ADR 32). The
-//  storage actor runs it in a sandbox, as a gateway would, and applies its changes before any other request,
-//  so nothing can conflict. The reply is recorded like that of any write, so a retry does not run the script
-//  again.
+//  storage actor runs it in place (executor.h), so nothing can conflict. The reply is recorded like that of
+//  any write, so a retry does not run the script again.
 //
 //      request = [protocol, seed, one slot only, (key count + 1 or 0, read only, script, [arguments])…]
 //      reply   = [lines logged, log, (reply, messages)…]

@@ -136,9 +136,7 @@ static read_set_t *
 s_own_keys (void *arg)
 {
     const rehearsal_t *self = arg;
-    return self->caller.is_first && s_is_final (self) && !self->script->work && !self->script->read_node
-               ? self->script->keys
-               : NULL;
+    return self->caller.is_first && s_is_final (self) && !self->script->work ? self->script->keys : NULL;
 }
 
 //  For gateway_port_t.record_only.
@@ -404,7 +402,12 @@ rehearsal_lacks_enough (const rehearsal_t *self)
 void
 rehearsal_log (rehearsal_t *self, unsigned level, bytes_t text)
 {
-    rehearsal_log_t *log = self->script->log;
+    rehearsal_log_add (self->script->log, level, text);
+}
+
+void
+rehearsal_log_add (rehearsal_log_t *log, unsigned level, bytes_t text)
+{
     if (!log || log->count++ >= REHEARSAL_LINES_MAX)
         return;
     wire_add_array (&log->lines, 2);
@@ -469,11 +472,17 @@ s_look_up (const bytes_t *args, uint32_t count)
     return command && command->state != COMMAND_ABSENT ? command : NULL;
 }
 
+const command_t *
+rehearsal_find_for_scripts (const bytes_t *args, uint32_t count)
+{
+    const command_t *command = s_look_up (args, count);
+    return command && s_is_possible (command, count) ? command : NULL;
+}
+
 bool
 rehearsal_is_for_scripts (const bytes_t *args, uint32_t count)
 {
-    const command_t *command = s_look_up (args, count);
-    return command && s_is_possible (command, count);
+    return rehearsal_find_for_scripts (args, count) != NULL;
 }
 
 //  The command, or an error text.

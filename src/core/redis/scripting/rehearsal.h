@@ -25,6 +25,8 @@ typedef struct {
     uint64_t count;
     buf_t lines;
 } rehearsal_log_t;
+void
+rehearsal_log_add (rehearsal_log_t *log, unsigned level, bytes_t text);
 
 //  Begins a run, without changes. Time stands still until rehearsal_end, which forgets everything; `script`
 //  must live as long.
@@ -44,8 +46,6 @@ typedef struct {
     //  Reads a key that is not in the set, and adds it. Returns NULL if that is impossible at once. May be
     //  NULL.
     read_key_t *(*fetch) (void *arg, uint32_t database, bytes_t name);
-    //  Reads a node of a collection. NULL: the nodes are in the set, and those that are not get noted there.
-    node_answer_t (*read_node) (void *arg, bytes_t map, bytes_t key, bytes_t *value);
     void *arg;
 } rehearsal_script_t;
 void
@@ -68,6 +68,9 @@ rehearsal_end (rehearsal_t *self);
 //  True if a script may call this command. Such commands touch only their keys in the current database.
 bool
 rehearsal_is_for_scripts (const bytes_t *args, uint32_t count);
+//  Returns such a command, or NULL.
+const struct command *
+rehearsal_find_for_scripts (const bytes_t *args, uint32_t count);
 //  Executes a command. *reply: in RESP, with a zero behind it, valid until the next call. False: there is no
 //  memory, too many keys are missing, or a page of a listing is.
 bool

@@ -55,8 +55,7 @@ node_answer_t
 rehearsal_read_node (void *arg, bytes_t map, bytes_t node_key, bytes_t *value)
 {
     rehearsal_t *self = arg;
-    if (self->script->read_node)
-        return self->script->read_node (self->script->arg, map, node_key, value);
+    (void) map;
     read_key_t *key = s_owner_of (self, node_key);
     uint64_t number = pages_load6 (node_key.data + PAGES_TAG_SIZE + PAGES_ID_SIZE);
     node_answer_t answer = key ? node_cache_find (key->nodes, number, value) : NODE_ABSENT;
