@@ -55,7 +55,7 @@ libzgrid_core_la_SOURCES += src/core/storage/intent_waiters.c src/core/storage/i
 libzgrid_core_la_SOURCES += src/core/storage/tickets.c src/core/storage/tickets.h
 libzgrid_core_la_SOURCES += src/core/storage/resume.c
 libzgrid_core_la_SOURCES += src/core/storage/write_set.c src/core/storage/write_set.h
-libzgrid_core_la_SOURCES += src/core/storage/in_place.c src/core/storage/in_place.h \
+libzgrid_core_la_SOURCES += src/core/storage/in_place.c src/core/storage/in_place.h src/core/storage/in_place_exec.c \
     src/core/storage/in_place_impl.h src/core/storage/in_place_ops.c src/core/storage/in_place_scope.c \
     src/core/redis/scripting/executor.c src/core/redis/scripting/executor.h
 libzgrid_core_la_SOURCES += src/core/storage/min_sync.c src/core/storage/min_sync.h

@@ -12,20 +12,13 @@
 
 #define S_RUN_RECORDS 64    // Limit for a body that is executed here
 #define S_RUN_BYTES 32768   // The same
-#define S_EXEC_RECORDS 1024 // The limits for a transaction, which may consist of many joined scripts
-#define S_EXEC_BYTES 262144
+#define S_EXEC_BYTES 262144 // The limit for a transaction, which may consist of many joined scripts
 #define S_CLIENTS_END_MS 1000
 
 struct local {
     const zgrid_node_t *node;
-    _Atomic unsigned *clients;     // The node's count, if this belongs to a client
-    uint64_t most;                 // Records of a body that is executed here; 0: none is
-    buf_t bodies[NODE_ACTORS_MAX]; // The present body, split by storage actor
-    struct {
-        buf_t conditions, records;
-        uint32_t conditions_count, records_count;
-        bytes_t map, key; // Of one of them
-    } execs[NODE_ACTORS_MAX];
+    _Atomic unsigned *clients; // The node's count, if this belongs to a client
+    uint64_t most;             // Records of a body that is executed here; 0: none is
     storage_reader_t *reader;
     uint32_t partitions;
 };
@@ -98,11 +91,6 @@ local_close (local_t **self_p)
     tsan_publish (self->node->reload);
     if (self->clients)
         --*self->clients;
-    for (size_t actor = 0; actor < NODE_ACTORS_MAX; actor++) {
-        buf_clear (&self->bodies[actor]);
-        buf_clear (&self->execs[actor].conditions);
-        buf_clear (&self->execs[actor].records);
-    }
     mem_free (self);
     *self_p = NULL;
 }
@@ -224,125 +212,56 @@ local_call (local_t *self, const request_t *request, const options_t *options, b
 //  ------------------------------------------------------------------------------------------------
 //  EXEC on keys of several partitions
 
-//  Splits conditions and records by storage actor. owners: of each record. Returns the number of records; 0:
-//  too many, or it cannot be read.
-static uint32_t
-s_split (local_t *self, bytes_t value, uint8_t owners[S_EXEC_RECORDS])
-{
-    mp_reader_t reader = mp_of (value);
-    uint32_t parts, conditions, records, fields;
-    uint64_t version;
-    bytes_t map, key;
-    request_t request;
-    for (uint32_t actor = 0; actor < self->node->actors; actor++) {
-        buf_reset (&self->execs[actor].conditions);
-        buf_reset (&self->execs[actor].records);
-        self->execs[actor].conditions_count = self->execs[actor].records_count = 0;
-    }
-    if (!mp_array (&reader, &parts) || !mp_array (&reader, &conditions) || conditions > S_EXEC_RECORDS)
-        return 0;
-    for (uint32_t at = 0; at < conditions; at++) {
-        const uint8_t *begin = reader.at;
-        if (!mp_array (&reader, &fields) || !mp_bytes (&reader, &map) || !mp_bytes (&reader, &key)
-            || !mp_uint (&reader, &version))
-            return 0;
-        uint32_t actor = s_owner (self, key);
-        buf_add (&self->execs[actor].conditions, begin, (size_t) (reader.at - begin));
-        self->execs[actor].conditions_count++;
-        self->execs[actor].map = map;
-        self->execs[actor].key = key;
-    }
-    if (!mp_array (&reader, &records) || records > S_EXEC_RECORDS)
-        return 0;
-    for (uint32_t at = 0; at < records; at++) {
-        if (wire_next_request (&reader, &request) != WIRE_RECORD || !s_is_small (&request))
-            return 0;
-        uint32_t actor = s_owner (self, request.key);
-        owners[at] = (uint8_t) actor;
-        buf_add (&self->execs[actor].records, request.raw.data, request.raw.size);
-        self->execs[actor].records_count++;
-        self->execs[actor].map = request.map;
-        self->execs[actor].key = request.key;
-    }
-    return records;
-}
-
-//  Writes the body for a storage actor. False: it has no part, or there is no memory.
-static bool
-s_write_part (local_t *self, uint32_t actor, buf_t *tree)
-{
-    buf_t *body = &self->bodies[actor];
-    buf_reset (tree);
-    buf_reset (body);
-    wire_add_array (tree, 2);
-    wire_add_array (tree, self->execs[actor].conditions_count);
-    buf_add (tree, self->execs[actor].conditions.data, self->execs[actor].conditions.size);
-    wire_add_array (tree, self->execs[actor].records_count);
-    buf_add (tree, self->execs[actor].records.data, self->execs[actor].records.size);
-    value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (tree) };
-    wire_begin (body);
-    wire_request (body, 1, OP_EXEC, self->execs[actor].map, &self->execs[actor].key, &value, NULL);
-    return !tree->failed && !body->failed && !self->execs[actor].conditions.failed
-           && !self->execs[actor].records.failed;
-}
-
-//  Joins the replies to all records, in their order.
 static void
-s_merge (const buf_t *replies, const uint8_t places[NODE_ACTORS_MAX], const uint8_t *owners, uint32_t count,
-         uint32_t actors, buf_t *reply)
+s_prefer_lower_actor (const local_t *self, bytes_t map, bytes_t key, request_t *exec)
 {
-    mp_reader_t readers[NODE_ACTORS_MAX];
-    buf_t tree = BUF_INIT;
-    for (uint32_t at = 0; at < actors; at++) {
-        reply_t one;
-        mp_reader_t body;
-        uint32_t inner;
-        readers[at] = mp_of (bytes_of (NULL, 0));
-        if (wire_open (buf_bytes (&replies[at]), &body) && wire_next_reply (&body, &one) == WIRE_RECORD
-            && one.status == ZGRID_OK && one.value.kind == VALUE_TREE)
-            readers[at] = mp_of (one.value.bytes);
-        (void) mp_array (&readers[at], &inner);
+    if (exec->has_key && s_owner (self, key) >= s_owner (self, exec->key))
+        return;
+    exec->map = map;
+    exec->key = key;
+    exec->has_key = true;
+}
+
+//  Addresses the EXEC to the lowest of its actors, which may wait for all the others. Returns false if it has
+//  a record that must not be executed on this thread.
+static bool
+s_address (const local_t *self, request_t *exec)
+{
+    mp_reader_t reader = mp_of (exec->value.bytes);
+    uint32_t parts, conditions, records, fields;
+    request_t item;
+    if (!mp_array (&reader, &parts) || !mp_array (&reader, &conditions))
+        return false;
+    while (conditions--) {
+        if (!mp_array (&reader, &fields) || !mp_bytes (&reader, &item.map) || !mp_bytes (&reader, &item.key)
+            || !mp_skip (&reader))
+            return false;
+        s_prefer_lower_actor (self, item.map, item.key, exec);
     }
-    for (uint32_t at = 0; at < count; at++) {
-        bytes_t raw;
-        if (mp_raw (&readers[places[owners[at]]], &raw))
-            buf_add (&tree, raw.data, raw.size);
-        else
-            wire_reply (&tree, at + 1, ZGRID_MAYBE, value_nil (), 0, NULL);
+    if (!mp_array (&reader, &records))
+        return false;
+    while (records--) {
+        if (wire_next_request (&reader, &item) != WIRE_RECORD || !s_is_small (&item))
+            return false;
+        s_prefer_lower_actor (self, item.map, item.key, exec);
     }
-    wire_begin (reply);
-    wire_reply_array (reply, 1, count, buf_bytes (&tree), NULL);
-    reply->failed = reply->failed || tree.failed;
-    buf_clear (&tree);
+    return exec->has_key;
 }
 
 bool
 local_exec (local_t *self, bytes_t value, buf_t *reply)
 {
-    uint8_t owners[S_EXEC_RECORDS], places[NODE_ACTORS_MAX] = { 0 };
-    actor_t *actors[NODE_ACTORS_MAX];
-    bytes_t bodies[NODE_ACTORS_MAX];
-    buf_t replies[NODE_ACTORS_MAX], tree = BUF_INIT;
-    uint32_t count = 0,
-             records = self->most && value.size <= S_EXEC_BYTES ? s_split (self, value, owners) : 0;
-    bool able = records > 0, refused = false;
-    for (uint32_t actor = 0; able && actor < self->node->actors; actor++) {
-        if (!self->execs[actor].conditions_count && !self->execs[actor].records_count)
-            continue;
-        able = s_write_part (self, actor, &tree);
-        places[actor] = (uint8_t) count;
-        actors[count] = self->node->storage_actors[actor];
-        bodies[count] = buf_bytes (&self->bodies[actor]);
-        replies[count++] = (buf_t) BUF_INIT;
-    }
-    able = able && storage_actors_exec (actors, bodies, count, replies, &refused);
+    request_t exec = { .id = 1, .op = OP_EXEC, .value = { .kind = VALUE_TREE, .bytes = value } };
+    mp_reader_t reader;
+    reply_t outcome;
     buf_reset (reply);
-    if (able && refused)
-        buf_add (reply, replies[0].data, replies[0].size);
-    else if (able)
-        s_merge (replies, places, owners, records, count, reply);
-    while (count--)
-        buf_clear (&replies[count]);
-    buf_clear (&tree);
-    return able;
+    if (!self->most || value.size > S_EXEC_BYTES || !s_address (self, &exec)
+        || !storage_actor_call (s_actor_of (self, exec.key), &exec, NULL, reply))
+        return false;
+    //  If the reply was lost for lack of memory, the transaction must not be executed again.
+    if (!wire_open (buf_bytes (reply), &reader) || wire_next_reply (&reader, &outcome) != WIRE_RECORD
+        || (outcome.status != ZGRID_TRYAGAIN && outcome.status != ZGRID_BUSY))
+        return true;
+    buf_reset (reply);
+    return false;
 }

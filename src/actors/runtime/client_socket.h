@@ -91,7 +91,7 @@ typedef struct {
     bool busy;          // The client does not read replies: reply BUSY to each record
     bool first;         // The first message of a connection
     const user_t *user; // The sender; NULL: the node has no keys
-    bool wide, tries;   // request_batch_t
+    struct in_place *spanning; // See request_batch_t
 } client_msg_t;
 
 typedef enum {

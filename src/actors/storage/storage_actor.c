@@ -4,6 +4,7 @@
 
 #include "host/context.h"
 #include "host/threads.h"
+#include "storage/in_place.h"
 #include "base/mem.h"
 #include "storage/parked_requests.h"
 
@@ -83,6 +84,7 @@ s_destroy (void **self_p)
     journal_link_destroy (&self->journal);
     diverged_saver_destroy (&self->saver);
     push_destroy (&self->push);
+    in_place_destroy (&self->spanning);
     buf_clear (&self->info_copies);
     storage_output_trim (&self->output, 0);
     mem_free (self);

@@ -98,16 +98,9 @@ bool
 storage_actor_run (actor_t *actor, bytes_t body, const mp_reader_t *records, buf_t *reply);
 
 //  The same for one record that was not encoded, if the node has neither members nor a disk. True: executed.
+//  An EXEC may have keys in any partitions (in_place_exec).
 bool
     storage_actor_call (actor_t *actor, const request_t *request, const options_t *options, buf_t *reply);
-
-//  Executes an EXEC of each of these actors as one, on the calling thread: all are checked before the first
-//  is executed, and nothing happens between them. Each body has one record; replies: a body for each, or only
-//  for the one that is refused (*refused). False: nothing was done, because an actor is busy, or because the
-//  node has members or a disk.
-bool
-    storage_actors_exec (actor_t *const *actors, const bytes_t *bodies, uint32_t count, buf_t *replies,
-                         bool *refused);
 
 //  Its argument is the state of the storage actor that executes the RUN.
 extern const storage_lender_t storage_actor_lender;

@@ -39,6 +39,7 @@ typedef struct {
     multipart_t router_frames;
     actor_directory_t *directory;
     const storage_lender_t *lender;
+    struct in_place *spanning; // For storage_actor_call; NULL until it is needed
     void *borrowed[VIEW_ACTORS_MAX]; // The states of the actors that the current RUN has borrowed
     bool (*deliver) (actor_t *router, bytes_t replies);
     buf_t replies[NODE_ROUTERS_MAX]; // Collected during this round (storage_msg.h)

@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage_actor_impl.h"
 
+#include "storage/in_place.h"
+
 #define S_ROUTER_WAIT_NS 1000000 // After this time, a router sends a message instead
 #define S_HOST_WAIT_NS 100000    // The same for an embedded client
 #define S_SPIN_ONLY_NS 1         // actor_borrow spins briefly before its timeout begins
@@ -150,77 +152,14 @@ storage_actor_call (actor_t *actor, const request_t *request, const options_t *o
     storage_actor_t *self = actor_borrow (actor, S_HOST_WAIT_NS);
     if (!self)
         return false;
-    const client_msg_t message = { .requests = request, .request_count = 1, .options = options };
+    client_msg_t message = { .requests = request, .request_count = 1, .options = options };
+    if (request->op == OP_EXEC)
+        message.spanning = self->spanning = self->spanning ? self->spanning : in_place_new (self->storage);
     bool executed = self->serving && !self->journal && storage_is_alone (self->storage)
+                    && (request->op != OP_EXEC || message.spanning)
                     && s_run_borrowed (self, &message, reply, &due);
     s_return_from_host (actor, self, due);
     return executed;
-}
-
-//  One step of storage_actors_exec. Returns the status of its record.
-static unsigned
-s_exec_step (storage_actor_t *self, bytes_t body, bool tries, buf_t *replies, uint64_t *due)
-{
-    client_msg_t message = { .body = body, .wide = true, .tries = tries };
-    mp_reader_t reader;
-    reply_t reply = { .status = ZGRID_MAYBE };
-    buf_reset (replies);
-    if (wire_open (body, &message.records))
-        s_run_borrowed (self, &message, replies, due);
-    if (wire_open (buf_bytes (replies), &reader))
-        (void) wire_next_reply (&reader, &reply);
-    return reply.status;
-}
-
-//  Stops at the first refusal, and moves its reply to the front.
-static unsigned
-s_exec_all (storage_actor_t *const *held, const bytes_t *bodies, uint32_t count, bool tries, buf_t *replies,
-            uint64_t *due)
-{
-    for (uint32_t at = 0; at < count; at++) {
-        unsigned status = s_exec_step (held[at], bodies[at], tries, &replies[at], &due[at]);
-        if (status != ZGRID_OK) {
-            buf_t other = replies[0];
-            replies[0] = replies[at];
-            replies[at] = other;
-            return status;
-        }
-    }
-    return ZGRID_OK;
-}
-
-bool
-storage_actors_exec (actor_t *const *actors, const bytes_t *bodies, uint32_t count, buf_t *replies,
-                     bool *refused)
-{
-    storage_actor_t *held[VIEW_ACTORS_MAX];
-    uint64_t due[VIEW_ACTORS_MAX];
-    uint32_t have = 0;
-    unsigned status = ZGRID_OK;
-    bool possible = true;
-    while (possible && have < count) {
-        held[have] = actor_borrow (actors[have], S_HOST_WAIT_NS);
-        due[have] = UINT64_MAX;
-        possible = held[have] && held[have]->serving && !held[have]->journal
-                   && storage_is_alone (held[have]->storage);
-        have += held[have] != NULL;
-    }
-    //  A backup's barrier must fall on the same side of the transaction in all storage actors
-    uint64_t barrier = possible && count ? storage_node_barrier (held[0]->storage) : 0;
-    for (uint32_t at = 0; possible && at < count; at++)
-        storage_follow_barrier (held[at]->storage, barrier);
-    if (possible)
-        status = s_exec_all (held, bodies, count, true, replies, due);
-    if (possible && status == ZGRID_OK)
-        status = s_exec_all (held, bodies, count, false, replies, due);
-    possible = possible && status != ZGRID_TRYAGAIN && status != ZGRID_BUSY && status != ZGRID_MAYBE;
-    *refused = status != ZGRID_OK;
-    while (have--) { // In reverse order, because each restores the thread's earlier state
-        storage_end_wide (held[have]->storage, status == ZGRID_OK);
-        storage_actor_read_feed (held[have]);
-        s_return_from_host (actors[have], held[have], due[have]);
-    }
-    return possible;
 }
 
 //  ------------------------------------------------------------------------------------------------

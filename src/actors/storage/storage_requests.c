@@ -72,8 +72,7 @@ storage_actor_execute (storage_actor_t *self, const client_msg_t *arrival, const
                               .before = back->late ? back->before : NULL,
                               .before_count = back->before_count,
                               .lender = self->lender,
-                              .wide = arrival->wide,
-                              .tries = arrival->tries };
+                              .spanning = arrival->spanning };
     storage_verdict_t verdict = STORAGE_SEND;
     self->moment = batch.moment;
     if (arrival->busy)

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "op_context.h"
-#include "wire/slot.h"
 
 void
 call_answer (op_context_t *call, unsigned status, value_t value, uint64_t version)
@@ -197,10 +196,6 @@ void
 call_turn_to (op_context_t *call, const request_t *request)
 {
     storage_t *self = call->storage;
-    if (call->batch->wide)
-        call->partition =
-            &self->partitions[slot_partition (slot_of_key (request->key), self->config.partitions)
-                              / self->config.actors];
     uint32_t local = (uint32_t) (call->partition - self->partitions);
     uint64_t hash = hash_key (&self->secret, request->key);
     call->request = request;
@@ -217,6 +212,13 @@ call_missing_id (const op_context_t *call)
 {
     uint64_t map = hash_key (&call->storage->secret, call->request->map);
     return call->place.hash ^ hash_mix (map + call->partition->tenure);
+}
+
+void
+storage_sample_key (storage_t *self, bytes_t map, bytes_t key, bool writes, uint64_t now)
+{
+    uint64_t hash = hash_key (&self->secret, key) ^ hash_key (&self->secret, map) * 0x9e3779b97f4a7c15;
+    hot_keys_add (self->op_stats->hot, map, key, hash, writes, now);
 }
 
 void

@@ -12,6 +12,7 @@
 #include "wire/slot.h"
 #include "eventual/ap.h"
 #include "replication/replica.h"
+#include "in_place.h"
 #include "intents.h"
 #include "base/utf8.h"
 #include "security/audit.h"
@@ -201,7 +202,11 @@ s_execute_key (op_context_t *call, s_item_t *item)
         return;
     }
     if (item->request.op == OP_EXEC) {
-        exec_operation (call, s_handlers);
+        call->handlers = s_handlers;
+        if (call->batch->spanning)
+            in_place_exec (call->batch->spanning, call);
+        else
+            exec_operation (call, s_handlers);
         return;
     }
     if (op_is_archive (item->request.op) || item->request.op == OP_RUN) {
@@ -335,13 +340,6 @@ storage_execute_own (storage_t *self, const request_t *request, const options_t 
 
 //  ------------------------------------------------------------------------------------------------
 //  Statistics
-
-void
-storage_sample_key (storage_t *self, bytes_t map, bytes_t key, bool writes, uint64_t now)
-{
-    uint64_t hash = hash_key (&self->secret, key) ^ hash_key (&self->secret, map) * 0x9e3779b97f4a7c15;
-    hot_keys_add (self->op_stats->hot, map, key, hash, writes, now);
-}
 
 //  Samples which keys are used.
 static void
@@ -484,8 +482,7 @@ storage_batch (storage_t *self, request_batch_t *batch, buf_t *out, size_t reply
         self->cluster.marks_lost = false;
         self->cluster.now = batch->moment.now;
         access_clock_time (&self->ages, batch->moment.now);
-        if (!batch->wide)
-            storage_follow_barrier (self, storage_node_barrier (self));
+        storage_follow_barrier (self, storage_node_barrier (self));
         if (self->cluster.ap)
             ap_clock (self->cluster.ap, batch->moment);
         if (self->cluster.waits)

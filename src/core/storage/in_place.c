@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "in_place_impl.h"
 
+#include "base/fault_rules.h"
 #include "base/mem.h"
 #include "intents.h"
 #include "storage_limits.h"
@@ -145,6 +146,11 @@ s_attempt (in_place_t *self, buf_t *out, value_t *answer_p)
         fits = s_fits (self->joined[at]) && fits;
         if (self->joined[at]->call->storage->write_set.notices.failed)
             in_place_refuse (self, ZGRID_NOMEM, "out of memory");
+    }
+    if (LEFT_OUT (run_whole) && self->outcome == IN_PLACE_IS_LONG && self->call->open) {
+        call_close (self->call);
+        s_end_write_sets (self, true);
+        return true;
     }
     s_end_write_sets (self, fits && in_place_is_running (self));
     return fits || !in_place_is_running (self);

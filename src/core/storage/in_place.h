@@ -38,6 +38,10 @@ in_place_destroy (in_place_t **self_p);
 
 in_place_outcome_t
 in_place_run (in_place_t *self, op_context_t *call, const in_place_job_t *job);
+//  Executes and answers an EXEC from this node's own gateway, on keys of one map in any partitions. TRYAGAIN
+//  means that nothing was done, and that it has to be committed in steps.
+void
+in_place_exec (in_place_t *self, op_context_t *call);
 
 //  ------------------------------------------------------------------------------------------------
 //  For the body. Functions that return bool return false once the run has been given up. A reply stays valid

@@ -759,7 +759,7 @@ call_make_room (op_context_t *call, size_t value_size)
 uint64_t
 call_next_version (const op_context_t *call)
 {
-    bool shared = call->grouped && call->group_version && !call->batch->wide;
+    bool shared = call->grouped && call->group_version;
     return shared ? call->group_version : call->partition->sequence + 1;
 }
 

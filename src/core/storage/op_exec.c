@@ -150,7 +150,7 @@ s_read (s_exec_t *self)
     if (!s_find_intents (self))
         return false;
     call->is_below_min_sync = false;
-    call->decided = self->ends || (call->batch->wide && !call->batch->tries);
+    call->decided = self->ends;
     return true;
 }
 
@@ -171,8 +171,7 @@ exec_check_place (op_context_t *call, const request_t *request)
     if (request->key.size > self->config.key_max)
         return s_refuse (call, ZGRID_TOOBIG, "a key is longer than limits.key_max");
     uint32_t partition = slot_partition (slot_of_key (request->key), self->config.partitions);
-    if (call->batch->wide ? partition % self->config.actors != self->config.index
-                          : partition != call->partition->id)
+    if (partition != call->partition->id)
         return s_refuse (call, ZGRID_MALFORMED,
                          "the keys are in several partitions; give them the same {tag}");
     if (!view || !view->maps_count)
@@ -228,8 +227,6 @@ s_check (s_exec_t *self)
 {
     op_context_t *call = self->call;
     uint32_t records = self->conditions + self->records + self->later;
-    if (call->batch->wide && !call->batch->tries) // The trial has checked it
-        return true;
     for (uint32_t at = 0; at < records + self->later_conditions; at++) {
         const request_t *request = &self->items[at].request;
         if ((at >= self->conditions && at < records && !s_check_record (call, request))
@@ -260,11 +257,7 @@ s_is_free (s_exec_t *self)
     op_context_t *call = self->call;
     uint32_t items = self->conditions + self->records + self->later + self->later_conditions, count = 0;
     if (s_yields_to_tickets (self))
-        return call->batch->wide ? intents_refuse (call, true) : intent_waiters_add (call);
-    //  Those of other partitions are not looked for: it has to go the longer way
-    if (call->batch->wide)
-        return !call->storage->intents || !call->storage->intents->tally.entries
-               || intents_refuse (call, true);
+        return intent_waiters_add (call);
     bool prepares = self->later || self->later_conditions;
     //  A transaction that holds other intents must release them, because the DESTROY may wait for those too
     if (prepares && !self->reservation.size && call->moment.now < call->partition->primary.drain_until)
@@ -309,8 +302,8 @@ s_pass_fence (const s_exec_t *self)
     return true;
 }
 
-//  Removes expired entries. A transaction that is decided sees its keys as they were when it was prepared or
-//  tried, even if they have expired since, and so does one that has locked them. False: one could not be
+//  Removes expired entries. A transaction that is decided sees its keys as they were when it was prepared,
+//  even if they have expired since, and so does one that has locked them. False: one could not be
 //  removed, and replied.
 static bool
 s_expire (s_exec_t *self)
@@ -424,8 +417,7 @@ s_holds (s_exec_t *self)
 {
     op_context_t *call = self->call;
     bool holds = true;
-    //  Several partitions: the node is alone, and all is committed
-    for (uint32_t at = 0; at < self->conditions + (call->batch->wide ? 0 : self->records); at++) {
+    for (uint32_t at = 0; at < self->conditions + self->records; at++) {
         const exec_item_t *item = &self->items[at];
         call_turn_to (call, &item->request);
         uint64_t version = call->place.entry ? entry_version (call->place.entry) : 0;
@@ -440,21 +432,6 @@ s_holds (s_exec_t *self)
             holds = false;
     }
     return holds;
-}
-
-static void
-s_lock_readers (const s_exec_t *self)
-{
-    op_context_t *call = self->call;
-    if (!call->batch->wide)
-        call_lock_readers (call);
-    for (uint32_t at = 0; call->batch->tries && at < self->records; at++) {
-        const request_t *request = &self->items[self->conditions + at].request;
-        if (op_info (request->op)->writes) {
-            call_turn_to (call, request);
-            call_lock_readers (call);
-        }
-    }
 }
 
 //  Refuses the whole EXEC if the failure of a record demands that. Other failures concern only their record,
@@ -486,14 +463,11 @@ s_run_record (const s_exec_t *self, const request_t *request, buf_t *replies)
 {
     op_context_t *call = self->call;
     buf_t *out = call->out;
-    const partition_t *previous = call->partition;
     const char *why;
     size_t start = replies->size;
     (void) s_decode_options (request, &call->options, &why); // Was checked before
     call->out = replies;
     call_turn_to (call, request);
-    if (call->partition != previous) // A standalone node must accept what separate primaries would
-        call->group_bytes = 0;
     if (replies->size > call->storage->config.value_max)
         s_refuse (call, ZGRID_TOOBIG, "the replies together are longer than limits.value_max");
     else
@@ -576,17 +550,17 @@ s_exec (s_exec_t *self)
     call->before = call->partition->sequence;
     call->saw = options.given & OPT_fence ? call->before : 0;
     call->request = self->asked;
-    if (!call->decided && !call->batch->wide && bytes_equal (self->asked->map, intent_map ())
+    if (!call->decided && bytes_equal (self->asked->map, intent_map ())
         && !exec_check_jobs (call, self->items + self->conditions, self->records + self->later))
         return;
-    bool holds = (call->batch->wide && !call->batch->tries) || s_holds (self); // The trial has checked them
+    bool holds = s_holds (self);
     if (holds)
-        s_lock_readers (self);
+        call_lock_readers (call);
     call->request = self->asked;
     if (!holds && self->ends && self->brief) // A MISMATCH would be recorded as the client's outcome
         call_refuse (call, ZGRID_TIMEOUT, "the transaction took too long and was aborted");
-    else if (!holds || call->batch->tries)
-        call_answer (call, holds ? ZGRID_OK : ZGRID_MISMATCH, value_nil (), 0);
+    else if (!holds)
+        call_answer (call, ZGRID_MISMATCH, value_nil (), 0);
     else
         s_apply (self, self->brief ? options.result : 0);
     if (self->needs_room) {
@@ -595,7 +569,7 @@ s_exec (s_exec_t *self)
     }
     if (self->writes_intent)
         call->partition->locked_keys.next_promise = self->promise;
-    if (!call->batch->wide && (self->writes_intent || !call->storage->cluster.waits))
+    if (self->writes_intent || !call->storage->cluster.waits)
         intents_publish (call->storage, call->partition);
     call->options = options;
 }

@@ -122,7 +122,7 @@ void
 storage_clocks (storage_t *self, timestamps_t moment);
 
 //  The ID of a standalone node's latest barrier (replication/barrier.h), or 0. storage_batch follows it by
-//  itself, except for wide batches, whose caller must pass the same ID to all storage actors first.
+//  itself.
 uint64_t
 storage_node_barrier (const storage_t *self);
 void
@@ -168,9 +168,7 @@ typedef struct {
     size_t before_count;
     uint64_t parked; // Number of records with delayed replies
     bool is_resumed; // It holds one record from intent_waiters.h
-    //  An EXEC may use keys of all partitions of this storage actor: the caller holds all actors of a node
-    //  that has no members and no disk. tries: it is only checked, and answered OK if it would be executed.
-    bool wide, tries;
+    struct in_place *spanning; // If not NULL, an EXEC is given to in_place_exec
     //  Called before each request that audit_covers. NULL: nobody is told
     void (*audit) (void *audit_arg, const request_t *request);
     void *audit_arg;
@@ -206,11 +204,6 @@ storage_is_slow (storage_t *self, mp_reader_t records);
 bool
 storage_is_slow_for (storage_t *self, const request_t *request);
 
-//  A wide EXEC locks local readers out of its partitions from its trial on, so that they do not see it done
-//  in one storage and not yet in another. Call this when it was executed in all storages, or given up.
-//  Unless it `publishes`, its changes are rolled back.
-void
-storage_end_wide (storage_t *self, bool publishes);
 
 //  True if a reply waits until the journal has written what it was given: records must not be gathered.
 bool

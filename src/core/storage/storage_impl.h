@@ -155,7 +155,7 @@ storage_level (const storage_t *self)
     return self->cluster.view ? self->cluster.view->level : VIEW_LEVEL;
 }
 
-//  execute.c: adds a use of a key to the statistics of hot keys.
+//  call.c: adds a use of a key to the statistics of hot keys.
 void
 storage_sample_key (storage_t *self, bytes_t map, bytes_t key, bool writes, uint64_t now);
 

@@ -324,8 +324,8 @@ call_make_store (op_context_t *call)
     storage_t *self = call->storage;
     unsigned status = ZGRID_NOMEM;
     if (!call->map) // A transaction that has been decided is finished even if that exceeds limits.maps
-        call->map = call->decided && !call->batch->wide ? map_find_or_copy (self, call->request->map)
-                                                        : map_make (self, call->request->map, &status);
+        call->map = call->decided ? map_find_or_copy (self, call->request->map)
+                                  : map_make (self, call->request->map, &status);
     uint32_t local = (uint32_t) (call->partition - self->partitions);
     call->store = call->map ? map_make_store (self, call->map, local) : NULL;
     return call->store || s_refuse_map (call, call->request->map, call->map ? ZGRID_NOMEM : status);

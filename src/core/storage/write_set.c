@@ -33,7 +33,7 @@ write_set_begin (op_context_t *call)
     call->has_logged_value = false;
     call->group_version = call->group_bytes = 0;
     call->storage->pool.undo.is_open = true;
-    self->part = call->batch->wide ? NULL : call->partition;
+    self->part = call->partition;
     self->sequence = call->partition->sequence;
     self->removed = call->partition->removed;
     if (call->storage->archive)
@@ -110,13 +110,12 @@ write_set_rewind (partition_t *part, uint64_t sequence, uint64_t removed)
     read_guard_remove (part->shared, removed);
 }
 
-//  The version will be used again, so a local read that has found one of the changes must become invalid. A
-//  wide set has no log, and can skip its versions instead.
+//  The version will be used again, so a local read that has found one of the changes must become invalid.
 static void
 s_roll_back (storage_t *storage)
 {
     const write_set_t *self = &storage->write_set;
-    partition_t *part = self->part && self->part->sequence != self->sequence ? self->part : NULL;
+    partition_t *part = self->part->sequence != self->sequence ? self->part : NULL;
     if (storage->archive)
         archive_roll_back (storage);
     if (part)
@@ -161,16 +160,5 @@ write_set_close (op_context_t *call, bool publishes)
         call->open = false;
         call->group_version = 0;
     }
-    if (!call->batch->wide)
-        s_close (call->storage, publishes);
-}
-
-void
-storage_end_wide (storage_t *self, bool publishes)
-{
-    if (self->pool.undo.is_open)
-        s_close (self, publishes);
-    for (uint32_t local = 0; local < self->local_partitions; local++)
-        if (read_guard_is_locked (&self->words[local], READ_GUARD_ALL_KEYS))
-            intents_publish (self, &self->partitions[local]);
+    s_close (call->storage, publishes);
 }

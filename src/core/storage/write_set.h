@@ -15,7 +15,7 @@ struct storage;
 
 //  Initialize with zeros.
 typedef struct {
-    struct partition *part;     // NULL: the set spans the partitions of a standalone node
+    struct partition *part;     // Where the set began
     uint64_t sequence, removed; // The partition's, before the first change
     buf_t notices;              // What watches, backups and key events will be told
     removal_t reason;           // Why entries are being removed
@@ -29,7 +29,7 @@ void
 write_set_begin (struct op_context *call);
 
 //  Publishes the changes if the call's reply is OK, and otherwise rolls them back. If memory was too short to
-//  publish them, the reply becomes NOMEM. The set of a wide batch stays open for storage_end_wide.
+//  publish them, the reply becomes NOMEM.
 void
 write_set_end (struct op_context *call);
 

@@ -8,6 +8,7 @@
 #include "lib/dice.h"
 #include "lib/rig.h"
 #include "lib/test.h"
+#include "storage/in_place.h"
 #include "storage/storage_reader.h"
 
 #define S_PARTITIONS 8
@@ -394,9 +395,9 @@ TEST (local_readers_leave_locked_keys_to_the_storage)
         ck_assert_int_eq (s_read_locally (s_names[at]), ZGRID_OK);
 }
 
-//  Tries or executes the work as a standalone node without a disk does: as one EXEC over all partitions.
+//  Executes the work as a standalone node without a disk does: as one EXEC over all partitions.
 static unsigned
-s_run_wide (const s_work_t *work, bool tries)
+s_run_spanning (const s_work_t *work)
 {
     buf_t tree = BUF_INIT, body = BUF_INIT, out = BUF_INIT;
     bytes_t key = bytes_str ("a");
@@ -408,30 +409,31 @@ s_run_wide (const s_work_t *work, bool tries)
     buf_add (&tree, work->records.data, work->records.size);
     wire_request (&body, 1, OP_EXEC, bytes_str ("m"), &key,
                   &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, NULL);
-    request_batch_t batch = { .reader = mp_of (buf_bytes (&body)), .moment = s_rig.moment, .wide = true };
-    batch.tries = tries;
+    request_batch_t batch = { .reader = mp_of (buf_bytes (&body)), .moment = s_rig.moment };
+    batch.lender = &(const storage_lender_t) { NULL, NULL }; // One actor has all partitions
+    batch.spanning = in_place_new (s_rig.storage[0]);
     ck_assert (!storage_batch (s_rig.storage[0], &batch, &out, SIZE_MAX));
     mp_reader_t reader = mp_of (buf_bytes (&out));
     ck_assert_int_eq (wire_next_reply (&reader, &reply), WIRE_RECORD);
     buf_clear (&tree);
     buf_clear (&body);
     buf_clear (&out);
+    in_place_destroy (&batch.spanning);
     return reply.status;
 }
 
-//  Another storage actor may have executed its part already.
-TEST (what_has_passed_its_trial_is_executed_unseen)
+TEST (a_standalone_node_executes_a_transaction_at_once_if_its_conditions_hold)
 {
     s_work_t work = { .commit = NULL };
     s_if (&work, "a", rig_do (&s_rig, OP_PUT, "a", "old", "px=100").version);
     s_add (&work, OP_PUT, "b", "new");
-    ck_assert_uint_eq (s_run_wide (&work, true), ZGRID_OK);
-    ck_assert_int_eq (s_read_locally ("b"), LOCAL_ASK);
-    s_rig.moment.now += 200;
-    ck_assert_uint_eq (s_run_wide (&work, false), ZGRID_OK);
-    ck_assert_int_eq (s_read_locally ("b"), LOCAL_ASK);
-    storage_end_wide (s_rig.storage[0], true);
+    s_if (&work, "c", 0);
+    ck_assert_uint_eq (s_run_spanning (&work), ZGRID_OK);
     ck_assert_int_eq (s_read_locally ("b"), ZGRID_OK);
+    rig_do (&s_rig, OP_DEL, "b", NULL, NULL);
+    s_rig.moment.now += 200;
+    ck_assert_uint_eq (s_run_spanning (&work), ZGRID_MISMATCH);
+    ck_assert_int_eq (s_read_locally ("b"), ZGRID_NOTFOUND);
     buf_clear (&work.conditions);
     buf_clear (&work.records);
 }

@@ -64,6 +64,9 @@ s_borrow (void *arg, uint32_t index, bool may_wait, timestamps_t *moment_p)
     (void) arg;
     *moment_p = s_rig.moment;
     s_rig.has_waited = may_wait;
+    //  These tests write to b or c first, which local readers must not see before the rest.
+    ck_assert (!s_rig.storages[1 - index]->pool.undo.items.size
+               || read_guard_is_locked (&s_rig.storages[1 - index]->words[0], READ_GUARD_ALL_KEYS));
     s_rig.held += !s_rig.is_busy;
     return s_rig.is_busy ? NULL : s_rig.storages[index];
 }
