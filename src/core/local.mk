@@ -73,7 +73,8 @@ libzgrid_core_la_SOURCES += src/core/http/overview.c src/core/http/overview.h \
     src/core/storage/queue_report.c src/core/storage/queue_tracker.c src/core/storage/queue_tracker.h \
     src/core/watch/watch_lag.c src/core/watch/watch_lag.h
 libzgrid_core_la_SOURCES += src/core/router/fan_in.c src/core/router/fan_in.h src/core/router/forward.c \
-    src/core/router/forward.h src/core/router/forward_answer.c src/core/router/forward_group.c \
+    src/core/router/forward.h src/core/router/forward_answer.c \
+    src/core/router/forward_connection.c src/core/router/forward_group.c \
     src/core/router/forward_impl.h src/core/router/forward_record.c src/core/router/forward_send.c \
     src/core/router/forward_step.c src/core/router/transact.c src/core/router/transact.h \
     src/core/router/split.c src/core/router/split.h
@@ -265,6 +266,7 @@ libzgrid_core_la_SOURCES += src/core/redis/connection/acl.c src/core/redis/conne
     src/core/redis/connection/gateway_impl.h src/core/redis/connection/gateway_stat.def \
     src/core/redis/commands/cmd_sentinel.c src/core/redis/connection/sentinel.c src/core/redis/connection/sentinel.h \
     src/core/redis/connection/sentinel_names.c src/core/redis/connection/sentinel_names.h \
+    src/core/redis/connection/command_order.c src/core/redis/connection/command_order.h \
     src/core/redis/connection/isolation.c src/core/redis/connection/isolation.h src/core/redis/connection/proof.c \
     src/core/redis/connection/proof.h src/core/redis/connection/redis_connection.c \
     src/core/redis/connection/redis_connection.h src/core/redis/connection/redis_request.c \

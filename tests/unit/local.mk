@@ -140,6 +140,7 @@ CORE_TESTS += tests/unit/redis/check_executor
 CORE_TESTS += tests/unit/redis/check_info
 CORE_TESTS += tests/unit/redis/check_gateway_group
 CORE_TESTS += tests/unit/redis/check_isolation
+CORE_TESTS += tests/unit/redis/check_command_order
 CORE_TESTS += tests/unit/redis/check_sentinel
 CORE_TESTS += tests/unit/redis/check_keyspace_event
 CORE_TESTS += tests/unit/redis/check_pause
@@ -190,6 +191,7 @@ CORE_TESTS += tests/unit/replication/check_verifier
 
 CORE_TESTS += tests/unit/router/check_fan_in
 CORE_TESTS += tests/unit/router/check_forward
+CORE_TESTS += tests/unit/router/check_forward_connection
 CORE_TESTS += tests/unit/router/check_forward_locks
 CORE_TESTS += tests/unit/router/check_forward_refusals
 CORE_TESTS += tests/unit/router/check_forward_sessions

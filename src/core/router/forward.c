@@ -43,6 +43,7 @@ forward_new (const forward_config_t *config, const forward_port_t *port)
     s_default (&mine->window_bytes, 4u << 20);
     s_default (&mine->body_bytes, 1u << 20);
     s_default (&mine->deadline, 5000);
+    s_default (&mine->gateway_deadline, mine->deadline);
     s_default (&mine->silence, 500);
     s_default (&mine->patience, 3000);
     s_default (&mine->linger, 2);

@@ -42,6 +42,7 @@ typedef struct {
     uint32_t body_records;   // Records in one message: 1,024
     uint64_t body_bytes;     // 1 MiB, unless it is a single record
     uint64_t deadline;       // Of a record without one: 5,000
+    uint64_t gateway_deadline; // The same for the client with an empty route: as `deadline`
     uint64_t silence;        // Until a record without reply is sent again: 500
     uint64_t patience;       // How long UNAVAILABLE is expected during a failover: 3,000
     uint64_t linger;         // How long replies wait for others of their group: 2
@@ -52,6 +53,10 @@ typedef struct {
 //  This many scripts in one batch take far longer than waking their storage actor, so the router leaves them
 //  to that thread and serves its connections meanwhile.
 #define FORWARD_MANY_SCRIPTS 64
+
+//  A flag in the ID of a record from the client with an empty route (forward_open). A connection's records
+//  with this flag keep their order within a partition, as if they all had the same key.
+#define FORWARD_IN_ORDER (UINT64_C (1) << 31)
 
 //  In place of a storage actor: the router of that member, at its public endpoint.
 #define FORWARD_ROUTER VIEW_ACTORS_MAX

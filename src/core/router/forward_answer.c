@@ -322,7 +322,7 @@ s_answer (forward_t *self, forward_record_t *record, const reply_t *reply, bytes
         //  Repeating it with the same ID returns the result.
         if (record->state != RECORD_DUE)
             record_delay (self, record, now + s_backoff (record));
-    } else
+    } else if (record->write || !record->is_pipelined || record_accept_read (self, record))
         s_finish (self, record, reply, raw, now);
 }
 
@@ -402,7 +402,10 @@ forward_wake (forward_t *self, uint64_t now)
     while (self->wakes.count && self->wakes.timers[0]->at <= now) {
         forward_record_t *record = record_at (self, 0);
         if (now >= record_until (record)) {
-            s_expire (self, record, now);
+            if (record->is_behind)
+                record_renew_deadline (self, record, now);
+            else
+                s_expire (self, record, now);
             continue;
         }
         if (record->state == RECORD_SENT) {

@@ -210,6 +210,8 @@ struct forward_record {
     uint8_t tries;         // Consecutive refusals and missing replies
     uint8_t hops;          // Consecutive MOVED
     bool follows;          // It was released without waiting for an earlier write of its key
+    bool is_pipelined;     // The rules of forward_connection.c apply
+    bool is_behind;        // It waits for earlier records of its connection, so its deadline is suspended
     bool parks;            // Its primary has offered to keep it until a locked key is free
     bool again;            // It was refused, or has no reply, so later records wait for it
 
@@ -418,6 +420,13 @@ void
 records_abandon_waits (forward_t *self, forward_connected_fn *is_connected, void *arg, uint64_t now);
 void
 own_remove (forward_t *self, forward_record_t *record);
+
+//  forward_connection.c: starts the record's time limit again.
+void
+record_renew_deadline (forward_t *self, forward_record_t *record, uint64_t now);
+//  Called with the reply to a read. Returns false if it may have overtaken an earlier read, and is repeated.
+bool
+record_accept_read (forward_t *self, forward_record_t *read);
 
 //  forward_answer.c: no member can serve its partition now: waits, or ends it. hopeless: waiting is useless.
 void

@@ -95,7 +95,7 @@ record_timeout (const forward_t *self, const group_t *group, const options_t *op
 {
     uint64_t within = (options->given & OPT_deadline) ? options->deadline : group->deadline;
     if (within == 0)
-        within = self->config.deadline;
+        within = group->client->route_size ? self->config.deadline : self->config.gateway_deadline;
     return within < DEADLINE_MOST_MS ? within : DEADLINE_MOST_MS;
 }
 
@@ -177,6 +177,8 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
                               .by_cursor = whole && request->op == OP_SCAN };
     bool blocks = record_set_times (self, group, options, now, &made);
     record_set_kind (&made, s_kind (self, group, request, info, blocks));
+    made.is_pipelined = made.kind == RECORD_ORDINARY && !group->client->route_size
+                        && !(options->given & OPT_deadline);
     made.by_partition = whole && made.kind != RECORD_PASS_THROUGH;
     //  An attached value is inserted. An invalid reference stays, and the primary reports it
     bool attached = request->value.kind == VALUE_ATTACHED
@@ -198,7 +200,9 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
         memcpy (record->data + elements.size, rest->data, rest->size);
     if (info->routing == ROUTING_KEY) {
         record->partition = slot_partition (slot_of_key (request->key), self->view->partitions);
-        record->key = (uint32_t) hash_key (&self->secret, request->key) | 1;
+        bool is_in_order = !group->client->route_size && request->id & FORWARD_IN_ORDER
+                           && !LEFT_OUT (order_partition);
+        record->key = is_in_order ? 1 : (uint32_t) hash_key (&self->secret, request->key) | 1;
     } else if (!whole)
         record->partition = (uint32_t) options->partition;
     record_set_session (group, options, record);
@@ -345,6 +349,7 @@ void
 record_hold (forward_t *self, forward_record_t *record)
 {
     record->state = RECORD_HELD;
+    record->is_behind = record->is_pipelined;
     record->again = record->order->has_held = true;
     record_wake (self, record, record->deadline);
 }
@@ -508,6 +513,7 @@ record_place (forward_t *self, forward_record_t *record)
         s_append (self, order, record);
     else if (record->kind != RECORD_DELEGATED)
         record_due (self, record);
+    record->is_behind = record->is_pipelined && record->state == RECORD_WAITING && !LEFT_OUT (order_deadline);
     return true;
 }
 
@@ -563,9 +569,31 @@ record_check_slow (const forward_t *self, const forward_record_t *record, unsign
         self->port.slow (self->port.arg, op, &slow);
 }
 
+//  After TIMEOUT or MAYBE, the records of a Redis connection that have waited for this one fail too.
+//  They end through their timers, because the caller may be walking through a list of them.
+static void
+s_cancel_dependents (forward_t *self, const forward_record_t *failed, unsigned status, uint64_t now)
+{
+    bool cancels = (status == ZGRID_TIMEOUT || status == ZGRID_MAYBE) && !LEFT_OUT (order_cancels);
+    for (forward_record_t *later = TAILQ_NEXT (failed, in_order); later;
+         later = TAILQ_NEXT (later, in_order)) {
+        if (!later->is_pipelined || !(later->state == RECORD_WAITING || later->key == failed->key))
+            continue;
+        //  If each got a new deadline, a pipeline could take minutes to fail.
+        later->is_pipelined = later->is_behind = false;
+        if (cancels) {
+            later->deadline = now;
+            later->margin = 0;
+            record_wake (self, later, now);
+        }
+    }
+}
+
 void
 record_fail (forward_t *self, forward_record_t *record, unsigned status, const char *text, uint64_t now)
 {
+    if (record->is_pipelined)
+        s_cancel_dependents (self, record, status, now);
     if (record->done)
         record->done (self, record->owner, status, bytes_of (NULL, 0), text, now);
     else if (record->sum)

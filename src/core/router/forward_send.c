@@ -356,6 +356,9 @@ s_flush (forward_t *self, uint64_t now)
     while ((record = TAILQ_FIRST (&self->due))) {
         TAILQ_REMOVE (&self->due, record, in_due);
         record->state = RECORD_DELAYED; // Unless it is sent
+        if (record->is_behind)
+            record_renew_deadline (self, record, now);
+        record->is_behind = false;
         uint32_t target = s_target (self, record, now);
         if (now >= record_until (record))
             record_wake (self, record, now);

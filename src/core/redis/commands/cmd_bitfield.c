@@ -105,7 +105,6 @@ s_replace_value (redis_request_t *request, size_t results)
                                             sizeof (s_update_t) + (results + 1) * S_RESULT_SIZE);
     if (!attempt)
         return;
-    request->yields = true; // Later commands must wait even if the format level rises meanwhile
     optimistic_declare (attempt, request_database (request), request_arg (request, 1));
     optimistic_start (attempt, optimistic_queue_of (attempt, request_arg (request, 1)));
 }

@@ -9,9 +9,84 @@
 #include "redis/transactions/transaction.h"
 
 //  ------------------------------------------------------------------------------------------------
+//  Sending
+
+//  The state of each command starts with this.
+typedef struct {
+    op_t op;
+    uint32_t first, count; // The keys among the arguments
+    redis_reply_fn *then;  // Gets the reply for each key, with the key's index as the mark
+} s_keys_t;
+
+static grid_request_t
+s_record (const redis_request_t *request, const s_keys_t *keys, bytes_t map, uint32_t index)
+{
+    uint32_t at = keys->first + (keys->op == OP_PUT ? 2 * index : index);
+    value_t value = keys->op == OP_PUT ? value_bytes (request_arg (request, at + 1)) : value_nil ();
+    return (grid_request_t) { keys->op, map, request_arg (request, at), true, value, NULL };
+}
+
+static void
+s_send_separately (redis_request_t *request, const s_keys_t *keys, bytes_t map)
+{
+    for (uint32_t at = 0; at < keys->count && !request_is_done (request); at++) {
+        grid_request_t record = s_record (request, keys, map, at);
+        if (keys->op == OP_GET && !request_is_atomic (request)
+                ? !request_read (request, record.key, false, keys->then, at)
+                : !request_send (request, &record, keys->then, at))
+            return;
+    }
+}
+
+static void
+s_executed (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    const s_keys_t keys = *(s_keys_t *) request_state (request, 0);
+    reply_t one = { .status = ZGRID_MAYBE };
+    mp_reader_t reader;
+    (void) mark;
+    buf_reset (request_scratch (request));
+    //  A transaction needs memory, but deleting keys must work even if there is none.
+    if (reply->status == ZGRID_TOOBIG || (reply->status == ZGRID_NOMEM && keys.op != OP_PUT))
+        s_send_separately (request, request_state (request, 0), request_map (request));
+    else if (!exec_value_open (reply, keys.count, &reader))
+        request_fail_status (request, reply->status == ZGRID_OK ? &one : reply);
+    else
+        for (uint32_t at = 0; at < keys.count; at++) {
+            exec_value_next (&reader, &one);
+            if (one.status != ZGRID_OK && one.status != ZGRID_NOTFOUND && !reply_found_collection (&one)) {
+                request_fail_status (request, &one);
+                return;
+            }
+            keys.then (request, &one, at);
+        }
+}
+
+//  A command that is too large for a transaction still works, but key by key.
+static void
+s_send (redis_request_t *request, const s_keys_t *keys, bytes_t map)
+{
+    if (!request_is_atomic (request) || keys->count > request_keys_max (request)) {
+        s_send_separately (request, keys, map);
+        return;
+    }
+    exec_value_t value = { .partitions = request_config (request)->partitions };
+    for (uint32_t at = 0; at < keys->count; at++) {
+        grid_request_t record = s_record (request, keys, map, at);
+        exec_value_record (&value, &record);
+    }
+    if (value.records.size > request_config (request)->value_max)
+        s_send_separately (request, keys, map);
+    else if (request_keep (request))
+        transaction_send (request, &value, s_executed, 0);
+    exec_value_clear (&value);
+}
+
+//  ------------------------------------------------------------------------------------------------
 //  Commands that reply with a number of keys
 
 typedef struct {
+    s_keys_t keys;
     int64_t found;
     uint32_t left;
 } s_sum_t;
@@ -41,11 +116,8 @@ many_count (redis_request_t *request, op_t op, bytes_t map, uint32_t first)
     if (!sum)
         return;
     sum->left = count - first;
-    for (uint32_t at = first; at < count; at++) {
-        grid_request_t record = { op, map, request_arg (request, at), true, value_nil (), NULL };
-        if (!request_send (request, &record, s_one, 0))
-            return;
-    }
+    sum->keys = (s_keys_t) { op, first, sum->left, s_one };
+    s_send (request, &sum->keys, map);
 }
 
 static void
@@ -82,6 +154,7 @@ cmd_touch (redis_request_t *request)
 //  MGET: values in the order of the keys, whatever the order of the replies
 
 typedef struct {
+    s_keys_t keys;
     uint32_t left;
     struct {
         size_t offset, size;
@@ -138,9 +211,8 @@ cmd_mget (redis_request_t *request)
     if (!values)
         return;
     values->left = count;
-    for (uint32_t at = 0; at < count && !request_is_done (request); at++)
-        if (!request_read (request, request_arg (request, at + 1), false, s_value, at))
-            return;
+    values->keys = (s_keys_t) { OP_GET, 1, count, s_value };
+    s_send (request, &values->keys, request_map (request));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -167,16 +239,8 @@ cmd_mset (redis_request_t *request)
     if (!sum)
         return;
     sum->left = count / 2;
-    for (uint32_t at = 1; at < count; at += 2) {
-        grid_request_t record = { OP_PUT,
-                                  request_map (request),
-                                  request_arg (request, at),
-                                  true,
-                                  value_bytes (request_arg (request, at + 1)),
-                                  NULL };
-        if (!request_send (request, &record, s_stored, 0))
-            return;
-    }
+    sum->keys = (s_keys_t) { OP_PUT, 1, sum->left, s_stored };
+    s_send (request, &sum->keys, request_map (request));
 }
 
 //  ------------------------------------------------------------------------------------------------

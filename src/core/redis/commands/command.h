@@ -29,8 +29,6 @@ enum {
     COMMAND_SUBSCRIBED = 1u << 14, // Allowed in RESP2 while subscribed
     COMMAND_ALONE = 1u << 15,      // A barrier: starts when all earlier commands of its connection are
                                    // answered; later ones start after it
-    COMMAND_BEHIND = 1u << 16, // Starts when its connection's writes are acknowledged: others may see their
-                               // effect
     COMMAND_MAY_WRITE = 1u << 17, // CLIENT PAUSE WRITE delays it, like commands that write
     COMMAND_TOGETHER = 1u << 18,  // One record if its keys are in one slot
     COMMAND_OLD_HASH = 1u << 20,  // Below format level 3 it is also ALONE (cmd_hash.c)
@@ -96,6 +94,21 @@ typedef enum {
     COMMAND_ID_WATCH
 } command_id_t;
 
+//  What a command waits for in a pipeline that spans partitions (connection/command_order.h).
+typedef enum {
+    ORDER_NONE,    // It uses no data. In the table of commands, the kind follows from the flags and rights
+    ORDER_PLAIN,   // Waits for claims
+    ORDER_CLAIM,   // May take a lock, and waits for nothing
+    ORDER_SIGNAL,  // May announce that data is ready, and waits for all other kinds
+    ORDER_DELETE,  // Deletes keys, and waits for all other kinds
+    ORDER_REMOVE,  // The same for elements
+    ORDER_ACK,     // Waits for everything
+    ORDER_MESSAGE, // Waits for all other kinds
+    ORDER_BARRIER, // Waits for everything, and everything waits for it
+    ORDER_BATCH,
+    ORDER_KINDS
+} order_kind_t;
+
 typedef enum {
     COMMAND_SUPPORTED, // Behaves as in Redis 7
     COMMAND_DIFFERENT, // The note says how it differs
@@ -117,6 +130,7 @@ typedef struct command {
     size_t size;      // Length of the name
     //  Optional fields
     command_id_t id;
+    order_kind_t order;
     bool is_for_sentinels;        // gateway.sentinel_anonymous allows it before AUTH
     uint8_t categories;           // COMMAND_CATEGORY_… bits
     uint8_t map_position;         // The argument that names the map, or 0 to use the selected database

@@ -8,6 +8,7 @@
 #include "blocking.h"
 #include "client_info.h"
 #include "delivery.h"
+#include "command_order.h"
 #include "redis/notifications/tracking.h"
 #include "redis/transactions/multi.h"
 
@@ -55,6 +56,8 @@ struct connection {
     shared_buffer_t *shared_input;         // Keeps the input buffer alive; NULL: no part of it is shared
     redis_request_t *first, *last;         // Commands that are not fully answered
     uint32_t requests;
+    command_order_t order;
+    uint64_t progress_at; // When its oldest command last got a reply from the grid
     uint64_t expected;   // Estimated bytes of a reply from the grid, from recent ones
     uint32_t writes;     // Write records without a reply
     uint32_t again;      // Records that will be sent again: no later command may overtake them

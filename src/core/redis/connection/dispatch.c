@@ -10,7 +10,6 @@
 #include "delivery.h"
 #include "gateway_impl.h"
 #include "redis/notifications/tracking.h"
-#include "redis/transactions/commits.h"
 #include "redis/transactions/multi.h"
 #include "request_impl.h"
 #include "upstream.h"
@@ -22,10 +21,8 @@
 #include "pubsub/backlog.h"
 #include "pubsub/subscribers.h"
 
-#define S_CHAIN_MAX 32            // Scripts of one connection that are prepared at a time
-#define S_CHAIN_BYTES (32U << 10) // Larger arguments end a chain
-#define S_SHOWN 128               // Bytes of an argument quoted in an error
-#define S_KEEP_ROOM 65536         // An empty buffer larger than this is freed
+#define S_SHOWN 128       // Bytes of an argument quoted in an error
+#define S_KEEP_ROOM 65536 // An empty buffer larger than this is freed
 
 static const command_t s_none = { .name = "", .state = COMMAND_ABSENT };
 
@@ -107,32 +104,6 @@ s_fail_subscribed (redis_request_t *request)
     snprintf (text, sizeof text, "ERR Can't execute '%s': %s",
               command_lower_name (request_command (request), name), allowed);
     request_fail (request, text);
-}
-
-//  True if earlier commands must be answered first.
-static bool
-s_must_wait (redis_connection_t *self, const command_t *command, const bytes_t *args, uint32_t count)
-{
-    if (command && command->flags & COMMAND_BEHIND && self->writes)
-        return true;
-    if (!self->first)
-        return false;
-    if (command && command->flags & COMMAND_CHAINS && self->last->is_chained)
-        return self->requests >= S_CHAIN_MAX || self->last->kept.size > S_CHAIN_BYTES;
-    //  A request for a locked key is refused and sent again. A later one for that key must not overtake it.
-    bool locked = command && command_has_arity (command, count)
-                  && commits_lock_keys (self->gateway->commits, command, args, count);
-    //  Just after an upgrade, a write to a hash may still be an old one, or may have to be sent again.
-    const gateway_t *gateway = self->gateway;
-    bool is_upgraded = gateway_has_collections (gateway) && gateway->moment.now >= gateway->upgrading_until;
-    uint32_t alone = COMMAND_ALONE | (is_upgraded ? 0 : COMMAND_OLD_HASH);
-    if (gateway_level (gateway) < FEATURE_STRING_EDITS)
-        alone |= COMMAND_OLD_BITFIELD;
-    if (!locked && !self->last->yields && !(command && command->flags & alone)
-        && !(self->last->command->flags & alone))
-        return false;
-    request_flush_reads (self->gateway);
-    return self->first != NULL;
 }
 
 static bool
@@ -327,6 +298,38 @@ s_note_refusal (redis_connection_t *self, const command_t *command, const bytes_
     command_stats_reject (self->gateway, command);
 }
 
+static void
+s_cancel (redis_request_t *request)
+{
+    if (s_is_exec (request->command))
+        multi_clear (&request->connection->multi);
+    request_fail (request, ORDER_CANCELLED);
+}
+
+static void
+s_resume_held (redis_request_t *request)
+{
+    request_begin (request);
+    if (request->order.is_cancelled) {
+        command_stats_reject (request->gateway, request->command);
+        s_cancel (request);
+    } else
+        command_stats_execute (request);
+    request_release (request);
+}
+
+//  The command may be waiting only for queued reads, which can be answered right now.
+static order_verdict_t
+s_decide (redis_connection_t *self, const command_t *command, const bytes_t *args, uint32_t count,
+          order_place_t *place)
+{
+    order_verdict_t verdict;
+    while ((verdict = order_decide (self, command, args, count, place)) != ORDER_START
+           && self->gateway->reads_count)
+        request_flush_reads (self->gateway);
+    return verdict;
+}
+
 //  Starts a command. Returns RUNNING, or BEHIND or PAUSED if it must wait.
 static redis_connection_state_t
 s_execute (redis_connection_t *self, const bytes_t *args, uint32_t count)
@@ -338,7 +341,9 @@ s_execute (redis_connection_t *self, const bytes_t *args, uint32_t count)
     bool queues = self->multi.open && !(inner && inner->flags & COMMAND_IN_MULTI);
     if (s_must_pause (self, inner, count))
         return CONNECTION_PAUSED;
-    if (!queues && s_must_wait (self, inner, args, count))
+    order_place_t place;
+    order_verdict_t verdict = queues ? ORDER_START : s_decide (self, inner, args, count, &place);
+    if (verdict == ORDER_STALL)
         return CONNECTION_BEHIND;
     if (inner && !s_admit_subscriptions (self, inner, count))
         return CONNECTION_PAUSED;
@@ -355,13 +360,21 @@ s_execute (redis_connection_t *self, const bytes_t *args, uint32_t count)
     request_begin (request);
     if (!s_may (request, command, inner))
         s_note_refusal (self, inner, args, count);
-    else {
+    else if (verdict == ORDER_CANCEL) {
+        s_cancel (request);
+        s_note_refusal (self, inner, args, count);
+    } else {
         if (self->tracker)
             tracker_begin (request, queues);
         if (queues)
             s_queue (request);
-        else if (!request_is_done (request))
+        else if (verdict == ORDER_START && !request_is_done (request)) {
+            order_start (request, &place);
             command_stats_execute (request);
+        } else if (!request_is_done (request) && request_keep (request)) {
+            order_hold (request, &place);
+            return CONNECTION_RUNNING;
+        }
     }
     request_release (request);
     return CONNECTION_RUNNING;
@@ -454,6 +467,8 @@ s_tidy (redis_connection_t *self)
 void
 redis_connection_run (redis_connection_t *self)
 {
+    if (self->order.held)
+        order_release (self, s_resume_held);
     if (self->state == CONNECTION_PAUSED)
         return;
     redis_connection_set_state (self, CONNECTION_RUNNING);
@@ -468,6 +483,8 @@ redis_connection_run (redis_connection_t *self)
         if (!redis_connection_is_full (self))
             redis_connection_resume (self);
     }
+    if (self->order.held && self->order.has_changed)
+        redis_connection_resume (self);
     redis_connection_set_state (self, next);
     if (ends)
         redis_connection_close (self, CONNECTION_CLOSING);
@@ -480,6 +497,7 @@ void
 redis_connection_read (redis_connection_t *self, size_t size)
 {
     self->input.size += size;
+    self->order.received += size;
     self->gateway->stats.bytes_in += size;
     if (!TAILQ_EMPTY (&self->deliveries))
         delivery_settle (self);
@@ -539,6 +557,7 @@ redis_connection_destroy (redis_connection_t **self_p)
     gateway_t *gateway = self->gateway;
     upstream_note_disconnect (gateway->upstream, self);
     request_orphan_all (self);
+    order_clear (&self->order);
     delivery_close (self);
     multi_clear (&self->multi);
     if (self->is_ready)

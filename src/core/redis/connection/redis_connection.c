@@ -116,7 +116,8 @@ redis_connection_select (redis_connection_t *self, uint32_t database)
 void
 redis_connection_count (redis_connection_t *self)
 {
-    uint64_t bytes = self->input.room + self->output.room + self->pushes.room + self->multi.bytes;
+    uint64_t bytes = self->input.room + self->output.room + self->pushes.room + self->multi.bytes
+                     + self->order.held_bytes;
     self->gateway->stats.buffered += bytes - self->counted;
     self->counted = bytes;
     const gateway_port_t *port = &self->gateway->port;
@@ -280,7 +281,7 @@ redis_connection_is_full (const redis_connection_t *self)
     const gateway_config_t *config = &self->gateway->config;
     uint64_t waiting = self->output.size - self->written;
     return self->requests >= config->requests_max || waiting > GATEWAY_OUTPUT_PAUSE || self->again
-           || (self->requests && self->requests * self->expected > GATEWAY_OUTPUT_PAUSE)
+           || (self->requests - self->order.short_replies) * self->expected > GATEWAY_OUTPUT_PAUSE
            || s_is_gateway_full (self->gateway);
 }
 
@@ -298,7 +299,7 @@ void
 redis_connection_resume (redis_connection_t *self)
 {
     gateway_t *gateway = self->gateway;
-    if (self->is_resuming || self->state >= CONNECTION_CLOSING)
+    if (self->is_resuming || (self->state >= CONNECTION_CLOSING && !self->order.held))
         return;
     self->is_resuming = true;
     LIST_INSERT_HEAD (&gateway->resuming, self, resuming);

@@ -33,8 +33,8 @@ s_allocate (gateway_t *gateway)
     self->next = NULL;
     self->gateway = gateway;
     self->state = REQUEST_UNSTARTED;
-    self->in_multi = self->is_chained = self->yields = self->mute = false;
-    self->only_partition = 0;
+    self->in_multi = self->mute = false;
+    self->order = (order_place_t) { 0 };
     self->tracked = 0;
     self->timing.is_timed = self->timing.has_failed = false;
     return self;
@@ -357,6 +357,7 @@ request_done (redis_request_t *request)
     if (connection->multi.transaction)
         transaction_answered (connection->multi.transaction, request);
     command_stats_finish (request);
+    order_finish (&connection->order, &request->order);
     if (connection->first == request)
         s_advance (connection);
     redis_connection_touch (connection);
@@ -490,6 +491,8 @@ request_fail_status (redis_request_t *request, const reply_t *reply)
         request_fail (request, REDIS_WRONG_TYPE);
         return;
     }
+    if (reply->status == ZGRID_TIMEOUT || reply->status == ZGRID_MAYBE)
+        order_note_timeout (request);
     //  The command began before the member counted as isolated. After MAYBE, the next one is refused.
     if (request->gateway->isolated && reply->status == ZGRID_TIMEOUT) {
         request_fail_and_close (request, ISOLATION_ERROR);
@@ -638,7 +641,7 @@ s_offer_to_yield (redis_request_t *request, grid_request_t *record, options_t *o
         *options = record->options ? *record->options : (options_t) { 0 };
     options->given |= OPT_yield;
     record->options = options;
-    request->yields = true;
+    order_make_barrier (request);
 }
 
 bool
@@ -669,8 +672,9 @@ request_send_as_server (redis_request_t *request, const grid_request_t *record, 
         record = &adapted;
         s_offer_to_yield (request, &adapted, &options);
     }
-    //  Earlier queued reads may have to go to the grid: they must be sent before this write
-    for (uint32_t at = 0; writes && !gateway->reading && at < gateway->reads_count; at++)
+    //  Earlier queued reads may have to go to the grid: they must be sent before this record
+    bool is_ordered = writes || request->order.kind == ORDER_PLAIN;
+    for (uint32_t at = 0; is_ordered && !gateway->reading && at < gateway->reads_count; at++)
         if (gateway->reads[at].request->connection == request->connection)
             request_flush_reads (gateway);
     shared_buffer_t *owner = NULL;
@@ -681,6 +685,8 @@ request_send_as_server (redis_request_t *request, const grid_request_t *record, 
                        mark | (writes ? GATEWAY_MARK_WRITES : 0), gateway->moment.now))
         return request_fail (request, REDIS_OOM);
     request->pending++;
+    if (!writes)
+        order_note_sent_read (request, record->key);
     request->writes += writes;
     request->connection->writes += writes;
     return true;
@@ -731,7 +737,9 @@ s_read (gateway_t *gateway, const read_t *reads, uint32_t count)
         request->pending--;
         if (!request->connection || request_is_done (request))
             s_free_if_unused (request);
-        else if (found[at].status == GATEWAY_READ_REMOTE)
+        else if (found[at].status == GATEWAY_READ_REMOTE
+                 || (request->connection->order.sent_reads
+                     && !order_may_read_locally (request->connection, reads[at].key)))
             s_send_get (request, reads[at].key, reads[at].withttl, reads[at].then, reads[at].mark);
         else
             s_found (&reads[at], &found[at], &gateway->copy);

@@ -187,6 +187,9 @@ request_with_cause (const redis_request_t *request, options_t options, unsigned 
 //  The most keys that one atomic command may use.
 uint32_t
 request_keys_max (const redis_request_t *request);
+//  True if a command that normally sends a record for each key must use all its keys in one step.
+bool
+request_is_atomic (const redis_request_t *request);
 //  True while the member has no quorum (isolation.h).
 bool
 request_is_isolated (const redis_request_t *request);

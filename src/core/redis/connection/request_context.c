@@ -61,6 +61,12 @@ request_keys_max (const redis_request_t *request)
 }
 
 bool
+request_is_atomic (const redis_request_t *request)
+{
+    return request->order.is_atomic;
+}
+
+bool
 request_is_isolated (const redis_request_t *request)
 {
     return request->gateway->isolated;

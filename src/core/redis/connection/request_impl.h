@@ -6,6 +6,7 @@
 
 #include "base/prefetch.h"
 #include "command_stats.h"
+#include "command_order.h"
 #include "redis_request.h"
 
 #define GATEWAY_MARK_WRITES (UINT64_C (1) << 63) // In a mark: the record writes
@@ -35,12 +36,10 @@ struct request {
     uint32_t writes;  // Those of them that write
     redis_request_state_t state;
     bool in_multi;           // A command within EXEC
-    uint16_t only_partition; // For a script that can touch just one partition, its number plus 1; otherwise 0
-    bool yields;             // It may be delayed for blocked clients, so later commands wait for it
-    bool is_chained;         // A script that starts when the earlier commands of its connection are done
     bool mute;               // CLIENT REPLY OFF or SKIP: the reply is discarded
     bool system;      // Of the gateway itself: it has no connection, and its replies are passed on always
     uint32_t lane;    // Then: the router keeps the order only within a lane, as it does within a connection
+    order_place_t order;
     uint64_t tracked; // See tracker_begin; 0: nothing has to be done afterwards
     buf_t reply;      // What was written before it became the oldest command
     buf_t scratch;

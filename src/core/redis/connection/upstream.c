@@ -11,6 +11,7 @@
 #include "connection_impl.h"
 #include "gateway_impl.h"
 #include "request_impl.h"
+#include "router/forward.h"
 
 #define S_FIRST 1024
 #define S_SPARE_MAX 16 // Batches kept for reuse
@@ -44,7 +45,7 @@ struct body {
 
 typedef struct {
     redis_request_t *request; // NULL: free or reserved
-    uint64_t id; // Of its last record: 31 bits of the connection, 11 of the generation, and the slot
+    uint64_t id; // Of its last record: 31 bits of the connection, a flag, 10 of the generation, and the slot
     redis_reply_fn *then;
     uint64_t mark;
     body_t *body;
@@ -364,7 +365,8 @@ s_add (upstream_t *self, s_queue_t *queue, redis_request_t *request, const grid_
     self->count++;
     s_slot_t *it = &self->slots[slot];
     uint64_t connection = (request->connection ? request->connection->id : request->lane) & INT32_MAX;
-    uint64_t id = connection << 32 | (uint64_t) (it->generation & 0x7ff) << S_SLOT_BITS | slot;
+    uint64_t id = connection << 32 | (uint64_t) (it->generation & 0x3ff) << S_SLOT_BITS | slot
+                  | (request->order.is_total ? FORWARD_IN_ORDER : 0);
     if (body) {
         size_t before = body->bytes.size;
         wire_request (&body->bytes, id, record->op, record->map, record->has_key ? &record->key : NULL,
@@ -494,6 +496,15 @@ s_slot_of (const upstream_t *self, const reply_t *reply)
     return slot < self->used ? slot : 0;
 }
 
+//  A record may be queued behind others of its connection, so it is not late while those make progress.
+static uint64_t
+s_deadline (const upstream_t *self, const s_slot_t *it)
+{
+    const redis_connection_t *connection = it->request->connection;
+    uint64_t renewed = connection ? connection->progress_at + self->config->deadline : 0;
+    return renewed > it->until ? renewed : it->until;
+}
+
 static void
 s_receive (upstream_t *self, reply_t *reply, upstream_reply_fn *fn, uint64_t now)
 {
@@ -516,6 +527,8 @@ s_receive (upstream_t *self, reply_t *reply, upstream_reply_fn *fn, uint64_t now
     }
     if (is_temporary)
         reply->status = ZGRID_TIMEOUT; // The deadline has passed without execution
+    else if (it->request->connection && it->request->connection->first == it->request)
+        it->request->connection->progress_at = now;
     s_answer (self, slot, reply, fn);
 }
 
@@ -600,7 +613,7 @@ s_find_lost (upstream_t *self, upstream_reply_fn *fn, uint64_t now)
         self->has_waits = self->has_waits || waits;
         if (waits && !it->due)
             s_detach (self, it);
-        if (!it->request || it->due || now < it->until + UPSTREAM_LINGER_MS)
+        if (!it->request || it->due || now < s_deadline (self, it) + UPSTREAM_LINGER_MS)
             continue;
         reply_t lost = { .status = it->writes ? ZGRID_MAYBE : ZGRID_TIMEOUT };
         if (!it->body->is_sent)

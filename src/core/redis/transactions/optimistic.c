@@ -61,6 +61,10 @@ s_begin (redis_request_t *request, const reply_t *reply, uint64_t mark)
     optimistic_t *self = s_of (request);
     (void) reply;
     (void) mark;
+    if (request->order.is_cancelled) {
+        request_fail (request, ORDER_CANCELLED);
+        return;
+    }
     if (request->connection->first != request) { // Its leader has let it go
         optimistic_chain (self);
         return;
@@ -82,28 +86,14 @@ optimistic_confine (optimistic_t *self)
             return;
         only = partition + 1;
     }
-    self->request->only_partition = (uint16_t) only;
-}
-
-//  True if there are earlier commands, and none can share a key with this one.
-static bool
-s_may_overtake (const redis_request_t *request)
-{
-    const redis_request_t *first = request->connection->first;
-    if (!request->only_partition || first == request)
-        return false;
-    for (const redis_request_t *earlier = first; earlier != request; earlier = earlier->next)
-        if (!earlier->only_partition || earlier->only_partition == request->only_partition)
-            return false;
-    return true;
+    self->request->order.only_partition = (uint16_t) only;
 }
 
 void
 optimistic_chain (optimistic_t *self)
 {
-    self->has_begun = s_may_overtake (self->request);
+    self->has_begun = order_chain (self->request);
     self->queued_at = self->request->gateway->moment.now;
-    self->request->is_chained = !self->request->connection->tracker;
     self->waiting = (deferred_t) { .request = self->request, .then = s_begin };
     optimistic_renew_deadline (self);
     if (self->has_begun)
@@ -132,7 +122,8 @@ s_take_chain_after (optimistic_t *self, const redis_request_t *request)
     //  This one may have overtaken earlier commands, for which those behind it are still waiting.
     if (!request->connection || request->connection->first != request)
         return;
-    for (redis_request_t *next = request->next; next && next->on_first && s_join (self, s_of (next));
+    for (redis_request_t *next = request->next;
+         next && next->on_first && !next->order.is_cancelled && s_join (self, s_of (next));
          next = next->next) {
         TAILQ_INSERT_TAIL (&self->followers, next->on_first, list);
         next->on_first = NULL;

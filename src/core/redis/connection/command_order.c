@@ -1,0 +1,464 @@
+//  command_order: see command_order.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "command_order.h"
+
+#include "base/args.h"
+#include "base/fault_rules.h"
+#include "base/mem.h"
+#include "connection_impl.h"
+#include "gateway_impl.h"
+#include "redis/transactions/commits.h"
+#include "request_impl.h"
+#include "wire/slot.h"
+
+#define S_CHAIN_MAX 32            // Scripts of one connection that are prepared at a time
+#define S_CHAIN_BYTES (32U << 10) // Larger arguments end a chain
+#define S_HELD_BYTES (1U << 20)   // Above this, commands stall instead of being held
+#define S_FILTER_BITS 32768
+
+#define S_BIT(kind) (1U << (kind))
+#define S_ALL (S_BIT (ORDER_KINDS) - 1)
+#define S_EXCLUSIVE (S_BIT (ORDER_BARRIER) | S_BIT (ORDER_BATCH))
+
+enum { S_NO_LANE, S_NODE_LANE, S_MESSAGE_LANE, S_FIRST_PARTITION_LANE };
+
+//  A command that is being admitted, or is held.
+typedef struct {
+    const command_t *command;
+    const bytes_t *args;
+    uint32_t count;
+} s_call_t;
+
+//  ------------------------------------------------------------------------------------------------
+//  The rules
+
+static bool
+s_is_standalone (const gateway_t *gateway)
+{
+    return !gateway->view || gateway->view->members_count < 2;
+}
+
+static bool
+s_is_strict (const gateway_t *gateway)
+{
+    return gateway->config.partitions == 1 || (gateway->config.strict_order && !LEFT_OUT (order_strict));
+}
+
+static bool
+s_uses_cp_map (const redis_connection_t *connection)
+{
+    const view_t *view = connection->gateway->view;
+    return !view || view_map (view, buf_bytes (&connection->map))->mode == MAP_CP;
+}
+
+//  In a cluster, a total order relies on requests that name their predecessor, which AP maps do not support.
+bool
+order_is_total (const redis_connection_t *connection)
+{
+    const gateway_t *gateway = connection->gateway;
+    return s_is_standalone (gateway)
+           || (s_is_strict (gateway) && gateway->view->level >= FEATURE_RUNS && s_uses_cp_map (connection));
+}
+
+//  Returns the kinds of earlier commands that this one waits for, unless they are in its lane.
+static uint32_t
+s_awaited_kinds (const order_place_t *place)
+{
+    if (place->is_total)
+        return S_ALL;
+    switch (place->kind) {
+        case ORDER_PLAIN:
+            return LEFT_OUT (order_claims) ? 0 : S_BIT (ORDER_CLAIM);
+        case ORDER_CLAIM:
+            return 0;
+        case ORDER_SIGNAL:
+            return LEFT_OUT (order_signals) ? 0 : S_ALL & ~S_BIT (ORDER_SIGNAL);
+        case ORDER_DELETE:
+        case ORDER_REMOVE:
+            return LEFT_OUT (order_releases) ? 0 : S_ALL & ~S_BIT (place->kind);
+        default:
+            return LEFT_OUT (order_releases) ? 0 : S_ALL;
+    }
+}
+
+static inline bool
+s_must_wait (const command_order_t *earlier, const order_place_t *place)
+{
+    for (uint32_t kinds = earlier->kinds & s_awaited_kinds (place); kinds; kinds &= kinds - 1)
+        if (place->lane == S_NO_LANE || earlier->lanes[__builtin_ctz (kinds)] != place->lane)
+            return true;
+    return false;
+}
+
+static void
+s_count (command_order_t *self, const order_place_t *place)
+{
+    bool is_first = self->counts[place->kind]++ == 0;
+    self->lanes[place->kind] = is_first || self->lanes[place->kind] == place->lane ? place->lane : S_NO_LANE;
+    self->kinds |= S_BIT (place->kind);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Classifying a command
+
+static bool
+s_uses_data (const command_t *command)
+{
+    return command->rights & (RIGHT_READ | RIGHT_WRITE | RIGHT_LOCK) || command->order != ORDER_NONE;
+}
+
+//  True if the command takes several steps, or changes the state of its connection.
+static bool
+s_is_barrier (const gateway_t *gateway, const command_t *command)
+{
+    if (command->flags & COMMAND_OLD_BITFIELD)
+        return gateway_level (gateway) < FEATURE_STRING_EDITS;
+    //  Just after an upgrade, a write to a hash may still be an old one, or may have to be sent again.
+    if (command->flags & COMMAND_OLD_HASH)
+        return !gateway_has_collections (gateway) || gateway->moment.now < gateway->upgrading_until;
+    return command->flags & COMMAND_ALONE;
+}
+
+static order_kind_t
+s_kind (const s_call_t *call)
+{
+    for (uint32_t at = 3; at < call->count && call->command->id == COMMAND_ID_SET; at++)
+        if (word_is (call->args[at], "NX"))
+            return ORDER_CLAIM;
+    return call->command->order != ORDER_NONE ? call->command->order : ORDER_PLAIN;
+}
+
+static uint64_t
+s_lane (const gateway_t *gateway, const s_call_t *call, bool is_total)
+{
+    command_keys_t keys;
+    uint64_t lane = S_NO_LANE;
+    command_keys (call->command, call->args, call->count, &keys);
+    for (uint32_t at = 0; at < keys.count; at++) {
+        bytes_t key = call->args[command_key_at (&keys, at)];
+        uint64_t own = is_total ? S_FIRST_PARTITION_LANE
+                                      + slot_partition (slot_of_key (key), gateway->config.partitions)
+                                : hash_key (&gateway->secret, key);
+        if (at && own != lane)
+            return S_NO_LANE;
+        lane = own;
+    }
+    return lane;
+}
+
+static bool
+s_has_several_keys (const s_call_t *call)
+{
+    const command_t *command = call->command;
+    return command->last < 0 && !command->map_position
+           && call->count > (uint32_t) (command->first + command->step);
+}
+
+static void
+s_classify_total (const redis_connection_t *connection, const s_call_t *call, order_place_t *place)
+{
+    const gateway_t *gateway = connection->gateway;
+    bool is_standalone = s_is_standalone (gateway);
+    place->is_atomic = s_has_several_keys (call) && s_is_strict (gateway) && s_uses_cp_map (connection)
+                       && !LEFT_OUT (order_atomic);
+    //  A standalone node refuses a request for a locked key, and later ones would overtake its retry.
+    if (place->is_atomic
+        || (is_standalone && commits_lock_keys (gateway->commits, call->command, call->args, call->count))) {
+        place->kind = ORDER_BARRIER;
+        place->is_total = false;
+        return;
+    }
+    place->kind = ORDER_PLAIN;
+    place->lane = is_standalone                     ? S_NODE_LANE
+                  : gateway->config.partitions == 1 ? S_FIRST_PARTITION_LANE
+                                                    : s_lane (gateway, call, true);
+}
+
+static void
+s_classify (const redis_connection_t *connection, const s_call_t *call, order_place_t *place)
+{
+    const command_order_t *self = &connection->order;
+    if (s_is_barrier (connection->gateway, call->command)) {
+        place->kind = ORDER_BARRIER;
+        return;
+    }
+    if (!s_uses_data (call->command) || !command_has_arity (call->command, call->count))
+        return;
+    place->is_total = order_is_total (connection);
+    if (call->command->order == ORDER_MESSAGE) {
+        place->kind = ORDER_MESSAGE;
+        place->lane = S_MESSAGE_LANE;
+    } else if (place->is_total)
+        s_classify_total (connection, call, place);
+    else {
+        place->kind = (uint8_t) s_kind (call);
+        place->has_short_reply = place->kind == ORDER_SIGNAL;
+        //  A pipeline of plain commands on different keys has no use for lanes, so its keys are not hashed.
+        if (place->kind != ORDER_PLAIN || self->kinds != S_BIT (ORDER_PLAIN) || self->lanes[ORDER_PLAIN])
+            place->lane = s_lane (connection->gateway, call, false);
+    }
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Held commands
+
+static bool
+s_filter_hash (uint64_t *filter, uint64_t hash, bool adds)
+{
+    bool is_present = true;
+    for (int probe = 0; probe < 3; probe++, hash /= S_FILTER_BITS) {
+        uint64_t *word = &filter[hash % S_FILTER_BITS / 64], bit = UINT64_C (1) << hash % 64;
+        is_present = is_present && *word & bit;
+        *word |= adds ? bit : 0;
+    }
+    return is_present;
+}
+
+//  Returns true if a held command may use one of this command's keys. With `adds`, these then count as held.
+static bool
+s_filter_keys (const redis_connection_t *connection, const s_call_t *call, uint64_t lane, bool adds)
+{
+    uint64_t *filter = connection->order.held_keys;
+    command_keys_t keys;
+    bool is_present = false;
+    if (LEFT_OUT (order_held_keys))
+        return false;
+    if (lane != S_NO_LANE)
+        return s_filter_hash (filter, lane, adds);
+    command_keys (call->command, call->args, call->count, &keys);
+    for (uint32_t at = 0; at < keys.count; at++)
+        is_present |= s_filter_hash (
+            filter, hash_key (&connection->gateway->secret, call->args[command_key_at (&keys, at)]), adds);
+    return is_present;
+}
+
+static bool
+s_make_room_to_hold (command_order_t *self, const s_call_t *call)
+{
+    uint64_t bytes = self->held_bytes;
+    for (uint32_t at = 0; at < call->count; at++)
+        bytes += call->args[at].size + sizeof (bytes_t);
+    if (bytes <= S_HELD_BYTES && !self->held_keys)
+        self->held_keys = mem_alloc_zero (1, S_FILTER_BITS / 8);
+    return bytes <= S_HELD_BYTES && self->held_keys;
+}
+
+static uint64_t
+s_held_size (const redis_request_t *request)
+{
+    return request->kept.size + request->count * sizeof (bytes_t);
+}
+
+void
+order_hold (redis_request_t *request, const order_place_t *place)
+{
+    command_order_t *self = &request->connection->order;
+    order_start (request, place);
+    request->order.is_held = true;
+    request->state = REQUEST_UNSTARTED;
+    self->held++;
+    self->held_bytes += s_held_size (request);
+    s_filter_keys (request->connection, &(s_call_t) { request->command, request->args, request->count },
+                   place->lane, true);
+}
+
+//  Returns the first held request from here on that can leave, and counts all before it in `earlier`.
+static redis_request_t *
+s_next_to_release (redis_request_t *request, command_order_t *earlier)
+{
+    for (; request; request = request->next) {
+        const order_place_t *place = &request->order;
+        const s_call_t call = { request->command, request->args, request->count };
+        if (place->kind == ORDER_NONE)
+            continue;
+        bool leaves = place->is_held
+                      && (place->is_cancelled
+                          || (!s_must_wait (earlier, place)
+                              && !s_filter_keys (request->connection, &call, place->lane, false)));
+        s_count (earlier, place);
+        if (leaves)
+            return request;
+        if (place->is_held)
+            s_filter_keys (request->connection, &call, place->lane, true);
+    }
+    return NULL;
+}
+
+void
+order_release (redis_connection_t *connection, command_fn *resume)
+{
+    command_order_t *self = &connection->order, earlier = { 0 };
+    if (!self->held || !self->has_changed)
+        return;
+    self->has_changed = false;
+    if (connection->state == CONNECTION_DEAD)
+        return;
+    memset (self->held_keys, 0, S_FILTER_BITS / 8);
+    redis_request_t *next = s_next_to_release (connection->first, &earlier);
+    while (next) {
+        //  A handler can free its own request and the finished ones after it, but never a held one.
+        redis_request_t *request = next;
+        next = s_next_to_release (request->next, &earlier);
+        request->order.is_held = false;
+        self->held--;
+        self->held_bytes -= s_held_size (request);
+        resume (request);
+    }
+    if (!self->held)
+        order_clear (self);
+}
+
+void
+order_clear (command_order_t *self)
+{
+    mem_free (self->held_keys);
+    self->held_keys = NULL;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Admission
+
+static bool
+s_is_input_cancelled (const redis_connection_t *connection)
+{
+    const command_order_t *self = &connection->order;
+    return self->cancel_end
+           && self->received - (connection->input.size - connection->read) < self->cancel_end;
+}
+
+//  Commands that only set up the connection still run, or later ones would find it in the wrong state.
+static bool
+s_is_cancellable (const redis_connection_t *connection, const command_t *command)
+{
+    return s_uses_data (command) || command->flags & COMMAND_CHAINS
+           || (command->id == COMMAND_ID_EXEC && connection->multi.open);
+}
+
+static inline order_verdict_t
+s_verdict (const redis_connection_t *connection, const s_call_t *call, const order_place_t *place)
+{
+    const command_order_t *self = &connection->order;
+    const redis_request_t *last = connection->last;
+    if (!last)
+        return ORDER_START;
+    if (place->kind == ORDER_BARRIER) {
+        bool chains = call->command->flags & COMMAND_CHAINS && last->order.is_chained
+                      && connection->requests < S_CHAIN_MAX && last->kept.size <= S_CHAIN_BYTES;
+        return chains ? ORDER_START : ORDER_STALL;
+    }
+    if (self->kinds & S_EXCLUSIVE)
+        return ORDER_STALL;
+    if (place->kind == ORDER_NONE)
+        return self->held ? ORDER_STALL : ORDER_START;
+    bool waits = s_must_wait (self, place);
+    if (place->is_total || (!call->command->first && place->kind != ORDER_MESSAGE))
+        return waits || self->held ? ORDER_STALL : ORDER_START;
+    return waits || (self->held && s_filter_keys (connection, call, place->lane, false)) ? ORDER_HOLD
+                                                                                         : ORDER_START;
+}
+
+order_verdict_t
+order_decide (redis_connection_t *connection, const command_t *command, const bytes_t *args, uint32_t count,
+              order_place_t *place)
+{
+    const s_call_t call = { command, args, count };
+    *place = (order_place_t) { 0 };
+    if (command && s_is_input_cancelled (connection) && s_is_cancellable (connection, command))
+        return ORDER_CANCEL;
+    if (command)
+        s_classify (connection, &call, place);
+    order_verdict_t verdict = s_verdict (connection, &call, place);
+    return verdict == ORDER_HOLD && !s_make_room_to_hold (&connection->order, &call) ? ORDER_STALL : verdict;
+}
+
+void
+order_start (redis_request_t *request, const order_place_t *place)
+{
+    command_order_t *self = &request->connection->order;
+    request->order = *place;
+    self->short_replies += place->has_short_reply;
+    if (place->kind != ORDER_NONE)
+        s_count (self, place);
+}
+
+void
+order_make_barrier (redis_request_t *request)
+{
+    if (request->order.kind == ORDER_BARRIER)
+        return;
+    order_finish (&request->connection->order, &request->order);
+    order_start (request, &(order_place_t) { .kind = ORDER_BARRIER, .is_total = request->order.is_total });
+}
+
+void
+order_note_timeout (redis_request_t *request)
+{
+    if (!request->connection || request->in_multi || LEFT_OUT (order_cancels))
+        return;
+    request->connection->order.cancel_end = request->connection->order.received;
+    for (redis_request_t *later = request->next; later; later = later->next)
+        later->order.is_cancelled = true;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Batches and scripts
+
+bool
+order_may_start_batch (redis_connection_t *connection, uint32_t partition)
+{
+    const command_order_t *self = &connection->order;
+    return !s_is_input_cancelled (connection)
+           && (!connection->first
+               || (self->kinds == S_BIT (ORDER_BATCH)
+                   && self->lanes[ORDER_BATCH] == S_FIRST_PARTITION_LANE + partition));
+}
+
+void
+order_start_batch (redis_request_t *request, uint32_t partition)
+{
+    order_start (request, &(order_place_t) { .lane = S_FIRST_PARTITION_LANE + partition,
+                                             .kind = ORDER_BATCH,
+                                             .is_total = true });
+}
+
+bool
+order_chain (redis_request_t *script)
+{
+    const redis_connection_t *connection = script->connection;
+    uint32_t partition = script->order.only_partition;
+    script->order.is_chained = !connection->tracker;
+    if (!partition || connection->first == script || order_is_total (connection))
+        return false;
+    for (const redis_request_t *earlier = connection->first; earlier != script; earlier = earlier->next)
+        if (!earlier->order.only_partition || earlier->order.only_partition == partition)
+            return false;
+    return true;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Local reads
+
+void
+order_note_sent_read (redis_request_t *request, bytes_t key)
+{
+    command_order_t *self = &request->connection->order;
+    const view_t *view = request->gateway->view;
+    uint64_t slots = UINT64_MAX;
+    if (request->order.kind != ORDER_PLAIN || LEFT_OUT (order_reads))
+        return;
+    if (!request->order.is_total && view) {
+        uint32_t slot = slot_of_key (key);
+        if (view->parts[slot_partition (slot, view->partitions)].primary != request->gateway->config.node)
+            return; // Later reads of this key will be sent too
+        slots = UINT64_C (1) << slot % 64;
+    }
+    self->read_slots = slots | (self->sent_reads ? self->read_slots : 0);
+    self->sent_reads += !request->order.has_sent_read;
+    request->order.has_sent_read = true;
+}
+
+bool
+order_may_read_locally (const redis_connection_t *connection, bytes_t key)
+{
+    return !connection->order.sent_reads || !(connection->order.read_slots >> slot_of_key (key) % 64 & 1);
+}

@@ -1,0 +1,160 @@
+//  check_command_order: which commands of a pipeline are in flight together.
+//  SPDX-License-Identifier: MPL-2.0
+#include <stdio.h>
+
+#include "lib/redis_rig.h"
+#include "lib/test.h"
+#include "redis/connection/gateway_impl.h"
+#include "redis/connection/command_order.h"
+
+static redis_rig_t s_rig;
+static buf_t s_keys; // The keys that were sent, with a bar after each round
+
+static void
+s_set_up (void)
+{
+    redis_rig_open (&s_rig, NULL);
+    redis_rig_warm (&s_rig, 0);
+    redis_rig_set_view (&s_rig, 1, FEATURE_RUNS, 3);
+    redis_rig_pass (&s_rig, 1);
+}
+
+static void
+s_tear_down (void)
+{
+    redis_rig_close (&s_rig);
+    buf_clear (&s_keys);
+}
+
+//  Commands end with a semicolon.
+static void
+s_type (const char *text)
+{
+    size_t room, size = strlen (text);
+    uint8_t *input = redis_connection_room (s_rig.talks[0], &room);
+    for (size_t at = 0; at < size; at++)
+        input[at] = text[at] == ';' ? '\n' : (uint8_t) text[at];
+    redis_connection_read (s_rig.talks[0], size);
+}
+
+//  Answers all requests in flight. Returns false if there are none.
+static bool
+s_round (unsigned status)
+{
+    buf_t replies = BUF_INIT;
+    gateway_body_t body;
+    mp_reader_t reader;
+    request_t request;
+    wire_begin (&replies);
+    gateway_settle (s_rig.gateway);
+    while (gateway_body (s_rig.gateway, &body) && wire_open (body.body, &reader))
+        while (wire_next_request (&reader, &request) == WIRE_RECORD) {
+            buf_add (&s_keys, request.key.data, request.key.size);
+            wire_reply (&replies, request.id, status, value_int (1), 1, NULL);
+        }
+    bool any = replies.size > WIRE_SIGNATURE_SIZE;
+    buf_add_text (&s_keys, any ? "|" : "");
+    gateway_receive (s_rig.gateway, buf_bytes (&replies));
+    buf_clear (&replies);
+    return any;
+}
+
+static void
+s_expect_rounds (const char *keys)
+{
+    while (s_round (ZGRID_OK))
+        continue;
+    buf_add (&s_keys, "", 1);
+    ck_assert_str_eq ((const char *) s_keys.data, keys);
+}
+
+TEST_CASE ("order", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
+
+static const char *const s_pipelines[][2] = {
+    { "SET a 1;GET b;SET c 1;", "abc|" },
+    { "SET a 1;LPUSH q a;SET b 1;SADD s b;", "ab|qs|" },
+    { "SET a 1;LPUSH q a;LLEN q;GET b;", "ab|qq|" },
+    { "LPUSH q a;LTRIM q 0 9;LPUSH q b;DEL q;", "qqqq|" },
+    { "SET a 1;ZADD z 1 a;DEL x;UNLINK y;", "a|z|xy|" },
+    { "GET a;DEL x y;SET y 1;SET b 1;", "ab|xyy|" },
+    { "SET a 1;LREM q 1 a;DEL l;", "a|q|l|" },
+    { "SET a 1;XACK s g 1;SET b 1;XACK s g 2;", "ab|ss|" },
+    { "SET l 1 PX 9 nx;SETNX m 1;GET a;SET b 1;DEL l;", "lm|ab|l|" },
+    { "SET a 1;PUBLISH p a;SET b 1;PUBLISH r b;", "ab|pr|" },
+    { "SET a 1;DEL b;SELECT 1;SET c 1;", "a|b|c|" },
+};
+
+TEST_LOOP (commands_wait_as_their_kinds_require, 0, sizeof s_pipelines / sizeof s_pipelines[0])
+{
+    s_type (s_pipelines[_i][0]);
+    s_expect_rounds (s_pipelines[_i][1]);
+}
+
+TEST (a_strict_order_overlaps_only_within_a_partition)
+{
+    s_rig.gateway->config.strict_order = true;
+    s_type ("SET a 1;SET {a}x 1;GET b;PUBLISH p 1;SET a 2;");
+    s_expect_rounds ("a{a}x|b|p|a|");
+}
+
+TEST (a_bulk_load_takes_few_rounds)
+{
+    char text[100];
+    unsigned rounds = 0;
+    for (int at = 0; at < 1000; at++) {
+        snprintf (text, sizeof text, "HSET h%d f 1;SADD s%d x;ZADD z 1 %d;", at, at, at);
+        s_type (text);
+    }
+    while (s_round (ZGRID_OK))
+        rounds++;
+    ck_assert_uint_le (rounds, 10);
+}
+
+TEST_LOOP (a_timeout_cancels_what_has_waited_but_not_what_is_sent_later, 0, 2)
+{
+    s_type ("SET a 1;LPUSH q a;MULTI;SET b 1;EXEC;DEL l;");
+    s_round (_i ? ZGRID_MAYBE : ZGRID_TIMEOUT);
+    s_type ("SET c 1;");
+    s_expect_rounds ("a|c|");
+    redis_rig_turn (&s_rig);
+    buf_add (&s_rig.said[0], "", 1);
+    ck_assert_str_eq (strchr ((const char *) s_rig.said[0].data, '\n'),
+                      "\n-" ORDER_CANCELLED "\r\n+OK\r\n+QUEUED\r\n-" ORDER_CANCELLED "\r\n-" ORDER_CANCELLED
+                      "\r\n+OK\r\n");
+}
+
+TEST (another_error_cancels_nothing)
+{
+    s_type ("INCR a;LPUSH q a;");
+    s_round (ZGRID_WRONGTYPE);
+    s_expect_rounds ("a|q|");
+}
+
+TEST_LOOP (held_commands_outlive_the_end_of_input_but_not_their_connection, 0, 2)
+{
+    s_type ("SET a 1;LPUSH q a;");
+    if (_i)
+        redis_connection_destroy (&s_rig.talks[0]);
+    else
+        redis_connection_finish (s_rig.talks[0]);
+    s_expect_rounds (_i ? "a|" : "a|q|");
+}
+
+TEST (a_local_read_does_not_overtake_one_that_was_sent)
+{
+    gateway_set_view (s_rig.gateway, &(view_t *) { NULL });
+    s_rig.local = true;
+    s_type ("GET a;LLEN q;GET b;");
+    s_expect_rounds ("qb|");
+}
+
+TEST (a_strict_order_sends_several_keys_as_one_request)
+{
+    s_rig.gateway->config.strict_order = true;
+    uint64_t before = gateway_stats (s_rig.gateway)->asked;
+    redis_rig_words (&s_rig, "MSET a 1 {a}b 2", "+OK");
+    redis_rig_words (&s_rig, "LPUSH {a}l x", ":1");
+    redis_rig_words (&s_rig, "MGET {a}b {a}l {a}c a", "*4\r\n$1\r\n2\r\n$-1\r\n$-1\r\n$1\r\n1");
+    redis_rig_words (&s_rig, "DEL a a {a}l {a}c", ":2");
+    ck_assert_uint_eq (gateway_stats (s_rig.gateway)->asked - before, 4);
+}

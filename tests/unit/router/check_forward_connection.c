@@ -1,0 +1,69 @@
+//  check_forward_connection: the order and the deadlines of a Redis connection's records.
+//  SPDX-License-Identifier: MPL-2.0
+#include "lib/net.h"
+#include "wire/status.h"
+
+#define S_ID(number) (UINT64_C (1) << 32 | FORWARD_IN_ORDER | (number))
+
+static void
+s_set_up (void)
+{
+    net_begin (&(forward_config_t) { .gateway_deadline = 1000 });
+}
+
+//  Consecutive records use different keys of one partition.
+static void
+s_ask (uint64_t number, op_t op)
+{
+    buf_t body = BUF_INIT;
+    bytes_t key = number % 2 ? owners_key (4) : owners_other_key (4);
+    value_t value = value_int ((int64_t) number);
+    wire_begin (&body);
+    wire_request (&body, S_ID (number), op, bytes_str ("map"), &key, op == OP_PUT ? &value : NULL, NULL);
+    owners_say (net, "", false, &body);
+    buf_clear (&body);
+    owners_run (net);
+}
+
+TEST_CASE ("connection", .setup = s_set_up, .teardown = net_tear_down);
+
+TEST_LOOP (nothing_overtakes_a_lost_read_of_another_key, 0, 2)
+{
+    net->lose_requests = 1;
+    s_ask (1, OP_GET);
+    s_ask (2, _i ? OP_PUT : OP_GET);
+    net->numbers[4] = 7;
+    owners_pass (net, 600);
+    net_answered ("", S_ID (1), ZGRID_OK, 7);
+    net_answered ("", S_ID (2), ZGRID_OK, _i ? 2 : 7);
+    net_all_gone ();
+}
+
+TEST (time_behind_earlier_records_does_not_count)
+{
+    net->refuse = ZGRID_TRYAGAIN;
+    net->refuse_count = UINT32_MAX;
+    s_ask (1, OP_GET);
+    s_ask (2, OP_PUT);
+    owners_pass (net, 600);
+    net->refuse_count = 0;
+    net->hold = true;
+    owners_pass (net, 350);
+    net->hold = false;
+    owners_run (net);
+    net_answered ("", S_ID (2), ZGRID_OK, 2);
+}
+
+TEST (a_timeout_at_the_gateways_deadline_cancels_the_records_that_waited)
+{
+    net->lose_requests = UINT32_MAX;
+    s_ask (1, OP_GET);
+    owners_pass (net, 990);
+    s_ask (2, OP_PUT);
+    net->lose_requests = 0;
+    owners_pass (net, 15);
+    net_answered ("", S_ID (1), ZGRID_TIMEOUT, 0);
+    net_answered ("", S_ID (2), ZGRID_TIMEOUT, 0);
+    ck_assert_uint_eq (net->run_count, 0);
+    net_all_gone ();
+}
