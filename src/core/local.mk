@@ -267,6 +267,7 @@ libzgrid_core_la_SOURCES += src/core/redis/connection/acl.c src/core/redis/conne
     src/core/redis/commands/cmd_sentinel.c src/core/redis/connection/sentinel.c src/core/redis/connection/sentinel.h \
     src/core/redis/connection/sentinel_names.c src/core/redis/connection/sentinel_names.h \
     src/core/redis/connection/command_order.c src/core/redis/connection/command_order.h \
+    src/core/redis/connection/waves.c src/core/redis/connection/waves.h \
     src/core/redis/connection/isolation.c src/core/redis/connection/isolation.h src/core/redis/connection/proof.c \
     src/core/redis/connection/proof.h src/core/redis/connection/redis_connection.c \
     src/core/redis/connection/redis_connection.h src/core/redis/connection/redis_request.c \

@@ -150,6 +150,8 @@ node_gateway_config (const zgrid_node_t *self)
         .value_max = s_number (self, SETTING_limits_value_max),
         .map = node_text (self, SETTING_gateway_map),
         .partitions = (uint32_t) s_number (self, SETTING_cluster_partitions),
+        .routers = self->router_count,
+        .actors = self->actors,
         .databases = (uint32_t) s_number (self, SETTING_gateway_databases),
         .password = node_text (self, SETTING_gateway_password),
         .redirect = s_redirect (node_text (self, SETTING_gateway_redirect)),

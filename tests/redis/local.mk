@@ -32,6 +32,7 @@ REDIS_TESTS += tests/redis/check_redis_queues.py tests/redis/check_redis_queue_k
 REDIS_TESTS += tests/redis/check_redis_sentinel_apps.py tests/redis/check_redis_one_partition.py
 EXTRA_DIST += tests/redis/sentinel_apps.py tests/redis/sentinel_sites.py tests/redis/sentinel tests/system/latency.py
 REDIS_TESTS += tests/redis/check_redis_isolation.py
+REDIS_TESTS += tests/redis/check_redis_order.py
 REDIS_TESTS += tests/redis/check_redis_discovery.py
 REDIS_TESTS += tests/redis/check_redis_groups.py tests/redis/check_redis_stream_kills.py
 EXTRA_DIST += tests/redis/random_groups.py tests/redis/queues/faststream_app.py

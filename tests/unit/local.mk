@@ -158,6 +158,7 @@ CORE_TESTS += tests/unit/stats/check_queue_watch
 CORE_TESTS += tests/unit/commit/check_contention
 CORE_TESTS += tests/unit/redis/check_trial
 CORE_TESTS += tests/unit/redis/check_upstream
+CORE_TESTS += tests/unit/redis/check_waves
 
 CORE_TESTS += tests/unit/replication/check_apply
 CORE_TESTS += tests/unit/replication/check_barrier

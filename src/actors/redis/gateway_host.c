@@ -80,6 +80,13 @@ s_wake (void *arg, uint32_t index)
     self->router.wake (self->router.arg, index);
 }
 
+static uint64_t
+s_busy_actors (void *arg)
+{
+    const gateway_host_t *self = arg;
+    return self->router.busy_actors (self->router.arg);
+}
+
 static void
 s_follow (void *arg, bytes_t topic, bool on)
 {
@@ -322,6 +329,7 @@ s_make (gateway_host_t *self, const gateway_host_args_t *given, buf_t *why)
                             .index = given->port.index,
                             .visit = s_visit,
                             .wake = s_wake,
+                            .busy_actors = s_busy_actors,
                             .read = given->port.read ? s_read : NULL,
                             .exec = given->port.exec ? s_exec : NULL,
                             .follow = self->xpub ? s_follow : NULL,

@@ -49,6 +49,17 @@ s_visit (void *arg, gateway_visit_fn *fn, void *fn_arg)
     router_visit (arg, s_visit_gateway, &(s_visitor_t) { fn, fn_arg }, true);
 }
 
+static uint64_t
+s_busy_actors (void *arg)
+{
+    const router_t *self = arg;
+    uint64_t busy = forward_has_due (self->forward) ? UINT64_MAX : 0;
+    for (uint32_t actor = 0; actor < self->actors; actor++)
+        if (self->directory->routers[self->index].queued[actor])
+            busy |= UINT64_C (1) << actor;
+    return busy;
+}
+
 static void
 s_wake (void *arg, uint32_t index)
 {
@@ -98,7 +109,7 @@ static bool
 s_listen (router_t *self, const router_actor_args_t *given, buf_t *why)
 {
     const char *endpoints[] = { given->client_endpoint, given->client_inproc };
-    const gateway_host_port_t port = { self, s_submit, s_flush, s_visit, s_wake };
+    const gateway_host_port_t port = { self, s_submit, s_flush, s_visit, s_wake, s_busy_actors };
     client_socket_config_t clients = given->client_socket;
     clients.door = "router";
     clients.closed = s_forget_client;

@@ -123,6 +123,17 @@ TEST_LOOP (a_timeout_cancels_what_has_waited_but_not_what_is_sent_later, 0, 2)
                       "\r\n+OK\r\n");
 }
 
+TEST_LOOP (a_standalone_node_sends_waves_until_one_times_out, 0, 2)
+{
+    gateway_set_view (s_rig.gateway, &(view_t *) { NULL });
+    s_rig.gateway->config.routers = s_rig.gateway->config.actors = 16;
+    s_type ("SET a 1;SET a 2;SET b 1;SET a 3;");
+    s_round (_i ? ZGRID_TIMEOUT : ZGRID_OK);
+    s_expect_rounds (_i ? "aa|" : "aa|b|a|");
+    redis_rig_turn (&s_rig);
+    ck_assert (gateway_is_idle (s_rig.gateway));
+}
+
 TEST (another_error_cancels_nothing)
 {
     s_type ("INCR a;LPUSH q a;");

@@ -42,15 +42,14 @@ TEST_LOOP (nothing_overtakes_a_lost_read_of_another_key, 0, 2)
 TEST (time_behind_earlier_records_does_not_count)
 {
     net->refuse = ZGRID_TRYAGAIN;
-    net->refuse_count = UINT32_MAX;
+    net->refuse_count = 1;
+    net->refuse_retry = 800;
     s_ask (1, OP_GET);
     s_ask (2, OP_PUT);
-    owners_pass (net, 600);
-    net->refuse_count = 0;
-    net->hold = true;
-    owners_pass (net, 350);
-    net->hold = false;
-    owners_run (net);
+    net->no_sessions = true; // This delays only the write
+    owners_pass (net, 1200);
+    net->no_sessions = false;
+    owners_pass (net, 300);
     net_answered ("", S_ID (2), ZGRID_OK, 2);
 }
 

@@ -33,12 +33,6 @@ typedef struct {
 //  The rules
 
 static bool
-s_is_standalone (const gateway_t *gateway)
-{
-    return !gateway->view || gateway->view->members_count < 2;
-}
-
-static bool
 s_is_strict (const gateway_t *gateway)
 {
     return gateway->config.partitions == 1 || (gateway->config.strict_order && !LEFT_OUT (order_strict));
@@ -56,7 +50,7 @@ bool
 order_is_total (const redis_connection_t *connection)
 {
     const gateway_t *gateway = connection->gateway;
-    return s_is_standalone (gateway)
+    return gateway_is_standalone (gateway)
            || (s_is_strict (gateway) && gateway->view->level >= FEATURE_RUNS && s_uses_cp_map (connection));
 }
 
@@ -154,16 +148,27 @@ s_has_several_keys (const s_call_t *call)
            && call->count > (uint32_t) (command->first + command->step);
 }
 
+static bool
+s_may_meet_lock (const gateway_t *gateway, const s_call_t *call)
+{
+    command_keys_t keys;
+    command_keys (call->command, call->args, call->count, &keys);
+    for (uint32_t at = 0; at < keys.count; at++)
+        if (commits_may_lock (gateway->commits, committer_hash (call->args[command_key_at (&keys, at)])))
+            return true;
+    return false;
+}
+
 static void
 s_classify_total (const redis_connection_t *connection, const s_call_t *call, order_place_t *place)
 {
     const gateway_t *gateway = connection->gateway;
-    bool is_standalone = s_is_standalone (gateway);
+    bool is_standalone = gateway_is_standalone (gateway);
     place->is_atomic = s_has_several_keys (call) && s_is_strict (gateway) && s_uses_cp_map (connection)
                        && !LEFT_OUT (order_atomic);
     //  A standalone node refuses a request for a locked key, and later ones would overtake its retry.
     if (place->is_atomic
-        || (is_standalone && commits_lock_keys (gateway->commits, call->command, call->args, call->count))) {
+        || (is_standalone && commits_may_lock_any (gateway->commits) && s_may_meet_lock (gateway, call))) {
         place->kind = ORDER_BARRIER;
         place->is_total = false;
         return;
@@ -457,8 +462,23 @@ order_note_sent_read (redis_request_t *request, bytes_t key)
     request->order.has_sent_read = true;
 }
 
-bool
-order_may_read_locally (const redis_connection_t *connection, bytes_t key)
+//  A single router needs no waves. Each actor executes its requests in the order in which they were sent, so
+//  its clients see one order unless a read bypasses an actor's queue.
+uint64_t
+order_unreadable_actors (const gateway_t *gateway)
 {
-    return !connection->order.sent_reads || !(connection->order.read_slots >> slot_of_key (key) % 64 & 1);
+    bool applies = gateway->config.routers < 2 && gateway->config.actors > 1
+                   && gateway_is_standalone (gateway);
+    return applies && gateway->port.busy_actors ? gateway->port.busy_actors (gateway->port.arg) : 0;
+}
+
+bool
+order_may_read_locally (const redis_connection_t *connection, bytes_t key, uint64_t unreadable_actors)
+{
+    const gateway_config_t *config = &connection->gateway->config;
+    uint32_t slot = slot_of_key (key);
+    if (unreadable_actors
+        && unreadable_actors >> slot_partition (slot, config->partitions) % config->actors & 1)
+        return false;
+    return !connection->order.sent_reads || !(connection->order.read_slots >> slot % 64 & 1);
 }

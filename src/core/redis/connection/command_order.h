@@ -100,7 +100,10 @@ order_chain (redis_request_t *script);
 //  A read from this node's memory must not overtake one that was sent through the router.
 void
 order_note_sent_read (redis_request_t *request, bytes_t key);
+//  Returns the last argument of order_may_read_locally. Call it before reading.
+uint64_t
+order_unreadable_actors (const gateway_t *gateway);
 bool
-order_may_read_locally (const redis_connection_t *connection, bytes_t key);
+order_may_read_locally (const redis_connection_t *connection, bytes_t key, uint64_t unreadable_actors);
 
 #endif

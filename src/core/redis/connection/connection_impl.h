@@ -57,6 +57,7 @@ struct connection {
     redis_request_t *first, *last;         // Commands that are not fully answered
     uint32_t requests;
     command_order_t order;
+    struct wave_queue *waves; // NULL until it is needed
     uint64_t progress_at; // When its oldest command last got a reply from the grid
     uint64_t expected;   // Estimated bytes of a reply from the grid, from recent ones
     uint32_t writes;     // Write records without a reply

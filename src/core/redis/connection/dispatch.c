@@ -13,6 +13,7 @@
 #include "redis/transactions/multi.h"
 #include "request_impl.h"
 #include "upstream.h"
+#include "waves.h"
 #include "isolation.h"
 #include "sentinel.h"
 #include "redis/transactions/transaction.h"
@@ -558,6 +559,7 @@ redis_connection_destroy (redis_connection_t **self_p)
     upstream_note_disconnect (gateway->upstream, self);
     request_orphan_all (self);
     order_clear (&self->order);
+    waves_close (&self->waves);
     delivery_close (self);
     multi_clear (&self->multi);
     if (self->is_ready)

@@ -373,9 +373,37 @@ gateway_message (gateway_t *self, bytes_t topic, bytes_t body)
         tracking_message (self->tracking, topic, body);
 }
 
+static bool
+s_may_be_locked (void *arg, uint16_t key_hash)
+{
+    const gateway_t *self = arg;
+    return commits_may_lock (self->commits, key_hash);
+}
+
+static bool
+s_send_deferred (void *arg, uint32_t slot)
+{
+    const gateway_t *self = arg;
+    return upstream_send_deferred (self->upstream, slot, self->moment.now);
+}
+
 bool
 gateway_body (gateway_t *self, gateway_body_t *body)
 {
+    if (upstream_body (self->upstream, body))
+        return true;
+    waves_t *waves = upstream_waves (self->upstream);
+    if (LIST_EMPTY (waves))
+        return false;
+    waves_port_t port = { self, UINT64_MAX, NULL, s_send_deferred };
+    if (self->port.busy_actors && gateway_is_standalone (self) && !upstream_has_unsent (self->upstream))
+        port.busy_actors = self->port.busy_actors (self->port.arg);
+    if (commits_may_lock_any (self->commits))
+        port.may_be_locked = s_may_be_locked;
+    do {
+        waves_advance (waves, &port);
+        port.busy_actors = UINT64_MAX; // The new waves have not even been sent
+    } while (upstream_fail_cancelled (self->upstream, request_reply));
     return upstream_body (self->upstream, body);
 }
 

@@ -37,6 +37,7 @@ typedef struct {
     const char *map;      // Map of database 0; database n uses "map:n"
     uint32_t databases;
     uint32_t partitions;         // Of the cluster
+    uint32_t routers, actors;    // Of this node; 0 counts as 1
     const char *password;        // "": no AUTH needed
     gateway_redirect_t redirect; // Which clients get MOVED
     uint32_t connections_max;    // Maximum number of connections
@@ -96,6 +97,8 @@ typedef struct {
     void (*visit) (void *arg, gateway_visit_fn *fn, void *fn_arg);
     //  Makes another gateway take a turn, without waiting for it.
     void (*wake) (void *arg, uint32_t index);
+    //  Returns a bit for each storage actor that has not executed all of this router's requests. May be NULL.
+    uint64_t (*busy_actors) (void *arg);
     //  Reads entries directly from this node's memory, where possible. NULL: not available.
     void (*read) (void *arg, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy,
                   gateway_found_t *found);

@@ -124,6 +124,12 @@ gateway_visit (gateway_t *self, gateway_visit_fn *fn, void *arg)
         fn (arg, self);
 }
 
+static inline bool
+gateway_is_standalone (const gateway_t *self)
+{
+    return !self->view || self->view->members_count < 2;
+}
+
 //  True on a standalone node, or if the cluster has reached that format level.
 static inline bool
 gateway_is_at_level (const gateway_t *self, unsigned level)

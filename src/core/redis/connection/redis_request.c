@@ -728,6 +728,7 @@ s_read (gateway_t *gateway, const read_t *reads, uint32_t count)
     gateway_found_t found[GATEWAY_READS_MAX];
     for (uint32_t at = 0; at < count; at++)
         keys[at] = reads[at].key;
+    uint64_t unreadable = order_unreadable_actors (gateway);
     buf_reset (&gateway->copy);
     gateway->port.read (gateway->port.arg, request_map (reads[0].request), keys, count, &gateway->copy,
                         found);
@@ -738,8 +739,8 @@ s_read (gateway_t *gateway, const read_t *reads, uint32_t count)
         if (!request->connection || request_is_done (request))
             s_free_if_unused (request);
         else if (found[at].status == GATEWAY_READ_REMOTE
-                 || (request->connection->order.sent_reads
-                     && !order_may_read_locally (request->connection, reads[at].key)))
+                 || ((unreadable || request->connection->order.sent_reads)
+                     && !order_may_read_locally (request->connection, reads[at].key, unreadable)))
             s_send_get (request, reads[at].key, reads[at].withttl, reads[at].then, reads[at].mark);
         else
             s_found (&reads[at], &found[at], &gateway->copy);

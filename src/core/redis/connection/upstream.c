@@ -12,6 +12,7 @@
 #include "gateway_impl.h"
 #include "request_impl.h"
 #include "router/forward.h"
+#include "wire/slot.h"
 
 #define S_FIRST 1024
 #define S_SPARE_MAX 16 // Batches kept for reuse
@@ -49,6 +50,7 @@ typedef struct {
     redis_reply_fn *then;
     uint64_t mark;
     body_t *body;
+    wave_queue_t *waves;   // NULL if it is in no wave
     uint64_t offset, size; // Position of the record in the batch
     uint64_t until;        // Deadline for retries, or the end of the reservation
     uint64_t due;          // Time of the next retry; 0: none
@@ -71,6 +73,9 @@ struct upstream {
     uint32_t waiting, waiting_last; // Retry queue, in order
     uint32_t count;
     s_queue_t ordinary, priority;
+    s_queue_t deferred; // Stores the records of later waves, and is never sent
+    waves_t waves;
+    uint32_t cancelled;     // List of slots for upstream_fail_cancelled
     LIST_HEAD (, body) all; // With unanswered records
     body_t *spare;
     uint32_t spares;
@@ -320,6 +325,9 @@ s_recycle_slot (upstream_t *self, uint32_t slot)
 static void
 s_free_slot (upstream_t *self, uint32_t slot)
 {
+    if (self->slots[slot].waves)
+        waves_finish (self->slots[slot].waves);
+    self->slots[slot].waves = NULL;
     self->slots[slot].request = NULL;
     self->count--;
     if (!self->slots[slot].is_reserved)
@@ -352,7 +360,8 @@ s_size_of (const grid_request_t *record)
            + (sized ? record->value.bytes.size : 0);
 }
 
-static bool
+//  Returns the slot, or 0 if there is no room.
+static uint32_t
 s_add (upstream_t *self, s_queue_t *queue, redis_request_t *request, const grid_request_t *record,
        shared_buffer_t *owner, redis_reply_fn *then, uint64_t mark, uint64_t now)
 {
@@ -361,7 +370,7 @@ s_add (upstream_t *self, s_queue_t *queue, redis_request_t *request, const grid_
     body_t *body = slot ? s_open (self, queue, request, s_size_of (record), owner || waits) : NULL;
     static const value_t attached = { .kind = VALUE_ATTACHED };
     if (!slot)
-        return false;
+        return 0;
     self->count++;
     s_slot_t *it = &self->slots[slot];
     uint64_t connection = (request->connection ? request->connection->id : request->lane) & INT32_MAX;
@@ -389,20 +398,46 @@ s_add (upstream_t *self, s_queue_t *queue, redis_request_t *request, const grid_
             if (owner)
                 s_attach (self, body, record->value.bytes, owner);
             self->bytes += it->size + (before == WIRE_SIGNATURE_SIZE ? before : 0);
-            return true;
+            return slot;
         }
         body->bytes.size = before;
         body->bytes.failed = false;
     }
     s_free_slot (self, slot);
-    return false;
+    return 0;
+}
+
+//  Deferred records keep their place even if the node has joined a cluster meanwhile.
+static bool
+s_needs_waves (const upstream_t *self, const redis_request_t *request, const grid_request_t *record)
+{
+    if (self->config->routers < 2 || self->config->actors < 2 || !request->connection || !record->has_key
+        || record->op == OP_PUBLISH)
+        return false;
+    const wave_queue_t *waves = request->connection->waves;
+    return (request->order.is_total && gateway_is_standalone (request->gateway))
+           || (waves && waves->end < waves->count);
 }
 
 bool
 upstream_add (upstream_t *self, redis_request_t *request, const grid_request_t *record,
               shared_buffer_t *owner, redis_reply_fn *then, uint64_t mark, uint64_t now)
 {
-    return s_add (self, &self->ordinary, request, record, owner, then, mark, now);
+    if (!s_needs_waves (self, request, record))
+        return s_add (self, &self->ordinary, request, record, owner, then, mark, now);
+    if (!waves_reserve (&request->connection->waves))
+        return false;
+    wave_queue_t *waves = request->connection->waves;
+    uint32_t actor = slot_partition (slot_of_key (record->key), self->config->partitions)
+                     % self->config->actors;
+    s_queue_t *queue = waves_must_defer (waves, request, actor) ? &self->deferred : &self->ordinary;
+    uint32_t slot = s_add (self, queue, request, record, owner, then, mark, now);
+    if (!slot)
+        return false;
+    self->slots[slot].waves = waves;
+    waves_add (&self->waves, waves, request,
+               (wave_item_t) { slot, committer_hash (record->key), (uint8_t) actor, false });
+    return true;
 }
 
 bool
@@ -418,12 +453,11 @@ s_record_of (const s_slot_t *it)
     return bytes_of (it->body->bytes.data + it->offset, it->size);
 }
 
-//  Sends a slot's record again, or one that replaces it, in a new batch. False: out of memory.
+//  Moves a slot's record, or one that replaces it, to a new batch. Returns false if out of memory.
 static bool
-s_retry (upstream_t *self, s_slot_t *it, bytes_t record)
+s_move (upstream_t *self, s_queue_t *queue, s_slot_t *it, bytes_t record)
 {
-    body_t *body = s_open (self, it->body->queue, it->request, record.size,
-                           it->body->owner || it->body->waits);
+    body_t *body = s_open (self, queue, it->request, record.size, it->body->owner || it->body->waits);
     if (!body)
         return false;
     size_t before = body->bytes.size;
@@ -442,8 +476,27 @@ s_retry (upstream_t *self, s_slot_t *it, bytes_t record)
     s_release (self, it->body);
     it->body = body;
     it->offset = before;
-    self->stats->again++;
     return true;
+}
+
+static bool
+s_retry (upstream_t *self, s_slot_t *it, bytes_t record)
+{
+    bool is_moved = s_move (self, it->body->queue, it, record);
+    self->stats->again += is_moved;
+    return is_moved;
+}
+
+bool
+upstream_has_unsent (const upstream_t *self)
+{
+    return self->ordinary.first && self->ordinary.first->records;
+}
+
+waves_t *
+upstream_waves (upstream_t *self)
+{
+    return &self->waves;
 }
 
 static void
@@ -467,16 +520,49 @@ s_append (upstream_t *self, uint32_t slot)
     self->waiting_last = slot;
 }
 
-static void
-s_wait (upstream_t *self, uint32_t slot, const reply_t *reply, uint64_t now)
+static uint64_t
+s_retry_delay (const reply_t *reply)
 {
     meta_t meta;
+    bool is_given = meta_decode (reply->meta, &meta) && meta.given & META_retry;
+    return is_given && meta.retry < 1000 ? meta.retry : UPSTREAM_AGAIN_MS;
+}
+
+static void
+s_wait (upstream_t *self, uint32_t slot, uint64_t due)
+{
     s_slot_t *it = &self->slots[slot];
-    bool given_delay = meta_decode (reply->meta, &meta) && meta.given & META_retry;
-    it->due = now + (given_delay && meta.retry < 1000 ? meta.retry : UPSTREAM_AGAIN_MS);
+    it->due = due;
     s_append (self, slot);
     if (it->request->connection)
         it->request->connection->again++;
+    if (it->waves)
+        it->waves->refused++;
+}
+
+bool
+upstream_fail_cancelled (upstream_t *self, upstream_reply_fn *fn)
+{
+    bool any = self->cancelled;
+    for (uint32_t slot; (slot = self->cancelled);) {
+        self->cancelled = self->slots[slot].next;
+        s_answer (self, slot, &(reply_t) { .status = ZGRID_TIMEOUT }, fn);
+    }
+    return any;
+}
+
+bool
+upstream_send_deferred (upstream_t *self, uint32_t slot, uint64_t now)
+{
+    s_slot_t *it = &self->slots[slot];
+    if (it->request->order.is_cancelled) {
+        it->next = self->cancelled;
+        self->cancelled = slot;
+        return true;
+    }
+    if (it->until < now + self->config->deadline)
+        it->until = now + self->config->deadline;
+    return s_move (self, &self->ordinary, it, s_record_of (it));
 }
 
 //  The gateway uses collections only once the cluster has them, so this primary is about to learn that too.
@@ -522,7 +608,7 @@ s_receive (upstream_t *self, reply_t *reply, upstream_reply_fn *fn, uint64_t now
         reply->status = ZGRID_DENIED;
     bool is_temporary = reply->status == ZGRID_BUSY || reply->status == ZGRID_TRYAGAIN;
     if (is_temporary && now < it->until) {
-        s_wait (self, slot, reply, now);
+        s_wait (self, slot, now + s_retry_delay (reply));
         return;
     }
     if (is_temporary)
@@ -643,6 +729,8 @@ upstream_turn (upstream_t *self, upstream_reply_fn *fn, uint64_t now)
             it->due = 0;
             if (it->request->connection)
                 it->request->connection->again--;
+            if (it->waves)
+                it->waves->refused--;
         }
     }
     if (self->count == 0)

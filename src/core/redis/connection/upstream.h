@@ -7,6 +7,7 @@
 #include "wire/wire.h"
 #include "redis_request.h"
 #include "gateway.h"
+#include "waves.h"
 
 #define UPSTREAM_MAX (1u << 21)    // In flight or queued, of all connections
 #define UPSTREAM_BODY_RECORDS 1024 // Maximum per batch
@@ -39,6 +40,17 @@ upstream_add_priority (upstream_t *self, redis_request_t *request, const grid_re
 bool
 upstream_body (upstream_t *self, gateway_body_t *body);
 
+//  True if a batch of ordinary records is waiting for upstream_body.
+bool
+upstream_has_unsent (const upstream_t *self);
+
+//  On a standalone node, upstream_add may defer a record until its wave is due.
+waves_t *
+upstream_waves (upstream_t *self);
+//  Adds such a record to the next batch. Returns false if out of memory.
+bool
+upstream_send_deferred (upstream_t *self, uint32_t slot, uint64_t now);
+
 //  Receives each reply whose request still exists; it may call upstream_add.
 typedef void (upstream_reply_fn) (redis_request_t *request, redis_reply_fn *then, const reply_t *reply,
                                   uint64_t mark);
@@ -46,6 +58,10 @@ typedef void (upstream_reply_fn) (redis_request_t *request, redis_reply_fn *then
 //  Processes replies of the grid; records refused temporarily are retried without calling reply.
 void
 upstream_receive (upstream_t *self, bytes_t body, upstream_reply_fn *reply, uint64_t now);
+
+//  Fails the records that upstream_send_deferred has found to be cancelled. Returns true if there were any.
+bool
+upstream_fail_cancelled (upstream_t *self, upstream_reply_fn *reply);
 
 //  Retries what is due, and fails records that are lost. Returns the milliseconds until it must be called
 //  again; UINT64_MAX: not before the next event.

@@ -245,25 +245,21 @@ commits_ask (commits_t *self, redis_request_t *receiver, const commit_ask_t *ask
 }
 
 bool
-commits_lock_keys (const commits_t *self, const command_t *command, const bytes_t *args, uint32_t count)
+commits_may_lock_any (const commits_t *self)
 {
-    command_keys_t keys;
-    //  The keys of abandoned intents are unknown. In a cluster the router keeps a key's requests in order.
-    bool unknown = self->is_standalone && committer_is_resolving (self->committer);
-    uint64_t reserved = 0;
-    if (!self->view || self->view->members_count < 2)
-        for (const commits_claim_t *claim = LIST_FIRST (&self->claims); claim;
-             claim = LIST_NEXT (claim, list))
-            reserved |= claim->keys;
-    if (!unknown && !reserved && !committer_may_lock_any (self->committer))
-        return false;
-    command_keys (command, args, count, &keys);
-    for (uint32_t at = 0; at < keys.count; at++) {
-        uint16_t hash = committer_hash (args[command_key_at (&keys, at)]);
-        if (unknown || reserved >> hash % 64 & 1 || committer_may_lock (self->committer, hash, self->now))
+    return !LIST_EMPTY (&self->claims) || committer_may_lock_any (self->committer)
+           || (self->is_standalone && committer_is_resolving (self->committer));
+}
+
+bool
+commits_may_lock (const commits_t *self, uint16_t key_hash)
+{
+    for (const commits_claim_t *claim = LIST_FIRST (&self->claims); claim; claim = LIST_NEXT (claim, list))
+        if (claim->keys >> key_hash % 64 & 1)
             return true;
-    }
-    return false;
+    //  The keys of abandoned intents are unknown.
+    return (self->is_standalone && committer_is_resolving (self->committer))
+           || committer_may_lock (self->committer, key_hash, self->now);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -323,7 +319,7 @@ commits_set_view (commits_t *self, const view_t *view, uint64_t now)
     self->view = view;
     self->now = now;
     committer_set_view (self->committer, view);
-    //  On a standalone node, commits_lock_keys has to know whether an earlier process has left keys locked.
+    //  On a standalone node, commits_may_lock has to know whether an earlier process has left keys locked.
     bool is_standalone = view && view->members_count == 1;
     if (is_standalone && !self->is_standalone)
         committer_scan (self->committer, now);

@@ -54,10 +54,11 @@ bool
     commits_ask (commits_t *self, redis_request_t *receiver, const commit_ask_t *ask, redis_reply_fn *then,
                  uint64_t now);
 
-//  True if a transaction of this node may lock one of the command's keys. The number of arguments must fit
-//  the command's arity.
+//  True if a transaction of this node may lock any key, or one with this committer_hash.
 bool
-    commits_lock_keys (const commits_t *self, const command_t *command, const bytes_t *args, uint32_t count);
+commits_may_lock_any (const commits_t *self);
+bool
+commits_may_lock (const commits_t *self, uint16_t key_hash);
 
 //  The cluster has changed. view NULL: this node is alone.
 void
