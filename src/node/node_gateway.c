@@ -83,7 +83,7 @@ s_read (void *arg, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy, 
         found[at] = (gateway_found_t) { .status = entries[at].status,
                                         .offset = entries[at].offset,
                                         .size = entries[at].size,
-                                        .version = entries[at].version,
+                                        .version = entries[at].version | entries[at].last_removal,
                                         .ttl = entries[at].ttl_ms };
 }
 

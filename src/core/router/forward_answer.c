@@ -31,8 +31,10 @@ s_expire (forward_t *self, forward_record_t *record, uint64_t now)
     unsigned last = record->last_status;
     if (last)
         text = record->why ? record->why : status_text ((int) last);
-    record_fail (self, record, last == ZGRID_UNAVAILABLE || last == ZGRID_BUSY ? last : ZGRID_TIMEOUT, text,
-                 now);
+    //  A gateway would retry after BUSY, when later records have already gone ahead.
+    bool is_busy = last == ZGRID_BUSY
+                   && !(record->kind == RECORD_ORDINARY && !record->group->client->route_size);
+    record_fail (self, record, last == ZGRID_UNAVAILABLE || is_busy ? last : ZGRID_TIMEOUT, text, now);
 }
 
 void

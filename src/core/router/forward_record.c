@@ -460,6 +460,9 @@ s_has_room (const forward_t *self, const forward_record_t *record)
         return self->watchers.polls < POLLS_MAX;
     if (record->kind == RECORD_PASS_THROUGH || record->group->step) // See forward_is_full and forward_step
         return true;
+    if (record->is_pipelined
+        && !record->sum) // The gateway has its own window, and a retry would be overtaken
+        return true;
     if (self->count >= self->config.records_max
         || (self->stats.bytes && self->stats.bytes + weight > self->config.bytes_max))
         return false;

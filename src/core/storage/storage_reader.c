@@ -85,6 +85,7 @@ typedef struct {
     uint64_t hash;
     store_t *store;       // NULL: the map has nothing in this partition
     const slot_t *bucket; // Where to look for the entry next; NULL: nowhere
+    const slot_t *probed; // The bucket that `entry` came from
     entry_t *entry;       // Probably the key's; NULL: it takes a search
 } s_spot_t;
 
@@ -143,6 +144,7 @@ s_probe (s_spot_t *spot)
     if (!bucket)
         return;
     spot->bucket = NULL;
+    spot->probed = bucket;
     spot->entry = index_in_guess (bucket, spot->hash);
     if (spot->entry)
         for (uintptr_t line = 0; line < 3; line++)
@@ -176,6 +178,9 @@ s_read (const storage_reader_t *self, const s_spot_t *spot, bytes_t key, buf_t *
     if (__builtin_expect (!entry || !bytes_equal (key, entry_key (entry)), 0)) {
         bool torn = false;
         entry = spot->store ? index_find_shared (&spot->store->index, spot->hash, key, &torn) : NULL;
+        if (!entry && spot->word)
+            result->last_removal = atomic_load_explicit (&((read_guard_t *) (uintptr_t) spot->guard)->removed,
+                                                         memory_order_acquire);
         if (!entry)
             return spot->word && !torn && read_guard_end (spot->guard, spot->word, 0) ? ZGRID_NOTFOUND
                                                                                       : LOCAL_ASK;
@@ -273,8 +278,14 @@ storage_reader_get_many (storage_reader_t *self, bytes_t map, const bytes_t *key
             s_probe (&spots[at]);
         if (again < count)
             s_probe (&spots[again]);
-        if (ready < count)
-            entries[ready].status = s_read (self, &spots[ready], keys[ready], copy, &entries[ready]);
+        if (ready >= count)
+            continue;
+        //  The probes ran ahead, but no key may be read at an earlier moment than the one before it.
+        if (spots[ready].entry)
+            spots[ready].entry = index_in_guess (spots[ready].probed, spots[ready].hash);
+        else if (spots[ready].word && !spots[ready].store)
+            spots[ready] = s_locate (self, keys[ready]);
+        entries[ready].status = s_read (self, &spots[ready], keys[ready], copy, &entries[ready]);
     }
     s_compare_lease (self, spots, count, entries);
     epochs_in_count (self->place, count);

@@ -20,6 +20,7 @@ typedef struct {
     size_t offset; // Offset of the value in `copy`
     size_t size;   // Bytes of the value
     uint64_t version;
+    uint64_t last_removal; // For a missing key, the version of the partition's last removal; otherwise 0
     int64_t ttl_ms; // -1: none
 } local_entry_t;
 

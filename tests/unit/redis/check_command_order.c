@@ -76,6 +76,7 @@ static const char *const s_pipelines[][2] = {
     { "SET a 1;LPUSH q a;LLEN q;GET b;", "ab|qq|" },
     { "LPUSH q a;LTRIM q 0 9;LPUSH q b;DEL q;", "qqqq|" },
     { "SET a 1;ZADD z 1 a;DEL x;UNLINK y;", "a|z|xy|" },
+    { "SET a 1;DEL w;SET b 1;DEL x;DEL y;", "ab|w|xy|" },
     { "GET a;DEL x y;SET y 1;SET b 1;", "ab|xyy|" },
     { "SET a 1;LREM q 1 a;DEL l;", "a|q|l|" },
     { "SET a 1;XACK s g 1;SET b 1;XACK s g 2;", "ab|ss|" },

@@ -89,7 +89,30 @@ typedef struct {
     s_keys_t keys;
     int64_t found;
     uint32_t left;
+    unsigned failure; // The status of the first error, whose meta is in request_scratch
+    bool has_written;
 } s_sum_t;
+
+//  Returns true after the last reply, unless the command has failed. Even then it waits for all replies, so
+//  that later commands cannot overtake the rest of it.
+static bool
+s_is_complete (redis_request_t *request, s_sum_t *sum, const reply_t *reply)
+{
+    sum->has_written |= op_info (sum->keys.op)->writes && reply->status == ZGRID_OK;
+    if (reply->status == ZGRID_MAYBE)
+        sum->failure = ZGRID_MAYBE;
+    else if (reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND && !sum->failure) {
+        sum->failure = reply->status;
+        buf_add (request_scratch (request), reply->meta.data, reply->meta.size);
+    }
+    if (--sum->left || !sum->failure)
+        return sum->left == 0;
+    bool is_partial = sum->has_written
+                      && (sum->failure == ZGRID_TIMEOUT || sum->failure == ZGRID_UNAVAILABLE);
+    request_fail_status (request, &(reply_t) { .status = is_partial ? ZGRID_MAYBE : sum->failure,
+                                               .meta = buf_bytes (request_scratch (request)) });
+    return false;
+}
 
 static void
 s_one (redis_request_t *request, const reply_t *reply, uint64_t mark)
@@ -98,14 +121,9 @@ s_one (redis_request_t *request, const reply_t *reply, uint64_t mark)
     (void) mark;
     if (request_command (request)->flags & COMMAND_READONLY)
         request_count_lookup (request, reply);
-    if (reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND) {
-        request_fail_status (request, reply);
-        return;
-    }
     sum->found += reply->status == ZGRID_OK;
-    if (--sum->left)
-        return;
-    request_int (request, sum->found);
+    if (s_is_complete (request, sum, reply))
+        request_int (request, sum->found);
 }
 
 void
@@ -212,7 +230,9 @@ cmd_mget (redis_request_t *request)
         return;
     values->left = count;
     values->keys = (s_keys_t) { OP_GET, 1, count, s_value };
-    s_send (request, &values->keys, request_map (request));
+    if (!request_is_atomic (request)
+        || !request_read_snapshot (request, request_args (request) + 1, count, s_value))
+        s_send (request, &values->keys, request_map (request));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -223,9 +243,7 @@ s_stored (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
     s_sum_t *sum = request_state (request, sizeof (s_sum_t));
     (void) mark;
-    if (reply->status != ZGRID_OK)
-        request_fail_status (request, reply);
-    else if (--sum->left == 0)
+    if (s_is_complete (request, sum, reply))
         request_ok (request);
 }
 

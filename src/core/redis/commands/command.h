@@ -100,7 +100,7 @@ typedef enum {
     ORDER_PLAIN,   // Waits for claims
     ORDER_CLAIM,   // May take a lock, and waits for nothing
     ORDER_SIGNAL,  // May announce that data is ready, and waits for all other kinds
-    ORDER_DELETE,  // Deletes keys, and waits for all other kinds
+    ORDER_DELETE,  // Deletes keys, and waits for everything but the deletes directly before it
     ORDER_REMOVE,  // The same for elements
     ORDER_ACK,     // Waits for everything
     ORDER_MESSAGE, // Waits for all other kinds

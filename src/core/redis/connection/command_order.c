@@ -56,7 +56,7 @@ order_is_total (const redis_connection_t *connection)
 
 //  Returns the kinds of earlier commands that this one waits for, unless they are in its lane.
 static uint32_t
-s_awaited_kinds (const order_place_t *place)
+s_awaited_kinds (const command_order_t *earlier, const order_place_t *place)
 {
     if (place->is_total)
         return S_ALL;
@@ -69,7 +69,9 @@ s_awaited_kinds (const order_place_t *place)
             return LEFT_OUT (order_signals) ? 0 : S_ALL & ~S_BIT (ORDER_SIGNAL);
         case ORDER_DELETE:
         case ORDER_REMOVE:
-            return LEFT_OUT (order_releases) ? 0 : S_ALL & ~S_BIT (place->kind);
+            if (LEFT_OUT (order_releases))
+                return 0;
+            return earlier->series[place->kind] == place->series ? S_ALL & ~S_BIT (place->kind) : S_ALL;
         default:
             return LEFT_OUT (order_releases) ? 0 : S_ALL;
     }
@@ -78,7 +80,7 @@ s_awaited_kinds (const order_place_t *place)
 static inline bool
 s_must_wait (const command_order_t *earlier, const order_place_t *place)
 {
-    for (uint32_t kinds = earlier->kinds & s_awaited_kinds (place); kinds; kinds &= kinds - 1)
+    for (uint32_t kinds = earlier->kinds & s_awaited_kinds (earlier, place); kinds; kinds &= kinds - 1)
         if (place->lane == S_NO_LANE || earlier->lanes[__builtin_ctz (kinds)] != place->lane)
             return true;
     return false;
@@ -87,9 +89,12 @@ s_must_wait (const command_order_t *earlier, const order_place_t *place)
 static void
 s_count (command_order_t *self, const order_place_t *place)
 {
-    bool is_first = self->counts[place->kind]++ == 0;
-    self->lanes[place->kind] = is_first || self->lanes[place->kind] == place->lane ? place->lane : S_NO_LANE;
-    self->kinds |= S_BIT (place->kind);
+    if (self->counts[place->kind]++ == 0) {
+        self->kinds |= S_BIT (place->kind);
+        self->lanes[place->kind] = place->lane;
+        self->series[place->kind] = place->series;
+    } else if (self->lanes[place->kind] != place->lane)
+        self->lanes[place->kind] = S_NO_LANE;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -197,6 +202,9 @@ s_classify (const redis_connection_t *connection, const s_call_t *call, order_pl
         s_classify_total (connection, call, place);
     else {
         place->kind = (uint8_t) s_kind (call);
+        const redis_request_t *last = connection->last;
+        place->series = last && last->order.kind == place->kind ? last->order.series
+                                                                : (uint32_t) connection->commands;
         place->has_short_reply = place->kind == ORDER_SIGNAL;
         //  A pipeline of plain commands on different keys has no use for lanes, so its keys are not hashed.
         if (place->kind != ORDER_PLAIN || self->kinds != S_BIT (ORDER_PLAIN) || self->lanes[ORDER_PLAIN])

@@ -15,6 +15,7 @@
 //  A request's place in the order. It is all zero for one that nothing waits for.
 typedef struct {
     uint64_t lane;           // 0 if it uses several lanes, or unknown ones
+    uint32_t series; // Consecutive deletes share this number
     uint16_t only_partition; // For a script that can touch just one partition, its number plus 1
     uint8_t kind;            // An order_kind_t, until the request is done
     bool is_total : 1;       // The layers below must keep its order relative to other keys
@@ -31,6 +32,7 @@ typedef struct {
     uint32_t kinds;                // A bit for each kind that has unfinished requests
     uint32_t counts[ORDER_KINDS];  // The number of those requests
     uint64_t lanes[ORDER_KINDS];   // The lane that all of them share, or 0
+    uint32_t series[ORDER_KINDS]; // The series of the oldest
     uint32_t held;                 // Requests
     uint32_t short_replies;        // Unfinished requests that have has_short_reply
     uint32_t sent_reads;           // The same for has_sent_read

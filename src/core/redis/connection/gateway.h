@@ -78,7 +78,7 @@ typedef struct {
 typedef struct {
     int status;          // ZGRID_OK, ZGRID_NOTFOUND, or -1: send the read to the grid
     size_t offset, size; // Position of the value in `copy`
-    uint64_t version;
+    uint64_t version; // For a missing key, that of the partition's last removal
     int64_t ttl; // Milliseconds left; -1: no expiry
 } gateway_found_t;
 #define GATEWAY_READS_MAX 64

@@ -775,6 +775,35 @@ request_flush_reads (gateway_t *gateway)
     buf_trim (&gateway->copy, 4 * GATEWAY_OUTPUT_PAUSE);
 }
 
+//  If two passes agree, all keys had these values at the moment between them.
+bool
+request_read_snapshot (redis_request_t *request, const bytes_t *keys, uint32_t count, redis_reply_fn *then)
+{
+    gateway_t *gateway = request->gateway;
+    gateway_found_t passes[2][GATEWAY_READS_MAX];
+    bytes_t map = request_map (request);
+    if (!gateway->port.read || count > GATEWAY_READS_MAX || order_unreadable_actors (gateway))
+        return false;
+    for (uint32_t at = 0; gateway->users && at < count; at++)
+        if (acl_check_record (request->connection->user,
+                              &(grid_request_t) { .op = OP_GET, .map = map, .key = keys[at] })
+            != ACL_ALLOWED)
+            return false;
+    for (int pass = 0; pass < 2; pass++) {
+        buf_reset (&gateway->copy);
+        gateway->port.read (gateway->port.arg, map, keys, count, &gateway->copy, passes[pass]);
+    }
+    for (uint32_t at = 0; at < count; at++) {
+        const gateway_found_t *first = &passes[0][at], *second = &passes[1][at];
+        if (first->status == GATEWAY_READ_REMOTE || first->status != second->status
+            || first->version != second->version)
+            return false;
+    }
+    for (uint32_t at = 0; at < count; at++)
+        s_found (&(read_t) { .request = request, .then = then, .mark = at }, &passes[1][at], &gateway->copy);
+    return true;
+}
+
 bool
 request_read (redis_request_t *request, bytes_t key, bool withttl, redis_reply_fn *then, uint64_t mark)
 {

@@ -135,6 +135,11 @@ request_send_key (redis_request_t *request, op_t op, value_t value, const option
 bool
 request_read (redis_request_t *request, bytes_t key, bool withttl, redis_reply_fn *then, uint64_t mark);
 
+//  Reads keys from this node's memory as they were at one moment, and calls `then` with the index of each.
+//  Returns false, having done nothing, if that is not possible now.
+bool
+request_read_snapshot (redis_request_t *request, const bytes_t *keys, uint32_t count, redis_reply_fn *then);
+
 //  True: answered; write and send nothing more for it.
 bool
 request_is_done (const redis_request_t *request);

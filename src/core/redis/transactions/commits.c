@@ -100,6 +100,10 @@ s_answer (void *arg, committer_caller_t waiting, const reply_t *outcome)
 static bool
 s_execute (commits_t *self, caller_t *caller, const exec_value_t *value)
 {
+    //  With one router, the actors' queues are all that orders the pipelines of other connections.
+    if (self->config->routers < 2 && self->functions->busy_actors
+        && self->functions->busy_actors (self->functions->arg))
+        return false;
     buf_reset (&self->value);
     return self->functions->exec && committer_is_idle (self->committer) && !value->takeovers_count
            && !value->is_sliced && value->records_count <= EXEC_RECORDS_SMALL
