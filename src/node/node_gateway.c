@@ -85,6 +85,7 @@ s_read (void *arg, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy, 
                                         .size = entries[at].size,
                                         .version = entries[at].version | entries[at].last_removal,
                                         .ttl = entries[at].ttl_ms };
+    found[0].is_snapshot = entries[0].is_snapshot;
 }
 
 static bool

@@ -111,7 +111,7 @@ s_read (void *arg, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy, 
         reply_t reply;
         meta_t meta;
         value_t nil = value_nil ();
-        found[at].status = -1;
+        found[at] = (gateway_found_t) { .status = -1 };
         if (!self->local)
             continue;
         self->reads++;

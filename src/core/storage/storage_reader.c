@@ -253,6 +253,15 @@ s_compare_lease (const storage_reader_t *self, const s_spot_t *spots, size_t cou
     }
 }
 
+//  Readers accept only committed versions, so a partition looks unchanged while this number stays the same.
+static uint64_t
+s_only_commit (const storage_reader_t *self)
+{
+    read_guard_t *guard = (read_guard_t *) (uintptr_t) self->parts[0].guard;
+    return self->partitions == 1 ? atomic_load_explicit (&guard->commit, memory_order_acquire)
+                                 : SHARED_COMMIT_ALL;
+}
+
 void
 storage_reader_get_many (storage_reader_t *self, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy,
                          local_entry_t *entries)
@@ -265,6 +274,7 @@ storage_reader_get_many (storage_reader_t *self, bytes_t map, const bytes_t *key
         return;
     }
     epochs_in_enter (self->epochs, self->place);
+    uint64_t commit = s_only_commit (self);
     for (size_t at = 0; at < count; at++)
         spots[at] = s_locate (self, keys[at]);
     //  A prefetch stalls until its address is translated. In a loop of their own, these waits overlap too
@@ -287,6 +297,8 @@ storage_reader_get_many (storage_reader_t *self, bytes_t map, const bytes_t *key
             spots[ready] = s_locate (self, keys[ready]);
         entries[ready].status = s_read (self, &spots[ready], keys[ready], copy, &entries[ready]);
     }
+    if (count && commit != SHARED_COMMIT_ALL)
+        entries[0].is_snapshot = commit == s_only_commit (self);
     s_compare_lease (self, spots, count, entries);
     epochs_in_count (self->place, count);
     epochs_in_exit (self->place);

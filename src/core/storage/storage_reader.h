@@ -17,6 +17,7 @@ typedef struct storage_reader storage_reader_t; // For one thread at a time
 
 typedef struct {
     int status;    // ZGRID_OK, ZGRID_NOTFOUND, or LOCAL_ASK
+    bool is_snapshot; // In the first entry: all keys that were read had their values at one moment
     size_t offset; // Offset of the value in `copy`
     size_t size;   // Bytes of the value
     uint64_t version;

@@ -370,17 +370,36 @@ s_verdict (const redis_connection_t *connection, const s_call_t *call, const ord
                                                                                          : ORDER_START;
 }
 
+//  Options can change a command's kind, and its key matters if it determines the lane or may be locked.
+static void
+s_cache (redis_connection_t *connection, const s_call_t *call, const order_place_t *place)
+{
+    command_order_t *self = &connection->order;
+    const gateway_t *gateway = connection->gateway;
+    bool ignores_key = !place->is_total             ? place->lane == S_NO_LANE
+                       : place->lane == S_NODE_LANE ? !commits_may_lock_any (gateway->commits)
+                                                    : gateway->config.partitions == 1;
+    if (call->count > 3 || self->held || !ignores_key)
+        return;
+    self->cached_command = call->command;
+    self->cached_count = call->count;
+    self->cached_place = *place;
+}
+
 order_verdict_t
 order_decide (redis_connection_t *connection, const command_t *command, const bytes_t *args, uint32_t count,
               order_place_t *place)
 {
     const s_call_t call = { command, args, count };
     *place = (order_place_t) { 0 };
+    connection->order.cached_count = 0;
     if (command && s_is_input_cancelled (connection) && s_is_cancellable (connection, command))
         return ORDER_CANCEL;
     if (command)
         s_classify (connection, &call, place);
     order_verdict_t verdict = s_verdict (connection, &call, place);
+    if (verdict == ORDER_START && place->kind == ORDER_PLAIN)
+        s_cache (connection, &call, place);
     return verdict == ORDER_HOLD && !s_make_room_to_hold (&connection->order, &call) ? ORDER_STALL : verdict;
 }
 

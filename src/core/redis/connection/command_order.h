@@ -41,6 +41,10 @@ typedef struct {
     uint64_t *held_keys;           // A Bloom filter, which exists only while requests are held
     uint64_t read_slots;           // A bit for each slot of the sent reads, modulo 64
     uint64_t received, cancel_end; // Offsets in the input stream. Commands before cancel_end are cancelled
+    //  The last decision, if it did not depend on the arguments. It lasts until the connection stops running.
+    const command_t *cached_command;
+    uint32_t cached_count;
+    order_place_t cached_place;
 } command_order_t;
 
 typedef enum { ORDER_START, ORDER_HOLD, ORDER_STALL, ORDER_CANCEL } order_verdict_t;
@@ -49,6 +53,15 @@ typedef enum { ORDER_START, ORDER_HOLD, ORDER_STALL, ORDER_CANCEL } order_verdic
 order_verdict_t
 order_decide (redis_connection_t *connection, const command_t *command, const bytes_t *args, uint32_t count,
              order_place_t *place);
+//  A shortcut for pipelines that repeat a plain command. Returns true if the verdict is ORDER_START.
+static inline bool
+order_decide_as_before (const command_order_t *self, const command_t *command, uint32_t count,
+                        order_place_t *place)
+{
+    *place = self->cached_place;
+    return count == self->cached_count && command == self->cached_command && self->kinds == 1U << ORDER_PLAIN;
+}
+
 //  Registers the request for an admitted command, just before its handler is called.
 void
 order_start (redis_request_t *request, const order_place_t *place);

@@ -325,6 +325,8 @@ s_decide (redis_connection_t *self, const command_t *command, const bytes_t *arg
           order_place_t *place)
 {
     order_verdict_t verdict;
+    if (order_decide_as_before (&self->order, command, count, place))
+        return ORDER_START;
     while ((verdict = order_decide (self, command, args, count, place)) != ORDER_START
            && self->gateway->reads_count)
         request_flush_reads (self->gateway);
@@ -468,6 +470,7 @@ s_tidy (redis_connection_t *self)
 void
 redis_connection_run (redis_connection_t *self)
 {
+    self->order.cached_count = 0;
     if (self->order.held)
         order_release (self, s_resume_held);
     if (self->state == CONNECTION_PAUSED)

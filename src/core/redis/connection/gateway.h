@@ -80,6 +80,7 @@ typedef struct {
     size_t offset, size; // Position of the value in `copy`
     uint64_t version; // For a missing key, that of the partition's last removal
     int64_t ttl; // Milliseconds left; -1: no expiry
+    bool is_snapshot; // In the first entry: all keys that were read had their values at one moment
 } gateway_found_t;
 #define GATEWAY_READS_MAX 64
 

@@ -789,18 +789,22 @@ request_read_snapshot (redis_request_t *request, const bytes_t *keys, uint32_t c
                               &(grid_request_t) { .op = OP_GET, .map = map, .key = keys[at] })
             != ACL_ALLOWED)
             return false;
-    for (int pass = 0; pass < 2; pass++) {
+    buf_reset (&gateway->copy);
+    gateway_found_t *found = passes[0];
+    gateway->port.read (gateway->port.arg, map, keys, count, &gateway->copy, found);
+    if (!found->is_snapshot) {
         buf_reset (&gateway->copy);
-        gateway->port.read (gateway->port.arg, map, keys, count, &gateway->copy, passes[pass]);
+        found = passes[1];
+        gateway->port.read (gateway->port.arg, map, keys, count, &gateway->copy, found);
     }
     for (uint32_t at = 0; at < count; at++) {
-        const gateway_found_t *first = &passes[0][at], *second = &passes[1][at];
+        const gateway_found_t *first = &passes[0][at], *second = &found[at];
         if (first->status == GATEWAY_READ_REMOTE || first->status != second->status
             || first->version != second->version)
             return false;
     }
     for (uint32_t at = 0; at < count; at++)
-        s_found (&(read_t) { .request = request, .then = then, .mark = at }, &passes[1][at], &gateway->copy);
+        s_found (&(read_t) { .request = request, .then = then, .mark = at }, &found[at], &gateway->copy);
     return true;
 }
 
