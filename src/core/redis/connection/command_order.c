@@ -354,6 +354,8 @@ s_verdict (const redis_connection_t *connection, const s_call_t *call, const ord
     const redis_request_t *last = connection->last;
     if (!last)
         return ORDER_START;
+    if (!call->command)
+        return ORDER_STALL;
     if (place->kind == ORDER_BARRIER) {
         bool chains = call->command->flags & COMMAND_CHAINS && last->order.is_chained
                       && connection->requests < S_CHAIN_MAX && last->kept.size <= S_CHAIN_BYTES;
