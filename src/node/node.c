@@ -7,6 +7,7 @@
 #include <zgrid_czmq.h>
 
 #include "actors/storage/regex.h"
+#include "pubsub/audience.h"
 #include "redis/scripting/primary_script.h"
 #include "actors/router/router_actor.h"
 #include "actors/runtime/actor_pipe.h"
@@ -253,7 +254,10 @@ s_make_storages (zgrid_node_t *self)
         epochs_set_barrier (self->epochs, threads_barrier);
     self->budgets = budgets_new ();
     self->connections = conn_table_new ();
-    bool made = self->epochs && self->budgets && self->connections;
+    uint8_t audience_seed[HASH_SEED_SIZE];
+    if (getrandom (audience_seed, sizeof audience_seed, 0) == (ssize_t) sizeof audience_seed)
+        self->audience = audience_new (audience_seed);
+    bool made = self->audience && self->epochs && self->budgets && self->connections;
     if (made) {
         budgets_set_limits (self->budgets, &self->limits);
         atomic_store (&inflight_replies_waiting ()->most,
@@ -452,6 +456,7 @@ s_stop_all (zgrid_node_t *self)
     for (uint32_t index = NODE_ACTORS_MAX; index-- > 0;)
         s_free_text (&self->endpoints[index]);
     epochs_destroy (&self->epochs);
+    audience_destroy (&self->audience);
     budgets_destroy (&self->budgets);
     s_free_text (&self->router_inproc);
     s_drop_name (self, &self->beacon_inproc, beacon);

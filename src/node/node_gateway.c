@@ -182,6 +182,7 @@ node_gateway_config (const zgrid_node_t *self)
         .script_bytes_grow = settings_is_default (self->settings, SETTING_gateway_script_bytes),
         .script_time = s_number (self, SETTING_gateway_script_time),
         .transaction_bytes = s_transaction_bytes (self),
+        .audience = self->audience,
         .subscriptions_max = s_number (self, SETTING_pubsub_subscriptions),
         .names_max = s_number (self, SETTING_pubsub_names_bytes),
         .node = self->id,

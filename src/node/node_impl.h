@@ -98,6 +98,7 @@ struct zgrid_node {
     wait_reason_t waiting; // Until the node serves for the first time
     rebalancer_status_t moves;
     pubsub_status_t pubsub_status;
+    struct audience *audience;
     gateway_status_t gateway_status[NODE_ROUTERS_MAX];
     http_status_t http_status;
     journal_status_t journal_status;

@@ -40,6 +40,7 @@ s_start (zgrid_node_t *self, const char *endpoint, const char *mesh_endpoint)
         .subscriptions_max = settings_uint (settings, SETTING_pubsub_subscriptions),
         .names_max = settings_uint (settings, SETTING_pubsub_names_bytes),
         .lease = &self->lease,
+        .audience = self->audience,
         .status = &self->pubsub_status,
         .logger = node_log_fn (self),
     };

@@ -113,6 +113,7 @@ CORE_TESTS += tests/unit/pubsub/check_event_heartbeat
 CORE_TESTS += tests/unit/pubsub/check_key_event
 CORE_TESTS += tests/unit/pubsub/check_message
 CORE_TESTS += tests/unit/pubsub/check_pubsub
+CORE_TESTS += tests/unit/pubsub/check_sequencer
 CORE_TESTS += tests/unit/pubsub/check_subscribers
 CORE_TESTS += tests/unit/pubsub/check_topic
 CORE_TESTS += tests/unit/pubsub/check_topics

@@ -65,7 +65,7 @@ static void
 s_send (xpub_socket_t *xpub, bytes_t topic, zmq_msg_t *body, bool pad)
 {
     zmq_msg_t copy;
-    if (!xpub || subscribers_stats (xpub_socket_audience (xpub))->subscriptions == 0)
+    if (!xpub || (subscribers_stats (xpub_socket_audience (xpub))->subscriptions == 0 && topic.data[0] != PUBSUB_MEMBER_TOPIC))
         return;
     zmq_msg_init (&copy);
     if (zmq_msg_copy (&copy, body) != 0)
@@ -157,6 +157,29 @@ s_receive_beacon (pubsub_actor_t *self)
     return true;
 }
 
+//  The address of a RELEASE consists of the size of its mark, the mark and the route.
+static void
+s_release (pubsub_actor_t *self, bytes_t route, bytes_t mark, const request_t *request)
+{
+    uint8_t address[1 + PUBSUB_MARK_MAX + UINT8_MAX] = { (uint8_t) mark.size };
+    memcpy (address + 1, mark.data, mark.size);
+    memcpy (address + 1 + mark.size, route.data, route.size); // ZeroMQ limits a route to 255 bytes
+    pubsub_release (self->pubsub, request, bytes_of (address, 1 + mark.size + route.size));
+}
+
+static void
+s_reply_to_release (void *arg, bytes_t address, bytes_t record)
+{
+    pubsub_actor_t *self = arg;
+    buf_t body = BUF_INIT;
+    wire_begin (&body);
+    buf_add (&body, record.data, record.size);
+    bytes_t frames[2] = { bytes_of (address.data + 1, address.data[0]), buf_bytes (&body) };
+    if (!body.failed)
+        multipart_send (self->requests, bytes_after (address, 1 + frames[0].size), frames, 2, NULL);
+    buf_clear (&body);
+}
+
 static void
 s_answer (pubsub_actor_t *self, bytes_t route, bytes_t mark, bytes_t body)
 {
@@ -167,7 +190,10 @@ s_answer (pubsub_actor_t *self, bytes_t route, bytes_t mark, bytes_t body)
     buf_reset (&self->replies);
     wire_begin (&self->replies);
     while (wire_next_request (&reader, &request) == WIRE_RECORD)
-        pubsub_answer (self->pubsub, &request, &self->replies);
+        if (request.op == OP_RELEASE)
+            s_release (self, route, mark, &request);
+        else
+            pubsub_answer (self->pubsub, &request, &self->replies);
     bytes_t frames[2] = { mark, buf_bytes (&self->replies) };
     if (self->replies.failed)
         frames[1] = bytes_of (WIRE_SIGNATURE, WIRE_SIGNATURE_SIZE);
@@ -359,9 +385,9 @@ pubsub_actor_make (pubsub_actor_t *self, const pubsub_actor_args_t *given, buf_t
                                .message_max = given->message_max,
                                .early_message_max = given->early_message_max,
                                .idle_max = given->names_max,
-                               .lease = given->lease };
+                               .lease = given->lease, .audience = given->audience };
     memcpy (config.seed, given->seed, sizeof config.seed);
-    pubsub_port_t port = { self, pubsub_actor_send, pubsub_actor_follow, s_reconnect };
+    pubsub_port_t port = { self, pubsub_actor_send, pubsub_actor_follow, s_reconnect, s_reply_to_release };
     self->pubsub = pubsub_new (&config, &port);
     return self->pubsub && s_make_clients (self, given, why) && s_make_inner (self, given)
            && s_make_xpub (self, given, &self->local, given->local_inproc, why)

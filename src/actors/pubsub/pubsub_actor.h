@@ -9,7 +9,7 @@
 //    `feed` (PULL)     one frame: a body of PUBLISH records. No replies; invalid ones are counted
 //    `inproc` (ROUTER) two frames: a mark of up to PUBSUB_MARK_MAX bytes, and a body of records PUBLISH,
 //                      CHANNELS, NUMSUB, NUMPAT without attachments. The reply is the same mark and a body
-//                      of their replies in the same order
+//                      of their replies in the same order. The reply to a RELEASE comes separately
 //  A PUBLISH from the feed with the option `fwd` reaches this node's own subscribers only.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef PUBSUB_ACTOR_H_INCLUDED
@@ -70,6 +70,7 @@ typedef struct {
     uint64_t names_max; // Bytes of all topic names; a connection that exceeds it is closed
     uint8_t seed[HASH_SEED_SIZE];
     const lease_t *lease; // See pubsub_config_t; must outlive the actor
+    struct audience *audience; // The same
     pubsub_status_t *status; // Must outlive the actor
     log_fn_t logger;           // Writes to the log
 } pubsub_actor_args_t;

@@ -150,6 +150,7 @@ s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const r
             router_request_stats (self, group, arrival, request);
             break;
         case OP_PUBLISH:
+        case OP_RELEASE:
         case OP_CHANNELS:
         case OP_NUMSUB:
         case OP_NUMPAT:

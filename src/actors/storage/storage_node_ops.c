@@ -119,6 +119,7 @@ storage_actor_node_operation (void *arg, const request_t *request, buf_t *out)
         case OP_CLUSTER:
         case OP_ADMIN:
         case OP_PUBLISH:
+        case OP_RELEASE:
         case OP_CHANNELS:
         case OP_NUMSUB:
         case OP_NUMPAT:

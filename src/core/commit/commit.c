@@ -52,6 +52,7 @@ struct commit {
     bool partial; // Otherwise, a record has failed after the decision
     buf_t keys;   // Of all intents, encoded
     buf_t first, value, intent;
+    buf_t predecessors; // See COMMIT_SEQUENCE_ID
     buf_t strictest_map; // The written map with the largest min_sync; empty if that is 1
     buf_t conditions;    // For s_with_min_sync
     bool is_unconfirmed; // It has committed, but a part may have fewer replicas than min_sync requires
@@ -471,8 +472,11 @@ s_take_replies (commit_t *self, commit_part_t *part, mp_reader_t reader)
     if (self->keeps_replies)
         buf_add (&part->replies, reader.at, (size_t) (reader.end - reader.at));
     else
-        for (reply_t one; wire_next_reply (&reader, &one) == WIRE_RECORD;)
+        for (reply_t one; wire_next_reply (&reader, &one) == WIRE_RECORD;) {
             self->partial = self->partial || (one.status != ZGRID_OK && one.status != ZGRID_NOTFOUND);
+            if (!self->brief && one.id == COMMIT_SEQUENCE_ID && one.value.kind == VALUE_BYTES)
+                buf_add (&self->predecessors, one.value.bytes.data, one.value.bytes.size);
+        }
 }
 
 static void
@@ -785,6 +789,7 @@ commit_destroy (commit_t **self_p)
     commit_parts_clear (&self->parts);
     buf_clear (&self->meta);
     buf_clear (&self->keys);
+    buf_clear (&self->predecessors);
     buf_clear (&self->first);
     buf_clear (&self->value);
     buf_clear (&self->intent);
@@ -838,6 +843,10 @@ commit_outcome (commit_t *self, buf_t *room)
         return (reply_t) { .status = ZGRID_TIMEOUT };
     if (self->partial || (self->is_unconfirmed && !LEFT_OUT (min_sync_outcome)))
         return (reply_t) { .status = ZGRID_MAYBE };
+    if (self->predecessors.size) {
+        buf_add (room, self->predecessors.data, self->predecessors.size);
+        outcome.value = value_bytes (buf_bytes (room));
+    }
     if (!self->committed || !self->keeps_replies)
         return outcome;
     for (uint32_t at = 0; at < self->parts.count; at++)

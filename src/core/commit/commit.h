@@ -24,6 +24,8 @@
 #include "replication/dedup.h"
 
 #define COMMIT_PARTS_MAX 65535
+//  Records with this ID are SEQUENCE. A commit with `parts` returns their values, joined as its own value.
+#define COMMIT_SEQUENCE_ID UINT32_MAX
 #define COMMIT_ATTEMPTS 4096 // At most; an intent's serial divided by this is that of commit_new
 
 //  Sends a record on the map of intents. The reply has to be passed on once, with the same mark; BUSY and

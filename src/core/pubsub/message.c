@@ -2,7 +2,9 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "message.h"
 
-#include "wire/wire.h"
+#include <zgrid_error.h>
+
+#include "topic.h"
 
 #define S_FIELDS 4
 
@@ -35,4 +37,32 @@ message_next (mp_reader_t *reader, message_t *message, bool *broken)
               || !mp_bytes (reader, &message->channel) || !mp_uint (reader, &message->number)
               || !mp_bytes (reader, &message->message);
     return !*broken;
+}
+
+unsigned
+message_check (const request_t *request, uint64_t message_max, uint64_t early_message_max, bool own, const char **why)
+{
+    *why = request->fault;
+    if (request->faulty)
+        return request->faulty;
+    *why = "the channel name must be 1 to 255 bytes long, with no NUL bytes";
+    if (!request->has_key || !topic_name_valid (request->key))
+        return ZGRID_MALFORMED;
+    *why = "the message is longer than pubsub.message_max";
+    if (request->value.kind == VALUE_ATTACHED)
+        return ZGRID_TOOBIG;
+    if (request->value.kind == VALUE_BYTES && request->value.bytes.size > message_max)
+        return ZGRID_TOOBIG;
+    *why = "the message must be a byte string";
+    if (request->value.kind != VALUE_BYTES)
+        return ZGRID_MALFORMED;
+    *why = "messages are limited to 64 KiB until you run 'zgrid upgrade finish' or set pubsub.message_max";
+    if (early_message_max
+        && request->value.bytes.size > early_message_max)
+        return ZGRID_TOOBIG;
+    *why = "channels that start with " PUBSUB_OWN " are reserved for the server";
+    size_t size = strlen (PUBSUB_OWN);
+    if (!own && request->key.size >= size && memcmp (request->key.data, PUBSUB_OWN, size) == 0)
+        return ZGRID_DENIED;
+    return ZGRID_OK;
 }

@@ -7,9 +7,9 @@
 #ifndef MESSAGE_H_INCLUDED
 #define MESSAGE_H_INCLUDED
 
-#include "base/buf.h"
-#include "base/msgpack_reader.h"
+#include "wire/wire.h"
 
+#define PUBSUB_OWN "zgrid." // Prefix of channels that clients may not publish to
 #define MESSAGE_ROOM_MAX (3 + 1 + 9 + 3 + 255 + 9 + 5) // Overhead of a body with one message
 
 typedef struct {
@@ -30,5 +30,11 @@ bool
 //  Reads the next message. False: at the end, or *broken.
 bool
     message_next (mp_reader_t *reader, message_t *message, bool *broken);
+
+//  Validates a PUBLISH, and returns its status. `early_message_max` is the further limit during an upgrade,
+//  or 0. `own` means that the server itself publishes.
+unsigned
+message_check (const request_t *request, uint64_t message_max, uint64_t early_message_max, bool own,
+               const char **why);
 
 #endif

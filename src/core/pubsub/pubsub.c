@@ -13,6 +13,19 @@
 
 #define S_SWEEP_MS 1000
 
+static uint64_t
+s_early_message_max (const pubsub_t *self)
+{
+    return self->early ? self->config.early_message_max : 0;
+}
+
+static void
+s_share_limits (const pubsub_t *self)
+{
+    if (self->config.audience)
+        audience_set_limits (self->config.audience, self->config.message_max, s_early_message_max (self));
+}
+
 pubsub_t *
 pubsub_new (const pubsub_config_t *config, const pubsub_port_t *port)
 {
@@ -25,14 +38,14 @@ pubsub_new (const pubsub_config_t *config, const pubsub_port_t *port)
                                   .port = { port->arg, port->follow, port->reconnect } };
     self->streams = hash_bytes (bytes_of (config->seed, sizeof config->seed));
     self->topics = topics_new (config->seed, config->idle_max);
-    if (!self->topics) {
+    s_share_limits (self);
+    if (!self->topics || !pubsub_start_sequencer (self)) {
         pubsub_destroy (&self);
         return NULL;
     }
     //  Identifies this member to others, as long as it runs
-    char text[24];
-    snprintf (text, sizeof text, "m%016llx", (unsigned long long) config->node);
-    port->follow (port->arg, bytes_of (text, strlen (text) + 1), true);
+    char text[PUBSUB_MEMBER_TOPIC_SIZE];
+    port->follow (port->arg, pubsub_member_topic (config->node, text), true);
     return self;
 }
 
@@ -43,6 +56,7 @@ pubsub_destroy (pubsub_t **self_p)
     if (!self)
         return;
     topics_destroy (&self->topics);
+    sequencer_destroy (&self->sequencer);
     pubsub_sync_clear (self);
     backlog_clear (&self->backlog);
     mem_free (self->members);
@@ -79,6 +93,7 @@ void
 pubsub_set_view (pubsub_t *self, const view_t *view)
 {
     self->early = view->level < PUBSUB_LARGE_LEVEL;
+    s_share_limits (self);
     backlog_set_view (&self->backlog, view);
     node_id_t *members = mem_alloc (((size_t) view->members_count + 1) * sizeof (node_id_t));
     if (!members)
@@ -92,6 +107,8 @@ pubsub_set_view (pubsub_t *self, const view_t *view)
     mem_free (self->members);
     self->members = members;
     self->members_count = count;
+    if (self->sequencer)
+        sequencer_set_members (self->sequencer, members, count);
     pubsub_sync_view (self);
 }
 
@@ -118,6 +135,17 @@ s_flush (pubsub_t *self, topic_t *topic)
         s_send (self, topic, buf_bytes (&topic->batch), true);
     buf_trim (&topic->batch, topic_wanted (topic) ? 2 * PUBSUB_BATCH : 0);
     buf_reset (&topic->batch);
+}
+
+void
+pubsub_flush (pubsub_t *self)
+{
+    while (self->waiting) {
+        topic_t *topic = self->waiting;
+        self->waiting = topic->next_waiting;
+        topic->waiting = false;
+        s_flush (self, topic);
+    }
 }
 
 static void
@@ -190,29 +218,7 @@ pubsub_publish (pubsub_t *self, bytes_t channel, bytes_t message, bool own)
 static unsigned
 s_fault (const pubsub_t *self, const request_t *request, bool own, const char **why)
 {
-    *why = request->fault;
-    if (request->faulty)
-        return request->faulty;
-    *why = "the channel name must be 1 to 255 bytes long, with no NUL bytes";
-    if (!request->has_key || !topic_name_valid (request->key))
-        return ZGRID_MALFORMED;
-    *why = "the message is longer than pubsub.message_max";
-    if (request->value.kind == VALUE_ATTACHED)
-        return ZGRID_TOOBIG;
-    if (request->value.kind == VALUE_BYTES && request->value.bytes.size > self->config.message_max)
-        return ZGRID_TOOBIG;
-    *why = "the message must be a byte string";
-    if (request->value.kind != VALUE_BYTES)
-        return ZGRID_MALFORMED;
-    *why = "messages are limited to 64 KiB until you run 'zgrid upgrade finish' or set pubsub.message_max";
-    if (self->early && self->config.early_message_max
-        && request->value.bytes.size > self->config.early_message_max)
-        return ZGRID_TOOBIG;
-    *why = "channels that start with " PUBSUB_OWN " are reserved for the server";
-    size_t size = strlen (PUBSUB_OWN);
-    if (!own && request->key.size >= size && memcmp (request->key.data, PUBSUB_OWN, size) == 0)
-        return ZGRID_DENIED;
-    return ZGRID_OK;
+    return message_check (request, self->config.message_max, s_early_message_max (self), own, why);
 }
 
 void
@@ -367,6 +373,8 @@ pubsub_relay (pubsub_t *self, bytes_t topic, bytes_t body)
     bytes_t name;
     uint64_t node, count;
     topic_kind_t kind = topic_read (topic, &name);
+    if (kind == TOPIC_NONE && pubsub_receive_notes (self, topic, body))
+        return;
     if (kind == TOPIC_NONE || !s_check (self, kind, name, body, &node, &count)) {
         self->stats.junk++;
         return;
@@ -404,6 +412,8 @@ s_changed (void *arg, topic_t *topic)
     bool follow = topic->here > 0;
     if (topic->kind == TOPIC_SYNC)
         return;
+    if (self->config.audience)
+        audience_set_count (self->config.audience, (topic_kind_t) topic->kind, topic_name (topic), topic->here + topic->there);
     s_update_heartbeats (self, topic);
     if (follow != topic->followed) {
         uint8_t frame[TOPIC_SIZE_MAX];
@@ -458,19 +468,14 @@ s_send_counts (pubsub_t *self)
 uint64_t
 pubsub_turn (pubsub_t *self, uint64_t now)
 {
-    uint64_t next = UINT64_MAX;
+    uint64_t next = self->sequencer ? sequencer_turn (self->sequencer, now) : UINT64_MAX;
     self->now = now;
-    while (self->waiting) {
-        topic_t *topic = self->waiting;
-        self->waiting = topic->next_waiting;
-        topic->waiting = false;
-        s_flush (self, topic);
-    }
+    pubsub_flush (self);
     if (self->changed && (now >= self->report_at || self->syncs.waiting)) {
         s_send_counts (self);
         self->report_at = now + PUBSUB_REPORT_MS;
     } else if (self->changed)
-        next = self->report_at - now;
+        next = sooner (next, self->report_at - now);
     if (now >= self->heartbeat_at)
         s_send_heartbeats (self);
     if (!LIST_EMPTY (&self->heartbeats))

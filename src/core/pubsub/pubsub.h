@@ -13,8 +13,8 @@
 #include "subscribers.h"
 #include "message.h"
 
-#define PUBSUB_OWN "zgrid."          // Prefix of channels that clients may not publish to
 #define PUBSUB_EVENTS "zgrid.events" // Cluster events
+#define PUBSUB_MEMBER_TOPIC 'm'      // Starts the topic that only one member subscribes to
 #define PUBSUB_BATCH 32768           // Approximate size of a batch
 #define PUBSUB_REPORT_MS 20          // Minimum interval between updates of counts to other members
 #define PUBSUB_SYNCS_MAX 4096        // Barriers waiting for an answer
@@ -34,6 +34,8 @@ typedef struct {
     void (*follow) (void *arg, bytes_t topic, bool on);
     //  Replaces the connection to a member, and discards the changes queued for it. May be NULL.
     void (*reconnect) (void *arg, node_id_t member);
+    //  Delivers one reply record for pubsub_release. May be NULL if that is never called.
+    void (*reply) (void *arg, bytes_t address, bytes_t record);
 } pubsub_port_t;
 
 typedef struct {
@@ -43,6 +45,7 @@ typedef struct {
     uint64_t idle_max; // See topics_new
     uint8_t seed[HASH_SEED_SIZE];
     const lease_t *lease; // Heartbeats stop while it has expired (event_heartbeat.h); NULL: they never stop
+    struct audience *audience; // Shared with the gateways (audience.h); NULL: publications are not ordered
 } pubsub_config_t;
 
 typedef struct {
@@ -85,6 +88,10 @@ uint64_t
 //  Executes one record and appends its reply.
 void
     pubsub_answer (pubsub_t *self, const request_t *request, buf_t *out);
+
+//  Executes a RELEASE. Its reply goes to pubsub_port_t.reply with a copy of `address`, now or later.
+void
+    pubsub_release (pubsub_t *self, const request_t *request, bytes_t address);
 
 //  Publishes all messages in a body from another actor.
 void

@@ -285,6 +285,11 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
     while (log_entry_next (&decoded, &change)) {
         bool done = true;
         lock_change_t lock;
+        if (change.kind == CHANGE_PUBLICATION) {
+            if (!LEFT_OUT (message_log))
+                last_publications_add (&self->publications, change.key, change.value, now);
+            continue;
+        }
         if (change.watched && !history_recorder_prepare (&recorder, &change))
             return false;
         if (change.kind == CHANGE_WATCH || change.kind == CHANGE_NOTE) {

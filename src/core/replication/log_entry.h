@@ -35,7 +35,8 @@ typedef enum {
     CHANGE_WATCH, // Starts the map's history if `left` is 1, and otherwise ends it; without a map, ends all
     CHANGE_PATCH, // Changes a part of a collection's head or node
     CHANGE_STRING_PATCH, // value: as in base/string_patch.h
-    CHANGE_NOTE // Changes nothing, but describes the previous change for the history (storage/watch_notes.h)
+    CHANGE_NOTE, // Changes nothing, but describes the previous change for the history (storage/watch_notes.h)
+    CHANGE_PUBLICATION // key: a hash of a map and a key; value: an ID for storage/last_publications.h
 } change_kind_t;
 
 #define LOG_ENTRY_WATCHED 0x80u

@@ -156,6 +156,10 @@ s_record_watched (storage_t *self, partition_t *part, const change_t *change, ui
 void
 replica_record_change (storage_t *self, partition_t *part, const change_t *change, uint64_t seq, uint64_t now)
 {
+    if (change->kind == CHANGE_PUBLICATION) {
+        last_publications_add (&self->publications, change->key, change->value, now);
+        return;
+    }
     if (part->tail && change->kind != CHANGE_WATCH && change->kind != CHANGE_NOTE)
         log_tail_add (self, part, change, seq, now);
     s_record_watched (self, part, change, seq, now);

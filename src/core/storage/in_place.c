@@ -39,6 +39,7 @@ in_place_destroy (in_place_t **self_p)
         buf_clear (&self->replies[at]);
         buf_clear (&self->results[at]);
     }
+    buf_clear (&self->unsequenced_keys);
     mem_free (self->actors);
     mem_free (self->partitions);
     mem_free (self);
@@ -132,7 +133,9 @@ static bool
 s_attempt (in_place_t *self, buf_t *out, value_t *answer_p)
 {
     self->work = self->job->work;
-    self->bytes = self->saw = 0;
+    self->bytes = self->saw = self->last_key_hash = 0;
+    buf_trim (&self->unsequenced_keys, S_KEEP);
+    buf_reset (&self->unsequenced_keys);
     self->operations = self->changes = self->awaited_count = 0;
     for (uint32_t at = 0; at < self->joined_count; at++)
         in_place_begin_write_set (self, self->joined[at]);
@@ -208,6 +211,7 @@ in_place_run (in_place_t *self, op_context_t *call, const in_place_job_t *job)
     self->call = call;
     self->home = call->partition;
     self->slot = job->one_slot ? slot_of_key (run->key) : 0;
+    self->publication = options.given & OPT_publication ? options.publication : bytes_of (NULL, 0);
     self->only_reads = options.given & OPT_read;
     self->may_span = call->batch->lender && in_place_has_no_logs (call->storage);
     self->outcome = IN_PLACE_DONE;

@@ -55,6 +55,10 @@ in_place_operation (in_place_t *self, op_t op, bytes_t key, const value_t *value
 bool
 in_place_collection (in_place_t *self, const collection_command_t *command, bytes_t key, const bytes_t *args,
                      uint32_t count, reply_t *reply);
+//  Executes SEQUENCE for the keys used since the last call, if the RUN has the option `publication`, and adds
+//  the predecessors to `messages` (wire/publication.h).
+bool
+in_place_sequence (in_place_t *self, buf_t *messages);
 //  Takes work from the budget.
 bool
 in_place_spend (in_place_t *self, int64_t work);

@@ -53,6 +53,10 @@ struct in_place {
     uint32_t operations, changes;
     uint64_t saw;
 
+    bytes_t publication;    // Its ID; may be empty
+    buf_t unsequenced_keys; // For in_place_sequence, each after its size
+    uint64_t last_key_hash;
+
     request_t request;            // The current operation
     buf_t replies[2], results[2]; // Operations use these in turn
 

@@ -145,6 +145,11 @@ s_admit (in_place_t *self, op_context_t *call, bool writes)
         return false;
     uint64_t saw = call->place.entry ? entry_version (call->place.entry) : call->partition->removed;
     self->saw = saw > self->saw ? saw : self->saw;
+    if (self->publication.size && call->place.hash != self->last_key_hash) {
+        self->last_key_hash = call->place.hash;
+        buf_add (&self->unsequenced_keys, &key.size, sizeof key.size);
+        buf_add (&self->unsequenced_keys, key.data, key.size);
+    }
     s_count_use (self, call->storage, call->partition, key, writes);
     if (writes)
         in_place_prepare_write (self, call);
@@ -347,6 +352,30 @@ in_place_collection (in_place_t *self, const collection_command_t *command, byte
 
 //  ------------------------------------------------------------------------------------------------
 //  Other operations
+
+bool
+in_place_sequence (in_place_t *self, buf_t *messages)
+{
+    bytes_t keys = buf_bytes (&self->unsequenced_keys);
+    if (self->unsequenced_keys.failed)
+        return in_place_give_up (self, IN_PLACE_DECLINED);
+    if (keys.size && self->only_reads)
+        return in_place_give_up (self, IN_PLACE_WRITES);
+    for (size_t size; bytes_take (&keys, &size, sizeof size); keys = bytes_after (keys, size)) {
+        op_context_t *call = s_begin_operation (self) ? s_look_up (self, OP_SEQUENCE, bytes_of (keys.data, size)) : NULL;
+        reply_t reply;
+        if (!call)
+            return false;
+        in_place_prepare_write (self, call);
+        self->request.value = value_bytes (self->publication);
+        op_sequence (call);
+        if (!s_read_reply (self, &reply) || reply.status != ZGRID_OK)
+            return in_place_give_up (self, IN_PLACE_DECLINED);
+        publication_add_predecessors (messages, reply.value.bytes);
+    }
+    buf_reset (&self->unsequenced_keys);
+    return !messages->failed || in_place_give_up (self, IN_PLACE_DECLINED);
+}
 
 static bool
 s_is_supported (op_t op)

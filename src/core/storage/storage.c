@@ -175,6 +175,7 @@ storage_destroy (storage_t **self_p)
     slab_destroy (&self->pool.tables);
     buf_clear (&self->scratch);
     scan_regex_clear (&self->regex);
+    last_publications_clear (&self->publications);
     missing_keys_clear (&self->missing_keys);
     missing_keys_clear (&self->loads);
     mem_free (self->partitions);

@@ -20,6 +20,7 @@
 #include "map_review.h"
 #include "table_limits.h"
 #include "tickets.h"
+#include "last_publications.h"
 #include "missing_keys.h"
 #include "scan_filter.h"
 #include "lock_index.h"
@@ -50,6 +51,7 @@ struct storage {
     _Atomic uint64_t maps_gone; // Number of names given up: results found earlier may be invalid
     buf_t related_key;          // Of a schedule or a dead-letter queue (job_schedule.h)
     room_t promised;            // The sum over the partitions' lock indexes
+    last_publications_t publications;
     missing_keys_t missing_keys;
     missing_keys_t loads; // load_ticket.h
     uint64_t load_serial;

@@ -87,9 +87,11 @@ const op_options_t op_options[OP_LIMIT] = {
     [OP_JOBS] = S_KEY_READ (0),
     [OP_VERIFY] = S_READ (0),
     [OP_BYE] = S_WRITE (OPT_partition, 0),
+    [OP_SEQUENCE] = S_WRITE (0, 0),
+    [OP_RELEASE] = S_WRITE (OPT_wait, 0),
 };
 
-_Static_assert(OP_LIMIT == OP_BYE + 1, "a new operation needs a row in op_options");
+_Static_assert(OP_LIMIT == OP_RELEASE + 1, "a new operation needs a row in op_options");
 
 bool
 op_options_ignore (unsigned op, options_t *options, uint64_t unused, const char **why)

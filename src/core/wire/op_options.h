@@ -9,7 +9,7 @@
 //  Only routers and gateways send these.
 #define OPT_INTERNAL                                                                                         \
     (OPT_fwd | OPT_epoch | OPT_relayed | OPT_detach | OPT_far | OPT_split | OPT_result | OPT_nodes           \
-     | OPT_plain | OPT_cause | OPT_park | OPT_after | OPT_acks | OPT_ticket | OPT_yield)
+     | OPT_plain | OPT_cause | OPT_park | OPT_after | OPT_acks | OPT_ticket | OPT_yield | OPT_publication)
 
 //  Every operation accepts these.
 #define OPT_COMMON (OPT_INTERNAL | OPT_session | OPT_ack | OPT_deadline | OPT_attach | OPT_must)
@@ -26,10 +26,12 @@ extern const op_options_t op_options[OP_LIMIT];
 bool
 op_options_ignore (unsigned op, options_t *options, uint64_t unused, const char **why);
 
-//  The further options of a blocked Redis client's request. Native clients do not have them.
+//  The further options of a gateway's request. Native clients do not have them.
 static inline uint64_t
-op_options_of_blocked (unsigned op, uint64_t given)
+op_options_of_gateway (unsigned op, uint64_t given)
 {
+    if (op == OP_GET && given & OPT_nodes)
+        return OPT_count;
     if (op == OP_WAIT && given & OPT_ticket)
         return OPT_type | OPT_count | OPT_release;
     return (op == OP_TAKE || op == OP_WAIT) && given & OPT_plain ? OPT_count : 0;
@@ -41,7 +43,7 @@ op_options_check (unsigned op, options_t *options, const char **why)
 {
     uint64_t unused = options->given & ~(op_options[op].honored | OPT_COMMON);
     if (unused)
-        unused &= ~op_options_of_blocked (op, options->given);
+        unused &= ~op_options_of_gateway (op, options->given);
     options->ignored = 0;
     return !unused || op_options_ignore (op, options, unused, why);
 }

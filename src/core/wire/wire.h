@@ -146,7 +146,7 @@ typedef struct {
     value_t ifeq;    // VALUE_NIL or VALUE_BYTES
     value_t initial; // VALUE_INT or VALUE_BYTES
     uint64_t cursor, count, partition, deadline, ack, attach, epoch;
-    bytes_t match, read, regex, into, type;
+    bytes_t match, read, regex, into, type, publication;
     uint64_t wait;
     uint64_t fence, offset, far, result, cause, after, delay, attempts, ticket, asof;
     value_t session;

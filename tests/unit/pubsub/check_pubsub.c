@@ -149,7 +149,7 @@ s_make (s_node_t *self, int at)
     pubsub_config_t config = {
         .node = (node_id_t) at + 1, .message_max = 1000, .early_message_max = s_early_max, .idle_max = 10000
     };
-    pubsub_port_t port = { self, s_send, s_follow, NULL };
+    pubsub_port_t port = { self, s_send, s_follow, NULL, NULL };
     self->pubsub = pubsub_new (&config, &port);
     subscribers_port_t changes = pubsub_subscribers_port (self->pubsub);
     subscribers_config_t clients = { .subscriptions_max = 1000, .names_max = 100000 };

@@ -112,6 +112,18 @@ s_version (const char *key)
 
 TEST_CASE ("one copy", .setup = s_set_up, .teardown = s_tear_down);
 
+TEST (sequence_returns_the_previous_publication_of_its_key)
+{
+    s_exec_t exec = { .records_count = 0 };
+    s_add (&exec, OP_SEQUENCE, "{t}a", "member-1serial-1", "");
+    s_execute (&exec);
+    s_add (&exec, OP_SEQUENCE, "{t}a", "member-1serial-2", "");
+    s_add (&exec, OP_SEQUENCE, "{t}b", "member-1serial-2", "");
+    s_add (&exec, OP_SEQUENCE, "{t}c", "short", "");
+    answer_t answer = s_execute (&exec);
+    ck_assert_str_eq (s_words (&answer), "OK 'member-1serial-1', OK '', MALFORMED -");
+}
+
 TEST (records_are_executed_in_order_under_one_version)
 {
     s_exec_t exec = { .records_count = 0 };

@@ -68,6 +68,7 @@ typedef struct {
     bool script_steps_grow, script_bytes_grow;  // Default limits grow with a script's work
     uint64_t script_time;                       // Milliseconds; 0: no limit
     uint64_t transaction_bytes;                 // 0: commits are never sliced
+    struct audience *audience;                  // See pubsub/audience.h; NULL: there are no subscribers
     const char *sentinel_names;                 // Comma-separated; NULL or "": not configured
     bool sentinel_anonymous;                    // Sentinel clients need no AUTH
     uint64_t (*clock) (void); // Nanoseconds, for timing commands; NULL: gateway_clock's time

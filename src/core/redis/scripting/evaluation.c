@@ -50,7 +50,7 @@ struct evaluation {
     read_key_t only_text; // The same for a single script
     listing_t listing;
     uint32_t answered;   // Steps
-    uint32_t publishing; // Unanswered messages of the current step, plus 1 while more are sent
+    bool orders_messages; // Its keys are not in an AP map
 };
 
 //  A script that has taken long and then failed. If its connection repeats it, it goes to the other thread at
@@ -162,14 +162,22 @@ s_write_log (const evaluation_t *self)
 }
 
 static void
-s_published (redis_request_t *request, const reply_t *reply, uint64_t mark)
+s_collect_messages (optimistic_t *attempt)
+{
+    const script_job_t *job = &((evaluation_t *) attempt)->job;
+    for (script_step_t *step = job->steps; step < job->steps + job->count; step++)
+        step->is_denied = step->messages.size && !publisher_add (&attempt->publisher, attempt->request, buf_bytes (&step->messages));
+}
+
+void
+evaluation_answer (redis_request_t *request)
 {
     evaluation_t *self = s_of (request);
-    (void) reply;
-    (void) mark;
-    if (--self->publishing)
+    script_step_t *step = &self->job.steps[self->answered++];
+    if (step->is_denied) {
+        request_refuse (request, ACL_CHANNEL);
         return;
-    script_step_t *step = &self->job.steps[self->answered - 1];
+    }
     buf_t *out = request_writer (request).out;
     request->gateway->stats.scripts += step->is_script;
     request->timing.has_failed = step->reply.size && *step->reply.data == '-';
@@ -182,24 +190,6 @@ s_published (redis_request_t *request, const reply_t *reply, uint64_t mark)
     } else
         buf_add (out, step->reply.data, step->reply.size);
     request_done (request);
-}
-
-void
-evaluation_answer (redis_request_t *command)
-{
-    evaluation_t *self = s_of (command);
-    mp_reader_t reader = mp_of (buf_bytes (&self->job.steps[self->answered++].messages));
-    request_t message;
-    self->publishing = 1;
-    while (wire_next_request (&reader, &message) == WIRE_RECORD) {
-        grid_request_t record = {
-            .op = OP_PUBLISH, .key = message.key, .has_key = true, .value = message.value
-        };
-        self->publishing++;
-        if (!request_send (command, &record, s_published, 0))
-            return;
-    }
-    s_published (command, NULL, 0);
 }
 
 //  This and the following functions complete the request, which may free `self`.
@@ -400,6 +390,8 @@ s_digest (void *arg)
         s_add_missing (self);
     else if (job->end == SCRIPT_ENDED && job->status == ZGRID_OK && job->error.size == 0) {
         read_set_prune (&self->attempt.keys);
+        if (self->orders_messages && script_job_has_messages (job))
+            optimistic_sequence (&self->attempt, job->sandbox.user);
         if (self->attempt.changes.is_sliced)
             optimistic_slice (&self->attempt, job->sandbox.user);
     }
@@ -523,6 +515,8 @@ s_run (optimistic_t *attempt)
     script_job_t *job = &self->job;
     job->sandbox.user = gateway->users ? attempt->request->connection->user : &user_member;
     self->may_span = cluster_spans (attempt->request);
+    self->orders_messages = !gateway->view || view_map (gateway->view, request_map (attempt->request))->mode != MAP_AP;
+    publisher_open (&attempt->publisher, attempt->request, NULL);
     job->sandbox.moment = gateway->moment;
     job->sandbox.level = gateway->view ? gateway->view->level : FEATURE_COLLECTIONS;
     uint64_t limit = gateway->config.script_time,
@@ -708,8 +702,16 @@ s_ran_at_primary (evaluation_t *self, reply_t outcome)
         outcome = (reply_t) { .status = ZGRID_MAYBE };
     if (outcome.status == ZGRID_OK)
         self->attempt.request->gateway->stats.scripts_at_primary += self->job.scripts;
-    optimistic_share_outcome (&self->attempt, &outcome);
-    s_finish (&self->attempt, &outcome);
+    optimistic_conclude (&self->attempt, outcome);
+}
+
+//  Subscribers get the messages even if the client has gone.
+static void
+s_orphan_ran (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    (void) mark;
+    if (reply->status == ZGRID_OK)
+        s_ran_at_primary (request->memory, *reply);
 }
 
 //  mark: the texts of the scripts were sent.
@@ -719,6 +721,7 @@ s_primary_replied (redis_request_t *request, const reply_t *reply, uint64_t mark
     evaluation_t *self = s_of (request);
     char error[WIRE_ERROR_MAX];
     wire_reply_text (reply, error);
+    request->on_orphan_reply = NULL;
     if (reply->status == ZGRID_NOTFOUND && !mark)
         s_offer (self, true);
     else if (reply->status == ZGRID_MISMATCH && !error[0])
@@ -739,19 +742,18 @@ s_offer (evaluation_t *self, bool with_texts)
     buf_t *value = request_scratch (request);
     buf_reset (value);
     primary_script_encode (&self->job, with_texts, !cluster_spans (request), value);
-    options_t read;
-    if (self->offers_read)
-        read = (options_t) { .given = OPT_read, .read = bytes_str ("lease") };
+    options_t options = { .given = self->offers_read ? OPT_read : 0, .read = bytes_str ("lease") };
+    publisher_open (&self->attempt.publisher, request, &options);
     const grid_request_t run = { OP_RUN,
                                  request_map (request),
                                  buf_bytes (&self->attempt.keys.keys[0].name),
                                  true,
                                  { .kind = VALUE_TREE, .bytes = buf_bytes (value) },
-                                 self->offers_read ? &read : NULL };
+                                 &options };
     if (value->failed || value->size > sooner (SCRIPT_SHORT_BYTES / 4, request->gateway->config.value_max))
         s_run_here (self);
-    else
-        request_send (request, &run, s_primary_replied, with_texts);
+    else if (request_send (request, &run, s_primary_replied, with_texts))
+        request->on_orphan_reply = s_orphan_ran;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -829,7 +831,7 @@ s_begin (optimistic_t *attempt)
 evaluation_t *
 evaluation_new (redis_request_t *exec, transaction_outcome_fn *then)
 {
-    static const optimistic_ops_t ops = { s_run, s_finish, s_conflict, s_clear, s_join, s_separate, s_begin };
+    static const optimistic_ops_t ops = { s_run, s_finish, s_conflict, s_clear, s_join, s_separate, s_begin, s_collect_messages };
     gateway_t *gateway = exec->gateway;
     evaluation_t *self = optimistic_new (exec, &ops, sizeof (evaluation_t));
     if (!self)
@@ -867,7 +869,7 @@ static script_step_t *
 s_add_step (evaluation_t *self, redis_request_t *request)
 {
     script_job_t *job = &self->job;
-    command_keys_t keys;
+    command_keys_t keys = { .count = 0 };
     if (!request_keep (request)
         || !mem_reserve (&job->steps, &job->capacity, job->count, sizeof *job->steps)) {
         optimistic_fail_later (&self->attempt, ZGRID_NOMEM);
@@ -878,7 +880,8 @@ s_add_step (evaluation_t *self, redis_request_t *request)
     job->steps[job->count] = (script_step_t) {
         .request = request, .args = request->args, .count = request->count, .database = self->database
     };
-    command_keys (request->command, request->args, request->count, &keys);
+    if (!(request->command->flags & COMMAND_PUBSUB)) // A shard channel is not a key
+        command_keys (request->command, request->args, request->count, &keys);
     for (uint32_t at = 0; at < keys.count && self->attempt.keys.count <= job->sandbox.keys_max; at++)
         optimistic_declare (&self->attempt, self->database, request->args[command_key_at (&keys, at)]);
     return &job->steps[job->count++];

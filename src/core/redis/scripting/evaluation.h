@@ -57,9 +57,9 @@ void
 evaluation_watch (evaluation_t *self, uint32_t database, bytes_t key, uint64_t version);
 void
 evaluation_start (evaluation_t *self);
-//  After a successful outcome, sends the messages that a command has published and then answers it. Must be
+//  After a successful outcome, answers a command, whose messages have been published by then. Must be
 //  called for each command, in the order in which they were added.
 void
-evaluation_answer (redis_request_t *command);
+evaluation_answer (redis_request_t *request);
 
 #endif

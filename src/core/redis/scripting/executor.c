@@ -6,6 +6,7 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
+#include "pubsub/audience.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
 #include "redis/connection/request_impl.h"
@@ -25,6 +26,7 @@ struct executor {
     buf_t *messages;
     size_t output_bytes; // Of messages, and of the replies of scripts
     uint32_t steps;
+    bool has_published;
     bool is_read_only; // The current script
     bool is_declined;  // Stops the interpreter after a callback that cannot fail
 };
@@ -39,45 +41,29 @@ executor_decline (executor_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  The gateway's port
 
-//  The gateway that sent the RUN publishes the message after the commit.
+//  Answers PUBLISH, and the NUMSUB of SPUBLISH. The gateway that sent the RUN publishes after the commit.
 static bool
 s_publish (executor_t *self, const grid_request_t *record, reply_t *reply)
 {
+    const request_t request = { .id = 1, .op = record->op, .key = record->key, .has_key = record->has_key, .value = record->value };
     self->output_bytes += record->value.bytes.size;
     if (!self->messages || self->output_bytes > SCRIPT_SHORT_BYTES)
         return executor_decline (self);
-    wire_request (self->messages, 1, record->op, record->map, record->has_key ? &record->key : NULL,
-                  &record->value, record->options);
-    *reply = (reply_t) { .status = ZGRID_OK, .value = value_int (0) };
-    return !self->messages->failed || executor_decline (self);
-}
-
-//  SPUBLISH asks for the subscribers of its channel, which a storage actor does not know.
-static bool
-s_count_subscribers (executor_t *self, const grid_request_t *record, reply_t *reply)
-{
-    mp_reader_t names = mp_of (record->value.bytes);
-    buf_t *tree = &self->subscribers;
-    bytes_t name;
-    uint32_t count;
-    if (!mp_array (&names, &count) || !mp_bytes (&names, &name))
-        return executor_decline (self);
-    buf_reset (tree);
-    wire_add_array (tree, 2);
-    wire_add_bytes (tree, name);
-    wire_add_uint (tree, 0);
-    *reply = (reply_t) { .status = ZGRID_OK, .value = { .kind = VALUE_TREE, .bytes = buf_bytes (tree) } };
-    return !tree->failed || executor_decline (self);
+    buf_reset (&self->subscribers);
+    if (audience_answer (self->gateway->config.audience, &request, &self->subscribers)) {
+        wire_request (self->messages, 1, OP_PUBLISH, record->map, &record->key, &record->value, NULL);
+        self->has_published = true;
+    }
+    mp_reader_t reader = mp_of (buf_bytes (&self->subscribers));
+    return (!self->messages->failed && wire_next_reply (&reader, reply) == WIRE_RECORD) || executor_decline (self);
 }
 
 static bool
 s_call (void *arg, const grid_request_t *record, reply_t *reply)
 {
     executor_t *self = arg;
-    if (record->op == OP_PUBLISH)
+    if (record->op == OP_PUBLISH || record->op == OP_NUMSUB)
         return s_publish (self, record, reply);
-    if (record->op == OP_NUMSUB)
-        return s_count_subscribers (self, record, reply);
     return in_place_operation (self->in_place, record->op, record->key, &record->value, record->options,
                                reply);
 }
@@ -158,11 +144,17 @@ s_begin_step (executor_t *self, unsigned protocol, bool is_read_only, buf_t *mes
     in_place_next_command (self->in_place);
 }
 
+static bool
+s_end_step (executor_t *self)
+{
+    return in_place_is_running (self->in_place) && (!self->has_published || !self->messages || in_place_sequence (self->in_place, self->messages));
+}
+
 bool
 executor_command (executor_t *self, const bytes_t *args, uint32_t count, buf_t *reply, buf_t *messages)
 {
     s_begin_step (self, self->job->protocol, false, messages);
-    return s_execute (self, args, count, reply);
+    return s_execute (self, args, count, reply) && s_end_step (self);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -239,7 +231,7 @@ executor_script (executor_t *self, const script_step_t *step, buf_t *reply, buf_
     self->output_bytes += reply->size - start;
     if (end != SCRIPT_ENDED || reply->failed || self->output_bytes > SCRIPT_SHORT_BYTES)
         return executor_decline (self);
-    return in_place_is_running (self->in_place);
+    return s_end_step (self);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -249,7 +241,7 @@ static value_t
 s_attempt (void *arg)
 {
     executor_t *self = arg;
-    self->is_declined = false;
+    self->is_declined = self->has_published = false;
     self->output_bytes = self->steps = 0;
     self->gateway->stats.hits = self->gateway->stats.misses = 0;
     if (self->job->log) {

@@ -3,33 +3,21 @@
 #include <zgrid_error.h>
 
 #include "collection/collection.h"
+#include "pubsub/audience.h"
+#include "redis/connection/gateway_impl.h"
 #include "redis/connection/redis_request.h"
 #include "rehearsal_impl.h"
 #include "wire/slot.h"
 
-//  PUBLISH waits until the script's changes are made. Its subscribers are not counted.
+//  PUBLISH waits until the script's changes are made.
 static void
 s_publish (void *arg, const request_t *request, buf_t *out)
 {
     rehearsal_t *self = arg;
-    buf_t tree = BUF_INIT;
-    bytes_t name;
-    uint32_t count;
-    if (request->op == OP_PUBLISH) {
-        buf_add (self->caller.messages, request->raw.data, request->raw.size);
-        self->published += request->raw.size;
-        wire_reply (out, request->id, ZGRID_OK, value_int (0), 0, NULL);
+    if (!audience_answer (self->gateway->config.audience, request, out))
         return;
-    }
-    mp_reader_t names = mp_of (request->value.bytes); // NUMSUB of one channel
-    if (request->value.kind != VALUE_TREE || !mp_array (&names, &count) || !mp_bytes (&names, &name))
-        name = bytes_of (NULL, 0);
-    wire_add_array (&tree, 2);
-    wire_add_bytes (&tree, name);
-    wire_add_uint (&tree, 0);
-    wire_reply (out, request->id, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, 0,
-                NULL);
-    buf_clear (&tree);
+    buf_add (self->caller.messages, request->raw.data, request->raw.size);
+    self->published += request->raw.size;
 }
 
 //  A collection may have been renamed since it was copied, so it is found by the ID in the node's key.

@@ -35,6 +35,15 @@ script_job_clear (script_job_t *self)
 }
 
 bool
+script_job_has_messages (const script_job_t *self)
+{
+    for (uint32_t at = 0; at < self->count; at++)
+        if (self->steps[at].messages.size)
+            return true;
+    return false;
+}
+
+bool
 script_job_keep_user (script_job_t *self)
 {
     if (!self->sandbox.user)

@@ -30,6 +30,7 @@ typedef struct {
     //  Results
     buf_t reply;
     buf_t messages; // Requests of PUBLISH, to be sent afterwards
+    bool is_denied; // The user may not publish one of them
 } script_step_t;
 
 //  What a run needs, and its results. The buffers belong to who made it.
@@ -57,6 +58,8 @@ typedef struct script_job {
 
 void
 script_job_clear (script_job_t *self);
+bool
+script_job_has_messages (const script_job_t *self);
 //  Replaces `sandbox.user` by a copy, because the users may be reloaded while another thread runs the job.
 //  Returns false if out of memory.
 bool

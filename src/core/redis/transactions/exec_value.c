@@ -10,6 +10,7 @@
 
 #define S_KEEP (64U << 10)
 
+#define S_SEQUENCE_COST 128 // Its change in the log, and a usual reply
 #define S_SLICE_BYTES (UINT64_C (512) << 10)
 
 static void
@@ -35,6 +36,16 @@ exec_value_record (exec_value_t *self, const grid_request_t *record)
     wire_request (&self->records, self->records_count, record->op, record->map,
                   record->has_key ? &record->key : NULL, &record->value, record->options);
     s_place (self, record->key);
+}
+
+void
+exec_value_sequence (exec_value_t *self, bytes_t map, bytes_t key, bytes_t id)
+{
+    const value_t value = value_bytes (id);
+    self->records_count++;
+    wire_request (&self->records, COMMIT_SEQUENCE_ID, OP_SEQUENCE, map, &key, &value, NULL);
+    exec_value_set_cost (self, S_SEQUENCE_COST);
+    s_place (self, key);
 }
 
 void

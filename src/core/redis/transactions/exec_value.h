@@ -27,6 +27,9 @@ void
     exec_value_condition (exec_value_t *self, bytes_t map, bytes_t key, uint64_t version);
 void
     exec_value_record (exec_value_t *self, const grid_request_t *record);
+//  Adds a SEQUENCE with the ID of a publication (wire/publication.h).
+void
+    exec_value_sequence (exec_value_t *self, bytes_t map, bytes_t key, bytes_t id);
 //  Adds a record that was sent elsewhere.
 void
     exec_value_repeat (exec_value_t *self, const request_t *request);

@@ -142,6 +142,12 @@ typedef struct {
     bool sandboxed;
 } s_step_t;
 
+static bool
+s_is_ordered_message (const queued_t *queued, const multi_t *multi)
+{
+    return multi->orders_messages && queued->command->rights == RIGHT_PUBLISH;
+}
+
 //  With watched keys, no command may run before they have been checked.
 static s_step_t
 s_survey (queued_t *first, const queued_t *end, bool watches, const multi_t *multi)
@@ -150,6 +156,10 @@ s_survey (queued_t *first, const queued_t *end, bool watches, const multi_t *mul
     bool listed = false;
     for (queued_t *queued = first; queued != end; queued = queued->next) {
         listed = listed || (step.first && queued->command->flags & COMMAND_LISTS_KEYS);
+        if (s_is_ordered_message (queued, multi)) {
+            step.first = step.first ? step.first : queued;
+            step.sandboxed = true;
+        }
         if (!multi_has_keys (queued->command))
             continue;
         bool writes = queued->command->flags & (COMMAND_WRITE | COMMAND_MAY_WRITE);
@@ -193,6 +203,8 @@ multi_plan (multi_t *self, const command_t **culprit_p)
                                     || command->group == COMMAND_GROUP_SCRIPTING);
             before_write = before_write && queued != step.last_write;
         }
+        for (queued_t *queued = step.first; step.last && queued != end; queued = queued->next)
+            queued->sandboxed = queued->sandboxed || s_is_ordered_message (queued, self);
     }
     return NULL;
 }

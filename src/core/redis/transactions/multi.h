@@ -34,6 +34,7 @@ typedef struct {
     bool open;           // Between MULTI and EXEC
     bool broken;         // A command could not be queued: EXEC fails
     bool has_old_hashes; // The cluster is below format level 3
+    bool orders_messages;  // PUBLISH is part of the atomic step
     bool has_old_bitfield; // It is below level 5
     uint32_t slot;       // Slot of the keys plus 1; 0: no keys so far
     uint32_t count;      // Number of commands

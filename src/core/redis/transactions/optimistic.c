@@ -185,8 +185,8 @@ s_finish_follower (redis_request_t *request, const reply_t *reply, uint64_t mark
 }
 
 //  The commit has been decided, or may have been. If a record has failed then, it is unknown whose it was.
-void
-optimistic_share_outcome (optimistic_t *self, reply_t *outcome)
+static void
+s_share_outcome (optimistic_t *self, reply_t *outcome)
 {
     for (optimistic_t *follower; (follower = s_separate_last (self));) {
         if (outcome->status != ZGRID_OK)
@@ -254,6 +254,7 @@ optimistic_end (optimistic_t *self)
 {
     reservation_release (&self->reservation);
     working_memory_release (&self->request->gateway->group->working_memory, &self->memory);
+    publisher_close (&self->publisher, self->request->gateway);
     s_pass_turn (self);
 }
 
@@ -643,8 +644,55 @@ s_retry (optimistic_t *self)
         optimistic_start (self, optimistic_queue_of (self, buf_bytes (&self->keys.keys[0].name)));
 }
 
-//  Returns the outcome of a commit that was not refused.
-static reply_t
+//  The followers need the outcome even if their leader's client has gone.
+static void
+s_finish_all (optimistic_t *self, reply_t outcome)
+{
+    self->request->on_orphan_reply = NULL;
+    s_share_outcome (self, &outcome);
+    if (self->request->connection && !request_is_done (self->request))
+        s_finish (self, &outcome);
+}
+
+//  The commit stands, whatever has become of its messages.
+static void
+s_published (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    (void) reply;
+    (void) mark;
+    s_finish_all (s_of (request), (reply_t) { .status = ZGRID_OK });
+}
+
+void
+optimistic_conclude (optimistic_t *self, reply_t outcome)
+{
+    if (outcome.status == ZGRID_OK && self->ops->collect_messages)
+        self->ops->collect_messages (self);
+    if (outcome.status == ZGRID_OK && publisher_send (&self->publisher, self->request, s_published))
+        self->request->on_orphan_reply = s_published;
+    else
+        s_finish_all (self, outcome);
+}
+
+void
+optimistic_sequence (optimistic_t *self, const user_t *user)
+{
+    buf_t map = BUF_INIT;
+    uint32_t left = self->publisher.id.serial && user ? PUBLICATION_KEYS_MAX : 0;
+    for (uint32_t at = 0; left && at < self->keys.count; at++) {
+        const read_key_t *key = &self->keys.keys[at];
+        if (!gateway_map (self->request->gateway, key->database, &map))
+            self->changes.records.failed = true;
+        else if ((key->used || key->watched) && users_may (user, RIGHT_WRITE, buf_bytes (&map))) {
+            exec_value_sequence (&self->changes, buf_bytes (&map), buf_bytes (&key->name), publication_id_bytes (&self->publisher.id));
+            left--;
+        }
+    }
+    buf_clear (&map);
+}
+
+//  Handles the reply to a commit that was not refused.
+static void
 s_conclude (optimistic_t *self, const reply_t *reply)
 {
     const redis_connection_t *connection = self->request->connection;
@@ -656,15 +704,18 @@ s_conclude (optimistic_t *self, const reply_t *reply)
     uint32_t count = self->changes.slices ? 0 : self->changes.records_count; // The commit has checked slices
     if (self->changes.slices ? reply->status != ZGRID_OK : !exec_value_open (reply, count, &replies))
         outcome.status = ZGRID_MAYBE;
+    else if (self->changes.slices && reply->value.kind == VALUE_BYTES)
+        publication_add_predecessors (&self->publisher.messages, reply->value.bytes);
     for (uint32_t at = 0; at < count && outcome.status == ZGRID_OK; at++) {
         exec_value_next (&replies, &outcome);
         if (outcome.status == ZGRID_NOTFOUND) // A collection is copied by removing its destination first
             outcome.status = ZGRID_OK;
-        if (connection && connection->tracker && wire_next_request (&records, &record) == WIRE_RECORD)
+        if (outcome.id == COMMIT_SEQUENCE_ID && outcome.value.kind == VALUE_BYTES)
+            publication_add_predecessors (&self->publisher.messages, outcome.value.bytes);
+        else if (connection && connection->tracker && wire_next_request (&records, &record) == WIRE_RECORD)
             tracker_note_write (connection->tracker, record.key, outcome.version);
     }
-    optimistic_share_outcome (self, &outcome);
-    return outcome;
+    optimistic_conclude (self, outcome);
 }
 
 static bool
@@ -685,17 +736,18 @@ s_committed (redis_request_t *request, const reply_t *reply, uint64_t mark)
         s_retry (self);
         return;
     }
-    reply_t outcome = s_is_refusal (reply) ? *reply : s_conclude (self, reply);
-    s_finish (self, &outcome);
+    if (s_is_refusal (reply))
+        s_finish (self, reply);
+    else
+        s_conclude (self, reply);
 }
 
-//  The followers need the outcome even if their leader's client has gone.
 static void
 s_committed_orphan (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
     (void) mark;
     if (!s_is_refusal (reply))
-        (void) s_conclude (s_of (request), reply);
+        s_conclude (s_of (request), reply);
 }
 
 //  Returns false if the command has only read one key, which needs no validation.
@@ -753,10 +805,9 @@ optimistic_commit (optimistic_t *self)
 {
     redis_request_t *request = self->request;
     exec_value_t *changes = &self->changes;
-    if (changes->is_sliced ? !changes->slices && !changes->records.failed : !s_add_conditions (self)) {
-        optimistic_share_outcome (self, &(reply_t) { .status = ZGRID_OK });
-        s_finish_with (self, ZGRID_OK);
-    } else if (changes->slices && self->users_changes != request->gateway->users_changes)
+    if (changes->is_sliced ? !changes->slices && !changes->records.failed : !s_add_conditions (self))
+        optimistic_conclude (self, (reply_t) { .status = ZGRID_OK });
+    else if (changes->slices && self->users_changes != request->gateway->users_changes)
         s_retry (self);
     else if (changes->slices && self->verdict != ACL_ALLOWED)
         request_refuse (request, self->verdict);

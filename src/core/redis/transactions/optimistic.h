@@ -17,6 +17,7 @@
 #include "reservation.h"
 #include "working_memory.h"
 #include "redis/connection/acl.h"
+#include "redis/notifications/publisher.h"
 
 #define OPTIMISTIC_NO_QUEUE 0
 #define OPTIMISTIC_KEY_BYTES 256 // What a key counts for against gateway.transaction_bytes
@@ -39,15 +40,18 @@ typedef struct {
     void (*separate) (optimistic_t *self, optimistic_t *follower);
     //  See optimistic_chain.
     void (*begin) (optimistic_t *self);
+    //  Adds the messages of the command and its followers to `publisher` after the commit. May be NULL.
+    void (*collect_messages) (optimistic_t *self);
 } optimistic_ops_t;
 
-//  The first member of the caller's state. Callers use the first five fields.
+//  The first member of the caller's state. Callers use the first six fields.
 struct optimistic {
     redis_request_t *request;
     read_set_t keys;
     exec_value_t changes; // Records only; empty when `compute` is called
     uint64_t bytes_max;   // Limit for the values of all keys together
     uint64_t bytes;       // Their present size
+    publisher_t publisher;
 
     const optimistic_ops_t *ops;
     struct optimistic_queue *queue; // Set while it is this command's turn
@@ -102,12 +106,13 @@ void
     optimistic_chain (optimistic_t *self);
 
 //  These three are for a command that commits by other means. The first takes the rest of its chain along, as
-//  far as `join` agrees. The second passes the outcome on to those followers, and may change it to MAYBE. The
-//  third lets them go after nothing has happened, and returns false if there were none.
+//  far as `join` agrees. The second takes the outcome of a commit that may have happened, publishes the
+//  messages and finishes all of them; it also accepts a request whose client has gone. The third lets the
+//  followers go after nothing has happened, and returns false if there were none.
 void
     optimistic_take_chain (optimistic_t *self);
 void
-    optimistic_share_outcome (optimistic_t *self, reply_t *outcome);
+    optimistic_conclude (optimistic_t *self, reply_t outcome);
 bool
     optimistic_disband (optimistic_t *self, bool for_good);
 
@@ -125,6 +130,11 @@ void
 //  be queued behind a request that is waiting for those locks.
 void
     optimistic_unlock (optimistic_t *self);
+
+//  Orders the messages of the open publisher by the keys that were used. Like the next function, it may be
+//  called on another thread.
+void
+    optimistic_sequence (optimistic_t *self, const user_t *user);
 
 //  Must precede optimistic_commit if `changes` is to be sliced. It takes long, and may be called on another
 //  thread. `user` has the permissions from when `compute` was called.
