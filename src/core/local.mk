@@ -295,6 +295,7 @@ libzgrid_core_la_SOURCES += src/core/redis/transactions/commits.c src/core/redis
     src/core/redis/transactions/reservation.h src/core/redis/transactions/transaction.c \
     src/core/redis/transactions/transaction.h src/core/redis/transactions/trial.c src/core/redis/transactions/trial.h
 libzgrid_core_la_SOURCES += src/core/redis/transactions/working_memory.c src/core/redis/transactions/working_memory.h
+libzgrid_core_la_SOURCES += src/core/redis/transactions/optimistic_memory.c src/core/redis/transactions/optimistic_memory.h
 libzgrid_core_la_SOURCES += src/core/redis/transactions/node_cache.c src/core/redis/transactions/node_cache.h
 libzgrid_core_la_SOURCES += src/core/redis/scripting/commit_size.c src/core/redis/scripting/commit_size.h \
     src/core/redis/scripting/evaluation.c src/core/redis/scripting/evaluation.h src/core/redis/scripting/interpreter.h \

@@ -86,6 +86,15 @@ call_too_big (op_context_t *call, const char *what, uint64_t size, const char *l
 }
 
 bool
+call_fits_read_limit (op_context_t *call, uint64_t size)
+{
+    if (!(call->options.given & OPT_count) || size <= call->options.count)
+        return true;
+    call_answer (call, ZGRID_OVERFLOW, value_int ((int64_t) size), 0);
+    return false;
+}
+
+bool
 call_value (op_context_t *call, bytes_t *value)
 {
     const value_t *given = &call->request->value;

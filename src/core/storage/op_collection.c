@@ -474,7 +474,7 @@ call_export_collection (op_context_t *call, const meta_t *meta)
     else if (trace.is_incomplete)
         call_refuse (call, ZGRID_TOOBIG,
                      "a script or transaction reads too much of a collection; raise limits.value_max");
-    else {
+    else if (call_fits_read_limit (call, tree->size)) {
         call->status = ZGRID_OK;
         wire_reply (call->out, call->request->id, ZGRID_OK,
                     (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (tree) }, version, meta);

@@ -109,6 +109,9 @@ call_moved (op_context_t *call, uint32_t partition);
 //  Replies TOOBIG with a text that has `size` and the limit.
 bool
 call_too_big (op_context_t *call, const char *what, uint64_t size, const char *limit, uint64_t most);
+//  Replies with the size and returns false if a gateway's GET has not claimed the memory for that many bytes.
+bool
+call_fits_read_limit (op_context_t *call, uint64_t size);
 //  Adds to a backup's reply how stale it may be.
 void
 call_add_age (const op_context_t *call, meta_t *meta);

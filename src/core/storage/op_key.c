@@ -144,7 +144,7 @@ op_get (op_context_t *call)
         call_add_age (call, &meta);
     if (is_collection)
         call_export_collection (call, &meta);
-    else
+    else if (call_fits_read_limit (call, entry_value (call->place.entry).size))
         wire_reply (call->out, call->request->id, ZGRID_OK, s_present (call), s_version (call), &meta);
 }
 

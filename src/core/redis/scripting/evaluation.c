@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "redis/connection/cluster_redirect.h"
-#include "redis/transactions/optimistic.h"
+#include "redis/transactions/optimistic_memory.h"
 #include "primary_script.h"
 #include "wire/slot.h"
 #include "redis/connection/acl.h"
@@ -38,7 +38,7 @@ struct evaluation {
     TAILQ_ENTRY (evaluation) list;      // While it is on the other thread
     LIST_ENTRY (evaluation) killable;   // From its first run there until its commit
     bool is_killable;
-    uint64_t long_since; // When it first went there; 0: never
+    uint64_t long_since; // When it first went there, on a clock that stops while it waits for memory; 0: never
     bool is_long;        // An earlier run needed the other thread
     uint32_t database;   // Of the next step
     bool offers_read;    // Its RUN is sent as a read, which needs no log entry
@@ -273,26 +273,14 @@ static read_key_t *
 s_fetch (void *arg, uint32_t database, bytes_t name)
 {
     evaluation_t *self = arg;
-    const redis_request_t *request = self->attempt.request;
-    gateway_t *gateway = request->gateway;
-    grid_request_t get = { .op = OP_GET, .map = request_map (request), .key = name };
     gateway_found_t found;
     buf_t copy = BUF_INIT;
-    if (!gateway->port.read || request->connection->writes || database != request->connection->database
-        || s_key_fault (self, name)
-        || (gateway->users && acl_check_record (request->connection->user, &get) != ACL_ALLOWED))
-        return NULL;
-    gateway->port.read (gateway->port.arg, get.map, &name, 1, &copy, &found);
-    bool there = found.status == ZGRID_OK;
-    read_key_t *key = there || found.status == ZGRID_NOTFOUND
-                          ? read_set_add (&self->attempt.keys, database, name)
-                          : NULL;
-    if (key) {
-        gateway->stats.local++;
-        (void) read_key_store (key,
-                               there ? bytes_of (copy.data + found.offset, found.size) : bytes_of (NULL, 0),
-                               there ? found.version : 0, there ? found.ttl : -1);
-    }
+    read_key_t *key = NULL;
+    if (!s_key_fault (self, name) && optimistic_read_local (&self->attempt, database, name, &copy, &found)
+        && optimistic_try_claim (&self->attempt, found.size))
+        key = read_set_add (&self->attempt.keys, database, name);
+    if (key)
+        (void) read_key_store (key, buf_bytes (&copy), found.version, found.ttl);
     buf_clear (&copy);
     return key && key->known ? key : NULL;
 }
@@ -397,6 +385,25 @@ s_digest (void *arg)
     }
 }
 
+//  Only a run can tell how large its results are. If they do not fit now, they are dropped, and the job runs
+//  again once it has claimed that much. Slices take the place of the nodes that they were made from.
+static bool
+s_claim_results (evaluation_t *self)
+{
+    const exec_value_t *changes = &self->attempt.changes;
+    script_step_t *steps = self->job.steps;
+    uint64_t bytes = changes->slices ? changes->costed_size - sooner (changes->costed_size, self->attempt.bytes) : changes->records.size;
+    for (uint32_t at = 0; at < self->job.count; at++)
+        bytes += steps[at].reply.size + steps[at].messages.size;
+    if (optimistic_claim (&self->attempt, bytes))
+        return true;
+    for (uint32_t at = 0; at < self->job.count; at++) {
+        buf_discard (&steps[at].reply);
+        buf_discard (&steps[at].messages);
+    }
+    return false;
+}
+
 static void
 s_after_run (evaluation_t *self)
 {
@@ -408,7 +415,7 @@ s_after_run (evaluation_t *self)
         s_fail_status (self, &(reply_t) { .status = self->job.status });
     else if (self->job.error.size)
         s_fail_stopped (self);
-    else {
+    else if (s_claim_results (self)) {
         s_set_killable (self, false);
         optimistic_commit (&self->attempt);
     }
@@ -437,7 +444,7 @@ s_send_away (evaluation_t *self)
     gateway->stats.scripts_long++;
     s_set_killable (self, self->job.scripts > 0);
     if (!self->long_since)
-        self->long_since = gateway->moment.now;
+        self->long_since = gateway->moment.now - self->attempt.memory_wait.total_ms;
     return true;
 }
 
@@ -520,7 +527,7 @@ s_run (optimistic_t *attempt)
     job->sandbox.moment = gateway->moment;
     job->sandbox.level = gateway->view ? gateway->view->level : FEATURE_COLLECTIONS;
     uint64_t limit = gateway->config.script_time,
-             spent = self->long_since ? gateway->moment.now - self->long_since : 0;
+             spent = self->long_since ? gateway->moment.now - attempt->memory_wait.total_ms - self->long_since : 0;
     if (limit && spent >= limit) {
         s_fail (self, SCRIPT_LATE);
         return;

@@ -5,6 +5,7 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
+#include "optimistic_memory.h"
 #include "transaction.h"
 #include "redis/connection/acl.h"
 #include "redis/connection/connection_impl.h"
@@ -18,7 +19,6 @@
 //  locks again, which lets the plain commands that have been waiting catch up.
 #define S_LOCKED_TURNS 8
 #define S_SLICED_ATTEMPTS 4 // Attempts for which progress renews the deadline
-#define S_MEMORY_WAIT_MS 60000
 #define S_FOLLOWERS_MAX 31
 #define S_READS_IN_FLIGHT 1024
 //  A reservation is one intent in each partition. Beyond this many keys, it covers only those that were
@@ -253,7 +253,7 @@ void
 optimistic_end (optimistic_t *self)
 {
     reservation_release (&self->reservation);
-    working_memory_release (&self->request->gateway->group->working_memory, &self->memory);
+    optimistic_release_memory (self);
     publisher_close (&self->publisher, self->request->gateway);
     s_pass_turn (self);
 }
@@ -301,6 +301,17 @@ s_note_failure (optimistic_t *self, unsigned status, bytes_t meta)
     buf_add (&self->failure_meta, meta.data, meta.size);
 }
 
+//  The value exceeds the limit of its read. If it can never fit, it is not fetched at all.
+static void
+s_note_size (optimistic_t *self, read_key_t *key, uint64_t size)
+{
+    key->expected_size = (uint32_t) sooner (size, UINT32_MAX);
+    self->reads_again = true;
+    self->bytes += size;
+    if (self->bytes > self->bytes_max)
+        s_note_failure (self, ZGRID_TOOBIG, bytes_of (NULL, 0));
+}
+
 //  A reservation_read_fn.
 static void
 s_store_key (redis_request_t *request, const reply_t *reply, uint32_t position)
@@ -312,6 +323,10 @@ s_store_key (redis_request_t *request, const reply_t *reply, uint32_t position)
     char digits[24];
     meta_t meta;
     bytes_t value = found ? request_value (&reply->value, digits) : none;
+    if (reply->status == ZGRID_OVERFLOW && reply->value.kind == VALUE_INT) {
+        s_note_size (self, key, (uint64_t) reply->value.integer);
+        return;
+    }
     int64_t ttl = meta_decode (reply->meta, &meta) && meta.given & META_ttl ? meta.ttl : -1;
     key->is_integer = reply->value.kind == VALUE_INT;
     bool is_collection = found && reply->value.kind == VALUE_TREE;
@@ -335,53 +350,12 @@ s_store_key (redis_request_t *request, const reply_t *reply, uint32_t position)
     self->reads_again = self->reads_again || !key->known;
 }
 
-static uint64_t
-s_working_bytes (const optimistic_t *self)
-{
-    return self->bytes + (uint64_t) self->keys.count * OPTIMISTIC_KEY_BYTES;
-}
-
-static void
-s_await_memory (redis_request_t *request, const reply_t *reply, uint64_t mark)
-{
-    optimistic_t *self = s_of (request);
-    gateway_t *gateway = request->gateway;
-    (void) reply;
-    (void) mark;
-    //  It does not go back to the pool, which it would outgrow again.
-    if (working_memory_resize (&gateway->group->working_memory, &self->memory, s_working_bytes (self), 0)) {
-        optimistic_renew_deadline (self);
-        self->renewed_at_bytes = 0;
-        optimistic_read (self, 0);
-    } else if (gateway->moment.now >= self->deadline + S_MEMORY_WAIT_MS)
-        s_finish_with (self, ZGRID_TIMEOUT);
-    else {
-        self->waiting = (deferred_t) { .request = request, .then = s_await_memory };
-        TAILQ_INSERT_TAIL (&gateway->postponed, &self->waiting, list);
-        request->pending++;
-    }
-}
-
-//  Returns false if the command has to wait. It then holds no locks, which the other command might need.
-static bool
-s_claim_memory (optimistic_t *self)
-{
-    gateway_t *gateway = self->request->gateway;
-    if (working_memory_resize (&gateway->group->working_memory, &self->memory, s_working_bytes (self),
-                               gateway->config.transaction_bytes / 4))
-        return true;
-    optimistic_unlock (self);
-    read_set_forget_nodes (&self->keys);
-    s_await_memory (self->request, NULL, 0);
-    return false;
-}
-
 static void
 s_compute (optimistic_t *self)
 {
     exec_value_clear (&self->changes);
     self->users_changes = self->request->gateway->users_changes;
-    if (self->failure == ZGRID_OK && !s_claim_memory (self))
+    if (self->failure == ZGRID_OK && !optimistic_claim (self, 0))
         return;
     if (self->failure == ZGRID_OK && self->reads_again)
         optimistic_read (self, 0);
@@ -426,6 +400,46 @@ s_key_read (redis_request_t *request, const reply_t *reply, uint64_t position)
     s_count_read (request, reply, 0);
 }
 
+bool
+optimistic_read_local (const optimistic_t *self, uint32_t database, bytes_t name, buf_t *value, gateway_found_t *found)
+{
+    const redis_request_t *request = self->request;
+    gateway_t *gateway = request->gateway;
+    grid_request_t get = { .op = OP_GET, .map = request_map (request), .key = name };
+    if (!gateway->port.read || request->connection->writes || database != request->connection->database
+        || (gateway->users && acl_check_record (request->connection->user, &get) != ACL_ALLOWED))
+        return false;
+    gateway->port.read (gateway->port.arg, get.map, &name, 1, value, found);
+    if (found->status == ZGRID_NOTFOUND)
+        *found = (gateway_found_t) { .status = ZGRID_NOTFOUND, .ttl = -1 };
+    else if (found->status != ZGRID_OK)
+        return false;
+    gateway->stats.local++;
+    return true;
+}
+
+//  Reads one value at a time, because a batch of local reads could copy any amount. Returns false if the
+//  primary has to be asked.
+static bool
+s_read_locally (optimistic_t *self, read_key_t *key, uint64_t limit)
+{
+    gateway_found_t found;
+    buf_t copy = BUF_INIT;
+    bool is_read = optimistic_read_local (self, key->database, buf_bytes (&key->name), &copy, &found);
+    if (is_read && key->watched && key->watched_version != found.version)
+        optimistic_fail_later (self, ZGRID_MISMATCH);
+    else if (is_read && ((limit && found.size > limit) || self->bytes + found.size > self->bytes_max))
+        s_note_size (self, key, found.size);
+    else if (is_read) {
+        self->bytes += found.size;
+        key->is_integer = false;
+        if (!read_key_store (key, buf_bytes (&copy), found.version, found.ttl))
+            optimistic_fail_later (self, ZGRID_NOMEM);
+    }
+    buf_clear (&copy);
+    return is_read;
+}
+
 static void
 s_read_key (redis_request_t *request, const read_key_t *key, uint32_t position)
 {
@@ -435,11 +449,9 @@ s_read_key (redis_request_t *request, const read_key_t *key, uint32_t position)
                                    | (gateway_has_collections (request->gateway) ? OPT_nodes : 0) };
     value_t wanted = node_cache_request (key->nodes, &request->gateway->words);
     buf_t *map = request_scratch (request);
-    //  Reads from local memory never yield, so a large command goes through the router.
-    if (!absent && position < S_READS_IN_FLIGHT && !node_cache_wanted (key->nodes)
-        && key->database == request->connection->database)
-        request_read (request, buf_bytes (&key->name), true, s_key_read, position);
-    else if (!request->gateway->words.failed && gateway_map (request->gateway, key->database, map)) {
+    options.count = options.given & OPT_nodes ? read_set_limit (&s_of (request)->keys, key) : 0;
+    options.given |= options.count ? OPT_count : 0;
+    if (!request->gateway->words.failed && gateway_map (request->gateway, key->database, map)) {
         grid_request_t get = { OP_GET, buf_bytes (map), buf_bytes (&key->name), true, wanted, &options };
         request_send (request, &get, s_key_read, position);
     } else
@@ -450,18 +462,29 @@ static void
 s_read_unlocked (optimistic_t *self)
 {
     redis_request_t *request = self->request;
+    uint32_t end = self->next_read, reads = 0;
+    for (; end < self->keys.count && reads < S_READS_IN_FLIGHT; end++)
+        reads += !self->keys.keys[end].known && !self->keys.keys[end].reserved;
+    if (self->failure == ZGRID_OK && !optimistic_claim_reads (self, self->next_read, end, false))
+        return;
     //  The loop counts as one more read, which keeps the request alive even if it fails meanwhile
     self->reading = 1;
     request->pending++;
-    while (self->next_read < self->keys.count && self->reading <= S_READS_IN_FLIGHT
-           && !request_is_done (request)) {
-        const read_key_t *key = &self->keys.keys[self->next_read++];
-        if (!key->known && !key->reserved) {
-            self->reading++;
-            s_read_key (request, key, self->next_read - 1);
-        }
+    while (self->next_read < end && self->failure == ZGRID_OK && !request_is_done (request)) {
+        read_key_t *key = &self->keys.keys[self->next_read++];
+        //  Reads from local memory never yield, so a large command goes through the router.
+        bool may_be_local = self->next_read <= S_READS_IN_FLIGHT && !read_key_watches_absence (key) && !node_cache_wanted (key->nodes);
+        if (key->known || key->reserved || (may_be_local && s_read_locally (self, key, read_set_limit (&self->keys, key))))
+            continue;
+        self->reading++;
+        s_read_key (request, key, self->next_read - 1);
     }
-    request_reply (request, s_count_read, &(reply_t) { .status = ZGRID_OK }, 0);
+    //  Continuing later keeps rounds of local reads from nesting.
+    self->waiting = (deferred_t) { .request = request, .then = s_count_read };
+    if (self->reading == 1 && reads && request->gateway->port.read)
+        TAILQ_INSERT_TAIL (&request->gateway->deferred, &self->waiting, list);
+    else
+        request_reply (request, s_count_read, &(reply_t) { .status = ZGRID_OK }, 0);
 }
 
 static void
@@ -543,10 +566,10 @@ s_read (optimistic_t *self)
         key->reserved = self->reservation && s_is_lockable (key, at);
         self->bytes += (key->known ? key->value.size : 0) + (is_paged ? node_cache_bytes (key->nodes) : 0);
     }
-    if (self->reservation)
-        reservation_acquire (self->reservation, s_reserved);
-    else
+    if (!self->reservation)
         s_read_unlocked (self);
+    else if (optimistic_claim_reads (self, 0, self->keys.count, true))
+        reservation_acquire (self->reservation, s_reserved);
 }
 
 void
@@ -600,7 +623,8 @@ optimistic_start (optimistic_t *self, uint64_t number)
         TAILQ_INSERT_TAIL (&queue->waiting, &self->waiting, list);
         self->request->pending++;
         //  The command at the front may be waiting for that memory.
-        working_memory_release (&self->request->gateway->group->working_memory, &self->memory);
+        read_set_free_values (&self->keys);
+        optimistic_release_memory (self);
         return;
     }
     //  Without memory for a queue, the command runs out of turn

@@ -72,6 +72,11 @@ struct optimistic {
     bool reads_again;   // A collection has more nodes to fetch
     uint64_t queued_at, queued_ms; // The latter includes its followers' waits, and is reported at the commit
     working_share_t memory;
+    struct {
+        uint64_t bytes, since; // Of the last wait
+        uint64_t total_ms;
+        uint32_t count;
+    } memory_wait;
     acl_verdict_t verdict;  // On the slices
     uint64_t users_changes; // The gateway's count when `compute` was called
     unsigned failure;  // The status of the first read that failed
@@ -125,6 +130,11 @@ void
 //  mistaken for one that is stuck.
 void
     optimistic_read (optimistic_t *self, uint32_t progress);
+
+//  Copies a value from this node's memory into an empty buffer. Returns false if the primary has to be asked.
+bool
+    optimistic_read_local (const optimistic_t *self, uint32_t database, bytes_t name, buf_t *value,
+                           gateway_found_t *found);
 
 //  Unlocks the keys, if they are locked. Required before sending any other request, which could otherwise
 //  be queued behind a request that is waiting for those locks.

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "collection/pages.h"
 
+#define S_TINY_VALUE 128
 #define S_KEPT_KEYS 32
 #define S_FREED_AT_ONCE 16384
 
@@ -123,6 +124,29 @@ read_set_reset (read_set_t *self)
     while (self->count)
         s_clear_key (&self->keys[--self->count]);
     key_index_reset (&self->index);
+}
+
+void
+read_set_free_values (read_set_t *self)
+{
+    read_set_forget_nodes (self);
+    for (uint32_t at = 0; at < self->count; at++) {
+        read_key_t *key = &self->keys[at];
+        if (key->value.room <= S_TINY_VALUE && !key->nodes)
+            continue;
+        if (key->expected_size < key->value.size)
+            key->expected_size = (uint32_t) key->value.size;
+        node_cache_forget (key->nodes);
+        buf_discard (&key->value);
+        key->known = false;
+    }
+}
+
+uint64_t
+read_set_limit (const read_set_t *self, const read_key_t *key)
+{
+    //  The margin lets a value be read while others keep appending to it.
+    return self->default_limit ? (uint64_t) self->default_limit + key->expected_size + key->expected_size / 8 : 0;
 }
 
 void

@@ -13,6 +13,7 @@
 typedef struct {
     buf_t name, value; // An integer is stored as text
     uint32_t database;
+    uint32_t expected_size;   // Of its next read; 0: unknown
     uint64_t version;         // 0: the key does not exist
     uint64_t watched_version; // As WATCH saw it
     uint64_t paused_version;  // When the command paused
@@ -43,6 +44,7 @@ typedef struct read_set {
     uint32_t count, capacity;
     paused_command_t paused;
     uint32_t pauses; // How many there have been
+    uint32_t default_limit; // Bytes of a read whose size is unknown; 0: reads have no limit
 } read_set_t;
 
 //  Returns NULL if the key is not in the set. Pointers to keys are valid until a key is added or removed.
@@ -58,6 +60,12 @@ read_set_prune (read_set_t *self);
 //  has to start over.
 void
 read_set_forget_nodes (read_set_t *self);
+//  The same, and also frees all values that are not tiny.
+void
+read_set_free_values (read_set_t *self);
+//  Returns the most bytes that the next read of this key may return, or 0 if there is no limit.
+uint64_t
+read_set_limit (const read_set_t *self, const read_key_t *key);
 //  Takes over a command's state until read_set_resume.
 void
 read_set_pause (read_set_t *self, paused_command_t command);
