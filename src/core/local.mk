@@ -48,7 +48,7 @@ libzgrid_core_la_SOURCES += src/core/pubsub/event_heartbeat.c src/core/pubsub/ev
     src/core/pubsub/pubsub_impl.h src/core/pubsub/pubsub_query.c src/core/pubsub/subscribers.c \
     src/core/pubsub/subscribers.h src/core/pubsub/topic.c src/core/pubsub/topic.h src/core/pubsub/topics.c \
     src/core/pubsub/topics.h src/core/pubsub/backlog.c src/core/pubsub/backlog.h
-libzgrid_core_la_SOURCES += src/core/pubsub/audience.c src/core/pubsub/audience.h src/core/pubsub/pubsub_release.c \
+libzgrid_core_la_SOURCES += src/core/pubsub/audience.c src/core/pubsub/audience.h \
     src/core/pubsub/sequencer.c src/core/pubsub/sequencer.h src/core/wire/publication.h \
     src/core/storage/last_publications.c src/core/storage/last_publications.h src/core/storage/op_sequence.c \
     src/core/redis/notifications/publisher.c src/core/redis/notifications/publisher.h

@@ -137,7 +137,7 @@ def scenario():
                 denied = connect(grid.address, **mute).pipeline(False).eval(ANNOUNCE, 1, "counter", "secret", "no").execute(False)
                 connect(grid.address, **app).publish("secret", "yes")
                 check(isinstance(denied[0], redis.ResponseError) and receive(listener, 1) == [b"yes"], "permission not checked")
-            primary = grid.primary("counter")
+            primary = grid.primary(b"counter")
             survivors = [connect(address, **app) for name, address in grid.addresses.items() if name != primary.name]
             commit_order(survivors, ROUTES[:1], 40, primary.kill)
 

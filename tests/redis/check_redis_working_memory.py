@@ -25,17 +25,16 @@ LOADS = [
 
 
 def check_peak(node, what):
-    with open("/proc/%d/maps" % node.process.pid, encoding="utf-8") as maps:
-        if re.search(r"lib[at]san|valgrind", maps.read()):
-            return
     with open("/proc/%d/status" % node.process.pid, encoding="ascii") as status:
         peak = int(re.search(r"VmHWM:\s+(\d+)", status.read())[1]) // 1024
     servers.cluster.say("%d MiB after: %s" % (peak, what))
-    check(peak < 2 * LIMIT_MIB, "the process has grown too much")
+    check(servers.cluster.SANITIZED or peak < 2 * LIMIT_MIB, "the process has grown too much")
 
 
 def scenario():
-    settings = {"memory.process": "%dMiB" % LIMIT_MIB, "node.routers": 3, "gateway.deadline": 60000}
+    settings = {"node.routers": 3, "gateway.deadline": 60000}
+    if not servers.cluster.SANITIZED:
+        settings["memory.process"] = "%dMiB" % LIMIT_MIB
     with servers.one_node(**settings) as grid, Wire(grid.up().address, 120) as client:
         client.value("SET", "large", b"x" * 10000000)
         client.value("SET", "medium", b"x" * 900000)

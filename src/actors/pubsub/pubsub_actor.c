@@ -65,7 +65,9 @@ static void
 s_send (xpub_socket_t *xpub, bytes_t topic, zmq_msg_t *body, bool pad)
 {
     zmq_msg_t copy;
-    if (!xpub || (subscribers_stats (xpub_socket_audience (xpub))->subscriptions == 0 && topic.data[0] != PUBSUB_MEMBER_TOPIC))
+    if (!xpub
+        || (subscribers_stats (xpub_socket_audience (xpub))->subscriptions == 0
+            && topic.data[0] != PUBSUB_MEMBER_TOPIC))
         return;
     zmq_msg_init (&copy);
     if (zmq_msg_copy (&copy, body) != 0)
@@ -385,7 +387,8 @@ pubsub_actor_make (pubsub_actor_t *self, const pubsub_actor_args_t *given, buf_t
                                .message_max = given->message_max,
                                .early_message_max = given->early_message_max,
                                .idle_max = given->names_max,
-                               .lease = given->lease, .audience = given->audience };
+                               .lease = given->lease,
+                               .audience = given->audience };
     memcpy (config.seed, given->seed, sizeof config.seed);
     pubsub_port_t port = { self, pubsub_actor_send, pubsub_actor_follow, s_reconnect, s_reply_to_release };
     self->pubsub = pubsub_new (&config, &port);

@@ -52,7 +52,7 @@ struct commit {
     bool partial; // Otherwise, a record has failed after the decision
     buf_t keys;   // Of all intents, encoded
     buf_t first, value, intent;
-    buf_t predecessors; // See COMMIT_SEQUENCE_ID
+    buf_t predecessors;  // See COMMIT_SEQUENCE_ID
     buf_t strictest_map; // The written map with the largest min_sync; empty if that is 1
     buf_t conditions;    // For s_with_min_sync
     bool is_unconfirmed; // It has committed, but a part may have fewer replicas than min_sync requires

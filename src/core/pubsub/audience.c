@@ -88,10 +88,13 @@ s_find (const audience_t *self, uint64_t hash, topic_kind_t kind, bytes_t name)
 static void
 s_add (audience_t *self, uint64_t hash, topic_kind_t kind, bytes_t name, uint64_t count)
 {
-    counted_topic_t *topic = hash_table_reserve (&self->topics) ? mem_alloc (sizeof *topic + name.size) : NULL;
+    counted_topic_t *topic = hash_table_reserve (&self->topics) ? mem_alloc (sizeof *topic + name.size)
+                                                                : NULL;
     if (!topic)
         return;
-    *topic = (counted_topic_t) { .link.hash = hash, .count = count, .kind = (uint8_t) kind, .size = (uint8_t) name.size };
+    *topic = (counted_topic_t) {
+        .link.hash = hash, .count = count, .kind = (uint8_t) kind, .size = (uint8_t) name.size
+    };
     memcpy (topic->name, name.data, name.size);
     hash_table_add (&self->topics, &topic->link);
     if (kind == TOPIC_PATTERN)
@@ -141,7 +144,8 @@ s_count (audience_t *self, bytes_t channel, bool with_patterns)
     uint64_t hash = hash_key (&self->secret, channel);
     pthread_mutex_lock (&self->lock);
     const counted_topic_t *topic = s_find (self, hash, TOPIC_CHANNEL, channel);
-    uint64_t count = (topic ? topic->count : 0) + (with_patterns ? s_count_patterns (self, hash, channel) : 0);
+    uint64_t count = (topic ? topic->count : 0)
+                     + (with_patterns ? s_count_patterns (self, hash, channel) : 0);
     pthread_mutex_unlock (&self->lock);
     return count;
 }
@@ -158,7 +162,8 @@ s_answer_numsub (audience_t *self, const request_t *request, buf_t *out)
     wire_add_array (&tree, 2);
     wire_add_bytes (&tree, name);
     wire_add_uint (&tree, s_count (self, name, false));
-    wire_reply (out, request->id, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, 0, NULL);
+    wire_reply (out, request->id, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, 0,
+                NULL);
     out->failed = out->failed || tree.failed;
     buf_clear (&tree);
 }
@@ -171,9 +176,11 @@ audience_answer (audience_t *self, const request_t *request, buf_t *out)
         s_answer_numsub (self, request, out);
         return false;
     }
-    unsigned status = message_check (request, self ? self->message_max : UINT64_MAX, self ? self->early_message_max : 0, false, &why);
+    unsigned status = message_check (request, self ? self->message_max : UINT64_MAX,
+                                     self ? self->early_message_max : 0, false, &why);
     if (status == ZGRID_OK)
-        wire_reply (out, request->id, status, value_int ((int64_t) s_count (self, request->key, true)), 0, NULL);
+        wire_reply (out, request->id, status, value_int ((int64_t) s_count (self, request->key, true)), 0,
+                    NULL);
     else
         wire_reply_error (out, request->id, status, why);
     return status == ZGRID_OK;

@@ -40,7 +40,8 @@ message_next (mp_reader_t *reader, message_t *message, bool *broken)
 }
 
 unsigned
-message_check (const request_t *request, uint64_t message_max, uint64_t early_message_max, bool own, const char **why)
+message_check (const request_t *request, uint64_t message_max, uint64_t early_message_max, bool own,
+               const char **why)
 {
     *why = request->fault;
     if (request->faulty)
@@ -57,8 +58,7 @@ message_check (const request_t *request, uint64_t message_max, uint64_t early_me
     if (request->value.kind != VALUE_BYTES)
         return ZGRID_MALFORMED;
     *why = "messages are limited to 64 KiB until you run 'zgrid upgrade finish' or set pubsub.message_max";
-    if (early_message_max
-        && request->value.bytes.size > early_message_max)
+    if (early_message_max && request->value.bytes.size > early_message_max)
         return ZGRID_TOOBIG;
     *why = "channels that start with " PUBSUB_OWN " are reserved for the server";
     size_t size = strlen (PUBSUB_OWN);

@@ -12,6 +12,20 @@
 #include "wire/status.h"
 
 #define S_SWEEP_MS 1000
+#define S_MEMBER_TOPIC_SIZE 18
+//  Batches are per topic, so keeping the order across channels takes a ZeroMQ message for each change of
+//  channel. Thousands of those at once would overflow the subscribers' queues.
+#define S_CHANNEL_CHANGES_MAX 64
+
+static bool
+s_start_sequencer (pubsub_t *self);
+
+static bytes_t
+s_member_topic (node_id_t member, char text[S_MEMBER_TOPIC_SIZE])
+{
+    snprintf (text, S_MEMBER_TOPIC_SIZE, "%c%016llx", PUBSUB_MEMBER_TOPIC, (unsigned long long) member);
+    return bytes_of (text, S_MEMBER_TOPIC_SIZE);
+}
 
 static uint64_t
 s_early_message_max (const pubsub_t *self)
@@ -39,13 +53,13 @@ pubsub_new (const pubsub_config_t *config, const pubsub_port_t *port)
     self->streams = hash_bytes (bytes_of (config->seed, sizeof config->seed));
     self->topics = topics_new (config->seed, config->idle_max);
     s_share_limits (self);
-    if (!self->topics || !pubsub_start_sequencer (self)) {
+    if (!self->topics || !s_start_sequencer (self)) {
         pubsub_destroy (&self);
         return NULL;
     }
     //  Identifies this member to others, as long as it runs
-    char text[PUBSUB_MEMBER_TOPIC_SIZE];
-    port->follow (port->arg, pubsub_member_topic (config->node, text), true);
+    char text[S_MEMBER_TOPIC_SIZE];
+    port->follow (port->arg, s_member_topic (config->node, text), true);
     return self;
 }
 
@@ -137,8 +151,8 @@ s_flush (pubsub_t *self, topic_t *topic)
     buf_reset (&topic->batch);
 }
 
-void
-pubsub_flush (pubsub_t *self)
+static void
+s_flush_all (pubsub_t *self)
 {
     while (self->waiting) {
         topic_t *topic = self->waiting;
@@ -263,6 +277,80 @@ pubsub_feed (pubsub_t *self, bytes_t body)
 }
 
 //  ------------------------------------------------------------------------------------------------
+//  The messages of commits (sequencer.h)
+
+static void
+s_reply (pubsub_t *self, bytes_t address, uint64_t request_id, unsigned status, const char *why)
+{
+    buf_reset (&self->body);
+    wire_reply_error (&self->body, request_id, status, why);
+    if (!self->body.failed)
+        self->port.reply (self->port.arg, address, buf_bytes (&self->body));
+}
+
+static void
+s_publish (void *arg, bytes_t messages, bytes_t address, uint64_t request_id)
+{
+    pubsub_t *self = arg;
+    mp_reader_t reader = mp_of (messages);
+    buf_t ignored_reply = BUF_INIT;
+    uint32_t changes = 0;
+    for (request_t message; wire_next_request (&reader, &message) == WIRE_RECORD;) {
+        if (message.op != OP_PUBLISH)
+            continue;
+        uint64_t channel = hash_bytes (message.key);
+        if (channel != self->released_channel && changes++ < S_CHANNEL_CHANGES_MAX)
+            s_flush_all (self);
+        self->released_channel = channel;
+        buf_reset (&ignored_reply);
+        pubsub_answer (self, &message, &ignored_reply);
+    }
+    if (changes > S_CHANNEL_CHANGES_MAX)
+        s_flush_all (self);
+    buf_clear (&ignored_reply);
+    s_reply (self, address, request_id, ZGRID_OK, NULL);
+}
+
+void
+pubsub_release (pubsub_t *self, const request_t *request, bytes_t address)
+{
+    publication_id_t id;
+    bytes_t key = request->key;
+    if (request->faulty || request->value.kind != VALUE_BYTES || !bytes_take (&key, &id, sizeof id))
+        s_reply (self, address, request->id, ZGRID_MALFORMED, "RELEASE is internal; use PUBLISH");
+    else if (!self->sequencer || id.serial == 0)
+        s_publish (self, request->value.bytes, address, request->id);
+    else if (!sequencer_release (self->sequencer, id.serial, request->value.bytes, address, request->id))
+        s_reply (self, address, request->id, ZGRID_BUSY, "too many messages are waiting for earlier ones");
+}
+
+static void
+s_send_notes (void *arg, uint64_t member, bytes_t notes)
+{
+    pubsub_t *self = arg;
+    char text[S_MEMBER_TOPIC_SIZE];
+    s_flush_all (self);
+    self->port.send (self->port.arg, s_member_topic (member, text), notes, false, true);
+}
+
+static bool
+s_receive_notes (pubsub_t *self, bytes_t topic, bytes_t body)
+{
+    char text[S_MEMBER_TOPIC_SIZE];
+    return self->sequencer && bytes_equal (topic, s_member_topic (self->config.node, text))
+           && sequencer_receive (self->sequencer, body);
+}
+
+static bool
+s_start_sequencer (pubsub_t *self)
+{
+    const sequencer_port_t port = { self, s_publish, s_send_notes };
+    if (self->config.audience)
+        self->sequencer = sequencer_new (self->config.node, self->config.audience, &port);
+    return self->sequencer || !self->config.audience;
+}
+
+//  ------------------------------------------------------------------------------------------------
 //  Heartbeats (event_heartbeat.h)
 
 void
@@ -373,7 +461,7 @@ pubsub_relay (pubsub_t *self, bytes_t topic, bytes_t body)
     bytes_t name;
     uint64_t node, count;
     topic_kind_t kind = topic_read (topic, &name);
-    if (kind == TOPIC_NONE && pubsub_receive_notes (self, topic, body))
+    if (kind == TOPIC_NONE && s_receive_notes (self, topic, body))
         return;
     if (kind == TOPIC_NONE || !s_check (self, kind, name, body, &node, &count)) {
         self->stats.junk++;
@@ -413,7 +501,8 @@ s_changed (void *arg, topic_t *topic)
     if (topic->kind == TOPIC_SYNC)
         return;
     if (self->config.audience)
-        audience_set_count (self->config.audience, (topic_kind_t) topic->kind, topic_name (topic), topic->here + topic->there);
+        audience_set_count (self->config.audience, (topic_kind_t) topic->kind, topic_name (topic),
+                            topic->here + topic->there);
     s_update_heartbeats (self, topic);
     if (follow != topic->followed) {
         uint8_t frame[TOPIC_SIZE_MAX];
@@ -470,7 +559,7 @@ pubsub_turn (pubsub_t *self, uint64_t now)
 {
     uint64_t next = self->sequencer ? sequencer_turn (self->sequencer, now) : UINT64_MAX;
     self->now = now;
-    pubsub_flush (self);
+    s_flush_all (self);
     if (self->changed && (now >= self->report_at || self->syncs.waiting)) {
         s_send_counts (self);
         self->report_at = now + PUBSUB_REPORT_MS;

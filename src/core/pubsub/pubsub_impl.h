@@ -7,8 +7,6 @@
 #include "pubsub.h"
 #include "sequencer.h"
 
-#define PUBSUB_MEMBER_TOPIC_SIZE 18
-
 //  Barriers: tokens of subscribers that wait, and members that have not answered. One round is in flight at a
 //  time; later tokens wait for the next.
 typedef struct {
@@ -43,21 +41,6 @@ struct pubsub {
     sequencer_t *sequencer;    // NULL without an audience
     uint64_t released_channel; // The hash of the channel of the last message from a publication
 };
-
-//  Sends the batches of all topics.
-void
-    pubsub_flush (pubsub_t *self);
-
-//  pubsub_release.c
-
-//  Returns false if out of memory.
-bool
-    pubsub_start_sequencer (pubsub_t *self);
-bytes_t
-    pubsub_member_topic (node_id_t member, char text[PUBSUB_MEMBER_TOPIC_SIZE]);
-//  Returns false unless the message holds notes for this member's sequencer.
-bool
-    pubsub_receive_notes (pubsub_t *self, bytes_t topic, bytes_t body);
 
 //  pubsub_query.c
 

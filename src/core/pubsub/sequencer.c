@@ -184,7 +184,8 @@ static void
 s_settle (sequencer_t *self, pending_publication_t *item)
 {
     if (item->is_held) {
-        self->port.publish (self->port.arg, buf_bytes (&item->messages), buf_bytes (&item->address), item->request_id);
+        self->port.publish (self->port.arg, buf_bytes (&item->messages), buf_bytes (&item->address),
+                            item->request_id);
         self->held_bytes -= item->messages.size;
     }
     if (item->id.member == self->member) {
@@ -322,7 +323,8 @@ s_receive (sequencer_t *self, const sequencer_note_t *note)
         s_post (self, S_RECEIPT, note->asker, note->asker, note->id);
     else if (note->kind == S_NOT_YET && item)
         item->silent_ms = 0;
-    else if (note->kind == S_RECEIPT && item && s_add_member (item, note->from) && s_has_all_receipts (self, item))
+    else if (note->kind == S_RECEIPT && item && s_add_member (item, note->from)
+             && s_has_all_receipts (self, item))
         s_settle (self, item);
 }
 
@@ -343,7 +345,8 @@ s_is_over (const sequencer_t *self, const pending_publication_t *item)
         return true;
     if (item->id.member == self->member) // Its gateway may have given it up
         return !item->is_held && !audience_is_open (self->audience, item->id.serial);
-    return item->silent_ms >= SEQUENCER_SILENCE_MS || !s_is_live (self, item->id.member) || s_has_all_receipts (self, item);
+    return item->silent_ms >= SEQUENCER_SILENCE_MS || !s_is_live (self, item->id.member)
+           || s_has_all_receipts (self, item);
 }
 
 static void

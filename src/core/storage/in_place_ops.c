@@ -362,7 +362,9 @@ in_place_sequence (in_place_t *self, buf_t *messages)
     if (keys.size && self->only_reads)
         return in_place_give_up (self, IN_PLACE_WRITES);
     for (size_t size; bytes_take (&keys, &size, sizeof size); keys = bytes_after (keys, size)) {
-        op_context_t *call = s_begin_operation (self) ? s_look_up (self, OP_SEQUENCE, bytes_of (keys.data, size)) : NULL;
+        op_context_t *call = s_begin_operation (self)
+                                 ? s_look_up (self, OP_SEQUENCE, bytes_of (keys.data, size))
+                                 : NULL;
         reply_t reply;
         if (!call)
             return false;

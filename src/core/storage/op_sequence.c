@@ -28,7 +28,10 @@ op_sequence (op_context_t *call)
         return;
     }
     const uint64_t hash = hash_mix (hash_bytes (request->map)) ^ hash_bytes (request->key);
-    const change_t change = { .kind = CHANGE_PUBLICATION, .map = bytes_str (""), .key = bytes_of (&hash, sizeof hash), .value = request->value.bytes };
+    const change_t change = { .kind = CHANGE_PUBLICATION,
+                              .map = bytes_str (""),
+                              .key = bytes_of (&hash, sizeof hash),
+                              .value = request->value.bytes };
     //  The log only carries the order through a failover, which is no reason to refuse a commit.
     bool may_log = storage_level (storage) >= FEATURE_MESSAGE_ORDER && !call_is_halted (call);
     if (may_log && !s_log (call, &change))

@@ -149,7 +149,8 @@ s_new_member (node_id_t id, buf_t *queue, subscribers_t **subscribers)
         .node = id, .message_max = 1000, .idle_max = 1000, .lease = id == 1 ? &s_lease : NULL
     };
     const subscribers_config_t limits = { .members = id == 2, .keyless = id == 1, .subscriptions_max = 1000 };
-    pubsub_t *pubsub = pubsub_new (&config, &(pubsub_port_t) { queue, s_enqueue, s_member_follows, NULL, NULL });
+    pubsub_t *pubsub = pubsub_new (&config,
+                                   &(pubsub_port_t) { queue, s_enqueue, s_member_follows, NULL, NULL });
     subscribers_port_t port = pubsub_subscribers_port (pubsub);
     *subscribers = subscribers_new (&limits, pubsub_topics (pubsub), &port);
     subscribers_open (*subscribers, 0);

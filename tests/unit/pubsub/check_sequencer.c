@@ -43,8 +43,10 @@ s_set_up (void)
     memset (s_published, 0, sizeof s_published);
     for (uint64_t id = 0; id < S_MEMBERS; id++) {
         test_member_t *member = &s_members[id];
-        *member = (test_member_t) { audience_new (seed), .others = { (id + 1) % S_MEMBERS, (id + 2) % S_MEMBERS } };
-        member->sequencer = sequencer_new (id, member->audience, &(sequencer_port_t) { member, s_publish, s_send });
+        *member = (test_member_t) { audience_new (seed),
+                                    .others = { (id + 1) % S_MEMBERS, (id + 2) % S_MEMBERS } };
+        member->sequencer = sequencer_new (id, member->audience,
+                                           &(sequencer_port_t) { member, s_publish, s_send });
         sequencer_set_members (member->sequencer, member->others, S_MEMBERS - 1);
     }
 }
@@ -67,7 +69,8 @@ s_expect_after (uint64_t milliseconds, const char *published)
         for (test_member_t *member = s_members; member < s_members + S_MEMBERS; member++) {
             sequencer_turn (member->sequencer, s_now);
             for (unsigned to = 0; to < S_MEMBERS; to++) {
-                ck_assert (member->is_blocked[to] || sequencer_receive (s_members[to].sequencer, buf_bytes (&member->links[to])));
+                ck_assert (member->is_blocked[to]
+                           || sequencer_receive (s_members[to].sequencer, buf_bytes (&member->links[to])));
                 buf_reset (&member->links[to]);
             }
         }
@@ -86,7 +89,8 @@ s_release (publication_id_t id, char letter, const publication_id_t *predecessor
     buf_t messages = BUF_INIT;
     if (predecessor)
         publication_add_predecessors (&messages, publication_id_bytes (predecessor));
-    ck_assert (sequencer_release (s_members[id.member].sequencer, id.serial, buf_bytes (&messages), bytes_str ("router"), (uint64_t) letter));
+    ck_assert (sequencer_release (s_members[id.member].sequencer, id.serial, buf_bytes (&messages),
+                                  bytes_str ("router"), (uint64_t) letter));
     buf_clear (&messages);
 }
 
@@ -94,7 +98,11 @@ s_release (publication_id_t id, char letter, const publication_id_t *predecessor
 static int64_t
 s_count (const char *channel, const char *text)
 {
-    const request_t request = { .id = 1, .op = OP_PUBLISH, .key = bytes_str (channel), .has_key = true, .value = value_bytes (bytes_str (text)) };
+    const request_t request = { .id = 1,
+                                .op = OP_PUBLISH,
+                                .key = bytes_str (channel),
+                                .has_key = true,
+                                .value = value_bytes (bytes_str (text)) };
     buf_t out = BUF_INIT;
     reply_t reply;
     bool is_valid = audience_answer (s_members[0].audience, &request, &out);

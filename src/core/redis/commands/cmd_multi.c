@@ -47,7 +47,8 @@ cmd_exec (redis_request_t *request)
     const char *fault;
     char text[256];
     multi->has_old_hashes = !request_has_collections (request);
-    multi->orders_messages = request_config (request)->audience && request_has_feature (request, FEATURE_MESSAGE_ORDER);
+    multi->orders_messages = request_config (request)->audience
+                             && request_has_feature (request, FEATURE_MESSAGE_ORDER);
     multi->has_old_bitfield = !request_has_feature (request, FEATURE_STRING_EDITS);
     if (!multi->open)
         request_fail (request, "ERR EXEC without MULTI");

@@ -7,6 +7,7 @@
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
 #include "redis/connection/request_impl.h"
+#include "redis/connection/upstream.h"
 
 bool
 publisher_is_ordered (const gateway_t *gateway)
@@ -36,7 +37,8 @@ s_may_publish (const publisher_t *self, const redis_request_t *request, bytes_t 
     if (!users)
         return true;
     const user_t *user = request->connection ? request->connection->user
-                         : self->user[0] ? users_find (users, bytes_str (self->user)) : users_guest (users);
+                         : self->user[0]     ? users_find (users, bytes_str (self->user))
+                                             : users_guest (users);
     return acl_check_record (user, &(grid_request_t) { .op = OP_PUBLISH, .key = channel }) == ACL_ALLOWED;
 }
 
@@ -60,8 +62,11 @@ publisher_send (publisher_t *self, redis_request_t *request, redis_reply_fn *the
     //  A record that waits travels alone and outside the window, so it cannot hold up its predecessors.
     static const options_t waits = { .given = OPT_wait, .wait = 1 };
     gateway_t *gateway = request->gateway;
-    const grid_request_t release = { .op = OP_RELEASE, .key = publication_id_bytes (&self->id), .has_key = true,
-                                     .value = value_bytes (buf_bytes (&self->messages)), .options = &waits };
+    const grid_request_t release = { .op = OP_RELEASE,
+                                     .key = publication_id_bytes (&self->id),
+                                     .has_key = true,
+                                     .value = value_bytes (buf_bytes (&self->messages)),
+                                     .options = &waits };
     if (self->messages.size == 0
         || !upstream_add_priority (gateway->upstream, request, &release, then, 0, gateway->moment.now)) {
         publisher_close (self, gateway);

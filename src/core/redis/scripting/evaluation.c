@@ -38,18 +38,19 @@ struct evaluation {
     TAILQ_ENTRY (evaluation) list;      // While it is on the other thread
     LIST_ENTRY (evaluation) killable;   // From its first run there until its commit
     bool is_killable;
-    uint64_t long_since; // When it first went there, on a clock that stops while it waits for memory; 0: never
-    bool is_long;        // An earlier run needed the other thread
-    uint32_t database;   // Of the next step
-    bool offers_read;    // Its RUN is sent as a read, which needs no log entry
-    bool may_span;       // Its keys may be in several slots
-    const char *fault;   // Why the keys that the last run has lacked cannot be read; NULL: they can
-    uint32_t progress;   // See optimistic_read
+    uint64_t
+        long_since;    // When it first went there, on a clock that stops while it waits for memory; 0: never
+    bool is_long;      // An earlier run needed the other thread
+    uint32_t database; // Of the next step
+    bool offers_read;  // Its RUN is sent as a read, which needs no log entry
+    bool may_span;     // Its keys may be in several slots
+    const char *fault; // Why the keys that the last run has lacked cannot be read; NULL: they can
+    uint32_t progress; // See optimistic_read
     script_job_t job;
     read_set_t texts;     // Of the scripts, by id. The cache may forget them meanwhile
     read_key_t only_text; // The same for a single script
     listing_t listing;
-    uint32_t answered;   // Steps
+    uint32_t answered;    // Steps
     bool orders_messages; // Its keys are not in an AP map
 };
 
@@ -166,7 +167,9 @@ s_collect_messages (optimistic_t *attempt)
 {
     const script_job_t *job = &((evaluation_t *) attempt)->job;
     for (script_step_t *step = job->steps; step < job->steps + job->count; step++)
-        step->is_denied = step->messages.size && !publisher_add (&attempt->publisher, attempt->request, buf_bytes (&step->messages));
+        step->is_denied = step->messages.size
+                          && !publisher_add (&attempt->publisher, attempt->request,
+                                             buf_bytes (&step->messages));
 }
 
 void
@@ -386,21 +389,17 @@ s_digest (void *arg)
 }
 
 //  Only a run can tell how large its results are. If they do not fit now, they are dropped, and the job runs
-//  again once it has claimed that much. Slices take the place of the nodes that they were made from.
+//  again once it has claimed that much.
 static bool
 s_claim_results (evaluation_t *self)
 {
-    const exec_value_t *changes = &self->attempt.changes;
     script_step_t *steps = self->job.steps;
-    uint64_t bytes = changes->slices ? changes->costed_size - sooner (changes->costed_size, self->attempt.bytes) : changes->records.size;
+    uint64_t bytes = 0;
     for (uint32_t at = 0; at < self->job.count; at++)
         bytes += steps[at].reply.size + steps[at].messages.size;
-    if (optimistic_claim (&self->attempt, bytes))
+    if (optimistic_claim_results (&self->attempt, bytes))
         return true;
-    for (uint32_t at = 0; at < self->job.count; at++) {
-        buf_discard (&steps[at].reply);
-        buf_discard (&steps[at].messages);
-    }
+    script_job_discard_results (&self->job);
     return false;
 }
 
@@ -522,12 +521,14 @@ s_run (optimistic_t *attempt)
     script_job_t *job = &self->job;
     job->sandbox.user = gateway->users ? attempt->request->connection->user : &user_member;
     self->may_span = cluster_spans (attempt->request);
-    self->orders_messages = !gateway->view || view_map (gateway->view, request_map (attempt->request))->mode != MAP_AP;
+    self->orders_messages = !gateway->view
+                            || view_map (gateway->view, request_map (attempt->request))->mode != MAP_AP;
     publisher_open (&attempt->publisher, attempt->request, NULL);
     job->sandbox.moment = gateway->moment;
     job->sandbox.level = gateway->view ? gateway->view->level : FEATURE_COLLECTIONS;
     uint64_t limit = gateway->config.script_time,
-             spent = self->long_since ? gateway->moment.now - attempt->memory_wait.total_ms - self->long_since : 0;
+             spent = self->long_since ? gateway->moment.now - attempt->memory_wait.total_ms - self->long_since
+                                      : 0;
     if (limit && spent >= limit) {
         s_fail (self, SCRIPT_LATE);
         return;
@@ -838,7 +839,8 @@ s_begin (optimistic_t *attempt)
 evaluation_t *
 evaluation_new (redis_request_t *exec, transaction_outcome_fn *then)
 {
-    static const optimistic_ops_t ops = { s_run, s_finish, s_conflict, s_clear, s_join, s_separate, s_begin, s_collect_messages };
+    static const optimistic_ops_t ops = { s_run,  s_finish,   s_conflict, s_clear,
+                                          s_join, s_separate, s_begin,    s_collect_messages };
     gateway_t *gateway = exec->gateway;
     evaluation_t *self = optimistic_new (exec, &ops, sizeof (evaluation_t));
     if (!self)

@@ -45,7 +45,9 @@ executor_decline (executor_t *self)
 static bool
 s_publish (executor_t *self, const grid_request_t *record, reply_t *reply)
 {
-    const request_t request = { .id = 1, .op = record->op, .key = record->key, .has_key = record->has_key, .value = record->value };
+    const request_t request = {
+        .id = 1, .op = record->op, .key = record->key, .has_key = record->has_key, .value = record->value
+    };
     self->output_bytes += record->value.bytes.size;
     if (!self->messages || self->output_bytes > SCRIPT_SHORT_BYTES)
         return executor_decline (self);
@@ -55,7 +57,8 @@ s_publish (executor_t *self, const grid_request_t *record, reply_t *reply)
         self->has_published = true;
     }
     mp_reader_t reader = mp_of (buf_bytes (&self->subscribers));
-    return (!self->messages->failed && wire_next_reply (&reader, reply) == WIRE_RECORD) || executor_decline (self);
+    return (!self->messages->failed && wire_next_reply (&reader, reply) == WIRE_RECORD)
+           || executor_decline (self);
 }
 
 static bool
@@ -147,7 +150,8 @@ s_begin_step (executor_t *self, unsigned protocol, bool is_read_only, buf_t *mes
 static bool
 s_end_step (executor_t *self)
 {
-    return in_place_is_running (self->in_place) && (!self->has_published || !self->messages || in_place_sequence (self->in_place, self->messages));
+    return in_place_is_running (self->in_place)
+           && (!self->has_published || !self->messages || in_place_sequence (self->in_place, self->messages));
 }
 
 bool

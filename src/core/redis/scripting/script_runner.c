@@ -21,12 +21,18 @@ struct script_runner {
 };
 
 void
-script_job_clear (script_job_t *self)
+script_job_discard_results (script_job_t *self)
 {
     for (uint32_t at = 0; at < self->count; at++) {
         buf_clear (&self->steps[at].reply);
         buf_clear (&self->steps[at].messages);
     }
+}
+
+void
+script_job_clear (script_job_t *self)
+{
+    script_job_discard_results (self);
     mem_free (self->steps);
     buf_clear (&self->error);
     buf_clear (&self->log.lines);

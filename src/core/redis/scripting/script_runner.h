@@ -58,6 +58,8 @@ typedef struct script_job {
 
 void
 script_job_clear (script_job_t *self);
+void
+script_job_discard_results (script_job_t *self);
 bool
 script_job_has_messages (const script_job_t *self);
 //  Replaces `sandbox.user` by a copy, because the users may be reloaded while another thread runs the job.

@@ -355,7 +355,7 @@ s_compute (optimistic_t *self)
 {
     exec_value_clear (&self->changes);
     self->users_changes = self->request->gateway->users_changes;
-    if (self->failure == ZGRID_OK && !optimistic_claim (self, 0))
+    if (self->failure == ZGRID_OK && !optimistic_claim_results (self, 0))
         return;
     if (self->failure == ZGRID_OK && self->reads_again)
         optimistic_read (self, 0);
@@ -401,7 +401,8 @@ s_key_read (redis_request_t *request, const reply_t *reply, uint64_t position)
 }
 
 bool
-optimistic_read_local (const optimistic_t *self, uint32_t database, bytes_t name, buf_t *value, gateway_found_t *found)
+optimistic_read_local (const optimistic_t *self, uint32_t database, bytes_t name, buf_t *value,
+                       gateway_found_t *found)
 {
     const redis_request_t *request = self->request;
     gateway_t *gateway = request->gateway;
@@ -473,8 +474,10 @@ s_read_unlocked (optimistic_t *self)
     while (self->next_read < end && self->failure == ZGRID_OK && !request_is_done (request)) {
         read_key_t *key = &self->keys.keys[self->next_read++];
         //  Reads from local memory never yield, so a large command goes through the router.
-        bool may_be_local = self->next_read <= S_READS_IN_FLIGHT && !read_key_watches_absence (key) && !node_cache_wanted (key->nodes);
-        if (key->known || key->reserved || (may_be_local && s_read_locally (self, key, read_set_limit (&self->keys, key))))
+        bool may_be_local = self->next_read <= S_READS_IN_FLIGHT && !read_key_watches_absence (key)
+                            && !node_cache_wanted (key->nodes);
+        if (key->known || key->reserved
+            || (may_be_local && s_read_locally (self, key, read_set_limit (&self->keys, key))))
             continue;
         self->reading++;
         s_read_key (request, key, self->next_read - 1);
@@ -583,6 +586,17 @@ optimistic_read (optimistic_t *self, uint32_t progress)
         s_finish_with (self, ZGRID_TIMEOUT);
     else
         s_read (self);
+}
+
+static void
+s_after_memory_wait (optimistic_t *self, bool is_claimed)
+{
+    self->renewed_at_bytes = 0;
+    optimistic_renew_deadline (self);
+    if (is_claimed)
+        s_read (self);
+    else
+        s_finish_with (self, ZGRID_TIMEOUT);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -708,7 +722,8 @@ optimistic_sequence (optimistic_t *self, const user_t *user)
         if (!gateway_map (self->request->gateway, key->database, &map))
             self->changes.records.failed = true;
         else if ((key->used || key->watched) && users_may (user, RIGHT_WRITE, buf_bytes (&map))) {
-            exec_value_sequence (&self->changes, buf_bytes (&map), buf_bytes (&key->name), publication_id_bytes (&self->publisher.id));
+            exec_value_sequence (&self->changes, buf_bytes (&map), buf_bytes (&key->name),
+                                 publication_id_bytes (&self->publisher.id));
             left--;
         }
     }
@@ -890,6 +905,7 @@ optimistic_new (redis_request_t *request, const optimistic_ops_t *ops, size_t si
     request->forget = s_forget;
     self->request = request;
     self->ops = ops;
+    self->memory_wait.then = s_after_memory_wait;
     self->has_begun = true;
     TAILQ_INIT (&self->followers);
     self->keys.index.secret = &gateway->secret;

@@ -76,6 +76,7 @@ struct optimistic {
         uint64_t bytes, since; // Of the last wait
         uint64_t total_ms;
         uint32_t count;
+        void (*then) (optimistic_t *self, bool is_claimed);
     } memory_wait;
     acl_verdict_t verdict;  // On the slices
     uint64_t users_changes; // The gateway's count when `compute` was called

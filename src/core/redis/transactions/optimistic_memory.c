@@ -2,8 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "optimistic_memory.h"
 
-#include <zgrid_error.h>
-
 #include "redis/connection/gateway_impl.h"
 #include "redis/connection/request_impl.h"
 
@@ -73,14 +71,11 @@ s_try_again (redis_request_t *request, const reply_t *reply, uint64_t mark)
     uint64_t pool_bytes = self->memory_wait.count > 1 ? 0 : s_pool_bytes (self);
     if (working_memory_resize (s_memory (self), &self->memory, self->memory_wait.bytes, pool_bytes)) {
         self->memory_wait.total_ms += waited_ms;
-        self->renewed_at_bytes = 0;
         s_wake_next (request->gateway);
-        optimistic_renew_deadline (self);
-        optimistic_read (self, 0);
-    } else if (waited_ms >= S_WAIT_MS) {
-        optimistic_end (self);
-        self->ops->finish (self, &(reply_t) { .status = ZGRID_TIMEOUT });
-    } else
+        self->memory_wait.then (self, true);
+    } else if (waited_ms >= S_WAIT_MS)
+        self->memory_wait.then (self, false);
+    else
         s_postpone (self);
 }
 
@@ -92,24 +87,34 @@ s_postpone (optimistic_t *self)
     self->request->pending++;
 }
 
-bool
-optimistic_claim (optimistic_t *self, uint64_t more_bytes)
+static bool
+s_claim (optimistic_t *self, uint64_t more_bytes)
 {
     uint64_t bytes = s_held_bytes (self) + more_bytes, now = self->request->gateway->moment.now;
     if (bytes < self->memory_wait.bytes) // It keeps what it has waited for
         bytes = self->memory_wait.bytes;
     if (!self->memory.since)
         self->memory.since = now;
-    if (self->request->in_multi || working_memory_resize (s_memory (self), &self->memory, bytes, s_pool_bytes (self)))
+    if (self->request->in_multi
+        || working_memory_resize (s_memory (self), &self->memory, bytes, s_pool_bytes (self)))
         return true;
     self->memory_wait.bytes = bytes;
     self->memory_wait.since = now;
     self->memory_wait.count++;
-    optimistic_unlock (self);
+    reservation_release (&self->reservation);
     read_set_free_values (&self->keys);
     exec_value_clear (&self->changes);
     s_postpone (self);
     return false;
+}
+
+bool
+optimistic_claim_results (optimistic_t *self, uint64_t reply_bytes)
+{
+    const exec_value_t *changes = &self->changes;
+    //  Slices take the place of the nodes that they were made from.
+    uint64_t sliced_bytes = changes->costed_size - sooner (changes->costed_size, self->bytes);
+    return s_claim (self, reply_bytes + (changes->slices ? sliced_bytes : changes->records.size));
 }
 
 bool
@@ -128,8 +133,11 @@ optimistic_try_claim (optimistic_t *self, uint64_t bytes)
 static uint32_t
 s_default_limit (const optimistic_t *self, uint32_t reads)
 {
-    uint64_t round = self->memory.is_oversized ? S_AMPLE_ROUND : sooner (s_spare_bytes (self) / 4 + WORKING_MEMORY_SMALL / 2, S_AMPLE_ROUND);
-    return round / reads < S_SMALLEST_READ ? S_SMALLEST_READ : (uint32_t) sooner (round / reads, S_AMPLE_READ);
+    uint64_t round = self->memory.is_oversized
+                         ? S_AMPLE_ROUND
+                         : sooner (s_spare_bytes (self) / 4 + WORKING_MEMORY_SMALL / 2, S_AMPLE_ROUND);
+    return round / reads < S_SMALLEST_READ ? S_SMALLEST_READ
+                                           : (uint32_t) sooner (round / reads, S_AMPLE_READ);
 }
 
 bool
@@ -141,11 +149,12 @@ optimistic_claim_reads (optimistic_t *self, uint32_t first, uint32_t end, bool r
     for (uint32_t at = first; at < end; at++)
         reads += !set->keys[at].known && set->keys[at].reserved == reserved;
     //  A command within a script works on what the script has claimed.
-    if (reads == 0 || self->request->in_multi || !gateway_is_at_level (self->request->gateway, FEATURE_READ_LIMITS))
+    if (reads == 0 || self->request->in_multi
+        || !gateway_is_at_level (self->request->gateway, FEATURE_READ_LIMITS))
         return true;
     set->default_limit = s_default_limit (self, reads);
     for (uint32_t at = first; at < end; at++)
         if (!set->keys[at].known && set->keys[at].reserved == reserved)
             bytes += read_set_limit (set, &set->keys[at]);
-    return optimistic_claim (self, bytes);
+    return s_claim (self, bytes);
 }

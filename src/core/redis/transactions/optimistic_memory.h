@@ -4,7 +4,7 @@
 //  and a primary answers with the size of a value that exceeds its limit. The next round claims that size.
 //
 //  A claim returns false if the command has to wait. It then holds no values and no locks, which others might
-//  need, and later starts over with optimistic_read.
+//  need, and later starts over through memory_wait.then.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef OPTIMISTIC_MEMORY_H_INCLUDED
 #define OPTIMISTIC_MEMORY_H_INCLUDED
@@ -15,9 +15,9 @@
 bool
 optimistic_claim_reads (optimistic_t *self, uint32_t first, uint32_t end, bool reserved);
 
-//  Claims memory for what has been read, and for `more_bytes` of results.
+//  Claims memory for what has been read, for the changes, and for replies of that size.
 bool
-optimistic_claim (optimistic_t *self, uint64_t more_bytes);
+optimistic_claim_results (optimistic_t *self, uint64_t reply_bytes);
 
 //  Counts a value that a running script has found in this node's memory. Returns false if the value must be
 //  read in a further round instead.

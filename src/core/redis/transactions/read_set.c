@@ -146,7 +146,8 @@ uint64_t
 read_set_limit (const read_set_t *self, const read_key_t *key)
 {
     //  The margin lets a value be read while others keep appending to it.
-    return self->default_limit ? (uint64_t) self->default_limit + key->expected_size + key->expected_size / 8 : 0;
+    return self->default_limit ? (uint64_t) self->default_limit + key->expected_size + key->expected_size / 8
+                               : 0;
 }
 
 void

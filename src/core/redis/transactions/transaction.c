@@ -332,7 +332,9 @@ s_continue (transaction_t *self)
     for (; self->at; self->at = self->at->next) {
         queued_t *queued = self->at;
         //  With watched keys nothing may run before the grid has confirmed that they are unchanged
-        if (!self->sent && (multi_has_keys (queued->command) || queued->sandboxed || self->connection->multi.watched_count)
+        if (!self->sent
+            && (multi_has_keys (queued->command) || queued->sandboxed
+                || self->connection->multi.watched_count)
             && !s_send (self))
             return;
         s_deliver (self, queued->request);

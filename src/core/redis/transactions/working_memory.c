@@ -43,7 +43,8 @@ working_memory_resize (working_memory_t *self, working_share_t *share, uint64_t 
     uint64_t growth = bytes - share->bytes; // Modulo 2^64
     share->bytes = bytes;
     budgets_add_working (self->budgets, growth);
-    if (!share->is_oversized && atomic_fetch_add (&self->pooled_bytes, growth) + growth > pool_bytes && grows) {
+    if (!share->is_oversized && atomic_fetch_add (&self->pooled_bytes, growth) + growth > pool_bytes
+        && grows) {
         if (!s_take_oversized (self, share)) {
             s_give_back (self, share);
             return false;
