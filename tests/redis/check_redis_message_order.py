@@ -90,7 +90,8 @@ def replies(clients):
             counts = [client.eval(script, len(keys), *keys, command) for keys in ("", "a", "abc")]
             counts += client.pipeline().delete("a").execute_command(command, "news", "x").execute()[1:]
             check(counts == [count] * 4, "%s counts %r" % (command, counts))
-    check("reserved" in str(client.pipeline().delete("a").publish("zgrid.events", "x").execute(False)[1]), "a reserved channel")
+    errors = [client.pipeline(atomic).delete("a").publish("zgrid.events", "x").execute(False)[1] for atomic in (True, False)]
+    check(isinstance(errors[0], redis.ResponseError) and str(errors[0]) == str(errors[1]), "a reserved channel: %r" % errors)
 
 
 def large_and_orphaned(client, address, login):

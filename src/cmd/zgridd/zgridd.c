@@ -28,8 +28,9 @@
 #define CLIENT_STANDARD "tcp://127.0.0.1:3320"
 #define FLAGS_MAX 256
 
-#define MAPPED_MIN (32 << 20)   // Larger blocks are mapped by malloc individually
-#define KEPT_MAX (32 << 20)     // Unused memory that malloc keeps at the end of an arena
+#define KEPT_MAX (32 << 20) // Unused memory that malloc keeps at the end of an arena
+#define KEPT_MIN (256 << 10)
+#define KEPT_SHARE 128          // An arena keeps at most this fraction of memory.process
 #define TRIMMED_MIN (64u << 20) // Less free memory between blocks is not worth a search
 
 enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
@@ -433,6 +434,21 @@ s_watch (void *arg)
     return NULL;
 }
 
+//  Large messages are frequent, and mapping new memory costs more than copying them, so malloc keeps it. But
+//  each thread has its own arena, and together they must not fill a small memory.process.
+static void
+s_keep_memory (zgrid_node_t *node)
+{
+#ifdef __GLIBC__
+    uint64_t share = strtoull (zgrid_node_setting (node, "memory.process"), NULL, 10) / KEPT_SHARE;
+    int kept = share == 0 || share > KEPT_MAX ? KEPT_MAX : share < KEPT_MIN ? KEPT_MIN : (int) share;
+    mallopt (M_MMAP_THRESHOLD, kept);
+    mallopt (M_TRIM_THRESHOLD, kept);
+#else
+    (void) node;
+#endif
+}
+
 //  -1: the node serves; else the exit code.
 static int
 s_start (zgrid_node_t *node)
@@ -448,6 +464,7 @@ s_start (zgrid_node_t *node)
     }
     if (*zgrid_node_setting (node, "node.keys"))
         s_hide_memory ();
+    s_keep_memory (node);
     int status = zgrid_node_start_actors (node);
     pthread_kill (thread, SIGUSR1);
     pthread_join (thread, NULL);
@@ -490,17 +507,6 @@ s_serve (zgrid_node_t **node_p)
     return code;
 }
 
-//  Large messages are frequent, and mapping new memory costs more than copying them: so malloc keeps it, up
-//  to a limit for each arena.
-static void
-s_keep_memory (void)
-{
-#ifdef __GLIBC__
-    mallopt (M_MMAP_THRESHOLD, MAPPED_MIN);
-    mallopt (M_TRIM_THRESHOLD, KEPT_MAX);
-#endif
-}
-
 //  Each connection is an open file, and the default soft limit is for programs that cannot use more.
 static void
 s_raise_files (void)
@@ -516,7 +522,6 @@ int
 main (int argc, char **argv)
 {
     static start_plan_t plan;
-    s_keep_memory ();
     s_raise_files ();
     threads_raise_default_stack ();
     zsys_handler_set (NULL); // zgridd handles signals itself

@@ -20,6 +20,18 @@ TEST (one_command_at_a_time_outgrows_the_pool)
     ck_assert (working_memory_resize (&memory, &second, 101 * MB, 100 * MB));
 }
 
+TEST (a_new_command_cannot_overtake_one_that_has_waited)
+{
+    working_memory_t memory = { 0 };
+    working_share_t running = { .since = 1000 }, waiting = { .since = 2000 }, newest = { .since = 3000 };
+    ck_assert (working_memory_resize (&memory, &running, 2 * MB, MB));
+    ck_assert (!working_memory_resize (&memory, &waiting, 2 * MB, MB));
+    working_memory_release (&memory, &running);
+    ck_assert (!working_memory_resize (&memory, &newest, 2 * MB, MB));
+    working_memory_release (&memory, &waiting); // Its client has gone
+    ck_assert (working_memory_resize (&memory, &newest, 2 * MB, MB));
+}
+
 TEST (growth_of_the_process_is_excused_only_for_a_while)
 {
     working_memory_t memory = { .budgets = budgets_new () };
