@@ -365,7 +365,7 @@ in_place_sequence (in_place_t *self, buf_t *messages)
         op_context_t *call = s_begin_operation (self)
                                  ? s_look_up (self, OP_SEQUENCE, bytes_of (keys.data, size))
                                  : NULL;
-        reply_t reply;
+        reply_t reply = { .status = ZGRID_NOMEM };
         if (!call)
             return false;
         in_place_prepare_write (self, call);
