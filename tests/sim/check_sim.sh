@@ -30,6 +30,8 @@ for copies in 2 3; do
     "$sim" --first 1 --count $((few * 2)) --copies $copies --jobs "$jobs" --need --joined || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --joined --disks || exit 1
     "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --pipelines || exit 1
+    "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --gateway || exit 1
+    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --gateway --disks || exit 1
     "$sim" --first 1 --count $((count / 10 + 20)) --copies $copies --jobs "$jobs" --need --levels || exit 1
     "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --calls || exit 1
     "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --disks || exit 1

@@ -17,6 +17,14 @@ SIM_SOURCES = tests/sim/sim.h tests/sim/sim_actor.c tests/sim/sim_ap.c tests/sim
     tests/sim/sim_lock.c tests/sim/sim_lock.h tests/sim/sim_lock_check.c tests/sim/sim_main.c tests/sim/sim_moves.c tests/sim/sim_nemesis.c \
     tests/sim/sim_network.c tests/sim/sim_partial.c tests/sim/sim_scenario_standby.c tests/sim/sim_plan.c tests/sim/sim_process.c \
     tests/sim/sim_pipeline.c tests/sim/sim_pipeline.h \
+    tests/sim/sim_gateway.c tests/sim/sim_gateway.h \
+    tests/sim/sim_interpreter.c tests/sim/sim_interpreter.h \
+    tests/sim/sim_mailbox.c tests/sim/sim_mailbox.h \
+    tests/sim/sim_precedence.c tests/sim/sim_precedence.h \
+    tests/sim/sim_pubsub.c tests/sim/sim_pubsub.h \
+    tests/sim/sim_redis.c tests/sim/sim_redis.h \
+    tests/sim/sim_redis_history.c tests/sim/sim_redis_history.h \
+    tests/sim/sim_redis_judge.c tests/sim/sim_redis_workload.c \
     tests/sim/sim_intents.c tests/sim/sim_intents.h \
     tests/sim/sim_joined.c tests/sim/sim_joined.h tests/sim/sim_parked.c tests/sim/sim_parked.h \
     tests/sim/sim_router.c tests/sim/sim_run.c tests/sim/sim_transact.c tests/sim/sim_watch.c \

@@ -68,7 +68,7 @@ typedef void (event_fn) (sim_t *sim, event_t *event);
 
 //  Who answers whom. Travels as a frame beside a request and back with its reply.
 typedef struct {
-    uint32_t client;
+    uint32_t client; // With `via`: the index of a gateway, or SIM_NOBODY
     uint32_t via;  // Process whose router passed it on, or SIM_NOBODY
     uint64_t mark; // Then: what that router calls it
 } route_t;
@@ -238,6 +238,8 @@ struct process {
     disk_t *disk;       // Of its machine; NULL: it keeps nothing
     forward_t *forward; // Its router
     transact_t *transact;
+    struct gateways *gateways; // Its routers for Redis clients; NULL: it has none
+    struct sim_pubsub *pubsub;
     _Atomic uint64_t commit_start;
     uint64_t router_wake;
     const view_t *view; // The newest its beacon showed
@@ -375,6 +377,8 @@ event_fn actor_on_item;
 //  Both clocks, now.
 timestamps_t
     actor_moment (const actor_t *self);
+timestamps_t
+    process_moment (const process_t *self);
 
 //  sim_router.c: a record of a client goes to its owner, the reply back the same way.
 event_fn router_on_request, router_on_reply;
@@ -385,6 +389,10 @@ void
 //  Hands a request to the router without using the network.
 void
     router_submit (process_t *self, uint32_t client, bytes_t body);
+//  Sends a body to a storage actor. The replies go to that gateway, or to the plain router for SIM_NOBODY.
+bool
+    router_send (process_t *self, uint32_t gateway, node_id_t node, uint32_t actor, uint64_t mark,
+                 bytes_t body);
 //  Sends a reply body where the route says.
 void
     route_reply (process_t *from, const route_t *route, bytes_t body);
@@ -595,6 +603,7 @@ const view_t *
     TOTAL (commits_resolved) TOTAL (commits_mixed) TOTAL (commits_undecided) \
     TOTAL (parked_reads) TOTAL (parked_writes) TOTAL (parked_execs) \
     TOTAL (transacts) TOTAL (transacts_repeated) TOTAL (commits_joined) TOTAL (pipelined) \
+    TOTAL (redis_commands) TOTAL (redis_runs) TOTAL (redis_timeouts) TOTAL (redis_messages) \
     TOTAL (collection_requests) TOTAL (collection_retries) TOTAL (collections_expired) TOTAL (leases_ended) \
     TOTAL (garbage_steps) TOTAL (inner_nodes) TOTAL (blobs) TOTAL (restored_nodes) \
     TOTAL (syncs) TOTAL (snapshots) TOTAL (torn) TOTAL (restarts) TOTAL (blackouts) TOTAL (full_disks) \
@@ -655,6 +664,9 @@ struct plan {
     bool commits;   // Some change keys of several partitions together
     bool levels;    // Members of two releases: every other one of the first processes is old
     bool pipelines; // A client pipelines requests for one key
+    bool gateways;  // Members serve Redis clients
+    bool strict_order;
+    uint64_t gateway_deadline; // Milliseconds
     bool joined;    // Some gateways join their transactions
     bool transacts; // Some clients send TRANSACT
     bool collections;       // Some clients use collections and queues
@@ -709,6 +721,7 @@ struct sim {
     ap_side_t *ap;      // NULL: no map in ap mode
     lock_side_t *locks; // NULL: no locks
     struct pipeline_side *pipelines;
+    struct redis_side *redis;
     struct joined_side *joined; // NULL: no transactions are joined
     transact_side_t *transacts; // NULL: no client sends TRANSACT
     collection_side_t *collections; // NULL: no collections
@@ -745,6 +758,7 @@ struct sim {
 #define SIDE_TRANSACT 262144u // Clients send each TRANSACT to several members
 #define SIDE_JOINED 4194304u // Gateways join waiting transactions into one commit
 #define SIDE_PIPELINES 8388608u // A client pipelines requests for one key
+#define SIDE_GATEWAY (1u << 29) // Members serve Redis clients
 #define SIDE_PARTIAL 4096u // One member is sick in some way, and then dies
 #define SIDE_ZONES 65536u // Members are in zones of unequal size
 #define SIDE_WATCHES 131072u // Watchers rebuild a map

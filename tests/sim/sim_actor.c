@@ -6,6 +6,7 @@
 
 #include "base/fault_rules.h"
 #include "sim_clocks.h"
+#include "sim_gateway.h"
 #include "sim_parked.h"
 #include "sim_verify.h"
 #include "wire/status.h"
@@ -173,11 +174,17 @@ s_node (void *arg, const request_t *request, buf_t *out)
 //  A turn: what has arrived, one after the other
 
 timestamps_t
+process_moment (const process_t *self)
+{
+    return (timestamps_t) { .now = process_local (self),
+                            .wall = S_WALL + self->sim->wall + self->sim->now / 1000
+                                    + (uint64_t) clocks_error (self) };
+}
+
+timestamps_t
 actor_moment (const actor_t *self)
 {
-    return (timestamps_t) { .now = process_local (self->process),
-                            .wall = S_WALL + self->process->sim->wall + self->process->sim->now / 1000
-                                    + (uint64_t) clocks_error (self->process) };
+    return process_moment (self->process);
 }
 
 static void
@@ -548,6 +555,7 @@ actor_start (actor_t *self, process_t *process, uint32_t index, bool returns, co
     if (returns)
         memcpy (config.seed, disk_seed (process->disk), sizeof config.seed);
     verify_configure (process->sim, &config);
+    gateways_configure_storage (process, &config);
     self->storage = storage_new (&config, NULL);
     assert (self->storage);
 }

@@ -11,6 +11,7 @@
 #include "replication/replica.h"
 #include "sim.h"
 #include "wire/slot.h"
+#include "sim_redis.h"
 #include "sim_wraps.h"
 
 //  Of an entry without its TTLs and leases: they grow shorter while it waits on a disk.
@@ -391,6 +392,7 @@ check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, by
         lock_side_committed (sim, partition, base + seq, entry);
         collection_side_committed (sim, partition, base + seq, entry);
         backup_side_committed (sim, partition, base + seq, entry);
+        redis_side_committed (sim, entry);
     }
     if (seq > check->last[partition])
         check->last[partition] = seq;

@@ -14,6 +14,7 @@
 //    sim --exec                 and keys that are changed together
 //    sim --commits              and keys of several partitions that are changed together
 //    sim --pipelines            and a client that pipelines requests for one key
+//    sim --gateway              and Redis clients, which use the real gateway
 //    sim --joined               and gateways that join waiting transactions into one commit
 //    sim --transact             and clients that send each TRANSACT to several members
 //    sim --levels               and members are of two releases, until the format level is raised
@@ -99,6 +100,7 @@ static const struct {
     { "transact", SIDE_TRANSACT },
     { "joined", SIDE_JOINED },
     { "pipelines", SIDE_PIPELINES },
+    { "gateway", SIDE_GATEWAY },
     { "disks", SIDE_DISKS },
     { "mishaps", SIDE_MISHAPS },
     { "rollbacks", SIDE_DISKS | SIDE_ROLLBACKS },
@@ -413,6 +415,9 @@ s_missing (const s_options_t *options, const totals_t *sum)
         S_NEED (parked_reads)
         S_NEED (parked_writes)
         S_NEED (parked_execs)
+    }
+    if (options->sides & SIDE_GATEWAY) {
+        S_NEED (redis_runs) S_NEED (redis_timeouts) S_NEED (redis_messages)
     }
     if (options->sides & SIDE_PIPELINES) {
         S_NEED (pipelined)

@@ -9,7 +9,7 @@
 
 typedef struct {
     uint64_t mark, id;
-    uint32_t via, partition;
+    uint32_t via, client, partition;
 } parked_t;
 
 static bool
@@ -45,7 +45,7 @@ parked_note (actor_t *actor, const route_t *route, bytes_t requests, bytes_t rep
             sim->totals.parked_writes++;
         else
             sim->totals.parked_reads++;
-        parked_t parked = { route->mark, request.id, route->via,
+        parked_t parked = { route->mark, request.id, route->via, route->client,
                             slot_partition (slot_of_key (request.key), sim->plan.partitions) };
         buf_add (&actor->parked, &parked, sizeof parked);
     }
@@ -60,7 +60,7 @@ parked_check (actor_t *actor, const route_t *route, bytes_t replies)
     for (size_t end = list->size; end > 0; end -= sizeof parked) {
         uint8_t *item = list->data + end - sizeof parked;
         memcpy (&parked, item, sizeof parked);
-        if (parked.via != route->via || parked.mark != route->mark
+        if (parked.via != route->via || parked.client != route->client || parked.mark != route->mark
             || !s_find_reply (replies, parked.id, &reply))
             continue;
         partition_state_t state = storage_partition_state (actor->storage, parked.partition);

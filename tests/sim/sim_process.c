@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/fault_rules.h"
+#include "sim_gateway.h"
 #include "sim_health.h"
 #include "sim_clocks.h"
 #include "sim_settings.h"
@@ -108,6 +109,7 @@ s_after (process_t *self)
         self->view = check_view (sim, self, view);
         s_distribute (self, self->view);
         router_learn (self, self->view);
+        gateways_set_view (self, self->view);
     }
     check_takeover_times (self);
     cluster_state_t state = cluster_state (self->cluster);
@@ -259,6 +261,7 @@ s_fill_member (process_t *self)
     member->witness = self->slot + plan->witnesses >= plan->slots && self->slot < plan->slots;
     member->router_port = SIM_ROUTER_PORT;
     member->beacon_port = SIM_BEACON_PORT;
+    member->mesh_port = plan->gateways ? SIM_BEACON_PORT + 1 : 0;
     member->actors = member->witness ? 0 : (uint16_t) plan->actors[self->slot];
     for (uint16_t at = 0; at < member->actors; at++) {
         member->client_ports[at] = (uint16_t) (self->port + 100 + at);
@@ -287,7 +290,8 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
         .self = self->self,
         .level = (plan->levels ? !old : plan->disks) || plan->later || plan->partial || plan->full
                          || plan->transacts || plan->joined || plan->watches || plan->collections
-                         || plan->settings || (plan->ap && !plan->levels && sim->seed % 2 == 0)
+                         || plan->gateways || plan->settings
+                         || (plan->ap && !plan->levels && sim->seed % 2 == 0)
                          || ((plan->zones || plan->pipelines || parks) && !plan->levels)
                      ? VIEW_LEVEL
                      : 1,
@@ -373,6 +377,7 @@ process_start (sim_t *sim, uint32_t slot)
            : sound_to ? ", with its data, perhaps without the end"
                       : ", with its data");
     s_start_beacon (self, !before && slot < sim->plan.slots, vote, sound_to);
+    gateways_start (self);
     for (uint32_t at = 0; at < self->actors_count; at++)
         actor_start (&self->actors[at], self, at, vote != NULL, sound_to);
     disk_read (self);
@@ -413,6 +418,7 @@ process_destroy (process_t *self)
         disk_stop (self);
     for (uint32_t at = 0; at < self->actors_count; at++)
         actor_destroy (&self->actors[at]);
+    gateways_destroy (self);
     transact_destroy (&self->transact);
     forward_destroy (&self->forward);
     cluster_destroy (&self->cluster);

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "sim_gateway.h"
 #include "sim_health.h"
 #include "sim_joined.h"
 #include "wire/status.h"
@@ -49,8 +50,8 @@ s_check_body (process_t *self, bytes_t body)
     }
 }
 
-static bool
-s_pass (process_t *self, node_id_t node, uint32_t actor, uint64_t mark, bytes_t body)
+bool
+router_send (process_t *self, uint32_t gateway, node_id_t node, uint32_t actor, uint64_t mark, bytes_t body)
 {
     sim_t *sim = self->sim;
     const member_t *member = view_member (forward_view (self->forward), node);
@@ -63,7 +64,7 @@ s_pass (process_t *self, node_id_t node, uint32_t actor, uint64_t mark, bytes_t 
     event->process = SIM_NOBODY;
     event->actor = actor;
     event->port = member->client_ports[actor];
-    event->route = (route_t) { .client = SIM_NOBODY, .via = self->index, .mark = mark };
+    event->route = (route_t) { .client = gateway, .via = self->index, .mark = mark };
     uint32_t slot = (uint32_t) strtoul (member->host + 1, NULL, 10);
     if (slot != self->slot)
         sim->totals.forwarded++;
@@ -112,7 +113,7 @@ s_send (void *arg, node_id_t node, uint32_t actor, uint64_t mark, bytes_t body)
 {
     process_t *self = arg;
     return (self->sim->plan.calls && node == self->id && s_call (self, actor, mark, body))
-           || s_pass (self, node, actor, mark, body);
+           || router_send (self, SIM_NOBODY, node, actor, mark, body);
 }
 
 static void
@@ -191,7 +192,7 @@ s_on_called (sim_t *sim, event_t *event)
         return;
     if (event->kind == ITEM_CLIENT
         && !actor_call (&self->actors[event->actor], event_body (event), event->b, NULL, &out)) {
-        s_pass (self, self->id, event->actor, event->a, event_body (event));
+        router_send (self, SIM_NOBODY, self->id, event->actor, event->a, event_body (event));
         event_free (event);
         return;
     }
@@ -288,8 +289,12 @@ router_on_reply (sim_t *sim, event_t *event)
     network_arrived (sim, event);
     if (self->alive) {
         s_trace_body (self, "hears from", event->from, event->a, event_body (event));
-        forward_receive (self->forward, event->a, event_body (event), process_local (self));
-        s_turn (self);
+        if (event->number != SIM_NOBODY)
+            gateways_receive (self, event->number, event->a, event_body (event));
+        else {
+            forward_receive (self->forward, event->a, event_body (event), process_local (self));
+            s_turn (self);
+        }
     }
     event_free (event);
 }

@@ -10,6 +10,7 @@
 #include "sim_joined.h"
 #include "sim_pipeline.h"
 #include "sim_intents.h"
+#include "sim_redis.h"
 #include "sim_rollback.h"
 #include "sim_settings.h"
 #include "sim_wraps.h"
@@ -112,6 +113,7 @@ s_on_look (sim_t *sim, event_t *event)
                      && lock_side_settled (sim, run->missing, sizeof run->missing)
                      && commit_side_settled (sim, run->missing, sizeof run->missing)
                      && intents_side_settled (sim, run->missing, sizeof run->missing)
+                     && redis_side_settled (sim, run->missing, sizeof run->missing)
                      && watch_side_settled (sim, run->missing, sizeof run->missing)
                      && collection_side_settled (sim, run->missing, sizeof run->missing)
                      && backup_side_settled (sim, run->missing, sizeof run->missing)) {
@@ -184,6 +186,7 @@ s_set_up (sim_t *sim)
     transact_side_start (sim);
     joined_side_start (sim);
     pipeline_side_start (sim);
+    redis_side_start (sim);
     commit_side_start (sim);
     watch_side_start (sim);
     sim->faults_on = !sim->plan.partial;
@@ -215,6 +218,7 @@ s_tear_down (sim_t *sim)
     transact_side_destroy (sim);
     joined_side_destroy (sim);
     free (sim->pipelines);
+    redis_side_destroy (sim);
     commit_side_destroy (sim);
     watch_side_destroy (sim);
     collection_side_destroy (sim);
@@ -308,6 +312,8 @@ s_live (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_t
         clocks_side_start (sim);
     if (sides & SIDE_WRAPS)
         wraps_plan (&sim->plan, &sim->chance);
+    if (sides & SIDE_GATEWAY)
+        redis_side_plan (sim);
     if (sides & SIDE_FAULTLESS)
         s_plan_faultless (&sim->plan);
     s_set_up (sim);

@@ -1,0 +1,27 @@
+//  sim_pubsub: the pubsub actor of a process, around the production pubsub_t. Its connections to other
+//  members keep their order, as TCP does, and lose messages while the network is cut.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef SIM_PUBSUB_H_INCLUDED
+#define SIM_PUBSUB_H_INCLUDED
+
+#include "sim.h"
+
+typedef struct sim_pubsub sim_pubsub_t;
+
+sim_pubsub_t *
+sim_pubsub_new (process_t *process);
+void
+sim_pubsub_destroy (sim_pubsub_t **self_p);
+
+void
+sim_pubsub_set_view (sim_pubsub_t *self, const view_t *view);
+
+//  Queues requests of a router. The replies go to gateways_receive_published.
+void
+sim_pubsub_request (sim_pubsub_t *self, uint32_t router, bytes_t body);
+
+//  Queues a change to the subscriptions of a gateway.
+void
+sim_pubsub_follow (sim_pubsub_t *self, bytes_t topic, bool on);
+
+#endif
