@@ -18,6 +18,7 @@ for rule in $($sim --list); do
         intent* | parked_commit) side=--commits ;;
         read_lease_level) side=--levels ;;
         ap_confirmed) side='--ap --locks --mishaps --backup' ;;
+        order_* | message_* | run_whole | batch_once) side=--gateway ;;
         run_* | read_lease* | read_confirm | renewal_* | standby_lease) side=--pipelines ;;
         agreed_*) side=--settings ;;
         clock_*) side=--clocks ;;

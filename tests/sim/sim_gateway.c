@@ -223,7 +223,7 @@ s_submit (router_t *self, const gateway_body_t *body, uint64_t now)
         const char *why = request.fault;
         if (request.faulty || !op_options_decode (&request, &options, &why))
             sim_fail (self->process->sim, "gateway: the router rejects a request: %s", why);
-        else if (request.op == OP_PUBLISH || request.op == OP_NUMSUB)
+        else if (request.op == OP_PUBLISH || request.op == OP_RELEASE || request.op == OP_NUMSUB)
             s_pass_to_pubsub (self, group, &request, now);
         else if (request.op == OP_WITH)
             forward_with (group, &options);
@@ -329,6 +329,8 @@ s_config (const process_t *process)
         .map = SIM_GATEWAY_MAP,
         .databases = 1,
         .partitions = plan->partitions,
+        .routers = process->gateways->count,
+        .actors = process->actors_count,
         .password = "",
         .redirect = REDIRECT_NEVER,
         .connections_max = SIM_SOCKETS_MAX,
@@ -338,6 +340,7 @@ s_config (const process_t *process)
         .window_records = 1000,
         .window_bytes = 4U << 20,
         .deadline = plan->gateway_deadline,
+        .strict_order = plan->strict_order,
         .subscriptions_max = 16,
         .names_max = 65536,
         .node = process->id,
@@ -369,7 +372,9 @@ s_start_router (process_t *process, uint32_t index)
                             .setting = s_setting,
                             .evaluate = s_evaluate };
     self->gateway = gateway_new (&config, &port);
-    forward_config_t forward = { .self = process->id, .silence = 200, .patience = 1500 };
+    forward_config_t forward = {
+        .self = process->id, .gateway_deadline = config.deadline, .silence = 200, .patience = 1500
+    };
     s_random (self, forward.seed, sizeof forward.seed);
     forward_port_t forward_port = { .arg = self, .send = s_send, .reply = s_reply, .session = s_session };
     self->forward = forward_new (&forward, &forward_port);
@@ -383,12 +388,19 @@ gateways_start (process_t *process)
         return;
     struct gateways *self = process->gateways = calloc (1, sizeof *self);
     assert (self);
-    process->pubsub = sim_pubsub_new (process);
+    //  With a single router, a standalone node orders what clients see, but not the commits that are judged.
+    self->count = (uint32_t) chance_between (&process->sim->chance, process->sim->plan.slots == 1 ? 2 : 1,
+                                             S_ROUTERS_MAX + 1);
+    uint8_t seed[HASH_SEED_SIZE];
+    for (size_t at = 0; at < sizeof seed; at++)
+        seed[at] = (uint8_t) chance_below (&process->sim->chance, 256);
     self->config = s_config (process);
+    self->config.audience = audience_new (seed);
+    assert (self->config.audience);
+    process->pubsub = sim_pubsub_new (process, self->config.audience);
     self->long_scripts = script_runner_new (&self->config, self->config.script_steps,
                                             self->config.script_bytes);
     assert (self->long_scripts);
-    self->count = 1 + chance_below (&process->sim->chance, S_ROUTERS_MAX);
     for (uint32_t index = 0; index < self->count; index++)
         s_start_router (process, index);
     process->commit_start = self->group.start; // Otherwise the resolver takes their intents for abandoned
@@ -417,6 +429,7 @@ gateways_destroy (process_t *process)
     }
     script_runner_destroy (&self->long_scripts);
     sim_pubsub_destroy (&process->pubsub);
+    audience_destroy (&self->config.audience);
     gateway_group_clear (&self->group);
     free (self);
     process->gateways = NULL;

@@ -19,7 +19,6 @@ s_schedule (mailbox_t *self, uint64_t time)
 static void
 s_turn (mailbox_t *self)
 {
-    self->turn_at = 0;
     while (self->first) {
         event_t *event = self->first;
         self->first = event->next;
@@ -41,9 +40,11 @@ s_on_turn (sim_t *sim, event_t *event)
     memcpy (&address, event->data, sizeof address);
     mailbox_t *self = address;
     if (process->alive && self->turn_at == event->a) {
-        if (process_defer (process, event))
-            return;
-        s_turn (self);
+        self->turn_at = 0;
+        if (process_is_up (process))
+            s_turn (self);
+        else // A pause can be cut short, so its end is not known yet
+            s_schedule (self, sim->now + chance_between (&sim->chance, 1000, MAILBOX_DELAY_MAX));
     }
     event_free (event);
 }

@@ -38,10 +38,23 @@ s_transmit (sim_pubsub_t *self, const process_t *to, unsigned kind, uint32_t num
     event->process = to->index;
     event->kind = kind;
     event->number = number;
-    uint64_t arrival = sim->now + chance_between (&sim->chance, 200, sim->network->latency_max);
+    bool is_slow = sim->faults_on && chance_of (&sim->chance, 0.03);
+    uint64_t arrival = sim->now
+                       + chance_between (&sim->chance, 200, is_slow ? 300000 : sim->network->latency_max);
     if (arrival > self->last_arrival[to->slot])
         self->last_arrival[to->slot] = arrival;
     sim_at (sim, self->last_arrival[to->slot], event);
+}
+
+static bool
+s_is_following (const sim_pubsub_t *self, bytes_t topic)
+{
+    bool is_following = false;
+    mp_reader_t reader = mp_of (buf_bytes (&self->follows));
+    for (bytes_t frame; mp_bytes (&reader, &frame);)
+        if (bytes_equal (bytes_after (frame, 1), topic))
+            is_following = frame.data[0];
+    return is_following;
 }
 
 static void
@@ -56,7 +69,7 @@ s_send (void *arg, bytes_t topic, bytes_t body, bool here, bool members)
         gateways_receive_message (self->process, buf_bytes (&message), (uint32_t) topic.size);
     for (uint32_t slot = 0; members && slot < sim->plan.slots_max; slot++) {
         const process_t *to = process_at (sim, slot);
-        if (to && subscribers_is_open (self->members, to->index)
+        if (to && subscribers_is_open (self->members, to->index) && s_is_following (to->pubsub, topic)
             && !sim->network->cut[self->process->slot][slot])
             s_transmit (self, to, S_MESSAGE, (uint32_t) topic.size, buf_bytes (&message));
     }
@@ -84,6 +97,20 @@ s_follow (void *arg, bytes_t topic, bool on)
             s_transmit (self, self->publishers[slot], S_MEMBER_FOLLOWS, self->process->index, frame);
 }
 
+//  Where the reply to a RELEASE goes.
+typedef struct {
+    uint64_t router, number;
+} address_t;
+
+static void
+s_reply (void *arg, bytes_t encoded, bytes_t record)
+{
+    sim_pubsub_t *self = arg;
+    address_t address;
+    memcpy (&address, encoded.data, sizeof address);
+    gateways_receive_published (self->process, (uint32_t) address.router, address.number, record);
+}
+
 static void
 s_answer (sim_pubsub_t *self, uint32_t router, bytes_t body)
 {
@@ -92,6 +119,11 @@ s_answer (sim_pubsub_t *self, uint32_t router, bytes_t body)
     buf_t reply = BUF_INIT;
     bool opened = wire_open (body, &reader);
     while (opened && wire_next_request (&reader, &request) == WIRE_RECORD) {
+        if (request.op == OP_RELEASE) {
+            address_t address = { router, request.id };
+            pubsub_release (self->pubsub, &request, bytes_of (&address, sizeof address));
+            continue;
+        }
         buf_reset (&reply);
         pubsub_answer (self->pubsub, &request, &reply);
         gateways_receive_published (self->process, router, request.id, buf_bytes (&reply));
@@ -162,16 +194,19 @@ sim_pubsub_set_view (sim_pubsub_t *self, const view_t *view)
 }
 
 sim_pubsub_t *
-sim_pubsub_new (process_t *process)
+sim_pubsub_new (process_t *process, audience_t *audience)
 {
     sim_pubsub_t *self = calloc (1, sizeof *self);
     assert (self);
     self->process = process;
     self->mailbox = (mailbox_t) { .process = process, .arg = self, .receive = s_receive, .turn = s_turn };
-    pubsub_config_t config = {
-        .node = process->id, .message_max = 65536, .idle_max = 65536, .lease = &process->lease
-    };
-    self->pubsub = pubsub_new (&config, &(pubsub_port_t) { .arg = self, .send = s_send, .follow = s_follow });
+    pubsub_config_t config = { .node = process->id,
+                               .message_max = 65536,
+                               .idle_max = 65536,
+                               .lease = &process->lease,
+                               .audience = audience };
+    self->pubsub = pubsub_new (
+        &config, &(pubsub_port_t) { .arg = self, .send = s_send, .follow = s_follow, .reply = s_reply });
     assert (self->pubsub);
     subscribers_port_t port = pubsub_subscribers_port (self->pubsub);
     subscribers_config_t gateways = { .keyless = true, .counts = true, .subscriptions_max = UINT32_MAX };

@@ -4,12 +4,13 @@
 #ifndef SIM_PUBSUB_H_INCLUDED
 #define SIM_PUBSUB_H_INCLUDED
 
+#include "pubsub/audience.h"
 #include "sim.h"
 
 typedef struct sim_pubsub sim_pubsub_t;
 
 sim_pubsub_t *
-sim_pubsub_new (process_t *process);
+sim_pubsub_new (process_t *process, audience_t *audience);
 void
 sim_pubsub_destroy (sim_pubsub_t **self_p);
 

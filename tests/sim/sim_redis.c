@@ -30,6 +30,7 @@ struct redis_side {
     uint32_t connections, packets;
     uint64_t ready_us; // When the writers may start; 0 until that is known
     uint64_t last_reply_us;
+    uint64_t last_fault_us[SIM_SLOTS_MAX];
     uint64_t audit_tick; // When the final values were requested; 0 if that has to be repeated
     bool is_judged;
 };
@@ -147,6 +148,26 @@ s_on_reply (redis_client_t *self, const resp_value_t *reply)
     self->pending--;
 }
 
+//  Notes which members are down, paused or cut off, or are suspected by any other.
+static void
+s_note_faults (struct redis_side *self)
+{
+    sim_t *sim = self->history.sim;
+    for (uint32_t slot = 0; slot < sim->plan.slots; slot++) {
+        const process_t *process = process_at (sim, slot);
+        bool has_fault = !process || !process_is_up (process) || network_troubled (sim, slot);
+        for (uint32_t at = 0; at < sim->plan.slots && !has_fault; at++) {
+            const process_t *other = process_at (sim, at);
+            if (other && other->view && process_is_up (other)) {
+                const member_t *member = view_member (other->view, process->id);
+                has_fault = !member || member->status == MEMBER_SUSPECT;
+            }
+        }
+        if (has_fault)
+            self->last_fault_us[slot] = sim->now;
+    }
+}
+
 static void
 s_on_message (redis_client_t *self, bytes_t text)
 {
@@ -161,6 +182,9 @@ s_on_message (redis_client_t *self, bytes_t text)
         sim_fail (history->sim, "redis, once: the message of call %u (%s) arrives twice", number, call->name);
     call->heard[index] = ++history->tick;
     call->heard_on[index] = self->connection;
+    s_note_faults (self->side);
+    call->is_late[index] = self->side->last_fault_us[call->slot] >= call->sent_us
+                           || self->side->last_fault_us[self->socket.process->slot] >= call->sent_us;
     history->sim->totals.redis_messages++;
 }
 
@@ -235,6 +259,8 @@ s_send_pipeline (redis_client_t *self)
     bool is_long = sim->plan.faultless && history->calls_count == 0;
     uint32_t length = is_long ? S_LONG_PIPELINE : 1 + chance_below (&sim->chance, S_PIPELINE_MAX);
     uint32_t theme = is_long ? REDIS_THEME_LOGS : chance_below (&sim->chance, REDIS_THEMES);
+    if (!is_long && sim->seed % 7 < 2) // Messages rarely race unless all clients publish
+        theme = REDIS_THEME_TRANSACTIONS;
     if (history->calls_count + length > REDIS_CALLS_MAX)
         return;
     TRACE (sim, "redis: connection %u sends %u calls to router %u of n%u", self->connection, length,
@@ -246,6 +272,7 @@ s_send_pipeline (redis_client_t *self)
     while (length--) {
         redis_call_t *call = redis_workload_add (history, theme, &packet);
         call->connection = self->connection;
+        call->slot = self->socket.process->slot;
         call->packet = self->side->packets;
         call->sent = history->tick;
         call->sent_us = sim->now;
@@ -274,6 +301,7 @@ static void
 s_on_step (sim_t *sim, event_t *event)
 {
     redis_client_t *self = &sim->redis->clients[event->number];
+    s_note_faults (sim->redis);
     if (sim->now >= sim->plan.quiet) {
         event_free (event);
         return;
@@ -327,6 +355,7 @@ redis_side_plan (sim_t *sim)
         if (sim->seed % 4 == 0) {
             plan->slots = plan->slots_max = plan->copies = 1;
             plan->witnesses = 0;
+            plan->actors[0] = 1 + chance_below (&sim->chance, SIM_ACTORS_MAX);
             plan->expect = false;
         }
     }

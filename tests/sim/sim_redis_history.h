@@ -49,6 +49,7 @@ typedef struct {
     const char *name;
     call_kind_t kind;
     uint32_t connection;
+    uint32_t slot; // Of its gateway
     uint32_t packet; // Calls with the same number reach the gateway together
     uint32_t count;
     redis_access_t accesses[REDIS_ACCESSES];
@@ -59,6 +60,7 @@ typedef struct {
     uint64_t sent, prepared, answered; // Ticks; `prepared` is that of the first intent with its token
     uint64_t heard[REDIS_SUBSCRIBERS];          // The ticks at which its message arrived
     uint32_t heard_on[REDIS_SUBSCRIBERS];       // The connections on which it did
+    bool is_late[REDIS_SUBSCRIBERS]; // Its member or that of the subscriber had a fault in the meantime
     uint64_t sent_us, answered_us, resumed_us; // `resumed_us` is the end of its member's last pause
 } redis_call_t;
 
@@ -95,6 +97,7 @@ redis_call_has_effect (const redis_call_t *call);
 //  Adds a random call, and appends its RESP (sim_redis_workload.c). A `theme` selects the mix of commands.
 #define REDIS_THEMES 8
 #define REDIS_THEME_LOGS 0 // Only appends and reads, which depend on each other
+#define REDIS_THEME_TRANSACTIONS 5
 redis_call_t *
 redis_workload_add (redis_history_t *self, uint32_t theme, buf_t *out);
 

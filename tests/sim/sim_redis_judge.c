@@ -1,11 +1,19 @@
-//  sim_redis_judge: checks that writes execute once, that transactions are atomic and linearizable, and that
-//  no message arrives before its commit.
+//  sim_redis_judge: checks a history against the guarantees for Redis connections (doc/consistency.md). It
+//  shares no code or table with the gateway. Each write must execute once, and these rules must hold:
+//
+//  1. With one partition or on a standalone node, a connection's commands take effect in order.
+//  2. Otherwise, commands for one key do, and so do those that signal that data is ready (s_waits_for).
+//  3. With gateway.order=strict, rule 1 holds for any number of partitions.
+//  4. Messages of transactions that share a key arrive in the order of their commits, and never before them.
+//  5. Only a command's own time counts against its deadline, and a timeout cancels those that waited for it.
 //  SPDX-License-Identifier: MPL-2.0
 #include <assert.h>
 #include <stdlib.h>
 
 #include "sim_precedence.h"
 #include "sim_redis_history.h"
+
+#define S_SLACK_US 250000 // Allows for clock drift and busy threads
 
 static void
 s_fail (const redis_history_t *self, const char *rule, const redis_call_t *call, const char *what,
@@ -21,6 +29,18 @@ s_fail (const redis_history_t *self, const char *rule, const redis_call_t *call,
 //  ------------------------------------------------------------------------------------------------
 //  What the contract promises
 
+static const char *
+s_order_rule (const plan_t *plan)
+{
+    return plan->partitions == 1 || plan->slots == 1 ? "rule 1" : plan->strict_order ? "rule 3" : "rule 2";
+}
+
+static bool
+s_is_total (const plan_t *plan)
+{
+    return plan->partitions == 1 || plan->slots == 1 || plan->strict_order;
+}
+
 static bool
 s_is_transaction (const redis_call_t *call)
 {
@@ -28,9 +48,44 @@ s_is_transaction (const redis_call_t *call)
 }
 
 static bool
-s_is_atomic (const redis_call_t *call)
+s_is_atomic (const plan_t *plan, const redis_call_t *call)
 {
-    return call->count < 2 || s_is_transaction (call);
+    return call->count < 2 || s_is_transaction (call) || plan->partitions == 1 || plan->strict_order;
+}
+
+//  Returns true if the two calls and all between them are deletes, or all are scripts with one key.
+static bool
+s_may_overlap (const redis_call_t *earlier, const redis_call_t *later)
+{
+    for (const redis_call_t *call = earlier; call <= later; call++)
+        if (call->connection == later->connection
+            && (call->kind != later->kind || (call->kind == CALL_SCRIPT && call->count > 1)))
+            return false;
+    return later->kind == CALL_DELETE || later->kind == CALL_SCRIPT;
+}
+
+//  Returns true if two calls of a connection keep their order, whatever their keys are.
+static bool
+s_waits_for (const plan_t *plan, const redis_call_t *earlier, const redis_call_t *later)
+{
+    if (s_is_total (plan))
+        return true;
+    switch (later->kind) {
+        case CALL_PLAIN:
+            return earlier->kind == CALL_CLAIM;
+        case CALL_CLAIM:
+            return false;
+        case CALL_SIGNAL:
+            return earlier->kind != CALL_SIGNAL;
+        default:
+            return !s_may_overlap (earlier, later);
+    }
+}
+
+static bool
+s_has_expired (const redis_call_t *call)
+{
+    return call->outcome == CALL_TIMEOUT || call->outcome == CALL_MAYBE;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -40,7 +95,7 @@ static void
 s_check_writes (const redis_history_t *self, const redis_call_t *call)
 {
     bool succeeded = call->outcome == CALL_SUCCEEDED;
-    bool is_whole = s_is_atomic (call) && redis_call_has_effect (call);
+    bool is_whole = s_is_atomic (&self->sim->plan, call) && redis_call_has_effect (call);
     uint32_t removed = 0;
     if ((call->outcome == CALL_TIMEOUT && redis_call_has_effect (call))
         || (call->outcome == CALL_REFUSED && is_whole))
@@ -61,7 +116,7 @@ s_check_writes (const redis_history_t *self, const redis_call_t *call)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  One sequence of operations explains all replies, commits and messages
+//  Rules 1 to 3: one sequence of operations explains all replies, commits and messages
 
 typedef struct {
     const redis_history_t *history;
@@ -74,7 +129,7 @@ typedef struct {
 static uint32_t
 s_operation (const sequence_t *self, const redis_call_t *call, uint32_t at)
 {
-    bool is_atomic = s_is_atomic (call);
+    bool is_atomic = s_is_atomic (&self->history->sim->plan, call);
     bool has_effect = is_atomic ? redis_call_has_effect (call) : call->accesses[at].version != 0;
     if (call->outcome != CALL_SUCCEEDED && !has_effect)
         return 0;
@@ -146,6 +201,22 @@ s_add_messages (sequence_t *self, const redis_call_t *call)
         precedence_not_after (self->graph, s_operation (self, call, 0), call->heard[at]);
 }
 
+static void
+s_add_connection_order (sequence_t *self, const redis_call_t *later)
+{
+    for (const redis_call_t *earlier = self->history->calls; earlier < later; earlier++) {
+        //  A call with an unknown outcome may take effect after calls that the gateway received later.
+        bool is_concurrent = earlier->outcome == CALL_SUCCEEDED && earlier->answered > later->sent;
+        if (earlier->connection != later->connection || (!is_concurrent && earlier->packet != later->packet))
+            continue;
+        bool waits = s_waits_for (&self->history->sim->plan, earlier, later);
+        for (uint32_t from = 0; from == 0 || from < earlier->count; from++)
+            for (uint32_t to = 0; to == 0 || to < later->count; to++)
+                if (waits || (earlier->count && earlier->accesses[from].key == later->accesses[to].key))
+                    s_order (self, s_operation (self, earlier, from), s_operation (self, later, to));
+    }
+}
+
 //  Adds one kind of constraint for every call, and blames `rule` if no sequence is left.
 static void
 s_constrain (sequence_t *self, void (*add) (sequence_t *, const redis_call_t *), const char *rule)
@@ -173,8 +244,94 @@ s_check_sequence (const redis_history_t *history)
     s_constrain (self, s_add_intervals, "atomicity");
     s_constrain (self, s_add_versions, "atomicity");
     s_constrain (self, s_add_messages, "rule 4");
+    s_constrain (self, s_add_connection_order, s_order_rule (&history->sim->plan));
     precedence_destroy (&self->graph);
     free (self);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Rule 4: messages
+
+static bool
+s_writes_before (const redis_call_t *first, const redis_call_t *second)
+{
+    for (const redis_access_t *a = first->accesses; a < first->accesses + first->count; a++)
+        for (const redis_access_t *b = second->accesses; b < second->accesses + second->count; b++)
+            if (a->key == b->key && a->version && a->version < b->version)
+                return true;
+    return false;
+}
+
+static void
+s_check_message (const redis_history_t *self, const redis_call_t *call, uint32_t subscriber)
+{
+    const plan_t *plan = &self->sim->plan;
+    if (plan->faultless && call->outcome == CALL_SUCCEEDED) {
+        if (!call->heard[subscriber])
+            s_fail (self, "rule 4", call, "has lost its message in a healthy cluster", NULL);
+        if (call->receivers != REDIS_SUBSCRIBERS)
+            s_fail (self, "rule 4", call, "has miscounted the subscribers", NULL);
+    }
+    for (const redis_call_t *other = self->calls; other < self->calls + self->calls_count; other++) {
+        if (other->heard_on[subscriber] != call->heard_on[subscriber]
+            || other->heard[subscriber] <= call->heard[subscriber])
+            continue;
+        //  Messages cannot wait indefinitely for a member that has failed, or for an unknown outcome.
+        if (s_writes_before (other, call) && !other->is_late[subscriber] && other->outcome != CALL_MAYBE)
+            s_fail (self, "rule 4", call, "was heard before the earlier commit of", other);
+        else if (other < call && other->connection == call->connection && other->outcome == CALL_SUCCEEDED
+                 && s_waits_for (plan, other, call))
+            s_fail (self, "message order", call, "was heard before its connection's earlier", other);
+    }
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Rule 5: deadlines
+
+//  A call that failed may have lost only its reply, and then its successors were right to go ahead.
+static bool
+s_is_unexecuted_write (const redis_call_t *call)
+{
+    for (uint32_t at = 0; at < call->count; at++)
+        if (call->accesses[at].kind == ACCESS_APPEND || call->accesses[at].kind == ACCESS_CREATE)
+            return !redis_call_has_effect (call);
+    return false;
+}
+
+static void
+s_check_deadline (const redis_history_t *self, const redis_call_t *call)
+{
+    const plan_t *plan = &self->sim->plan;
+    const uint64_t deadline = plan->gateway_deadline * 1000;
+    const redis_call_t *blocker = NULL;
+    bool follows_timeout = false;
+    bool may_be_passed = false; // Then it may also wait behind later commands
+    uint64_t first_since = call->sent_us > call->resumed_us ? call->sent_us : call->resumed_us;
+    for (const redis_call_t *earlier = self->calls; earlier < call; earlier++) {
+        if (earlier->connection != call->connection || earlier->answered < call->sent)
+            continue;
+        first_since = earlier->answered_us > first_since ? earlier->answered_us : first_since;
+        follows_timeout |= s_has_expired (earlier);
+        may_be_passed = !s_is_total (plan);
+        bool has_same_key = earlier->count == 1 && call->count == 1
+                            && earlier->accesses[0].key == call->accesses[0].key;
+        if (!blocker && earlier->packet == call->packet && s_has_expired (earlier)
+            && s_is_unexecuted_write (earlier) && (has_same_key || s_waits_for (plan, earlier, call)))
+            blocker = earlier;
+    }
+    //  Transactions take several requests, each of which has the deadline.
+    bool is_one_request = call->count == 1 && !s_is_transaction (call) && call->kind != CALL_RENAME;
+    if (blocker && (call->outcome == CALL_SUCCEEDED || redis_call_has_effect (call)))
+        s_fail (self, "rule 5", call, "was executed after the failure of", blocker);
+    else if (blocker && call->answered_us > first_since + S_SLACK_US)
+        s_fail (self, "rule 5", call, "did not fail at once after", blocker);
+    else if (is_one_request && !may_be_passed && call->answered_us > first_since + deadline + S_SLACK_US)
+        s_fail (self, "rule 5", call, "was answered long after its deadline", NULL);
+    else if (is_one_request && call->outcome == CALL_TIMEOUT && !follows_timeout
+             && call->answered_us + S_SLACK_US < call->sent_us + deadline)
+        s_fail (self, "rule 5", call, "timed out before its deadline", NULL);
+    else if (plan->faultless && call->answered && call->outcome != CALL_SUCCEEDED)
+        s_fail (self, "rule 5", call, "failed in a healthy cluster", NULL);
 }
 
 void
@@ -184,4 +341,9 @@ redis_judge (const redis_history_t *self)
     for (const redis_call_t *call = self->calls; call < end; call++)
         s_check_writes (self, call);
     s_check_sequence (self);
+    for (const redis_call_t *call = self->calls; call < end; call++) {
+        s_check_deadline (self, call);
+        for (uint32_t subscriber = 0; call->publishes && subscriber < REDIS_SUBSCRIBERS; subscriber++)
+            s_check_message (self, call, subscriber);
+    }
 }
