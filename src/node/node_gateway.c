@@ -9,6 +9,7 @@
 #include "base/endpoint.h"
 #include "base/mem.h"
 #include "node_impl.h"
+#include "redis/batching/redis_batch.h"
 #include "redis/commands/commands.h"
 
 _Static_assert(GATEWAY_READS_MAX <= LOCAL_BATCH_MAX, "one read takes as many");
@@ -175,6 +176,7 @@ node_gateway_config (const zgrid_node_t *self)
         .clock = actor_nanoseconds,
         .slow = s_number (self, SETTING_stats_slow) * 1000,
         .execute = commands_execute,
+        .start_batch = redis_batch_start,
         .interpreter = lua_interpreter (),
         .script_steps = s_number (self, SETTING_gateway_script_steps),
         .script_bytes = s_number (self, SETTING_gateway_script_bytes),

@@ -41,6 +41,7 @@ REDIS_TESTS += tests/redis/check_redis_message_order.py
 REDIS_TESTS += tests/redis/check_redis_working_memory.py
 REDIS_TESTS += tests/redis/check_redis_bits.py tests/redis/check_redis_bit_failures.py
 REDIS_TESTS += tests/redis/check_redis_routes.py tests/redis/check_redis_script_pipelines.py
+REDIS_TESTS += tests/redis/check_redis_batches.py
 REDIS_TESTS += tests/redis/check_redis_confirm.py tests/redis/check_redis_wrong_clock.py
 REDIS_TESTS += tests/redis/check_redis_tls.py
 REDIS_TESTS += tests/redis/check_redis_blocking.py tests/redis/check_redis_delivery.py tests/redis/check_redis_outage.py

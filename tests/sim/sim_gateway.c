@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "redis/batching/redis_batch.h"
 #include "redis/commands/commands.h"
 #include "redis/connection/redis_connection.h"
 #include "redis/scripting/primary_script.h"
@@ -347,6 +348,7 @@ s_config (const process_t *process)
         .run_id = "",
         .endpoint_host = "",
         .execute = commands_execute,
+        .start_batch = process->sim->seed % 3 ? redis_batch_start : NULL,
         .interpreter = &sim_interpreter,
         .script_steps = 100000000,
         .script_bytes = 64U << 20,

@@ -63,6 +63,7 @@ typedef enum {
     FEATURE_HISTORY_END = 5,      // A map's history ends when no cursor can resume
     FEATURE_STRING_EDITS = 5,     // A watched map logs only the edit of a string
     FEATURE_WIDE_NUMBERS = 5,     // Versions and tokens no longer grow with every epoch
+    FEATURE_BATCHES = 5,          // A RUN can carry a pipeline (ADR 93)
 } feature_t;
 
 #endif

@@ -105,7 +105,6 @@ typedef enum {
     ORDER_ACK,     // Waits for everything
     ORDER_MESSAGE, // Waits for all other kinds
     ORDER_BARRIER, // Waits for everything, and everything waits for it
-    ORDER_BATCH,
     ORDER_KINDS
 } order_kind_t;
 

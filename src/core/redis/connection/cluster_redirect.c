@@ -138,19 +138,18 @@ s_slot (const redis_request_t *request, bool *cross)
     return slot;
 }
 
-//  True if the connection's client is aware of the cluster.
-static bool
-s_is_aware (const redis_request_t *request)
+bool
+cluster_is_aware (const redis_connection_t *connection)
 {
-    gateway_redirect_t redirect = request_gateway (request)->config.redirect;
-    return redirect == REDIRECT_ALWAYS
-           || (redirect != REDIRECT_NEVER && request_connection (request)->clustered);
+    gateway_redirect_t redirect = connection->gateway->config.redirect;
+    return redirect == REDIRECT_ALWAYS || (redirect != REDIRECT_NEVER && connection->clustered);
 }
 
 bool
 cluster_spans (const redis_request_t *request)
 {
-    return !s_is_aware (request) && gateway_is_at_level (request_gateway (request), S_LEVEL);
+    return !cluster_is_aware (request->connection)
+           && gateway_is_at_level (request_gateway (request), S_LEVEL);
 }
 
 bool
@@ -192,7 +191,7 @@ cluster_check (redis_request_t *request)
 {
     const gateway_t *gateway = request_gateway (request);
     const redis_connection_t *connection = request_connection (request);
-    if (!s_is_aware (request) || request_in_multi (request))
+    if (!cluster_is_aware (request->connection) || request_in_multi (request))
         return true;
     bool cross;
     uint32_t slot = s_slot (request, &cross);

@@ -27,6 +27,10 @@ cluster_place_t
 bool
     cluster_check (redis_request_t *request);
 
+//  True if the client routes its commands by slot, and expects MOVED and CROSSSLOT.
+bool
+    cluster_is_aware (const redis_connection_t *connection);
+
 //  True if this client may use keys of several slots in one transaction: it does not know clusters, and all
 //  members know such transactions (doc/dev/formats.md).
 bool

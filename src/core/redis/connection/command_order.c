@@ -18,7 +18,6 @@
 
 #define S_BIT(kind) (1U << (kind))
 #define S_ALL (S_BIT (ORDER_KINDS) - 1)
-#define S_EXCLUSIVE (S_BIT (ORDER_BARRIER) | S_BIT (ORDER_BATCH))
 
 enum { S_NO_LANE, S_NODE_LANE, S_MESSAGE_LANE, S_FIRST_PARTITION_LANE };
 
@@ -361,7 +360,7 @@ s_verdict (const redis_connection_t *connection, const s_call_t *call, const ord
                       && connection->requests < S_CHAIN_MAX && last->kept.size <= S_CHAIN_BYTES;
         return chains ? ORDER_START : ORDER_STALL;
     }
-    if (self->kinds & S_EXCLUSIVE)
+    if (self->kinds & S_BIT (ORDER_BARRIER))
         return ORDER_STALL;
     if (place->kind == ORDER_NONE)
         return self->held ? ORDER_STALL : ORDER_START;
@@ -438,21 +437,9 @@ order_note_timeout (redis_request_t *request)
 //  Batches and scripts
 
 bool
-order_may_start_batch (redis_connection_t *connection, uint32_t partition)
+order_may_start_batch (const redis_connection_t *connection)
 {
-    const command_order_t *self = &connection->order;
-    return !s_is_input_cancelled (connection)
-           && (!connection->first
-               || (self->kinds == S_BIT (ORDER_BATCH)
-                   && self->lanes[ORDER_BATCH] == S_FIRST_PARTITION_LANE + partition));
-}
-
-void
-order_start_batch (redis_request_t *request, uint32_t partition)
-{
-    order_start (request, &(order_place_t) { .lane = S_FIRST_PARTITION_LANE + partition,
-                                             .kind = ORDER_BATCH,
-                                             .is_total = true });
+    return !connection->first && !s_is_input_cancelled (connection);
 }
 
 bool

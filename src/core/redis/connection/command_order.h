@@ -101,11 +101,9 @@ order_is_total (const redis_connection_t *connection);
 void
 order_make_barrier (redis_request_t *request);
 
-//  A batch is a run of commands that travels as one request. It overlaps only with batches for its partition.
+//  A batch is a run of commands that travels as one request. It must be made a barrier.
 bool
-order_may_start_batch (redis_connection_t *connection, uint32_t partition);
-void
-order_start_batch (redis_request_t *request, uint32_t partition);
+order_may_start_batch (const redis_connection_t *connection);
 
 //  Lets the next script be prepared while this one is unfinished. Returns true if this one may overtake the
 //  earlier ones. Otherwise it must wait until it is the oldest command.

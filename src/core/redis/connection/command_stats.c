@@ -167,6 +167,34 @@ s_log (redis_request_t *request, command_stat_t *stat, uint64_t took)
     slow_command_log (request, took, &self->words, self->slow);
 }
 
+uint64_t
+command_stats_now (gateway_t *gateway)
+{
+    (void) s_allocate (&gateway->command_stats);
+    return s_now (gateway);
+}
+
+static inline void
+s_count (command_stat_t *stat, bool has_failed, uint64_t took)
+{
+    stat->calls++;
+    stat->failed += has_failed;
+    if (took == COMMAND_UNTIMED)
+        return;
+    if (took != stat->took) {
+        s_flush (stat);
+        stat->took = took;
+    }
+    stat->repeats++;
+}
+
+void
+command_stats_add (command_stats_t *self, const command_t *command, bool has_failed, uint64_t took)
+{
+    if (self->commands)
+        s_count (&self->commands[command - commands], has_failed, took);
+}
+
 void
 command_stats_finish (redis_request_t *request)
 {
@@ -174,18 +202,10 @@ command_stats_finish (redis_request_t *request)
     if (!request->timing.is_timed && !(request->in_multi && self->commands))
         return;
     command_stat_t *stat = &self->commands[request->command - commands];
-    stat->calls++;
-    stat->failed += request->timing.has_failed;
-    if (!request->timing.is_timed)
-        return;
+    uint64_t took = request->timing.is_timed ? s_elapsed (request) : COMMAND_UNTIMED;
     request->timing.is_timed = false;
-    uint64_t took = s_elapsed (request);
-    if (took != stat->took) {
-        s_flush (stat);
-        stat->took = took;
-    }
-    stat->repeats++;
-    if (took >= self->threshold)
+    s_count (stat, request->timing.has_failed, took);
+    if (took >= self->threshold && took != COMMAND_UNTIMED)
         s_log (request, stat, took);
 }
 

@@ -76,6 +76,14 @@ command_stats_describe_exec (redis_request_t *request);
 void
 command_stats_finish (redis_request_t *request);
 
+//  For commands that have no request. Returns the time in nanoseconds.
+uint64_t
+command_stats_now (gateway_t *gateway);
+//  Counts a command that was not slow. Its duration is COMMAND_UNTIMED if it belongs to an EXEC.
+#define COMMAND_UNTIMED UINT64_MAX
+void
+command_stats_add (command_stats_t *self, const command_t *command, bool has_failed, uint64_t took);
+
 //  Adds up the statistics of all gateways of the node in `sum`, which the caller initializes with zeros and
 //  clears. Returns false if out of memory.
 bool

@@ -21,6 +21,15 @@ typedef struct {
     void (*wrote) (const redis_request_t *request, uint64_t version);
 } listener_t;
 
+//  A connection's state for batches (batching/redis_batch.h).
+typedef struct {
+    struct redis_batch *current; // The batch in flight, which is a single allocation, or NULL
+    command_fn *on_done;   // Called when its request is complete
+    uint64_t resume_at;    // Commands before this offset in the input stream run one by one
+    uint16_t commands_max; // Lowered after a batch was cut short. 0 stands for the default
+    uint8_t declines;      // Consecutive batches that were not executed
+} batching_t;
+
 //  Changed by redis_connection_set_state only. From CLOSING on no further command is executed.
 typedef enum {
     CONNECTION_IDLE,    // Waits for input, for the grid, or until its output is written
@@ -58,6 +67,7 @@ struct connection {
     uint32_t requests;
     command_order_t order;
     struct wave_queue *waves; // NULL until it is needed
+    batching_t batching;
     uint64_t progress_at; // When its oldest command last got a reply from the grid
     uint64_t expected;   // Estimated bytes of a reply from the grid, from recent ones
     uint32_t writes;     // Write records without a reply

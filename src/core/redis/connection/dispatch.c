@@ -413,7 +413,7 @@ s_execute_all (redis_connection_t *self)
     size_t used = 0;
     uint32_t count;
     while (self->state < CONNECTION_CLOSING && self->read < self->input.size) {
-        if (redis_connection_is_full (self))
+        if (self->batching.current || redis_connection_is_full (self))
             return CONNECTION_BEHIND;
         bytes_t rest = bytes_of (self->input.data + self->read, self->input.size - self->read);
         resp_step_t step = resp_next (self->resp, rest, &used);
@@ -423,6 +423,9 @@ s_execute_all (redis_connection_t *self)
             s_end (self, step);
             return CONNECTION_IDLE;
         }
+        const gateway_config_t *config = &self->gateway->config;
+        if (!self->first && used < rest.size && config->start_batch && config->start_batch (self))
+            continue;
         const bytes_t *args = resp_args (self->resp, &count);
         redis_connection_state_t state = count ? s_execute (self, args, count) : CONNECTION_RUNNING;
         if (state != CONNECTION_RUNNING)
@@ -563,6 +566,7 @@ redis_connection_destroy (redis_connection_t **self_p)
     request_orphan_all (self);
     order_clear (&self->order);
     waves_close (&self->waves);
+    mem_free (self->batching.current);
     delivery_close (self);
     multi_clear (&self->multi);
     if (self->is_ready)

@@ -62,6 +62,7 @@ typedef struct {
     uint64_t started_boot;        // The same moment on the boot clock
     uint8_t seed[HASH_SEED_SIZE]; // Random
     void (*execute) (struct request *request);  // commands_execute
+    bool (*start_batch) (redis_connection_t *connection); // redis_batch_start, or NULL for no batches
     const struct interpreter_port *interpreter; // NULL: only the scripts of usual locks are known
     uint64_t script_steps;                      // Most instructions of one script
     uint64_t script_bytes;                      // Most memory of scripts

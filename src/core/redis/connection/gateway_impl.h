@@ -95,6 +95,8 @@ struct gateway {
     bool lacks_collections;  // Set in a sandbox, which has no view
     unsigned sandbox_level;  // The format level, in a sandbox
     hash_secret_t secret;    // For tables of keys that clients choose
+    uint64_t no_spanning_until; // A standalone node has declined a batch for several partitions
+    uint32_t batch_seed;        // For the random numbers of scripts
     pause_t pause;
     char **tuned; // Values that CONFIG SET has stored, by setting; NULL: none
     uint32_t tuned_count;

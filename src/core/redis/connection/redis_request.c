@@ -357,6 +357,8 @@ request_done (redis_request_t *request)
     if (connection->multi.transaction)
         transaction_answered (connection->multi.transaction, request);
     command_stats_finish (request);
+    if (connection->batching.current)
+        connection->batching.on_done (request);
     order_finish (&connection->order, &request->order);
     if (connection->first == request)
         s_advance (connection);

@@ -627,6 +627,8 @@ s_is_related (const evaluation_t *self, const evaluation_t *other)
     if (!self->attempt.queue)
         return s_suits_primary (other)
                && s_first_partition (&self->attempt) == s_first_partition (&other->attempt);
+    if (keys->count > 1 && !s_suits_primary (other)) // It would need its own commit across partitions
+        return true;
     for (uint32_t at = 0; at < keys->count; at++)
         if (read_set_find (&self->attempt.keys, keys->keys[at].database, buf_bytes (&keys->keys[at].name)))
             return true;

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "executor.h"
+#include "redis/batching/batch_primary.h"
 #include "redis/commands/command.h"
 
 #define S_KEEP (256u << 10)
@@ -13,6 +14,7 @@
 typedef struct {
     executor_t *executor;
     script_texts_t texts;
+    batch_primary_t batch;
     script_job_t job;
     uint32_t steps_used; // Steps whose buffers have to be freed in the end
     buf_t args, answer;
@@ -238,6 +240,7 @@ s_end (void **state_p)
     s_primary_t *self = *state_p;
     executor_destroy (&self->executor);
     script_texts_clear (&self->texts);
+    batch_primary_clear (&self->batch);
     self->job.count = self->steps_used;
     script_job_clear (&self->job);
     buf_clear (&self->args);
@@ -263,6 +266,8 @@ static void
 s_run (op_context_t *call, const void *config, void **state_p)
 {
     s_primary_t *self = *state_p = *state_p ? *state_p : s_new (config, call->storage);
+    if (self && batch_primary_run (&self->batch, self->executor, &self->texts, call))
+        return;
     unsigned status = self ? s_read_job (self, call->request->value) : ZGRID_NOMEM;
     if (status == ZGRID_NOMEM)
         call_refuse_no_memory (call);

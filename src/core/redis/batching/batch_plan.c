@@ -1,0 +1,261 @@
+//  batch_plan: looks ahead in a connection's input and chooses the commands of a batch. A command that the
+//  gateway would refuse ends the batch, so that it gets its usual error.
+//  SPDX-License-Identifier: MPL-2.0
+#include "batch_impl.h"
+
+#include <zgrid_error.h>
+
+#include "base/mem.h"
+#include "redis/connection/acl.h"
+#include "redis/connection/cluster_redirect.h"
+#include "redis/connection/slots.h"
+#include "redis/scripting/primary_script.h"
+#include "wire/slot.h"
+
+#define S_BYTES_MAX (256U << 10)
+#define S_WINDOW (GATEWAY_OUTPUT_PAUSE / GATEWAY_REPLY_LEAST) // Single commands that can be in flight
+#define S_PROBE 3      // This many commands show whether a pipeline is of a kind that gains nothing
+#define S_MERGED_MIN 4 // Fewer transactions are faster one by one than in a commit across partitions
+#define S_FILTER_BITS 4096
+#define S_NO_SLOT UINT32_MAX
+
+typedef struct {
+    const redis_connection_t *connection;
+    bytes_t input, rest;
+    batch_plan_t plan;
+    bool may_span, in_multi;
+    bool is_scattered; // It has stopped at a key of another partition
+    uint32_t direct;   // Commands that are at least as cheap alone
+    batch_command_t parsed;
+    batch_item_t items[BATCH_COMMANDS_MAX];
+    //  When merging: the slots to which earlier transactions, and all commands so far, may have pushed.
+    uint8_t pushed_before[S_FILTER_BITS / 8], pushed[S_FILTER_BITS / 8];
+} s_scan_t;
+
+static bool
+s_allows_batches (const redis_connection_t *connection)
+{
+    const gateway_t *gateway = connection->gateway;
+    const multi_t *multi = &connection->multi;
+    bytes_t map = buf_bytes (&connection->map);
+    if (multi->open || multi->watched_count || multi->unguarded || !connection->authenticated
+        || connection->tracker || connection->subscriber || connection->mute || connection->skip)
+        return false;
+    if (!gateway->view || gateway->view->level < FEATURE_BATCHES || gateway->waiting || gateway->isolated
+        || gateway->pause.until || view_map (gateway->view, map)->mode != MAP_CP)
+        return false;
+    return !gateway->users || (connection->user && users_may (connection->user, RIGHT_BOTH, map));
+}
+
+//  A blocked client must get a pushed element before a later transaction can remove it.
+static bool
+s_may_merge_key (s_scan_t *self, const command_t *command, uint32_t slot)
+{
+    uint32_t at = slot % S_FILTER_BITS / 8, bit = 1U << slot % 8;
+    if (command->order == ORDER_SIGNAL || command->flags & COMMAND_ALONE)
+        self->pushed[at] |= (uint8_t) bit;
+    return command->order == ORDER_SIGNAL || !(command->flags & COMMAND_WRITE)
+           || !(self->pushed_before[at] & bit);
+}
+
+static bool
+s_add_key (s_scan_t *self, const command_t *command, bytes_t key)
+{
+    batch_plan_t *plan = &self->plan;
+    uint32_t slot = slot_of_key (key),
+             partition = slot_partition (slot, self->connection->gateway->config.partitions);
+    if (plan->slot == S_NO_SLOT) {
+        plan->slot = slot;
+        plan->partition = partition;
+        plan->key_offset = (uint32_t) (key.data - self->input.data);
+        plan->key_size = (uint32_t) key.size;
+    }
+    if (plan->is_merged)
+        return s_may_merge_key (self, command, slot);
+    plan->spans = plan->spans || partition != plan->partition;
+    self->is_scattered = plan->flags & BATCH_ONE_SLOT ? slot != plan->slot : plan->spans && !self->may_span;
+    return !self->is_scattered;
+}
+
+static bool
+s_add_keys (s_scan_t *self, const command_t *command)
+{
+    const batch_plan_t *plan = &self->plan;
+    command_keys_t keys;
+    command_keys (command, self->parsed.args, self->parsed.count, &keys);
+    bool takes_any_key = plan->spans
+                         || (self->connection->gateway->config.partitions == 1 && plan->slot != S_NO_SLOT
+                             && !(plan->flags & BATCH_ONE_SLOT));
+    for (uint32_t at = 0; at < keys.count && !takes_any_key; at++)
+        if (!s_add_key (self, command, self->parsed.args[command_key_at (&keys, at)]))
+            return false;
+    return keys.count > 0;
+}
+
+//  A script that the gateway does not know yet runs alone, which compiles and stores it.
+static bool
+s_add_script (s_scan_t *self)
+{
+    const gateway_t *gateway = self->connection->gateway;
+    batch_plan_t *plan = &self->plan;
+    script_step_t step;
+    if (plan->is_merged || !gateway->config.interpreter || ++plan->scripts > BATCH_SCRIPTS_MAX
+        || batch_find_script (&self->parsed, &gateway->texts, &step) != ZGRID_OK)
+        return false;
+    step.text = step.source;
+    plan->publishes = true;
+    plan->writes = plan->writes
+                   || !primary_script_seems_read_only (&(script_job_t) { .steps = &step, .count = 1 });
+    return true;
+}
+
+static bool
+s_add_plain (s_scan_t *self, const command_t *command)
+{
+    batch_plan_t *plan = &self->plan;
+    bool writes = command->flags & COMMAND_WRITE;
+    if (command->flags
+            & (COMMAND_NOSCRIPT | COMMAND_BLOCKING | COMMAND_PUBSUB | COMMAND_ADMIN | COMMAND_NO_MULTI)
+        || command->rights & ~(uint32_t) RIGHT_BOTH || command->group == COMMAND_GROUP_OLRIC
+        || command->id == COMMAND_ID_COPY)
+        return false;
+    if (writes)
+        self->direct += command->id == COMMAND_ID_SET && gateway_is_standalone (self->connection->gateway);
+    else
+        self->direct += command->group == COMMAND_GROUP_STRING;
+    plan->has_waits = plan->has_waits
+                      || (writes && plan->reads && !gateway_is_standalone (self->connection->gateway));
+    plan->reads = plan->reads || !writes;
+    plan->writes = plan->writes || writes;
+    return true;
+}
+
+static bool
+s_add (s_scan_t *self, const command_t *command)
+{
+    batch_plan_t *plan = &self->plan;
+    batch_kind_t kind = self->parsed.kind;
+    plan->has_waits = plan->has_waits || command->flags & (COMMAND_ALONE | COMMAND_PUBSUB);
+    if (kind == BATCH_MULTI || kind == BATCH_EXEC) {
+        if (plan->is_merged)
+            memcpy (self->pushed_before, self->pushed, sizeof self->pushed);
+        plan->transactions += kind == BATCH_EXEC;
+        self->in_multi = !self->in_multi;
+        return self->in_multi == (kind == BATCH_MULTI);
+    }
+    if (plan->is_merged && !self->in_multi)
+        return false;
+    if (command->rights == RIGHT_PUBLISH && !command->first) {
+        plan->publishes = plan->writes = true; // The order of messages is recorded in the log
+        return plan->flags & BATCH_MAY_PUBLISH;
+    }
+    return (kind == BATCH_SCRIPT ? s_add_script (self) : s_add_plain (self, command))
+           && s_add_keys (self, command);
+}
+
+static bool
+s_scan_command (s_scan_t *self)
+{
+    const batch_command_t *parsed = &self->parsed;
+    if (self->plan.count == BATCH_COMMANDS_MAX || !batch_next_command (&self->rest, &self->parsed))
+        return false;
+    const command_t *command = command_find (parsed->args[0]);
+    if (!command || !command_has_handler (command) || !command_has_arity (command, parsed->count)
+        || !s_add (self, command))
+        return false;
+    self->items[self->plan.count++] = (batch_item_t) { .command = command,
+                                                       .end = (uint32_t) (self->input.size - self->rest.size),
+                                                       .kind = (uint8_t) parsed->kind,
+                                                       .is_queued = self->in_multi
+                                                                    && parsed->kind != BATCH_MULTI };
+    return true;
+}
+
+//  GET reads memory directly. And plain commands must not hold the actors that other routers need.
+static bool
+s_is_better_alone (const s_scan_t *self)
+{
+    const batch_plan_t *plan = &self->plan;
+    return self->direct >= plan->count
+           || (plan->spans && !plan->has_waits && self->connection->gateway->config.routers > 1);
+}
+
+//  Takes as many whole commands and transactions as possible.
+static void
+s_scan (s_scan_t *self, uint32_t flags, bool is_merged)
+{
+    uint32_t limit = self->connection->batching.commands_max;
+    batch_plan_t complete = self->plan = (batch_plan_t) { .slot = S_NO_SLOT,
+                                                          .flags = flags,
+                                                          .is_merged = is_merged };
+    self->rest = self->input;
+    self->in_multi = self->is_scattered = false;
+    self->direct = 0;
+    while (s_scan_command (self)) {
+        if (self->in_multi)
+            continue;
+        complete = self->plan;
+        if ((limit && complete.count >= limit) || (complete.count >= S_PROBE && s_is_better_alone (self)))
+            break;
+    }
+    self->plan = complete;
+}
+
+//  Nothing overlaps with a batch, so it must not replace commands that would overlap with many others.
+static bool
+s_is_worthwhile (const s_scan_t *self)
+{
+    const batch_plan_t *plan = &self->plan;
+    const gateway_t *gateway = self->connection->gateway;
+    if (plan->count < 2 || plan->slot == S_NO_SLOT || s_is_better_alone (self))
+        return false;
+    if (plan->flags & BATCH_ONE_SLOT
+        && slots_master (gateway->view, gateway->config.node, plan->partition) != gateway->config.node)
+        return false;
+    if (self->is_scattered)
+        return plan->transactions || plan->count >= S_WINDOW;
+    return plan->has_waits || self->items[plan->count - 1].end / plan->count <= S_BYTES_MAX / S_WINDOW;
+}
+
+static bool
+s_choose (s_scan_t *self, uint32_t flags)
+{
+    s_scan (self, flags, false);
+    bool has_transactions = self->in_multi && self->items[0].kind == BATCH_MULTI;
+    if (self->is_scattered && has_transactions && self->plan.transactions < S_MERGED_MIN
+        && !(flags & BATCH_ONE_SLOT)) {
+        memset (self->pushed, 0, sizeof self->pushed);
+        s_scan (self, flags, true);
+        if (self->plan.transactions >= S_MERGED_MIN)
+            return true;
+        s_scan (self, flags, false);
+    }
+    return s_is_worthwhile (self);
+}
+
+redis_batch_t *
+batch_plan (redis_connection_t *connection)
+{
+    const gateway_t *gateway = connection->gateway;
+    if (batch_offset (connection) < connection->batching.resume_at || !s_allows_batches (connection))
+        return NULL;
+    s_scan_t scan; // Too large to be zeroed for every pipeline
+    scan.connection = connection;
+    scan.input = batch_input (connection);
+    scan.input.size = sooner (sooner (scan.input.size, S_BYTES_MAX),
+                              sooner (gateway->config.value_max / 2, connection->limits.request_max));
+    scan.may_span = gateway_is_standalone (gateway) && gateway->moment.now >= gateway->no_spanning_until;
+    scan.items[0].kind = BATCH_PLAIN;
+    bool may_publish = !gateway->users || users_may_all (connection->user, RIGHT_PUBLISH, bytes_str ("*"));
+    uint32_t flags = (cluster_is_aware (connection) ? BATCH_ONE_SLOT : 0U)
+                     | (may_publish ? BATCH_MAY_PUBLISH : 0U);
+    bool is_chosen = s_choose (&scan, flags) && order_may_start_batch (connection);
+    size_t size = scan.plan.count * sizeof (batch_item_t);
+    redis_batch_t *self = is_chosen ? mem_alloc (sizeof *self + size) : NULL;
+    if (self) {
+        *self = (redis_batch_t) { .plan = scan.plan };
+        memcpy (self->items, scan.items, size);
+    } else if (scan.plan.count)
+        connection->batching.resume_at = batch_offset (connection) + scan.items[scan.plan.count - 1].end;
+    return self;
+}

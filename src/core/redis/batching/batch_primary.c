@@ -1,0 +1,174 @@
+//  batch_primary: see batch_primary.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "batch_primary.h"
+
+#include <zgrid_error.h>
+
+#include "base/timer_heap.h"
+#include "batch_format.h"
+#include "redis/connection/resp_writer.h"
+
+#define S_KEEP (256U << 10)
+//  A batch ends early once its replies have this size. They go into the log unless it only reads.
+#define S_LOGGED_REPLIES (128U << 10)
+#define S_READ_REPLIES (1U << 20)
+
+typedef struct {
+    batch_primary_t *buffers;
+    executor_t *executor;
+    script_texts_t *texts;
+    batch_request_t request;
+    size_t replies_max;
+    uint32_t commands_max;
+    //  The state of the current attempt
+    bytes_t input;
+    uint32_t position; // Commands that have been read
+    uint32_t complete; // Those before the current command or transaction
+    uint32_t scripts;
+    bool lacks_text;
+} s_run_t;
+
+static bool
+s_read (s_run_t *self, batch_command_t *command)
+{
+    return self->position++ < self->commands_max && batch_next_command (&self->input, command);
+}
+
+static bool
+s_run_script (s_run_t *self, const batch_command_t *command, buf_t *out, buf_t *messages)
+{
+    script_step_t step;
+    bool reads;
+    unsigned status = batch_find_script (command, self->texts, &step);
+    if (status == ZGRID_MALFORMED || ++self->scripts > BATCH_SCRIPTS_MAX)
+        return false;
+    self->lacks_text = !step.source.data;
+    if (self->lacks_text || !script_body (step.source, &step.text, &reads, out))
+        return false;
+    if (status == ZGRID_NOTFOUND)
+        script_texts_add (self->texts, step.source, step.id);
+    step.reads = step.reads || reads;
+    return executor_script (self->executor, &step, out, messages);
+}
+
+static bool
+s_run_command (s_run_t *self, const batch_command_t *command, buf_t *out)
+{
+    buf_t *messages = self->request.flags & BATCH_MAY_PUBLISH ? &self->buffers->messages : NULL;
+    size_t start = out->size;
+    if (command->kind == BATCH_SCRIPT
+            ? !s_run_script (self, command, out, messages)
+            : !executor_command (self->executor, command->args, command->count, out, messages))
+        return false;
+    if (out->size > start && out->data[start] == '-') {
+        wire_add_uint (&self->buffers->errors, self->position - 1);
+        wire_add_bytes (&self->buffers->errors,
+                        bytes_of (out->data + start + 1, sooner (out->size - start - 3, BATCH_ERROR_PREFIX)));
+    }
+    return out->size <= 2 * self->replies_max;
+}
+
+static bool
+s_run_transaction (s_run_t *self, batch_command_t *command)
+{
+    buf_t *out = &self->buffers->replies, *queued = &self->buffers->queued;
+    buf_reset (queued);
+    buf_add_text (out, "+OK\r\n");
+    for (uint32_t count = 0; s_read (self, command); count++) {
+        if (command->kind == BATCH_EXEC) {
+            resp_write_array ((resp_writer_t) { out, 2 }, count);
+            buf_add (out, queued->data, queued->size);
+            return true;
+        }
+        buf_add_text (out, "+QUEUED\r\n");
+        if (!s_run_command (self, command, queued))
+            break;
+    }
+    return false;
+}
+
+static value_t
+s_attempt (void *arg)
+{
+    s_run_t *self = arg;
+    batch_primary_t *buffers = self->buffers;
+    batch_command_t command;
+    buf_reset (&buffers->replies);
+    buf_reset (&buffers->errors);
+    buf_reset (&buffers->messages);
+    self->input = self->request.commands;
+    self->position = self->complete = self->scripts = 0;
+    while (self->input.size && self->complete < self->commands_max
+           && buffers->replies.size < self->replies_max) {
+        if (!s_read (self, &command)
+            || !(command.kind == BATCH_MULTI ? s_run_transaction (self, &command)
+                                             : s_run_command (self, &command, &buffers->replies))) {
+            executor_decline (self->executor);
+            return value_nil ();
+        }
+        self->complete = self->position;
+    }
+    batch_result_t result = { .count = self->complete,
+                              .replies = buf_bytes (&buffers->replies),
+                              .errors = buf_bytes (&buffers->errors),
+                              .messages = buf_bytes (&buffers->messages) };
+    executor_lookups (self->executor, &result.hits, &result.misses);
+    value_t answer = batch_encode_result (&result, &buffers->answer);
+    if (buffers->answer.failed || buffers->replies.failed || buffers->errors.failed)
+        executor_decline (self->executor);
+    return answer;
+}
+
+static void
+s_store_texts (const s_run_t *self)
+{
+    mp_reader_t reader = mp_of (self->request.texts);
+    char id[SCRIPT_ID_SIZE + 1];
+    bytes_t text;
+    for (unsigned at = 0; at < BATCH_SCRIPTS_MAX && !mp_at_end (&reader) && mp_bytes (&reader, &text); at++) {
+        script_id (text, id);
+        script_texts_add (self->texts, text, id);
+    }
+}
+
+bool
+batch_primary_run (batch_primary_t *self, executor_t *executor, script_texts_t *texts, op_context_t *call)
+{
+    s_run_t run = {
+        .buffers = self, .executor = executor, .texts = texts, .commands_max = BATCH_COMMANDS_MAX
+    };
+    if (!batch_decode_request (call->request->value, &run.request))
+        return false;
+    run.replies_max = call->options.given & OPT_read ? S_READ_REPLIES : S_LOGGED_REPLIES;
+    s_store_texts (&run);
+    const executor_job_t job = { .body = s_attempt,
+                                 .arg = &run,
+                                 .protocol = run.request.protocol == 3 ? 3 : 2,
+                                 .seed = (uint32_t) run.request.seed,
+                                 .one_slot = run.request.flags & BATCH_ONE_SLOT,
+                                 .is_pipeline = true };
+    in_place_outcome_t outcome = executor_run (executor, call, &job);
+    //  A write set can only be rolled back as a whole, so the commands before the obstacle run again.
+    if ((outcome == IN_PLACE_DECLINED || outcome == IN_PLACE_IS_LONG) && !run.lacks_text && run.complete
+        && run.complete < run.position) {
+        run.commands_max = run.complete;
+        outcome = executor_run (executor, call, &job);
+    }
+    if (outcome != IN_PLACE_DONE && outcome != IN_PLACE_REFUSED)
+        call_answer (call, run.lacks_text ? ZGRID_NOTFOUND : ZGRID_MISMATCH, value_int (outcome), 0);
+    buf_trim (&self->replies, S_KEEP);
+    buf_trim (&self->messages, S_KEEP);
+    buf_trim (&self->answer, S_KEEP);
+    buf_trim (&self->queued, S_KEEP);
+    return true;
+}
+
+void
+batch_primary_clear (batch_primary_t *self)
+{
+    buf_clear (&self->replies);
+    buf_clear (&self->errors);
+    buf_clear (&self->messages);
+    buf_clear (&self->answer);
+    buf_clear (&self->queued);
+}
