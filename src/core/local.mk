@@ -298,9 +298,9 @@ libzgrid_core_la_SOURCES += src/core/redis/transactions/working_memory.c src/cor
 libzgrid_core_la_SOURCES += src/core/redis/transactions/optimistic_memory.c src/core/redis/transactions/optimistic_memory.h
 libzgrid_core_la_SOURCES += src/core/redis/transactions/node_cache.c src/core/redis/transactions/node_cache.h
 libzgrid_core_la_SOURCES += src/core/redis/batching/redis_batch.c src/core/redis/batching/redis_batch.h \
-    src/core/redis/batching/batch_format.c src/core/redis/batching/batch_format.h \
+    src/core/redis/scripting/batch_format.c src/core/redis/scripting/batch_format.h \
     src/core/redis/batching/batch_impl.h src/core/redis/batching/batch_plan.c \
-    src/core/redis/batching/batch_primary.c src/core/redis/batching/batch_primary.h \
+    src/core/redis/scripting/batch_primary.c src/core/redis/scripting/batch_primary.h \
     src/core/redis/batching/batch_reply.c
 libzgrid_core_la_SOURCES += src/core/redis/scripting/commit_size.c src/core/redis/scripting/commit_size.h \
     src/core/redis/scripting/evaluation.c src/core/redis/scripting/evaluation.h src/core/redis/scripting/interpreter.h \

@@ -4,7 +4,7 @@
 
 #include "lib/redis_rig.h"
 #include "lib/test.h"
-#include "redis/batching/batch_format.h"
+#include "redis/scripting/batch_format.h"
 #include "redis/batching/redis_batch.h"
 #include "redis/connection/gateway_impl.h"
 
@@ -68,7 +68,7 @@ TEST (commands_and_transactions_share_one_request)
 
 TEST (older_members_get_no_batches)
 {
-    redis_rig_set_view (&s_rig, 2, FEATURE_BATCHES - 1, 3);
+    s_rig.gateway->view->level = FEATURE_BATCHES - 1;
     redis_rig_says (&s_rig, S_INCR S_INCR, ":1\r\n:2\r\n");
     ck_assert_uint_eq (gateway_stats (s_rig.gateway)->asked, 2);
 }

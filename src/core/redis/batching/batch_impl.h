@@ -3,7 +3,7 @@
 #ifndef BATCH_IMPL_H_INCLUDED
 #define BATCH_IMPL_H_INCLUDED
 
-#include "batch_format.h"
+#include "redis/scripting/batch_format.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
 #include "redis/connection/request_impl.h"

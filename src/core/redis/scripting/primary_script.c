@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "executor.h"
-#include "redis/batching/batch_primary.h"
+#include "batch_primary.h"
 #include "redis/commands/command.h"
 
 #define S_KEEP (256u << 10)
