@@ -1,5 +1,5 @@
-//  redis_batch: see redis_batch.h. One muted request stands for all commands. However it ends, redis_batch_finish turns its
-//  outcome into their replies.
+//  redis_batch: see redis_batch.h. One muted request stands for all commands. However it ends,
+//  redis_batch_finish turns its outcome into their replies.
 //  SPDX-License-Identifier: MPL-2.0
 #include "redis_batch.h"
 

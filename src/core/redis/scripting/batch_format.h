@@ -57,8 +57,8 @@ batch_next_command (bytes_t *input, batch_command_t *command);
 bytes_t
 batch_next_reply (bytes_t *input);
 
-//  Prepares a script's step, except for its `text`. Returns OK, MALFORMED, or NOTFOUND if the script is not in
-//  `texts`. In that case an EVAL still gets its source and ID.
+//  Prepares a script's step, except for its `text`. Returns OK, MALFORMED, or NOTFOUND if the script is not
+//  in `texts`. In that case an EVAL still gets its source and ID.
 unsigned
 batch_find_script (const batch_command_t *command, const script_texts_t *texts, script_step_t *step);
 
