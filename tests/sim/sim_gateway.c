@@ -348,6 +348,7 @@ s_config (const process_t *process)
         .run_id = "",
         .endpoint_host = "",
         .execute = commands_execute,
+        //  Some schedules have no batches, so that whole pipelines take the path of declined ones.
         .start_batch = process->sim->seed % 3 ? redis_batch_start : NULL,
         .interpreter = &sim_interpreter,
         .script_steps = 100000000,

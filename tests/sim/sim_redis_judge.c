@@ -298,6 +298,16 @@ s_is_unexecuted_write (const redis_call_t *call)
     return false;
 }
 
+//  Any other call may also wait for later ones, which have passed it or share its batch.
+static bool
+s_is_last (const redis_history_t *self, const redis_call_t *call)
+{
+    for (const redis_call_t *later = call + 1; later < self->calls + self->calls_count; later++)
+        if (later->connection == call->connection)
+            return later->sent > call->answered;
+    return true;
+}
+
 static void
 s_check_deadline (const redis_history_t *self, const redis_call_t *call)
 {
@@ -305,14 +315,16 @@ s_check_deadline (const redis_history_t *self, const redis_call_t *call)
     const uint64_t deadline = plan->gateway_deadline * 1000;
     const redis_call_t *blocker = NULL;
     bool follows_timeout = false;
-    bool may_be_passed = false; // Then it may also wait behind later commands
     uint64_t first_since = call->sent_us > call->resumed_us ? call->sent_us : call->resumed_us;
     for (const redis_call_t *earlier = self->calls; earlier < call; earlier++) {
-        if (earlier->connection != call->connection || earlier->answered < call->sent)
+        if (earlier->connection != call->connection)
+            continue;
+        //  After a call has failed for one key, the request for its other key can still time out.
+        follows_timeout |= earlier->count > 1 && earlier->outcome != CALL_SUCCEEDED;
+        if (earlier->answered < call->sent)
             continue;
         first_since = earlier->answered_us > first_since ? earlier->answered_us : first_since;
         follows_timeout |= s_has_expired (earlier);
-        may_be_passed = !s_is_total (plan);
         bool has_same_key = earlier->count == 1 && call->count == 1
                             && earlier->accesses[0].key == call->accesses[0].key;
         if (!blocker && earlier->packet == call->packet && s_has_expired (earlier)
@@ -325,7 +337,8 @@ s_check_deadline (const redis_history_t *self, const redis_call_t *call)
         s_fail (self, "rule 5", call, "was executed after the failure of", blocker);
     else if (blocker && call->answered_us > first_since + S_SLACK_US)
         s_fail (self, "rule 5", call, "did not fail at once after", blocker);
-    else if (is_one_request && !may_be_passed && call->answered_us > first_since + deadline + S_SLACK_US)
+    else if (is_one_request && call->answered_us > first_since + deadline + S_SLACK_US
+             && s_is_last (self, call))
         s_fail (self, "rule 5", call, "was answered long after its deadline", NULL);
     else if (is_one_request && call->outcome == CALL_TIMEOUT && !follows_timeout
              && call->answered_us + S_SLACK_US < call->sent_us + deadline)
