@@ -49,6 +49,7 @@ REDIS_TESTS += tests/redis/check_redis_waiters.py
 REDIS_TESTS += tests/redis/check_redis_celery_results.py tests/redis/check_redis_backlog.py
 REDIS_TESTS += tests/redis/check_redis_sorting.py
 REDIS_TESTS += tests/redis/check_redis_collections.py
+REDIS_TESTS += tests/redis/check_redis_in_place.py
 EXTRA_DIST += tests/redis/random_commands.py
 EXTRA_DIST += tests/redis/go/tls.go tests/redis/node/tls_script.js
 dist_check_SCRIPTS += $(REDIS_TESTS)

@@ -564,9 +564,18 @@ s_script_hash (const evaluation_t *self)
     return hash_bytes (bytes_str (self->job.steps[0].id));
 }
 
-//  The primary does not know the user, so a user who lacks a permission keeps the checks of the gateway. A
-//  job that cannot write stays too, because reading its keys is cheaper than the log entry that records a
-//  RUN.
+static bool
+s_may_write (const script_job_t *job)
+{
+    for (const script_step_t *step = job->steps; step < job->steps + job->count; step++)
+        if (step->is_script ? !step->reads : command_writes (step->request->command, step->args, step->count))
+            return true;
+    return false;
+}
+
+//  The primary does not know the user, so a user who lacks a permission keeps the checks of the gateway.
+//  Commands that only read stay too. A read-only script may need little of a large key, so it goes to
+//  primaries that do not copy keys.
 static bool
 s_suits_primary (const evaluation_t *self)
 {
@@ -582,20 +591,16 @@ s_suits_primary (const evaluation_t *self)
         || (gateway->users && !users_may (request->connection->user, RIGHT_BOTH, request_map (request))))
         return false;
     uint32_t partition = slot_partition (slot_of_key (buf_bytes (&keys->keys[0].name)), partitions);
+    bool may_span = gateway_is_standalone (gateway) && gateway->moment.now >= gateway->no_spanning_until;
     for (const read_key_t *key = keys->keys; key < keys->keys + keys->count; key++)
         if (key->watched || key->database != database
-            || slot_partition (slot_of_key (buf_bytes (&key->name)), partitions) != partition)
+            || (!may_span && slot_partition (slot_of_key (buf_bytes (&key->name)), partitions) != partition))
             return false;
-    bool writes = false;
-    for (const script_step_t *step = job->steps; step < job->steps + job->count; step++) {
+    for (const script_step_t *step = job->steps; step < job->steps + job->count; step++)
         if (step->database != database)
             return false;
-        writes = writes
-                 || (step->is_script ? !step->reads
-                                     : command_writes (step->request->command, step->args, step->count));
-    }
     uint64_t hash = s_script_hash (self);
-    return writes
+    return (s_may_write (job) || (job->scripts && gateway_level (gateway) >= FEATURE_STRING_EDITS))
            && (gateway->scripting->spanning[hash % S_SPANNING].hash != hash
                || gateway->moment.now >= gateway->scripting->spanning[hash % S_SPANNING].until);
 }
@@ -690,6 +695,8 @@ s_declined (evaluation_t *self, int64_t reason)
 {
     gateway_t *gateway = self->attempt.request->gateway;
     uint64_t hash = s_script_hash (self);
+    if (reason == PRIMARY_SCRIPT_SPANS && cluster_spans (self->attempt.request))
+        gateway->no_spanning_until = gateway->moment.now + S_SPANNING_MS;
     if (reason == PRIMARY_SCRIPT_WRITES && self->offers_read) {
         self->offers_read = false;
         s_offer (self, false);
@@ -738,6 +745,9 @@ s_primary_replied (redis_request_t *request, const reply_t *reply, uint64_t mark
         s_declined (self, reply->value.kind == VALUE_INT ? reply->value.integer : PRIMARY_SCRIPT_DECLINED);
     else if (reply->status == ZGRID_OK || reply->status == ZGRID_MAYBE)
         s_ran_at_primary (self, *reply);
+    else if (reply->status != ZGRID_TIMEOUT
+             && !s_may_write (&self->job)) // Reads work while writes are refused
+        s_run_here (self);
     else if (optimistic_disband (&self->attempt, true) && reply->status != ZGRID_TIMEOUT
              && reply->status != ZGRID_UNAVAILABLE)
         s_offer (self, false);

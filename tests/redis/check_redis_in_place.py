@@ -1,0 +1,101 @@
+#!/usr/bin/python3 -B
+"""check_redis_in_place: scripts that run on the keys themselves agree with Redis, also on the replicas. They report
+expiries, edit large strings, work in a full cache, and are atomic across the partitions of a standalone node.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+from concurrent.futures import ThreadPoolExecutor
+
+import servers
+from check_redis_collections import Pair
+from random_commands import TEMPLATES, Commands
+from secured import SecuredSite
+from servers import Wire, check, log_in, say
+from wire import plain
+
+TRANSFER = "redis.call('DECR', KEYS[1]) redis.call('INCR', KEYS[2])"
+TOTAL = "local sum = 0 for _, key in ipairs(KEYS) do sum = sum + (redis.call('GET', key) or 0) end return sum"
+
+
+def runs(node):
+    return node.ask(30, "STATS").value["gateway_scripts_at_primary"]
+
+
+def compare_long_series(pair, tag):
+    """Many commands in a row use the same open collections."""
+    for seed, kind in enumerate(TEMPLATES):
+        keys = [tag + kind + name for name in ("alpha", "beta", "gamma")]
+        commands = Commands(seed, kind, keys, 900)
+        for turn in range(18):
+            pair.label = "%s, turn %d" % (kind, turn)
+            pair.alone([["DEL", keys[turn % 3]], *commands.fill(keys[turn % 3])])
+            pair.in_script([commands.next() for _ in range(40)], keys)
+            for key in keys:
+                pair.read_all(key)
+
+
+def edit_large_string(node, client):
+    """The first edit of a string still copies it, and may take too long for the primary."""
+    def both_run_in_place():
+        before = runs(node)
+        client.value("EVAL", "for bit = 1, 3 do redis.call('SETBIT', KEYS[1], bit, 1) end", 1, "bitmap")
+        check(client.value("EVAL_RO", "return redis.call('GETBIT', KEYS[1], 3)", 1, "bitmap") == 1, "the bit is not set")
+        return runs(node) == before + 2
+
+    client.value("SETBIT", "bitmap", 48_000_000, 1)
+    servers.wait("both scripts to run in place", both_run_in_place, 30)
+
+
+def report_expiry(client, subscriber):
+    subscriber.ask("SUBSCRIBE", "__keyspace@0__:brief")
+    client.value("SET", "brief", 1, "PX", 5)
+    while client.value("EVAL", "return redis.call('SETNX', KEYS[1], 2)", 1, "brief") == 0:
+        pass
+    events = [plain(subscriber.reply())[2] for _ in range(4)]
+    check(events == [b"set", b"expire", b"expired", b"set"], "the events are %r" % events)
+
+
+def transfer_between_actors(address):
+    keys = ["account%d" % number for number in range(8)]
+
+    def work(first):
+        with Wire(address, 60) as client:
+            for turn in range(200):
+                reply = client.value("EVAL", TRANSFER, 2, keys[first], keys[turn % 8])
+                total = client.value("EVAL", TOTAL, 8, *keys[first:], *keys[:first])
+                check(reply is None and total == 0, "a transfer returns %r, and the total is %r" % (reply, total))
+
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(work, range(8)))
+
+
+def overfill_cache(client):
+    script = "redis.call('SET', KEYS[1], ARGV[1]) return redis.call('RPUSH', KEYS[2], ARGV[1])"
+    for number in range(1000):
+        reply = client.value("EVAL", script, 2, "text%d" % number, "list%d" % number, "x" * 10000)
+        check(reply == 1, "a full cache answers %r" % reply)
+    size = client.value("DBSIZE")
+    check(400 < size < 900, "8 MiB hold %d keys of 10 kB" % size)
+
+
+def scenario():
+    with servers.Redis() as redis, Wire(redis.address, 60) as theirs:
+        settings = {"node.routers": 3, "storage.actors": 4, "memory.limit": "8MiB", "memory.policy": "lru"}
+        with servers.one_node(shared=True, **settings) as grid, Wire(grid.up().address, 60) as ours:
+            compare_long_series(Pair(ours, theirs), "")
+            transfer_between_actors(grid.address)
+            overfill_cache(ours)
+            say("%d scripts ran in place" % runs(grid.living[0]))
+            check(runs(grid.living[0]) > 500, "scripts across partitions do not run in place")
+        with SecuredSite(sets={"storage.sync": "second"}) as site:
+            site.serve()
+            with log_in(site, site.living[0]) as ours, log_in(site, site.living[1]) as subscriber:
+                edit_large_string(site.living[0], ours)
+                compare_long_series(Pair(ours, theirs), "{tag}")
+                site.admin("map", "default", "events", "all")
+                site.wait_settled(3)
+                report_expiry(ours, subscriber)
+            say(site.tool("verify"))
+
+
+servers.cluster.main("scripts that run in place", scenario, 240)
