@@ -394,6 +394,19 @@ s_adds (op_t op, const value_t *value)
     return op != OP_DEL && op != OP_GETDEL && !(op >= OP_EXPIRE && op <= OP_TOUCH);
 }
 
+//  A script does not see the default TTL of a key that it has just stored, so that a rate limiter can set its
+//  own. Only a sandbox can tell that TTL from an explicit one of the same length.
+static bool
+s_reveals_default_ttl (const op_context_t *call, op_t op, uint64_t options)
+{
+    const entry_t *entry = call->place.entry;
+    bool is_conditional = op >= OP_EXPIRE && op <= OP_PEXPIREAT
+                          && options & (OPT_nx | OPT_xx | OPT_gt | OPT_lt);
+    return (is_conditional || op == OP_TTL || op == OP_PERSIST) && entry
+           && entry_version (entry) == call->group_version && entry_deadline (entry)
+           && entry_deadline (entry) == call_usual_deadline (call);
+}
+
 static op_context_t *
 s_prepare (in_place_t *self, op_t op, bytes_t key, const value_t *value, uint64_t options)
 {
@@ -434,6 +447,8 @@ in_place_operation (in_place_t *self, op_t op, bytes_t key, const value_t *value
                                                           : s_prepare (self, op, key, value, given);
     if (!call)
         return false;
+    if (s_reveals_default_ttl (call, op, given))
+        return in_place_give_up (self, IN_PLACE_DECLINED);
     if (given)
         call->options = *options;
     self->request.value = *value;
