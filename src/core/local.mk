@@ -142,6 +142,7 @@ libzgrid_core_la_SOURCES += src/core/storage/companion_sweep.c src/core/storage/
     src/core/storage/job_grace.h src/core/storage/queue_mark.c src/core/storage/queue_mark.h \
     src/core/storage/companion_due.h src/core/storage/job_lease.c src/core/storage/job_lease.h
 libzgrid_core_la_SOURCES += src/core/base/args.h src/core/base/buf.c src/core/base/buf.h src/core/base/bytes.h \
+    src/core/base/block_cache.h \
     src/core/base/decimal.c src/core/base/decimal.h src/core/base/endpoint.c src/core/base/endpoint.h \
     src/core/base/fault_rule.def src/core/base/fault_rules.h src/core/base/glob.c src/core/base/glob.h \
     src/core/base/hash.c src/core/base/hash.h src/core/base/hash_table.c src/core/base/hash_table.h \

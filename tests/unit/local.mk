@@ -5,6 +5,7 @@ CORE_TESTS += tests/unit/archive/check_archive_cut
 CORE_TESTS += tests/unit/archive/check_archive_file
 
 CORE_TESTS += tests/unit/base/check_buf
+CORE_TESTS += tests/unit/base/check_block_cache
 CORE_TESTS += tests/unit/base/check_decimal
 CORE_TESTS += tests/unit/base/check_endpoint
 CORE_TESTS += tests/unit/base/check_glob

@@ -9,6 +9,7 @@
 #include <setjmp.h>
 
 #include "redis/scripting/interpreter.h"
+#include "base/block_cache.h"
 #include "base/timer_heap.h"
 
 #define MACHINE_LONG "ERR Script killed: it ran more instructions than gateway.script_steps allows"
@@ -22,6 +23,7 @@ typedef struct {
     uint64_t used, limit;        // Bytes
     uint64_t base_limit;         // Before the script's commands have raised it
     uint64_t rest;               // Bytes in use after the last collection
+    block_cache_t cache;         // Small blocks that Lua has freed
     uint32_t blocks[32];         // Number of large memory blocks in each size class
     uint32_t block_classes;      // One bit for each class that has blocks
     uint64_t steps, steps_limit; // Instructions left, and at the start

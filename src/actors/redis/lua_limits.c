@@ -254,10 +254,10 @@ machine_allocate (void *arg, void *block, size_t before, size_t after)
     machine_t *self = arg;
     void *resized = NULL;
     if (after == 0)
-        mem_free (block);
+        block_cache_free (&self->cache, block, before);
     else {
         if (after <= before || (after <= MACHINE_BLOCK_MAX && self->used + (after - before) <= self->limit))
-            resized = mem_resize (block, after);
+            resized = block_cache_resize (&self->cache, block, after);
         if (!resized) {
             self->end = self->end == SCRIPT_ENDED ? SCRIPT_LARGE : self->end;
             self->dirty = true; // The failed operation may have left an object half built

@@ -617,6 +617,7 @@ s_close (machine_t *self)
 {
     if (self->state)
         lua_close (self->state);
+    block_cache_clear (&self->cache);
     self->state = NULL;
     s_compiled_scripts -= self->functions_count;
     self->functions_count = 0;

@@ -5,10 +5,12 @@
 #include <sodium.h>
 
 #ifdef HAVE_LUA
+#    include <math.h>
 #    include <stdio.h>
 #    include <stdlib.h>
 #    include <string.h>
 
+#    include "base/decimal.h"
 #    include "base/mem.h"
 #    include "base/sha1.h"
 #    include "lua_impl.h"
@@ -88,9 +90,13 @@ machine_write_error (lua_State *lua)
 static int64_t
 s_number (const uint8_t **at)
 {
-    int64_t number = strtoll ((const char *) *at + 1, NULL, 10);
-    *at = (const uint8_t *) strchr ((const char *) *at, '\n') + 1;
-    return number;
+    bool is_negative = (*at)[1] == '-';
+    const uint8_t *digit = *at + 1 + is_negative;
+    uint64_t magnitude = 0;
+    for (; *digit >= '0'; digit++)
+        magnitude = magnitude * 10 + (uint64_t) (*digit - '0');
+    *at = digit + 2;
+    return (int64_t) (is_negative ? 0 - magnitude : magnitude);
 }
 
 static void
@@ -105,14 +111,16 @@ s_push_elements (lua_State *lua, const uint8_t **at, bool map)
         lua_pushboolean (lua, 0);
         return;
     }
-    lua_newtable (lua);
-    for (int64_t part = 1; part <= count; part++) {
-        if (map)
-            s_push_reply (lua, at);
-        else
-            lua_pushnumber (lua, (lua_Number) part);
+    luaL_checkstack (lua, 12, "a reply is nested too deeply");
+    //  RESP3 arrays can contain nil, and the length of such a table depends on how it has grown.
+    lua_createtable (lua, map || machine_of (lua)->protocol == 3 ? 0 : (int) count, 0);
+    for (int part = 1; part <= count; part++) {
         s_push_reply (lua, at);
-        lua_rawset (lua, -3);
+        if (map) {
+            s_push_reply (lua, at);
+            lua_rawset (lua, -3);
+        } else
+            lua_rawseti (lua, -2, part);
     }
     if (!map)
         return;
@@ -126,10 +134,8 @@ static void
 s_push_reply (lua_State *lua, const uint8_t **at)
 {
     const char *line = (const char *) *at + 1;
-    size_t length = strcspn (line, "\r");
     int64_t size;
     machine_work (lua, 1);
-    luaL_checkstack (lua, 8, "a reply is nested too deeply");
     switch (**at) {
         case ':':
             lua_pushnumber (lua, (lua_Number) s_number (at));
@@ -150,6 +156,11 @@ s_push_reply (lua_State *lua, const uint8_t **at)
         case '%':
             s_push_elements (lua, at, **at == '%');
             return;
+        default:
+            break;
+    }
+    size_t length = strcspn (line, "\r");
+    switch (**at) {
         case '-':
             s_push_error (lua, bytes_of (line, length));
             break;
@@ -345,9 +356,9 @@ machine_write_reply (lua_State *lua)
 static size_t
 s_print_number (double number, char text[32])
 {
-    bool is_whole = number > -1e15 && number < 1e15 && number != 0 && number == (double) (long long) number;
-    return (size_t) (is_whole ? snprintf (text, 32, "%lld", (long long) number)
-                              : snprintf (text, 32, "%.17g", number));
+    bool is_whole = number > -1e15 && number < 1e15 && number == (double) (int64_t) number;
+    return is_whole && (number != 0 || !signbit (number)) ? decimal_print_int ((int64_t) number, text)
+                                                          : (size_t) snprintf (text, 32, "%.17g", number);
 }
 
 //  Collects the arguments, which stay on the stack. False: one is neither text nor number.

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/decimal.h"
 #include "collection_impl.h"
 
 void
@@ -29,7 +30,7 @@ effects_add_number (effects_t *self, int64_t number)
 {
     char text[sizeof "-9223372036854775808"];
     if (self)
-        effects_add (self, bytes_of (text, (size_t) snprintf (text, sizeof text, "%" PRId64, number)));
+        effects_add (self, bytes_of (text, decimal_print_int (number, text)));
 }
 
 void

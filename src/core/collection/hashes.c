@@ -11,7 +11,6 @@
 #include "base/decimal.h"
 #include "collection_impl.h"
 
-#define S_LIST_BATCH 64
 #define S_LONG_FIELD 0xff
 
 typedef struct {
@@ -62,6 +61,8 @@ s_find (pages_t *pages, bytes_t field, s_place_t *place)
         return false;
     if (sorted)
         tree_copy_cursor (probe, &place->cursor);
+    else
+        tree_skip_other_keys (probe, place->key);
     for (; tree_peek (probe, &item.key) && (item.key == place->key || !sorted); tree_skip (probe))
         if (item.key == place->key && tree_read (probe, &item) && s_split (pages, item.payload, &pair)
             && bytes_equal (pair.field, field)) {
@@ -167,8 +168,7 @@ hash_increment (collection_op_t *op)
         op_mismatch (op, "hash value is not an integer");
     else if (__builtin_add_overflow (number, delta, &number))
         op_mismatch (op, "increment or decrement would overflow");
-    else if (s_store (op->pages, &place, op->args[0],
-                      bytes_of (text, (size_t) snprintf (text, sizeof text, "%lld", (long long) number))))
+    else if (s_store (op->pages, &place, op->args[0], bytes_of (text, decimal_print_int (number, text))))
         wire_add_int (op->reply, number);
 }
 
@@ -278,13 +278,13 @@ void
 hash_list (collection_op_t *op)
 {
     tree_walk_t walk;
-    tree_item_t items[S_LIST_BATCH];
+    tree_item_t items[TREE_WALK_BATCH];
     s_pair_t pair;
     if (!op_open (op))
         return;
     wire_add_array (op->reply, op_length (op) * s_results_per_item (op));
     tree_list_begin (&walk, op->pages, 0, op_length (op), false);
-    for (uint32_t count; (count = tree_walk_read (&walk, items, S_LIST_BATCH));)
+    for (uint32_t count; (count = tree_walk_read (&walk, items, TREE_WALK_BATCH));)
         for (uint32_t at = 0; at < count; at++)
             if (!s_split (op->pages, items[at].payload, &pair) || !s_reply_pair (op, &pair))
                 return;

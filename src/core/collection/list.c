@@ -18,10 +18,12 @@ s_walk_all (tree_walk_t *walk, pages_t *pages, uint32_t count, bool backward)
 static void
 s_reply_walk (collection_op_t *op, tree_walk_t *walk)
 {
-    tree_item_t item;
+    tree_item_t items[TREE_WALK_BATCH];
     wire_add_array (op->reply, walk->left);
-    while (tree_walk_next (walk, &item) && op_reply_bytes (op, item.payload))
-        ;
+    //  Only the first item of a batch can be long, so one check of the reply's size for each is enough.
+    for (uint32_t count; op_reply_fits (op) && (count = tree_walk_read (walk, items, TREE_WALK_BATCH));)
+        for (uint32_t at = 0; at < count && !op->omits_elements; at++)
+            wire_add_bytes (op->reply, items[at].payload);
 }
 
 void

@@ -61,6 +61,12 @@ s_index_key (const pages_t *pages, s_generation_t generation, uint64_t hash)
     return index_key + (index_key == S_LOW_RANGE);
 }
 
+static bool
+s_seek (tree_cursor_t *cursor, pages_t *pages, uint64_t index_key)
+{
+    return tree_seek_uniform (cursor, pages, index_key, S_LOW_RANGE, sizeof (uint64_t));
+}
+
 //  Reads the payload of the item at the cursor. Returns false if that item has another sort key.
 static bool
 s_read_item (tree_cursor_t *cursor, uint64_t index_key, uint64_t *key_p)
@@ -77,7 +83,7 @@ s_add_item (pages_t *pages, uint64_t hash, uint64_t key)
 {
     uint64_t index_key = s_index_key (pages, S_CURRENT, hash);
     tree_cursor_t cursor;
-    return tree_seek_key (&cursor, pages, index_key)
+    return s_seek (&cursor, pages, index_key)
            && tree_insert (&cursor, index_key, &(bytes_t) { (uint8_t *) &key, sizeof key }, 1);
 }
 
@@ -87,7 +93,7 @@ s_remove_item (pages_t *pages, s_generation_t generation, uint64_t hash, uint64_
 {
     uint64_t index_key = s_index_key (pages, generation, hash), found = 0;
     tree_cursor_t cursor;
-    if (!tree_seek_key (&cursor, pages, index_key))
+    if (!s_seek (&cursor, pages, index_key))
         return false;
     for (; s_read_item (&cursor, index_key, &found); tree_skip (&cursor))
         if (found == key)
@@ -153,7 +159,7 @@ s_find_in (pages_t *pages, s_generation_t generation, bytes_t member, member_pla
     uint64_t index_key = s_index_key (pages, generation, place->hash);
     tree_cursor_t probe;
     bool found = false;
-    if (!tree_seek_key (&place->index, pages, index_key))
+    if (!s_seek (&place->index, pages, index_key))
         return false;
     for (tree_copy_cursor (&probe, &place->index); s_read_item (&probe, index_key, &place->key);
          tree_skip (&probe))

@@ -241,13 +241,9 @@ s_whole_steps (pages_t *pages, uint32_t count)
 {
     uint32_t whole = count - count % S_TRIM_STEP;
     tree_walk_t walk;
-    tree_item_t item;
     tree_walk_begin (&walk, pages, whole, pages->source.allows_groups ? count - whole : 0, false);
-    for (size_t bytes = 0; tree_walk_next (&walk, &item);)
-        if ((bytes += item.payload.size) >= S_TRIM_STEP_BYTES) {
-            whole = walk.rank;
-            bytes = 0;
-        }
+    while (tree_walk_skip_bytes (&walk, S_TRIM_STEP_BYTES))
+        whole = walk.rank;
     return whole;
 }
 

@@ -17,6 +17,7 @@
 #define TREE_LEVELS 10
 #define TREE_INLINE_MAX 512 // Larger payloads are blobs
 #define TREE_ITEM_MAX (1 + sizeof (uint64_t) + 2 + TREE_INLINE_MAX)
+#define TREE_WALK_BATCH 64 // A good number of items for one call of tree_walk_read
 #define TREE_BLOB 0xff
 #define TREE_TAG 0xfe
 #define TREE_LINK_COUNT 6 // Offsets within an item of an inner node
@@ -88,6 +89,14 @@ tree_seek_key (tree_cursor_t *self, pages_t *pages, uint64_t key);
 //  item there is equal.
 bool
 tree_seek_item (tree_cursor_t *self, pages_t *pages, tree_item_t item, bool *found_p);
+//  Like tree_seek_key, for a tree in which all items with sort keys above `boundary` have payloads of
+//  `payload_size` bytes, at most 127. Leaves that contain only such items are bisected.
+bool
+tree_seek_uniform (tree_cursor_t *self, pages_t *pages, uint64_t key, uint64_t boundary, size_t payload_size);
+//  Moves forward within a leaf, which need not be sorted, to the first item that has this sort key or is
+//  malformed, or else to the end of the leaf.
+void
+tree_skip_other_keys (tree_cursor_t *self, uint64_t key);
 uint32_t
 tree_rank (const tree_cursor_t *self);
 //  Returns the number of items with a smaller sort key.
@@ -132,6 +141,9 @@ tree_walk_next (tree_walk_t *self, tree_item_t *item);
 //  Reads up to `most` items, which is much faster for short ones. Returns their number, or 0 at the end.
 uint32_t
 tree_walk_read (tree_walk_t *self, tree_item_t *items, uint32_t most);
+//  Skips items of a forward walk until their payloads add up to `bytes`. Returns false if it ends first.
+bool
+tree_walk_skip_bytes (tree_walk_t *self, size_t bytes);
 
 //  Reads the child that an inner node's link refers to, and checks its size.
 bool

@@ -3,6 +3,7 @@
 #include "tree.h"
 
 #define S_CACHE_LINE 64
+#define S_SHORT_ITEM_MAX (sizeof (uint64_t) + 0x80) // A short item has its size in one byte
 #define S_LONG_WALK 16384
 #define S_TIES_SCANNED 6 // Items with an equal sort key that are compared one by one
 
@@ -138,8 +139,9 @@ tree_seek_rank (tree_cursor_t *self, pages_t *pages, uint32_t rank, uint64_t key
     return true;
 }
 
-bool
-tree_seek_key (tree_cursor_t *self, pages_t *pages, uint64_t key)
+//  Moves to the start of the leaf in which the sort key belongs.
+static inline bool
+s_seek_leaf (tree_cursor_t *self, pages_t *pages, uint64_t key)
 {
     const size_t step = TREE_LINK_KEY + sizeof key;
     if (!s_begin (self, pages))
@@ -154,13 +156,58 @@ tree_seek_key (tree_cursor_t *self, pages_t *pages, uint64_t key)
         if (!s_descend (self, depth))
             return false;
     }
+    return true;
+}
+
+static inline bool
+s_skip_smaller_keys (tree_cursor_t *self, uint64_t key)
+{
     tree_level_t *leaf = &self->levels[self->leaf];
-    const uint8_t *item = s_skip_items (sizeof key, leaf->node.data + leaf->start,
-                                        leaf->node.data + leaf->node.size, &key, &(uint32_t) { UINT32_MAX });
+    const uint8_t *item = leaf->node.data + leaf->at, *end = leaf->node.data + leaf->node.size;
+    //  Far from the end of the leaf, a short item cannot be out of bounds.
+    if ((size_t) (end - item) > S_SHORT_ITEM_MAX)
+        for (const uint8_t *safe = end - S_SHORT_ITEM_MAX;
+             item < safe && item[sizeof key] < 0x80 && bytes_load8 (item) < key;)
+            item += sizeof key + 1 + item[sizeof key];
+    item = s_skip_items (sizeof key, item, end, &key, &(uint32_t) { UINT32_MAX });
     if (!item)
-        return s_damaged (pages);
+        return s_damaged (self->pages);
     leaf->at = (size_t) (item - leaf->node.data);
     return true;
+}
+
+bool
+tree_seek_key (tree_cursor_t *self, pages_t *pages, uint64_t key)
+{
+    return s_seek_leaf (self, pages, key) && s_skip_smaller_keys (self, key);
+}
+
+bool
+tree_seek_uniform (tree_cursor_t *self, pages_t *pages, uint64_t key, uint64_t boundary, size_t payload_size)
+{
+    if (!s_seek_leaf (self, pages, key))
+        return false;
+    tree_level_t *leaf = &self->levels[self->leaf];
+    const uint8_t *items = leaf->node.data + leaf->start;
+    size_t step = sizeof key + 1 + payload_size, size = leaf->node.size - leaf->start, low = 0;
+    if (size >= step && bytes_load8 (items) > boundary) {
+        for (size_t count = size / step; count > 1; count -= count / 2)
+            low += bytes_load8 (items + (low + count / 2) * step) < key ? count / 2 : 0;
+        if (size % step || items[low * step + sizeof key] != payload_size)
+            return s_damaged (pages);
+        leaf->at += low * step;
+    }
+    return s_skip_smaller_keys (self, key);
+}
+
+void
+tree_skip_other_keys (tree_cursor_t *self, uint64_t key)
+{
+    tree_level_t *leaf = &self->levels[self->leaf];
+    const uint8_t *item = leaf->node.data + leaf->at, *end = leaf->node.data + leaf->node.size;
+    for (size_t size; (size = tree_item_size (sizeof key, item, end)) && bytes_load8 (item) != key;)
+        item += size;
+    leaf->at = (size_t) (item - leaf->node.data);
 }
 
 //  Compares the item at the cursor with `item`. The end of the tree comes after everything.
@@ -415,4 +462,34 @@ tree_walk_read (tree_walk_t *self, tree_item_t *items, uint32_t most)
     self->rank += more;
     self->left -= more;
     return pages_charge (cursor->pages, more * WORK_READ) ? 1 + more : 0;
+}
+
+bool
+tree_walk_skip_bytes (tree_walk_t *self, size_t bytes)
+{
+    tree_cursor_t *cursor = &self->cursor;
+    const size_t width = cursor->pages->width;
+    for (tree_item_t item; tree_walk_next (self, &item);) {
+        if (item.payload.size >= bytes)
+            return true;
+        bytes -= item.payload.size;
+        //  Only the sizes of the short items that follow in this leaf are read. They are bounded by `bytes`
+        //  including their headers, so the item that reaches the sum is always left to tree_walk_next.
+        tree_level_t *leaf = &cursor->levels[cursor->leaf];
+        const uint8_t *sizes = leaf->node.data + width;
+        size_t first = leaf->at + cursor->item_size, at = first;
+        size_t end = bytes < leaf->node.size - first ? first + bytes : leaf->node.size;
+        size_t safe = end > S_SHORT_ITEM_MAX ? end - S_SHORT_ITEM_MAX : 0;
+        uint32_t left = self->left;
+        for (; left && at < safe && sizes[at] < 0x80; left--)
+            at += width + 1 + sizes[at];
+        uint32_t skipped = self->left - left;
+        bytes -= at - first - skipped * (width + 1);
+        cursor->item_size += at - first;
+        self->rank += skipped;
+        self->left = left;
+        if (!pages_charge (cursor->pages, skipped * WORK_READ))
+            break;
+    }
+    return false;
 }

@@ -59,8 +59,7 @@ op_incr (op_context_t *call)
         return;
     }
     char text[24];
-    int size = snprintf (text, sizeof text, "%lld", (long long) number);
-    s_put_text (call, text, (size_t) size, value_int (number));
+    s_put_text (call, text, decimal_print_int (number, text), value_int (number));
 }
 
 //  Parses a decimal number without spaces, hexadecimal digits or names. False: invalid.

@@ -56,11 +56,17 @@ wire_poke_body (uint8_t *at, bytes_t bytes)
 
 //  bin
 static inline uint8_t *
+wire_poke_bytes_head (uint8_t *at, size_t size)
+{
+    if (size <= 0xff)
+        return wire_poke_big (at, 0xc4, size, 1);
+    return size <= 0xffff ? wire_poke_big (at, 0xc5, size, 2) : wire_poke_big (at, 0xc6, size, 4);
+}
+
+static inline uint8_t *
 wire_poke_bytes (uint8_t *at, bytes_t bytes)
 {
-    unsigned width = bytes.size <= 0xff ? 1 : bytes.size <= 0xffff ? 2 : 4;
-    at = wire_poke_big (at, (uint8_t) (width == 1 ? 0xc4 : width == 2 ? 0xc5 : 0xc6), bytes.size, width);
-    return wire_poke_body (at, bytes);
+    return wire_poke_body (wire_poke_bytes_head (at, bytes.size), bytes);
 }
 
 //  str of at most 255 bytes

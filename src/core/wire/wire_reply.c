@@ -88,7 +88,7 @@ s_tail (msgpack_packer *packer, buf_t *out, uint64_t version, const meta_t *meta
         msgpack_pack_nil (packer);
 }
 
-//  Encodes a reply without meta whose value is nil or bytes.
+//  Encodes a reply without meta whose value is nil, bytes or an integer that is not negative.
 static void
 s_plain (buf_t *out, uint64_t id, unsigned status, const value_t *value, uint64_t version)
 {
@@ -101,6 +101,8 @@ s_plain (buf_t *out, uint64_t id, unsigned status, const value_t *value, uint64_
     at = wire_poke_uint (at, status);
     if (value->kind == VALUE_BYTES)
         at = wire_poke_bytes (at, value->bytes);
+    else if (value->kind == VALUE_INT)
+        at = wire_poke_uint (at, (uint64_t) value->integer);
     else
         *at++ = 0xc0;
     at = wire_poke_uint (at, version);
@@ -111,8 +113,10 @@ s_plain (buf_t *out, uint64_t id, unsigned status, const value_t *value, uint64_
 void
 wire_reply (buf_t *out, uint64_t id, unsigned status, value_t value, uint64_t version, const meta_t *meta)
 {
-    if (!(meta && meta->given) && (value.kind == VALUE_BYTES || value.kind == VALUE_NIL)
-        && value.bytes.size <= UINT32_MAX) {
+    bool is_plain = value.kind == VALUE_BYTES ? value.bytes.size <= UINT32_MAX
+                    : value.kind == VALUE_INT ? value.integer >= 0
+                                              : value.kind == VALUE_NIL;
+    if (is_plain && !(meta && meta->given)) {
         s_plain (out, id, status, &value, version);
         return;
     }
@@ -138,43 +142,51 @@ wire_reply_and_discard (buf_t *out, uint64_t id, buf_t *tree, uint64_t version)
 void
 wire_add_bytes (buf_t *out, bytes_t bytes)
 {
-    msgpack_packer packer;
-    msgpack_packer_init (&packer, out, wire_write);
-    wire_pack_bytes (&packer, bytes);
+    if (!buf_reserve (out, WIRE_HEAD_MAX + bytes.size))
+        return;
+    uint8_t *body = wire_poke_bytes_head (out->data + out->size, bytes.size);
+    out->size = (size_t) (body - out->data) + bytes.size;
+    wire_poke_body (body, bytes);
 }
 
 void
 wire_add_uint (buf_t *out, uint64_t number)
 {
-    msgpack_packer packer;
-    msgpack_packer_init (&packer, out, wire_write);
-    msgpack_pack_uint64 (&packer, number);
+    if (buf_reserve (out, WIRE_HEAD_MAX))
+        out->size = (size_t) (wire_poke_uint (out->data + out->size, number) - out->data);
 }
 
-static void
-s_add_value (buf_t *out, value_t value)
+//  Appends a type byte and the lowest `width` bytes of a number.
+static inline void
+s_add_head (buf_t *out, uint8_t type, uint64_t number, unsigned width)
 {
-    msgpack_packer packer;
-    msgpack_packer_init (&packer, out, wire_write);
-    wire_pack_value (&packer, out, value);
+    if (buf_reserve (out, 1 + width))
+        out->size = (size_t) (wire_poke_big (out->data + out->size, type, number, width) - out->data);
 }
 
 void
 wire_add_int (buf_t *out, int64_t number)
 {
-    s_add_value (out, value_int (number));
+    if (number >= 0)
+        wire_add_uint (out, (uint64_t) number);
+    else if (number >= -32)
+        s_add_head (out, (uint8_t) number, 0, 0);
+    else {
+        unsigned order = number >= INT8_MIN ? 0 : number >= INT16_MIN ? 1 : number >= INT32_MIN ? 2 : 3;
+        s_add_head (out, (uint8_t) (0xd0 + order), (uint64_t) number, 1u << order);
+    }
 }
 
 void
 wire_add_real (buf_t *out, double number)
 {
-    s_add_value (out, (value_t) { .kind = VALUE_REAL, .real = number });
+    s_add_head (out, 0xcb, bytes_load8 ((const uint8_t *) &number), sizeof number);
 }
 
 void
 wire_add_nil (buf_t *out)
 {
-    s_add_value (out, value_nil ());
+    s_add_head (out, 0xc0, 0, 0);
 }
 
 void
@@ -185,20 +197,28 @@ wire_add_str (buf_t *out, bytes_t text)
     wire_pack_text (&packer, text);
 }
 
+//  Arrays and maps have one type byte that includes a small count, and two others for 16 and 32 bits.
+static inline void
+s_add_container (buf_t *out, uint8_t small_type, uint8_t type16, uint32_t count)
+{
+    if (count < 16)
+        s_add_head (out, (uint8_t) (small_type | count), 0, 0);
+    else if (count <= UINT16_MAX)
+        s_add_head (out, type16, count, 2);
+    else
+        s_add_head (out, (uint8_t) (type16 + 1), count, 4);
+}
+
 void
 wire_add_array (buf_t *out, uint32_t count)
 {
-    msgpack_packer packer;
-    msgpack_packer_init (&packer, out, wire_write);
-    msgpack_pack_array (&packer, count);
+    s_add_container (out, 0x90, 0xdc, count);
 }
 
 void
 wire_add_map (buf_t *out, uint32_t pairs)
 {
-    msgpack_packer packer;
-    msgpack_packer_init (&packer, out, wire_write);
-    msgpack_pack_map (&packer, pairs);
+    s_add_container (out, 0x80, 0xde, pairs);
 }
 
 void

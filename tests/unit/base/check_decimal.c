@@ -1,6 +1,8 @@
 //  check_decimal: the numbers of INCRBYFLOAT and HINCRBYFLOAT as text.
 //  SPDX-License-Identifier: MPL-2.0
 #include <float.h>
+#include <inttypes.h>
+#include <stdio.h>
 
 #include "base/decimal.h"
 #include "lib/test.h"
@@ -30,4 +32,26 @@ TEST (the_largest_number_fits)
 {
     char text[DECIMAL_TEXT_MAX];
     ck_assert_uint_eq (decimal_print (-LDBL_MAX, text), 1 + LDBL_MAX_10_EXP + 1);
+}
+
+static void
+s_compare_with_printf (uint64_t number)
+{
+    char text[DECIMAL_INT_MAX], expected[DECIMAL_INT_MAX + 1];
+    snprintf (expected, sizeof expected, "%" PRIu64, number);
+    ck_assert (bytes_is (bytes_of (text, decimal_print_uint (number, text)), expected));
+    snprintf (expected, sizeof expected, "%" PRId64, (int64_t) number);
+    ck_assert (bytes_is (bytes_of (text, decimal_print_int ((int64_t) number, text)), expected));
+}
+
+TEST (integers_of_every_length_are_printed)
+{
+    uint64_t power = 1;
+    for (int digits = 1; digits <= DECIMAL_INT_MAX; digits++, power *= 10) {
+        s_compare_with_printf (power - 1);
+        s_compare_with_printf (power);
+        s_compare_with_printf (0 - power);
+    }
+    s_compare_with_printf (INT64_MAX);
+    s_compare_with_printf ((uint64_t) INT64_MIN);
 }

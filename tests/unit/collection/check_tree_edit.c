@@ -207,6 +207,14 @@ s_compare (void)
             s_expect (&item, backward ? s_count - 1 - seen : seen);
         ck_assert_uint_eq (seen, s_count);
     }
+    size_t step = 1 + dice_roll (&s_dice, 5000), bytes = 0;
+    tree_walk_begin (&s_walk, &s_pages, 0, s_count, false);
+    for (uint32_t rank = 0; rank < s_count; rank++)
+        if ((bytes += s_items[rank].size) >= step) {
+            ck_assert (tree_walk_skip_bytes (&s_walk, step) && s_walk.rank == rank + 1);
+            bytes = 0;
+        }
+    ck_assert (!tree_walk_skip_bytes (&s_walk, step));
 }
 
 static void

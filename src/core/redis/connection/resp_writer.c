@@ -6,35 +6,53 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-//  Writes type, number and line end. Faster than printf: most replies contain a number.
-static void
-s_head (resp_writer_t writer, char kind, uint64_t number, bool minus)
+#include "base/decimal.h"
+
+#define S_HEAD_MAX (1 + DECIMAL_INT_MAX + 2)
+
+//  Returns where to write up to `size` bytes, or NULL if there is no memory.
+static inline char *
+s_reserve (resp_writer_t writer, size_t size)
 {
-    char text[32];
-    size_t at = sizeof text;
-    text[--at] = '\n';
-    text[--at] = '\r';
-    do
-        text[--at] = (char) ('0' + number % 10);
-    while (number /= 10);
-    if (minus)
-        text[--at] = '-';
-    if (kind)
-        text[--at] = kind;
-    buf_add (writer.out, text + at, sizeof text - at);
+    return buf_reserve (writer.out, size) ? (char *) writer.out->data + writer.out->size : NULL;
+}
+
+static inline char *
+s_put_line_end (char *to)
+{
+    to[0] = '\r';
+    to[1] = '\n';
+    return to + 2;
+}
+
+//  Ends the line at `to`, and adds everything that was written since s_reserve to the output.
+static inline void
+s_finish (resp_writer_t writer, char *to)
+{
+    writer.out->size = (size_t) (s_put_line_end (to) - (char *) writer.out->data);
+}
+
+static void
+s_head (resp_writer_t writer, char kind, uint64_t number)
+{
+    char *to = s_reserve (writer, S_HEAD_MAX);
+    if (!to)
+        return;
+    *to++ = kind;
+    s_finish (writer, to + decimal_print_uint (number, to));
 }
 
 static void
 s_line (resp_writer_t writer, const char *kind, bytes_t text)
 {
-    if (!buf_reserve (writer.out, text.size + 4))
+    char *to = s_reserve (writer, text.size + 3);
+    if (!to)
         return;
-    buf_add_text (writer.out, kind);
-    uint8_t *to = writer.out->data + writer.out->size;
+    if (*kind)
+        *to++ = *kind;
     for (size_t at = 0; at < text.size; at++)
-        to[at] = text.data[at] == '\r' || text.data[at] == '\n' ? ' ' : text.data[at];
-    writer.out->size += text.size;
-    buf_add_text (writer.out, "\r\n");
+        to[at] = (char) (text.data[at] == '\r' || text.data[at] == '\n' ? ' ' : text.data[at]);
+    s_finish (writer, to + text.size);
 }
 
 void
@@ -69,17 +87,24 @@ resp_write_errorf (resp_writer_t writer, const char *format, ...)
 void
 resp_write_int (resp_writer_t writer, int64_t number)
 {
-    s_head (writer, ':', number < 0 ? 0 - (uint64_t) number : (uint64_t) number, number < 0);
+    char *to = s_reserve (writer, S_HEAD_MAX);
+    if (!to)
+        return;
+    *to++ = ':';
+    s_finish (writer, to + decimal_print_int (number, to));
 }
 
 void
 resp_write_bulk (resp_writer_t writer, bytes_t bytes)
 {
-    if (!buf_reserve (writer.out, bytes.size + 32))
+    char *to = s_reserve (writer, S_HEAD_MAX + bytes.size + 2);
+    if (!to)
         return;
-    s_head (writer, '$', bytes.size, false);
-    buf_add (writer.out, bytes.data, bytes.size);
-    buf_add_text (writer.out, "\r\n");
+    *to++ = '$';
+    to = s_put_line_end (to + decimal_print_uint (bytes.size, to));
+    s_finish (writer, to + bytes.size);
+    if (bytes.size)
+        memcpy (to, bytes.data, bytes.size);
 }
 
 void
@@ -119,31 +144,25 @@ void
 resp_write_double (resp_writer_t writer, double number)
 {
     char text[40];
+    bytes_t printed = { (const uint8_t *) text, 0 };
     //  Most scores are whole numbers, for which snprintf is much slower.
-    if (number >= 1 && number < 1e17 && !islessgreater (number, (double) (int64_t) number)) {
-        uint64_t whole = (uint64_t) number, digits = 0;
-        for (uint64_t rest = whole; rest; rest /= 10)
-            digits++;
-        s_head (writer, writer.protocol < 3 ? '$' : ',', writer.protocol < 3 ? digits : whole, false);
-        if (writer.protocol < 3)
-            s_head (writer, 0, whole, false);
-        return;
-    }
-    if (isinf (number))
-        snprintf (text, sizeof text, "%s", number < 0 ? "-inf" : "inf");
+    if (number >= 1 && number < 1e17 && !islessgreater (number, (double) (int64_t) number))
+        printed.size = decimal_print_int ((int64_t) number, text);
+    else if (isinf (number))
+        printed = bytes_str (number < 0 ? "-inf" : "inf");
     else
-        snprintf (text, sizeof text, "%.17g", number);
+        printed.size = (size_t) snprintf (text, sizeof text, "%.17g", number);
     if (writer.protocol < 3)
-        resp_write_text (writer, text);
+        resp_write_bulk (writer, printed);
     else
-        s_line (writer, ",", bytes_str (text));
+        s_line (writer, ",", printed);
 }
 
 void
 resp_write_big_number (resp_writer_t writer, bytes_t digits)
 {
     if (writer.protocol < 3)
-        s_head (writer, '$', digits.size, false);
+        s_head (writer, '$', digits.size);
     s_line (writer, writer.protocol < 3 ? "" : "(", digits);
 }
 
@@ -156,7 +175,7 @@ resp_write_verbatim (resp_writer_t writer, const char *format, bytes_t text)
     }
     if (!buf_reserve (writer.out, text.size + 40))
         return;
-    s_head (writer, '=', text.size + 4, false);
+    s_head (writer, '=', text.size + 4);
     buf_add (writer.out, format, 3);
     buf_add (writer.out, ":", 1);
     buf_add (writer.out, text.data, text.size);
@@ -166,23 +185,23 @@ resp_write_verbatim (resp_writer_t writer, const char *format, bytes_t text)
 void
 resp_write_array (resp_writer_t writer, uint64_t count)
 {
-    s_head (writer, '*', count, false);
+    s_head (writer, '*', count);
 }
 
 void
 resp_write_map (resp_writer_t writer, uint64_t pairs)
 {
-    s_head (writer, writer.protocol < 3 ? '*' : '%', writer.protocol < 3 ? pairs * 2 : pairs, false);
+    s_head (writer, writer.protocol < 3 ? '*' : '%', writer.protocol < 3 ? pairs * 2 : pairs);
 }
 
 void
 resp_write_set (resp_writer_t writer, uint64_t count)
 {
-    s_head (writer, writer.protocol < 3 ? '*' : '~', count, false);
+    s_head (writer, writer.protocol < 3 ? '*' : '~', count);
 }
 
 void
 resp_write_push (resp_writer_t writer, uint64_t count)
 {
-    s_head (writer, writer.protocol < 3 ? '*' : '>', count, false);
+    s_head (writer, writer.protocol < 3 ? '*' : '>', count);
 }

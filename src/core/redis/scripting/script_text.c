@@ -162,12 +162,17 @@ script_texts_find (const script_texts_t *self, bytes_t id, bytes_t *text, char s
 {
     if (id.size != SCRIPT_ID_SIZE)
         return false;
+    //  This loop has no early exit and works on a copy, so that the compiler can vectorize it.
+    uint8_t letters[SCRIPT_ID_SIZE], invalid = 0;
+    memcpy (letters, id.data, sizeof letters);
     for (unsigned at = 0; at < SCRIPT_ID_SIZE; at++) {
-        char letter = (char) id.data[at];
-        small[at] = letter >= 'A' && letter <= 'F' ? (char) (letter + 32) : letter;
-        if (!((small[at] >= '0' && small[at] <= '9') || (small[at] >= 'a' && small[at] <= 'f')))
-            return false;
+        uint8_t lower = letters[at] | 0x20;
+        invalid |= (uint8_t) (((uint8_t) (letters[at] - '0') > 9) & ((uint8_t) (lower - 'a') > 5));
+        letters[at] = lower;
     }
+    if (invalid)
+        return false;
+    memcpy (small, letters, sizeof letters);
     small[SCRIPT_ID_SIZE] = 0;
     const script_text_t *found = s_find (self, small);
     if (found) {
