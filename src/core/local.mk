@@ -254,6 +254,7 @@ libzgrid_core_la_SOURCES += src/core/redis/commands/cmd_acl.c src/core/redis/com
 libzgrid_core_la_SOURCES += src/core/collection/score_index.c src/core/collection/score_index.h
 libzgrid_core_la_SOURCES += src/core/redis/commands/cmd_sort.c src/core/redis/commands/cmd_combine.c \
     src/core/redis/commands/element_sort.c src/core/redis/commands/element_sort.h \
+    src/core/redis/commands/map_scan.c src/core/redis/commands/map_scan.h \
     src/core/redis/commands/member_index.c src/core/redis/commands/member_index.h \
     src/core/redis/commands/elements.c src/core/redis/commands/elements.h
 libzgrid_core_la_SOURCES += src/core/redis/commands/replacement.c src/core/redis/commands/replacement.h

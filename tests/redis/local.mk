@@ -15,7 +15,8 @@ EXTRA_DIST += tests/redis/servers.py tests/redis/transcript.py tests/redis/wire.
 REDIS_TESTS = tests/redis/check_redis_lines.py tests/redis/check_redis_clients.py tests/redis/check_redis_hiredis.py \
     tests/redis/check_redis_ioredis.py tests/redis/check_redis_node_redis.py tests/redis/check_redis_go.py \
     tests/redis/check_redis_load.py tests/redis/check_redis_olric.py tests/redis/check_redis_recipes.py \
-    tests/redis/check_redis_caches.py tests/redis/check_redis_events.py tests/redis/check_redis_sums.py tests/redis/check_redis_transactions.py
+    tests/redis/check_redis_caches.py tests/redis/check_redis_events.py tests/redis/check_redis_scan.py \
+    tests/redis/check_redis_sums.py tests/redis/check_redis_transactions.py
 REDIS_TESTS += tests/redis/check_redis_asynq.py
 REDIS_TESTS += tests/redis/check_redis_slow.py
 EXTRA_DIST += tests/redis/recipes/asynq/go.mod tests/redis/recipes/asynq/go.sum tests/redis/recipes/asynq/main.go

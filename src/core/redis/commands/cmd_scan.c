@@ -10,72 +10,10 @@
 #include "redis/connection/cluster_redirect.h"
 #include "collection/collection.h"
 #include "commands.h"
+#include "map_scan.h"
 #include "base/args.h"
 
 #define S_COUNT_MAX 10000u // Entries examined by one SCAN record
-//  A cursor holds a partition and a position in it: (partition + 1) << 33 | position (index.h)
-#define S_CURSOR_SHIFT 33
-
-static void
-s_scan (redis_request_t *request, const options_t *options, redis_reply_fn *then, uint64_t mark)
-{
-    grid_request_t record = {
-        .op = OP_SCAN, .map = request_map (request), .value = value_nil (), .options = options
-    };
-    request_send (request, &record, then, mark);
-}
-
-//  Clients that know clusters ask each member, and get the keys of its own partitions, one after another. The
-//  cursor names the partition in the same way as that of a scan of the whole map.
-#define S_STRIDE_SHIFT 48 // Above it the router keeps data of its own
-#define S_OWN 4u          // In a mark; the partition is in the bits above
-#define S_MARK_SHIFT 8
-
-static uint64_t
-s_own_cursor (const redis_request_t *request, uint32_t partition)
-{
-    partition = cluster_next_own (request, partition);
-    return partition == UINT32_MAX ? 0 : ((uint64_t) partition + 1) << S_CURSOR_SHIFT;
-}
-
-//  Scans from options->cursor on. False: this member has no keys.
-static bool
-s_scan_from (redis_request_t *request, options_t *options, redis_reply_fn *then, uint64_t mark)
-{
-    if (!cluster_adds_up (request)) {
-        s_scan (request, options, then, mark);
-        return true;
-    }
-    uint64_t cursor = options->cursor & ((UINT64_C (1) << S_STRIDE_SHIFT) - 1);
-    options->cursor = cursor ? cursor : s_own_cursor (request, 0);
-    if (!options->cursor)
-        return false;
-    options->given |= OPT_partition;
-    options->partition = (options->cursor >> S_CURSOR_SHIFT) - 1;
-    s_scan (request, options, then, mark | S_OWN | options->partition << S_MARK_SHIFT);
-    return true;
-}
-
-//  The cursor after a page.
-static uint64_t
-s_next_cursor (const redis_request_t *request, uint64_t cursor, uint64_t mark)
-{
-    if (cursor || !(mark & S_OWN) || !request_view (request))
-        return cursor;
-    return s_own_cursor (request, (uint32_t) (mark >> S_MARK_SHIFT) + 1);
-}
-
-//  Reads the header of a page of keys. False: malformed.
-static bool
-s_page (const reply_t *reply, mp_reader_t *reader, uint32_t *count, uint64_t *cursor)
-{
-    meta_t meta;
-    if (reply->value.kind != VALUE_TREE || !meta_decode (reply->meta, &meta))
-        return false;
-    *cursor = meta.given & META_cursor ? meta.cursor : 0;
-    *reader = mp_of (reply->value.bytes);
-    return mp_array (reader, count);
-}
 
 //  Patterns that are too long for the grid are applied here. Like Redis, this gives up after so many stars:
 //  nothing matches then.
@@ -136,8 +74,7 @@ s_scanned (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
     mp_reader_t reader, again;
     uint32_t count, found = 0;
-    uint64_t steps = 0, asked = mark;
-    mark &= S_NONE | S_LONG;
+    uint64_t steps = 0;
     bytes_t pattern = mark & S_LONG ? s_pattern (request) : bytes_of (NULL, 0);
     uint64_t cursor;
     bytes_t key;
@@ -146,7 +83,7 @@ s_scanned (redis_request_t *request, const reply_t *reply, uint64_t mark)
         request_fail_status (request, reply);
         return;
     }
-    if (!s_page (reply, &reader, &count, &cursor)) {
+    if (!map_scan_open_page (reply, &reader, &count, &cursor)) {
         request_fail (request, "ERR invalid reply from the cluster");
         return;
     }
@@ -158,7 +95,7 @@ s_scanned (redis_request_t *request, const reply_t *reply, uint64_t mark)
         return;
     }
     resp_writer_t writer = request_writer (request);
-    snprintf (text, sizeof text, "%llu", (unsigned long long) s_next_cursor (request, cursor, asked));
+    snprintf (text, sizeof text, "%llu", (unsigned long long) cursor);
     resp_write_array (writer, 2);
     resp_write_text (writer, text);
     resp_write_array (writer, mark & S_NONE ? 0 : mark ? found : count);
@@ -235,29 +172,19 @@ cmd_scan (redis_request_t *request)
     options.count = 10;
     if (!s_cursor (request_arg (request, 1), &options.cursor))
         request_fail (request, "ERR invalid cursor");
-    else if (s_scan_options (request, &options, &mark) && (!(mark & S_LONG) || request_keep (request))
-             && !s_scan_from (request, &options, s_scanned, mark)) {
-        resp_write_array (request_writer (request), 2);
-        resp_write_text (request_writer (request), "0");
-        resp_write_array (request_writer (request), 0);
-        request_done (request);
-    }
+    else if (request_keep (request) && s_scan_options (request, &options, &mark))
+        map_scan_page (request, &options, s_scanned, mark);
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  KEYS: page after page
 
-typedef struct {
-    uint64_t count;
-} s_keys_t;
+static void
+s_keys_page (redis_request_t *request, uint64_t cursor, uint64_t found);
 
 static void
-s_keys_page (redis_request_t *request, uint64_t cursor);
-
-static void
-s_keys_found (redis_request_t *request, const reply_t *reply, uint64_t mark)
+s_keys_found (redis_request_t *request, const reply_t *reply, uint64_t found)
 {
-    s_keys_t *keys = request_state (request, sizeof (s_keys_t));
     buf_t *out = request_scratch (request);
     mp_reader_t reader;
     uint32_t count;
@@ -267,12 +194,12 @@ s_keys_found (redis_request_t *request, const reply_t *reply, uint64_t mark)
         request_fail_status (request, reply);
         return;
     }
-    bool good = s_page (reply, &reader, &count, &cursor);
+    bool good = map_scan_open_page (reply, &reader, &count, &cursor);
     while (good && count-- && mp_bytes (&reader, &key)) {
         if (!s_matches (request_arg (request, 1), key, &steps))
             continue;
         resp_write_bulk ((resp_writer_t) { out, 2 }, key);
-        keys->count++;
+        found++;
     }
     if (steps >= S_STEPS_MAX) {
         s_fail_pattern (request);
@@ -282,25 +209,26 @@ s_keys_found (redis_request_t *request, const reply_t *reply, uint64_t mark)
         request_fail (request, "ERR too many keys for one reply; use SCAN instead");
         return;
     }
-    cursor = s_next_cursor (request, cursor, mark);
     if (cursor) {
-        s_keys_page (request, cursor);
+        s_keys_page (request, cursor, found);
         return;
     }
-    resp_write_array (request_writer (request), keys->count);
+    resp_write_array (request_writer (request), found);
     buf_add (request_writer (request).out, out->data, out->size);
     request_done (request);
 }
 
 static void
-s_keys_page (redis_request_t *request, uint64_t cursor)
+s_keys_page (redis_request_t *request, uint64_t cursor, uint64_t found)
 {
     options_t options;
     options.given = OPT_cursor | OPT_count;
     options.cursor = cursor;
     options.count = S_COUNT_MAX;
-    if (s_set_match (&options, request_arg (request, 1)) && s_scan_from (request, &options, s_keys_found, 0))
+    if (s_set_match (&options, request_arg (request, 1))) {
+        map_scan_page (request, &options, s_keys_found, found);
         return;
+    }
     resp_write_array (request_writer (request), 0);
     request_done (request);
 }
@@ -308,8 +236,8 @@ s_keys_page (redis_request_t *request, uint64_t cursor)
 void
 cmd_keys (redis_request_t *request)
 {
-    if (request_state (request, sizeof (s_keys_t)) && request_keep (request))
-        s_keys_page (request, 0);
+    if (request_keep (request))
+        s_keys_page (request, 0, 0);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -336,7 +264,8 @@ s_draw_page (redis_request_t *request, const s_draw_t *draw, uint64_t cursor, re
                           .cursor = cursor,
                           .count = S_SAMPLE - draw->seen,
                           .partition = draw->partition };
-    s_scan (request, &options, then, 0);
+    grid_request_t record = { .op = OP_SCAN, .map = request_map (request), .options = &options };
+    request_send (request, &record, then, 0);
 }
 
 static void
@@ -349,7 +278,7 @@ s_draw_key (redis_request_t *request, const reply_t *reply, uint64_t mark)
     uint64_t cursor;
     bytes_t key;
     (void) mark;
-    if (reply->status != ZGRID_OK || !s_page (reply, &reader, &count, &cursor)) {
+    if (reply->status != ZGRID_OK || !map_scan_open_page (reply, &reader, &count, &cursor)) {
         request_fail_status (request, reply);
         return;
     }
@@ -391,7 +320,7 @@ s_draw_partition (redis_request_t *request, s_draw_t *draw)
         index -= draw->sizes[draw->partition];
     draw->wraps = draw->sizes[draw->partition] > S_SAMPLE;
     uint64_t position = draw->wraps ? request_random (request) % INDEX_END : 0;
-    s_draw_page (request, draw, ((uint64_t) draw->partition + 1) << S_CURSOR_SHIFT | position, s_draw_key);
+    s_draw_page (request, draw, ((uint64_t) draw->partition + 1) << MAP_SCAN_SHIFT | position, s_draw_key);
 }
 
 static void
