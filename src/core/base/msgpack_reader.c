@@ -6,6 +6,7 @@ static inline uint64_t
 s_be (const uint8_t *at, size_t size)
 {
     uint64_t value = 0;
+#pragma GCC unroll 8
     for (size_t i = 0; i < size; i++)
         value = value << 8 | at[i];
     return value;
@@ -64,7 +65,8 @@ s_number (mp_reader_t *self, mp_token_t *token, uint8_t head)
     size_t width = s_width[head - 0xca];
     if (s_left (self) < 1 + width)
         return false;
-    uint64_t bits = s_be (self->at + 1, width);
+    //  With a constant width, the compiler reads the number with one instruction.
+    uint64_t bits = width == 8 ? s_be (self->at + 1, 8) : s_be (self->at + 1, width);
     self->at += 1 + width;
     token->kind = MP_INT;
     if (head == 0xca) {
@@ -174,6 +176,8 @@ s_scalar_size (const uint8_t *at, size_t left)
         return 2u + at[1];
     if (*at >= 0xcc && *at <= 0xcf) // An unsigned integer
         return 1 + (1u << (*at - 0xcc));
+    if (*at == 0xcb) // A double
+        return 9;
     return *at < 0x80 || *at == 0xc0 || *at == 0xc2 || *at == 0xc3; // A small number, nil or a Boolean
 }
 
