@@ -35,7 +35,7 @@ def bullmq (bench: Bench) -> list [Line]:
         prefix = 'bull' if tag_is_local is None else zgrid (members).hash_tag (tag_is_local) if members > 1 else '{bull}'
         return rate (zgrid (members).target ('redis').port, prefix)
 
-    cases = [('standalone, with a hash tag', 1, True, 0.5), ('standalone, without a hash tag', 1, None, 0.55),
+    cases = [('standalone, with a hash tag', 1, True, 0.5), ('standalone, without a hash tag', 1, None, 0.7),
              ('3 members in memory, with a hash tag, at its primary', 3, True, 0.2),
              ('3 members in memory, with a hash tag, at another member', 3, False, 0.2),
              ('3 members in memory, without a hash tag', 3, None, 0.12)]
@@ -44,4 +44,4 @@ def bullmq (bench: Bench) -> list [Line]:
     return [*(Line (f'BullMQ, {what}', JOBS, partial (ours, members, local), peer, target)
               for what, members, local, target in cases),
             Line ('BullMQ, 3 members with 1 partition, without a hash tag, at the primary', JOBS,
-                  lambda: rate (primary ().target ('redis').port, 'bull'), peer, 0.6)]
+                  lambda: rate (primary ().target ('redis').port, 'bull'), peer, 0.7)]

@@ -68,7 +68,8 @@ def in_memory (bench: Bench) -> list [Line]:
     if shutil.which ('memcached'):
         peers ['best peer, memcached'] = partial (servers.memcached, bench)
     return _lines (bench, 'Standalone in memory', partial (servers.Zgrid, bench), peers,
-                   [Case (Shape ('put', 50), 1.0), Case (Shape ('get', 50), 1.0)])
+                   [Case (Shape ('put', 50), 1.0), Case (Shape ('get', 50), 1.0),
+                    Case (Shape ('put', 50, 64)), Case (Shape ('get', 50, 64))])
 
 
 def synced (bench: Bench) -> list [Line]:

@@ -8,17 +8,19 @@ from pathlib import Path
 from . import processes, servers
 from .bench import Bench
 from .lines import MICROSECONDS, Line
-from .several_keys import Workload, throughput_lines
+from .several_keys import FILL_WAITING, Workload, throughput_lines
 
 PUSHES = 400
 REPEATS = 50
 RATE_LIMITER = "local count = redis.call('INCR', KEYS[1]) if count == 1 then redis.call('EXPIRE', KEYS[1], 60) end return count"
 WORKLOADS = [
-    Workload ('LPUSH on one list, 50 x 16', ('LPUSH', 'list', 'job'), "redis.call('DEL', 'list')", (None, 0.45, None), 16),
+    Workload ('LPUSH on one list, 50 x 16', ('LPUSH', 'list', 'job'), "redis.call('DEL', 'list')", (1.1, 0.45, 1.2), 16),
     Workload ('ZADD on one set, 50 x 16', ('ZADD', 'set', '__rand_int__', 'member:__rand_int__'), 'return',
-              (None, 0.55, None), 16),
+              (0.8, 0.55, 0.65), 16),
     Workload ("A rate limiter's script, 50 x 16", ('EVAL', RATE_LIMITER, '1', 'user:__rand_int__'), 'return',
-              (0.5, 0.2, None), 16)]
+              (1.1, 0.2, 1.0), 16),
+    Workload ('LMOVE between two lists, 50 x 16', ('LMOVE', 'waiting', 'active', 'RIGHT', 'LEFT'), FILL_WAITING,
+              (1.1, None, 1.1), 16)]
 
 
 def _cpu_nanoseconds (cluster: servers.Zgrid) -> int:

@@ -1,7 +1,7 @@
 #  rows: the names of all rows. A row is a group of lines that share their servers (see lines.py).
 #  SPDX-License-Identifier: MPL-2.0
 from . import (bad_input, bullmq, c_client, copies, cpu, datatypes, deployments, embedded, expiry, failover, fanout, gateway,
-               imports, memory, monitoring, pipelines, scale, several_keys, single, storage, watch)
+               imports, instructions, memory, monitoring, pipelines, round_trips, scale, several_keys, single, storage, watch)
 from .rounds import Row
 
 DEPLOYMENTS: dict [str, Row] = {
@@ -24,9 +24,10 @@ COLLECTIONS: dict [str, Row] = {
     'collection-commands': datatypes.commands, 'collection-growth': datatypes.growth,
     'collection-memory': datatypes.memory, 'collection-removal': datatypes.removal, 'bullmq': bullmq.bullmq,
     'several-keys': several_keys.several_keys, 'pipelines': pipelines.pipelines}
+COUNTS: dict [str, Row] = {'instructions': instructions.instructions, 'round-trips': round_trips.round_trips}
 
-GROUPS = {'deployments': DEPLOYMENTS, 'basics': BASICS, 'extras': EXTRAS, 'collections': COLLECTIONS}
-ROWS = DEPLOYMENTS | BASICS | EXTRAS | COLLECTIONS
+GROUPS = {'deployments': DEPLOYMENTS, 'basics': BASICS, 'extras': EXTRAS, 'collections': COLLECTIONS, 'counts': COUNTS}
+ROWS = DEPLOYMENTS | BASICS | EXTRAS | COLLECTIONS | COUNTS
 
 #  The table of doc/benchmarks.md. It has the lines of each row whose labels contain one of these texts, or all of them.
 TABLE: dict [str, list [str]] = {

@@ -21,10 +21,10 @@ class Workload (NamedTuple):
 
 
 DEPLOYMENTS = ['standalone', '3 members', '3 members, 1 partition, at the primary']
+FILL_WAITING = ("redis.call('DEL', 'waiting', 'active') local jobs = {} for i = 1, 1000 do jobs[i] = 'job' end "
+                "for _ = 0, ARGV[1] / 1000 do redis.call('LPUSH', 'waiting', unpack(jobs)) end")
 WORKLOADS = [
-    Workload ('RPOPLPUSH between two lists', ('RPOPLPUSH', 'waiting', 'active'),
-              "redis.call('DEL', 'waiting', 'active') local jobs = {} for i = 1, 1000 do jobs[i] = 'job' end "
-              "for _ = 0, ARGV[1] / 1000 do redis.call('LPUSH', 'waiting', unpack(jobs)) end", (0.6, 0.25, 0.6)),
+    Workload ('RPOPLPUSH between two lists', ('RPOPLPUSH', 'waiting', 'active'), FILL_WAITING, (0.6, 0.25, 0.6)),
     Workload ('Script on two random keys', ('EVAL', "redis.call('DECR', KEYS[1]) return redis.call('INCR', KEYS[2])", '2',
                                             'a:__rand_int__', 'b:__rand_int__'), 'return', (0.65, 0.25, 0.6)),
     Workload ('SINTER of two sets of 1,000', ('SINTER', 'readers', 'writers'),
