@@ -479,10 +479,14 @@ tree_walk_skip_bytes (tree_walk_t *self, size_t bytes)
         const uint8_t *sizes = leaf->node.data + width;
         size_t first = leaf->at + cursor->item_size, at = first;
         size_t end = bytes < leaf->node.size - first ? first + bytes : leaf->node.size;
-        size_t safe = end > S_SHORT_ITEM_MAX ? end - S_SHORT_ITEM_MAX : 0;
+        size_t limit = end - width, step = 0;
         uint32_t left = self->left;
-        for (; left && at < safe && sizes[at] < 0x80; left--)
-            at += width + 1 + sizes[at];
+        for (; left && at < limit && sizes[at] < 0x80; left--, at += step)
+            step = width + 1 + sizes[at];
+        if (at > end) { // The last one did not fit
+            at -= step;
+            left++;
+        }
         uint32_t skipped = self->left - left;
         bytes -= at - first - skipped * (width + 1);
         cursor->item_size += at - first;
