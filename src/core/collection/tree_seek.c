@@ -469,7 +469,7 @@ tree_walk_skip_bytes (tree_walk_t *self, size_t bytes)
 {
     tree_cursor_t *cursor = &self->cursor;
     const size_t width = cursor->pages->width;
-    for (tree_item_t item; tree_walk_next (self, &item);) {
+    for (tree_item_t item = { .key = 0 }; tree_walk_next (self, &item);) {
         if (item.payload.size >= bytes)
             return true;
         bytes -= item.payload.size;

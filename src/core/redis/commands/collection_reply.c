@@ -71,18 +71,19 @@ collection_has_result (redis_request_t *request, const reply_t *reply)
 
 //  Most elements have the type bin 8, which mp_bytes reads without a function call.
 static inline bool
-s_read_short_bytes (mp_reader_t *result, bytes_t *bytes)
+s_next_token (mp_reader_t *result, mp_token_t *token)
 {
-    return result->end - result->at >= 2 && *result->at == 0xc4 && mp_bytes (result, bytes);
+    if (result->end - result->at < 2 || *result->at != 0xc4)
+        return mp_next (result, token);
+    token->kind = MP_BYTES;
+    return mp_bytes (result, &token->bytes);
 }
 
 static void
 s_write_values (resp_writer_t writer, mp_reader_t *result, uint64_t count)
 {
     for (mp_token_t token; count; count--)
-        if (s_read_short_bytes (result, &token.bytes))
-            resp_write_bulk (writer, token.bytes);
-        else if (!mp_next (result, &token))
+        if (!s_next_token (result, &token))
             return;
         else if (token.kind == MP_BYTES)
             resp_write_bulk (writer, token.bytes);
