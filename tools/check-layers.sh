@@ -51,6 +51,22 @@ elif grep -nE '^# *include *"[^"]*/' "$store"/*.[ch] | grep -vE '"(base|store)/[
     failed=1
 fi
 
+#  Each directory of the Redis gateway may include only those before it.
+redis=${srcdir:-.}/src/core/redis
+lower=none
+for layer in protocol notifications connection tracking transactions gateway scripting batching \
+    commands control; do
+    if grep -n '^# *include *"redis/' "$redis/$layer"/*.[ch] | grep -vE "\"redis/($lower)/"; then
+        echo "core/redis/$layer includes a directory above it: see core/redis/README.md"
+        failed=1
+    fi
+    lower="$lower|$layer"
+done
+if grep -n '^# *include .*_impl\.h"' "$redis"/commands/*.[ch]; then
+    echo "a handler in core/redis/commands may see only its request: extend redis_request.h instead"
+    failed=1
+fi
+
 if [ -f $shared ]; then
     $NM -D --defined-only $shared | awk '{ print $NF }' | sed 's/@.*//' > check-layers.shown
     if ! grep -q '^zgrid_' check-layers.shown; then

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "redis/commands/command.h"
+#include "redis/protocol/command.h"
 
 //  A subcommand is written as it is sent: "CLIENT ID".
 static void
@@ -52,16 +52,14 @@ print_absent_commands (void)
     printf ("| Group | Commands |\n|---|---|\n");
     for (uint32_t at = 0; at < commands_count; at++) {
         uint32_t first = 0;
-        while (commands[first].state != COMMAND_ABSENT
-               || commands[first].group != commands[at].group)
+        while (commands[first].state != COMMAND_ABSENT || commands[first].group != commands[at].group)
             if (first++ == at)
                 break;
         if (first != at)
             continue; // Its group is done, or it is there
         printf ("| %s |", command_group_name (commands[at].group));
         for (uint32_t other = at; other < commands_count; other++)
-            if (commands[other].state == COMMAND_ABSENT
-                && commands[other].group == commands[at].group) {
+            if (commands[other].state == COMMAND_ABSENT && commands[other].group == commands[at].group) {
                 printf (" ");
                 s_name (&commands[other]);
             }

@@ -50,8 +50,7 @@ libzgrid_core_la_SOURCES += src/core/pubsub/event_heartbeat.c src/core/pubsub/ev
     src/core/pubsub/topics.h src/core/pubsub/backlog.c src/core/pubsub/backlog.h
 libzgrid_core_la_SOURCES += src/core/pubsub/audience.c src/core/pubsub/audience.h \
     src/core/pubsub/sequencer.c src/core/pubsub/sequencer.h src/core/wire/publication.h \
-    src/core/storage/last_publications.c src/core/storage/last_publications.h src/core/storage/op_sequence.c \
-    src/core/redis/notifications/publisher.c src/core/redis/notifications/publisher.h
+    src/core/storage/last_publications.c src/core/storage/last_publications.h src/core/storage/op_sequence.c
 libzgrid_core_la_SOURCES += src/core/archive/archive_file.c src/core/archive/archive_file.h \
     src/core/storage/op_archive.c src/core/archive/archive_cut.c src/core/archive/archive_cut.h \
     src/core/archive/archive_merge.c src/core/archive/archive_merge.h
@@ -60,8 +59,7 @@ libzgrid_core_la_SOURCES += src/core/storage/tickets.c src/core/storage/tickets.
 libzgrid_core_la_SOURCES += src/core/storage/resume.c
 libzgrid_core_la_SOURCES += src/core/storage/write_set.c src/core/storage/write_set.h
 libzgrid_core_la_SOURCES += src/core/storage/in_place.c src/core/storage/in_place.h src/core/storage/in_place_exec.c \
-    src/core/storage/in_place_impl.h src/core/storage/in_place_ops.c src/core/storage/in_place_scope.c \
-    src/core/redis/scripting/executor.c src/core/redis/scripting/executor.h
+    src/core/storage/in_place_impl.h src/core/storage/in_place_ops.c src/core/storage/in_place_scope.c
 libzgrid_core_la_SOURCES += src/core/storage/min_sync.c src/core/storage/min_sync.h
 libzgrid_core_la_SOURCES += src/core/storage/intent_monitor.c src/core/storage/intent_monitor.h
 libzgrid_core_la_SOURCES += src/core/base/linear_table.c src/core/base/linear_table.h
@@ -159,7 +157,7 @@ libzgrid_core_la_SOURCES += src/core/base/args.h src/core/base/buf.c src/core/ba
 libzgrid_core_la_SOURCES += src/core/base/string_patch.c src/core/base/string_patch.h src/core/collection/hyperloglog.c \
     src/core/collection/hyperloglog.h src/core/collection/string_commands.c src/core/collection/string_commands.h \
     src/core/collection/bitfield.c src/core/collection/bitfield.h \
-    src/core/redis/commands/cmd_bits.c src/core/storage/string_write.c src/core/storage/string_write.h
+    src/core/storage/string_write.c src/core/storage/string_write.h
 libzgrid_core_la_SOURCES += src/core/collection/collection.c src/core/collection/collection.h \
     src/core/collection/collection_args.c src/core/collection/collection_command.def \
     src/core/collection/collection_impl.h src/core/collection/companion_name.h src/core/collection/garbage.c \
@@ -234,84 +232,89 @@ libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/ar
     src/core/replication/session_id.h src/core/replication/snapshot_chunk.c src/core/replication/snapshot_chunk.h \
     src/core/replication/snapshot_reader.c src/core/replication/snapshot_reader.h \
     src/core/replication/snapshot_sender.c
-libzgrid_core_la_SOURCES += src/core/redis/commands/cmd_acl.c src/core/redis/commands/cmd_bitfield.c \
-    src/core/redis/commands/cmd_blocking.c src/core/redis/commands/cmd_client.c src/core/redis/commands/cmd_cluster.c \
-    src/core/redis/commands/cmd_collection.c src/core/redis/commands/cmd_command.c \
-    src/core/redis/commands/cmd_config.c src/core/redis/commands/cmd_connection.c src/core/redis/commands/cmd_expire.c \
-    src/core/redis/commands/cmd_generic.c src/core/redis/commands/cmd_info.c src/core/redis/commands/cmd_latency.c \
-    src/core/redis/commands/cmd_slowlog.c src/core/redis/connection/command_stats.c src/core/redis/connection/command_stats.h \
-    src/core/redis/connection/slow_command.c src/core/redis/connection/slow_command.h \
-    src/core/redis/commands/cmd_lcs.c src/core/redis/commands/cmd_many.c src/core/redis/commands/cmd_multi.c \
-    src/core/redis/commands/cmd_olric.c src/core/redis/commands/cmd_olric_stats.c src/core/redis/commands/cmd_pubsub.c \
-    src/core/redis/commands/cmd_scan.c src/core/redis/commands/cmd_script.c src/core/redis/commands/cmd_server.c \
-    src/core/redis/commands/cmd_string.c src/core/redis/commands/cmd_tracking.c src/core/redis/commands/cmd_xgroup.c \
-    src/core/redis/commands/cmd_xread.c \
-    src/core/redis/commands/collection_reply.c src/core/redis/commands/collection_reply.h \
-    src/core/redis/commands/combined.c src/core/redis/commands/combined.h src/core/redis/commands/command.c \
-    src/core/redis/commands/command.def src/core/redis/commands/command.h src/core/redis/commands/commands.c \
-    src/core/redis/commands/commands.h src/core/redis/commands/config.def src/core/redis/commands/info.c \
-    src/core/redis/commands/info.h src/core/redis/commands/info_section.def
 libzgrid_core_la_SOURCES += src/core/collection/score_index.c src/core/collection/score_index.h
-libzgrid_core_la_SOURCES += src/core/redis/commands/cmd_sort.c src/core/redis/commands/cmd_combine.c \
-    src/core/redis/commands/element_sort.c src/core/redis/commands/element_sort.h \
-    src/core/redis/commands/map_scan.c src/core/redis/commands/map_scan.h \
-    src/core/redis/commands/member_index.c src/core/redis/commands/member_index.h \
-    src/core/redis/commands/elements.c src/core/redis/commands/elements.h
-libzgrid_core_la_SOURCES += src/core/redis/commands/replacement.c src/core/redis/commands/replacement.h
-libzgrid_core_la_SOURCES += src/core/redis/compat/cmd_hash.c
+
+#  The Redis gateway
+libzgrid_core_la_SOURCES += src/core/redis/batching/batch_impl.h src/core/redis/batching/batch_plan.c \
+    src/core/redis/batching/batch_reply.c src/core/redis/batching/redis_batch.c \
+    src/core/redis/batching/redis_batch.h
+libzgrid_core_la_SOURCES += src/core/redis/commands/cmd_bitfield.c src/core/redis/commands/cmd_bits.c \
+    src/core/redis/commands/cmd_blocking.c src/core/redis/commands/cmd_collection.c \
+    src/core/redis/commands/cmd_combine.c src/core/redis/commands/cmd_command.c src/core/redis/commands/cmd_expire.c \
+    src/core/redis/commands/cmd_generic.c src/core/redis/commands/cmd_hash.c src/core/redis/commands/cmd_lcs.c \
+    src/core/redis/commands/cmd_many.c src/core/redis/commands/cmd_olric.c src/core/redis/commands/cmd_scan.c \
+    src/core/redis/commands/cmd_sort.c src/core/redis/commands/cmd_string.c src/core/redis/commands/cmd_xgroup.c \
+    src/core/redis/commands/cmd_xread.c src/core/redis/commands/combined.c src/core/redis/commands/combined.h \
+    src/core/redis/commands/commands.h src/core/redis/commands/element_sort.c src/core/redis/commands/element_sort.h \
+    src/core/redis/commands/elements.c src/core/redis/commands/elements.h src/core/redis/commands/map_scan.c \
+    src/core/redis/commands/map_scan.h src/core/redis/commands/member_index.c src/core/redis/commands/member_index.h \
+    src/core/redis/commands/replacement.c src/core/redis/commands/replacement.h
 libzgrid_core_la_SOURCES += src/core/redis/connection/acl.c src/core/redis/connection/acl.h \
-    src/core/redis/connection/ticket_wait.c src/core/redis/connection/ticket_wait.h \
-    src/core/redis/connection/blocking.c src/core/redis/connection/blocking.h src/core/redis/connection/client_info.c \
-    src/core/redis/connection/client_info.h src/core/redis/connection/cluster_redirect.c \
-    src/core/redis/connection/cluster_redirect.h src/core/redis/connection/delivery.c \
-    src/core/redis/connection/delivery.h src/core/redis/connection/dispatch.c src/core/redis/connection/far_expiry.c \
-    src/core/redis/connection/far_expiry.h src/core/redis/connection/gateway.c src/core/redis/connection/gateway.h \
-    src/core/redis/connection/gateway_group.c src/core/redis/connection/gateway_group.h \
-    src/core/redis/commands/cmd_config.h src/core/redis/connection/connection_impl.h \
-    src/core/redis/connection/request_impl.h \
-    src/core/redis/connection/gateway_impl.h src/core/redis/connection/gateway_stat.def \
-    src/core/redis/commands/cmd_sentinel.c src/core/redis/connection/sentinel.c src/core/redis/connection/sentinel.h \
-    src/core/redis/connection/sentinel_names.c src/core/redis/connection/sentinel_names.h \
+    src/core/redis/connection/blocking.c src/core/redis/connection/blocking.h \
+    src/core/redis/connection/celery_results.c src/core/redis/connection/celery_results.h \
+    src/core/redis/connection/client_info.c src/core/redis/connection/client_info.h \
+    src/core/redis/connection/cluster_redirect.c src/core/redis/connection/cluster_redirect.h \
+    src/core/redis/connection/collection_reply.c src/core/redis/connection/collection_reply.h \
     src/core/redis/connection/command_order.c src/core/redis/connection/command_order.h \
-    src/core/redis/connection/waves.c src/core/redis/connection/waves.h \
-    src/core/redis/connection/isolation.c src/core/redis/connection/isolation.h src/core/redis/connection/proof.c \
-    src/core/redis/connection/proof.h src/core/redis/connection/redis_connection.c \
+    src/core/redis/connection/command_stats.c src/core/redis/connection/command_stats.h \
+    src/core/redis/connection/commits.c src/core/redis/connection/commits.h \
+    src/core/redis/connection/connection_impl.h src/core/redis/connection/delivery.c \
+    src/core/redis/connection/delivery.h src/core/redis/connection/exec_value.c \
+    src/core/redis/connection/exec_value.h src/core/redis/connection/far_expiry.c \
+    src/core/redis/connection/far_expiry.h src/core/redis/connection/gateway_config.h \
+    src/core/redis/connection/gateway_group.c src/core/redis/connection/gateway_group.h \
+    src/core/redis/connection/gateway_impl.h src/core/redis/connection/gateway_stat.def \
+    src/core/redis/connection/info_counters.c src/core/redis/connection/info_counters.h \
+    src/core/redis/connection/isolation.c src/core/redis/connection/isolation.h src/core/redis/connection/multi.c \
+    src/core/redis/connection/multi.h src/core/redis/connection/notify.c src/core/redis/connection/notify.h \
+    src/core/redis/connection/proof.c src/core/redis/connection/proof.h src/core/redis/connection/redis_connection.c \
     src/core/redis/connection/redis_connection.h src/core/redis/connection/redis_request.c \
-    src/core/redis/connection/redis_request.h src/core/redis/connection/resp_parser.c \
-    src/core/redis/connection/resp_parser.h src/core/redis/connection/resp_writer.c \
-    src/core/redis/connection/resp_writer.h src/core/redis/connection/slots.c src/core/redis/connection/slots.h \
-    src/core/redis/connection/upstream.c src/core/redis/connection/upstream.h \
-    src/core/redis/connection/request_context.c
+    src/core/redis/connection/redis_request.h src/core/redis/connection/request_context.c \
+    src/core/redis/connection/request_impl.h src/core/redis/connection/sentinel.c \
+    src/core/redis/connection/sentinel.h src/core/redis/connection/sentinel_names.c \
+    src/core/redis/connection/sentinel_names.h src/core/redis/connection/slots.c src/core/redis/connection/slots.h \
+    src/core/redis/connection/slow_command.c src/core/redis/connection/slow_command.h \
+    src/core/redis/connection/ticket_wait.c src/core/redis/connection/ticket_wait.h \
+    src/core/redis/connection/upstream.c src/core/redis/connection/upstream.h src/core/redis/connection/waves.c \
+    src/core/redis/connection/waves.h src/core/redis/connection/working_memory.c \
+    src/core/redis/connection/working_memory.h
+libzgrid_core_la_SOURCES += src/core/redis/control/cmd_acl.c src/core/redis/control/cmd_client.c \
+    src/core/redis/control/cmd_cluster.c src/core/redis/control/cmd_config.c src/core/redis/control/cmd_config.h \
+    src/core/redis/control/cmd_connection.c src/core/redis/control/cmd_info.c src/core/redis/control/cmd_latency.c \
+    src/core/redis/control/cmd_multi.c src/core/redis/control/cmd_olric_stats.c src/core/redis/control/cmd_pubsub.c \
+    src/core/redis/control/cmd_script.c src/core/redis/control/cmd_sentinel.c src/core/redis/control/cmd_server.c \
+    src/core/redis/control/cmd_slowlog.c src/core/redis/control/cmd_tracking.c src/core/redis/control/config.def \
+    src/core/redis/control/handlers.c src/core/redis/control/info.c src/core/redis/control/info.h \
+    src/core/redis/control/info_section.def
+libzgrid_core_la_SOURCES += src/core/redis/gateway/dispatch.c src/core/redis/gateway/dispatch.h \
+    src/core/redis/gateway/gateway.c src/core/redis/gateway/gateway.h
 libzgrid_core_la_SOURCES += src/core/redis/notifications/keyspace_event.c \
-    src/core/redis/notifications/keyspace_event.h src/core/redis/notifications/prefix_table.c \
-    src/core/redis/notifications/prefix_table.h src/core/redis/notifications/subscriptions.c \
-    src/core/redis/notifications/subscriptions.h src/core/redis/notifications/subscriptions_impl.h \
-    src/core/redis/notifications/tracking.c src/core/redis/notifications/tracking.h \
-    src/core/redis/notifications/celery_results.c src/core/redis/notifications/celery_results.h \
-    src/core/redis/notifications/tracking_feed.c src/core/redis/notifications/tracking_feed.h
-libzgrid_core_la_SOURCES += src/core/redis/transactions/commits.c src/core/redis/transactions/commits.h \
-    src/core/redis/transactions/exec_value.c src/core/redis/transactions/exec_value.h \
-    src/core/redis/transactions/multi.c src/core/redis/transactions/multi.h src/core/redis/transactions/optimistic.c \
-    src/core/redis/transactions/optimistic.h src/core/redis/transactions/read_set.c \
-    src/core/redis/transactions/read_set.h src/core/redis/transactions/reservation.c \
-    src/core/redis/transactions/reservation.h src/core/redis/transactions/transaction.c \
-    src/core/redis/transactions/transaction.h src/core/redis/transactions/trial.c src/core/redis/transactions/trial.h
-libzgrid_core_la_SOURCES += src/core/redis/transactions/working_memory.c src/core/redis/transactions/working_memory.h
-libzgrid_core_la_SOURCES += src/core/redis/transactions/optimistic_memory.c src/core/redis/transactions/optimistic_memory.h
-libzgrid_core_la_SOURCES += src/core/redis/transactions/node_cache.c src/core/redis/transactions/node_cache.h
-libzgrid_core_la_SOURCES += src/core/redis/batching/redis_batch.c src/core/redis/batching/redis_batch.h \
-    src/core/redis/scripting/batch_format.c src/core/redis/scripting/batch_format.h \
-    src/core/redis/batching/batch_impl.h src/core/redis/batching/batch_plan.c \
+    src/core/redis/notifications/keyspace_event.h src/core/redis/notifications/subscriptions.c \
+    src/core/redis/notifications/subscriptions.h src/core/redis/notifications/subscriptions_impl.h
+libzgrid_core_la_SOURCES += src/core/redis/protocol/command.c src/core/redis/protocol/command.def \
+    src/core/redis/protocol/command.h src/core/redis/protocol/confinement.c src/core/redis/protocol/confinement.h \
+    src/core/redis/protocol/resp_parser.c src/core/redis/protocol/resp_parser.h \
+    src/core/redis/protocol/resp_writer.c src/core/redis/protocol/resp_writer.h \
+    src/core/redis/protocol/script_text.c src/core/redis/protocol/script_text.h
+libzgrid_core_la_SOURCES += src/core/redis/scripting/batch_format.c src/core/redis/scripting/batch_format.h \
     src/core/redis/scripting/batch_primary.c src/core/redis/scripting/batch_primary.h \
-    src/core/redis/batching/batch_reply.c
-libzgrid_core_la_SOURCES += src/core/redis/scripting/commit_size.c src/core/redis/scripting/commit_size.h \
-    src/core/redis/scripting/evaluation.c src/core/redis/scripting/evaluation.h src/core/redis/scripting/interpreter.h \
-    src/core/redis/scripting/listing.c src/core/redis/scripting/listing.h src/core/redis/scripting/primary_script.c \
+    src/core/redis/scripting/commit_size.c src/core/redis/scripting/commit_size.h \
+    src/core/redis/scripting/evaluation.c src/core/redis/scripting/evaluation.h src/core/redis/scripting/executor.c \
+    src/core/redis/scripting/executor.h src/core/redis/scripting/interpreter.h src/core/redis/scripting/listing.c \
+    src/core/redis/scripting/listing.h src/core/redis/scripting/primary_script.c \
     src/core/redis/scripting/primary_script.h src/core/redis/scripting/rehearsal.c \
-    src/core/redis/scripting/rehearsal_changes.c src/core/redis/scripting/rehearsal_impl.h \
-    src/core/redis/scripting/rehearsal_storage.c \
-    src/core/redis/scripting/rehearsal.h src/core/redis/scripting/script.c src/core/redis/scripting/script.def \
-    src/core/redis/scripting/script.h src/core/redis/scripting/script_runner.c \
-    src/core/redis/scripting/script_runner.h src/core/redis/scripting/script_text.c \
-    src/core/redis/scripting/script_text.h
-libzgrid_core_la_SOURCES += src/core/redis/scripting/confinement.c src/core/redis/scripting/confinement.h
+    src/core/redis/scripting/rehearsal.h src/core/redis/scripting/rehearsal_changes.c \
+    src/core/redis/scripting/rehearsal_impl.h src/core/redis/scripting/rehearsal_storage.c \
+    src/core/redis/scripting/script.c src/core/redis/scripting/script.def src/core/redis/scripting/script.h \
+    src/core/redis/scripting/script_runner.c src/core/redis/scripting/script_runner.h \
+    src/core/redis/scripting/trial.c src/core/redis/scripting/trial.h
+libzgrid_core_la_SOURCES += src/core/redis/tracking/prefix_table.c src/core/redis/tracking/prefix_table.h \
+    src/core/redis/tracking/tracking.c src/core/redis/tracking/tracking.h src/core/redis/tracking/tracking_feed.c \
+    src/core/redis/tracking/tracking_feed.h
+libzgrid_core_la_SOURCES += src/core/redis/transactions/node_cache.c src/core/redis/transactions/node_cache.h \
+    src/core/redis/transactions/optimistic.c src/core/redis/transactions/optimistic.h \
+    src/core/redis/transactions/optimistic_memory.c src/core/redis/transactions/optimistic_memory.h \
+    src/core/redis/transactions/publisher.c src/core/redis/transactions/publisher.h \
+    src/core/redis/transactions/read_set.c src/core/redis/transactions/read_set.h \
+    src/core/redis/transactions/reservation.c src/core/redis/transactions/reservation.h \
+    src/core/redis/transactions/transaction.c src/core/redis/transactions/transaction.h

@@ -240,6 +240,15 @@ s_start_routers (zgrid_node_t *self)
     return started;
 }
 
+static void
+s_set_locked (void *mutex, bool is_locked)
+{
+    if (is_locked)
+        pthread_mutex_lock (mutex);
+    else
+        pthread_mutex_unlock (mutex);
+}
+
 static bool
 s_make_storages (zgrid_node_t *self)
 {
@@ -255,8 +264,10 @@ s_make_storages (zgrid_node_t *self)
     self->budgets = budgets_new ();
     self->connections = conn_table_new ();
     uint8_t audience_seed[HASH_SEED_SIZE];
+    self->audience_lock = (pthread_mutex_t) PTHREAD_MUTEX_INITIALIZER;
     if (getrandom (audience_seed, sizeof audience_seed, 0) == (ssize_t) sizeof audience_seed)
-        self->audience = audience_new (audience_seed);
+        self->audience = audience_new (audience_seed,
+                                       &(audience_lock_t) { s_set_locked, &self->audience_lock });
     bool made = self->audience && self->epochs && self->budgets && self->connections;
     if (made) {
         budgets_set_limits (self->budgets, &self->limits);

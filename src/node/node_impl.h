@@ -99,6 +99,7 @@ struct zgrid_node {
     rebalancer_status_t moves;
     pubsub_status_t pubsub_status;
     struct audience *audience;
+    pthread_mutex_t audience_lock;
     gateway_status_t gateway_status[NODE_ROUTERS_MAX];
     http_status_t http_status;
     journal_status_t journal_status;

@@ -14,7 +14,7 @@
 #    include <string.h>
 
 #    include "actors/redis/lua_machine.h"
-#    include "redis/scripting/script_text.h"
+#    include "redis/protocol/script_text.h"
 
 #    define S_INPUT_MAX 4096
 #    define S_STEPS 200000

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "fuzz.h"
-#include "redis/connection/resp_parser.h"
-#include "redis/connection/resp_writer.h"
+#include "redis/protocol/resp_parser.h"
+#include "redis/protocol/resp_writer.h"
 
 static resp_limits_t s_limits;
 

@@ -4,7 +4,7 @@
 #ifndef REDIS_RIG_H_INCLUDED
 #define REDIS_RIG_H_INCLUDED
 
-#include "redis/connection/redis_connection.h"
+#include "redis/gateway/gateway.h"
 
 #define REDIS_RIG_TALKS 4
 

@@ -143,7 +143,7 @@ def count_keys(languages):
 
 def check_groups():
     """No group of commands is forgotten."""
-    with open(os.path.join(servers.cluster.SOURCE, "src/core/redis/commands/command.def"), encoding="utf-8") as file:
+    with open(os.path.join(servers.cluster.SOURCE, "src/core/redis/protocol/command.def"), encoding="utf-8") as file:
         column = re.findall(r'^COMMAND \(\w+, "[^"]+",[^"]+ (\w+), "', file.read(), re.M)
     groups = {group.lower().replace("_", "-") for group in column}
     with open(COMMANDS, encoding="ascii") as file:

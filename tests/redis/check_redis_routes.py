@@ -118,7 +118,7 @@ class Trial:
 
 
 def check_that_all_are_listed():
-    with open(os.path.join(servers.cluster.SOURCE, "src/core/redis/commands/command.def"), encoding="utf-8") as file:
+    with open(os.path.join(servers.cluster.SOURCE, "src/core/redis/protocol/command.def"), encoding="utf-8") as file:
         writers = set(re.findall(r'^COMMAND \(\w+, "([A-Z]+)", -?\d+, [^,]*COMMAND_WRITE', file.read(), re.M))
     missing = writers - {command[0] for command in COMMANDS} - {"FLUSHDB", "FLUSHALL"}
     check(len(writers) > 60 and not missing, "add examples of these commands: %s" % missing)

@@ -398,7 +398,7 @@ gateways_start (process_t *process)
     for (size_t at = 0; at < sizeof seed; at++)
         seed[at] = (uint8_t) chance_below (&process->sim->chance, 256);
     self->config = s_config (process);
-    self->config.audience = audience_new (seed);
+    self->config.audience = audience_new (seed, NULL);
     assert (self->config.audience);
     process->pubsub = sim_pubsub_new (process, self->config.audience);
     self->long_scripts = script_runner_new (&self->config, self->config.script_steps,

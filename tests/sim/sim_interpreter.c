@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "redis/connection/resp_writer.h"
+#include "redis/protocol/resp_writer.h"
 #include "redis/scripting/script_runner.h"
 
 //  The machine is just the buffer in which a script collects its replies.

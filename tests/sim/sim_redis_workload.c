@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "redis/connection/resp_writer.h"
+#include "redis/protocol/resp_writer.h"
 #include "sim_interpreter.h"
 #include "sim_redis_history.h"
 

@@ -1,5 +1,5 @@
 //  gateway_host: the part of a router that serves Redis clients: their TCP connections, and the gateway
-//  (core/redis/connection/gateway.h) between them and the router, which executes or forwards the resulting
+//  (core/redis/gateway/gateway.h) between them and the router, which executes or forwards the resulting
 //  requests.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef GATEWAY_HOST_H_INCLUDED
@@ -14,7 +14,7 @@
 #include "actors/runtime/wait_reason.h"
 #include "cluster/lease.h"
 #include "host/keyring.h"
-#include "redis/connection/gateway.h"
+#include "redis/gateway/gateway.h"
 #include "script_actor.h"
 
 //  Counters, readable by any thread; their names follow "gateway_" in stat.def.

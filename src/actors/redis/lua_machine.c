@@ -19,7 +19,7 @@ lua_compiled_scripts (void)
 
 #    include "base/mem.h"
 #    include "lua_impl.h"
-#    include "redis/connection/resp_writer.h"
+#    include "redis/protocol/resp_writer.h"
 
 #    define S_CHUNK "@user_script"
 #    define S_FUNCTIONS 256        // Compiled scripts that are kept

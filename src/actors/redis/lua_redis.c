@@ -15,7 +15,7 @@
 #    include "base/sha1.h"
 #    include "lua_impl.h"
 #    include "redis/scripting/rehearsal.h"
-#    include "redis/connection/resp_writer.h"
+#    include "redis/protocol/resp_writer.h"
 
 #    define S_DEPTH 1000 // Nested tables in a reply
 #    define S_REPL_ALL 3

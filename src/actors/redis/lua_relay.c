@@ -4,7 +4,7 @@
 //  queues do that when they end with `return redis.call("HMGET", …)`. The script therefore gets an empty
 //  table, and may execute one more instruction. If that does not end it, it is run again with the real reply.
 //  SPDX-License-Identifier: MPL-2.0
-#include "redis/connection/resp_writer.h"
+#include "redis/protocol/resp_writer.h"
 
 #ifdef HAVE_LUA
 #    include <stdlib.h>

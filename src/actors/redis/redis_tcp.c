@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "redis_tcp.h"
 
-#include "redis/connection/redis_connection.h"
+#include "redis/gateway/gateway.h"
 
 static void *
 s_open (void *service, const char *address, const char *local, bool sealed, void *owner)

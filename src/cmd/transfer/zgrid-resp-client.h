@@ -10,7 +10,7 @@
 #include "base/endpoint.h"
 #include "base/url.h"
 #include "cmd/transfer/copy/copy_error.h"
-#include "redis/connection/resp_writer.h"
+#include "redis/protocol/resp_writer.h"
 
 typedef struct resp_client resp_client_t;
 

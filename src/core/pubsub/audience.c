@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "audience.h"
 
-#include <pthread.h>
 #include <stdatomic.h>
 #include <sys/queue.h>
 #include <zgrid_error.h>
@@ -31,7 +30,7 @@ typedef struct {
 struct audience {
     hash_secret_t secret;
     _Atomic uint64_t message_max, early_message_max;
-    pthread_mutex_t lock; // Protects the next four fields
+    audience_lock_t lock; // Protects the next four fields
     hash_table_t topics;
     LIST_HEAD (, counted_topic) patterns;
     uint64_t patterns_version;
@@ -41,13 +40,14 @@ struct audience {
 };
 
 audience_t *
-audience_new (const uint8_t seed[HASH_SEED_SIZE])
+audience_new (const uint8_t seed[HASH_SEED_SIZE], const audience_lock_t *lock)
 {
     audience_t *self = mem_alloc_zero (1, sizeof *self);
     if (!self)
         return NULL;
     hash_secret (&self->secret, seed);
-    pthread_mutex_init (&self->lock, NULL);
+    if (lock)
+        self->lock = *lock;
     self->message_max = UINT64_MAX;
     //  Primaries may still remember the serials from before a restart.
     self->last_serial = hash_bytes (bytes_of (seed, HASH_SEED_SIZE)) >> 2;
@@ -61,7 +61,6 @@ audience_destroy (audience_t **self_p)
     if (!self)
         return;
     hash_table_clear (&self->topics, mem_free);
-    pthread_mutex_destroy (&self->lock);
     mem_free (self);
     *self_p = NULL;
 }
@@ -71,6 +70,13 @@ audience_set_limits (audience_t *self, uint64_t message_max, uint64_t early_mess
 {
     self->message_max = message_max;
     self->early_message_max = early_message_max;
+}
+
+static void
+s_set_locked (const audience_t *self, bool is_locked)
+{
+    if (self->lock.set)
+        self->lock.set (self->lock.arg, is_locked);
 }
 
 static counted_topic_t *
@@ -105,7 +111,7 @@ void
 audience_set_count (audience_t *self, topic_kind_t kind, bytes_t name, uint64_t count)
 {
     uint64_t hash = hash_key (&self->secret, name);
-    pthread_mutex_lock (&self->lock);
+    s_set_locked (self, true);
     counted_topic_t *topic = s_find (self, hash, kind, name);
     self->patterns_version += kind == TOPIC_PATTERN;
     if (topic && count)
@@ -118,7 +124,7 @@ audience_set_count (audience_t *self, topic_kind_t kind, bytes_t name, uint64_t 
         hash_table_remove (&self->topics, &topic->link);
         mem_free (topic);
     }
-    pthread_mutex_unlock (&self->lock);
+    s_set_locked (self, false);
 }
 
 static uint64_t
@@ -142,11 +148,11 @@ s_count (audience_t *self, bytes_t channel, bool with_patterns)
     if (!self)
         return 0;
     uint64_t hash = hash_key (&self->secret, channel);
-    pthread_mutex_lock (&self->lock);
+    s_set_locked (self, true);
     const counted_topic_t *topic = s_find (self, hash, TOPIC_CHANNEL, channel);
     uint64_t count = (topic ? topic->count : 0)
                      + (with_patterns ? s_count_patterns (self, hash, channel) : 0);
-    pthread_mutex_unlock (&self->lock);
+    s_set_locked (self, false);
     return count;
 }
 

@@ -11,9 +11,16 @@
 
 typedef struct audience audience_t;
 
-//  The seed must differ for each start of a member. Returns NULL if out of memory.
+//  A mutex, which the core cannot create itself.
+typedef struct {
+    void (*set) (void *arg, bool is_locked);
+    void *arg;
+} audience_lock_t;
+
+//  The seed must differ for each start of a member. The lock may be NULL if there is only one thread. Returns
+//  NULL if out of memory.
 audience_t *
-audience_new (const uint8_t seed[HASH_SEED_SIZE]);
+audience_new (const uint8_t seed[HASH_SEED_SIZE], const audience_lock_t *lock);
 //  Accepts NULL.
 void
 audience_destroy (audience_t **self_p);

@@ -43,7 +43,7 @@ s_set_up (void)
     memset (s_published, 0, sizeof s_published);
     for (uint64_t id = 0; id < S_MEMBERS; id++) {
         test_member_t *member = &s_members[id];
-        *member = (test_member_t) { audience_new (seed),
+        *member = (test_member_t) { audience_new (seed, NULL),
                                     .others = { (id + 1) % S_MEMBERS, (id + 2) % S_MEMBERS } };
         member->sequencer = sequencer_new (id, member->audience,
                                            &(sequencer_port_t) { member, s_publish, s_send });

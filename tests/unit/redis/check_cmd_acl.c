@@ -9,7 +9,7 @@
 #include "pubsub/key_event.h"
 #include "pubsub/message.h"
 #include "pubsub/topic.h"
-#include "redis/commands/command.h"
+#include "redis/protocol/command.h"
 
 #define SECRET "77076d0a7318a57d3c16c17251b26645df4c2f87ebc0992ab177fba51db92c2a"
 #define PUBLIC "8520f0098930a754748b7ddcb43ef75a0dbf3a0d26381af4eba4a98eaa9b4e6a"

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
-#include "redis/commands/command.h"
+#include "redis/protocol/command.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"
 

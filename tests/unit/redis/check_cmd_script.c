@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "redis/scripting/script.h"
-#include "redis/scripting/script_text.h"
+#include "redis/protocol/script_text.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"
 #include "base/mem.h"

@@ -8,7 +8,7 @@
 #include "lib/test.h"
 #include "pubsub/key_event.h"
 #include "pubsub/message.h"
-#include "redis/scripting/script_text.h"
+#include "redis/protocol/script_text.h"
 
 #define GATEWAYS 3
 #define UNLOCK "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end"

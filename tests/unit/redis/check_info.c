@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <string.h>
 
-#include "redis/commands/info.h"
+#include "redis/control/info.h"
 #include "lib/test.h"
 #include "base/mem.h"
 #include "wire/wire.h"

@@ -1,7 +1,7 @@
 //  check_prefix_table: a key finds the owners of its prefixes, and no others.
 //  SPDX-License-Identifier: MPL-2.0
 #include "lib/test.h"
-#include "redis/notifications/prefix_table.h"
+#include "redis/tracking/prefix_table.h"
 
 static void
 s_count (void *arg, void *owner)

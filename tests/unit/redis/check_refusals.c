@@ -5,7 +5,7 @@
 
 #include "lib/redis_rig.h"
 #include "lib/test.h"
-#include "redis/commands/command.h"
+#include "redis/protocol/command.h"
 
 #define S_REASON "this member is starting"
 #define S_LOADING "-LOADING " S_REASON

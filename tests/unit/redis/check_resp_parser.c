@@ -1,6 +1,6 @@
 //  check_resp_parser: the requests of Redis clients, however their bytes are cut; what is no request; costs.
 //  SPDX-License-Identifier: MPL-2.0
-#include "redis/connection/resp_parser.h"
+#include "redis/protocol/resp_parser.h"
 
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
 //  check_resp_writer: replies, word for word, for clients of RESP2 and RESP3.
 //  SPDX-License-Identifier: MPL-2.0
-#include "redis/connection/resp_writer.h"
+#include "redis/protocol/resp_writer.h"
 
 #include <math.h>
 

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "lib/test.h"
-#include "redis/scripting/script_text.h"
-#include "redis/scripting/confinement.h"
+#include "redis/protocol/script_text.h"
+#include "redis/protocol/confinement.h"
 
 static script_texts_t s_texts;
 

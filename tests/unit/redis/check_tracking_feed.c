@@ -6,7 +6,7 @@
 #include "pubsub/key_event.h"
 #include "pubsub/message.h"
 #include "pubsub/topic.h"
-#include "redis/notifications/tracking_feed.h"
+#include "redis/tracking/tracking_feed.h"
 #include "security/permission.h"
 
 #define S_INVALIDATED ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n"

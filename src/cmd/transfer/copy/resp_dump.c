@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "redis/connection/resp_writer.h"
+#include "redis/protocol/resp_writer.h"
 
 #define COMMAND_ELEMENTS 1000 // Keeps each command from blocking Redis for long
 #define GROUP_WORDS_MAX 5

@@ -106,7 +106,7 @@ s_command_state (bytes_t name)
 #define COMMAND(function, name, ...) { name, S_PRESENT },
 #define CONTAINER(name, ...) { name, S_CONTAINER },
 #define ABSENT(name, ...) { name, S_ABSENT },
-#include "redis/commands/command.def"
+#include "redis/protocol/command.def"
     };
     for (size_t at = 0; at < sizeof commands / sizeof *commands; at++)
         if (text_is (name, commands[at].name))

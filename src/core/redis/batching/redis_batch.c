@@ -8,8 +8,8 @@
 #include "base/fault_rules.h"
 #include "base/mem.h"
 #include "batch_impl.h"
-#include "redis/notifications/publisher.h"
-#include "redis/transactions/trial.h"
+#include "redis/transactions/publisher.h"
+#include "redis/scripting/trial.h"
 #include "storage/in_place.h"
 
 #define S_NO_SPANNING_MS 10000

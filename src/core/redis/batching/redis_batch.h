@@ -7,7 +7,7 @@
 #ifndef BATCH_H_INCLUDED
 #define BATCH_H_INCLUDED
 
-#include "redis/connection/gateway.h"
+#include "redis/gateway/gateway.h"
 
 //  For gateway_config_t. The connection must have no unanswered command. Returns false if its next command
 //  has to run alone.

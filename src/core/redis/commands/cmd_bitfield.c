@@ -6,9 +6,8 @@
 
 #include "base/string_patch.h"
 #include "collection/bitfield.h"
-#include "collection_reply.h"
+#include "redis/connection/collection_reply.h"
 #include "commands.h"
-#include "redis/connection/request_impl.h"
 #include "redis/transactions/optimistic.h"
 
 #define S_RESULT_SIZE 9 // The longest integer or array header in MessagePack

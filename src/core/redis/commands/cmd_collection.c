@@ -3,7 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <zgrid_error.h>
 
-#include "collection_reply.h"
+#include "redis/connection/collection_reply.h"
 #include "commands.h"
 
 //  mark: the collection_shape_t.

@@ -5,7 +5,7 @@
 
 #include "wire/slot.h"
 #include "redis/connection/cluster_redirect.h"
-#include "collection_reply.h"
+#include "redis/connection/collection_reply.h"
 #include "commands.h"
 #include "redis/scripting/evaluation.h"
 #include "redis/transactions/optimistic.h"

@@ -7,9 +7,9 @@
 #include <zgrid_error.h>
 
 #include "collection/string_commands.h"
-#include "collection_reply.h"
+#include "redis/connection/collection_reply.h"
 #include "commands.h"
-#include "redis/transactions/exec_value.h"
+#include "redis/connection/exec_value.h"
 #include "collection/small_hash.h"
 #include "redis/connection/far_expiry.h"
 #include "base/args.h"

@@ -1,6 +1,6 @@
 //  cmd_xgroup: XINFO, and the commands of consumer groups other than XREADGROUP. Each is a single record.
 //  SPDX-License-Identifier: MPL-2.0
-#include "collection_reply.h"
+#include "redis/connection/collection_reply.h"
 #include "commands.h"
 
 #define S_XINFO_ARGS 5 // One more than any subcommand has, so that the primary rejects a longer command

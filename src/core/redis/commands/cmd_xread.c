@@ -6,7 +6,7 @@
 
 #include "base/args.h"
 #include "base/mem.h"
-#include "collection_reply.h"
+#include "redis/connection/collection_reply.h"
 #include "commands.h"
 #include "redis/connection/blocking.h"
 

@@ -4,7 +4,7 @@
 #ifndef COMBINED_H_INCLUDED
 #define COMBINED_H_INCLUDED
 
-#include "collection_reply.h"
+#include "redis/connection/collection_reply.h"
 
 //  True in a sandbox. Otherwise it starts an evaluation that calls the handler again in one, or sends an
 //  error.

@@ -8,7 +8,7 @@
 #define COMMAND(function, ...) void cmd_##function (redis_request_t *request);
 #define CONTAINER(...)
 #define ABSENT(...)
-#include "command.def"
+#include "redis/protocol/command.def"
 #undef COMMAND
 #undef CONTAINER
 #undef ABSENT

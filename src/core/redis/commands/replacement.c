@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "collection/packed.h"
-#include "collection_reply.h"
+#include "redis/connection/collection_reply.h"
 #include "redis/connection/far_expiry.h"
 #include "replication/log_entry.h"
 #include "base/timer_heap.h"

@@ -5,7 +5,7 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
-#include "redis/commands/collection_reply.h"
+#include "collection_reply.h"
 #include "connection_impl.h"
 #include "gateway_impl.h"
 #include "request_impl.h"

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "connection_impl.h"
 #include "gateway_impl.h"
-#include "redis/transactions/commits.h"
+#include "commits.h"
 #include "request_impl.h"
 #include "wire/slot.h"
 

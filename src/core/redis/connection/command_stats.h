@@ -7,8 +7,8 @@
 #ifndef COMMAND_STATS_H_INCLUDED
 #define COMMAND_STATS_H_INCLUDED
 
-#include "gateway.h"
-#include "redis/commands/command.h"
+#include "gateway_config.h"
+#include "redis/protocol/command.h"
 #include "stats/slow_log.h"
 
 #define COMMAND_EXCERPT_WORDS 8

@@ -9,8 +9,7 @@
 #include "client_info.h"
 #include "delivery.h"
 #include "command_order.h"
-#include "redis/notifications/tracking.h"
-#include "redis/transactions/multi.h"
+#include "multi.h"
 
 #define GATEWAY_OUTPUT_PAUSE (1u << 20) // Unsent bytes of replies above which no further command is executed
 #define GATEWAY_REPLY_LEAST 4096        // Assumed size of a small reply
@@ -20,6 +19,19 @@ typedef struct {
     void (*replied) (redis_request_t *request); // Its reply is in the output
     void (*wrote) (const redis_request_t *request, uint64_t version);
 } listener_t;
+
+//  Functions of a running EXEC (transactions/transaction.c) that requests call.
+typedef struct transaction_hooks {
+    //  Returns true if the record can join the atomic request. Otherwise it must be sent separately.
+    bool (*accepts) (const transaction_t *self, const grid_request_t *record);
+    //  Returns false if out of memory or there are too many records. Then none of them is executed.
+    bool (*add) (transaction_t *self, redis_request_t *request, const grid_request_t *record,
+                 redis_reply_fn *then, uint64_t mark);
+    //  Called when a request of the connection is done, whether it is EXEC or one of its commands.
+    void (*on_done) (transaction_t *self, const redis_request_t *request);
+    //  The connection is being closed, so all pending commands are dropped.
+    void (*destroy) (transaction_t **self_p);
+} transaction_hooks_t;
 
 //  A connection's state for batches (batching/redis_batch.h).
 typedef struct {
@@ -87,9 +99,9 @@ struct connection {
     const user_t *user;         // If there are users
     subscriber_t *subscriber;   // Subscriptions; NULL: none so far
     uint64_t churn, churn_until; // Its subscriptions in the current period, and the end of that period
-    tracker_t *tracker;         // CLIENT TRACKING; NULL: off
+    struct tracker *tracker;       // CLIENT TRACKING; NULL: off
     const listener_t *listener; // Set with it
-    redirect_t *redirect;       // NULL: no connection has named it in CLIENT TRACKING REDIRECT
+    struct redirect *redirect;  // NULL: no connection has named it in CLIENT TRACKING REDIRECT
     client_info_t info;
     bool clustered; // Cluster-aware client, see cluster_redirect.h
     bool readonly;
@@ -97,13 +109,10 @@ struct connection {
     bool adds_up; // READONLY or READWRITE was sent, or the client is at gateway.endpoint: see cluster_adds_up
     bool mute, skip; // CLIENT REPLY OFF; SKIP: no reply to the next command
     multi_t multi;
+    const transaction_hooks_t *transaction_hooks; // Valid while multi.transaction is set
 };
 
-//  dispatch.c: executes buffered commands as far as possible.
-void
-redis_connection_run (redis_connection_t *self);
-//  redis_connection.c: shares the input buffer that contains these bytes, so that they need no copy. NULL:
-//  copy them.
+//  Shares the input buffer that contains these bytes, so that they need no copy. NULL: copy them.
 shared_buffer_t *
 redis_connection_share_input (redis_connection_t *self, bytes_t bytes);
 //  Resets whether it is a cluster client: the port decides until it sends a command that shows it.

@@ -6,7 +6,7 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
-#include "redis/commands/collection_reply.h"
+#include "collection_reply.h"
 #include "acl.h"
 #include "blocking.h"
 #include "connection_impl.h"

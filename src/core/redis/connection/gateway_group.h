@@ -8,7 +8,7 @@
 #include "base/hash.h"
 #include "commit/committer.h"
 #include "redis/notifications/subscriptions.h"
-#include "redis/transactions/working_memory.h"
+#include "working_memory.h"
 #include "sentinel_names.h"
 
 #define GATEWAY_GROUP_MAX 64                // Gateways

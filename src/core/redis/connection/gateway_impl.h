@@ -11,9 +11,9 @@
 #include "command_stats.h"
 #include "delivery.h"
 #include "sentinel.h"
-#include "redis/commands/info.h"
-#include "redis/notifications/celery_results.h"
-#include "redis/scripting/script_text.h"
+#include "info_counters.h"
+#include "celery_results.h"
+#include "redis/protocol/script_text.h"
 #include "base/lazy_free.h"
 
 #define GATEWAY_SPARE_REQUESTS 4096
@@ -168,15 +168,6 @@ gateway_keys_max (const gateway_t *self)
     return gateway_is_at_level (self, EXEC_LARGE_LEVEL) ? EXEC_RECORDS_LARGE : EXEC_RECORDS_SMALL;
 }
 
-//  gateway.c: takes a sample for the rates in INFO, if the last one is a second old.
-void
-gateway_sample (gateway_t *self, uint64_t now);
-//  Adds the counters of this gateway to `sum`.
-void
-gateway_add_stats (gateway_t *self, gateway_stats_t *sum);
-//  Ends CLIENT PAUSE: waiting commands continue before the turn ends.
-void
-gateway_unpause (gateway_t *self);
 //  redis_connection.c: writes the name of a database's map into `name`. False: out of memory.
 bool
 gateway_map (const gateway_t *self, uint32_t database, buf_t *name);

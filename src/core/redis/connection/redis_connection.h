@@ -4,20 +4,8 @@
 #ifndef REDIS_CONNECTION_H_INCLUDED
 #define REDIS_CONNECTION_H_INCLUDED
 
-#include "gateway.h"
+#include "gateway_config.h"
 #include "redis/notifications/subscriptions.h"
-
-//  address, local: "host:port" for CLIENT LIST, copied. owner: returned by redis_connection_owner. NULL if
-//  out of memory.
-redis_connection_t *
-    redis_connection_new (gateway_t *gateway, const char *address, const char *local, void *owner);
-//  It is not encrypted. With users, those of other machines are refused then: a password or secret must not
-//  travel in clear.
-void
-    redis_connection_bare (redis_connection_t *self);
-//  Pending replies from the grid are dropped. Accepts NULL.
-void
-    redis_connection_destroy (redis_connection_t **self_p);
 
 void *
     redis_connection_owner (const redis_connection_t *self);
@@ -25,9 +13,6 @@ void *
 //  Buffer for the next read from the socket, sized for what is worth reading at once. room 0: out of memory.
 uint8_t *
     redis_connection_room (redis_connection_t *self, size_t *room);
-//  Processes `size` bytes read into that buffer.
-void
-    redis_connection_read (redis_connection_t *self, size_t size);
 
 //  The client has closed its side: the connection ends when all commands are answered.
 void

@@ -4,12 +4,10 @@
 
 #include "base/mem.h"
 #include "wire/status.h"
-#include "redis/transactions/transaction.h"
 #include "far_expiry.h"
 #include "acl.h"
 #include "connection_impl.h"
 #include "gateway_impl.h"
-#include "redis/commands/info.h"
 #include "request_impl.h"
 #include "upstream.h"
 #include "isolation.h"
@@ -176,7 +174,8 @@ request_release (redis_request_t *request)
 void
 request_orphan_all (redis_connection_t *connection)
 {
-    transaction_destroy (&connection->multi.transaction);
+    if (connection->multi.transaction)
+        connection->transaction_hooks->destroy (&connection->multi.transaction);
     while (connection->first) {
         redis_request_t *request = connection->first;
         connection->first = request->next;
@@ -344,6 +343,13 @@ s_advance (redis_connection_t *connection)
     }
 }
 
+static void
+s_tell_transaction (const redis_connection_t *connection, const redis_request_t *request)
+{
+    if (connection->multi.transaction)
+        connection->transaction_hooks->on_done (connection->multi.transaction, request);
+}
+
 void
 request_done (redis_request_t *request)
 {
@@ -351,11 +357,10 @@ request_done (redis_request_t *request)
     s_set_state (request, request->state == REQUEST_RUNNING ? REQUEST_ANSWERED : REQUEST_DONE);
     if (request->in_multi) {
         command_stats_finish (request);
-        transaction_done (connection->multi.transaction);
+        s_tell_transaction (connection, request);
         return;
     }
-    if (connection->multi.transaction)
-        transaction_answered (connection->multi.transaction, request);
+    s_tell_transaction (connection, request);
     command_stats_finish (request);
     if (connection->batching.current)
         connection->batching.on_done (request);
@@ -661,8 +666,9 @@ request_send_as_server (redis_request_t *request, const grid_request_t *record, 
         then (request, &reply, mark);
         return !request_is_done (request);
     }
-    if (request->in_multi && transaction_accepts (request->connection->multi.transaction, record)) {
-        if (!transaction_add (request->connection->multi.transaction, request, record, then, mark))
+    transaction_t *transaction = request->in_multi ? request->connection->multi.transaction : NULL;
+    if (transaction && request->connection->transaction_hooks->accepts (transaction, record)) {
+        if (!request->connection->transaction_hooks->add (transaction, request, record, then, mark))
             return request_fail (request, REDIS_OOM);
         request->pending++;
         return true;

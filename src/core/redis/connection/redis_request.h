@@ -8,8 +8,8 @@
 #include <sys/queue.h>
 #include <zgrid_error.h>
 
-#include "redis/commands/command.h"
-#include "resp_writer.h"
+#include "redis/protocol/command.h"
+#include "redis/protocol/resp_writer.h"
 #include "redis_connection.h"
 #include "cluster/feature.h"
 
@@ -184,6 +184,9 @@ request_map_of (const redis_request_t *request, uint32_t database, buf_t *name);
 //  True if the format level allows collections.
 bool
 request_has_collections (const redis_request_t *request);
+//  A reply has revealed that it does, before the new view has arrived.
+void
+request_note_upgrade (const redis_request_t *request);
 bool
 request_has_feature (const redis_request_t *request, feature_t feature);
 //  Adds the option that makes a record's events name this cause (log_entry.h), if the format level allows it.

@@ -40,6 +40,12 @@ request_has_collections (const redis_request_t *request)
     return gateway_has_collections (request->gateway);
 }
 
+void
+request_note_upgrade (const redis_request_t *request)
+{
+    gateway_note_upgrade (request->gateway);
+}
+
 bool
 request_has_feature (const redis_request_t *request, feature_t feature)
 {

@@ -4,8 +4,8 @@
 #ifndef SLOW_COMMAND_H_INCLUDED
 #define SLOW_COMMAND_H_INCLUDED
 
-#include "gateway.h"
-#include "redis/commands/command.h"
+#include "gateway_config.h"
+#include "redis/protocol/command.h"
 #include "stats/slow_log.h"
 
 //  Returns a record with only the client's ID, address, user and name, which point into the connection.

@@ -6,7 +6,7 @@
 
 #include "wire/wire.h"
 #include "redis_request.h"
-#include "gateway.h"
+#include "gateway_config.h"
 #include "waves.h"
 
 #define UPSTREAM_MAX (1u << 21)    // In flight or queued, of all connections

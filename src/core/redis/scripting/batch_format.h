@@ -11,7 +11,7 @@
 #ifndef BATCH_FORMAT_H_INCLUDED
 #define BATCH_FORMAT_H_INCLUDED
 
-#include "redis/scripting/script_runner.h"
+#include "script_runner.h"
 
 #define BATCH_COMMANDS_MAX 512
 #define BATCH_SCRIPTS_MAX 64 // Each has its own limit of steps, so this bounds their total time

@@ -6,7 +6,7 @@
 
 #include "base/timer_heap.h"
 #include "batch_format.h"
-#include "redis/connection/resp_writer.h"
+#include "redis/protocol/resp_writer.h"
 
 #define S_KEEP (256U << 10)
 //  A batch ends early once its replies have this size. They go into the log unless it only reads.

@@ -3,7 +3,7 @@
 #ifndef BATCH_PRIMARY_H_INCLUDED
 #define BATCH_PRIMARY_H_INCLUDED
 
-#include "redis/scripting/executor.h"
+#include "executor.h"
 
 //  Buffers that a storage actor keeps between batches. Initialize with zeros.
 typedef struct {

@@ -14,9 +14,10 @@
 #include "redis/connection/acl.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/gateway/gateway.h"
 #include "redis/connection/request_impl.h"
-#include "redis/transactions/multi.h"
-#include "script_text.h"
+#include "redis/connection/multi.h"
+#include "redis/protocol/script_text.h"
 
 #define S_SHORT_SCRIPTS 256 // Larger jobs start on the other thread, unless it is busy
 #define S_SHORT_LISTING (256u << 10)

@@ -6,7 +6,7 @@
 #ifndef EVALUATION_H_INCLUDED
 #define EVALUATION_H_INCLUDED
 
-#include "script_text.h"
+#include "redis/protocol/script_text.h"
 #include "redis/transactions/transaction.h"
 
 typedef struct evaluation evaluation_t;

@@ -9,6 +9,7 @@
 #include "pubsub/audience.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/gateway/gateway.h"
 #include "redis/connection/request_impl.h"
 
 #define S_KEEP (256U << 10)   // Buffer size that is kept between runs

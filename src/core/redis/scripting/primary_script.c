@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "executor.h"
 #include "batch_primary.h"
-#include "redis/commands/command.h"
+#include "redis/protocol/command.h"
 
 #define S_KEEP (256u << 10)
 

@@ -13,8 +13,9 @@
 #include "redis/connection/far_expiry.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/gateway/gateway.h"
 #include "redis/connection/request_impl.h"
-#include "redis/transactions/multi.h"
+#include "redis/connection/multi.h"
 #include "wire/slot.h"
 #include "replication/log_entry.h"
 

@@ -5,8 +5,8 @@
 #ifndef REHEARSAL_H_INCLUDED
 #define REHEARSAL_H_INCLUDED
 
-#include "redis/transactions/exec_value.h"
-#include "redis/connection/gateway.h"
+#include "redis/connection/exec_value.h"
+#include "redis/gateway/gateway.h"
 #include "listing.h"
 
 typedef struct rehearsal rehearsal_t;

@@ -5,7 +5,7 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
-#include "redis/connection/resp_writer.h"
+#include "redis/protocol/resp_writer.h"
 #include "security/users.h"
 
 //  The scripts of one transaction share the instructions of this many scripts, so that it cannot occupy the

@@ -6,7 +6,7 @@
 
 #include "interpreter.h"
 #include "rehearsal.h"
-#include "script_text.h"
+#include "redis/protocol/script_text.h"
 
 //  Jobs within these limits run on a router or a storage actor. Others would delay its clients, and get a
 //  thread.

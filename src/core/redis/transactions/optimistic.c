@@ -11,7 +11,7 @@
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
 #include "redis/connection/request_impl.h"
-#include "redis/notifications/tracking.h"
+#include "redis/tracking/tracking.h"
 #include "wire/slot.h"
 
 #define S_CONFLICTS_MAX 1000

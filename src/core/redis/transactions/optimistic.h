@@ -15,9 +15,9 @@
 #define OPTIMISTIC_H_INCLUDED
 
 #include "reservation.h"
-#include "working_memory.h"
+#include "redis/connection/working_memory.h"
 #include "redis/connection/acl.h"
-#include "redis/notifications/publisher.h"
+#include "publisher.h"
 
 #define OPTIMISTIC_NO_QUEUE 0
 #define OPTIMISTIC_KEY_BYTES 256 // What a key counts for against gateway.transaction_bytes

@@ -6,7 +6,7 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
-#include "commits.h"
+#include "redis/connection/commits.h"
 #include "redis/connection/gateway_impl.h"
 #include "redis/connection/request_impl.h"
 #include "wire/slot.h"

@@ -8,7 +8,7 @@
 #ifndef RESERVATION_H_INCLUDED
 #define RESERVATION_H_INCLUDED
 
-#include "exec_value.h"
+#include "redis/connection/exec_value.h"
 #include "read_set.h"
 
 typedef struct reservation reservation_t;

@@ -7,9 +7,9 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
-#include "exec_value.h"
-#include "commits.h"
-#include "multi.h"
+#include "redis/connection/exec_value.h"
+#include "redis/connection/commits.h"
+#include "redis/connection/multi.h"
 #include "redis/connection/acl.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
@@ -45,12 +45,10 @@ struct transaction {
 //  ------------------------------------------------------------------------------------------------
 //  Completion
 
-void
-transaction_destroy (transaction_t **self_p)
+static void
+s_destroy (transaction_t **self_p)
 {
     transaction_t *self = *self_p;
-    if (!self)
-        return;
     for (uint32_t at = self->delivered; at < self->count; at++)
         self->items[at].request->pending--;
     for (queued_t *queued = self->connection->multi.first; queued; queued = queued->next)
@@ -70,16 +68,9 @@ s_end (transaction_t *self)
     redis_connection_t *connection = self->connection;
     redis_request_t *outer = self->outer;
     command_stats_describe_exec (outer);
-    transaction_destroy (&connection->multi.transaction);
+    s_destroy (&connection->multi.transaction);
     multi_clear (&connection->multi);
     return outer;
-}
-
-void
-transaction_answered (transaction_t *self, const redis_request_t *request)
-{
-    if (request == self->outer)
-        (void) s_end (self);
 }
 
 static void
@@ -110,15 +101,15 @@ s_write_reply (transaction_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Records
 
-bool
-transaction_accepts (const transaction_t *self, const grid_request_t *record)
+static bool
+s_accepts (const transaction_t *self, const grid_request_t *record)
 {
-    return self && self->collecting && op_info (record->op)->routing == ROUTING_KEY;
+    return self->collecting && op_info (record->op)->routing == ROUTING_KEY;
 }
 
-bool
-transaction_add (transaction_t *self, redis_request_t *request, const grid_request_t *record,
-                 redis_reply_fn *then, uint64_t mark)
+static bool
+s_add (transaction_t *self, redis_request_t *request, const grid_request_t *record, redis_reply_fn *then,
+       uint64_t mark)
 {
     if (self->count >= gateway_keys_max (request->gateway)
         || !mem_reserve (&self->items, &self->room, self->count, sizeof (s_item_t))) {
@@ -356,17 +347,23 @@ s_continue (transaction_t *self)
     s_write_reply (self);
 }
 
-void
-transaction_done (transaction_t *self)
+//  EXEC itself is done before its commands only if it has failed.
+static void
+s_on_done (transaction_t *self, const redis_request_t *request)
 {
-    if (self && !self->running && !self->collecting && self->at && request_is_done (self->at->request))
+    if (request == self->outer)
+        (void) s_end (self);
+    else if (request->in_multi && !self->running && !self->collecting && self->at
+             && request_is_done (self->at->request))
         s_continue (self);
 }
 
 void
 transaction_run (redis_request_t *request, transaction_sandbox_fn *sandbox)
 {
+    static const transaction_hooks_t hooks = { s_accepts, s_add, s_on_done, s_destroy };
     redis_connection_t *connection = request->connection;
+    connection->transaction_hooks = &hooks;
     transaction_t *self = connection->multi.transaction = mem_alloc_zero (1, sizeof (transaction_t));
     connection->multi.open = false;
     if (!self) {

@@ -5,9 +5,9 @@
 #ifndef TRANSACTION_H_INCLUDED
 #define TRANSACTION_H_INCLUDED
 
-#include "exec_value.h"
+#include "redis/connection/exec_value.h"
 #include "redis/connection/redis_request.h"
-#include "multi.h"
+#include "redis/connection/multi.h"
 
 //  Receives the outcome of a step, in which MISMATCH means that a watched key has changed. If the step was
 //  refused, `outcome` is NULL and `refusal` is the error.
@@ -35,23 +35,5 @@ void
 bool
     transaction_send (redis_request_t *request, const exec_value_t *value, redis_reply_fn *then,
                       uint64_t mark);
-
-//  The connection is being closed: drops all pending commands. Accepts NULL.
-void
-    transaction_destroy (transaction_t **self_p);
-
-//  For redis_request.c: true if the record can join the atomic request; otherwise it must be sent separately.
-bool
-    transaction_accepts (const transaction_t *self, const grid_request_t *record);
-//  False: out of memory or too many records; then none of them is executed.
-bool
-    transaction_add (transaction_t *self, redis_request_t *request, const grid_request_t *record,
-                     redis_reply_fn *then, uint64_t mark);
-//  A command of the transaction is done.
-void
-    transaction_done (transaction_t *self);
-//  A request of the connection is done. If it is EXEC itself, which has failed, the transaction ends.
-void
-    transaction_answered (transaction_t *self, const redis_request_t *request);
 
 #endif

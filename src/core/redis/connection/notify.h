@@ -1,0 +1,19 @@
+//  notify: relates the Redis setting notify-keyspace-events to the events that maps publish.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef NOTIFY_H_INCLUDED
+#define NOTIFY_H_INCLUDED
+
+#include "gateway_config.h"
+
+//  Returns the events that the map of database 0 publishes.
+unsigned
+notify_events (const gateway_t *gateway);
+//  Returns what the map of a database has to publish for these classes. Below format level 4, tracking needs
+//  all of its events.
+unsigned
+notify_needed_events (const gateway_t *gateway, uint32_t database, uint32_t classes);
+//  Compares the setting with a new view.
+void
+notify_check (gateway_t *self);
+
+#endif

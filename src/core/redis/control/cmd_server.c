@@ -1,0 +1,82 @@
+//  cmd_server: server commands other than INFO (cmd_info.c) and CONFIG (cmd_config.c).
+//  SPDX-License-Identifier: MPL-2.0
+#include <stdio.h>
+
+#include "redis/connection/cluster_redirect.h"
+#include "redis/commands/commands.h"
+#include "redis/connection/connection_impl.h"
+#include "info.h"
+
+void
+cmd_time (redis_request_t *request)
+{
+    char text[24];
+    uint64_t wall = (uint64_t) request_moment (request).wall;
+    resp_write_array (request_writer (request), 2);
+    snprintf (text, sizeof text, "%llu", (unsigned long long) wall / 1000);
+    resp_write_text (request_writer (request), text);
+    snprintf (text, sizeof text, "%llu", (unsigned long long) wall % 1000 * 1000);
+    resp_write_text (request_writer (request), text);
+    request_done (request);
+}
+
+//  Nothing is saved to disk: replies with the start time.
+void
+cmd_lastsave (redis_request_t *request)
+{
+    request_int (request, (int64_t) (request_config (request)->started / 1000));
+}
+
+//  Clients see each member as a master; CLUSTER shows the backups of each partition.
+void
+cmd_role (redis_request_t *request)
+{
+    resp_write_array (request_writer (request), 3);
+    resp_write_text (request_writer (request), "master");
+    resp_write_int (request_writer (request), 0);
+    resp_write_array (request_writer (request), 0);
+    request_done (request);
+}
+
+void
+cmd_lolwut (redis_request_t *request)
+{
+    resp_write_verbatim (request_writer (request), "txt", bytes_str ("Redis ver. " INFO_VERSION "\n"));
+    request_done (request);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Cluster commands that change a connection's state
+
+//  A backup then accepts reads and forwards them to the owner: they are never stale.
+void
+cmd_readonly (redis_request_t *request)
+{
+    cluster_mark_client (request);
+    request_connection (request)->readonly = request_connection (request)->adds_up = true;
+    request_ok (request);
+}
+
+void
+cmd_readwrite (redis_request_t *request)
+{
+    cluster_mark_client (request);
+    request_connection (request)->readonly = false;
+    request_connection (request)->adds_up = true;
+    request_ok (request);
+}
+
+//  Clients never see a slot in migration, so ASKING has no effect.
+void
+cmd_asking (redis_request_t *request)
+{
+    cluster_mark_client (request);
+    request_ok (request);
+}
+
+void
+cmd_module_list (redis_request_t *request)
+{
+    resp_write_array (request_writer (request), 0);
+    request_done (request);
+}

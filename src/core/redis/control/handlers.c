@@ -1,0 +1,47 @@
+//  handlers: calls the handler of each command, from this directory or from commands/ (see commands.h there).
+//  SPDX-License-Identifier: MPL-2.0
+#include "redis/commands/commands.h"
+
+#include "redis/connection/connection_impl.h"
+#include "redis/connection/gateway_impl.h"
+#include "redis/connection/request_impl.h"
+
+//  In the order of `commands`.
+static command_fn *const s_handlers[] = {
+#define COMMAND(function, ...) cmd_##function,
+#define CONTAINER(...) NULL,
+#define ABSENT(...) NULL,
+#include "redis/protocol/command.def"
+#undef COMMAND
+#undef CONTAINER
+#undef ABSENT
+};
+
+//  A command that writes without naming a key empties whole maps.
+static bool
+s_is_audited (const command_t *command)
+{
+    return command->rights & RIGHT_ADMIN
+           || (command->flags & COMMAND_WRITE && !command->first && !(command->flags & COMMAND_MOVABLEKEYS));
+}
+
+static void
+s_audit (const redis_request_t *request)
+{
+    const gateway_port_t *port = &request->gateway->port;
+    const redis_connection_t *connection = request->connection;
+    if (!port->audit || !connection)
+        return;
+    //  With node.keys_optional, clients that have not logged in act as user_member
+    const user_t *user = request->gateway->users && connection->user != &user_member ? connection->user
+                                                                                     : NULL;
+    port->audit (port->arg, user ? user->name : NULL, request->args, request->count, connection->address);
+}
+
+void
+commands_execute (redis_request_t *request)
+{
+    if (s_is_audited (request_command (request)))
+        s_audit (request);
+    s_handlers[request_command (request) - commands](request);
+}
