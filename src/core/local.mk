@@ -298,16 +298,18 @@ libzgrid_core_la_SOURCES += src/core/redis/protocol/command.c src/core/redis/pro
     src/core/redis/protocol/script_text.c src/core/redis/protocol/script_text.h
 libzgrid_core_la_SOURCES += src/core/redis/scripting/batch_format.c src/core/redis/scripting/batch_format.h \
     src/core/redis/scripting/batch_primary.c src/core/redis/scripting/batch_primary.h \
+    src/core/redis/scripting/batch_sender.c src/core/redis/scripting/batch_sender.h \
     src/core/redis/scripting/commit_size.c src/core/redis/scripting/commit_size.h \
     src/core/redis/scripting/evaluation.c src/core/redis/scripting/evaluation.h src/core/redis/scripting/executor.c \
-    src/core/redis/scripting/executor.h src/core/redis/scripting/interpreter.h src/core/redis/scripting/listing.c \
-    src/core/redis/scripting/listing.h src/core/redis/scripting/primary_script.c \
-    src/core/redis/scripting/primary_script.h src/core/redis/scripting/rehearsal.c \
-    src/core/redis/scripting/rehearsal.h src/core/redis/scripting/rehearsal_changes.c \
-    src/core/redis/scripting/rehearsal_impl.h src/core/redis/scripting/rehearsal_storage.c \
-    src/core/redis/scripting/script.c src/core/redis/scripting/script.def src/core/redis/scripting/script.h \
-    src/core/redis/scripting/script_runner.c src/core/redis/scripting/script_runner.h \
-    src/core/redis/scripting/trial.c src/core/redis/scripting/trial.h
+    src/core/redis/scripting/executor.h src/core/redis/scripting/interpreter.h src/core/redis/scripting/job_offer.c \
+    src/core/redis/scripting/job_offer.h src/core/redis/scripting/listing.c src/core/redis/scripting/listing.h \
+    src/core/redis/scripting/primary_script.c src/core/redis/scripting/primary_script.h \
+    src/core/redis/scripting/rehearsal.c src/core/redis/scripting/rehearsal.h \
+    src/core/redis/scripting/rehearsal_changes.c src/core/redis/scripting/rehearsal_impl.h \
+    src/core/redis/scripting/rehearsal_storage.c src/core/redis/scripting/script.c \
+    src/core/redis/scripting/script.def src/core/redis/scripting/script.h src/core/redis/scripting/script_log.c \
+    src/core/redis/scripting/script_log.h src/core/redis/scripting/script_runner.c \
+    src/core/redis/scripting/script_runner.h src/core/redis/scripting/trial.c src/core/redis/scripting/trial.h
 libzgrid_core_la_SOURCES += src/core/redis/tracking/prefix_table.c src/core/redis/tracking/prefix_table.h \
     src/core/redis/tracking/tracking.c src/core/redis/tracking/tracking.h src/core/redis/tracking/tracking_feed.c \
     src/core/redis/tracking/tracking_feed.h

@@ -55,6 +55,9 @@ in_place_operation (in_place_t *self, op_t op, bytes_t key, const value_t *value
 bool
 in_place_collection (in_place_t *self, const collection_command_t *command, bytes_t key, const bytes_t *args,
                      uint32_t count, reply_t *reply);
+//  Checks a condition of EXEC. A different version does not give up the run.
+bool
+in_place_has_version (in_place_t *self, bytes_t key, uint64_t version);
 //  Executes SEQUENCE for the keys used since the last call, if the RUN has the option `publication`, and adds
 //  the predecessors to `messages` (wire/publication.h).
 bool

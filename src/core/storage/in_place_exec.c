@@ -13,25 +13,33 @@ typedef struct {
     bool has_mismatch;
 } spanning_exec_t;
 
-static bool
-s_check_condition (spanning_exec_t *self, mp_reader_t *reader)
+bool
+in_place_has_version (in_place_t *self, bytes_t key, uint64_t version)
 {
     const value_t nil = value_nil ();
-    bytes_t map, key;
-    uint32_t fields;
-    uint64_t wanted;
     reply_t found;
-    if (!mp_array (reader, &fields) || !mp_bytes (reader, &map) || !mp_bytes (reader, &key)
-        || !mp_uint (reader, &wanted) || !bytes_equal (map, self->exec->map)
-        || !in_place_operation (self->run, OP_EXISTS, key, &nil, NULL, &found))
+    if (!in_place_operation (self, OP_EXISTS, key, &nil, NULL, &found))
         return false;
-    if (!found.version && wanted & MISSING_KEYS_TAG) {
-        const op_context_t *call = in_place_enter (self->run, key); // It is still at the key's place
+    if (!found.version && version & MISSING_KEYS_TAG) {
+        const op_context_t *call = in_place_enter (self, key); // It is still at the key's place
         found.version = missing_keys_version (&call->storage->missing_keys, call_missing_id (call),
                                               call->partition->removed);
     }
-    self->has_mismatch = found.version != wanted;
-    return !self->has_mismatch;
+    return found.version == version;
+}
+
+static bool
+s_check_condition (spanning_exec_t *self, mp_reader_t *reader)
+{
+    bytes_t map, key;
+    uint32_t fields;
+    uint64_t wanted;
+    if (!mp_array (reader, &fields) || !mp_bytes (reader, &map) || !mp_bytes (reader, &key)
+        || !mp_uint (reader, &wanted) || !bytes_equal (map, self->exec->map))
+        return false;
+    bool is_met = in_place_has_version (self->run, key, wanted);
+    self->has_mismatch = !is_met && in_place_is_running (self->run);
+    return is_met;
 }
 
 static bool

@@ -7,7 +7,7 @@
 #include "collection/collection.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"
-#include "redis/scripting/primary_script.h"
+#include "redis/scripting/batch_format.h"
 #include "storage/map.h"
 
 #define S_WRONG_TYPE "-WRONGTYPE Operation against a key holding the wrong kind of value"
@@ -170,6 +170,7 @@ TEST (a_watched_collection_aborts_a_transaction)
 
 TEST (a_transaction_at_the_primary_copies_into_the_right_database)
 {
+    redis_rig_set_view (&s_rig, 1, FEATURE_BATCHES, 3);
     s_do ("SELECT 3");
     s_do ("RPUSH {t}a x y");
     s_do ("MULTI\r\nCOPY {t}a {t}b DB 0\r\nLMOVE {t}a {t}c LEFT LEFT\r\nEXEC");
@@ -180,12 +181,13 @@ TEST (a_transaction_at_the_primary_copies_into_the_right_database)
 
 TEST (a_run_from_a_client_cannot_write_to_another_map)
 {
-    const bytes_t args[] = { bytes_str ("DM.PUT"), bytes_str ("other"), bytes_str ("k"), bytes_str ("v") };
-    script_step_t step = { .args = args, .count = 4 };
+    const bytes_t key = bytes_str ("k");
+    const batch_request_t run = { .commands = bytes_str (
+                                      "*4\r\n$6\r\nDM.PUT\r\n$5\r\nother\r\n$1\r\nk\r\n$1\r\nv\r\n") };
     buf_t job = BUF_INIT, body = BUF_INIT, out = BUF_INIT;
-    primary_script_encode (&(script_job_t) { .steps = &step, .count = 1 }, false, false, &job);
+    (void) batch_encode_request (&run, &job);
     wire_begin (&body);
-    wire_request (&body, 1, OP_RUN, bytes_str ("mine"), &args[2],
+    wire_request (&body, 1, OP_RUN, bytes_str ("mine"), &key,
                   &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&job) }, NULL);
     request_batch_t batch = { .moment = s_rig.moment };
     ck_assert (wire_open (buf_bytes (&body), &batch.reader));
@@ -203,6 +205,7 @@ TEST (a_run_from_a_client_cannot_write_to_another_map)
 //  EXPIRE NX fails because of the map's default TTL.
 TEST_LOOP (a_job_whose_change_fails_at_the_primary_does_not_run_again, 0, 2)
 {
+    redis_rig_set_view (&s_rig, 1, FEATURE_BATCHES, 3);
     s_do ("RPUSH {t}a x y z");
     map_find (s_rig.storage, bytes_str (s_rig.config.map))->ttl = 100000;
     s_do ("MULTI");

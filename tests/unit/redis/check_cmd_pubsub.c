@@ -6,6 +6,7 @@
 
 #include "redis/commands/commands.h"
 #include "redis/connection/connection_impl.h"
+#include "redis/gateway/gateway.h"
 #include "lib/test.h"
 #include "base/mem.h"
 #include "pubsub/backlog.h"

@@ -183,7 +183,7 @@ TEST (changes_are_one_record)
     s_rig.records = 0;
     s_eval (0, "INCR {k}a;INCR {k}a;SET {k}b new;DEL {k}none;GET {k}a", "{k}a {k}b {k}none");
     ck_assert_str_eq (s_said (0), "$1\r\n7\r\n");
-    ck_assert_uint_eq (s_rig.records, 5); // The RUN that this storage declines, three reads, and the changes
+    ck_assert_uint_eq (s_rig.records, 4); // Three reads, and the changes
     redis_rig_words (&s_rig, "MGET {k}a {k}b", "*2\r\n$1\r\n7\r\n$3\r\nnew");
 }
 
@@ -192,18 +192,32 @@ TEST (a_read_of_one_key_needs_no_second_request)
     s_rig.records = 0;
     s_eval (0, "GET a", "a");
     ck_assert_str_eq (s_said (0), "$-1\r\n");
-    ck_assert_uint_eq (s_rig.records, 1 + 1);     // Each script is first offered to the primary
+    ck_assert_uint_eq (s_rig.records, 1);
     s_eval (0, "GET {a}1;GET {a}2", "{a}1 {a}2"); // Of one moment
     ck_assert_str_eq (s_said (0), "$-1\r\n");
-    ck_assert_uint_eq (s_rig.records, 2 + 4);
+    ck_assert_uint_eq (s_rig.records, 1 + 3);
 }
 
-TEST (a_script_within_a_partition_is_one_request_to_its_primary)
+static void
+s_run_in_place (void)
 {
     gateway_config_t config = s_config ();
     redis_rig_close (&s_rig);
     s_rig.runs_at_primary = true;
     redis_rig_open (&s_rig, &config);
+    redis_rig_set_view (&s_rig, 1, FEATURE_BATCHES, 3);
+    redis_rig_pass (&s_rig, 1);
+}
+
+static uint64_t
+s_scripts_in_place (void)
+{
+    return gateway_stats (s_rig.gateway)->scripts_at_primary;
+}
+
+TEST (a_script_within_a_partition_is_one_request_to_its_primary)
+{
+    s_run_in_place ();
     for (unsigned round = 0; round < 2; round++) {
         s_rig.records = 0;
         s_eval (0, "RPUSH {k}a x;SET {k}undeclared 1;LPOP {k}a", "{k}a");
@@ -214,6 +228,76 @@ TEST (a_script_within_a_partition_is_one_request_to_its_primary)
     s_eval (0, "INCR {k}n;INCR elsewhere;INCR {k}n", "{k}n");
     ck_assert_str_eq (s_said (0), ":2\r\n");
     redis_rig_words (&s_rig, "GET elsewhere", "$1\r\n1");
+}
+
+TEST (a_script_in_place_logs_and_counts_its_lookups)
+{
+    s_run_in_place ();
+    s_eval (0, "LOG 3 warning;GET n;INCR n;GET n", "n");
+    ck_assert_uint_eq (s_scripts_in_place (), 1);
+    ck_assert (bytes_is (buf_bytes (&s_rig.logged), "3 warning\n"));
+    ck_assert_uint_eq (gateway_stats (s_rig.gateway)->hits, 1);
+    ck_assert_uint_eq (gateway_stats (s_rig.gateway)->misses, 1);
+}
+
+//  The watched key exists or not, and is changed or not.
+TEST_LOOP (watched_keys_are_checked_in_place, 0, 4)
+{
+    bool is_changed = _i & 1;
+    s_run_in_place ();
+    if (_i & 2)
+        redis_rig_words (&s_rig, "SET {n}guard 1", "+OK");
+    redis_rig_says (&s_rig, "WATCH {n}guard\r\nMULTI\r\nINCR n\r\nEVAL \"INCR n\" 1 n\r\n",
+                    "+OK\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n");
+    if (is_changed)
+        redis_rig_send (&s_rig, 1, bytes_str ("SET {n}guard 2\r\n"));
+    redis_rig_words (&s_rig, "EXEC", is_changed ? "*-1" : "*2\r\n:1\r\n:2");
+    redis_rig_words (&s_rig, "EXISTS n", is_changed ? ":0" : ":1");
+    ck_assert_uint_eq (s_scripts_in_place (), !is_changed);
+}
+
+TEST (a_user_who_only_reads_runs_in_place_and_cannot_write)
+{
+    users_t *users = NULL;
+    s_run_in_place ();
+    redis_rig_words (&s_rig, "SET n 5", "+OK");
+    redis_rig_set_users (&s_rig, &users, "default nopass read:*\n");
+    redis_rig_words (&s_rig, "PING", "+PONG");
+    redis_rig_says (&s_rig, "EVAL_RO \"GET n\" 1 n\r\n", "$1\r\n5\r\n");
+    ck_assert_uint_eq (s_scripts_in_place (), 1);
+    s_eval (0, "INCR n", "n");
+    ck_assert (*s_said (0) == '-');
+    redis_rig_words (&s_rig, "GET n", "$1\r\n5");
+    gateway_set_users (s_rig.gateway, NULL);
+    users_destroy (&users);
+}
+
+TEST (the_primary_leaves_a_forbidden_message_to_the_sandbox)
+{
+    users_t *users = NULL;
+    s_run_in_place ();
+    redis_rig_set_users (&s_rig, &users, "default nopass read,write:* publish:news.*\n");
+    s_eval (0, "PUBLISH news.1 x;INCR n", "n");
+    ck_assert_str_eq (s_said (0), ":1\r\n");
+    ck_assert_uint_eq (s_scripts_in_place (), 1);
+    s_eval (0, "INCR n;PUBLISH other x", "n");
+    ck_assert (strstr (s_said (0), "channel"));
+    ck_assert_uint_eq (s_scripts_in_place (), 1);
+    gateway_set_users (s_rig.gateway, NULL);
+    users_destroy (&users);
+}
+
+TEST (a_script_in_place_may_have_thousands_of_arguments)
+{
+    buf_t line = BUF_INIT;
+    s_run_in_place ();
+    buf_add_text (&line, "EVAL \"INCR n\" 1 n");
+    for (unsigned at = 0; at < 5000; at++)
+        buf_add_text (&line, " x");
+    buf_add (&line, "\r\n", 3);
+    redis_rig_says (&s_rig, (const char *) line.data, ":1\r\n");
+    ck_assert_uint_eq (s_scripts_in_place (), 1);
+    buf_clear (&line);
 }
 
 TEST (a_script_begins_again_if_a_key_has_changed)

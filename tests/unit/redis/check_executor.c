@@ -39,7 +39,7 @@ s_body (void *arg)
         at += words[count++].size;
         if (*at == ' ')
             continue;
-        if (!executor_command (s_rig.executor, words, count, &s_rig.replies, NULL))
+        if (!executor_command (s_rig.executor, words, count, &s_rig.replies, &(buf_t) BUF_INIT))
             break;
         count = 0;
     }

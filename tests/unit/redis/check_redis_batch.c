@@ -97,7 +97,7 @@ TEST (only_complete_and_canonical_commands_are_parsed)
 {
     static const char *const invalid[] = { "*0\r\n", "*01\r\n$1\r\na\r\n", "*1\r\n$-1\r\n", "PING\r\n",
                                            "*1\r\n$4294967297\r\na\r\n" };
-    batch_command_t command;
+    BATCH_COMMAND (command);
     for (size_t size = 0; size <= strlen (S_INCR); size++) {
         bytes_t input = bytes_of (S_INCR, size);
         ck_assert (batch_next_command (&input, &command) == (size == strlen (S_INCR)));

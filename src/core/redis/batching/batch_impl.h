@@ -31,7 +31,6 @@ typedef struct {
 typedef struct redis_batch {
     batch_plan_t plan;
     uint64_t began; // Nanoseconds
-    bool has_sent_texts;
     bool is_replanned;     // Its commands may form another batch at once
     batch_result_t result; // Its count is 0 until the RUN has succeeded
     batch_item_t items[];

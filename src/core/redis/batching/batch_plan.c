@@ -9,7 +9,8 @@
 #include "redis/connection/acl.h"
 #include "redis/connection/cluster_redirect.h"
 #include "redis/connection/slots.h"
-#include "redis/scripting/primary_script.h"
+#include "redis/protocol/confinement.h"
+#include "redis/scripting/batch_sender.h"
 #include "wire/slot.h"
 
 #define S_BYTES_MAX (256U << 10)
@@ -23,6 +24,7 @@ typedef struct {
     const redis_connection_t *connection;
     bytes_t input, rest;
     batch_plan_t plan;
+    uint32_t rights; // Of the user, on the database
     bool may_span, in_multi;
     bool is_scattered; // It has stopped at a key of another partition
     uint32_t direct;   // Commands that are at least as cheap alone
@@ -37,14 +39,9 @@ s_allows_batches (const redis_connection_t *connection)
 {
     const gateway_t *gateway = connection->gateway;
     const multi_t *multi = &connection->multi;
-    bytes_t map = buf_bytes (&connection->map);
-    if (multi->open || multi->watched_count || multi->unguarded || !connection->authenticated
-        || connection->tracker || connection->subscriber || connection->mute || connection->skip)
-        return false;
-    if (!gateway->view || gateway->view->level < FEATURE_BATCHES || gateway->waiting || gateway->isolated
-        || gateway->pause.until || view_map (gateway->view, map)->mode != MAP_CP)
-        return false;
-    return !gateway->users || (connection->user && users_may (connection->user, RIGHT_BOTH, map));
+    return !multi->open && !multi->watched_count && !multi->unguarded && connection->authenticated
+           && !connection->tracker && !connection->subscriber && !connection->mute && !connection->skip
+           && !gateway->waiting && !gateway->isolated && !gateway->pause.until;
 }
 
 //  A blocked client must get a pushed element before a later transaction can remove it.
@@ -102,11 +99,9 @@ s_add_script (s_scan_t *self)
     if (plan->is_merged || !gateway->config.interpreter || ++plan->scripts > BATCH_SCRIPTS_MAX
         || batch_find_script (&self->parsed, &gateway->texts, &step) != ZGRID_OK)
         return false;
-    step.text = step.source;
     plan->publishes = true;
-    plan->writes = plan->writes
-                   || !primary_script_seems_read_only (&(script_job_t) { .steps = &step, .count = 1 });
-    return true;
+    plan->writes = plan->writes || !(step.reads || script_seems_read_only (step.source));
+    return !plan->writes || self->rights == RIGHT_BOTH;
 }
 
 static bool
@@ -116,7 +111,7 @@ s_add_plain (s_scan_t *self, const command_t *command)
     bool writes = command->flags & COMMAND_WRITE;
     if (command->flags
             & (COMMAND_NOSCRIPT | COMMAND_BLOCKING | COMMAND_PUBSUB | COMMAND_ADMIN | COMMAND_NO_MULTI)
-        || command->rights & ~(uint32_t) RIGHT_BOTH || command->group == COMMAND_GROUP_OLRIC
+        || command->rights & ~self->rights || command->group == COMMAND_GROUP_OLRIC
         || command->id == COMMAND_ID_COPY)
         return false;
     if (writes)
@@ -147,7 +142,9 @@ s_add (s_scan_t *self, const command_t *command)
         return false;
     if (command->rights == RIGHT_PUBLISH && !command->first) {
         plan->publishes = plan->writes = true; // The order of messages is recorded in the log
-        return plan->flags & BATCH_MAY_PUBLISH;
+        return self->rights == RIGHT_BOTH
+               && (!self->connection->gateway->users
+                   || users_may (self->connection->user, RIGHT_PUBLISH, self->parsed.args[1]));
     }
     return (kind == BATCH_SCRIPT ? s_add_script (self) : s_add_plain (self, command))
            && s_add_keys (self, command);
@@ -213,7 +210,7 @@ s_is_worthwhile (const s_scan_t *self)
         && slots_master (gateway->view, gateway->config.node, plan->partition) != gateway->config.node)
         return false;
     if (self->is_scattered)
-        return plan->transactions || plan->count >= S_WINDOW;
+        return plan->transactions || plan->scripts > 1 || plan->count >= S_WINDOW;
     return plan->has_waits || self->items[plan->count - 1].end / plan->count <= S_BYTES_MAX / S_WINDOW;
 }
 
@@ -240,15 +237,18 @@ batch_plan (redis_connection_t *connection)
     if (batch_offset (connection) < connection->batching.resume_at || !s_allows_batches (connection))
         return NULL;
     s_scan_t scan; // Too large to be zeroed for every pipeline
+    bytes_t args[BATCH_ARGS_MAX];
+    scan.parsed = (batch_command_t) { .capacity = BATCH_ARGS_MAX, .args = args };
     scan.connection = connection;
+    scan.rights = batch_sender_rights (connection);
+    if (!scan.rights)
+        return NULL;
     scan.input = batch_input (connection);
     scan.input.size = sooner (sooner (scan.input.size, S_BYTES_MAX),
                               sooner (gateway->config.value_max / 2, connection->limits.request_max));
     scan.may_span = gateway_is_standalone (gateway) && gateway->moment.now >= gateway->no_spanning_until;
     scan.items[0].kind = BATCH_PLAIN;
-    bool may_publish = !gateway->users || users_may_all (connection->user, RIGHT_PUBLISH, bytes_str ("*"));
-    uint32_t flags = (cluster_is_aware (connection) ? BATCH_ONE_SLOT : 0U)
-                     | (may_publish ? BATCH_MAY_PUBLISH : 0U);
+    uint32_t flags = cluster_is_aware (connection) ? BATCH_ONE_SLOT : 0U;
     bool is_chosen = s_choose (&scan, flags) && order_may_start_batch (connection);
     size_t size = scan.plan.count * sizeof (batch_item_t);
     redis_batch_t *self = is_chosen ? mem_alloc (sizeof *self + size) : NULL;

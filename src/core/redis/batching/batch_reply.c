@@ -29,7 +29,7 @@ s_count_slow (const redis_batch_t *self, redis_connection_t *connection, uint32_
 {
     const multi_limits_t limits = transaction_limits (connection->gateway, true);
     bytes_t input = batch_input (connection);
-    batch_command_t command;
+    BATCH_COMMAND (command);
     for (const batch_item_t *item = self->items;
          item < self->items + count && batch_next_command (&input, &command); item++) {
         if (item->is_queued)
@@ -90,8 +90,6 @@ s_answer_from_primary (redis_batch_t *self, redis_connection_t *connection)
     while (!mp_at_end (&errors) && mp_uint (&errors, &position) && mp_bytes (&errors, &error)
            && position < result->count)
         s_count_error (connection->gateway, &self->items[position], error);
-    stats->hits += result->hits;
-    stats->misses += result->misses;
     for (uint32_t at = 0; at < result->count; at++) {
         stats->transactions += self->items[at].kind == BATCH_EXEC;
         stats->scripts += self->items[at].kind == BATCH_SCRIPT;

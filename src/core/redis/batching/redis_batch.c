@@ -5,10 +5,9 @@
 
 #include <zgrid_error.h>
 
-#include "base/fault_rules.h"
 #include "base/mem.h"
 #include "batch_impl.h"
-#include "redis/transactions/publisher.h"
+#include "redis/scripting/batch_sender.h"
 #include "redis/scripting/trial.h"
 #include "storage/in_place.h"
 
@@ -30,88 +29,37 @@ s_commands (const redis_request_t *request)
 //  ------------------------------------------------------------------------------------------------
 //  Running at the primary
 
+static bytes_t
+s_describe (redis_request_t *request, batch_request_t *batch, buf_t *texts)
+{
+    const batch_plan_t *plan = &s_of (request)->plan;
+    BATCH_COMMAND (command);
+    script_step_t step;
+    batch->commands = s_commands (request);
+    batch->flags = plan->flags;
+    for (bytes_t input = batch->commands; texts && batch_next_command (&input, &command);)
+        if (command.kind == BATCH_SCRIPT
+            && batch_find_script (&command, &request->gateway->texts, &step) == ZGRID_OK
+            && step.source.data != command.args[1].data)
+            batch_sender_add_text (texts, step.source);
+    return bytes_of (batch->commands.data + plan->key_offset, plan->key_size);
+}
+
+//  Any other error means that nothing was done, so the commands then run one by one.
 static void
-s_published (redis_request_t *request, const reply_t *reply, uint64_t mark)
-{
-    (void) reply;
-    (void) mark;
-    request_done (request);
-}
-
-//  Returns false if there is nothing to wait for.
-static bool
-s_publish (redis_request_t *request, bytes_t messages)
-{
-    (void) publisher_add (request->memory, request, messages);
-    return publisher_send (request->memory, request, s_published);
-}
-
-//  Subscribers get the messages even if the client has disconnected.
-static void
-s_orphan_replied (redis_request_t *request, const reply_t *reply, uint64_t mark)
-{
-    batch_result_t result;
-    (void) mark;
-    request->on_orphan_reply = NULL;
-    if (reply->status == ZGRID_OK && batch_decode_result (reply->value, &result))
-        (void) s_publish (request, result.messages);
-}
-
-static void
-s_close_publisher (redis_request_t *request)
-{
-    publisher_close (request->memory, request->gateway);
-}
-
-//  Returns false if the request has failed.
-static bool
-s_open_publisher (redis_request_t *request, options_t *options)
-{
-    publisher_t *publisher = request_state (request, sizeof *publisher);
-    if (!publisher)
-        return false;
-    request->forget = s_close_publisher;
-    request->on_orphan_reply = s_orphan_replied;
-    publisher_open (publisher, request, options);
-    return true;
-}
-
-//  Returns false if the result is unusable. It is copied if it has to wait for its messages.
-static bool
-s_take_result (redis_request_t *request, value_t value)
-{
-    redis_batch_t *self = s_of (request);
-    batch_result_t result;
-    if (!batch_decode_result (value, &result) || result.count == 0 || result.count > self->plan.count)
-        return false;
-    if (result.messages.size) {
-        buf_add (&request->kept, value.bytes.data, value.bytes.size);
-        value.bytes = buf_bytes (&request->kept);
-        if (request->kept.failed || !batch_decode_result (value, &result))
-            return false;
-    }
-    self->result = result;
-    return true;
-}
-
-static void
-s_send (redis_request_t *request);
-
-static void
-s_declined (redis_request_t *request, const reply_t *reply)
+s_finish (redis_request_t *request, const reply_t *outcome)
 {
     redis_batch_t *self = s_of (request);
     gateway_t *gateway = request->gateway;
-    int64_t reason = reply->status == ZGRID_MISMATCH && reply->value.kind == VALUE_INT ? reply->value.integer
-                                                                                       : IN_PLACE_DECLINED;
-    if (reply->status == ZGRID_NOTFOUND && !self->has_sent_texts) {
-        self->has_sent_texts = true;
-        s_send (request);
-    } else if (reason == IN_PLACE_WRITES && !self->plan.writes) {
-        self->plan.writes = true;
-        s_send (request);
-    } else {
-        self->is_replanned = reason == IN_PLACE_SPANS && self->plan.spans;
+    if (outcome->status == ZGRID_OK && request->sender->result.count > self->plan.count)
+        request_fail_status (request, &(reply_t) { .status = ZGRID_MAYBE });
+    else if (outcome->status == ZGRID_TIMEOUT || outcome->status == ZGRID_MAYBE)
+        request_fail_status (request, outcome);
+    else {
+        if (outcome->status == ZGRID_OK)
+            self->result = request->sender->result;
+        self->is_replanned = outcome->status == ZGRID_MISMATCH && outcome->value.integer == IN_PLACE_SPANS
+                             && self->plan.spans;
         if (self->is_replanned)
             gateway->no_spanning_until = gateway->moment.now + S_NO_SPANNING_MS;
         request_done (request);
@@ -119,83 +67,23 @@ s_declined (redis_request_t *request, const reply_t *reply)
 }
 
 static void
-s_replied (redis_request_t *request, const reply_t *reply, uint64_t mark)
+s_forget (redis_request_t *request)
 {
-    (void) mark;
-    request->on_orphan_reply = NULL;
-    if (reply->status == ZGRID_TIMEOUT || (reply->status == ZGRID_MAYBE && !LEFT_OUT (batch_once)))
-        request_fail_status (request, reply);
-    else if (reply->status != ZGRID_OK)
-        s_declined (request, reply);
-    else if (!s_take_result (request, reply->value))
-        request_fail_status (request, &(reply_t) { .status = ZGRID_MAYBE });
-    else if (!s_of (request)->plan.publishes || !s_publish (request, s_of (request)->result.messages))
-        request_done (request);
-}
-
-static void
-s_collect_texts (const redis_request_t *request, buf_t *out)
-{
-    const uint8_t *seen[BATCH_SCRIPTS_MAX];
-    uint32_t count = 0;
-    batch_command_t command;
-    script_step_t step;
-    for (bytes_t input = s_commands (request);
-         count < BATCH_SCRIPTS_MAX && batch_next_command (&input, &command);) {
-        if (command.kind != BATCH_SCRIPT
-            || batch_find_script (&command, &request->gateway->texts, &step) != ZGRID_OK)
-            continue;
-        bool is_sent = step.source.data == command.args[1].data;
-        for (uint32_t at = 0; at < count; at++)
-            is_sent = is_sent || seen[at] == step.source.data;
-        if (!is_sent)
-            wire_add_bytes (out, step.source);
-        seen[count++] = step.source.data;
-    }
-}
-
-static uint32_t
-s_next_seed (gateway_t *gateway)
-{
-    if (!gateway->batch_seed && gateway->port.random)
-        gateway->port.random (gateway->port.arg, (uint8_t *) &gateway->batch_seed,
-                              sizeof gateway->batch_seed);
-    return ++gateway->batch_seed * 2654435761U;
+    batch_sender_clear (request->memory, request->gateway);
 }
 
 static void
 s_send (redis_request_t *request)
 {
-    const redis_batch_t *self = s_of (request);
-    gateway_t *gateway = request->gateway;
-    buf_t texts = BUF_INIT, *encoded = request_scratch (request);
-    if (request->connection->state == CONNECTION_DEAD) { // Its input may be gone
-        request_done (request);
+    static const batch_sender_ops_t ops = { s_describe, s_finish };
+    batch_sender_t *sender = request_state (request, sizeof *sender);
+    if (!sender)
         return;
-    }
-    options_t options = { .given = self->plan.writes ? 0 : OPT_read, .read = bytes_str ("lease") };
-    if (self->plan.publishes && !s_open_publisher (request, &options))
-        return;
-    if (self->has_sent_texts)
-        s_collect_texts (request, &texts);
-    const batch_request_t batch = { .protocol = request->connection->protocol,
-                                    .seed = s_next_seed (gateway),
-                                    .flags = self->plan.flags,
-                                    .commands = s_commands (request),
-                                    .texts = buf_bytes (&texts) };
-    const grid_request_t run = { .op = OP_RUN,
-                                 .map = request_map (request),
-                                 .key = bytes_of (batch.commands.data + self->plan.key_offset,
-                                                  self->plan.key_size),
-                                 .has_key = true,
-                                 .value = batch_encode_request (&batch, encoded),
-                                 .options = &options };
-    bool fits = !texts.failed && !encoded->failed && encoded->size <= gateway->config.value_max;
-    buf_clear (&texts);
-    if (fits)
-        request_send (request, &run, s_replied, 0);
-    else
-        request_done (request);
+    request->forget = s_forget;
+    sender->ops = &ops;
+    sender->writes = s_of (request)->plan.writes;
+    sender->publishes = s_of (request)->plan.publishes;
+    batch_sender_start (sender, request);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -208,7 +96,7 @@ s_run_merged (redis_request_t *request)
     const multi_limits_t limits = transaction_limits (request->gateway, true);
     const batch_item_t *item = s_of (request)->items;
     const command_t *culprit;
-    batch_command_t command;
+    BATCH_COMMAND (command);
     bool fits = true;
     multi->orders_messages = publisher_is_ordered (request->gateway);
     for (bytes_t input = s_commands (request); fits && batch_next_command (&input, &command); item++)

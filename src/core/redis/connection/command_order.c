@@ -442,18 +442,22 @@ order_may_start_batch (const redis_connection_t *connection)
     return !connection->first && !s_is_input_cancelled (connection);
 }
 
+//  In a sandbox, the scripts of a chain share a commit. Those that run in place do better in a batch, for which
+//  they must stay in the input, unless they can overlap because they use different partitions.
 bool
 order_chain (redis_request_t *script)
 {
     const redis_connection_t *connection = script->connection;
-    uint32_t partition = script->order.only_partition;
-    script->order.is_chained = !connection->tracker;
-    if (!partition || connection->first == script || order_is_total (connection))
-        return false;
-    for (const redis_request_t *earlier = connection->first; earlier != script; earlier = earlier->next)
-        if (!earlier->order.only_partition || earlier->order.only_partition == partition)
-            return false;
-    return true;
+    uint32_t partition = order_is_total (connection) ? 0 : script->order.only_partition;
+    const redis_request_t *previous = NULL;
+    bool overtakes = partition && connection->first != script;
+    for (const redis_request_t *earlier = connection->first; earlier != script; earlier = earlier->next) {
+        overtakes = overtakes && earlier->order.only_partition && earlier->order.only_partition != partition;
+        previous = earlier;
+    }
+    bool is_scattered = partition && (!previous || previous->order.only_partition != partition);
+    script->order.is_chained = !connection->tracker && (!script->order.runs_in_place || is_scattered);
+    return overtakes;
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -22,6 +22,7 @@ typedef struct {
     bool is_atomic : 1;      // Its keys must be used in one step
     bool is_held : 1;
     bool is_chained : 1;   // A script that was prepared early, and starts when it is the oldest command
+    bool runs_in_place : 1; // A script that will be sent to its primary
     bool is_cancelled : 1; // An earlier command has timed out, so it must not start any more
     bool has_short_reply : 1;
     bool has_sent_read : 1;

@@ -203,7 +203,8 @@ multi_plan (multi_t *self, const command_t **culprit_p)
                                     || command->group == COMMAND_GROUP_SCRIPTING);
             before_write = before_write && queued != step.last_write;
         }
-        for (queued_t *queued = step.first; step.last && queued != end; queued = queued->next)
+        bool has_keys = step.last || (first == self->first && self->watched_count);
+        for (queued_t *queued = step.first; has_keys && queued != end; queued = queued->next)
             queued->sandboxed = queued->sandboxed || s_is_ordered_message (queued, self);
     }
     return NULL;

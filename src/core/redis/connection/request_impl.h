@@ -47,6 +47,7 @@ struct request {
     bytes_t *kept_args;
     struct deferred *on_first;                 // Continues it once it is the oldest command; may be NULL
     void *memory;                              // See request_state
+    struct batch_sender *sender;               // Valid while its commands are at their primary
     void (*forget) (redis_request_t *request); // Called when the request ends; NULL: nothing to do
     command_fn *on_confirmed;                  // Completes it after subscriber_wait; NULL: request_done
     redis_reply_fn *on_orphan_reply;           // Gets replies once its connection has closed; may be NULL

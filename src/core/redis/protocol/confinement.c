@@ -130,3 +130,22 @@ script_is_confined (bytes_t text)
     return text.size <= S_TEXT_MAX && s_scan (&self, text)
            && (self.aliases_count == 0 || s_scan (&self, text));
 }
+
+//  Looks at each `call(`, which also finds `pcall` and aliases such as `rcall`.
+bool
+script_seems_read_only (bytes_t text)
+{
+    static const char call[] = "call(";
+    bool has_call = false;
+    for (const uint8_t *found; (found = memmem (text.data, text.size, call, sizeof call - 1));
+         has_call = true) {
+        text = bytes_after (text, (size_t) (found - text.data) + sizeof call - 1);
+        const uint8_t *end = text.size ? memchr (text.data + 1, text.data[0], text.size - 1) : NULL;
+        const command_t *command = end ? command_find (
+                                       bytes_of (text.data + 1, (size_t) (end - text.data) - 1))
+                                       : NULL;
+        if (!command || command->flags & (COMMAND_WRITE | COMMAND_MAY_WRITE))
+            return false;
+    }
+    return has_call;
+}

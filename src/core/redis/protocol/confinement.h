@@ -12,4 +12,8 @@
 bool
     script_is_confined (bytes_t text);
 
+//  Guesses from the commands that the script names. A wrong guess only costs time.
+bool
+script_seems_read_only (bytes_t text);
+
 #endif

@@ -7,8 +7,8 @@
 #include "base/args.h"
 #include "base/timer_heap.h"
 
-#define S_REQUEST_FIELDS 5 // The older form of RUN has 3, 7, 11 and so on
-#define S_RESULT_FIELDS 6
+#define S_REQUEST_FIELDS 7
+#define S_RESULT_FIELDS 8
 #define S_LENGTH_MAX 100000000
 
 value_t
@@ -16,11 +16,13 @@ batch_encode_request (const batch_request_t *request, buf_t *out)
 {
     buf_reset (out);
     wire_add_array (out, S_REQUEST_FIELDS);
+    wire_add_bytes (out, request->commands); // The older form of RUN begins with a number
     wire_add_uint (out, request->protocol);
     wire_add_uint (out, request->seed);
     wire_add_uint (out, request->flags);
-    wire_add_bytes (out, request->commands);
     wire_add_bytes (out, request->texts);
+    wire_add_bytes (out, request->channels);
+    wire_add_bytes (out, request->watched);
     return (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (out) };
 }
 
@@ -30,9 +32,10 @@ batch_decode_request (value_t value, batch_request_t *request)
     mp_reader_t reader = mp_of (value.bytes);
     uint32_t count;
     return value.kind == VALUE_TREE && mp_array (&reader, &count) && count == S_REQUEST_FIELDS
-           && mp_uint (&reader, &request->protocol) && mp_uint (&reader, &request->seed)
-           && mp_uint (&reader, &request->flags) && mp_bytes (&reader, &request->commands)
-           && mp_bytes (&reader, &request->texts);
+           && mp_bytes (&reader, &request->commands) && mp_uint (&reader, &request->protocol)
+           && mp_uint (&reader, &request->seed) && mp_uint (&reader, &request->flags)
+           && mp_bytes (&reader, &request->texts) && mp_bytes (&reader, &request->channels)
+           && mp_bytes (&reader, &request->watched);
 }
 
 value_t
@@ -43,6 +46,8 @@ batch_encode_result (const batch_result_t *result, buf_t *out)
     wire_add_uint (out, result->count);
     wire_add_uint (out, result->hits);
     wire_add_uint (out, result->misses);
+    wire_add_uint (out, result->log_count);
+    wire_add_bytes (out, result->log);
     wire_add_bytes (out, result->replies);
     wire_add_bytes (out, result->errors);
     wire_add_bytes (out, result->messages);
@@ -56,7 +61,8 @@ batch_decode_result (value_t value, batch_result_t *result)
     uint32_t count;
     return value.kind == VALUE_TREE && mp_array (&reader, &count) && count == S_RESULT_FIELDS
            && mp_uint (&reader, &result->count) && mp_uint (&reader, &result->hits)
-           && mp_uint (&reader, &result->misses) && mp_bytes (&reader, &result->replies)
+           && mp_uint (&reader, &result->misses) && mp_uint (&reader, &result->log_count)
+           && mp_bytes (&reader, &result->log) && mp_bytes (&reader, &result->replies)
            && mp_bytes (&reader, &result->errors) && mp_bytes (&reader, &result->messages);
 }
 
@@ -103,7 +109,7 @@ batch_next_command (bytes_t *input, batch_command_t *command)
         return false;
     uint32_t count, size;
     const uint8_t *end = input->data + input->size, *at = s_read_length (input->data, end, '*', &count);
-    if (!at || count == 0 || count > BATCH_ARGS_MAX)
+    if (!at || count == 0 || count > command->capacity)
         return false;
     for (uint32_t arg = 0; arg < count; arg++) {
         at = s_read_length (at, end, '$', &size);

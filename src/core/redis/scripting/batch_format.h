@@ -1,12 +1,10 @@
-//  batch_format: how a batch travels in a RUN (ADR 93).
+//  batch_format: how commands travel to their primary in a RUN (ADR 93).
 //
-//      request = [protocol, seed, flags, commands, texts]
-//      reply   = [commands executed, hits, misses, replies, errors, messages]
+//      request = [commands, protocol, seed, flags, texts, channels, watched]
+//      reply   = [commands executed, hits, misses, lines logged, log, replies, errors, messages]
 //
-//  Commands and replies are RESP, exactly as the client sends and receives them. `texts` holds scripts as a
-//  series of MessagePack strings, and is empty unless the primary has asked for them with NOTFOUND. `errors`
-//  holds the position of each failed command and the start of its error. The primary may execute only the
-//  first commands, but never part of a transaction. It declines with MISMATCH and an in_place_outcome_t.
+//  Commands and replies are RESP, as a client sends and receives them. The primary may execute only the first
+//  commands, but never part of a transaction. It declines with MISMATCH and an in_place_outcome_t.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef BATCH_FORMAT_H_INCLUDED
 #define BATCH_FORMAT_H_INCLUDED
@@ -18,16 +16,26 @@
 #define BATCH_ARGS_MAX 512   // For one command
 #define BATCH_ERROR_PREFIX 31
 
-enum { BATCH_ONE_SLOT = 1, BATCH_MAY_PUBLISH = 2 };
+enum {
+    BATCH_ONE_SLOT = 1, // All keys must be in the slot of the RUN's key
+    BATCH_WHOLE = 2     // The commands are one script or transaction, and the limits above do not apply
+};
 
 typedef struct {
     uint64_t protocol, seed, flags;
-    bytes_t commands, texts;
+    bytes_t commands;
+    //  These three are series of MessagePack values.
+    bytes_t texts;    // Scripts, if the primary has asked for them with NOTFOUND
+    bytes_t channels; // Patterns for the channels on which the user may publish
+    bytes_t watched;  // Keys, each followed by the version that it must have
 } batch_request_t;
 
 typedef struct {
     uint64_t count, hits, misses;
-    bytes_t replies, errors, messages;
+    uint64_t log_count; // With `log`, as in rehearsal_log_t
+    bytes_t log, replies;
+    bytes_t errors;   // The position of each failed command, and the start of its error
+    bytes_t messages; // See wire/publication.h
 } batch_result_t;
 
 //  These replace the contents of `out`, and return a value that points into it.
@@ -45,9 +53,13 @@ typedef enum { BATCH_PLAIN, BATCH_MULTI, BATCH_EXEC, BATCH_SCRIPT } batch_kind_t
 
 typedef struct {
     batch_kind_t kind;
-    uint32_t count;
-    bytes_t args[BATCH_ARGS_MAX];
+    uint32_t count, capacity;
+    bytes_t *args;
 } batch_command_t;
+//  Declares a command with room for BATCH_ARGS_MAX arguments.
+#define BATCH_COMMAND(name)                                                                                  \
+    bytes_t name##_args[BATCH_ARGS_MAX];                                                                     \
+    batch_command_t name = { .capacity = BATCH_ARGS_MAX, .args = name##_args }
 
 //  Takes the next command from the input. Returns false unless it is a complete array in canonical form.
 //  Unlike resp_parser it keeps no state, so it can look ahead in a connection's input.

@@ -12,6 +12,7 @@
 //  A batch ends early once its replies have this size. They go into the log unless it only reads.
 #define S_LOGGED_REPLIES (128U << 10)
 #define S_READ_REPLIES (1U << 20)
+#define S_ARG_BYTES_MIN (sizeof "$0\r\n\r\n" - 1)
 
 typedef struct {
     batch_primary_t *buffers;
@@ -19,7 +20,7 @@ typedef struct {
     script_texts_t *texts;
     batch_request_t request;
     size_t replies_max;
-    uint32_t commands_max;
+    uint32_t commands_max, scripts_max, args_max;
     //  The state of the current attempt
     bytes_t input;
     uint32_t position; // Commands that have been read
@@ -40,7 +41,7 @@ s_run_script (s_run_t *self, const batch_command_t *command, buf_t *out, buf_t *
     script_step_t step;
     bool reads;
     unsigned status = batch_find_script (command, self->texts, &step);
-    if (status == ZGRID_MALFORMED || ++self->scripts > BATCH_SCRIPTS_MAX)
+    if (status == ZGRID_MALFORMED || ++self->scripts > self->scripts_max)
         return false;
     self->lacks_text = !step.source.data;
     if (self->lacks_text || !script_body (step.source, &step.text, &reads, out))
@@ -54,7 +55,7 @@ s_run_script (s_run_t *self, const batch_command_t *command, buf_t *out, buf_t *
 static bool
 s_run_command (s_run_t *self, const batch_command_t *command, buf_t *out)
 {
-    buf_t *messages = self->request.flags & BATCH_MAY_PUBLISH ? &self->buffers->messages : NULL;
+    buf_t *messages = &self->buffers->messages;
     size_t start = out->size;
     if (command->kind == BATCH_SCRIPT
             ? !s_run_script (self, command, out, messages)
@@ -87,28 +88,54 @@ s_run_transaction (s_run_t *self, batch_command_t *command)
     return false;
 }
 
+static bool
+s_check_watched (const s_run_t *self)
+{
+    mp_reader_t reader = mp_of (self->request.watched);
+    bytes_t key;
+    uint64_t version;
+    while (!mp_at_end (&reader))
+        if (!mp_bytes (&reader, &key) || !mp_uint (&reader, &version)
+            || !executor_check_version (self->executor, key, version))
+            return false;
+    return true;
+}
+
+static bool
+s_run_commands (s_run_t *self)
+{
+    batch_primary_t *buffers = self->buffers;
+    batch_command_t command = { .capacity = self->args_max, .args = (bytes_t *) (void *) buffers->args.data };
+    while (self->input.size && self->complete < self->commands_max
+           && buffers->replies.size < self->replies_max) {
+        if (!s_read (self, &command)
+            || !(command.kind == BATCH_MULTI ? s_run_transaction (self, &command)
+                                             : s_run_command (self, &command, &buffers->replies)))
+            return false;
+        self->complete = self->position;
+    }
+    return self->input.size == 0 || !(self->request.flags & BATCH_WHOLE);
+}
+
 static value_t
 s_attempt (void *arg)
 {
     s_run_t *self = arg;
     batch_primary_t *buffers = self->buffers;
-    batch_command_t command;
     buf_reset (&buffers->replies);
     buf_reset (&buffers->errors);
     buf_reset (&buffers->messages);
     self->input = self->request.commands;
     self->position = self->complete = self->scripts = 0;
-    while (self->input.size && self->complete < self->commands_max
-           && buffers->replies.size < self->replies_max) {
-        if (!s_read (self, &command)
-            || !(command.kind == BATCH_MULTI ? s_run_transaction (self, &command)
-                                             : s_run_command (self, &command, &buffers->replies))) {
-            executor_decline (self->executor);
-            return value_nil ();
-        }
-        self->complete = self->position;
+    if (!buf_reserve (&buffers->args, self->args_max * sizeof (bytes_t)) || !s_check_watched (self)
+        || !s_run_commands (self)) {
+        buf_reset (&buffers->args);
+        executor_decline (self->executor);
+        return value_nil ();
     }
     batch_result_t result = { .count = self->complete,
+                              .log_count = buffers->log.count,
+                              .log = buf_bytes (&buffers->log.lines),
                               .replies = buf_bytes (&buffers->replies),
                               .errors = buf_bytes (&buffers->errors),
                               .messages = buf_bytes (&buffers->messages) };
@@ -125,32 +152,43 @@ s_store_texts (const s_run_t *self)
     mp_reader_t reader = mp_of (self->request.texts);
     char id[SCRIPT_ID_SIZE + 1];
     bytes_t text;
-    for (unsigned at = 0; at < BATCH_SCRIPTS_MAX && !mp_at_end (&reader) && mp_bytes (&reader, &text); at++) {
+    for (unsigned at = 0; at < self->scripts_max && !mp_at_end (&reader) && mp_bytes (&reader, &text); at++) {
         script_id (text, id);
         script_texts_add (self->texts, text, id);
     }
 }
 
+static void
+s_set_limits (s_run_t *self, bool only_reads)
+{
+    bool is_whole = self->request.flags & BATCH_WHOLE;
+    self->commands_max = is_whole ? SCRIPT_SHORT_COMMANDS : BATCH_COMMANDS_MAX;
+    self->scripts_max = is_whole ? SCRIPT_SHORT_SCRIPTS : BATCH_SCRIPTS_MAX;
+    self->args_max = (uint32_t) sooner (self->request.commands.size / S_ARG_BYTES_MIN,
+                                        is_whole ? SCRIPT_SHORT_BYTES / sizeof (bytes_t) : BATCH_ARGS_MAX);
+    self->replies_max = is_whole ? SCRIPT_SHORT_BYTES : only_reads ? S_READ_REPLIES : S_LOGGED_REPLIES;
+}
+
 bool
 batch_primary_run (batch_primary_t *self, executor_t *executor, script_texts_t *texts, op_context_t *call)
 {
-    s_run_t run = {
-        .buffers = self, .executor = executor, .texts = texts, .commands_max = BATCH_COMMANDS_MAX
-    };
+    s_run_t run = { .buffers = self, .executor = executor, .texts = texts };
     if (!batch_decode_request (call->request->value, &run.request))
         return false;
-    run.replies_max = call->options.given & OPT_read ? S_READ_REPLIES : S_LOGGED_REPLIES;
+    s_set_limits (&run, call->options.given & OPT_read);
     s_store_texts (&run);
     const executor_job_t job = { .body = s_attempt,
                                  .arg = &run,
                                  .protocol = run.request.protocol == 3 ? 3 : 2,
                                  .seed = (uint32_t) run.request.seed,
                                  .one_slot = run.request.flags & BATCH_ONE_SLOT,
-                                 .is_pipeline = true };
+                                 .is_pipeline = !(run.request.flags & BATCH_WHOLE),
+                                 .channels = run.request.channels,
+                                 .log = &self->log };
     in_place_outcome_t outcome = executor_run (executor, call, &job);
     //  A write set can only be rolled back as a whole, so the commands before the obstacle run again.
-    if ((outcome == IN_PLACE_DECLINED || outcome == IN_PLACE_IS_LONG) && !run.lacks_text && run.complete
-        && run.complete < run.position) {
+    if ((outcome == IN_PLACE_DECLINED || outcome == IN_PLACE_IS_LONG) && job.is_pipeline && !run.lacks_text
+        && run.complete && run.complete < run.position) {
         run.commands_max = run.complete;
         outcome = executor_run (executor, call, &job);
     }
@@ -160,6 +198,7 @@ batch_primary_run (batch_primary_t *self, executor_t *executor, script_texts_t *
     buf_trim (&self->messages, S_KEEP);
     buf_trim (&self->answer, S_KEEP);
     buf_trim (&self->queued, S_KEEP);
+    buf_trim (&self->args, S_KEEP);
     return true;
 }
 
@@ -171,4 +210,6 @@ batch_primary_clear (batch_primary_t *self)
     buf_clear (&self->messages);
     buf_clear (&self->answer);
     buf_clear (&self->queued);
+    buf_clear (&self->args);
+    buf_clear (&self->log.lines);
 }

@@ -9,6 +9,8 @@
 typedef struct {
     buf_t replies, errors, messages, answer;
     buf_t queued; // The replies within the current transaction
+    buf_t args;   // Of the current command
+    rehearsal_log_t log;
 } batch_primary_t;
 
 //  Handles a RUN. Returns false, and does nothing, if its value is not a batch.

@@ -9,7 +9,9 @@
 #include "base/mem.h"
 #include "redis/connection/cluster_redirect.h"
 #include "redis/transactions/optimistic_memory.h"
-#include "primary_script.h"
+#include "job_offer.h"
+#include "script_log.h"
+#include "storage/in_place.h"
 #include "wire/slot.h"
 #include "redis/connection/acl.h"
 #include "redis/connection/connection_impl.h"
@@ -19,15 +21,12 @@
 #include "redis/connection/multi.h"
 #include "redis/protocol/script_text.h"
 
-#define S_SHORT_SCRIPTS 256 // Larger jobs start on the other thread, unless it is busy
 #define S_SHORT_LISTING (256u << 10)
 #define S_AWAY_MAX 16            // Scripts on the other thread, or waiting for it
 #define S_AWAY_COMMANDS_MAX 1024 // The same for jobs without a script, which cannot run endlessly
 #define S_RUNAWAYS 1024          // Connections with the same remainder replace each other
 #define S_SPANNING 64            // Scripts that are remembered to need other partitions, and for how long
 #define S_SPANNING_MS 1000
-#define S_LINES_MAX 100 // Of redis.log that are written in a second
-#define S_NOTICE 2      // The least level that is written
 
 static const char s_busy[] =
     "BUSY Redis is busy running a script. Too many slow scripts are running; try again.";
@@ -43,11 +42,11 @@ struct evaluation {
         long_since;    // When it first went there, on a clock that stops while it waits for memory; 0: never
     bool is_long;      // An earlier run needed the other thread
     uint32_t database; // Of the next step
-    bool offers_read;  // Its RUN is sent as a read, which needs no log entry
     bool may_span;     // Its keys may be in several slots
     const char *fault; // Why the keys that the last run has lacked cannot be read; NULL: they can
     uint32_t progress; // See optimistic_read
     script_job_t job;
+    job_offer_t offer;
     read_set_t texts;     // Of the scripts, by id. The cache may forget them meanwhile
     read_key_t only_text; // The same for a single script
     listing_t listing;
@@ -125,42 +124,19 @@ s_clear (optimistic_t *attempt)
     for (uint32_t at = 0; self->then && at < self->job.count; at++) // See s_add_step
         request_reply (self->job.steps[at].request, s_ignore, &(reply_t) { .status = ZGRID_OK }, 0);
     s_set_killable (self, false);
+    job_offer_clear (&self->offer, attempt->request->gateway);
     script_job_clear (&self->job);
     read_set_clear (&self->texts);
     buf_clear (&self->only_text.value);
     listing_clear (&self->listing);
 }
 
-//  Writes what the script has logged.
 static void
 s_write_log (const evaluation_t *self)
 {
-    gateway_t *gateway = self->attempt.request->gateway;
-    gateway_group_t *group = gateway->group;
     const rehearsal_log_t *log = &self->job.log;
-    mp_reader_t reader = mp_of (buf_bytes (&log->lines));
-    uint64_t level, second = gateway->moment.now / 1000;
-    uint32_t parts;
-    bytes_t text;
-    if (second > group->log_second) {
-        group->log_second = second;
-        group->log_lines = 0;
-    }
-    if (log->count > REHEARSAL_LINES_MAX)
-        gateway->stats.scripts_unlogged += log->count - REHEARSAL_LINES_MAX;
-    while (!log->lines.failed && !mp_at_end (&reader) && mp_array (&reader, &parts)
-           && mp_uint (&reader, &level) && mp_bytes (&reader, &text)) {
-        char line[REHEARSAL_LINE_MAX + 1];
-        if (level < S_NOTICE || !gateway->port.log)
-            continue;
-        if (group->log_lines++ >= S_LINES_MAX) {
-            gateway->stats.scripts_unlogged++;
-            continue;
-        }
-        memcpy (line, text.data, text.size);
-        line[text.size] = 0;
-        gateway->port.log (gateway->port.arg, (unsigned) level, line);
-    }
+    if (!log->lines.failed)
+        script_log_write (self->attempt.request->gateway, log->count, buf_bytes (&log->lines));
 }
 
 static void
@@ -509,7 +485,7 @@ gateway_evaluated (gateway_t *gateway, void *question)
 static bool
 s_is_large (const evaluation_t *self)
 {
-    return self->job.scripts > S_SHORT_SCRIPTS || self->job.count > EXEC_RECORDS_SMALL
+    return self->job.scripts > SCRIPT_SHORT_SCRIPTS || self->job.count > EXEC_RECORDS_SMALL
            || self->attempt.keys.count > EXEC_RECORDS_SMALL || self->listing.bytes > S_SHORT_LISTING
            || self->attempt.bytes > SCRIPT_SHORT_BYTES;
 }
@@ -565,43 +541,16 @@ s_script_hash (const evaluation_t *self)
     return hash_bytes (bytes_str (self->job.steps[0].id));
 }
 
-static bool
-s_may_write (const script_job_t *job)
-{
-    for (const script_step_t *step = job->steps; step < job->steps + job->count; step++)
-        if (step->is_script ? !step->reads : command_writes (step->request->command, step->args, step->count))
-            return true;
-    return false;
-}
-
-//  The primary does not know the user, so a user who lacks a permission keeps the checks of the gateway.
-//  Commands that only read stay too. A read-only script may need little of a large key, so it goes to
-//  primaries that do not copy keys.
+//  Commands that only read stay here, where they can use local memory and long results.
 static bool
 s_suits_primary (const evaluation_t *self)
 {
-    const redis_request_t *request = self->attempt.request;
-    const gateway_t *gateway = request->gateway;
-    const read_set_t *keys = &self->attempt.keys;
-    const script_job_t *job = &self->job;
-    uint32_t partitions = gateway->config.partitions, database = request->connection->database;
-    if (keys->count == 0 || job->count == 0 || self->attempt.failure != ZGRID_OK
-        || !gateway_has_collections (gateway) || request->connection->tracker || s_is_large (self)
-        || s_is_runaway (self)
-        || (gateway->view && view_map (gateway->view, request_map (request))->mode == MAP_AP)
-        || (gateway->users && !users_may (request->connection->user, RIGHT_BOTH, request_map (request))))
+    const gateway_t *gateway = self->attempt.request->gateway;
+    if (self->attempt.failure != ZGRID_OK || !job_offer_is_possible (self->attempt.request, &self->job)
+        || s_is_large (self) || s_is_runaway (self))
         return false;
-    uint32_t partition = slot_partition (slot_of_key (buf_bytes (&keys->keys[0].name)), partitions);
-    bool may_span = gateway_is_standalone (gateway) && gateway->moment.now >= gateway->no_spanning_until;
-    for (const read_key_t *key = keys->keys; key < keys->keys + keys->count; key++)
-        if (key->watched || key->database != database
-            || (!may_span && slot_partition (slot_of_key (buf_bytes (&key->name)), partitions) != partition))
-            return false;
-    for (const script_step_t *step = job->steps; step < job->steps + job->count; step++)
-        if (step->database != database)
-            return false;
     uint64_t hash = s_script_hash (self);
-    return (s_may_write (job) || (job->scripts && gateway_level (gateway) >= FEATURE_STRING_EDITS))
+    return (self->then || self->job.scripts || job_offer_may_write (&self->job))
            && (gateway->scripting->spanning[hash % S_SPANNING].hash != hash
                || gateway->moment.now >= gateway->scripting->spanning[hash % S_SPANNING].until);
 }
@@ -617,22 +566,11 @@ s_may_join (const evaluation_t *self)
                || (connection->user && users_may (connection->user, RIGHT_BOTH, request_map (request))));
 }
 
-static uint32_t
-s_first_partition (const optimistic_t *attempt)
-{
-    return slot_partition (slot_of_key (buf_bytes (&attempt->keys.keys[0].name)),
-                           attempt->request->gateway->config.partitions);
-}
-
-//  Joining unrelated scripts would only spread their commit over more partitions. A leader without a queue is
-//  about to go to its primary.
+//  Joining unrelated scripts would only spread their commit over more partitions.
 static bool
 s_is_related (const evaluation_t *self, const evaluation_t *other)
 {
     const read_set_t *keys = &other->attempt.keys;
-    if (!self->attempt.queue)
-        return s_suits_primary (other)
-               && s_first_partition (&self->attempt) == s_first_partition (&other->attempt);
     if (keys->count > 1 && !s_suits_primary (other)) // It would need its own commit across partitions
         return true;
     for (uint32_t at = 0; at < keys->count; at++)
@@ -683,98 +621,38 @@ static void
 s_run_here (evaluation_t *self)
 {
     const read_set_t *keys = &self->attempt.keys;
-    (void) optimistic_disband (&self->attempt, false);
     optimistic_start (&self->attempt,
                       keys->count ? slot_of_key (buf_bytes (&keys->keys[0].name)) + 1 : OPTIMISTIC_NO_QUEUE);
 }
 
 static void
-s_offer (evaluation_t *self, bool with_texts);
-
-static void
-s_declined (evaluation_t *self, int64_t reason)
+s_note_decline (evaluation_t *self, int64_t reason)
 {
     gateway_t *gateway = self->attempt.request->gateway;
     uint64_t hash = s_script_hash (self);
-    if (reason == PRIMARY_SCRIPT_SPANS && cluster_spans (self->attempt.request))
+    if (reason == IN_PLACE_SPANS && cluster_spans (self->attempt.request))
         gateway->no_spanning_until = gateway->moment.now + S_SPANNING_MS;
-    if (reason == PRIMARY_SCRIPT_WRITES && self->offers_read) {
-        self->offers_read = false;
-        s_offer (self, false);
-    } else if (optimistic_disband (&self->attempt, true)) // Any of the scripts may be the reason
-        s_offer (self, false);
-    else {
-        if (reason == PRIMARY_SCRIPT_SPANS && self->job.steps[0].is_script) {
-            gateway->scripting->spanning[hash % S_SPANNING].hash = hash;
-            gateway->scripting->spanning[hash % S_SPANNING].until = gateway->moment.now + S_SPANNING_MS;
-        }
-        self->is_long = reason == PRIMARY_SCRIPT_IS_LONG && gateway->port.evaluate;
-        s_run_here (self);
+    if (reason == IN_PLACE_SPANS && self->job.steps[0].is_script) {
+        gateway->scripting->spanning[hash % S_SPANNING].hash = hash;
+        gateway->scripting->spanning[hash % S_SPANNING].until = gateway->moment.now + S_SPANNING_MS;
     }
+    self->is_long = reason == IN_PLACE_IS_LONG && gateway->port.evaluate;
 }
 
+//  A job that only reads still works in a sandbox while the primary refuses writes.
 static void
-s_ran_at_primary (evaluation_t *self, reply_t outcome)
-{
-    if (outcome.status == ZGRID_OK && !primary_script_decode (&self->job, outcome.value))
-        outcome = (reply_t) { .status = ZGRID_MAYBE };
-    if (outcome.status == ZGRID_OK)
-        self->attempt.request->gateway->stats.scripts_at_primary += self->job.scripts;
-    optimistic_conclude (&self->attempt, outcome);
-}
-
-//  Subscribers get the messages even if the client has gone.
-static void
-s_orphan_ran (redis_request_t *request, const reply_t *reply, uint64_t mark)
-{
-    (void) mark;
-    if (reply->status == ZGRID_OK)
-        s_ran_at_primary (request->memory, *reply);
-}
-
-//  mark: the texts of the scripts were sent.
-static void
-s_primary_replied (redis_request_t *request, const reply_t *reply, uint64_t mark)
+s_offer_ended (redis_request_t *request, const reply_t *outcome)
 {
     evaluation_t *self = s_of (request);
-    char error[WIRE_ERROR_MAX];
-    wire_reply_text (reply, error);
-    request->on_orphan_reply = NULL;
-    if (reply->status == ZGRID_NOTFOUND && !mark)
-        s_offer (self, true);
-    else if (reply->status == ZGRID_MISMATCH && !error[0])
-        s_declined (self, reply->value.kind == VALUE_INT ? reply->value.integer : PRIMARY_SCRIPT_DECLINED);
-    else if (reply->status == ZGRID_OK || reply->status == ZGRID_MAYBE)
-        s_ran_at_primary (self, *reply);
-    else if (reply->status != ZGRID_TIMEOUT
-             && !s_may_write (&self->job)) // Reads work while writes are refused
+    bool is_final = outcome->status == ZGRID_OK || outcome->status == ZGRID_MAYBE
+                    || outcome->status == ZGRID_TIMEOUT;
+    if (outcome->status == ZGRID_MISMATCH) {
+        s_note_decline (self, outcome->value.integer);
         s_run_here (self);
-    else if (optimistic_disband (&self->attempt, true) && reply->status != ZGRID_TIMEOUT
-             && reply->status != ZGRID_UNAVAILABLE)
-        s_offer (self, false);
+    } else if (is_final || job_offer_may_write (&self->job))
+        s_finish (&self->attempt, outcome);
     else
-        s_finish (&self->attempt, reply);
-}
-
-static void
-s_offer (evaluation_t *self, bool with_texts)
-{
-    redis_request_t *request = self->attempt.request;
-    buf_t *value = request_scratch (request);
-    buf_reset (value);
-    primary_script_encode (&self->job, with_texts, !cluster_spans (request), value);
-    options_t options = { .given = self->offers_read ? OPT_read : 0, .read = bytes_str ("lease") };
-    publisher_open (&self->attempt.publisher, request, &options);
-    const grid_request_t run = { OP_RUN,
-                                 request_map (request),
-                                 buf_bytes (&self->attempt.keys.keys[0].name),
-                                 true,
-                                 { .kind = VALUE_TREE, .bytes = buf_bytes (value) },
-                                 &options };
-    if (value->failed || value->size > sooner (SCRIPT_SHORT_BYTES / 4, request->gateway->config.value_max))
         s_run_here (self);
-    else if (request_send (request, &run, s_primary_replied, with_texts))
-        request->on_orphan_reply = s_orphan_ran;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -969,15 +847,9 @@ evaluation_start (evaluation_t *self)
         self->attempt.bytes_max = request->gateway->config.value_max;
     if (why)
         s_fail (self, why);
-    else if (s_suits_primary (self)) {
-        //  An older primary may refuse a job that it has applied in part, so its scripts could not be
-        //  repeated.
-        bool is_current = gateway_level (request->gateway) >= FEATURE_PARKING;
-        if (is_current)
-            optimistic_take_chain (&self->attempt);
-        self->offers_read = is_current && primary_script_seems_read_only (&self->job);
-        s_offer (self, false);
-    } else
+    else if (s_suits_primary (self))
+        job_offer_start (&self->offer, self->attempt.request, &self->job, s_offer_ended);
+    else
         s_run_here (self);
 }
 
@@ -996,6 +868,7 @@ evaluation_run (redis_request_t *request, const evaluation_script_t *script)
         return;
     if (script_texts_is_confined (&request->gateway->texts, script->id))
         optimistic_confine (&self->attempt);
+    request->order.runs_in_place = s_suits_primary (self);
     optimistic_chain (&self->attempt);
 }
 

@@ -1,7 +1,7 @@
 //  evaluation: executes a script, or the commands and scripts of a transaction, in a sandbox with copies of
 //  their keys (rehearsal.h, ADR 32), and commits their changes optimistically (optimistic.h). It discovers
 //  the keys that scripts do not declare, and moves long runs to another thread. A job whose keys share a
-//  partition is first offered to that partition's primary (primary_script.h).
+//  partition is first offered to that partition's primary (job_offer.h).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef EVALUATION_H_INCLUDED
 #define EVALUATION_H_INCLUDED

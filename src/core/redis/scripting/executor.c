@@ -5,6 +5,7 @@
 
 #include <zgrid_error.h>
 
+#include "base/glob.h"
 #include "base/mem.h"
 #include "pubsub/audience.h"
 #include "redis/connection/connection_impl.h"
@@ -42,6 +43,19 @@ executor_decline (executor_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  The gateway's port
 
+static bool
+s_may_publish (const executor_t *self, bytes_t channel)
+{
+    mp_reader_t reader = mp_of (self->job->channels);
+    uint64_t steps = 0;
+    if (channel.size && channel.data[0] == SUBSCRIPTIONS_SHARD)
+        channel = bytes_after (channel, 1);
+    for (bytes_t pattern; steps < SCRIPT_SHORT_WORK && !mp_at_end (&reader) && mp_bytes (&reader, &pattern);)
+        if (bytes_is (pattern, "*") || glob_match (pattern, channel, &steps))
+            return true;
+    return false;
+}
+
 //  Answers PUBLISH, and the NUMSUB of SPUBLISH. The gateway that sent the RUN publishes after the commit.
 static bool
 s_publish (executor_t *self, const grid_request_t *record, reply_t *reply)
@@ -50,7 +64,8 @@ s_publish (executor_t *self, const grid_request_t *record, reply_t *reply)
         .id = 1, .op = record->op, .key = record->key, .has_key = record->has_key, .value = record->value
     };
     self->output_bytes += record->value.bytes.size;
-    if (!self->messages || self->output_bytes > SCRIPT_SHORT_BYTES)
+    if (self->output_bytes > SCRIPT_SHORT_BYTES
+        || (record->op == OP_PUBLISH && !s_may_publish (self, record->key)))
         return executor_decline (self);
     buf_reset (&self->subscribers);
     if (audience_answer (self->gateway->config.audience, &request, &self->subscribers)) {
@@ -152,7 +167,13 @@ static bool
 s_end_step (executor_t *self)
 {
     return in_place_is_running (self->in_place)
-           && (!self->has_published || !self->messages || in_place_sequence (self->in_place, self->messages));
+           && (!self->has_published || in_place_sequence (self->in_place, self->messages));
+}
+
+bool
+executor_check_version (executor_t *self, bytes_t key, uint64_t version)
+{
+    return in_place_has_version (self->in_place, key, version) || executor_decline (self);
 }
 
 bool
@@ -197,11 +218,8 @@ s_speak (void *arg, unsigned protocol)
 static void
 s_log (void *arg, unsigned level, bytes_t text)
 {
-    executor_t *self = arg;
-    if (self->job->log)
-        rehearsal_log_add (self->job->log, level, text);
-    else
-        executor_decline (self);
+    const executor_t *self = arg;
+    rehearsal_log_add (self->job->log, level, text);
 }
 
 bool

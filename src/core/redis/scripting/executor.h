@@ -26,7 +26,8 @@ typedef struct {
     uint32_t seed;        // For the random numbers of scripts
     bool one_slot;        // All keys must be in the slot of the RUN's key
     bool is_pipeline;     // The commands are independent, so blocked clients must be served between them
-    rehearsal_log_t *log; // Gets the lines of redis.log. If NULL, a script that logs is declined
+    bytes_t channels;     // See batch_request_t
+    rehearsal_log_t *log; // Gets the lines of redis.log
 } executor_job_t;
 
 //  Executes the job for a RUN, on the map of that request. With IN_PLACE_DONE and IN_PLACE_REFUSED the call
@@ -35,13 +36,15 @@ in_place_outcome_t
 executor_run (executor_t *self, op_context_t *call, const executor_job_t *job);
 
 //  These two append one reply in RESP, which may be an error. They return false if the run has been given
-//  up, and the body should then return at once. `messages` gets the requests of PUBLISH, which is declined
-//  if it is NULL.
+//  up, and the body should then return at once. `messages` gets the requests of PUBLISH.
 bool
 executor_command (executor_t *self, const bytes_t *args, uint32_t count, buf_t *reply, buf_t *messages);
 //  Uses the step's args, count, keys_count, text, id and reads.
 bool
 executor_script (executor_t *self, const script_step_t *step, buf_t *reply, buf_t *messages);
+//  Gives up the run unless the key has this version, as WATCH has read it.
+bool
+executor_check_version (executor_t *self, bytes_t key, uint64_t version);
 //  Gives up the run. Returns false.
 bool
 executor_decline (executor_t *self);

@@ -7,7 +7,6 @@
 #include "base/mem.h"
 #include "executor.h"
 #include "batch_primary.h"
-#include "redis/protocol/command.h"
 
 #define S_KEEP (256u << 10)
 
@@ -22,83 +21,7 @@ typedef struct {
 } s_primary_t;
 
 //  ------------------------------------------------------------------------------------------------
-//  The gateway's side
-
-void
-primary_script_encode (const script_job_t *job, bool with_texts, bool one_slot, buf_t *out)
-{
-    wire_add_array (out, 3 + 4 * job->count);
-    wire_add_uint (out, job->protocol);
-    wire_add_uint (out, job->seed);
-    wire_add_uint (out, one_slot);
-    for (const script_step_t *step = job->steps; step < job->steps + job->count; step++) {
-        bool has_text = step->is_script && with_texts;
-        wire_add_uint (out, step->is_script ? step->keys_count + 1u : 0);
-        wire_add_uint (out, step->reads);
-        if (has_text)
-            wire_add_array (out, 1);
-        wire_add_bytes (out, has_text ? step->source : bytes_str (step->id));
-        wire_add_array (out, step->count);
-        for (uint32_t at = 0; at < step->count; at++) // The text of an EVAL is not sent twice
-            wire_add_bytes (out, step->is_script && at == 1 ? bytes_of (NULL, 0) : step->args[at]);
-    }
-}
-
-//  Looks at each `call(`, which also finds `pcall` and aliases such as `rcall`.
-static bool
-s_names_only_reads (bytes_t text)
-{
-    static const char call[] = "call(";
-    bool has_call = false;
-    for (const uint8_t *found; (found = memmem (text.data, text.size, call, sizeof call - 1));
-         has_call = true) {
-        text = bytes_after (text, (size_t) (found - text.data) + sizeof call - 1);
-        const uint8_t *end = text.size ? memchr (text.data + 1, text.data[0], text.size - 1) : NULL;
-        const command_t *command = end ? command_find (
-                                       bytes_of (text.data + 1, (size_t) (end - text.data) - 1))
-                                       : NULL;
-        if (!command || command->flags & COMMAND_WRITE)
-            return false;
-    }
-    return has_call;
-}
-
-bool
-primary_script_seems_read_only (const script_job_t *job)
-{
-    for (const script_step_t *step = job->steps; step < job->steps + job->count; step++)
-        if (step->is_script ? !step->reads && !s_names_only_reads (step->text)
-                            : request_command (step->request)->flags & COMMAND_WRITE)
-            return false;
-    return true;
-}
-
-static bool
-s_read_buffer (mp_reader_t *reader, buf_t *buffer)
-{
-    bytes_t bytes;
-    buf_reset (buffer);
-    if (!mp_bytes (reader, &bytes))
-        return false;
-    buf_add (buffer, bytes.data, bytes.size);
-    return !buffer->failed;
-}
-
-bool
-primary_script_decode (script_job_t *job, value_t reply)
-{
-    mp_reader_t reader = mp_of (reply.bytes);
-    uint32_t count;
-    bool valid = reply.kind == VALUE_TREE && mp_array (&reader, &count) && count == 2 + 2 * job->count
-                 && mp_uint (&reader, &job->log.count) && s_read_buffer (&reader, &job->log.lines);
-    for (uint32_t at = 0; valid && at < job->count; at++)
-        valid = s_read_buffer (&reader, &job->steps[at].reply)
-                && s_read_buffer (&reader, &job->steps[at].messages);
-    return valid;
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  Reading the request
+//  Reading a request in the older form
 
 //  Returns OK, NOTFOUND if the text is needed, or MALFORMED.
 static unsigned
@@ -188,11 +111,6 @@ s_read_job (s_primary_t *self, value_t value)
 //  ------------------------------------------------------------------------------------------------
 //  Running
 
-_Static_assert((int) PRIMARY_SCRIPT_SPANS == IN_PLACE_SPANS
-                   && (int) PRIMARY_SCRIPT_IS_LONG == IN_PLACE_IS_LONG
-                   && (int) PRIMARY_SCRIPT_WRITES == IN_PLACE_WRITES,
-               "outcomes are sent as reasons");
-
 static value_t
 s_run_steps (void *arg)
 {
@@ -223,11 +141,13 @@ s_run_steps (void *arg)
 static void
 s_execute (s_primary_t *self, op_context_t *call)
 {
+    static const uint8_t all_channels[] = { 0xa1, '*' }; // That gateway checks the permission afterward
     const executor_job_t job = { .body = s_run_steps,
                                  .arg = self,
                                  .protocol = self->job.protocol,
                                  .seed = self->job.seed,
                                  .one_slot = self->one_slot,
+                                 .channels = bytes_of (all_channels, sizeof all_channels),
                                  .log = &self->job.log };
     in_place_outcome_t outcome = executor_run (self->executor, call, &job);
     if (outcome != IN_PLACE_DONE && outcome != IN_PLACE_REFUSED)

@@ -13,6 +13,7 @@
 #define SCRIPT_SHORT_STEPS 20000
 #define SCRIPT_SHORT_BYTES (4u << 20)
 #define SCRIPT_SHORT_COMMANDS 1024
+#define SCRIPT_SHORT_SCRIPTS 256
 #define SCRIPT_SHORT_WORK 500000 // See pages_source_t.budget; about 10 ms
 
 //  A script, or a command of a transaction.

@@ -131,16 +131,10 @@ s_take_chain_after (optimistic_t *self, const redis_request_t *request)
     }
 }
 
-void
-optimistic_take_chain (optimistic_t *self)
-{
-    s_take_chain_after (self, self->request);
-}
-
 static void
 s_gather_followers (optimistic_t *self)
 {
-    optimistic_take_chain (self);
+    s_take_chain_after (self, self->request);
     for (deferred_t *next;
          (next = TAILQ_FIRST (&self->queue->waiting)) && s_join (self, s_of (next->request));) {
         TAILQ_REMOVE (&self->queue->waiting, next, list);
@@ -198,11 +192,11 @@ s_share_outcome (optimistic_t *self, reply_t *outcome)
 }
 
 bool
-optimistic_disband (optimistic_t *self, bool for_good)
+optimistic_retry_alone (optimistic_t *self)
 {
     if (TAILQ_EMPTY (&self->followers))
         return false;
-    self->runs_alone = for_good;
+    self->runs_alone = true;
     self->failure = ZGRID_OK;
     buf_reset (&self->failure_meta);
     s_dismiss_followers (self);
@@ -214,14 +208,6 @@ optimistic_disband (optimistic_t *self, bool for_good)
         node_cache_destroy (&key->nodes);
     }
     read_set_prune (&self->keys);
-    return true;
-}
-
-bool
-optimistic_retry_alone (optimistic_t *self)
-{
-    if (!optimistic_disband (self, true))
-        return false;
     optimistic_read (self, 0);
     return true;
 }
@@ -701,8 +687,8 @@ s_published (redis_request_t *request, const reply_t *reply, uint64_t mark)
     s_finish_all (s_of (request), (reply_t) { .status = ZGRID_OK });
 }
 
-void
-optimistic_conclude (optimistic_t *self, reply_t outcome)
+static void
+s_publish_and_finish (optimistic_t *self, reply_t outcome)
 {
     if (outcome.status == ZGRID_OK && self->ops->collect_messages)
         self->ops->collect_messages (self);
@@ -754,7 +740,7 @@ s_conclude (optimistic_t *self, const reply_t *reply)
         else if (connection && connection->tracker && wire_next_request (&records, &record) == WIRE_RECORD)
             tracker_note_write (connection->tracker, record.key, outcome.version);
     }
-    optimistic_conclude (self, outcome);
+    s_publish_and_finish (self, outcome);
 }
 
 static bool
@@ -845,7 +831,7 @@ optimistic_commit (optimistic_t *self)
     redis_request_t *request = self->request;
     exec_value_t *changes = &self->changes;
     if (changes->is_sliced ? !changes->slices && !changes->records.failed : !s_add_conditions (self))
-        optimistic_conclude (self, (reply_t) { .status = ZGRID_OK });
+        s_publish_and_finish (self, (reply_t) { .status = ZGRID_OK });
     else if (changes->slices && self->users_changes != request->gateway->users_changes)
         s_retry (self);
     else if (changes->slices && self->verdict != ACL_ALLOWED)

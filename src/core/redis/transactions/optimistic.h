@@ -111,17 +111,6 @@ void
 void
     optimistic_chain (optimistic_t *self);
 
-//  These three are for a command that commits by other means. The first takes the rest of its chain along, as
-//  far as `join` agrees. The second takes the outcome of a commit that may have happened, publishes the
-//  messages and finishes all of them; it also accepts a request whose client has gone. The third lets the
-//  followers go after nothing has happened, and returns false if there were none.
-void
-    optimistic_take_chain (optimistic_t *self);
-void
-    optimistic_conclude (optimistic_t *self, reply_t outcome);
-bool
-    optimistic_disband (optimistic_t *self, bool for_good);
-
 //  Waits for the command's turn, and makes the first attempt.
 void
     optimistic_start (optimistic_t *self, uint64_t queue);

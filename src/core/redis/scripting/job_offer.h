@@ -1,0 +1,35 @@
+//  job_offer: has the primary run one script, command or transaction in place, as a batch that cannot be
+//  divided.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef JOB_OFFER_H_INCLUDED
+#define JOB_OFFER_H_INCLUDED
+
+#include "batch_sender.h"
+
+typedef struct job_offer job_offer_t;
+
+//  Gets the outcome of batch_sender_ops_t.finish. With OK, the job's steps have their replies.
+typedef void (job_offer_fn) (redis_request_t *request, const reply_t *outcome);
+
+//  Initialize with zeros.
+struct job_offer {
+    batch_sender_t sender; // Must be first
+    script_job_t *job;
+    job_offer_fn *then;
+    buf_t encoded; // The commands, followed by the watched keys
+    size_t commands_size;
+};
+
+//  True if the job's declared keys and its connection allow it to run in place.
+bool
+job_offer_is_possible (const redis_request_t *request, const script_job_t *job);
+//  True unless all of the job's steps are known to be read-only.
+bool
+job_offer_may_write (const script_job_t *job);
+
+void
+job_offer_start (job_offer_t *self, redis_request_t *request, script_job_t *job, job_offer_fn *then);
+void
+job_offer_clear (job_offer_t *self, const gateway_t *gateway);
+
+#endif
