@@ -317,11 +317,7 @@ s_check_deadline (const redis_history_t *self, const redis_call_t *call)
     bool follows_timeout = false;
     uint64_t first_since = call->sent_us > call->resumed_us ? call->sent_us : call->resumed_us;
     for (const redis_call_t *earlier = self->calls; earlier < call; earlier++) {
-        if (earlier->connection != call->connection)
-            continue;
-        //  After a call has failed for one key, the request for its other key can still time out.
-        follows_timeout |= earlier->count > 1 && earlier->outcome != CALL_SUCCEEDED;
-        if (earlier->answered < call->sent)
+        if (earlier->connection != call->connection || earlier->answered < call->sent)
             continue;
         first_since = earlier->answered_us > first_since ? earlier->answered_us : first_since;
         follows_timeout |= s_has_expired (earlier);

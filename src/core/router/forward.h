@@ -54,10 +54,6 @@ typedef struct {
 //  to that thread and serves its connections meanwhile.
 #define FORWARD_MANY_SCRIPTS 64
 
-//  A flag in the ID of a record from the client with an empty route (forward_open). A connection's records
-//  with this flag keep their order within a partition, as if they all had the same key.
-#define FORWARD_IN_ORDER (UINT64_C (1) << 31)
-
 //  In place of a storage actor: the router of that member, at its public endpoint.
 #define FORWARD_ROUTER VIEW_ACTORS_MAX
 

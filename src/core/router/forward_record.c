@@ -200,7 +200,7 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
         memcpy (record->data + elements.size, rest->data, rest->size);
     if (info->routing == ROUTING_KEY) {
         record->partition = slot_partition (slot_of_key (request->key), self->view->partitions);
-        bool is_in_order = !group->client->route_size && request->id & FORWARD_IN_ORDER
+        bool is_in_order = !group->client->route_size && wire_id_is_in_order (request->id)
                            && !LEFT_OUT (order_partition);
         record->key = is_in_order ? 1 : (uint32_t) hash_key (&self->secret, request->key) | 1;
     } else if (!whole)

@@ -122,7 +122,11 @@ s_name (forward_t *self, forward_record_t *record)
             record->mark = self->steps_mark = self->steps_mark ? self->steps_mark : record->mark;
         if (s_is_known (self, record->mark, record->wire_id))
             record->mark = ++self->last_number;
-    } else {
+    } else if (record->kind == RECORD_PASS_THROUGH && !record->group->client->route_size
+               && wire_id_is_in_order (record->client_id)
+               && !s_is_known (self, record->mark, record->client_id))
+        record->wire_id = record->client_id; // The storage actor keeps the connection's order by this ID
+    else {
         if (record->write && record->policy.is_retried && !record->group->repeatable
             && !s_accept_session (self, record))
             return false;

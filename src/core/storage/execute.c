@@ -294,6 +294,23 @@ s_name_ignored (op_context_t *call, const request_t *request)
         mark->end = (uint32_t) call->out->size;
 }
 
+//  Another router may lock a key after a gateway has checked it. A standalone node has no sessions that would
+//  keep the connection's later requests from overtaking the retry, so they are refused too.
+static void
+s_perform_in_order (op_context_t *call, s_item_t *item)
+{
+    uint32_t connection = (uint32_t) (item->request.id >> 32);
+    if (connection == call->batch->delayed_connection) {
+        const meta_t meta = { .given = META_retry, .retry = INTENTS_RETRY_MS };
+        call->status = ZGRID_TRYAGAIN;
+        wire_reply (call->out, item->request.id, ZGRID_TRYAGAIN, value_nil (), 0, &meta);
+        return;
+    }
+    s_perform (call, item);
+    if (call->status == ZGRID_TRYAGAIN && !call->parked)
+        call->batch->delayed_connection = connection;
+}
+
 static void
 s_execute (storage_t *self, request_batch_t *batch, s_item_t *item, buf_t *out)
 {
@@ -318,7 +335,10 @@ s_execute (storage_t *self, request_batch_t *batch, s_item_t *item, buf_t *out)
     call.command = call.type = 0;
     self->stats.records++;
     batch->records++;
-    s_perform (&call, item);
+    if (wire_id_is_in_order (item->request.id) && self->cluster.alone)
+        s_perform_in_order (&call, item);
+    else
+        s_perform (&call, item);
     if (item->request.options.size && (call.options.unknown || call.options.ignored))
         s_name_ignored (&call, &item->request);
     item->status = call.status;

@@ -166,6 +166,7 @@ typedef struct {
     unsigned tag;
     const bytes_t *before;
     size_t before_count;
+    uint32_t delayed_connection; // The upper half of the last in-order ID that has to be sent again, or 0
     uint64_t parked; // Number of records with delayed replies
     bool is_resumed; // It holds one record from intent_waiters.h
     struct in_place *spanning; // If not NULL, an EXEC is given to in_place_exec

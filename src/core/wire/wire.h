@@ -22,6 +22,17 @@
 #define WIRE_MIRROR_MAP "zgrid.mirror" // Map in which `zgrid mirror` keeps its cursors and the leased jobs
 #define WIRE_INTENT_MAP "zgrid.intents" // Map of the prepared parts of transactions (commit/intent.h)
 
+//  Bits in the ID of a request from a Redis gateway, whose upper half identifies the connection. Requests with
+//  both bits keep their order within a partition, as if they all had the same key.
+#define WIRE_ID_GATEWAY (UINT64_C (1) << 63)
+#define WIRE_ID_IN_ORDER (UINT64_C (1) << 31)
+
+static inline bool
+wire_id_is_in_order (uint64_t id)
+{
+    return id & WIRE_ID_GATEWAY && id & WIRE_ID_IN_ORDER;
+}
+
 typedef enum {
     OP_NONE = 0, // Unknown
 #define OP(name, number, routing, writes, repeatable, handler, answer, right, arguments, reply, statuses,    \

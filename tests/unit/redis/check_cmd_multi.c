@@ -320,7 +320,8 @@ TEST_LOOP (commands_on_a_locked_key_are_sent_one_by_one, 0, 2)
     ck_assert_uint_eq (s_sent_at_once (pairs[_i]), 2 - _i);
 }
 
-TEST (intents_of_an_earlier_start_are_resolved_at_once)
+static void
+s_lock_keys_elsewhere (void)
 {
     gateway_config_t config = redis_rig_config ();
     gateway_body_t body;
@@ -344,7 +345,24 @@ TEST (intents_of_an_earlier_start_are_resolved_at_once)
     buf_clear (&out);
     redis_connection_destroy (&talk);
     gateway_destroy (&earlier);
+}
 
+TEST (a_pipeline_stays_behind_a_key_that_was_locked_unnoticed)
+{
+    s_lock_keys_elsewhere ();
+    redis_rig_warm (&s_rig, 1);
+    redis_rig_send (&s_rig, 1, bytes_str ("SET before 1\r\nSET b 2\r\nSET after 3\r\n"));
+    redis_rig_pass (&s_rig, 10);
+    redis_rig_words (&s_rig, "MGET before after", "*2\r\n$1\r\n1\r\n$-1");
+    redis_rig_set_view (&s_rig, 1, VIEW_LEVEL, 1); // The resolver now finds the abandoned locks
+    redis_rig_pass (&s_rig, RESOLVER_RETRY_MS);
+    redis_rig_pass (&s_rig, 10);
+    redis_rig_words (&s_rig, "MGET b after", "*2\r\n$1\r\n2\r\n$1\r\n3");
+}
+
+TEST (intents_of_an_earlier_start_are_resolved_at_once)
+{
+    s_lock_keys_elsewhere ();
     redis_rig_set_view (&s_rig, 1, VIEW_LEVEL, 1);
     redis_rig_says (&s_rig, "GET b\r\n", "");
     redis_rig_pass (&s_rig, RESOLVER_RETRY_MS);

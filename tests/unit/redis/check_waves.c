@@ -6,6 +6,7 @@
 static waves_t s_waves;
 static wave_queue_t *s_queue;
 static uint32_t s_added, s_sent, s_locked;
+static bool s_is_message_full;
 
 static bool
 s_send (void *arg, uint32_t slot)
@@ -22,6 +23,14 @@ s_may_be_locked (void *arg, uint16_t key_hash)
     return key_hash == s_locked;
 }
 
+static bool
+s_would_follow (void *arg, uint32_t slot)
+{
+    (void) arg;
+    (void) slot;
+    return !s_is_message_full;
+}
+
 //  Each digit is the actor of a request.
 static void
 s_add (const char *actors, bool is_one_command)
@@ -31,16 +40,17 @@ s_add (const char *actors, bool is_one_command)
         s_added++;
         wave_item_t item = { s_added, (uint16_t) s_added, (uint8_t) (*at - '0'), false };
         ck_assert (waves_reserve (&s_queue));
-        if (!waves_must_defer (s_queue, command, item.actor))
+        bool defers = waves_must_defer (s_queue, command, item.actor, !s_is_message_full);
+        if (!defers)
             s_send (NULL, item.slot);
-        waves_add (&s_waves, s_queue, command, item);
+        waves_add (&s_waves, s_queue, command, item, defers);
     }
 }
 
 static uint32_t
 s_advance (uint64_t busy_actors)
 {
-    waves_advance (&s_waves, &(waves_port_t) { NULL, busy_actors, s_may_be_locked, s_send });
+    waves_advance (&s_waves, &(waves_port_t) { NULL, busy_actors, s_may_be_locked, s_would_follow, s_send });
     return s_sent;
 }
 
@@ -48,6 +58,7 @@ static void
 s_set_up (void)
 {
     s_added = s_sent = s_locked = 0;
+    s_is_message_full = false;
 }
 
 static void
@@ -72,6 +83,14 @@ TEST (a_wave_waits_only_for_the_actor_of_the_previous_one)
     ck_assert_uint_eq (s_advance (0), 5);
 }
 
+TEST (a_wave_ends_with_its_message)
+{
+    s_is_message_full = true;
+    s_add ("000", false);
+    ck_assert_uint_eq (s_advance (1), 1);
+    ck_assert_uint_eq (s_advance (0), 2);
+}
+
 TEST (the_requests_of_one_command_share_a_wave)
 {
     s_add ("0123", true);
@@ -82,7 +101,7 @@ TEST (the_requests_of_one_command_share_a_wave)
 
 TEST (a_request_that_may_be_refused_must_be_answered_first)
 {
-    s_add ("011", false);
+    s_add ("010", false);
     s_locked = 2;
     ck_assert_uint_eq (s_advance (0), 2);
     waves_finish (s_queue);

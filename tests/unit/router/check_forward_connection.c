@@ -3,7 +3,7 @@
 #include "lib/net.h"
 #include "wire/status.h"
 
-#define S_ID(number) (UINT64_C (1) << 32 | FORWARD_IN_ORDER | (number))
+#define S_ID(number) (WIRE_ID_GATEWAY | UINT64_C (1) << 32 | WIRE_ID_IN_ORDER | (number))
 
 static void
 s_set_up (void)

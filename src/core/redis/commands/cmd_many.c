@@ -89,8 +89,8 @@ typedef struct {
     s_keys_t keys;
     int64_t found;
     uint32_t left;
-    unsigned failure; // The status of the first error, whose meta is in request_scratch
-    bool has_written;
+    unsigned failure;   // The status of the first error, whose meta is in request_scratch
+    bool has_succeeded; // For some key
 } s_sum_t;
 
 //  Returns true after the last reply, unless the command has failed. Even then it waits for all replies, so
@@ -98,16 +98,16 @@ typedef struct {
 static bool
 s_is_complete (redis_request_t *request, s_sum_t *sum, const reply_t *reply)
 {
-    sum->has_written |= op_info (sum->keys.op)->writes && reply->status == ZGRID_OK;
-    if (reply->status == ZGRID_MAYBE)
-        sum->failure = ZGRID_MAYBE;
-    else if (reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND && !sum->failure) {
+    if (reply->status == ZGRID_OK)
+        sum->has_succeeded = true;
+    else if (reply->status != ZGRID_NOTFOUND && (!sum->failure || reply->status == ZGRID_MAYBE)) {
         sum->failure = reply->status;
+        buf_reset (request_scratch (request));
         buf_add (request_scratch (request), reply->meta.data, reply->meta.size);
     }
     if (--sum->left || !sum->failure)
         return sum->left == 0;
-    bool is_partial = sum->has_written
+    bool is_partial = sum->has_succeeded && op_info (sum->keys.op)->writes
                       && (sum->failure == ZGRID_TIMEOUT || sum->failure == ZGRID_UNAVAILABLE);
     request_fail_status (request, &(reply_t) { .status = is_partial ? ZGRID_MAYBE : sum->failure,
                                                .meta = buf_bytes (request_scratch (request)) });
@@ -172,8 +172,7 @@ cmd_touch (redis_request_t *request)
 //  MGET: values in the order of the keys, whatever the order of the replies
 
 typedef struct {
-    s_keys_t keys;
-    uint32_t left;
+    s_sum_t sum;
     struct {
         size_t offset, size;
         bool found;
@@ -203,21 +202,18 @@ s_write_values (redis_request_t *request, const s_values_t *values)
 static void
 s_value (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
+    static const reply_t missing = { .status = ZGRID_NOTFOUND };
     char number[24];
     s_values_t *values = request_state (request, 0);
     bytes_t value = request_value (&reply->value, number);
-    if (reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND && !reply_found_collection (reply)) {
-        request_fail_status (request, reply);
-        return;
-    }
-    bool found = values->values[mark].found = reply->status == ZGRID_OK;
+    bool found = values->values[mark].found = reply->status == ZGRID_OK && !values->sum.failure;
     request_count_lookup (request, reply);
     if (found) {
         values->values[mark].offset = request_scratch (request)->size;
         values->values[mark].size = value.size;
         buf_add (request_scratch (request), value.data, value.size);
     }
-    if (--values->left == 0)
+    if (s_is_complete (request, &values->sum, reply_found_collection (reply) ? &missing : reply))
         s_write_values (request, values);
 }
 
@@ -228,11 +224,11 @@ cmd_mget (redis_request_t *request)
     s_values_t *values = request_state (request, sizeof (s_values_t) + count * sizeof (values->values[0]));
     if (!values)
         return;
-    values->left = count;
-    values->keys = (s_keys_t) { OP_GET, 1, count, s_value };
+    values->sum.left = count;
+    values->sum.keys = (s_keys_t) { OP_GET, 1, count, s_value };
     if (!request_is_atomic (request)
         || !request_read_snapshot (request, request_args (request) + 1, count, s_value))
-        s_send (request, &values->keys, request_map (request));
+        s_send (request, &values->sum.keys, request_map (request));
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -11,7 +11,6 @@
 #include "connection_impl.h"
 #include "gateway_impl.h"
 #include "request_impl.h"
-#include "router/forward.h"
 #include "wire/slot.h"
 
 #define S_FIRST 1024
@@ -46,7 +45,8 @@ struct body {
 
 typedef struct {
     redis_request_t *request; // NULL: free or reserved
-    uint64_t id; // Of its last record: 31 bits of the connection, a flag, 10 of the generation, and the slot
+    uint64_t
+        id; // Of its last record: two flags, 31 bits of the connection, 10 of the generation, and the slot
     redis_reply_fn *then;
     uint64_t mark;
     body_t *body;
@@ -158,16 +158,25 @@ s_weight (const body_t *body)
     return body->bytes.size + body->value.size;
 }
 
-//  A connection's pipeline is not cut in two while the window allows. On a standalone node, a transaction of
-//  another gateway could unlock a key between the parts, and the second would overtake the refused first.
-static bool
-s_has_space (const upstream_t *self, const body_t *body, const redis_request_t *request)
+//  Returns the batch that a record of about this size would join, or NULL if it needs a new one.
+static body_t *
+s_joinable (const upstream_t *self, const s_queue_t *queue, uint64_t size, bool alone)
 {
-    if (body->records < self->body_records && body->bytes.size < self->body_bytes)
-        return true;
-    const view_t *view = request->connection ? request->gateway->view : NULL;
-    return request->connection && body->connection == request->connection && request->gateway->port.visit
-           && (!view || view->members_count < 2) && body->records < self->config->window_records
+    body_t *body = queue->last;
+    if (!body || body->records == 0)
+        return body;
+    return !alone && !body->alone && size < self->body_bytes && body->records < self->body_records
+                   && body->bytes.size < self->body_bytes
+               ? body
+               : NULL;
+}
+
+//  The retries of a wave must stay in one message, or the later ones could overtake the first.
+static bool
+s_keeps_wave_whole (const upstream_t *self, const body_t *body, const redis_request_t *request)
+{
+    return body && !body->alone && request->connection && body->connection == request->connection
+           && request->connection->again && body->records < self->config->window_records
            && body->bytes.size < self->config->window_bytes / 2;
 }
 
@@ -176,9 +185,11 @@ s_has_space (const upstream_t *self, const body_t *body, const redis_request_t *
 static body_t *
 s_open (upstream_t *self, s_queue_t *queue, const redis_request_t *request, uint64_t size, bool alone)
 {
-    body_t *body = queue->last;
+    body_t *body = s_joinable (self, queue, size, alone);
     alone = alone || size >= self->body_bytes;
-    if (body && (body->records == 0 || (!alone && !body->alone && s_has_space (self, body, request)))) {
+    if (!body && !alone && s_keeps_wave_whole (self, queue->last, request))
+        body = queue->last;
+    if (body) {
         body->alone = alone;
         body->connection = request->connection;
         return body;
@@ -374,8 +385,8 @@ s_add (upstream_t *self, s_queue_t *queue, redis_request_t *request, const grid_
     self->count++;
     s_slot_t *it = &self->slots[slot];
     uint64_t connection = (request->connection ? request->connection->id : request->lane) & INT32_MAX;
-    uint64_t id = connection << 32 | (uint64_t) (it->generation & 0x3ff) << S_SLOT_BITS | slot
-                  | (request->order.is_total ? FORWARD_IN_ORDER : 0);
+    uint64_t id = WIRE_ID_GATEWAY | connection << 32 | (uint64_t) (it->generation & 0x3ff) << S_SLOT_BITS
+                  | slot | (request->order.is_total ? WIRE_ID_IN_ORDER : 0);
     if (body) {
         size_t before = body->bytes.size;
         wire_request (&body->bytes, id, record->op, record->map, record->has_key ? &record->key : NULL,
@@ -411,12 +422,19 @@ s_add (upstream_t *self, s_queue_t *queue, redis_request_t *request, const grid_
 static bool
 s_needs_waves (const upstream_t *self, const redis_request_t *request, const grid_request_t *record)
 {
-    if (self->config->routers < 2 || self->config->actors < 2 || !request->connection || !record->has_key
-        || record->op == OP_PUBLISH)
+    if (self->config->routers < 2 || !request->connection || !record->has_key || record->op == OP_PUBLISH)
         return false;
     const wave_queue_t *waves = request->connection->waves;
     return (request->order.is_total && gateway_is_standalone (request->gateway))
            || (waves && waves->end < waves->count);
+}
+
+//  True if a record would directly follow one of its connection in the same batch.
+static bool
+s_follows_in_batch (const upstream_t *self, const redis_request_t *request, uint64_t size, bool alone)
+{
+    const body_t *body = s_joinable (self, &self->ordinary, size, alone);
+    return body && body->records && body->connection == request->connection;
 }
 
 bool
@@ -430,13 +448,16 @@ upstream_add (upstream_t *self, redis_request_t *request, const grid_request_t *
     wave_queue_t *waves = request->connection->waves;
     uint32_t actor = slot_partition (slot_of_key (record->key), self->config->partitions)
                      % self->config->actors;
-    s_queue_t *queue = waves_must_defer (waves, request, actor) ? &self->deferred : &self->ordinary;
-    uint32_t slot = s_add (self, queue, request, record, owner, then, mark, now);
+    bool defers = waves_must_defer (
+        waves, request, actor,
+        s_follows_in_batch (self, request, s_size_of (record), owner || s_wait_of (record)));
+    uint32_t slot = s_add (self, defers ? &self->deferred : &self->ordinary, request, record, owner, then,
+                           mark, now);
     if (!slot)
         return false;
     self->slots[slot].waves = waves;
     waves_add (&self->waves, waves, request,
-               (wave_item_t) { slot, committer_hash (record->key), (uint8_t) actor, false });
+               (wave_item_t) { slot, committer_hash (record->key), (uint8_t) actor, false }, defers);
     return true;
 }
 
@@ -532,7 +553,9 @@ static void
 s_wait (upstream_t *self, uint32_t slot, uint64_t due)
 {
     s_slot_t *it = &self->slots[slot];
-    it->due = due;
+    const s_slot_t *previous = &self->slots[self->waiting ? self->waiting_last : 0];
+    bool follows = self->waiting && previous->id >> 32 == it->id >> 32 && previous->due > due;
+    it->due = follows ? previous->due : due;
     s_append (self, slot);
     if (it->request->connection)
         it->request->connection->again++;
@@ -549,6 +572,13 @@ upstream_fail_cancelled (upstream_t *self, upstream_reply_fn *fn)
         s_answer (self, slot, &(reply_t) { .status = ZGRID_TIMEOUT }, fn);
     }
     return any;
+}
+
+bool
+upstream_would_follow (const upstream_t *self, uint32_t slot)
+{
+    const s_slot_t *it = &self->slots[slot];
+    return s_follows_in_batch (self, it->request, it->size, it->body->owner || it->body->waits);
 }
 
 bool

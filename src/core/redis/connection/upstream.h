@@ -47,6 +47,9 @@ upstream_has_unsent (const upstream_t *self);
 //  On a standalone node, upstream_add may defer a record until its wave is due.
 waves_t *
 upstream_waves (upstream_t *self);
+//  True if such a record would travel directly behind an earlier one of its connection.
+bool
+upstream_would_follow (const upstream_t *self, uint32_t slot);
 //  Adds such a record to the next batch. Returns false if out of memory.
 bool
 upstream_send_deferred (upstream_t *self, uint32_t slot, uint64_t now);

@@ -24,11 +24,12 @@ waves_reserve (wave_queue_t **queue_p)
 }
 
 static bool
-s_fits_wave (const wave_queue_t *queue, uint32_t actor, bool continues)
+s_fits_wave (const wave_queue_t *queue, uint32_t actor, bool continues, bool would_follow)
 {
     return queue->begin == queue->end
            || (queue->end - queue->begin < S_WAVE_MAX
-               && (queue->actors == UINT64_C (1) << actor || (continues && queue->is_one_command)));
+               && ((would_follow && queue->actors == UINT64_C (1) << actor)
+                   || (continues && queue->is_one_command)));
 }
 
 static void
@@ -41,15 +42,15 @@ s_extend_wave (wave_queue_t *queue)
 }
 
 bool
-waves_must_defer (const wave_queue_t *queue, const void *command, uint32_t actor)
+waves_must_defer (const wave_queue_t *queue, const void *command, uint32_t actor, bool would_follow)
 {
-    return queue->end < queue->count || !s_fits_wave (queue, actor, command == queue->last_command);
+    return queue->end < queue->count
+           || !s_fits_wave (queue, actor, command == queue->last_command, would_follow);
 }
 
 void
-waves_add (waves_t *self, wave_queue_t *queue, const void *command, wave_item_t item)
+waves_add (waves_t *self, wave_queue_t *queue, const void *command, wave_item_t item, bool defers)
 {
-    bool defers = waves_must_defer (queue, command, item.actor);
     if (defers && queue->end == queue->count)
         LIST_INSERT_HEAD (self, queue, list);
     item.continues = command == queue->last_command;
@@ -86,8 +87,9 @@ s_send_wave (wave_queue_t *queue, const waves_port_t *port)
     queue->begin = queue->end;
     while (queue->end < queue->count) {
         const wave_item_t *item = &queue->items[queue->end];
-        if (!s_fits_wave (queue, item->actor, item->continues)
-            || (queue->begin < queue->end && s_may_be_locked (queue, port, queue->end - 1))
+        bool would_follow = queue->begin < queue->end && queue->actors >> item->actor & 1
+                            && port->would_follow (port->arg, item->slot);
+        if (!s_fits_wave (queue, item->actor, item->continues, would_follow)
             || !port->send (port->arg, item->slot))
             return;
         s_extend_wave (queue);

@@ -1,8 +1,8 @@
 //  waves: keeps a connection's requests in order across the storage actors of a standalone node (ADR 94).
 //
-//  A *wave* is a connection's consecutive requests for one actor, or those of one command. The next wave is
-//  sent once the previous one has been executed. It need not have been answered, so a pipeline does not wait
-//  for the disk after each wave. The waves of all connections travel together.
+//  A *wave* is a connection's consecutive requests for one actor in one message, or those of one command. The
+//  next wave is sent once the previous one has been executed. It need not have been answered, so a pipeline
+//  does not wait for the disk after each wave. The waves of all connections travel together.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef WAVES_H_INCLUDED
 #define WAVES_H_INCLUDED
@@ -36,17 +36,19 @@ typedef struct {
     void *arg;
     uint64_t busy_actors; // A bit for each actor that may not have executed all that was sent
     bool (*may_be_locked) (void *arg, uint16_t key_hash); // NULL if no key can be locked
+    bool (*would_follow) (void *arg, uint32_t slot);      // See waves_must_defer
     bool (*send) (void *arg, uint32_t slot);              // Returns false if out of memory
 } waves_port_t;
 
 //  Creates the queue if necessary, and makes room for one waves_add. Returns false if out of memory.
 bool
 waves_reserve (wave_queue_t **queue_p);
-//  True if the next request has to wait for waves_advance.
+//  True if the next request has to wait for waves_advance. `would_follow` says that it would travel directly
+//  behind the previous one, so that the actor refuses it if it refuses that one.
 bool
-waves_must_defer (const wave_queue_t *queue, const void *command, uint32_t actor);
+waves_must_defer (const wave_queue_t *queue, const void *command, uint32_t actor, bool would_follow);
 void
-waves_add (waves_t *self, wave_queue_t *queue, const void *command, wave_item_t item);
+waves_add (waves_t *self, wave_queue_t *queue, const void *command, wave_item_t item, bool defers);
 //  Sends the next wave of each connection that is ready for it.
 void
 waves_advance (waves_t *self, const waves_port_t *port);

@@ -385,6 +385,13 @@ s_may_be_locked (void *arg, uint16_t key_hash)
 }
 
 static bool
+s_would_follow (void *arg, uint32_t slot)
+{
+    const gateway_t *self = arg;
+    return upstream_would_follow (self->upstream, slot);
+}
+
+static bool
 s_send_deferred (void *arg, uint32_t slot)
 {
     const gateway_t *self = arg;
@@ -399,7 +406,7 @@ gateway_body (gateway_t *self, gateway_body_t *body)
     waves_t *waves = upstream_waves (self->upstream);
     if (LIST_EMPTY (waves))
         return false;
-    waves_port_t port = { self, UINT64_MAX, NULL, s_send_deferred };
+    waves_port_t port = { self, UINT64_MAX, NULL, s_would_follow, s_send_deferred };
     if (self->port.busy_actors && gateway_is_standalone (self) && !upstream_has_unsent (self->upstream))
         port.busy_actors = self->port.busy_actors (self->port.arg);
     if (commits_may_lock_any (self->commits))
