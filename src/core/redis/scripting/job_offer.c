@@ -103,6 +103,7 @@ s_share_replies (const job_offer_t *self)
     bool is_complete = self->sender.result.count == job->count;
     for (uint32_t at = 0; is_complete && at < job->count; at++) {
         bytes_t reply = at + 1 < job->count ? batch_next_reply (&replies) : replies;
+        buf_reset (&job->steps[at].reply); // It may have run before, together with another script
         buf_add (&job->steps[at].reply, reply.data, reply.size);
         is_complete = !job->steps[at].reply.failed;
     }
