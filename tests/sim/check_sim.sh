@@ -30,7 +30,7 @@ for copies in 2 3; do
     "$sim" --first 1 --count $((few * 2)) --copies $copies --jobs "$jobs" --need --joined || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --joined --disks || exit 1
     "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --pipelines || exit 1
-    "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --gateway || exit 1
+    "$sim" --first 1 --count $((count + 20)) --copies $copies --jobs "$jobs" --need --gateway || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --gateway --disks || exit 1
     "$sim" --first 1 --count $((count / 10 + 20)) --copies $copies --jobs "$jobs" --need --levels || exit 1
     "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --calls || exit 1
@@ -60,6 +60,10 @@ for copies in 2 3; do
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --watches --disks || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --watches --mishaps || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --collections --disks || exit 1
+done
+#  These schedules have found rare faults in the order of replies, messages, cancellations and reads.
+for seed in 7 778 1794 2774 3224; do
+    "$sim" --first $seed --count 1 --copies 2 --gateway || exit 1
 done
 "$sim" --first 1 --count $((count / 50 + 100)) --jobs "$jobs" --need --watches || exit 1
 "$sim" --first 1 --count $((count / 50 + 40)) --jobs "$jobs" --need --mishaps --backup --locks --ap || exit 1

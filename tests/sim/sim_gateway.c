@@ -199,7 +199,8 @@ s_write_sockets (router_t *self)
 static void
 s_pass_to_pubsub (router_t *self, group_t *group, const request_t *request, uint64_t now)
 {
-    uint64_t number = forward_outside (self->forward, group, request, 5000, op_info (request->op)->writes,
+    uint64_t within = 5000 + (request->op == OP_RELEASE ? PUBLICATION_WAIT_MS : 0);
+    uint64_t number = forward_outside (self->forward, group, request, within, op_info (request->op)->writes,
                                        now);
     if (!number)
         return;

@@ -232,17 +232,23 @@ s_on_close (void *arg)
 //  ------------------------------------------------------------------------------------------------
 //  Requests
 
+//  A lone member relies on the order of its inproc sockets, which only a faultless network keeps.
+static bool
+s_is_left_alone (const sim_t *sim, const process_t *process)
+{
+    return process->view && process->view->members_count == 1 && sim->plan.slots > 1;
+}
+
 static bool
 s_connect (redis_client_t *self)
 {
     sim_t *sim = self->side->history.sim;
     if (self->socket.process)
-        return true;
+        return !s_is_left_alone (sim, self->socket.process);
     process_t *process = process_at (sim, chance_below (&sim->chance, sim->plan.slots));
     if (!process || !process_is_up (process) || !process->view || !process->actors_count)
         return false;
-    //  A lone member relies on the order of its inproc sockets, which only a faultless network keeps.
-    if (process->view->level < VIEW_LEVEL || (process->view->members_count == 1 && sim->plan.slots > 1))
+    if (process->view->level < VIEW_LEVEL || s_is_left_alone (sim, process))
         return false;
     self->connection = ++self->side->connections;
     gateways_connect (process, &self->socket);

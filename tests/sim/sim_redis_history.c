@@ -47,13 +47,21 @@ s_note_intent (redis_history_t *self, bytes_t value)
             self->keys[number].prepared = self->tick;
 }
 
+//  The last member of a cluster orders writes as it executes them, and then commits partition by partition.
+static void
+s_note_applied (redis_history_t *self, redis_access_t *access)
+{
+    access->applied = self->last_write = self->tick;
+    access->is_early = self->sim->plan.slots > 1 && check_newest (self->sim)->members_count == 1;
+}
+
 static void
 s_note_appends (redis_history_t *self, uint32_t key, bytes_t value)
 {
     for (uint32_t number; redis_history_scan (&value, '<', &number);) {
         redis_access_t *access = s_find_append (self, number, key);
         if (access && !access->applied) {
-            access->applied = self->last_write = self->tick;
+            s_note_applied (self, access);
             TRACE (self->sim, "redis: call %u commits in key %u", number, key);
         }
     }
@@ -70,7 +78,7 @@ s_note_cell (redis_history_t *self, uint32_t key, bool removes)
                   removes ? "removed" : "created");
         return;
     }
-    access->applied = self->last_write = self->tick;
+    s_note_applied (self, access);
     access->version = removes ? 2 : 1;
 }
 

@@ -42,6 +42,7 @@ typedef struct {
     uint32_t result;  // From the reply: the length of a log, or a number of cells
     uint32_t version; // That the write produced; 0 if it had no effect
     uint64_t applied; // The tick at which the write was committed; 0 if it never was
+    bool is_early;    // It may have taken effect before that, see s_note_applied
 } redis_access_t;
 
 //  A command, or a whole MULTI block.

@@ -162,8 +162,9 @@ s_add_intervals (sequence_t *self, const redis_call_t *call)
         uint64_t prepared = access->key < REDIS_LOGS ? call->prepared
                                                      : self->history->keys[access->key].prepared;
         precedence_not_before (self->graph, operation, call->sent);
-        precedence_not_before (self->graph, operation,
-                               prepared && prepared < access->applied ? prepared : access->applied);
+        if (!access->is_early)
+            precedence_not_before (self->graph, operation,
+                                   prepared && prepared < access->applied ? prepared : access->applied);
         precedence_not_after (self->graph, operation, access->applied);
         if (call->outcome == CALL_SUCCEEDED)
             precedence_not_after (self->graph, operation, call->answered);
@@ -308,6 +309,17 @@ s_is_last (const redis_history_t *self, const redis_call_t *call)
     return true;
 }
 
+//  A call that was held goes to the router after the later ones that have passed it, and then waits for them.
+static bool
+s_is_behind_later_maybe (const redis_history_t *self, const redis_call_t *call)
+{
+    for (const redis_call_t *later = call + 1; later < self->calls + self->calls_count; later++)
+        if (later->connection == call->connection && later->sent < call->answered
+            && later->outcome == CALL_MAYBE)
+            return true;
+    return false;
+}
+
 static void
 s_check_deadline (const redis_history_t *self, const redis_call_t *call)
 {
@@ -320,7 +332,8 @@ s_check_deadline (const redis_history_t *self, const redis_call_t *call)
         if (earlier->connection != call->connection || earlier->answered < call->sent)
             continue;
         first_since = earlier->answered_us > first_since ? earlier->answered_us : first_since;
-        follows_timeout |= s_has_expired (earlier);
+        //  A refusal hides a timeout on an isolated member, or for the second key of a call.
+        follows_timeout |= s_has_expired (earlier) || earlier->outcome == CALL_REFUSED;
         bool has_same_key = earlier->count == 1 && call->count == 1
                             && earlier->accesses[0].key == call->accesses[0].key;
         if (!blocker && earlier->packet == call->packet && s_has_expired (earlier)
@@ -337,6 +350,7 @@ s_check_deadline (const redis_history_t *self, const redis_call_t *call)
              && s_is_last (self, call))
         s_fail (self, "rule 5", call, "was answered long after its deadline", NULL);
     else if (is_one_request && call->outcome == CALL_TIMEOUT && !follows_timeout
+             && !s_is_behind_later_maybe (self, call)
              && call->answered_us + S_SLACK_US < call->sent_us + deadline)
         s_fail (self, "rule 5", call, "timed out before its deadline", NULL);
     else if (plan->faultless && call->answered && call->outcome != CALL_SUCCEEDED)

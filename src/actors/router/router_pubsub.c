@@ -3,6 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "router_impl.h"
 #include "host/context.h"
+#include "wire/publication.h"
 
 #define S_DEADLINE_MS 5000
 #define S_FULL "the publish queue is full"
@@ -28,6 +29,8 @@ router_pubsub_add (router_t *self, group_t *group, const client_msg_t *arrival, 
     }
     uint64_t within = (options->given & OPT_deadline) && options->deadline < S_DEADLINE_MS ? options->deadline
                                                                                            : S_DEADLINE_MS;
+    if (request->op == OP_RELEASE) // Later messages of its connection must not overtake it
+        within += PUBLICATION_WAIT_MS;
     bool writes = op_info (request->op)->writes;
     uint64_t number = forward_outside (self->forward, group, request, within, writes, self->now);
     if (number == 0)

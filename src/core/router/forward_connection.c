@@ -17,9 +17,18 @@ static void
 s_repeat_read (forward_t *self, forward_record_t *read)
 {
     hash_table_remove (&self->sent, &read->link);
-    read->wire_id = 0;
+    read->wire_id = read->first_message = 0;
     if (read->state != RECORD_DUE)
         record_hold (self, read);
+}
+
+//  A link keeps the order of its messages. After a retry, only reads within one message are known to be in
+//  order.
+static bool
+s_may_have_overtaken (const forward_record_t *later, const forward_record_t *read)
+{
+    bool is_retried = read->first_message != read->last_message || read->was_held || later->was_held;
+    return is_retried && later->first_message && later->first_message != read->last_message;
 }
 
 bool
@@ -33,9 +42,9 @@ record_accept_read (forward_t *self, forward_record_t *read)
             s_repeat_read (self, read);
             return false;
         }
-    for (other = TAILQ_NEXT (read, in_order); read->again && other != read->order->waiting;
+    for (other = TAILQ_NEXT (read, in_order); read->order->has_retried && other != read->order->waiting;
          other = TAILQ_NEXT (other, in_order))
-        if (!other->write && other->key == read->key && other->wire_id)
+        if (!other->write && other->key == read->key && s_may_have_overtaken (other, read))
             s_repeat_read (self, other);
     return true;
 }

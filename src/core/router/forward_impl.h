@@ -85,6 +85,7 @@ typedef struct {
     uint32_t connection; // Within a client that stands for many (forward_open)
     uint32_t partition;
     uint32_t active;
+    bool has_retried; // One of its records has been held or sent twice
     bool has_held; // Some records may be RECORD_HELD
     forward_records_t records;
     forward_record_t *waiting; // The first that must not be executed yet; NULL: none
@@ -207,11 +208,14 @@ struct forward_record {
     uint8_t last_attempt;  // record_attempt_t
     uint8_t withdrawal;    // record_withdrawal_t
     uint8_t session_owner; // record_session_owner_t
+    uint32_t first_message, last_message; // Those in which it was sent with its current ID, or 0
     uint8_t tries;         // Consecutive refusals and missing replies
     uint8_t hops;          // Consecutive MOVED
     bool follows;          // It was released without waiting for an earlier write of its key
     bool is_pipelined;     // The rules of forward_connection.c apply
     bool is_behind;        // It waits for earlier records of its connection, so its deadline is suspended
+    bool keeps_deadline;   // An earlier record has failed, so its deadline is not suspended any more
+    bool was_held;
     bool parks;            // Its primary has offered to keep it until a locked key is free
     bool again;            // It was refused, or has no reply, so later records wait for it
 

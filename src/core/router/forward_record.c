@@ -349,8 +349,8 @@ void
 record_hold (forward_t *self, forward_record_t *record)
 {
     record->state = RECORD_HELD;
-    record->is_behind = record->is_pipelined;
-    record->again = record->order->has_held = true;
+    record->is_behind = record->is_pipelined && !record->keeps_deadline;
+    record->was_held = record->again = record->order->has_held = record->order->has_retried = true;
     record_wake (self, record, record->deadline);
 }
 
@@ -583,8 +583,10 @@ s_cancel_dependents (forward_t *self, const forward_record_t *failed, unsigned s
         if (!later->is_pipelined || !(later->state == RECORD_WAITING || later->key == failed->key))
             continue;
         //  If each got a new deadline, a pipeline could take minutes to fail.
-        later->is_pipelined = later->is_behind = false;
+        later->keeps_deadline = true;
+        later->is_behind = false;
         if (cancels) {
+            later->is_pipelined = false; // It need not cancel the same records again
             later->deadline = now;
             later->margin = 0;
             record_wake (self, later, now);

@@ -245,6 +245,11 @@ s_fill (forward_t *self, const target_t *target, bool relayed, uint64_t now, boo
 static void
 s_note_sent (forward_t *self, forward_record_t *record, const target_t *target, uint64_t now)
 {
+    record->last_message = (uint32_t) self->stats.bodies | 1U << 31;
+    if (!record->first_message)
+        record->first_message = record->last_message;
+    else if (record->order)
+        record->order->has_retried = true;
     self->stats.sent++;
     self->stats.resent += record->last_attempt != ATTEMPT_NONE;
     record->last_attempt = ATTEMPT_SENT;

@@ -60,7 +60,7 @@ bool
 publisher_send (publisher_t *self, redis_request_t *request, redis_reply_fn *then)
 {
     //  A record that waits travels alone and outside the window, so it cannot hold up its predecessors.
-    static const options_t waits = { .given = OPT_wait, .wait = 1 };
+    static const options_t waits = { .given = OPT_wait, .wait = PUBLICATION_WAIT_MS };
     gateway_t *gateway = request->gateway;
     const grid_request_t release = { .op = OP_RELEASE,
                                      .key = publication_id_bytes (&self->id),
