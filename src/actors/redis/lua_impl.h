@@ -51,6 +51,7 @@ typedef struct {
     buf_t numbers;                          // Arguments that were numbers
     buf_t text;                             // A string that a library function is building
     int globals, hidden, guards, functions; // In the registry: the tables of lua_machine.c
+    int on_error, prepare;                  // Two of its functions, which every run needs
     uint32_t functions_count;
     uint64_t flushes; // The number of flushes that `functions` reflects
 } machine_t;
@@ -80,6 +81,9 @@ machine_may_continue (machine_t *self);
 //  Makes the next instruction or call of `running` check the limits.
 void
 machine_check_soon (machine_t *self);
+//  Begins to count the instructions of `running`.
+void
+machine_set_hook (machine_t *self);
 //  The same, but one instruction may be executed first.
 void
 machine_check_after_one (machine_t *self);

@@ -76,6 +76,23 @@ s_cpu_time_bound (uint64_t now)
     return sample + (now - sampled_at);
 }
 
+//  How many operations on the largest block fit into about the script's time limit.
+static int
+s_interval (const machine_t *self)
+{
+    unsigned largest = self->block_classes ? 31 - (unsigned) __builtin_clz (self->block_classes)
+                                           : S_CLASS_MIN;
+    uint64_t interval = s_timed_steps (self->steps_limit) * S_STEP_BYTES >> largest;
+    return interval < 1 ? 1 : interval > S_INTERVAL_MAX ? S_INTERVAL_MAX : (int) interval;
+}
+
+static void
+s_renew_credit (machine_t *self)
+{
+    int interval = s_interval (self);
+    self->credit = (uint64_t) (interval < S_CREDIT_MAX ? interval : S_CREDIT_MAX);
+}
+
 void
 machine_start (machine_t *self, uint64_t steps)
 {
@@ -86,7 +103,7 @@ machine_start (machine_t *self, uint64_t steps)
     self->allowance = NULL;
     self->stop_reason = MACHINE_LONG;
     self->has_progressed = false;
-    self->credit = 0;
+    s_renew_credit (self);
     uint64_t now = clocks_ns (CLOCK_MONOTONIC);
     self->next_check = now + time;
     self->deadline = s_cpu_time_bound (now) + time;
@@ -146,24 +163,13 @@ machine_may_continue (machine_t *self)
     return self->end == SCRIPT_ENDED;
 }
 
-//  How many operations on the largest block fit into about the script's time limit.
-static int
-s_interval (const machine_t *self)
-{
-    unsigned largest = self->block_classes ? 31 - (unsigned) __builtin_clz (self->block_classes)
-                                           : S_CLASS_MIN;
-    uint64_t interval = s_timed_steps (self->steps_limit) * S_STEP_BYTES >> largest;
-    return interval < 1 ? 1 : interval > S_INTERVAL_MAX ? S_INTERVAL_MAX : (int) interval;
-}
-
 void
 machine_check (lua_State *lua)
 {
     machine_t *self = machine_of (lua);
     if (!machine_may_continue (self))
         machine_stop (lua, self->end);
-    int interval = s_interval (self);
-    self->credit = (uint64_t) (interval < S_CREDIT_MAX ? interval : S_CREDIT_MAX);
+    s_renew_credit (self);
 }
 
 void
@@ -212,6 +218,14 @@ s_hook (lua_State *lua, lua_Debug *where)
     s_collect_early (lua, self);
     if (s_interval (self) != count)
         lua_sethook (lua, s_hook, LUA_MASKCOUNT | LUA_MASKCALL, s_interval (self));
+}
+
+void
+machine_set_hook (machine_t *self)
+{
+    uint64_t count = sooner ((uint64_t) s_interval (self), self->steps + 1);
+    lua_sethook (self->running, s_hook, LUA_MASKCOUNT | LUA_MASKCALL,
+                 self->end == SCRIPT_ENDED ? (int) count : 1);
 }
 
 void

@@ -552,6 +552,17 @@ s_prepare (lua_State *lua)
     return 1;
 }
 
+//  Lua would allocate a new closure for each lua_pushcfunction.
+static void
+s_push_own (lua_State *lua, int *reference_p, lua_CFunction function)
+{
+    if (!*reference_p) {
+        lua_pushcfunction (lua, function);
+        *reference_p = luaL_ref (lua, LUA_REGISTRYINDEX);
+    }
+    lua_rawgeti (lua, LUA_REGISTRYINDEX, *reference_p);
+}
+
 static int
 s_run (lua_State *lua)
 {
@@ -560,8 +571,8 @@ s_run (lua_State *lua)
     lua_settop (lua, 0);
     lua_rawgeti (lua, LUA_REGISTRYINDEX, self->globals);
     lua_replace (lua, LUA_GLOBALSINDEX);
-    lua_pushcfunction (lua, s_handle);
-    lua_pushcfunction (lua, s_prepare);
+    s_push_own (lua, &self->on_error, s_handle);
+    s_push_own (lua, &self->prepare, s_prepare);
     int status = lua_pcall (lua, 0, 1, 0);
     if (status == 0 && !lua_isfunction (lua, -1)) {
         buf_t why = BUF_INIT;
@@ -572,7 +583,7 @@ s_run (lua_State *lua)
     }
     if (status == 0) {
         self->running = lua;
-        machine_check_soon (self);
+        machine_set_hook (self);
         status = lua_pcall (lua, 0, 1, 1);
         self->running = NULL;
         lua_sethook (lua, NULL, 0, 0);
@@ -618,6 +629,7 @@ s_close (machine_t *self)
     if (self->state)
         lua_close (self->state);
     block_cache_clear (&self->cache);
+    self->on_error = self->prepare = 0;
     self->state = NULL;
     s_compiled_scripts -= self->functions_count;
     self->functions_count = 0;

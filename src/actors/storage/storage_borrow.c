@@ -57,13 +57,14 @@ storage_actor_execute_for_router (actor_t *actor, bytes_t client, const client_m
     return outcome;
 }
 
-static void
-s_finish_and_return (actor_t *actor, storage_actor_t *self, bool holds_router)
+//  Returns the time of the actor's next turn.
+static uint64_t
+s_finish_round (storage_actor_t *self, bool holds_router)
 {
     self->holds_router = holds_router;
     uint64_t next = self->flush_due ? storage_actor_finish_round (self) : UINT64_MAX;
     self->holds_router = false;
-    actor_return (actor, next == UINT64_MAX ? next : self->now + next);
+    return next == UINT64_MAX ? next : self->now + next;
 }
 
 //  There is no need to wait for a busy actor, because every thread that holds it sees to flush_due.
@@ -72,7 +73,7 @@ storage_actor_flush (actor_t *actor)
 {
     storage_actor_t *self = actor_borrow (actor, 0);
     if (self)
-        s_finish_and_return (actor, self, true);
+        actor_return (actor, s_finish_round (self, true));
 }
 
 bool
@@ -84,7 +85,7 @@ storage_actor_confirm (actor_t *actor, const journal_msg_t *done)
     s_read_clocks (self);
     journal_link_confirm (self->journal, self->storage, done, self->now);
     self->flush_due = true;
-    s_finish_and_return (actor, self, false);
+    actor_return (actor, s_finish_round (self, false));
     return true;
 }
 
@@ -190,8 +191,10 @@ s_return_from_run (void *arg, uint32_t index)
     storage_actor_read_feed (other);
     storage_turn (other->storage, other->now);
     other->idle = false;
-    s_return_from_host (self->directory->storages[index], other,
-                        storage_has_unsent (other->storage) ? s_flush_lent (other) : other->tick_at);
+    //  A router has left this for the end of its round. Waking the actor's thread for it would cost more.
+    uint64_t next = s_finish_round (other, true);
+    uint64_t due = storage_has_unsent (other->storage) ? s_flush_lent (other) : other->tick_at;
+    s_return_from_host (self->directory->storages[index], other, sooner (due, next));
 }
 
 const storage_lender_t storage_actor_lender = { s_borrow_for_run, s_return_from_run };

@@ -82,7 +82,10 @@ word_double (bytes_t word, bool lenient, double *number_p)
 {
     char text[S_NUMBER_MAX + 1], *end;
     int64_t whole;
-    if (word_int (word, &whole)) {
+    bytes_t digits = word; // Scores are often padded with zeros, for which strtod would be slow
+    while (digits.size > 1 && digits.data[0] == '0' && digits.data[1] >= '0' && digits.data[1] <= '9')
+        digits = bytes_after (digits, 1);
+    if (word.size <= S_NUMBER_MAX && word_int (digits, &whole)) {
         *number_p = (double) whole;
         return true;
     }

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "wire/slot.h"
 
-#define S_SPARES 16
+#define S_SPARES 64 // A pipeline of 16 commands changes about this many nodes of a large sorted set
 #define S_BUCKETS_KEPT 1024
 #define S_SPLICE_HEAD 6
 #define S_CRC_POLYNOMIAL 0x1021u // Of the CRC16 that gives a key its slot
@@ -124,7 +124,7 @@ pages_close (pages_t *self)
         s_release (self, self->head);
     self->head = NULL;
     self->status = PAGES_OK;
-    self->memory = 0;
+    self->memory = self->landmark.offset = 0;
     self->changed = self->has_tag = false;
     buf_reset (&self->garbage);
 }
@@ -306,6 +306,8 @@ pages_splice (pages_t *self, tree_page_t *page, size_t at, size_t removed, bytes
     page->view.data = content.data;
     page->view.size = content.size;
     self->changed = true;
+    if (at < self->landmark.offset && page->view.number == self->landmark.node)
+        self->landmark.offset = 0;
     size_t end = page->patch_size + S_SPLICE_HEAD + added.size;
     if (end <= PAGE_PATCH_MAX) {
         const uint16_t head[] = { (uint16_t) at, (uint16_t) removed, (uint16_t) added.size };
@@ -313,8 +315,35 @@ pages_splice (pages_t *self, tree_page_t *page, size_t at, size_t removed, bytes
         memcpy (to, head, S_SPLICE_HEAD);
         memcpy (to + S_SPLICE_HEAD, page->bytes + at, added.size);
     }
-    page->patch_size = end;
+    page->counts_at = page->patch_size = end;
     return true;
+}
+
+//  Each command in a run changes the same few counts, so an earlier change in the patch is updated.
+bool
+pages_add_to_count (pages_t *self, tree_page_t *page, size_t at, uint32_t more)
+{
+    uint32_t count;
+    if (at + sizeof count > page->view.size)
+        return pages_fail (self, PAGES_DAMAGED);
+    count = bytes_load4 (page->view.data + at) + more;
+    size_t counts_at = page->counts_at, step = S_SPLICE_HEAD + sizeof count;
+    bool is_current = page->view.data == page->bytes && page->patch_size > PAGE_PATCH_MAX;
+    for (size_t earlier = counts_at; !is_current && earlier < page->patch_size; earlier += step) {
+        uint8_t *splice = page->bytes + PAGE_ROOM + earlier;
+        uint16_t offset;
+        memcpy (&offset, splice, sizeof offset);
+        is_current = offset == at;
+        if (is_current)
+            memcpy (splice + S_SPLICE_HEAD, &count, sizeof count);
+    }
+    if (is_current) {
+        memcpy (page->bytes + at, &count, sizeof count);
+        return self->changed = true;
+    }
+    bool is_changed = pages_splice (self, page, at, sizeof count, bytes_of (&count, sizeof count));
+    page->counts_at = counts_at;
+    return is_changed;
 }
 
 bytes_t

@@ -79,6 +79,7 @@ typedef struct page {
     page_view_t view;
     size_t room;
     size_t patch_size; // Above PAGE_PATCH_MAX if there is no complete patch
+    size_t counts_at;  // From this offset on, the patch only overwrites counts
     bool freed;
     bool is_garbage; // A list of subtrees that are to be freed (garbage.h)
     void *reserved;  // For the code that stores the page
@@ -117,6 +118,11 @@ typedef struct {
     size_t memory;
     bool has_tag;
     uint8_t node_key[PAGES_KEY_SIZE];
+    //  A known position in a leaf, from which a search by rank can start. Its offset is 0 if there is none.
+    struct {
+        uint64_t node;
+        uint32_t rank, offset;
+    } landmark;
     buf_t garbage; // Detached subtrees (garbage.h)
 } pages_t;
 
@@ -167,9 +173,12 @@ pages_add_blob (pages_t *self, const bytes_t *parts, size_t count, const page_vi
 bool
 pages_free (pages_t *self, uint64_t number);
 
-//  Replaces `removed` bytes at an offset. Every change of a page goes through here.
+//  Replaces `removed` bytes at an offset. Every change of a page goes through this or the next function.
 bool
 pages_splice (pages_t *self, tree_page_t *page, size_t at, size_t removed, bytes_t added);
+//  Adds to a count of items, which is a u32 outside the leaves' items.
+bool
+pages_add_to_count (pages_t *self, tree_page_t *page, size_t at, uint32_t more);
 //  Empties the root, and gives the collection another type.
 bool
 pages_reset (pages_t *self, collection_type_t type);

@@ -41,15 +41,6 @@ s_part (const tree_page_t *node, size_t from, size_t to)
 }
 
 static bool
-s_add_to (pages_t *pages, tree_page_t *node, size_t at, uint32_t more)
-{
-    if (at + sizeof more > node->view.size)
-        return s_damaged (pages);
-    uint32_t count = bytes_load4 (node->view.data + at) + more;
-    return pages_splice (pages, node, at, sizeof count, bytes_of (&count, sizeof count));
-}
-
-static bool
 s_add_height (pages_t *pages, int more)
 {
     uint8_t height = (uint8_t) (pages_head (pages)[HEAD_HEIGHT] + more);
@@ -76,10 +67,11 @@ s_edit_path (s_path_t *self, const tree_cursor_t *cursor, uint32_t more, size_t 
         for (int above = 0; above < depth; above++)
             if (self->nodes[above] == self->nodes[depth])
                 return s_damaged (pages);
-        if (depth < self->leaf && !s_add_to (pages, self->nodes[depth], level->at + TREE_LINK_COUNT, more))
+        if (depth < self->leaf
+            && !pages_add_to_count (pages, self->nodes[depth], level->at + TREE_LINK_COUNT, more))
             return false;
     }
-    return s_add_to (pages, pages->head, HEAD_COUNT, more) && pages_charge (pages, WORK_CHANGE);
+    return pages_add_to_count (pages, pages->head, HEAD_COUNT, more) && pages_charge (pages, WORK_CHANGE);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -160,7 +152,7 @@ s_split_node (pages_t *pages, tree_page_t *node, bool is_leaf, s_cut_t cut, tree
     uint32_t count = tree_count_part (pages, moved, is_leaf);
     const tree_page_t *added = pages_add_node (pages, moved);
     if (!added || !pages_splice (pages, node, front ? 0 : at, moved.size, s_nothing)
-        || !s_add_to (pages, parent, link + TREE_LINK_COUNT, -count))
+        || !pages_add_to_count (pages, parent, link + TREE_LINK_COUNT, -count))
         return false;
     if (!front)
         return s_link (pages, parent, link + tree_link_size (pages), added, count, high);
@@ -314,8 +306,8 @@ s_merge_left (pages_t *pages, tree_page_t *parent, size_t link, bool is_leaf)
     return (is_leaf
             || pages_splice (pages, node, left.size + TREE_LINK_KEY, pages->width,
                              bytes_of (right_link + TREE_LINK_KEY, pages->width)))
-           && s_add_to (pages, parent, link - step + TREE_LINK_COUNT,
-                        bytes_load4 (right_link + TREE_LINK_COUNT));
+           && pages_add_to_count (pages, parent, link - step + TREE_LINK_COUNT,
+                                  bytes_load4 (right_link + TREE_LINK_COUNT));
 }
 
 //  Removes empty nodes and merges small ones. A node at either end is left alone, because it is probably
@@ -418,8 +410,9 @@ s_trim_once (pages_t *pages, uint32_t first, uint32_t count)
     if (depth == height && s_trim_leaf (pages, nodes[depth], first, count))
         removed = count;
     while (depth-- > 0)
-        s_add_to (pages, nodes[depth], links[depth] + TREE_LINK_COUNT, -removed);
-    return removed && s_add_to (pages, pages->head, HEAD_COUNT, -removed) ? removed : s_damaged (pages);
+        pages_add_to_count (pages, nodes[depth], links[depth] + TREE_LINK_COUNT, -removed);
+    return removed && pages_add_to_count (pages, pages->head, HEAD_COUNT, -removed) ? removed
+                                                                                    : s_damaged (pages);
 }
 
 bool

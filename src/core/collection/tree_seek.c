@@ -2,10 +2,10 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "tree.h"
 
-#define S_CACHE_LINE 64
 #define S_SHORT_ITEM_MAX (sizeof (uint64_t) + 0x80) // A short item has its size in one byte
 #define S_LONG_WALK 16384
-#define S_TIES_SCANNED 6 // Items with an equal sort key that are compared one by one
+#define S_LANDMARK_ITEMS 16 // How far a landmark is set before the item that was sought
+#define S_TIES_SCANNED 6    // Items with an equal sort key that are compared one by one
 
 static bool
 s_damaged (pages_t *pages)
@@ -66,12 +66,8 @@ s_descend (tree_cursor_t *self, int depth)
     const tree_level_t *parent = &self->levels[depth];
     tree_level_t *child = &self->levels[depth + 1];
     child->start = child->at = 0;
-    if (!tree_read_child (self->pages, parent->node.data + parent->at, depth + 1 == self->leaf, &child->node))
-        return false;
-    //  The lower nodes of a large tree are rarely cached, and their cache misses should overlap.
-    for (size_t at = S_CACHE_LINE; depth > 0 && at < child->node.size; at += S_CACHE_LINE)
-        __builtin_prefetch (child->node.data + at);
-    return true;
+    return tree_read_child (self->pages, parent->node.data + parent->at, depth + 1 == self->leaf,
+                            &child->node);
 }
 
 static bool
@@ -117,6 +113,37 @@ s_choose_by_rank (const pages_t *pages, tree_level_t *level, uint32_t rank, uint
     return before;
 }
 
+static bool
+s_advance (pages_t *pages, tree_level_t *leaf, uint32_t items)
+{
+    const uint8_t *data = leaf->node.data,
+                  *item = s_skip_items (pages->width, data + leaf->at, data + leaf->node.size, NULL, &items);
+    if (!item || items)
+        return s_damaged (pages);
+    leaf->at = (size_t) (item - data);
+    return true;
+}
+
+//  Items can only be parsed forward, so each pop from the back of a list would walk through its whole leaf.
+//  A landmark spares that for the pops that follow in the same run.
+static bool
+s_seek_in_leaf (pages_t *pages, tree_level_t *leaf, uint32_t rank)
+{
+    uint32_t items = rank;
+    if (pages->landmark.offset && pages->landmark.node == leaf->node.number && pages->landmark.rank <= rank) {
+        leaf->at = pages->landmark.offset;
+        items -= pages->landmark.rank;
+    }
+    if (items <= 2 * S_LANDMARK_ITEMS)
+        return s_advance (pages, leaf, items);
+    if (!s_advance (pages, leaf, items - S_LANDMARK_ITEMS))
+        return false;
+    pages->landmark.node = leaf->node.number;
+    pages->landmark.rank = rank - S_LANDMARK_ITEMS;
+    pages->landmark.offset = (uint32_t) leaf->at;
+    return s_advance (pages, leaf, S_LANDMARK_ITEMS);
+}
+
 bool
 tree_seek_rank (tree_cursor_t *self, pages_t *pages, uint32_t rank, uint64_t key)
 {
@@ -131,12 +158,8 @@ tree_seek_rank (tree_cursor_t *self, pages_t *pages, uint32_t rank, uint64_t key
             return false;
     }
     tree_level_t *leaf = &self->levels[self->leaf];
-    const uint8_t *end = leaf->node.data + leaf->node.size, *item = end;
-    if (rank != total
-        && (!(item = s_skip_items (pages->width, leaf->node.data + leaf->start, end, NULL, &rank)) || rank))
-        return s_damaged (pages);
-    leaf->at = (size_t) (item - leaf->node.data);
-    return true;
+    leaf->at = rank == total ? leaf->node.size : leaf->start;
+    return rank == total || rank == 0 || s_seek_in_leaf (pages, leaf, rank);
 }
 
 //  Moves to the start of the leaf in which the sort key belongs.

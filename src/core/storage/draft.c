@@ -9,6 +9,7 @@
 #include "map.h"
 
 #define S_FREED_AT_ONCE 8                 // Nodes that the removal of a head frees itself
+#define S_CACHED_ENTRIES 512              // With fewer, all nodes are likely to be in the processor's cache
 #define S_MEMORY_SLACK (4u << 20)         // For the private copies, on top of twice limits.value_max
 #define S_SANDBOX_ID (UINT64_C (1) << 63) // Keeps the IDs in a sandbox apart from those of the copied keys
 
@@ -81,13 +82,23 @@ s_read_outside (tree_draft_t *self, bytes_t key, page_view_t *view)
     return answer == NODE_FOUND;
 }
 
+//  Loading the whole node before its key is compared lets all its cache misses overlap.
+static entry_t *
+s_find_node (const tree_draft_t *self, bytes_t key)
+{
+    uint64_t hash = hash_key (&self->storage->secret, key);
+    if (self->storage->pool.entries > S_CACHED_ENTRIES)
+        index_prefetch_block (&self->store->index, hash, entry_size_for (PAGES_KEY_SIZE, PAGE_SIZE_MAX));
+    return store_find (self->store, hash, key).entry;
+}
+
 static bool
 s_read (void *arg, bytes_t key, page_view_t *view)
 {
     tree_draft_t *self = arg;
     if (!self->store)
         self->store = companion_store (self->storage, self->part, self->map);
-    entry_t *entry = self->store ? s_find (self, key).entry : NULL;
+    entry_t *entry = self->store ? s_find_node (self, key) : NULL;
     if (!entry) {
         view->data = NULL;
         return self->past ? past_version_read (self->past, view) : s_read_outside (self, key, view);

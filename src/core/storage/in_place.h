@@ -55,6 +55,13 @@ in_place_operation (in_place_t *self, op_t op, bytes_t key, const value_t *value
 bool
 in_place_collection (in_place_t *self, const collection_command_t *command, bytes_t key, const bytes_t *args,
                      uint32_t count, reply_t *reply);
+//  True if so much is stored that in_place_prefetch pays.
+bool
+in_place_wants_prefetch (const in_place_t *self);
+//  Loads keys that are about to be used into the processor's cache, so that their misses overlap.
+#define IN_PLACE_PREFETCHED 16
+void
+in_place_prefetch (in_place_t *self, const bytes_t *keys, uint32_t count);
 //  Checks a condition of EXEC. A different version does not give up the run.
 bool
 in_place_has_version (in_place_t *self, bytes_t key, uint64_t version);

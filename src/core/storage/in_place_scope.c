@@ -8,6 +8,8 @@
 #include "storage_limits.h"
 #include "wire/slot.h"
 
+#define S_CACHED_ENTRIES 8192 // Fewer are likely to be in the processor's cache
+
 bool
 in_place_is_running (const in_place_t *self)
 {
@@ -73,12 +75,12 @@ s_borrow (in_place_t *self, uint32_t index)
         may_wait = may_wait && self->joined[at] < actor;
     storage_t *storage = batch->lender->borrow (batch->node_arg, index, may_wait, &moment);
     if (!storage)
-        return in_place_give_up (self, IN_PLACE_DECLINED);
+        return false;
     //  A backup's barrier must fall on the same side of the run in all actors.
     uint64_t barrier = storage_node_barrier (storage);
     if (!in_place_has_no_logs (storage) || (barrier && barrier != self->call->storage->barrier.id)) {
         batch->lender->give_back (batch->node_arg, index);
-        return in_place_give_up (self, IN_PLACE_DECLINED);
+        return false;
     }
     storage->cluster.now = moment.now;
     access_clock_time (&storage->ages, moment.now);
@@ -103,14 +105,57 @@ in_place_enter (in_place_t *self, bytes_t key)
         in_place_give_up (self, IN_PLACE_SPANS);
         return NULL;
     }
-    if (!self->actors[index].call && !s_borrow (self, index))
+    if (!self->actors[index].call && !s_borrow (self, index)) {
+        in_place_give_up (self, IN_PLACE_DECLINED);
         return NULL;
+    }
     op_context_t *call = self->actors[index].call;
     const in_place_partition_t *before = &self->partitions[id];
     partition_t *part = call->partition = &call->storage->partitions[id / config->actors];
     call->store = call->map ? map_store (call->map, id / config->actors) : NULL;
     call->group_version = before->part && before->sequence != part->sequence ? part->sequence : 0;
     return call;
+}
+
+bool
+in_place_wants_prefetch (const in_place_t *self)
+{
+    return self->call->storage->pool.entries > S_CACHED_ENTRIES;
+}
+
+//  Returns NULL if the run cannot use the key, or its store does not exist yet.
+static const op_context_t *
+s_find_store (in_place_t *self, bytes_t key, store_t **store_p)
+{
+    const storage_config_t *config = &self->call->storage->config;
+    uint32_t id = config->partitions > 1 ? slot_partition (slot_of_key (key), config->partitions) : 0;
+    uint32_t index = id % config->actors;
+    if ((id != self->home->id && (!self->may_span || self->job->one_slot))
+        || (!self->actors[index].call && !s_borrow (self, index)))
+        return NULL;
+    const op_context_t *call = self->actors[index].call;
+    *store_p = call->map ? map_store (call->map, id / config->actors) : NULL;
+    return *store_p ? call : NULL;
+}
+
+void
+in_place_prefetch (in_place_t *self, const bytes_t *keys, uint32_t count)
+{
+    struct {
+        store_t *store;
+        uint64_t hash;
+        index_hint_t hint;
+    } found[IN_PLACE_PREFETCHED], *end = found;
+    for (uint32_t at = 0; at < count; at++) {
+        const op_context_t *call = s_find_store (self, keys[at], &end->store);
+        if (!call)
+            continue;
+        end->hash = hash_key (&call->storage->secret, keys[at]);
+        index_prefetch_bucket (&end->store->index, end->hash, &end->hint);
+        end++;
+    }
+    for (ptrdiff_t at = 0; at < end - found; at++)
+        index_prefetch_entry (&found[at].store->index, found[at].hash, &found[at].hint);
 }
 
 void

@@ -165,6 +165,17 @@ index_prefetch_entry (const index_t *self, uint64_t hash, index_hint_t *hint)
     hint->slot = NULL;
 }
 
+void
+index_prefetch_block (const index_t *self, uint64_t hash, size_t size)
+{
+    index_hint_t hint;
+    index_prefetch_bucket (self, hash, &hint);
+    index_prefetch_entry (self, hash, &hint);
+    const char *entry = hint.slot ? (const char *) index_entry (index_in_load (hint.slot)) : NULL;
+    for (size_t at = (size_t) 3 * INDEX_LINE; entry && at < size; at += INDEX_LINE)
+        __builtin_prefetch (entry + at);
+}
+
 //  The hinted entry, if the tables have not changed since and its key matches; otherwise NULL.
 static inline entry_t *
 s_hinted (const index_t *self, bytes_t key, const index_hint_t *hint)

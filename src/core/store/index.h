@@ -169,6 +169,9 @@ void
     index_prefetch_bucket (const index_t *self, uint64_t hash, index_hint_t *hint);
 void
     index_prefetch_entry (const index_t *self, uint64_t hash, index_hint_t *hint);
+//  Takes both steps at once, for a large entry of up to `size` bytes.
+void
+index_prefetch_block (const index_t *self, uint64_t hash, size_t size);
 
 //  Like index_find; the hint may be stale.
 slot_t *

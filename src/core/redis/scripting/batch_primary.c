@@ -26,6 +26,7 @@ typedef struct {
     uint32_t position; // Commands that have been read
     uint32_t complete; // Those before the current command or transaction
     uint32_t scripts;
+    uint32_t prefetched; // The position up to which keys have been prefetched
     bool lacks_text;
 } s_run_t;
 
@@ -101,6 +102,33 @@ s_check_watched (const s_run_t *self)
     return true;
 }
 
+//  Takes each command's first key to be where it usually is. A wrong guess only costs time.
+static void
+s_prefetch (s_run_t *self, batch_command_t *command)
+{
+    in_place_t *run = executor_in_place (self->executor);
+    bytes_t keys[IN_PLACE_PREFETCHED], input = self->input;
+    uint32_t count = 0;
+    if (self->request.flags & BATCH_WHOLE || !in_place_wants_prefetch (run)) {
+        self->prefetched = UINT32_MAX;
+        return;
+    }
+    for (self->prefetched = self->position;
+         self->prefetched < self->position + IN_PLACE_PREFETCHED && batch_next_command (&input, command);
+         self->prefetched++) {
+        uint32_t at = command->kind == BATCH_SCRIPT ? 3 : 1;
+        if (at >= command->count)
+            continue;
+        if (count && bytes_equal (command->args[at], keys[count - 1])
+            && self->prefetched == self->position + 1) {
+            self->prefetched += IN_PLACE_PREFETCHED; // The pipeline seems to work on one key
+            return;
+        }
+        keys[count++] = command->args[at];
+    }
+    in_place_prefetch (run, keys, count);
+}
+
 static bool
 s_run_commands (s_run_t *self)
 {
@@ -108,6 +136,8 @@ s_run_commands (s_run_t *self)
     batch_command_t command = { .capacity = self->args_max, .args = (bytes_t *) (void *) buffers->args.data };
     while (self->input.size && self->complete < self->commands_max
            && buffers->replies.size < self->replies_max) {
+        if (self->position >= self->prefetched)
+            s_prefetch (self, &command);
         if (!s_read (self, &command)
             || !(command.kind == BATCH_MULTI ? s_run_transaction (self, &command)
                                              : s_run_command (self, &command, &buffers->replies)))
@@ -126,7 +156,7 @@ s_attempt (void *arg)
     buf_reset (&buffers->errors);
     buf_reset (&buffers->messages);
     self->input = self->request.commands;
-    self->position = self->complete = self->scripts = 0;
+    self->position = self->complete = self->scripts = self->prefetched = 0;
     if (!buf_reserve (&buffers->args, self->args_max * sizeof (bytes_t)) || !s_check_watched (self)
         || !s_run_commands (self)) {
         buf_reset (&buffers->args);

@@ -170,6 +170,12 @@ s_end_step (executor_t *self)
            && (!self->has_published || in_place_sequence (self->in_place, self->messages));
 }
 
+in_place_t *
+executor_in_place (const executor_t *self)
+{
+    return self->in_place;
+}
+
 bool
 executor_check_version (executor_t *self, bytes_t key, uint64_t version)
 {

@@ -42,6 +42,9 @@ executor_command (executor_t *self, const bytes_t *args, uint32_t count, buf_t *
 //  Uses the step's args, count, keys_count, text, id and reads.
 bool
 executor_script (executor_t *self, const script_step_t *step, buf_t *reply, buf_t *messages);
+//  The run itself, for in_place_prefetch.
+in_place_t *
+executor_in_place (const executor_t *self);
 //  Gives up the run unless the key has this version, as WATCH has read it.
 bool
 executor_check_version (executor_t *self, bytes_t key, uint64_t version);
