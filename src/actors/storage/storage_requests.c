@@ -7,7 +7,7 @@
 #include "replication/pending_replies.h"
 
 #define S_HELD_MAX (256u << 20)    // Bytes of replies that wait for a commit; above it, requests are refused
-#define S_DELIVER_MAX 256          // More reply bytes than this are left to the router's own thread
+#define S_DELIVER_MAX 4096         // More reply bytes than this are left to the router's own thread
 #define S_COLLECT_MAX (256u << 10) // More reply bytes than this are sent before the round ends
 
 //  A lookup is only valid if the lease still held after it, so the clock must be read again (replication 6).
