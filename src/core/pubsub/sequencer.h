@@ -1,5 +1,5 @@
 //  sequencer: holds a node's publications (wire/publication.h) until their predecessors are out
-//  (replication 23).
+//  (replication 24).
 //
 //  A predecessor from the same member only has to be sent first, because the links between members keep the
 //  order. One from another member must have reached every member. This node *asks* that member, which then

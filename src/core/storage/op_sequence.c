@@ -1,5 +1,5 @@
 //  op_sequence: SEQUENCE, which orders the messages of a commit after those of earlier commits on a key
-//  (replication 23).
+//  (replication 24).
 //  SPDX-License-Identifier: MPL-2.0
 #include "op_context.h"
 
