@@ -29,6 +29,8 @@ static unsigned s_tallest;
 static pages_t s_pages;
 static collection_type_t s_type;
 static dice_t s_dice;
+static uint32_t s_changes_max; // Between two commits
+static bool s_is_dense;        // All items are short, so a leaf holds hundreds
 
 static void
 s_view (uint64_t number, page_view_t *view)
@@ -120,7 +122,7 @@ s_payload (const s_item_t *item)
 static void
 s_choose_payload (s_item_t *item)
 {
-    uint32_t kind = dice_roll (&s_dice, 20);
+    uint32_t kind = s_is_dense ? 19 : dice_roll (&s_dice, 20);
     item->letter = (uint8_t) dice_roll (&s_dice, 256);
     item->size = (uint16_t) dice_roll (&s_dice, kind == 0   ? S_PAYLOAD_MAX
                                                 : kind < 12 ? TREE_INLINE_MAX + 2
@@ -221,7 +223,7 @@ static void
 s_run (bool grows, unsigned commands)
 {
     for (unsigned command = 0; command < commands; command++) {
-        for (uint32_t changes = 1 + dice_roll (&s_dice, 3); changes--;)
+        for (uint32_t changes = 1 + dice_roll (&s_dice, s_changes_max); changes--;)
             s_change (grows);
         s_commit ();
         if (command % 500 == 0)
@@ -232,13 +234,33 @@ s_run (bool grows, unsigned commands)
 
 TEST_CASE ("tree", .timeout = TEST_TIMEOUT);
 
-TEST_LOOP (random_changes_agree_with_an_array, 0, 4)
+static void
+s_begin (int run)
 {
-    s_type = _i % 2 ? COLLECTION_LIST : COLLECTION_ZSET;
-    s_dice.seed = dice_seed (1) + (unsigned) _i;
+    s_type = run % 2 ? COLLECTION_LIST : COLLECTION_ZSET;
+    s_dice.seed = dice_seed (1) + (unsigned) run;
     s_nodes = calloc (S_NODES_MAX, sizeof *s_nodes);
     s_pages.source = (pages_source_t) { .read = s_read, .id = { 7 }, .memory_max = 64u << 20 };
     s_open ();
+}
+
+//  No node may be left once the tree has been freed.
+static void
+s_end (void)
+{
+    s_commit ();
+    s_collect_garbage ();
+    ck_assert_uint_eq (s_live, 0);
+    buf_clear (&s_nodes[0].value);
+    free (s_nodes);
+    pages_clear (&s_pages);
+}
+
+TEST_LOOP (random_changes_agree_with_an_array, 0, 4)
+{
+    s_changes_max = 3;
+    s_is_dense = false;
+    s_begin (_i);
     s_run (true, 6000);
     s_run (false, 1500);
     s_run (true, 3000);
@@ -252,10 +274,20 @@ TEST_LOOP (random_changes_agree_with_an_array, 0, 4)
         ck_assert (tree_remove_range (&s_pages, s_choose_rank (s_count--), 1));
         s_commit ();
     }
-    s_commit ();
-    s_collect_garbage ();
-    ck_assert_uint_eq (s_live, 0);
-    buf_clear (&s_nodes[0].value);
-    free (s_nodes);
-    pages_clear (&s_pages);
+    s_end ();
+}
+
+//  A batch keeps a tree open for many commands, which then share a landmark and update each other's patches.
+TEST_LOOP (many_changes_share_a_commit, 0, 2)
+{
+    s_changes_max = 100;
+    s_is_dense = true;
+    s_begin (_i);
+    s_run (true, 500);
+    s_run (false, 100);
+    s_run (true, 200);
+    ck_assert_uint_gt (s_patches, 1000);
+    ck_assert (garbage_add_all (&s_pages, s_type));
+    s_count = 0;
+    s_end ();
 }
