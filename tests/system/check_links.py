@@ -1,6 +1,7 @@
 #!/usr/bin/python3 -B
 """check_links: every relative link in a Markdown file leads to a file that exists, and to a heading in that file if it
-names one. So does every page of the manual that a packaging file or a public header refers to.
+names one. So does every page of the manual that a packaging file or a public header refers to, and every ADR that
+a page or a comment cites by its number.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -53,12 +54,29 @@ def works(file, directory, link):
     return target.exists() and (not anchor or (target.suffix == ".md" and anchor in anchors(target)))
 
 
+def missing_adrs(text):
+    cited = re.findall(r"\bADRs?\s+(?://\s+)?(\d+(?:(?:, | and )\d+)*)", text)
+    numbers = {int(number) for citation in cited for number in re.findall(r"\d+", citation)}
+    return sorted(number for number in numbers if not any((SOURCE / "doc" / "adr").glob("%04d-*.md" % number)))
+
+
+def broken_citations():
+    for name in DIRECTORIES:
+        for file in (SOURCE / name).rglob("*"):
+            if file.suffix in (".c", ".h", ".def", ".md", ".py", ".sh") and "node_modules" not in file.parts:
+                for number in missing_adrs(file.read_text(encoding="utf-8", errors="replace")):
+                    yield file, "ADR %d" % number
+
+
 def main():
     readme = SOURCE / "README.md"
     if any(works(readme, SOURCE, link) for link in ("missing.md", "#missing", "doc/README.md#missing")):
         sys.exit("a broken link was not noticed")
+    if missing_adrs("ADRs %d and %d" % (32, 9999)) != [9999]:
+        sys.exit("a missing ADR was not noticed")
     every = list(links())
     broken = [(file, link) for file, directory, link in every if not works(file, directory, link)]
+    broken += broken_citations()
     for file, link in broken:
         print("%s: broken link: %s" % (file.relative_to(SOURCE), link))
     print("%d passed, %d failed" % (len(every) - len(broken), len(broken)))

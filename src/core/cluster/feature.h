@@ -33,7 +33,7 @@ typedef enum {
     FEATURE_MOVES = 4,           // Pinned partitions, and moves that name the replica to drop (ADR 68)
     FEATURE_QUEUE_MARK = 4,      // Queues survive TTLs and eviction
     FEATURE_SIZE_REPORTS = 4,    // Members report sizes, and ask each other to evict
-    FEATURE_SLOW_QUARANTINE = 4, // Slow members are quarantined (ADR 66)
+    FEATURE_SLOW_QUARANTINE = 4, // Slow members are quarantined (ADR 44)
     FEATURE_TRACKING_SWITCH = 4, // The map setting `tracking` (ADR 62)
     FEATURE_SLICES = 4,          // Large commits in bounded steps (ADR 69)
     FEATURE_NODE_PAGES = 4,      // A GET with `nodes` lists the nodes that do not fit into its reply

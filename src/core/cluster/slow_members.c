@@ -1,5 +1,5 @@
 //  slow_members: finds a member that answers, but so slowly that it holds up the others, and quarantines it
-//  until it is fast again (ADR 66).
+//  until it is fast again (ADR 44).
 //
 //  Each member reports long waits to the voters: for its own disk, for its backups (commit_waits.c) and for
 //  the CPU. A member is believed about itself. Waits for its acknowledgements need two witnesses,

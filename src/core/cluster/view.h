@@ -26,7 +26,7 @@ typedef uint64_t node_id_t;
 //  From this level on, a row can name the replica that a move replaces, and can be pinned (ADR 68).
 #define VIEW_LEVEL_MOVES FEATURE_MOVES
 
-//  From this level on, a member that holds up the others is quarantined (ADR 66).
+//  From this level on, a member that holds up the others is quarantined (ADR 44).
 #define VIEW_LEVEL_SLOW FEATURE_SLOW_QUARANTINE
 
 #define VIEW_MEMBERS_MAX 1024

@@ -1,5 +1,5 @@
 //  commit_waits: measures how long commits wait for each backup and for this member's own disk, and reports
-//  long waits to the beacon (ADR 66; cluster/slow_members.c draws the conclusions).
+//  long waits to the beacon (ADR 44; cluster/slow_members.c draws the conclusions).
 //
 //  Requests pay nothing for this. The replication timer picks one log entry for each backup and one for the
 //  disk, and watches how long they stay unacknowledged.

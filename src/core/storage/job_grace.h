@@ -1,4 +1,4 @@
-//  job_grace: keeps job leases from ending right after an outage (ADR 64). A worker that has finished its job
+//  job_grace: keeps job leases from ending right after an outage (ADR 57). A worker that has finished its job
 //  during a failover cannot acknowledge it, and needs some time to reach the partition again.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef JOB_GRACE_H_INCLUDED

@@ -1,4 +1,4 @@
-//  queue_mark: turns lists into native queues, which a map's cache settings do not affect (ADR 63).
+//  queue_mark: turns lists into native queues, which a map's cache settings do not affect (ADR 57).
 //
 //  The mark is a flag in the list's head. A list that runs empty has no head, so while jobs are leased a
 //  *placeholder* in the map's companion passes the mark on to the next list with that key. A placeholder has
