@@ -110,6 +110,7 @@ def play():
             said = json.loads(line(demo))
             pids = list(said["pids"].values())
             check(len(pids) == 3 and alive(pids) == pids, "three members run: %s" % said)
+            check(zgrid("-s", said["servers"], "safe") == "yes\n", "the cluster is not safe when its address is printed")
             if number == signal.SIGINT:
                 with urllib.request.urlopen(said["page"], timeout=20) as page:
                     check(page.read().startswith(b"<!doctype html>"), "the page is there")

@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "zgrid-cluster.h"
 #include "zgrid-progress.h"
 #include "zgrid-tool.h"
 
@@ -331,6 +332,28 @@ s_print_addresses (const s_demo_t *self, const char *servers)
     fflush (stdout);
 }
 
+static bool
+s_is_safe (const s_demo_t *self)
+{
+    int status;
+    json_t *tree = cluster_fetch (self->client, self->tool->map, NULL, &status);
+    bool is_safe = cluster_flag (tree, "safe")
+                   && json_array_size (json_object_get (tree, "members")) == MEMBERS;
+    json_decref (tree);
+    return is_safe;
+}
+
+//  The dashboard would open with a warning while partitions are still moving to the new members.
+static void
+s_wait_until_safe (s_demo_t *self)
+{
+    double until = progress_now () + START_MS / 1000.0;
+    if (!self->tool->json)
+        fputs ("Waiting for the members to share their partitions...\n", stderr);
+    while (!s_ended && progress_now () < until && !s_is_safe (self))
+        poll (NULL, 0, 100);
+}
+
 static int
 s_connect (s_demo_t *self)
 {
@@ -348,7 +371,9 @@ s_connect (s_demo_t *self)
     self->pipeline = zgrid_pipeline_new (self->client);
     if (!self->pipeline)
         return tool_fail (self->tool, ZGRID_NOMEM, NULL);
-    s_print_addresses (self, servers);
+    s_wait_until_safe (self);
+    if (!s_ended)
+        s_print_addresses (self, servers);
     return EXIT_DONE;
 }
 
