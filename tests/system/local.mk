@@ -2,8 +2,8 @@
 #  Documents
 dist_check_SCRIPTS += tests/system/check_docs.sh tests/system/check_conformance_doc.sh
 TESTS += tests/system/check_docs.sh tests/system/check_conformance_doc.sh
-dist_check_SCRIPTS += tests/system/check_guides.py tests/system/check_links.py
-TESTS += tests/system/check_guides.py tests/system/check_links.py
+dist_check_SCRIPTS += tests/system/check_guides.py tests/system/check_man_examples.py tests/system/check_links.py
+TESTS += tests/system/check_guides.py tests/system/check_man_examples.py tests/system/check_links.py
 
 #  The daemon and the tool
 TOOL_TESTS = tests/system/check_zgridd.sh tests/system/check_zgrid.sh tests/system/check_zgrid_cluster.sh tests/system/check_key_events.sh tests/system/check_stats.sh \
