@@ -257,10 +257,9 @@ s_start_server (source_rdb_t *self)
     if (self->server)
         return true;
     if (self->failures.size == 0)
-        return copy_fail (
-            self->error, ZGRID_NOTFOUND,
-            "reading an RDB file needs valkey-server or redis-server on the PATH; install one, for "
-            "example with `apt install redis-server`, `dnf install valkey` or `apk add valkey`");
+        return copy_fail (self->error, ZGRID_NOTFOUND,
+                          "reading an RDB file needs valkey-server or redis-server on the PATH; install the "
+                          "server that wrote the file, in the same or a later version");
     return copy_fail (
         self->error, ZGRID_WRONGTYPE,
         "cannot load the RDB file (%.*s); if it is intact, install the server version that wrote it, or "
