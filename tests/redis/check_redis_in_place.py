@@ -35,14 +35,14 @@ def compare_long_series(pair, tag):
 
 
 def edit_large_string(node, client):
-    """The first edit of a string still copies it, and may take too long for the primary."""
+    """The first edit of a string copies it, which must not count as the time of its script."""
     def both_run_in_place():
+        client.value("SET", "bitmap", bytes(16_000_000))
         before = runs(node)
         client.value("EVAL", "for bit = 1, 3 do redis.call('SETBIT', KEYS[1], bit, 1) end", 1, "bitmap")
         check(client.value("EVAL_RO", "return redis.call('GETBIT', KEYS[1], 3)", 1, "bitmap") == 1, "the bit is not set")
         return runs(node) == before + 2
 
-    client.value("SETBIT", "bitmap", 48_000_000, 1)
     servers.wait("both scripts to run in place", both_run_in_place, 30)
 
 

@@ -31,11 +31,25 @@ def check_peak(node, what):
     check(servers.cluster.SANITIZED or peak < 1.5 * LIMIT_MIB, "the process has grown too much")
 
 
+def roll_back_edits(grid, client):
+    """Each of these scripts copies the string at its primary, and is then rolled back."""
+    script = "redis.call('SETBIT', KEYS[1], 7, 1) redis.acl_check_cmd('PING') return 1"
+    client.value("SET", "bitmap", bytes(4000000))
+    with contextlib.ExitStack() as stack:
+        wires = [stack.enter_context(Wire(grid.address, 120)) for _ in range(100)]
+        for wire in wires:
+            wire.send(request("EVAL", script, 1, "bitmap"))
+        check({wire.reply()[1] for wire in wires} == {b"1"}, "an edit has failed")
+    check_peak(grid.living[0], script)
+
+
 def scenario():
     settings = {"node.routers": 3, "gateway.deadline": 60000}
     if not servers.cluster.SANITIZED:
         settings["memory.process"] = "%dMiB" % LIMIT_MIB
     with servers.one_node(**settings) as grid, Wire(grid.up().address, 120) as client:
+        roll_back_edits(grid, client)
+        client.value("DEL", "bitmap")
         client.value("SET", "large", b"x" * 10000000)
         client.value("SET", "medium", b"x" * 900000)
         client.value("RPUSH", "list", *[b"x" * 100000] * 40)

@@ -15,6 +15,7 @@
 
 #    define S_STEP_NS 50            // CPU time that is allowed for each instruction of the limit
 #    define S_BYTE_NS 2             // Extra time for each byte that a script receives
+#    define S_STORED_BYTE_NS 8      // And for each that it stores, which may need new pages
 #    define S_TIMED_STEPS_MIN 20000 // Less than a millisecond cannot be measured reliably
 #    define S_COMPILE_BYTE_NS 150
 #    define S_COMPILE_NS_MAX 10000000
@@ -155,10 +156,13 @@ machine_may_continue (machine_t *self)
             self->deadline = used + s_timed_steps (self->steps_limit) * S_STEP_NS
                              + self->extra_bytes * S_BYTE_NS;
         self->has_progressed = false;
-        if (used >= self->deadline)
+        const script_run_t *run = self->run;
+        uint64_t stored = run && run->stored_bytes ? run->stored_bytes (run->arg) : 0;
+        uint64_t deadline = self->deadline + stored * S_STORED_BYTE_NS;
+        if (used >= deadline)
             self->end = SCRIPT_LONG;
         else
-            self->next_check = now + (self->deadline - used);
+            self->next_check = now + (deadline - used);
     }
     return self->end == SCRIPT_ENDED;
 }

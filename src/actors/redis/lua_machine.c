@@ -727,6 +727,7 @@ s_compile_script (void *machine, bytes_t text, const char *id, buf_t *why)
     size_t before = why->size;
     for (int attempt = 0; attempt < 2 && s_begin (self); attempt++) {
         bool was_empty = self->functions_count == 0;
+        self->run = NULL;
         machine_start (self, S_CHECK_STEPS);
         (void) s_protect (self, s_check, &check);
         if (!self->dirty)

@@ -83,5 +83,8 @@ in_place_next_command (in_place_t *self);
 //  Increases with each operation that changes something.
 uint32_t
 in_place_changes (const in_place_t *self);
+//  The size of the values that the run has stored, including the strings that it had to copy to edit them.
+uint64_t
+in_place_stored_bytes (const in_place_t *self);
 
 #endif

@@ -22,6 +22,15 @@ in_place_changes (const in_place_t *self)
     return self->changes;
 }
 
+uint64_t
+in_place_stored_bytes (const in_place_t *self)
+{
+    uint64_t bytes = 0;
+    for (uint32_t at = 0; at < self->joined_count; at++)
+        bytes += self->joined[at]->call->group_bytes + self->joined[at]->call->group_copies;
+    return bytes;
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Replies
 

@@ -45,6 +45,7 @@ typedef struct op_context {
     uint8_t type;           // For call_open: the collection_type_t of the value
     uint64_t group_version; // Then: that version; 0: no change so far
     uint64_t group_bytes;   // Then: total size of stored values
+    uint64_t group_copies;  // And of the strings that were copied only to make them mutable
     bool logs_values;       // Then: a new TTL is logged with its value for watchers, as far as there is room
     bool has_logged_value;
     size_t change_at;       // Then: offset of the last change in the log

@@ -66,6 +66,8 @@ call_patch_string (op_context_t *call, bytes_t patch, uint64_t deadline, uint64_
         return s_store_whole (call, patch, deadline, version_p);
     //  A write set keeps every copy of the string until it ends, so copies count against its limit.
     bool counts_copy = !call->decided && !store_patch_fits (entry, size, deadline);
+    if (!counts_copy && !entry_has_flag (entry, ENTRY_MUTABLE))
+        call->group_copies += size;
     return call_count_change (call, "all values together", counts_copy ? size : patch.size, 0)
            && (call->grouped || s_make_room (call, size, deadline))
            && call_put (call, &(call_value_t) { patch, .is_string_patch = true }, deadline, version_p);

@@ -31,7 +31,7 @@ write_set_begin (op_context_t *call)
     write_set_t *self = &call->storage->write_set;
     call->grouped = call->logs_values = true;
     call->has_logged_value = false;
-    call->group_version = call->group_bytes = 0;
+    call->group_version = call->group_bytes = call->group_copies = 0;
     call->storage->pool.undo.is_open = true;
     self->part = call->partition;
     self->sequence = call->partition->sequence;

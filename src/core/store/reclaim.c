@@ -9,6 +9,7 @@
 //  Items and bytes that are worth a barrier
 #define S_MANY 64
 #define S_LARGE (1u << 20)
+#define S_LARGE_ITEM (64u << 10)
 
 typedef struct {
     reclaim_fn *release;
@@ -176,6 +177,9 @@ reclaim_later (reclaim_t *self, reclaim_fn *release, void *owner, void *what, si
         release (owner, what, size);
         return;
     }
+    //  One turn can retire any number of large values, for example when many scripts are rolled back.
+    if (size >= S_LARGE_ITEM && self->waiting >= S_LARGE)
+        reclaim_tick (self);
     if (self->count == self->room && !s_grow (self)) {
         uint64_t epoch = s_advance (self);
         while (s_oldest (self->epochs) <= epoch)

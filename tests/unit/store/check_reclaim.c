@@ -57,6 +57,14 @@ TEST (without_readers_it_is_released_at_once)
     ck_assert_uint_eq (reclaim_waiting (s_reclaim), 0);
 }
 
+TEST (large_items_do_not_pile_up_within_a_turn)
+{
+    for (int count = 0; count < 30; count++) {
+        s_retire (16 << 20);
+        ck_assert_uint_eq (reclaim_waiting (s_reclaim), 16 << 20);
+    }
+}
+
 TEST (with_readers_it_is_released_in_a_turn)
 {
     ck_assert (reclaim_deferred (s_reclaim));

@@ -26,7 +26,8 @@ struct executor {
     //  Of the current run
     const executor_job_t *job;
     buf_t *messages;
-    size_t output_bytes; // Of messages, and of the replies of scripts
+    size_t output_bytes;    // Of messages, and of the replies of scripts
+    uint64_t stored_before; // By the steps before the current script
     uint32_t steps;
     bool has_published;
     bool is_read_only; // The current script
@@ -228,6 +229,15 @@ s_log (void *arg, unsigned level, bytes_t text)
     rehearsal_log_add (self->job->log, level, text);
 }
 
+//  The first edit of a large string copies it. If that counted as the script's time, the copy would be rolled
+//  back, and every waiting script would make another.
+static uint64_t
+s_stored_bytes (void *arg)
+{
+    const executor_t *self = arg;
+    return in_place_stored_bytes (self->in_place) - self->stored_before;
+}
+
 bool
 executor_script (executor_t *self, const script_step_t *step, buf_t *reply, buf_t *messages)
 {
@@ -251,8 +261,10 @@ executor_script (executor_t *self, const script_step_t *step, buf_t *reply, buf_
                                .permits = s_permits,
                                .lacks = &self->is_declined,
                                .speak = s_speak,
-                               .log = s_log };
+                               .log = s_log,
+                               .stored_bytes = s_stored_bytes };
     size_t start = reply->size;
+    self->stored_before = in_place_stored_bytes (self->in_place);
     s_begin_step (self, 2, step->reads, messages);
     script_end_t end = self->interpreter->run (self->machine, &run, reply);
     if (end == SCRIPT_LONG || end == SCRIPT_LARGE)
