@@ -22,6 +22,11 @@ DELAY_SECONDS = 0.3  # From the start of the first window to the removal
 ADD = {'list': 'RPUSH key %v', 'hash': 'HSET key %k %v', 'set': 'SADD key %k', 'sorted set': 'ZADD key %r %k',
        'stream': 'XADD key * field %v'}
 
+SMALL_KEYS, SMALL_ELEMENTS = 100000, 10
+#  The commands that create a small collection, and the arguments for each of its elements
+CREATE_SMALL = {'Lists': ('RPUSH', 'element{0}'), 'Hashes': ('HSET', 'field{0} value{0}'), 'Sets': ('SADD', 'member{0}'),
+                'Sets of integers': ('SADD', '100{0}'), 'Sorted sets': ('ZADD', '{0} member{0}')}
+
 
 class Workload (NamedTuple):
     """Commands that take turns, and leave the size of the collection as it is."""
@@ -138,6 +143,28 @@ def memory (bench: Bench) -> list [Line]:
                   field (partial (per_element, True, kind), measure),
                   {peer: field (partial (per_element, False, kind), measure)}, 1.2)
             for kind in ADD for measure in ('used_memory', 'resident')]
+
+
+def small_memory (bench: Bench) -> list [Line]:
+    """Resident bytes for short elements, which Valkey packs tightly."""
+    count = bench.size (SMALL_KEYS)
+
+    def per_command (is_zgrid: bool, command: str, times: int) -> float:
+        server = Server (bench, is_zgrid)
+        before = processes.resident_bytes (server.process)
+        server.fill (command, 'key', times)
+        time.sleep (SETTLE_SECONDS)
+        resident = processes.resident_bytes (server.process) - before
+        processes.stop (server.process)
+        return resident / times
+
+    loads = {f'{kind} with {SMALL_ELEMENTS} short elements: memory per key':
+             (' '.join ([name, '%k', *map (element.format, range (SMALL_ELEMENTS))]), count)
+             for kind, (name, element) in CREATE_SMALL.items ()}
+    loads ['Stream of short entries: memory per entry'] = ('XADD key * sensor 17 temperature 21', count * SMALL_ELEMENTS)
+    peer = servers.release_name (bench.options.valkey)
+    return [Line (f'{what}, resident', BYTES, partial (per_command, True, *fill), {peer: partial (per_command, False, *fill)})
+            for what, fill in loads.items ()]
 
 
 def _p99 (server: Server, command: tuple [str, ...] = ()) -> float:

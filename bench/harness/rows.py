@@ -23,7 +23,8 @@ EXTRAS: dict [str, Row] = {
 COLLECTIONS: dict [str, Row] = {
     'collection-commands': datatypes.commands, 'collection-growth': datatypes.growth,
     'collection-memory': datatypes.memory, 'collection-removal': datatypes.removal, 'bullmq': bullmq.bullmq,
-    'several-keys': several_keys.several_keys, 'pipelines': pipelines.pipelines}
+    'several-keys': several_keys.several_keys, 'pipelines': pipelines.pipelines,
+    'small-collections': datatypes.small_memory}
 COUNTS: dict [str, Row] = {'instructions': instructions.instructions, 'round-trips': round_trips.round_trips}
 
 GROUPS = {'deployments': DEPLOYMENTS, 'basics': BASICS, 'extras': EXTRAS, 'collections': COLLECTIONS, 'counts': COUNTS}
@@ -35,4 +36,5 @@ TABLE: dict [str, list [str]] = {
     'replicated': ['1 connection, Redis', 'connections, Redis'], 'one-partition': ['Redis'], 'in-memory': ['Redis'],
     'tail': ['GET'], 'pipelines': ['x 16'], 'several-keys': [],
     'bullmq': ['standalone', 'another member', 'memory, without'],
-    'pipelined': ['GET'], 'embedded': ['Embedded GET'], 'memory': ['resident']}
+    'pipelined': ['GET'], 'embedded': ['Embedded GET'], 'memory': ['resident'], 'small-collections': [],
+    'collection-memory': ['resident']}
