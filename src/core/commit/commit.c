@@ -12,6 +12,7 @@
 #define S_ATTEMPT_BIT (UINT64_C (1) << 62)
 
 #define S_REREADS 2          // A reader tries again this often before it takes locks, which hold up writers
+#define S_REREAD_SHARE 50    // And only within this fraction of its time
 #define S_SLICES_IN_FLIGHT 4 // More would make other requests wait behind them
 
 typedef enum {
@@ -600,12 +601,20 @@ s_after_release (commit_t *self, uint64_t now)
     }
 }
 
+//  On hot keys each round waits for locks, and more rounds would use up the time that taking locks needs.
+static bool
+s_may_reread (commit_t *self, uint64_t now)
+{
+    return !self->parts.items->slice && ++self->rereads <= S_REREADS
+           && now + self->allowance - self->allowance / S_REREAD_SHARE <= self->until;
+}
+
 static void
-s_after_reading (commit_t *self)
+s_after_reading (commit_t *self, uint64_t now)
 {
     if (self->status)
         s_end (self);
-    else if (self->taken && !self->parts.items->slice && ++self->rereads <= S_REREADS)
+    else if (self->taken && s_may_reread (self, now))
         s_read (self, S_PROBING);
     else if (self->taken)
         s_begin (self);
@@ -624,7 +633,7 @@ s_go_on (commit_t *self, uint64_t now)
     switch (self->phase) {
         case S_PROBING:
         case S_VALIDATING:
-            s_after_reading (self);
+            s_after_reading (self, now);
             break;
         case S_PREPARING:
             if ((self->status || self->taken) && !LEFT_OUT (intent_whole))

@@ -823,3 +823,20 @@ TEST_LOOP (reads_take_locks_only_after_repeated_conflicts, 0, 4)
     ck_assert_uint_eq (s_end (&work), ZGRID_OK);
     ck_assert_int_eq (has_locked, _i == 3);
 }
+
+TEST (a_read_that_was_slow_takes_locks_after_its_first_conflict)
+{
+    s_work_t work = { .may_probe = true };
+    bool has_locked = false;
+    s_if (&work, "a", 0);
+    s_add (&work, OP_GET, "b", NULL);
+    s_start (&work);
+    s_prepare_all ();
+    rig_do (&s_rig, OP_PUT, "a", "1", "");
+    rig_do (&s_rig, OP_DEL, "a", NULL, "");
+    s_rig.moment.now += 500;
+    for (; s_count; s_execute (0, NULL))
+        has_locked = has_locked || s_intents ();
+    ck_assert_uint_eq (s_end (&work), ZGRID_OK);
+    ck_assert (has_locked);
+}
