@@ -447,7 +447,9 @@ s_abort (s_exec_t *self, unsigned op, bytes_t encoded)
     bool is_temporary = call->status == ZGRID_TOOBIG && op == OP_UPDATE
                         && replica_snapshot_running (call->partition);
     self->needs_room = call->status == ZGRID_TOOBIG && call->has_logged_value;
-    if (!is_temporary && !self->needs_room && call->status != ZGRID_NOMEM && !self->brief)
+    //  The sender repeats a request that the disk cannot take yet, but never a single record.
+    bool awaits_disk = call->status == ZGRID_BUSY && call->storage->cluster.halt == HALT_BEHIND;
+    if (!is_temporary && !awaits_disk && !self->needs_room && call->status != ZGRID_NOMEM && !self->brief)
         return false;
     if (wire_next_reply (&reader, &reply) == WIRE_RECORD)
         wire_reply_text (&reply, text);

@@ -126,3 +126,14 @@ TEST (one_storage_actor_has_its_steps_in_order_anyway)
     s_step (OP_PUT, false, false);
     ck_assert_uint_eq (s_status (), ZGRID_OK);
 }
+
+TEST (a_disk_that_is_behind_refuses_the_whole_step_so_that_it_is_repeated)
+{
+    s_open (1, 1);
+    storage_halt (s_copies.storage[0], HALT_BEHIND, s_copies.now);
+    s_step (OP_PUT, false, false);
+    ck_assert_uint_eq (s_status (), ZGRID_BUSY);
+    storage_halt (s_copies.storage[0], HALT_NONE, s_copies.now);
+    s_step (OP_PUT, false, false);
+    ck_assert_uint_eq (s_status (), ZGRID_OK);
+}
