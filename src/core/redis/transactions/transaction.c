@@ -377,6 +377,9 @@ transaction_run (redis_request_t *request, transaction_sandbox_fn *sandbox)
     self->sandbox = sandbox;
     self->at = connection->multi.first;
     self->end = multi_end_of_step (self->at);
+    //  The sandbox needs the arguments of EXEC, and may start only after an earlier command has waited.
+    if (!request_keep (request))
+        return;
     for (queued_t *queued = self->at; queued; queued = queued->next) {
         queued->request = request_new_inner (connection, queued->command, queued->args, queued->count);
         if (!queued->request) {
