@@ -642,15 +642,16 @@ TEST (a_connection_may_end_while_exec_waits)
 }
 
 //  The long command makes the parser free the arguments of EXEC, which AddressSanitizer would notice.
+//  PUBLISH only has to wait, so it does not matter that the rig refuses it.
 TEST (the_sandbox_may_start_after_later_commands_were_parsed)
 {
     buf_t pipeline = BUF_INIT;
-    buf_add_text (&pipeline, "MULTI\r\nPUBLISH news 1\r\nBITOP OR a b\r\nEXEC\r\nEXISTS");
+    buf_add_text (&pipeline, "MULTI\r\nPUBLISH news 1\r\nMSETNX a 1 b 2\r\nEXEC\r\nEXISTS");
     for (int key = 0; key < 300; key++)
         buf_add_text (&pipeline, " missing");
     buf_add_text (&pipeline, "\r\n");
     redis_rig_send (&s_rig, 0, buf_bytes (&pipeline));
-    redis_rig_says (&s_rig, "", "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:0\r\n:0\r\n:0\r\n");
+    redis_rig_says (&s_rig, "", "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n-ERR BADOP not here\r\n:1\r\n:0\r\n");
     buf_clear (&pipeline);
 }
 
