@@ -22,8 +22,8 @@
 #define WIRE_MIRROR_MAP "zgrid.mirror" // Map in which `zgrid mirror` keeps its cursors and the leased jobs
 #define WIRE_INTENT_MAP "zgrid.intents" // Map of the prepared parts of transactions (commit/intent.h)
 
-//  Bits in the ID of a request from a Redis gateway, whose upper half identifies the connection. Requests with
-//  both bits keep their order within a partition, as if they all had the same key.
+//  Bits in the ID of a request from a Redis gateway, whose upper half identifies the connection. Requests
+//  with both bits keep their order within a partition, as if they all had the same key.
 #define WIRE_ID_GATEWAY (UINT64_C (1) << 63)
 #define WIRE_ID_IN_ORDER (UINT64_C (1) << 31)
 

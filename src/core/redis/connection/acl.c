@@ -6,7 +6,6 @@
 
 #include "connection_impl.h"
 #include "gateway_impl.h"
-#include "redis/tracking/tracking.h"
 #include "redis/notifications/keyspace_event.h"
 #include "sentinel_names.h"
 

@@ -6,6 +6,8 @@
 #include "redis_request.h"
 #include "security/permission.h"
 
+#define TRACKING_CHANNEL "__redis__:invalidate" // Carries invalidations for RESP2 clients
+
 typedef enum { ACL_ALLOWED, ACL_COMMAND, ACL_KEY, ACL_CHANNEL } acl_verdict_t;
 
 //  Decides about a whole command. map: of the selected database. *which: the refused argument.

@@ -442,8 +442,8 @@ order_may_start_batch (const redis_connection_t *connection)
     return !connection->first && !s_is_input_cancelled (connection);
 }
 
-//  In a sandbox, the scripts of a chain share a commit. Those that run in place do better in a batch, for which
-//  they must stay in the input, unless they can overlap because they use different partitions.
+//  In a sandbox, the scripts of a chain share a commit. Those that run in place do better in a batch, for
+//  which they must stay in the input, unless they can overlap because they use different partitions.
 bool
 order_chain (redis_request_t *script)
 {

@@ -41,8 +41,8 @@ typedef struct {
     void (*speak) (void *arg, unsigned protocol);
     //  redis.log: level 0 (debug) to 3 (warning). NULL: there is no log.
     void (*log) (void *arg, unsigned level, bytes_t text);
-    //  Returns the bytes that the commands have stored or copied so far, for which the script gets extra time.
-    //  May be NULL.
+    //  Returns the bytes that the commands have stored or copied so far, for which the script gets extra
+    //  time. May be NULL.
     uint64_t (*stored_bytes) (void *arg);
     const script_allowance_t *allowance; // May be NULL
 } script_run_t;

@@ -9,7 +9,6 @@
 
 #define TRACKING_KEYS_MAX 1000000u // A key counts for each connection; the one read longest ago makes room
 #define TRACKING_BYTES_MAX (192u << 20)
-#define TRACKING_CHANNEL "__redis__:invalidate" // Carries invalidations for RESP2 clients
 #define TRACKING_PREFIXES_MAX 256 // Of one connection
 
 typedef struct tracking tracking_t; // Of a gateway
