@@ -69,7 +69,7 @@ static bool
 s_is (bytes_t word, const char *text)
 {
     for (size_t at = 0; at < word.size; at++)
-        if ((uint8_t) text_upper (word.data[at]) != (uint8_t) text[at])
+        if (word.data[at] != (uint8_t) text[at] && (uint8_t) text_upper (word.data[at]) != (uint8_t) text[at])
             return false;
     return true;
 }
@@ -84,13 +84,13 @@ _Static_assert(sizeof commands / sizeof commands[0] < S_PLACES / 2, "the table o
 static uint16_t s_places[S_PLACES]; // Index plus 1; 0: free
 static bool s_filled;
 
-//  FNV-1a (Fowler, Noll, Vo) of the name in upper case.
+//  FNV-1a (Fowler, Noll, Vo) of the name, without the bit that distinguishes the cases.
 static uint32_t
 s_hash (bytes_t name)
 {
     uint32_t hash = 2166136261u;
     for (size_t at = 0; at < name.size; at++)
-        hash = (hash ^ (uint8_t) text_upper (name.data[at])) * 16777619u;
+        hash = (hash ^ (name.data[at] | 0x20u)) * 16777619u;
     return hash ^ hash >> 15;
 }
 
