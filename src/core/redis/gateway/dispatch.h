@@ -10,7 +10,7 @@
 redis_connection_t *
 redis_connection_new (gateway_t *gateway, const char *address, const char *local, void *owner);
 //  It is not encrypted. With users, those of other machines are refused then: a password or secret must not
-//  travel in clear.
+//  travel in plaintext.
 void
 redis_connection_bare (redis_connection_t *self);
 //  Pending replies from the grid are dropped. Accepts NULL.
