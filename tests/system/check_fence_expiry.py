@@ -28,16 +28,26 @@ def fill_and_elect(site):
         ask(peer, zgp.OK, "PUT", "elections", b"{tag}", b"%d %2000s" % (token, b"me"), {"ex": 100, "fence": token})
 
 
+def log_positions(site):
+    """Those of the two replicas, in ascending order."""
+    return sorted(site.query(name, "stats")["log_position"] for name in site.names)[1:]
+
+
 def advance(site, clock, minutes):
-    """Waits for some commits afterwards, so that the primary has noticed the time and logged it."""
+    """Waits until the primary has logged the new time, because a crash before that would lose it. Nothing else writes."""
+    seen = [log_positions(site)]
     clock.advance(60 * minutes)
     with connect(site) as peer:
-        for _ in range(20):
-            ask(peer, zgp.NOTFOUND, "GET", "m", b"{tag}", None, {"read": "confirm"})
+        ask(peer, zgp.NOTFOUND, "GET", "m", b"{tag}")
+
+    def has_settled():
+        seen.append(log_positions(site))
+        return seen[-1][0] == seen[-1][1] > seen[0][1] and seen[-3:] == seen[-1:] * 3
+    wait("both replicas have logged the time", has_settled, 60)
 
 
 def scenario():
-    with OperatedSite(sets={"memory.limit": "1MiB", "memory.policy": "none", "cluster.partitions": "4"}) as site:
+    with OperatedSite(sets={"memory.limit": "1MiB", "memory.policy": "none", "cluster.partitions": "1"}) as site:
         clock = WrongClock(site.path("clock"), *site.nodes.values())
         start(site)
         fill_and_elect(site)
