@@ -36,6 +36,7 @@ def is_kept(reader, *words):
 
 
 def changes(addresses):
+    """This must come last, because each storage actor reports FLUSHALL, and a later client could get such a report."""
     reader, all_keys = begin(addresses[0]), begin(addresses[-1], "BCAST", "PREFIX", "user:")
     wait("keys that are kept", lambda: is_kept(reader, "user:1"), 20)
     for number, address in enumerate(addresses):
@@ -91,14 +92,14 @@ def notifications(addresses):
 def scenario():
     with servers.one_node() as grid:
         grid.up()
-        changes([grid.address])
         scripts([grid.address])
+        changes([grid.address])
     with Grid(copies=2) as grid:
         grid.up(3)
         grid.wait_safe(3)
         notifications([grid.addresses[name] for name in sorted(grid.addresses)])
-        changes([grid.addresses[name] for name in sorted(grid.addresses)])
         scripts([grid.addresses[name] for name in sorted(grid.addresses)])
+        changes([grid.addresses[name] for name in sorted(grid.addresses)])
     return "told at every member"
 
 

@@ -164,7 +164,7 @@ def reads_rdb_files(target):
         rdb = os.path.join(redis.folder, "dump.rdb")
         with open(rdb, "rb") as file:
             original = file.read()
-        run(rdb).ends(1, "NOTFOUND", "apt install")
+        run(rdb).ends(1, "NOTFOUND", "install the server that wrote the file")
         os.symlink(shutil.which("redis-server") or shutil.which("redis-check-rdb"), programs + "/redis-server")
         os.symlink(shutil.which("false"), programs + "/valkey-server")  # The next program gets its turn
         check(run(rdb, ZGRID_IMPORT_PASSWORD="unused").ends(0).lines[-1]["verified"] == 7, "the keys of the file")
