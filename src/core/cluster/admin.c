@@ -452,9 +452,13 @@ s_recover (draft_t *draft, order_t *request, const bytes_t *words)
     if (!part)
         return;
     uint32_t partition = (uint32_t) (part - draft->view->parts);
+    //  The tool reports a partition as lost once its replicas fall silent, even before they are SUSPECT.
     bool live = false;
-    for (unsigned index = 0; index < part->reps_count; index++)
-        live |= !member_is (draft->view, part->reps[index], MEMBER_SUSPECT);
+    for (unsigned index = 0; index < part->reps_count; index++) {
+        node_id_t id = part->reps[index];
+        live |= !member_is (draft->view, id, MEMBER_SUSPECT)
+                && (id == draft->cluster->id || cluster_hears (draft->cluster, id));
+    }
     if (!draft->cluster->coord.lost[partition] && !live)
         request->waits = true; // Until the lease of its primary has certainly expired
     else if (!draft->cluster->coord.lost[partition])

@@ -1,6 +1,9 @@
 //  check_recovery: when an operator accepts the loss of a partition, the coordinator asks members with a
 //  folder for copies that had left the set, and takes the newest.
 //  SPDX-License-Identifier: MPL-2.0
+#include <stdio.h>
+
+#include "cluster/cluster_impl.h"
 #include "lib/grid.h"
 #include "lib/test.h"
 #include "wire/status.h"
@@ -170,6 +173,29 @@ TEST_LOOP (all_lost_partitions_are_recovered_with_one_request, 0, 2)
             ck_assert_uint_eq (primary, grid_id (&s_grid, partition % 3));
     }
     view_destroy (&before);
+}
+
+//  A partition is reported as lost once the connection to its replica closes, before that member is SUSPECT.
+TEST (a_partition_can_be_recovered_as_soon_as_it_is_reported_lost)
+{
+    grid_init (&s_grid, 23);
+    s_grid.config.copies = 1;
+    s_living[0] = grid_begin (&s_grid, 3);
+    uint32_t partition = 0;
+    while (grid_view (&s_grid)->parts[partition].primary == grid_id (&s_grid, s_living[0]))
+        partition++;
+    const part_t part = grid_view (&s_grid)->parts[partition];
+    cluster_t *coordinator = s_grid.nodes[s_living[0]].cluster;
+    grid_kill (&s_grid, grid_number (&s_grid, part.primary));
+    cluster_gone (coordinator, part.primary);
+
+    char digits[12];
+    snprintf (digits, sizeof digits, "%u", partition);
+    const bytes_t words[] = { bytes_str ("recover"), bytes_str (digits), bytes_str ("accept-data-loss") };
+    uint64_t number = cluster_admin (coordinator, words, 3, s_grid.now);
+    grid_run (&s_grid, 4500);
+    s_answer (number, ZGRID_OK);
+    ck_assert_uint_gt (grid_view (&s_grid)->parts[partition].epoch, part.epoch);
 }
 
 //  Those of release 0.1 would refuse the message.
