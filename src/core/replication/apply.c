@@ -287,7 +287,7 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
         lock_change_t lock;
         if (change.kind == CHANGE_PUBLICATION) {
             if (!LEFT_OUT (message_log))
-                last_publications_add (&self->publications, change.key, change.value, now);
+                last_publications_add (&self->publications, part->id, change.key, change.value, now);
             continue;
         }
         if (change.watched && !history_recorder_prepare (&recorder, &change))

@@ -157,7 +157,7 @@ void
 replica_record_change (storage_t *self, partition_t *part, const change_t *change, uint64_t seq, uint64_t now)
 {
     if (change->kind == CHANGE_PUBLICATION) {
-        last_publications_add (&self->publications, change->key, change->value, now);
+        last_publications_add (&self->publications, part->id, change->key, change->value, now);
         return;
     }
     if (part->tail && change->kind != CHANGE_WATCH && change->kind != CHANGE_NOTE)

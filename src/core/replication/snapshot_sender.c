@@ -8,9 +8,10 @@
 #include "snapshot_chunk.h"
 #include "snapshot_reader.h"
 
-#define S_HEAD 128      // Upper bound for a message header
-#define S_TRIES 4       // Unsuccessful resends before a learner is given up
-#define S_BACKOFF_MAX 4 // Limit of the exponential backoff
+#define S_HEAD 128         // Upper bound for a message header
+#define S_TRIES 4          // Unsuccessful resends before a learner is given up
+#define S_BACKOFF_MAX 4    // Limit of the exponential backoff
+#define S_PUBLICATIONS 256 // In one log entry
 
 struct sender {
     uint64_t id;
@@ -202,6 +203,30 @@ s_send_begin (storage_t *self, partition_t *part, sender_t *sender, uint64_t now
         sender->sent_at = now;
 }
 
+//  Snapshots do not contain the IDs that order messages (replication 24), so they are logged once more for
+//  the learner. Without memory, only their order is lost.
+static void
+s_log_publications (storage_t *self, partition_t *part, uint64_t now)
+{
+    const bytes_t none = bytes_of (NULL, 0);
+    const last_publication_t *next = last_publications_next (&self->publications, part->id, now, NULL);
+    size_t room = S_PUBLICATIONS * log_entry_size (none, sizeof next->key_hash, sizeof next->id);
+    while (next && oplog_open (&part->log, room)) {
+        buf_t *out = oplog_bytes (&part->log);
+        size_t begin = log_entry_begin (out);
+        for (unsigned count = 0; next && count < S_PUBLICATIONS; count++) {
+            log_entry_change (out, CHANGE_PUBLICATION, bytes_str (""),
+                              bytes_of (&next->key_hash, sizeof next->key_hash),
+                              publication_id_bytes (&next->id), none, 0);
+            next = last_publications_next (&self->publications, part->id, now, next);
+        }
+        log_entry_end (out, begin);
+        oplog_close (&part->log);
+        part->sequence++;
+        replica_touch (self, part);
+    }
+}
+
 static bool
 s_begin (storage_t *self, partition_t *part, uint64_t now)
 {
@@ -220,6 +245,8 @@ s_begin (storage_t *self, partition_t *part, uint64_t now)
     copy->ack = copy->sent = part->sequence;
     copy->part = copy->part_sent = 0;
     copy->progress_at = copy->last_heard_at = now;
+    if (storage_level (self) >= FEATURE_MESSAGE_ORDER && self->cluster.halt < HALT_FULL)
+        s_log_publications (self, part, now);
     return true;
 }
 

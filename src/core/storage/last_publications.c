@@ -6,11 +6,6 @@
 
 #define S_SETS 2048
 
-typedef struct last_publication {
-    uint64_t key_hash, until;
-    publication_id_t id;
-} last_publication_t;
-
 void
 last_publications_clear (last_publications_t *self)
 {
@@ -25,9 +20,10 @@ s_set (const last_publications_t *self, uint64_t key_hash)
 }
 
 void
-last_publications_add (last_publications_t *self, bytes_t key_hash, bytes_t id, uint64_t now)
+last_publications_add (last_publications_t *self, uint32_t partition, bytes_t key_hash, bytes_t id,
+                       uint64_t now)
 {
-    last_publication_t added = { .until = now + PUBLICATION_WAIT_MS };
+    last_publication_t added = { .until = now + PUBLICATION_WAIT_MS, .partition = partition };
     if (!self->entries)
         self->entries = mem_alloc_zero ((size_t) S_SETS * LAST_PUBLICATIONS_WAYS, sizeof added);
     if (!self->entries || !bytes_take (&key_hash, &added.key_hash, sizeof added.key_hash)
@@ -56,4 +52,15 @@ last_publications_find (const last_publications_t *self, uint64_t key_hash, uint
             found[count++] = entry->id;
     }
     return count;
+}
+
+const last_publication_t *
+last_publications_next (const last_publications_t *self, uint32_t partition, uint64_t now,
+                        const last_publication_t *previous)
+{
+    size_t count = self->entries ? (size_t) S_SETS * LAST_PUBLICATIONS_WAYS : 0;
+    for (size_t at = previous ? (size_t) (previous - self->entries) + 1 : 0; at < count; at++)
+        if (self->entries[at].partition == partition && now < self->entries[at].until)
+            return &self->entries[at];
+    return NULL;
 }

@@ -9,9 +9,15 @@
 
 #define LAST_PUBLICATIONS_WAYS 16 // The most entries that one key can have
 
+typedef struct {
+    uint64_t key_hash, until;
+    publication_id_t id;
+    uint32_t partition;
+} last_publication_t;
+
 //  Initialize with zeros. The table is allocated on first use.
 typedef struct {
-    struct last_publication *entries;
+    last_publication_t *entries;
 } last_publications_t;
 
 void
@@ -19,11 +25,17 @@ last_publications_clear (last_publications_t *self);
 
 //  Takes the key and the value of a CHANGE_PUBLICATION. Without memory, nothing is remembered.
 void
-last_publications_add (last_publications_t *self, bytes_t key_hash, bytes_t id, uint64_t now);
+last_publications_add (last_publications_t *self, uint32_t partition, bytes_t key_hash, bytes_t id,
+                       uint64_t now);
 
 //  Returns the number of IDs that it has found.
 uint32_t
 last_publications_find (const last_publications_t *self, uint64_t key_hash, uint64_t now,
                         publication_id_t found[LAST_PUBLICATIONS_WAYS]);
+
+//  Iterates over the unexpired entries of a partition. Pass NULL to get the first; NULL is also the end.
+const last_publication_t *
+last_publications_next (const last_publications_t *self, uint32_t partition, uint64_t now,
+                        const last_publication_t *previous);
 
 #endif

@@ -179,7 +179,7 @@ TEST (a_key_remembers_the_last_publication_of_each_member)
     publication_id_t found[LAST_PUBLICATIONS_WAYS];
     last_publications_t table = { NULL };
     for (unsigned at = 0; at < 3; at++)
-        last_publications_add (&table, bytes_of (&key, sizeof key), publication_id_bytes (&ids[at]), at);
+        last_publications_add (&table, 0, bytes_of (&key, sizeof key), publication_id_bytes (&ids[at]), at);
     ck_assert_uint_eq (last_publications_find (&table, key, 3, found), 2);
     ck_assert (publication_id_equal (found[0], ids[2]) && publication_id_equal (found[1], ids[1]));
     ck_assert_uint_eq (last_publications_find (&table, key + 1, 3, found), 0);

@@ -153,6 +153,27 @@ TEST (a_copy_takes_every_step_and_everything_with_it)
     copies_close (&copies);
 }
 
+TEST (the_order_of_messages_moves_with_its_partition)
+{
+    copies_t copies;
+    const publication_id_t id = { 1, 10 };
+    publication_id_t found[LAST_PUBLICATIONS_WAYS];
+    s_open (&copies, 0);
+    copies.view->level = FEATURE_MESSAGE_ORDER;
+    //  The keys from 1,000 on belong to another partition.
+    for (uint64_t key = 0; key < 1010; key++)
+        last_publications_add (&copies.storage[0]->publications, key >= 1000, bytes_of (&key, sizeof key),
+                               publication_id_bytes (&id), copies.now);
+    s_begin (&copies);
+    copies_run (&copies, 200);
+    s_join (&copies);
+    for (uint64_t key = 0; key < 1010; key++)
+        ck_assert_uint_eq (last_publications_find (&copies.storage[1]->publications, key, copies.now, found),
+                           key < 1000);
+    ck_assert (publication_id_equal (found[0], id));
+    copies_close (&copies);
+}
+
 TEST (an_empty_partition_moves)
 {
     copies_t copies;
