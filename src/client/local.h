@@ -11,6 +11,10 @@
 
 typedef struct local local_t; // One per client handle, for one thread at a time
 
+//  See storage_reader_set_limit.
+void
+    local_limit_reads (local_t *self, size_t size_max);
+
 //  Reads `count` keys of a map (at most LOCAL_BATCH_MAX), as storage_reader_get_many does.
 void
     local_read (local_t *self, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy,

@@ -96,6 +96,12 @@ local_close (local_t **self_p)
 }
 
 void
+local_limit_reads (local_t *self, size_t size_max)
+{
+    storage_reader_set_limit (self->reader, size_max);
+}
+
+void
 local_read (local_t *self, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy,
             local_entry_t *entries)
 {

@@ -75,17 +75,20 @@ node_gateway_port (const zgrid_node_t *self, const char *host)
 }
 
 static void
-s_read (void *arg, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy, gateway_found_t *found)
+s_read (void *arg, bytes_t map, const bytes_t *keys, size_t count, size_t size_max, buf_t *copy,
+        gateway_found_t *found)
 {
     const s_port_t *self = arg;
     local_entry_t entries[GATEWAY_READS_MAX];
+    local_limit_reads (self->reader, size_max);
     local_read (self->reader, map, keys, count, copy, entries);
     for (size_t at = 0; at < count; at++)
         found[at] = (gateway_found_t) { .status = entries[at].status,
                                         .offset = entries[at].offset,
                                         .size = entries[at].size,
                                         .version = entries[at].version | entries[at].last_removal,
-                                        .ttl = entries[at].ttl_ms };
+                                        .ttl = entries[at].ttl_ms,
+                                        .deadline = entries[at].deadline };
     found[0].is_snapshot = entries[0].is_snapshot;
 }
 

@@ -101,7 +101,8 @@ s_execute (redis_rig_t *self, bytes_t body, const bytes_t *attached, buf_t *out)
 }
 
 static void
-s_read (void *arg, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy, gateway_found_t *found)
+s_read (void *arg, bytes_t map, const bytes_t *keys, size_t count, size_t size_max, buf_t *copy,
+        gateway_found_t *found)
 {
     redis_rig_t *self = arg;
     options_t options = { .given = OPT_withttl | OPT_far };
@@ -124,13 +125,16 @@ s_read (void *arg, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy, 
         self->refuse = refuse;
         ck_assert (wire_open (buf_bytes (&out), &reader) && wire_next_reply (&reader, &reply) == WIRE_RECORD);
         ck_assert (meta_decode (reply.meta, &meta));
-        if (reply.value.kind == VALUE_INT || reply.status == ZGRID_TRYAGAIN)
+        if (reply.value.kind == VALUE_INT || reply.status == ZGRID_TRYAGAIN
+            || reply.value.bytes.size > size_max)
             continue; // Only the grid tells numbers, and waits for locked keys
         found[at] = (gateway_found_t) { .status = (int) reply.status,
                                         .offset = copy->size,
                                         .size = reply.value.bytes.size,
                                         .version = reply.version,
-                                        .ttl = meta.ttl };
+                                        .ttl = meta.ttl,
+                                        .deadline = meta.ttl > 0 ? self->moment.now + (uint64_t) meta.ttl
+                                                                 : 0 };
         buf_add (copy, reply.value.bytes.data, reply.value.bytes.size);
     }
     buf_clear (&body);

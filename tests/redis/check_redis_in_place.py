@@ -55,6 +55,19 @@ def report_expiry(client, subscriber):
     check(events == [b"set", b"expire", b"expired", b"set"], "the events are %r" % events)
 
 
+def keep_expiry_in_sandbox(client):
+    """The sandbox works on copies, which must expire when their originals do."""
+    at = 4_000_000_000_000
+    script = "redis.acl_check_cmd('PING') for _ = 1, 300000 do end return redis.call('PEXPIRETIME', %s)"
+    for fill in (["SET", "timed", "x"], ["HSET", "timed", "field", "x"]):
+        client.value(*fill)
+        client.value("PEXPIREAT", "timed", at)
+        for call in [(script % "KEYS[1]", 1, "timed"), (script % "'timed'", 0)] * 10:
+            seen = client.value("EVAL", *call)
+            check(seen == at, "PEXPIRETIME is off by %d ms" % (seen - at))
+        client.value("DEL", "timed")
+
+
 def transfer_between_actors(address):
     keys = ["account%d" % number for number in range(8)]
 
@@ -84,6 +97,7 @@ def scenario():
         with servers.one_node(shared=True, **settings) as grid, Wire(grid.up().address, 60) as ours:
             compare_long_series(Pair(ours, theirs), "")
             transfer_between_actors(grid.address)
+            keep_expiry_in_sandbox(ours)
             overfill_cache(ours)
             say("%d scripts ran in place" % runs(grid.living[0]))
             check(runs(grid.living[0]) > 500, "scripts across partitions do not run in place")
@@ -91,6 +105,8 @@ def scenario():
             site.serve()
             with log_in(site, site.living[0]) as ours, log_in(site, site.living[1]) as subscriber:
                 edit_large_string(site.living[0], ours)
+                keep_expiry_in_sandbox(ours)
+                keep_expiry_in_sandbox(subscriber)
                 compare_long_series(Pair(ours, theirs), "{tag}")
                 site.admin("map", "default", "events", "all")
                 site.wait_settled(3)

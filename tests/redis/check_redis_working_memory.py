@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""check_redis_working_memory: many clients run scripts that read or build large values, and the process stays near
+"""check_redis_working_memory: many clients run scripts that read or build large values, and the process stays within
 memory.process.
 
 SPDX-License-Identifier: MPL-2.0
@@ -20,7 +20,7 @@ LOADS = [
     (300, "return redis.call('STRLEN', KEYS[2])", ["medium"], 900000),
     (40, "return #redis.call('LRANGE', KEYS[2], 0, -1)", ["list"], 40),
     (40, "redis.call('SET', KEYS[1], redis.call('GET', KEYS[2])) return redis.call('DEL', KEYS[1])", ["medium"], 1),
-    (15, "redis.call('SETRANGE', KEYS[1], 5000000, 'x') redis.call('RENAME', KEYS[1], 'built') return 1", [], 1),
+    (30, "redis.call('SETRANGE', KEYS[1], 3000000, 'x') redis.call('RENAME', KEYS[1], 'built') return 1", [], 1),
 ]
 
 
@@ -28,7 +28,7 @@ def check_peak(node, what):
     with open("/proc/%d/status" % node.process.pid, encoding="ascii") as status:
         peak = int(re.search(r"VmHWM:\s+(\d+)", status.read())[1]) // 1024
     servers.cluster.say("%d MiB after: %s" % (peak, what))
-    check(servers.cluster.SANITIZED or peak < 1.5 * LIMIT_MIB, "the process has grown too much")
+    check(servers.cluster.SANITIZED or peak <= LIMIT_MIB, "the process has grown too much")
 
 
 def roll_back_edits(grid, client):

@@ -53,10 +53,11 @@ struct gateway_host {
 //  Functions for gateway_t
 
 static void
-s_read (void *arg, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy, gateway_found_t *found)
+s_read (void *arg, bytes_t map, const bytes_t *keys, size_t count, size_t size_max, buf_t *copy,
+        gateway_found_t *found)
 {
     const gateway_host_t *self = arg;
-    self->port.read (self->port.arg, map, keys, count, copy, found);
+    self->port.read (self->port.arg, map, keys, count, size_max, copy, found);
 }
 
 static bool

@@ -898,9 +898,9 @@ call_count_change (op_context_t *call, const char *what, uint64_t bytes, uint64_
     if (sum > limit)
         return call_too_big (call, what, sum, "limits.value_max", self->config.value_max);
     call->group_bytes = sum;
-    if (self->sandbox.count_change)
-        self->sandbox.count_change (self->sandbox.arg, call->request->key, bytes, limit);
-    return true;
+    return !self->sandbox.count_change
+           || self->sandbox.count_change (self->sandbox.arg, call->request->key, bytes, limit)
+           || call_refuse_no_memory (call);
 }
 
 bool

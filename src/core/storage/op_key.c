@@ -139,6 +139,12 @@ op_get (op_context_t *call)
         return;
     }
     meta_t meta = { .given = META_ttl, .ttl = s_ttl (call) };
+    //  A gateway's copy needs the exact time. Members agree on the time only from this level on.
+    if (call->options.given & OPT_nodes && meta.ttl >= 0
+        && storage_level (call->storage) >= FEATURE_READ_LIMITS) {
+        meta.given |= META_at;
+        meta.at = call->moment.wall + (uint64_t) meta.ttl;
+    }
     call->status = ZGRID_OK;
     if (call->stale)
         call_add_age (call, &meta);

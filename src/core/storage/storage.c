@@ -150,6 +150,7 @@ storage_drop_copies (storage_t *self, bool all)
         if (all || is_companion (map_name (map)))
             map_drop_store (map, 0);
     lazy_finish (&self->pool.lazy);
+    slab_drop_spares (self->pool.heap);
 }
 
 void

@@ -238,8 +238,9 @@ typedef enum { NODE_FOUND, NODE_ABSENT, NODE_UNKNOWN } node_answer_t;
 typedef struct {
     node_answer_t (*read_node) (void *arg, bytes_t map, bytes_t key, bytes_t *value); // NULL: no sandbox
     void *arg;
-    //  Reports what a change would add to the log entry of an EXEC, and the limit for the sum. May be NULL.
-    void (*count_change) (void *arg, bytes_t key, uint64_t bytes, uint64_t limit);
+    //  Reports what a change would add to the log entry of an EXEC, and the limit for the sum. Returns
+    //  false to refuse it for lack of memory. May be NULL.
+    bool (*count_change) (void *arg, bytes_t key, uint64_t bytes, uint64_t limit);
     int64_t *budget;       // See pages_source_t
     uint64_t reply_slack;  // By how much the reply to a QUERY may exceed limits.value_max
     const uint32_t *level; // The cluster's format level. May be NULL

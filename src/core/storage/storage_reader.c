@@ -30,6 +30,7 @@ struct storage_reader {
     const lease_t *lease;
     bool confirms_reads;
     uint64_t (*now) (void);
+    size_t size_max;
     uint32_t partitions;
     uint32_t map_size; // Of the name below; 0: none yet
     uint8_t map_name[WIRE_MAP_NAME_MAX];
@@ -52,6 +53,7 @@ storage_reader_new (storage_t *const *storages, uint32_t actors, uint32_t partit
     self->lease = self->storage->lease;
     self->confirms_reads = self->storage->config.confirms_reads;
     self->now = now;
+    self->size_max = SIZE_MAX;
     self->partitions = partitions;
     for (uint32_t partition = 0; partition < partitions; partition++) {
         storage_t *storage = storages[partition % actors];
@@ -59,6 +61,12 @@ storage_reader_new (storage_t *const *storages, uint32_t actors, uint32_t partit
         self->parts[partition] = (s_part_t) { storage, &storage->words[index], NULL, 0, index };
     }
     return self;
+}
+
+void
+storage_reader_set_limit (storage_reader_t *self, size_t size_max)
+{
+    self->size_max = size_max;
 }
 
 void
@@ -197,8 +205,11 @@ s_read (const storage_reader_t *self, const s_spot_t *spot, bytes_t key, buf_t *
         && ((result->ttl_ms = (int64_t) (deadline - self->now ())) <= 0
             || result->ttl_ms > (int64_t) WIRE_TTL_MAX))
         return LOCAL_ASK;
-    store_touch (spot->store, entry, atomic_load_explicit (&spot->storage->clock, memory_order_relaxed));
+    result->deadline = deadline;
     bytes_t value = entry_value (entry);
+    if (value.size > self->size_max)
+        return LOCAL_ASK;
+    store_touch (spot->store, entry, atomic_load_explicit (&spot->storage->clock, memory_order_relaxed));
     buf_add (copy, value.data, value.size);
     if (copy->failed) {
         copy->failed = false;

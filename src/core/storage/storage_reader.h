@@ -23,6 +23,7 @@ typedef struct {
     uint64_t version;
     uint64_t last_removal; // For a missing key, the version of the partition's last removal; otherwise 0
     int64_t ttl_ms; // -1: none
+    uint64_t deadline; // When it expires, on the boot clock; 0: never
 } local_entry_t;
 
 #define LOCAL_ASK (-1)     // Not possible locally: send the request to the storage actor
@@ -38,6 +39,10 @@ storage_reader_t *
 //  Accepts NULL.
 void
     storage_reader_destroy (storage_reader_t **self_p);
+
+//  Larger values are not copied, and get LOCAL_ASK. At first there is no limit.
+void
+    storage_reader_set_limit (storage_reader_t *self, size_t size_max);
 
 //  Reads a key of a map. Its value is appended to copy; without memory the result is LOCAL_ASK.
 void

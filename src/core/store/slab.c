@@ -281,14 +281,20 @@ s_unmap_spare (spare_t *spare)
 //  Chunks without an unused page are in no list: they are found only through a page with a free block. The
 //  caller has freed all entries before, so no chunk is lost.
 void
+slab_drop_spares (slab_t *self)
+{
+    for (unsigned at = 0; at < S_SPARES; at++)
+        s_unmap_spare (&self->spares[at]);
+}
+
+void
 slab_destroy (slab_t **self_p)
 {
     slab_t *self = *self_p;
     if (!self)
         return;
     assert (self->used == 0);
-    for (unsigned at = 0; at < S_SPARES; at++)
-        s_unmap_spare (&self->spares[at]);
+    slab_drop_spares (self);
     for (unsigned kind = 0; kind < S_KINDS; kind++)
         while (!TAILQ_EMPTY (&self->open[kind])) {
             chunk_t *chunk = TAILQ_FIRST (&self->open[kind]);

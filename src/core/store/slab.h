@@ -63,4 +63,8 @@ void
 size_t
     slab_trim (slab_t *self, size_t pages);
 
+//  Returns the large free blocks to the system at once, for an owner that rarely calls slab_trim.
+void
+    slab_drop_spares (slab_t *self);
+
 #endif

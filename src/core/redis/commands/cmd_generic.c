@@ -197,7 +197,8 @@ s_compute (optimistic_t *attempt)
     const s_way_t *way = (s_way_t *) attempt;
     redis_request_t *request = attempt->request;
     const read_key_t *source = &attempt->keys.keys[0];
-    options_t options = request_with_cause (request, far_expiry_keep_ttl (source->ttl),
+    int64_t ttl = read_key_ttl (source, request_moment (request).wall);
+    options_t options = request_with_cause (request, far_expiry_keep_ttl (ttl),
                                             way->copies ? OP_COPY : OP_RENAME);
     options_t renamed = request_with_cause (request, (options_t) { 0 }, OP_RENAME);
     value_t value = value_bytes (buf_bytes (&source->value));
@@ -217,7 +218,7 @@ s_compute (optimistic_t *attempt)
                                    true,   value_nil (),          &renamed };
         exec_value_record (&attempt->changes, &put);
         options_t step = request_with_cause (request, (options_t) { 0 }, LOG_CAUSE_STEP);
-        if (source->ttl < 0) // The PUT would give it the map's default TTL
+        if (ttl < 0) // The PUT would give it the map's default TTL
             exec_value_record (&attempt->changes,
                                &(grid_request_t) { OP_PERSIST, put.map, put.key, true, value_nil (), &step });
         if (!way->copies)

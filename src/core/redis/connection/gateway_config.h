@@ -76,6 +76,7 @@ typedef struct {
     size_t offset, size; // Position of the value in `copy`
     uint64_t version; // For a missing key, that of the partition's last removal
     int64_t ttl; // Milliseconds left; -1: no expiry
+    uint64_t deadline; // When it expires, on the boot clock; 0: never
     bool is_snapshot; // In the first entry: all keys that were read had their values at one moment
 } gateway_found_t;
 #define GATEWAY_READS_MAX 64
@@ -96,8 +97,9 @@ typedef struct {
     void (*wake) (void *arg, uint32_t index);
     //  Returns a bit for each storage actor that has not executed all of this router's requests. May be NULL.
     uint64_t (*busy_actors) (void *arg);
-    //  Reads entries directly from this node's memory, where possible. NULL: not available.
-    void (*read) (void *arg, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy,
+    //  Reads entries directly from this node's memory, where possible, except for values that are larger than
+    //  size_max. NULL: not available.
+    void (*read) (void *arg, bytes_t map, const bytes_t *keys, size_t count, size_t size_max, buf_t *copy,
                   gateway_found_t *found);
     //  Executes the value of an EXEC on keys of any partitions directly, if possible (client/local.h:
     //  local_exec). NULL: not available.

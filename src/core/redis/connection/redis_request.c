@@ -738,8 +738,8 @@ s_read (gateway_t *gateway, const read_t *reads, uint32_t count)
         keys[at] = reads[at].key;
     uint64_t unreadable = order_unreadable_actors (gateway);
     buf_reset (&gateway->copy);
-    gateway->port.read (gateway->port.arg, request_map (reads[0].request), keys, count, &gateway->copy,
-                        found);
+    gateway->port.read (gateway->port.arg, request_map (reads[0].request), keys, count, SIZE_MAX,
+                        &gateway->copy, found);
     command_stats_tick (&gateway->command_stats);
     for (uint32_t at = 0; at < count; at++) {
         redis_request_t *request = reads[at].request;
@@ -799,11 +799,11 @@ request_read_snapshot (redis_request_t *request, const bytes_t *keys, uint32_t c
             return false;
     buf_reset (&gateway->copy);
     gateway_found_t *found = passes[0];
-    gateway->port.read (gateway->port.arg, map, keys, count, &gateway->copy, found);
+    gateway->port.read (gateway->port.arg, map, keys, count, SIZE_MAX, &gateway->copy, found);
     if (!found->is_snapshot) {
         buf_reset (&gateway->copy);
         found = passes[1];
-        gateway->port.read (gateway->port.arg, map, keys, count, &gateway->copy, found);
+        gateway->port.read (gateway->port.arg, map, keys, count, SIZE_MAX, &gateway->copy, found);
     }
     for (uint32_t at = 0; at < count; at++) {
         const gateway_found_t *first = &passes[0][at], *second = &found[at];

@@ -123,7 +123,7 @@ s_passes_check (const s_way_t *way)
     for (uint32_t at = 0; at < way->keys; at++) {
         const read_key_t *key = s_read_key (way, at);
         good += script->check == SCRIPT_ABSENT ? !key->version
-                                               : s_is_own (way, key) && (!needs_ttl || key->ttl >= 0);
+                                               : s_is_own (way, key) && (!needs_ttl || key->expires_at);
     }
     return script->check == SCRIPT_OWN ? good > 0 : good == way->keys;
 }
@@ -145,7 +145,7 @@ s_compute (optimistic_t *attempt)
         grid_request_t record = { .map = request_map (request), .key = s_key (request, at), .has_key = true };
         if (way->script->check == SCRIPT_OWN && !s_is_own (way, key))
             continue;
-        if (!s_change (request, key->ttl, &record, &options))
+        if (!s_change (request, read_key_ttl (key, request_moment (request).wall), &record, &options))
             return;
         (void) far_expiry_adapt (request->gateway, &record, &record, &options);
         exec_value_record (&attempt->changes, &record);

@@ -21,6 +21,7 @@
 #include "redis/connection/multi.h"
 #include "redis/protocol/script_text.h"
 
+#define S_FETCH_MAX (1U << 20) // Larger values are read between two runs, after memory has been claimed
 #define S_SHORT_LISTING (256u << 10)
 #define S_AWAY_MAX 16            // Scripts on the other thread, or waiting for it
 #define S_AWAY_COMMANDS_MAX 1024 // The same for jobs without a script, which cannot run endlessly
@@ -41,6 +42,7 @@ struct evaluation {
     uint64_t
         long_since;    // When it first went there, on a clock that stops while it waits for memory; 0: never
     bool is_long;      // An earlier run needed the other thread
+    bool lacks_memory; // The last run could not claim memory for its changes
     uint32_t database; // Of the next step
     bool may_span;     // Its keys may be in several slots
     const char *fault; // Why the keys that the last run has lacked cannot be read; NULL: they can
@@ -256,13 +258,23 @@ s_fetch (void *arg, uint32_t database, bytes_t name)
     gateway_found_t found;
     buf_t copy = BUF_INIT;
     read_key_t *key = NULL;
-    if (!s_key_fault (self, name) && optimistic_read_local (&self->attempt, database, name, &copy, &found)
+    if (!s_key_fault (self, name)
+        && optimistic_read_local (&self->attempt, database, name, S_FETCH_MAX, &copy, &found)
         && optimistic_try_claim (&self->attempt, found.size))
         key = read_set_add (&self->attempt.keys, database, name);
     if (key)
-        (void) read_key_store (key, buf_bytes (&copy), found.version, found.ttl);
+        (void) read_key_store (key, buf_bytes (&copy), found.version,
+                               optimistic_expiry_of (&self->attempt, &found));
     buf_clear (&copy);
     return key && key->known ? key : NULL;
+}
+
+static bool
+s_claim_changes (void *arg, uint64_t bytes)
+{
+    evaluation_t *self = arg;
+    self->lacks_memory = !optimistic_try_claim_changes (&self->attempt, bytes);
+    return !self->lacks_memory;
 }
 
 static void
@@ -304,8 +316,9 @@ s_add_missing (evaluation_t *self)
 {
     mp_reader_t names = mp_of (buf_bytes (&self->job.missing));
     read_set_t *keys = &self->attempt.keys;
-    const char *why = self->job.missing.size || self->listing.query.size || s_lacks_nodes (keys) ? NULL
-                                                                                                 : REDIS_OOM;
+    bool can_retry = self->job.missing.size || self->listing.query.size || self->lacks_memory
+                     || s_lacks_nodes (keys);
+    const char *why = can_retry ? NULL : REDIS_OOM;
     uint64_t database;
     bytes_t name;
     read_set_prune (keys);
@@ -365,7 +378,7 @@ s_digest (void *arg)
     }
 }
 
-//  Only a run can tell how large its results are. If they do not fit now, they are dropped, and the job runs
+//  Only a run can tell how large its replies are. If they do not fit now, they are dropped, and the job runs
 //  again once it has claimed that much.
 static bool
 s_claim_results (evaluation_t *self)
@@ -501,7 +514,10 @@ s_run (optimistic_t *attempt)
     self->orders_messages = !gateway->view
                             || view_map (gateway->view, request_map (attempt->request))->mode != MAP_AP;
     publisher_open (&attempt->publisher, attempt->request, NULL);
+    self->lacks_memory = false;
     job->sandbox.moment = gateway->moment;
+    //  A key that has expired since it was read still exists for the script, so its clock must agree.
+    job->sandbox.moment.wall = read_set_last_valid (&attempt->keys, gateway->moment.wall);
     job->sandbox.level = gateway->view ? gateway->view->level : FEATURE_COLLECTIONS;
     uint64_t limit = gateway->config.script_time,
              spent = self->long_since ? gateway->moment.now - attempt->memory_wait.total_ms - self->long_since
@@ -745,6 +761,7 @@ evaluation_new (redis_request_t *exec, transaction_outcome_fn *then)
                                                .listing = &self->listing,
                                                .keys_max = gateway_keys_max (gateway),
                                                .changes = &self->attempt.changes,
+                                               .claim = s_claim_changes,
                                                .arg = self };
     if (gateway->config.transaction_bytes && gateway_level (gateway) >= FEATURE_SLICES) {
         self->job.sandbox.may_slice = true;
@@ -798,7 +815,7 @@ static bool
 s_keep_text (evaluation_t *self, const evaluation_script_t *script, bytes_t *copy)
 {
     read_key_t *text = self->then ? read_set_add (&self->texts, 0, bytes_str (script->id)) : &self->only_text;
-    if (!text || (!text->known && !read_key_store (text, script->text, 1, -1)))
+    if (!text || (!text->known && !read_key_store (text, script->text, 1, 0)))
         return false;
     *copy = buf_bytes (&text->value);
     return true;

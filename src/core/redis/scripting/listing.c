@@ -157,7 +157,7 @@ listing_store (listing_t *self, const reply_t *reply, uint64_t bytes_max)
     if (self->bytes > bytes_max)
         return ZGRID_TOOBIG;
     read_key_t *page = read_set_add (&self->pages, self->database, buf_bytes (&self->query));
-    if (!page || !read_key_store (page, names, 1, -1))
+    if (!page || !read_key_store (page, names, 1, 0))
         return ZGRID_NOMEM;
     query.cursor = meta_decode (reply->meta, &meta) && meta.given & META_cursor ? meta.cursor : 0;
     page->version = query.op == OP_SIZE ? (uint64_t) reply->value.integer : query.cursor;

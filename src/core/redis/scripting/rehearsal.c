@@ -36,11 +36,19 @@ static const char s_too_many_listed[] = "ERR a script or transaction lists too m
 //  ------------------------------------------------------------------------------------------------
 //  The storage
 
+static void
+s_shrink (buf_t *buf)
+{
+    if (buf->room > S_KEEP_ROOM)
+        buf_discard (buf);
+    buf_reset (buf);
+}
+
 //  Applies PUT, DEL or EXISTS to the copy of a key. Returns true if the status is OK.
 static bool
 s_apply (rehearsal_t *self, op_t op, const read_key_t *key)
 {
-    options_t options = far_expiry_keep_ttl (key->ttl);
+    options_t options = far_expiry_keep_ttl (read_key_ttl (key, self->script->moment.wall));
     reply_t reply;
     options.given |= key->is_collection ? OPT_nodes : 0;
     if (!gateway_map (self->gateway, key->database, &self->map))
@@ -51,7 +59,9 @@ s_apply (rehearsal_t *self, op_t op, const read_key_t *key)
                                     true,
                                     op == OP_PUT ? value_bytes (buf_bytes (&key->value)) : value_nil (),
                                     op == OP_PUT && options.given ? &options : NULL };
-    return rehearsal_execute_one (self, &record, &self->replies, &reply) && reply.status == ZGRID_OK;
+    bool is_ok = rehearsal_execute_one (self, &record, &self->replies, &reply) && reply.status == ZGRID_OK;
+    s_shrink (&self->request);
+    return is_ok;
 }
 
 //  A run that lacks keys works with wrong data, and might never end. But each run over a backlog takes
@@ -242,14 +252,6 @@ rehearsal_destroy (rehearsal_t **self_p)
     *self_p = NULL;
 }
 
-static void
-s_shrink (buf_t *buf)
-{
-    if (buf->room > S_KEEP_ROOM)
-        buf_discard (buf);
-    buf_reset (buf);
-}
-
 void
 rehearsal_begin (rehearsal_t *self, const rehearsal_script_t *script)
 {
@@ -259,9 +261,9 @@ rehearsal_begin (rehearsal_t *self, const rehearsal_script_t *script)
     self->gateway->sandbox_level = self->level = script->level;
     self->owners.secret = &self->gateway->secret;
     self->work = script->work ? script->work : INT64_MAX;
-    self->cost = self->name_bytes = 0;
+    self->cost = self->name_bytes = self->built = self->claimed = 0;
     self->last_hash = self->published = 0;
-    self->lacks_enough = self->has_skipped = self->has_released = false;
+    self->lacks_enough = self->lacks_memory = self->has_skipped = self->has_released = false;
     self->fault = NULL;
     commit_size_reset (self->commit_size);
     script->listing->work = 0;
@@ -391,7 +393,7 @@ rehearsal_is_exhausted (const rehearsal_t *self)
 bool
 rehearsal_lacks (const rehearsal_t *self)
 {
-    return self->misses || self->node_misses || self->script->listing->query.size;
+    return self->misses || self->node_misses || self->lacks_memory || self->script->listing->query.size;
 }
 
 const bool *
@@ -597,7 +599,7 @@ s_keep_permanent (rehearsal_t *self, uint32_t records)
     const bytes_t *args = self->last->args;
     const read_key_t *source = read_set_find (self->script->keys, self->caller.database, args[1]);
     bool is_single_record = records == 1 && slot_of_key (args[1]) == slot_of_key (args[2]);
-    if (is_single_record || !source || !source->version || source->ttl >= 0)
+    if (is_single_record || !source || !source->version || source->expires_at)
         return;
     options_t step = request_with_cause (self->last, (options_t) { 0 }, LOG_CAUSE_STEP);
     bool has_map = gateway_map (self->gateway, s_destination (self, args, request_count (self->last)),
@@ -626,7 +628,7 @@ s_run_whole (rehearsal_t *self, bytes_t *reply)
     self->was_too_big = false;
     bool has_run = s_run (self, self->last);
     self->counts_changes = false;
-    if (!has_run || rehearsal_is_exhausted (self))
+    if (!has_run || self->lacks_memory || rehearsal_is_exhausted (self))
         return false;
     *reply = bytes_of (self->last->reply.data, self->last->reply.size - 1);
     const char *text = (const char *) reply->data;

@@ -46,6 +46,9 @@ typedef struct {
     //  Reads a key that is not in the set, and adds it. Returns NULL if that is impossible at once. May be
     //  NULL.
     read_key_t *(*fetch) (void *arg, uint32_t database, bytes_t name);
+    //  Claims working memory for changes of this total size. If it returns false, the run ends and has to be
+    //  repeated. May be NULL.
+    bool (*claim) (void *arg, uint64_t bytes);
     void *arg;
 } rehearsal_script_t;
 void
@@ -93,8 +96,8 @@ rehearsal_is_limit_error (const rehearsal_t *self, bytes_t reply);
 bool
 rehearsal_is_exhausted (const rehearsal_t *self);
 
-//  True if a command has used a key that is not in the set, as if it did not exist, or a node that is not
-//  there. The run then has to be repeated with everything that is missing.
+//  True if a command has used a key that is not in the set, as if it did not exist, a node that is not
+//  there, or memory that it could not claim. The run then has to be repeated with everything that is missing.
 bool
 rehearsal_lacks (const rehearsal_t *self);
 //  Becomes true once more keys are missing than are known. Running on until then at least doubles the keys

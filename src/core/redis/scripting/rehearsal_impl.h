@@ -40,6 +40,8 @@ struct rehearsal {
     int64_t work;                 // Left for this run
     uint32_t level;               // The format level of this run
     uint64_t cost;                // Of the changes since the last record was noted
+    uint64_t built, claimed;      // Bytes of all changes, and how many of them working memory covers
+    bool lacks_memory;
     uint64_t name_bytes;          // What the conditions on the used keys will take
     key_index_t owners;           // The collections that were copied, by slot and ID
     uint32_t ended;               // Scripts
@@ -55,7 +57,7 @@ rehearsal_add_owner (rehearsal_t *self, const read_key_t *key);
 //  For storage_sandbox_t.
 node_answer_t
 rehearsal_read_node (void *arg, bytes_t map, bytes_t node_key, bytes_t *value);
-void
+bool
 rehearsal_count_change (void *arg, bytes_t key, uint64_t bytes, uint64_t limit);
 
 //  Once the replies fill `room` bytes, the remaining records are refused: MGET may name one large value

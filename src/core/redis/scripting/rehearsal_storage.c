@@ -9,6 +9,8 @@
 #include "rehearsal_impl.h"
 #include "wire/slot.h"
 
+#define S_CLAIM_STEP (512U << 10) // A run may build this much without claiming working memory
+
 //  PUBLISH waits until the script's changes are made.
 static void
 s_publish (void *arg, const request_t *request, buf_t *out)
@@ -54,14 +56,21 @@ rehearsal_read_node (void *arg, bytes_t map, bytes_t node_key, bytes_t *value)
     return answer;
 }
 
-void
+bool
 rehearsal_count_change (void *arg, bytes_t key, uint64_t bytes, uint64_t limit)
 {
     rehearsal_t *self = arg;
+    const rehearsal_script_t *script = self->script;
     if (!self->counts_changes)
-        return;
+        return true;
+    self->built += bytes;
+    if (self->built > self->claimed + S_CLAIM_STEP && script->claim && !self->lacks_memory) {
+        self->claimed = self->built;
+        self->lacks_memory = !script->claim (script->arg, self->built);
+    }
     commit_size_add_change (self->commit_size, key, bytes, limit);
     self->cost += bytes;
+    return !self->lacks_memory;
 }
 
 //  Asks for the node that a body has lacked. PACK and records other than QUERY and UPDATE read all nodes.

@@ -298,6 +298,16 @@ s_note_size (optimistic_t *self, read_key_t *key, uint64_t size)
         s_note_failure (self, ZGRID_TOOBIG, bytes_of (NULL, 0));
 }
 
+//  Older primaries report only the remaining time.
+static uint64_t
+s_expiry_of (const gateway_t *gateway, const reply_t *reply)
+{
+    meta_t meta;
+    if (!meta_decode (reply->meta, &meta) || !(meta.given & META_ttl) || meta.ttl < 0)
+        return 0;
+    return meta.given & META_at ? meta.at : gateway->moment.wall + (uint64_t) meta.ttl;
+}
+
 //  A reservation_read_fn.
 static void
 s_store_key (redis_request_t *request, const reply_t *reply, uint32_t position)
@@ -307,13 +317,12 @@ s_store_key (redis_request_t *request, const reply_t *reply, uint32_t position)
     read_key_t *key = &self->keys.keys[position];
     bool found = reply->status == ZGRID_OK;
     char digits[24];
-    meta_t meta;
     bytes_t value = found ? request_value (&reply->value, digits) : none;
     if (reply->status == ZGRID_OVERFLOW && reply->value.kind == VALUE_INT) {
         s_note_size (self, key, (uint64_t) reply->value.integer);
         return;
     }
-    int64_t ttl = meta_decode (reply->meta, &meta) && meta.given & META_ttl ? meta.ttl : -1;
+    uint64_t expires_at = s_expiry_of (request->gateway, reply);
     key->is_integer = reply->value.kind == VALUE_INT;
     bool is_collection = found && reply->value.kind == VALUE_TREE;
     self->bytes += is_collection ? reply->value.bytes.size : value.size;
@@ -330,8 +339,8 @@ s_store_key (redis_request_t *request, const reply_t *reply, uint32_t position)
         s_note_failure (self, ZGRID_MISMATCH, none);
     else if (self->bytes > self->bytes_max)
         s_note_failure (self, ZGRID_TOOBIG, none);
-    else if (is_collection ? !read_key_store_nodes (key, reply->value.bytes, reply->version, ttl)
-                           : !read_key_store (key, value, found ? reply->version : 0, ttl))
+    else if (is_collection ? !read_key_store_nodes (key, reply->value.bytes, reply->version, expires_at)
+                           : !read_key_store (key, value, found ? reply->version : 0, expires_at))
         s_note_failure (self, ZGRID_NOMEM, none);
     self->reads_again = self->reads_again || !key->known;
 }
@@ -387,8 +396,8 @@ s_key_read (redis_request_t *request, const reply_t *reply, uint64_t position)
 }
 
 bool
-optimistic_read_local (const optimistic_t *self, uint32_t database, bytes_t name, buf_t *value,
-                       gateway_found_t *found)
+optimistic_read_local (const optimistic_t *self, uint32_t database, bytes_t name, size_t size_max,
+                       buf_t *value, gateway_found_t *found)
 {
     const redis_request_t *request = self->request;
     gateway_t *gateway = request->gateway;
@@ -396,13 +405,20 @@ optimistic_read_local (const optimistic_t *self, uint32_t database, bytes_t name
     if (!gateway->port.read || request->connection->writes || database != request->connection->database
         || (gateway->users && acl_check_record (request->connection->user, &get) != ACL_ALLOWED))
         return false;
-    gateway->port.read (gateway->port.arg, get.map, &name, 1, value, found);
+    gateway->port.read (gateway->port.arg, get.map, &name, 1, size_max, value, found);
     if (found->status == ZGRID_NOTFOUND)
         *found = (gateway_found_t) { .status = ZGRID_NOTFOUND, .ttl = -1 };
     else if (found->status != ZGRID_OK)
         return false;
     gateway->stats.local++;
     return true;
+}
+
+uint64_t
+optimistic_expiry_of (const optimistic_t *self, const gateway_found_t *found)
+{
+    const timestamps_t *moment = &self->request->gateway->moment;
+    return found->deadline ? moment->wall + (found->deadline - moment->now) : 0;
 }
 
 //  Reads one value at a time, because a batch of local reads could copy any amount. Returns false if the
@@ -412,15 +428,16 @@ s_read_locally (optimistic_t *self, read_key_t *key, uint64_t limit)
 {
     gateway_found_t found;
     buf_t copy = BUF_INIT;
-    bool is_read = optimistic_read_local (self, key->database, buf_bytes (&key->name), &copy, &found);
+    bool is_read = optimistic_read_local (self, key->database, buf_bytes (&key->name),
+                                          limit ? limit : SIZE_MAX, &copy, &found);
     if (is_read && key->watched && key->watched_version != found.version)
         optimistic_fail_later (self, ZGRID_MISMATCH);
-    else if (is_read && ((limit && found.size > limit) || self->bytes + found.size > self->bytes_max))
+    else if (is_read && self->bytes + found.size > self->bytes_max)
         s_note_size (self, key, found.size);
     else if (is_read) {
         self->bytes += found.size;
         key->is_integer = false;
-        if (!read_key_store (key, buf_bytes (&copy), found.version, found.ttl))
+        if (!read_key_store (key, buf_bytes (&copy), found.version, optimistic_expiry_of (self, &found)))
             optimistic_fail_later (self, ZGRID_NOMEM);
     }
     buf_clear (&copy);

@@ -121,10 +121,15 @@ void
 void
     optimistic_read (optimistic_t *self, uint32_t progress);
 
-//  Copies a value from this node's memory into an empty buffer. Returns false if the primary has to be asked.
+//  Copies a value from this node's memory into an empty buffer. Returns false if the primary has to be asked,
+//  as for a value that is larger than size_max.
 bool
-    optimistic_read_local (const optimistic_t *self, uint32_t database, bytes_t name, buf_t *value,
-                           gateway_found_t *found);
+    optimistic_read_local (const optimistic_t *self, uint32_t database, bytes_t name, size_t size_max,
+                           buf_t *value, gateway_found_t *found);
+
+//  Returns the Unix time at which such a value expires, or 0.
+uint64_t
+    optimistic_expiry_of (const optimistic_t *self, const gateway_found_t *found);
 
 //  Unlocks the keys, if they are locked. Required before sending any other request, which could otherwise
 //  be queued behind a request that is waiting for those locks.

@@ -10,6 +10,7 @@
 #define S_AMPLE_READ (256U << 10)
 #define S_AMPLE_ROUND (8U << 20)
 #define S_SMALLEST_READ 1024
+#define S_CHANGE_COPIES 4 // A change is in the sandbox's request and store, in `changes`, and in the commit
 
 static working_memory_t *
 s_memory (const optimistic_t *self)
@@ -128,6 +129,17 @@ optimistic_try_claim (optimistic_t *self, uint64_t bytes)
         return false;
     self->bytes += bytes;
     return true;
+}
+
+bool
+optimistic_try_claim_changes (optimistic_t *self, uint64_t bytes)
+{
+    uint64_t total = s_held_bytes (self) + S_CHANGE_COPIES * bytes;
+    if (total <= self->memory.bytes
+        || working_memory_resize (s_memory (self), &self->memory, total, s_pool_bytes (self)))
+        return true;
+    self->memory_wait.bytes = total;
+    return false;
 }
 
 static uint32_t

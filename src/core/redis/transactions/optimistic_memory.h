@@ -24,6 +24,11 @@ optimistic_claim_results (optimistic_t *self, uint64_t reply_bytes);
 bool
 optimistic_try_claim (optimistic_t *self, uint64_t bytes);
 
+//  Claims memory while a run makes changes of that size, possibly on another thread. If it returns false, the
+//  run must end, and the next attempt claims the memory before it begins.
+bool
+optimistic_try_claim_changes (optimistic_t *self, uint64_t bytes);
+
 void
 optimistic_release_memory (optimistic_t *self);
 

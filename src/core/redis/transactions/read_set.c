@@ -83,6 +83,15 @@ s_drop_paused (read_set_t *self)
     self->paused = (paused_command_t) { 0 };
 }
 
+uint64_t
+read_set_last_valid (const read_set_t *self, uint64_t wall)
+{
+    for (uint32_t at = 0; at < self->count; at++)
+        if (self->keys[at].known && self->keys[at].expires_at)
+            wall = sooner (wall, self->keys[at].expires_at - 1);
+    return wall;
+}
+
 void
 read_set_pause (read_set_t *self, paused_command_t command)
 {
@@ -195,7 +204,7 @@ read_set_discard (read_set_t *self, lazy_queue_t *garbage)
 }
 
 bool
-read_key_store (read_key_t *key, bytes_t value, uint64_t version, int64_t ttl)
+read_key_store (read_key_t *key, bytes_t value, uint64_t version, uint64_t expires_at)
 {
     buf_reset (&key->value);
     if (version)
@@ -204,19 +213,19 @@ read_key_store (read_key_t *key, bytes_t value, uint64_t version, int64_t ttl)
     key->contended = key->contended || (key->was_read && key->version != version);
     key->was_read = true;
     key->version = version;
-    key->ttl = ttl;
+    key->expires_at = expires_at;
     key->is_collection = false;
     return key->known;
 }
 
 bool
-read_key_store_nodes (read_key_t *key, bytes_t result, uint64_t version, int64_t ttl)
+read_key_store_nodes (read_key_t *key, bytes_t result, uint64_t version, uint64_t expires_at)
 {
     mp_reader_t reader = mp_of (result);
     bytes_t head;
     uint32_t count;
     if (!mp_array (&reader, &count) || !mp_bytes (&reader, &head)
-        || !read_key_store (key, head, version, ttl))
+        || !read_key_store (key, head, version, expires_at))
         return false;
     key->is_collection = true;
     if (!head_may_have_nodes (head))

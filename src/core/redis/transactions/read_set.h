@@ -5,6 +5,7 @@
 
 #include "base/key_index.h"
 #include "base/buf.h"
+#include "base/timer_heap.h"
 #include "storage/missing_keys.h"
 #include "storage/storage.h"
 #include "node_cache.h"
@@ -17,7 +18,7 @@ typedef struct {
     uint64_t version;         // 0: the key does not exist
     uint64_t watched_version; // As WATCH saw it
     uint64_t paused_version;  // When the command paused
-    int64_t ttl;              // Milliseconds left; -1: none
+    uint64_t expires_at;      // Unix time in milliseconds; 0: never
     node_cache_t *nodes;      // Of a collection, whose head is the value; NULL: it has never had any
     bool is_collection;
     bool is_integer;
@@ -66,6 +67,9 @@ read_set_free_values (read_set_t *self);
 //  Returns the most bytes that the next read of this key may return, or 0 if there is no limit.
 uint64_t
 read_set_limit (const read_set_t *self, const read_key_t *key);
+//  Returns the latest Unix time up to `wall` at which no key has expired yet.
+uint64_t
+read_set_last_valid (const read_set_t *self, uint64_t wall);
 //  Takes over a command's state until read_set_resume.
 void
 read_set_pause (read_set_t *self, paused_command_t command);
@@ -81,12 +85,22 @@ read_set_discard (read_set_t *self, lazy_queue_t *garbage);
 
 //  Stores what was read, and marks the key as known. Returns false if out of memory.
 bool
-read_key_store (read_key_t *key, bytes_t value, uint64_t version, int64_t ttl);
+read_key_store (read_key_t *key, bytes_t value, uint64_t version, uint64_t expires_at);
 
 //  The same for a collection, given the result of a GET with the option `nodes`. The key stays unknown
 //  while more nodes have to be fetched.
 bool
-read_key_store_nodes (read_key_t *key, bytes_t result, uint64_t version, int64_t ttl);
+read_key_store_nodes (read_key_t *key, bytes_t result, uint64_t version, uint64_t expires_at);
+
+//  Returns the milliseconds that a key has left at this Unix time, at least 1, or -1 if it never expires.
+static inline int64_t
+read_key_ttl (const read_key_t *key, uint64_t wall)
+{
+    if (!key->expires_at)
+        return -1;
+    return key->expires_at > wall ? (int64_t) sooner (key->expires_at - wall, INT64_MAX) : 1;
+}
+
 //  True if WATCH found the key missing, so that its version has to be read with the option `watch`.
 static inline bool
 read_key_watches_absence (const read_key_t *key)
