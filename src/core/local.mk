@@ -271,7 +271,8 @@ libzgrid_core_la_SOURCES += src/core/redis/connection/acl.c src/core/redis/conne
     src/core/redis/connection/redis_connection.h src/core/redis/connection/redis_request.c \
     src/core/redis/connection/redis_request.h src/core/redis/connection/request_context.c \
     src/core/redis/connection/request_impl.h src/core/redis/connection/sentinel.c \
-    src/core/redis/connection/sentinel.h src/core/redis/connection/sentinel_names.c \
+    src/core/redis/connection/sentinel.h src/core/redis/connection/sentinel_events.c \
+    src/core/redis/connection/sentinel_events.h src/core/redis/connection/sentinel_names.c \
     src/core/redis/connection/sentinel_names.h src/core/redis/connection/slots.c src/core/redis/connection/slots.h \
     src/core/redis/connection/slow_command.c src/core/redis/connection/slow_command.h \
     src/core/redis/connection/ticket_wait.c src/core/redis/connection/ticket_wait.h \
@@ -282,6 +283,7 @@ libzgrid_core_la_SOURCES += src/core/redis/control/cmd_acl.c src/core/redis/cont
     src/core/redis/control/cmd_cluster.c src/core/redis/control/cmd_config.c src/core/redis/control/cmd_config.h \
     src/core/redis/control/cmd_connection.c src/core/redis/control/cmd_info.c src/core/redis/control/cmd_latency.c \
     src/core/redis/control/cmd_multi.c src/core/redis/control/cmd_olric_stats.c src/core/redis/control/cmd_pubsub.c \
+    src/core/redis/control/cmd_replication.c src/core/redis/control/cmd_replication.h \
     src/core/redis/control/cmd_script.c src/core/redis/control/cmd_sentinel.c src/core/redis/control/cmd_server.c \
     src/core/redis/control/cmd_slowlog.c src/core/redis/control/cmd_tracking.c src/core/redis/control/config.def \
     src/core/redis/control/handlers.c src/core/redis/control/info.c src/core/redis/control/info.h \

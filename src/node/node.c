@@ -504,8 +504,16 @@ s_name (zgrid_node_t *self)
     self->name = strdup (node_text (self, SETTING_node_name));
 }
 
-//  Starts all actors and waits until they serve; starts again if the cluster's foundation was blocked, or if
-//  the data was loaded by a wrong clock. The old sockets' ports become free a moment later.
+static bool
+s_must_adopt_partitions (const zgrid_node_t *self)
+{
+    return self->found_partitions && self->found_partitions != self->partitions
+           && !settings_is_configured (self->settings, SETTING_cluster_partitions);
+}
+
+//  Starts all actors and waits until they serve. It starts again if the cluster's foundation was blocked, if
+//  the data was loaded by a wrong clock, or to adopt another number of partitions. The old sockets' ports
+//  become free a moment later.
 static int
 s_start_serving (zgrid_node_t *self)
 {
@@ -519,7 +527,13 @@ s_start_serving (zgrid_node_t *self)
         if (status == ZGRID_OK)
             return status;
         s_stop_all (self);
-        if (status == ZGRID_TRYAGAIN) {
+        if (s_must_adopt_partitions (self)) {
+            if ((status = zgrid_node_check (self)) != ZGRID_OK)
+                return status;
+            log_line (self->log, LEVEL_INFO, "adopting the existing number of partitions", "partitions",
+                      settings_value (self->settings, SETTING_cluster_partitions), NULL);
+            until = actor_moment ().now + S_REBIND_MS;
+        } else if (status == ZGRID_TRYAGAIN) {
             if (!node_correct_load_time (self))
                 log_line (self->log, LEVEL_WARNING,
                           "could not join or bootstrap a cluster; trying again with a new ID", NULL);
@@ -538,6 +552,7 @@ zgrid_node_start (zgrid_node_t *self)
         return ZGRID_UNAVAILABLE;
     if (self->running)
         return ZGRID_OK;
+    self->found_partitions = 0;
     int status = zgrid_node_check (self);
     if (status != ZGRID_OK)
         return status;
@@ -552,6 +567,8 @@ zgrid_node_start (zgrid_node_t *self)
         node_fail (self, "cannot open %s: %s", node_text (self, SETTING_log_file), strerror (errno));
         return ZGRID_UNAVAILABLE;
     }
+    if (settings_have_several_masters (self->settings))
+        log_line (self->log, LEVEL_WARNING, "gateway.sentinel_names is " SETTINGS_SEVERAL_MASTERS, NULL);
     status = s_start_serving (self);
     atomic_store (&self->interrupted, false); // It may be started again
     if (status != ZGRID_OK) {

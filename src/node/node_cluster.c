@@ -72,6 +72,7 @@ s_fill_member (const zgrid_node_t *self, member_t *member)
     *member = (member_t) { .id = self->id,
                            .weight = (uint32_t) settings_uint (self->settings, SETTING_node_weight),
                            .witness = witness,
+                           .syncs = node_durable (self) == DURABLE_ALWAYS,
                            .generation = self->disk.folder.self.starts << MEMBER_STARTS_SHIFT,
                            .actors = witness ? 0 : (uint16_t) self->actors };
     if (*node_text (self, SETTING_node_keys))
@@ -344,6 +345,8 @@ node_await_cluster (zgrid_node_t *self)
         if (state == CLUSTER_REFUSED) {
             char *why = actor_command (self->beacon, "WHY");
             node_note_rejection (self, why);
+            if (!self->disk.view)
+                self->found_partitions = atomic_load (&self->status.partitions);
             node_fail (self, "the cluster rejected this node: %s", why ? why : "");
             zstr_free (&why);
             return ZGRID_CLUSTER_MISMATCH;

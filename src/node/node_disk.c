@@ -192,8 +192,10 @@ node_open_disk (zgrid_node_t *self)
         return true;
     self->disk_config = s_config (self);
     s_choose_load_time (self);
-    if (!s_report (self, journal_load_open (&self->disk, &self->disk_config, &why), &why)
-        || !s_check_outdated (self))
+    bool is_open = journal_load_open (&self->disk, &self->disk_config, &why);
+    if (self->disk.view)
+        self->found_partitions = self->disk.view->partitions;
+    if (!s_report (self, is_open, &why) || !s_check_outdated (self))
         return false;
     self->load_time.last_write = self->disk.member ? self->disk.left : 0;
     if (s_is_renewed (self))

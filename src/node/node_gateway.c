@@ -148,18 +148,19 @@ s_transaction_bytes (const zgrid_node_t *self)
 gateway_config_t
 node_gateway_config (const zgrid_node_t *self)
 {
+    bool sentinel_mode = settings_are_for_sentinel (self->settings);
     return (gateway_config_t) {
         .limits = { .bulk_max = s_number (self, SETTING_gateway_request_bytes),
                     .request_max = s_number (self, SETTING_gateway_request_bytes),
                     .args_max = RESP_ARGS_MAX },
         .value_max = s_number (self, SETTING_limits_value_max),
         .map = node_text (self, SETTING_gateway_map),
-        .partitions = (uint32_t) s_number (self, SETTING_cluster_partitions),
+        .partitions = self->partitions,
         .routers = self->router_count,
         .actors = self->actors,
         .databases = (uint32_t) s_number (self, SETTING_gateway_databases),
         .password = node_text (self, SETTING_gateway_password),
-        .redirect = s_redirect (node_text (self, SETTING_gateway_redirect)),
+        .redirect = sentinel_mode ? REDIRECT_NEVER : s_redirect (node_text (self, SETTING_gateway_redirect)),
         .requests_max = (uint32_t) s_number (self, SETTING_gateway_pipeline),
         .input_max = s_number (self, SETTING_gateway_input_bytes),
         .output_hard = s_number (self, SETTING_gateway_output_hard),
@@ -174,6 +175,7 @@ node_gateway_config (const zgrid_node_t *self)
         .strict_order = strcmp (node_text (self, SETTING_gateway_order), "strict") == 0,
         .deadline = s_number (self, SETTING_gateway_deadline),
         .pop_lease = s_number (self, SETTING_gateway_pop_lease),
+        .sentinel_mode = sentinel_mode,
         .sentinel_names = node_text (self, SETTING_gateway_sentinel_names),
         .sentinel_anonymous = settings_bool (self->settings, SETTING_gateway_sentinel_anonymous),
         .clock = actor_nanoseconds,
@@ -273,8 +275,14 @@ node_prepare_gateway (zgrid_node_t *self, uint32_t index, gateway_host_args_t *a
         .waiting = &self->waiting,
         .lease = &self->lease
     };
-    if (*endpoint && index > 0)
+    if (*endpoint && index > 0) {
+        char *bound = actor_command (self->routers[0], GATEWAY_ENDPOINT);
         args->config.port = endpoint_port (self->gateway_endpoint);
+        args->config.server_port = bound ? endpoint_port (bound) : 0;
+        free (bound);
+        if (!args->config.server_port)
+            return node_fail (self, "out of memory");
+    }
     buf_t why = BUF_INIT;
     bool started = s_start_scripts (self, args, &why);
     if (!started)

@@ -196,17 +196,18 @@ static int
 s_compare (const node_reload_t *self, settings_t *fresh, s_outcome_t *outcomes, buf_t *why)
 {
     for (setting_t id = 0; id < SETTING_LIMIT; id++) {
-        if (settings_equal (fresh, self->current, id))
+        if (settings_equal (fresh, self->current, id) || !settings_is_assigned (self->current, id))
             continue;
-        if (!settings_is_assigned (self->current, id)) {
-            outcomes[id] = s_is_live (id) ? S_APPLIED : s_is_for_bootstrap (id) ? S_BOOTSTRAP : S_RESTART;
-            continue;
-        }
         if (!settings_equal (fresh, self->loaded, id))
             outcomes[id] = S_OVERRIDDEN;
         if (!settings_copy (fresh, self->current, id))
             return ZGRID_NOMEM;
     }
+    if (!settings_derive (fresh, 0))
+        return ZGRID_NOMEM;
+    for (setting_t id = 0; id < SETTING_LIMIT; id++)
+        if (!settings_equal (fresh, self->current, id) && !settings_is_assigned (self->current, id))
+            outcomes[id] = s_is_live (id) ? S_APPLIED : s_is_for_bootstrap (id) ? S_BOOTSTRAP : S_RESTART;
     return settings_check (fresh, why);
 }
 

@@ -129,6 +129,10 @@ int
 zgrid_node_check (zgrid_node_t *self)
 {
     buf_reset (&self->why);
+    if (!self->running && !settings_derive (self->settings, self->found_partitions)) {
+        node_fail (self, "out of memory");
+        return ZGRID_NOMEM;
+    }
     int status = s_finish (self, settings_check (self->settings, &self->why));
     if (status == ZGRID_OK && !self->running)
         status = node_check_addresses (self);

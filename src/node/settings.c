@@ -92,6 +92,7 @@ settings_equal (const settings_t *self, const settings_t *other, setting_t id)
 bool
 settings_copy (settings_t *self, const settings_t *from, setting_t id)
 {
+    self->configured[id] = from->configured[id];
     if (settings_equal (self, from, id))
         return true;
     char *text = from->texts[id] ? mem_text (from->texts[id]) : NULL;

@@ -53,6 +53,21 @@ int
 int
     settings_environment (settings_t *self, buf_t *why);
 
+//  Gives the settings that were never assigned the defaults that depend on others. `partitions` is the number
+//  that an existing data directory or cluster has, or 0. Returns false if out of memory.
+bool
+    settings_derive (settings_t *self, uint32_t partitions);
+
+//  True if gateway.mode is sentinel.
+bool
+    settings_are_for_sentinel (const settings_t *self);
+
+//  True if gateway.sentinel_names lists more than one name.
+bool
+    settings_have_several_masters (const settings_t *self);
+#define SETTINGS_SEVERAL_MASTERS \
+    "a list of masters that share their keys, so FLUSHDB on one empties all; use database numbers instead"
+
 //  Checks settings against each other, such as frame_max against value_max, and the form of endpoints. To be
 //  called when all are set, before they are used. Returns ZGRID_OK, or ZGRID_MALFORMED and adds all errors to
 //  why, one line each, without a final newline.

@@ -287,6 +287,8 @@ s_check_cluster (const settings_t *self, buf_t *why)
                      why && why->size ? "\n" : "", SENTINEL_NAME_MAX);
         result = ZGRID_MALFORMED;
     }
+    if (settings_check_sentinel (self, why) != ZGRID_OK)
+        result = ZGRID_MALFORMED;
     if (settings_bool (self, SETTING_cluster_bootstrap) && settings_uint (self, SETTING_cluster_expect)) {
         text_printf (why, "%scluster.expect: cannot be combined with cluster.bootstrap",
                      why && why->size ? "\n" : "");

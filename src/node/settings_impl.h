@@ -70,6 +70,10 @@ int
 int
     settings_check_maps (const settings_t *self, buf_t *why);
 
+//  The part of settings_check for sentinel mode.
+int
+    settings_check_sentinel (const settings_t *self, buf_t *why);
+
 //  Whether a byte can be part of a name in the file.
 bool
     settings_is_name_byte (uint8_t byte);

@@ -57,6 +57,9 @@ settings_review (settings_t *self, uint64_t lease, uint64_t detection, buf_t *re
         settings_report_add (report, REPORTED_VALUE, settings_name (id), is_secret ? "(not shown)" : value);
     }
     s_check_units (self, report);
+    if (settings_have_several_masters (self))
+        settings_report_add (report, REPORTED_IMPLAUSIBLE, settings_name (SETTING_gateway_sentinel_names),
+                             SETTINGS_SEVERAL_MASTERS);
     if (lease >= SETTINGS_LEASE_MIN
         && !settings_timing_is_usable (&(agreed_settings_t) { .lease = lease, .detection = detection }))
         settings_report_add (

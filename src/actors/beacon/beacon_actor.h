@@ -53,6 +53,7 @@ typedef struct {
 //  State that the node reads on its own thread.
 typedef struct {
     _Atomic int state; // cluster_state_t
+    _Atomic uint32_t partitions; // See cluster_refused_partitions
     _Atomic bool serving; // UP in a view that all actors of the node have, with a valid lease
     _Atomic bool stuck; // The watchdog has found a stuck thread
     _Atomic uint32_t others; // Number of other members that are UP

@@ -33,6 +33,7 @@ typedef struct owner_connection {
     zmtp_client_t *retired; // Its predecessor with the old key, or NULL
     uint64_t retired_until;
     bool open; // The state of `client` after its last event
+    bool was_open;
     bool ready;
     uint64_t used;
     uint64_t since; // Time of the first message since the last one received; 0: none
@@ -263,6 +264,21 @@ owner_connections_silent (const owner_connections_t *self, uint64_t now, uint64_
     return count;
 }
 
+bool
+owner_connections_have_broken (const owner_connections_t *self, node_id_t node)
+{
+    size_t index = 0;
+    bool has_broken = false;
+    for (const owner_connection_t *conn = NULL; (conn = s_each (self, &index, conn));) {
+        if (conn->node != node)
+            continue;
+        if (conn->open || conn->retired)
+            return false;
+        has_broken = has_broken || conn->was_open;
+    }
+    return has_broken;
+}
+
 //  A new connection is checked with a PING. A lost one is not ready, and is made again in the next turn.
 static void
 s_track_state (owner_connections_t *self, owner_connection_t *conn)
@@ -273,6 +289,7 @@ s_track_state (owner_connections_t *self, owner_connection_t *conn)
     if (state == ZMTP_CLIENT_CLOSED)
         self->maintain_at = 0;
     conn->open = state == ZMTP_CLIENT_OPEN;
+    conn->was_open = conn->was_open || conn->open;
     conn->ready = conn->ready && conn->open;
 }
 

@@ -58,6 +58,10 @@ size_t
     owner_connections_silent (const owner_connections_t *self, uint64_t now, uint64_t milliseconds,
                               node_id_t *nodes, size_t room);
 
+//  True if a connection to that member has closed, and none is open.
+bool
+    owner_connections_have_broken (const owner_connections_t *self, node_id_t node);
+
 //  Queues a body until the end of the turn. Replies have the same mark. With mark 0 the body has no envelope,
 //  so its replies may come in several messages. False: the queue is full, or the connection is not open.
 bool

@@ -81,6 +81,13 @@ s_wake (void *arg, uint32_t index)
     self->router.wake (self->router.arg, index);
 }
 
+static bool
+s_is_disconnected (void *arg, node_id_t node)
+{
+    const gateway_host_t *self = arg;
+    return self->router.is_disconnected (self->router.arg, node);
+}
+
 static uint64_t
 s_busy_actors (void *arg)
 {
@@ -322,7 +329,7 @@ s_make (gateway_host_t *self, const gateway_host_args_t *given, buf_t *why)
         return false;
     gateway_config_t config = given->config;
     if (given->server.endpoint)
-        config.port = tcp_server_port (self->server);
+        config.port = config.server_port = tcp_server_port (self->server);
     config.connections_max = tcp_server_most (self->server);
     s_random (NULL, config.seed, sizeof config.seed);
     gateway_port_t port = { .arg = self,
@@ -331,6 +338,7 @@ s_make (gateway_host_t *self, const gateway_host_args_t *given, buf_t *why)
                             .visit = s_visit,
                             .wake = s_wake,
                             .busy_actors = s_busy_actors,
+                            .is_disconnected = s_is_disconnected,
                             .read = given->port.read ? s_read : NULL,
                             .exec = given->port.exec ? s_exec : NULL,
                             .follow = self->xpub ? s_follow : NULL,

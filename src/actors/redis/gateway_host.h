@@ -53,6 +53,7 @@ typedef struct {
     void (*visit) (void *arg, gateway_visit_fn *fn, void *fn_arg);
     void (*wake) (void *arg, uint32_t index); // Makes another router take a turn
     uint64_t (*busy_actors) (void *arg); // See gateway_port_t
+    bool (*is_disconnected) (void *arg, node_id_t node); // The same
 } gateway_host_port_t;
 
 typedef struct gateway_host gateway_host_t;

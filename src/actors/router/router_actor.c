@@ -49,6 +49,13 @@ s_visit (void *arg, gateway_visit_fn *fn, void *fn_arg)
     router_visit (arg, s_visit_gateway, &(s_visitor_t) { fn, fn_arg }, true);
 }
 
+static bool
+s_is_disconnected (void *arg, node_id_t node)
+{
+    const router_t *self = arg;
+    return owner_connections_have_broken (self->owners, node);
+}
+
 static uint64_t
 s_busy_actors (void *arg)
 {
@@ -109,7 +116,8 @@ static bool
 s_listen (router_t *self, const router_actor_args_t *given, buf_t *why)
 {
     const char *endpoints[] = { given->client_endpoint, given->client_inproc };
-    const gateway_host_port_t port = { self, s_submit, s_flush, s_visit, s_wake, s_busy_actors };
+    const gateway_host_port_t port = { self,   s_submit,      s_flush,          s_visit,
+                                       s_wake, s_busy_actors, s_is_disconnected };
     client_socket_config_t clients = given->client_socket;
     clients.door = "router";
     clients.closed = s_forget_client;

@@ -94,6 +94,9 @@ s_receive_view (router_t *self, const node_msg_t *message)
         gateway_host_set_view (self->gateway, &copy);
     push_publish_view (self->push, view);
     owner_connections_set_view (self->owners, forward_view (self->forward), view);
+    const view_t *before = forward_view (self->forward);
+    if (!before || before->parts[0].epoch != view->parts[0].epoch)
+        self->reach_at = 0; // See s_watch_master in router_reach.c
     beacon_link_confirm_view (&self->beacon, view->version);
     forward_set_view (self->forward, &view);
     transact_follow_view (self->transact);

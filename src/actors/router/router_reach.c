@@ -32,6 +32,15 @@ s_probe_next (router_t *self, const view_t *view)
     }
 }
 
+//  Sentinel clients must learn at once that the master's process has ended, which takes an open connection.
+static void
+s_watch_master (router_t *self, const view_t *view)
+{
+    const member_t *master = view_member (view, view->parts[0].primary);
+    if (self->gateway && master && s_is_probed (self, master) && router_open_line (self, master->id, 0))
+        owner_connections_probe (self->owners, master->id, 0, self->now);
+}
+
 static void
 s_log_unreachable (const router_t *self, const view_t *view, node_id_t node)
 {
@@ -64,6 +73,7 @@ router_reach (router_t *self)
         return self->reach_at - self->now;
     self->reach_at = self->now + S_ASK_MS;
     s_probe_next (self, view);
+    s_watch_master (self, view);
     if (self->index != 0) // Every router needs to know, but only one reports
         return S_ASK_MS;
     node_id_t nodes[REACH_MAX];

@@ -26,6 +26,7 @@
 
 //  A daemon's default endpoint; an embedded node has none
 #define CLIENT_STANDARD "tcp://127.0.0.1:3320"
+#define CLIENT_SENTINEL "tcp://127.0.0.1:26379"
 #define FLAGS_MAX 256
 
 #define KEPT_MAX (32 << 20) // Unused memory that malloc keeps at the end of an arena
@@ -40,7 +41,7 @@ typedef struct {
     const char *flags[FLAGS_MAX]; // "section.name=value", in the order given
     const char *names[FLAGS_MAX]; // NULL, or the setting's name: then the flag has only the value
     int flag_count;
-    bool check, print;
+    bool check, print, sentinel;
 } start_plan_t;
 
 static const char s_help[] =
@@ -55,6 +56,8 @@ static const char s_help[] =
     "                        (ZGRID_SECTION_NAME), which overrides the file\n"
     "  --name NAME           Name of this node\n"
     "  --client ENDPOINT     Listen address for clients (default: " CLIENT_STANDARD ")\n"
+    "  --sentinel NAME       Replace Redis with Sentinel, as the master NAME. By default this uses the\n"
+    "                        ports 26379 and 6379, and a new cluster has one partition\n"
     "  --insecure            Allow non-loopback addresses without authentication or encryption\n"
     "  --check-config        Validate the configuration and exit (0: valid, 2: invalid)\n"
     "  --print-config        Print all settings as a configuration file and exit\n"
@@ -109,7 +112,7 @@ s_add_flag (start_plan_t *plan, const char *name, const char *value)
     return true;
 }
 
-enum { CHECK = 256, PRINT, SHOW_VERSION, HELP, SET, SHORT };
+enum { CHECK = 256, PRINT, SHOW_VERSION, HELP, SET, SENTINEL, SHORT };
 
 //  Flags for single settings; SHORT + index is their value for getopt.
 static const struct {
@@ -143,6 +146,7 @@ s_options (struct option *options)
     static const struct option longs[] = {
         { "config", required_argument, NULL, 'c' },
         { "set", required_argument, NULL, SET },
+        { "sentinel", required_argument, NULL, SENTINEL },
         { "check-config", no_argument, NULL, CHECK },
         { "print-config", no_argument, NULL, PRINT },
         { "version", no_argument, NULL, SHOW_VERSION },
@@ -163,7 +167,7 @@ s_options (struct option *options)
 static int
 s_parse (start_plan_t *plan, int argc, char **argv)
 {
-    struct option options[SHORTS + 7];
+    struct option options[SHORTS + 8];
     s_options (options);
     int option;
     bool room = true;
@@ -183,6 +187,13 @@ s_parse (start_plan_t *plan, int argc, char **argv)
                 if (!strchr (optarg, '='))
                     return s_usage ("--set requires SECTION.NAME=VALUE, not ", optarg);
                 room = s_add_flag (plan, NULL, optarg);
+                break;
+            case SENTINEL:
+                if (!*optarg || *optarg == '-')
+                    return s_usage ("--sentinel requires the name of the master, such as mymaster", "");
+                plan->sentinel = true;
+                room = s_add_flag (plan, "gateway.mode", "sentinel")
+                       && s_add_flag (plan, "gateway.sentinel_names", optarg);
                 break;
             case CHECK:
                 plan->check = true;
@@ -235,7 +246,7 @@ s_hide_password (const char *flag)
 static int
 s_settings (zgrid_node_t *node, const start_plan_t *plan)
 {
-    int status = zgrid_node_set (node, "node.client", CLIENT_STANDARD);
+    int status = zgrid_node_set (node, "node.client", plan->sentinel ? CLIENT_SENTINEL : CLIENT_STANDARD);
     if (status == ZGRID_OK)
         status = zgrid_node_set (node, "log.level", "info");
     if (status == ZGRID_OK && plan->file) {

@@ -22,13 +22,16 @@ about_identity (const cluster_t *self)
                               .release = bytes_str (self->config.self.release),
                               .name = bytes_str (about_name (self)),
                               .has_keys = true,
-                              .keys = self->config.self.keys };
+                              .keys = self->config.self.keys,
+                              .has_syncs = self->config.self.syncs,
+                              .syncs = self->config.self.syncs };
 }
 
 bool
 about_read (const identity_msg_t *identity, about_t *about)
 {
     about->keys = identity->has_keys ? (uint8_t) identity->keys : MEMBER_KEYS_NONE;
+    about->syncs = identity->syncs != 0;
     about->level = identity->level < UINT8_MAX ? (uint8_t) identity->level : UINT8_MAX;
     return identity->level != 0 && identity->keys <= MEMBER_KEYS_ONLY
            && cluster_copy_text (identity->release, about->release, sizeof about->release)
@@ -48,6 +51,7 @@ cluster_about (const cluster_t *self, node_id_t node, about_t *about)
         memcpy (about->release, self->config.self.release, sizeof about->release);
         memcpy (about->name, self->config.name, sizeof about->name);
         about->keys = self->config.self.keys;
+        about->syncs = self->config.self.syncs;
     }
     if (member && !*about->release)
         memcpy (about->release, member->release, sizeof about->release);

@@ -530,6 +530,7 @@ s_upgrade (draft_t *draft, order_t *request)
             cluster_about (self, view->members[index].id, &about);
             memcpy (view->members[index].release, about.release, sizeof about.release);
             view->members[index].keys = about.keys;
+            view->members[index].syncs = about.syncs;
         }
         draft->changed = true;
         snprintf (request->text, sizeof request->text, "the cluster now uses format level %u", level);

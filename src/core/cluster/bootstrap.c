@@ -646,6 +646,7 @@ s_read (node_id_t from, const meet_msg_t *meet, meeting_t *meeting)
     member_endpoint (&meeting->member, meeting->endpoint);
     memcpy (meeting->member.release, meeting->about.release, sizeof meeting->member.release);
     meeting->member.keys = meeting->about.keys;
+    meeting->member.syncs = meeting->about.syncs;
     return true;
 }
 
@@ -736,6 +737,10 @@ s_receive_stranger (cluster_t *self, const meeting_t *meeting)
     if (meeting->meet->known_version > 0 && meeting->meet->known_version <= view->version)
         //  A former member: the newer view tells it that it was removed
         heartbeat_publish_at (self, id, meeting->endpoint);
+    else if (meeting->meet->partitions != view->partitions
+             && meeting->about.level >= FEATURE_ADOPTED_PARTITIONS)
+        s_send_meet (self, PEER_MEET_ANSWER, id, meeting->endpoint,
+                     self->cluster); // It tells the right number
     else if (why)
         s_refuse (self, id, meeting->endpoint, why);
     else if (gone_has (self, id) && !member_starts (&meeting->member))
@@ -858,10 +863,12 @@ bootstrap_on_meet_answer (cluster_t *self, node_id_t from, const peer_message_t 
         return true;
     }
     if (message->meet.partitions != self->config.partitions) {
-        if (self->meet_cluster && !self->founding)
+        if (self->meet_cluster && !self->founding && message->meet.partitions <= VIEW_PARTITIONS_MAX) {
+            if (!s_other_name (self, &meeting))
+                self->refused_partitions = (uint32_t) message->meet.partitions;
             cluster_end (self, CLUSTER_REFUSED,
                          "CLUSTER_MISMATCH: cluster.partitions differs from the cluster's partition count");
-        else
+        } else
             cluster_refuse (self, from, "the sender has a different cluster.partitions");
         return true;
     }

@@ -133,6 +133,12 @@ cluster_state (const cluster_t *self)
     return self->state;
 }
 
+uint32_t
+cluster_refused_partitions (const cluster_t *self)
+{
+    return self->refused_partitions;
+}
+
 const char *
 cluster_why (const cluster_t *self)
 {

@@ -240,6 +240,9 @@ cluster_state_t
 //  Why it was refused; "" otherwise.
 const char *
     cluster_why (const cluster_t *self);
+//  The cluster's number of partitions if this node was refused for having another; otherwise 0.
+uint32_t
+    cluster_refused_partitions (const cluster_t *self);
 //  For a member that has started again: it may have to give up copies that lack their end.
 bool
     cluster_doubts (const cluster_t *self);
@@ -266,6 +269,7 @@ typedef struct {
     char release[VIEW_RELEASE_MAX + 1]; // "": not known
     char name[VIEW_NAME_MAX + 1];       // Of its cluster
     uint8_t keys;                       // member_keys_t
+    uint8_t syncs;                      // As in member_t
 } about_t;
 bool
     cluster_about (const cluster_t *self, node_id_t node, about_t *about);

@@ -90,6 +90,7 @@ typedef struct {
     uint8_t keys;                       // member_keys_t; level 1 does not know it
     uint8_t quarantined; // link_kind_t: it is SUSPECT because these connections to it fail, or it is slow
     uint8_t fit;         // member_fit_t
+    uint8_t syncs;       // It has a data directory, and storage.sync is always
     bool unleased;       // Only in an observed view (health.h): it reports that it has no lease
     bool heard;          // Only in an observed view: its heartbeats arrive, even if it is SUSPECT
 } member_t;

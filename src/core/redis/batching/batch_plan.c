@@ -40,8 +40,8 @@ s_allows_batches (const redis_connection_t *connection)
     const gateway_t *gateway = connection->gateway;
     const multi_t *multi = &connection->multi;
     return !multi->open && !multi->watched_count && !multi->unguarded && connection->authenticated
-           && !connection->tracker && !connection->subscriber && !connection->mute && !connection->skip
-           && !gateway->waiting && !gateway->isolated && !gateway->pause.until;
+           && !connection->is_sentinel && !connection->tracker && !connection->subscriber && !connection->mute
+           && !connection->skip && !gateway->waiting && !gateway->isolated && !gateway->pause.until;
 }
 
 //  A blocked client must get a pushed element before a later transaction can remove it.

@@ -476,36 +476,3 @@ cmd_memory_help (redis_request_t *request)
                                          "    Estimate the memory usage of a key." };
     request_help (request, "MEMORY", lines, sizeof lines / sizeof lines[0]);
 }
-
-//  The number of replicas, apart from the primary, that are known to hold every acknowledged write. The
-//  connection may have written to any partition, so the one with the fewest in-sync replicas decides.
-static int64_t
-s_replicas_in_sync (redis_request_t *request)
-{
-    const view_t *view = request_view (request);
-    if (!view)
-        return 0;
-    const map_settings_t *settings = view_map (view, request_map (request));
-    if (settings && settings->mode == MAP_AP)
-        return 0; // AP maps acknowledge a write before it is replicated
-    unsigned fewest = VIEW_REPS_MAX;
-    for (uint32_t partition = 0; partition < view->partitions; partition++)
-        if (view->parts[partition].reps_count < fewest)
-            fewest = view->parts[partition].reps_count;
-    return fewest ? fewest - 1 : 0;
-}
-
-//  An acknowledged write is already on all in-sync copies: there is nothing to wait for.
-void
-cmd_wait (redis_request_t *request)
-{
-    int64_t number, timeout;
-    if (!word_int (request_arg (request, 1), &number))
-        request_fail_integer (request);
-    else if (!word_int (request_arg (request, 2), &timeout))
-        request_fail (request, "ERR timeout is not an integer or out of range");
-    else if (timeout < 0)
-        request_fail (request, "ERR timeout is negative");
-    else
-        request_int (request, s_replicas_in_sync (request));
-}

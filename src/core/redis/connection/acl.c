@@ -56,7 +56,9 @@ acl_may_receive (const redis_connection_t *connection, const received_message_t 
     if (message->is_announcement)
         return true;
     //  A forged event would make Sentinel clients send their passwords to any address.
-    if (!connection->authenticated || bytes_equal (message->channel, bytes_str (SENTINEL_SWITCH_CHANNEL)))
+    if (!connection->authenticated
+        || (!connection->gateway->config.sentinel_mode
+            && bytes_is (message->channel, SENTINEL_SWITCH_CHANNEL)))
         return false;
     return !connection->gateway->users
            || s_may_receive (connection->gateway, connection->user, kind, message->channel);
@@ -72,7 +74,8 @@ s_may_keep (void *owner, subscription_kind_t kind, bytes_t name)
 bool
 acl_may_keep_subscriptions (const redis_connection_t *connection)
 {
-    return !connection->gateway->users || subscriber_every (connection->subscriber, s_may_keep);
+    return !connection->gateway->users || connection->is_sentinel
+           || subscriber_every (connection->subscriber, s_may_keep);
 }
 
 //  Some channels need `read` or `monitor` instead of `subscribe`, so the channels decide.

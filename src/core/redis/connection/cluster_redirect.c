@@ -116,6 +116,14 @@ cluster_shown (const gateway_t *gateway)
                && gateway->view->members_count > 1);
 }
 
+const char *
+cluster_mode_name (const redis_connection_t *connection)
+{
+    return connection->is_sentinel               ? "sentinel"
+           : cluster_shown (connection->gateway) ? "cluster"
+                                                 : "standalone";
+}
+
 void
 cluster_mark_client (const redis_request_t *request)
 {

@@ -40,6 +40,10 @@ bool
 bool
     cluster_shown (const gateway_t *gateway);
 
+//  The mode that HELLO and INFO report: sentinel, cluster or standalone.
+const char *
+    cluster_mode_name (const redis_connection_t *connection);
+
 //  True if the client counts and lists keys member by member. CLUSTER SLOTS does not tell: clients send it on
 //  one connection of many, and answers must not depend on which is used. READONLY is sent on each.
 bool

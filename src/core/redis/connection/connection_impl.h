@@ -105,6 +105,7 @@ struct connection {
     client_info_t info;
     bool clustered; // Cluster-aware client, see cluster_redirect.h
     bool readonly;
+    bool is_sentinel; // In sentinel mode: it did not come through gateway.endpoint, and reaches no data
     bool uses_sentinel; // It has sent SENTINEL, so it stays open when the master changes
     bool adds_up; // READONLY or READWRITE was sent, or the client is at gateway.endpoint: see cluster_adds_up
     bool mute, skip; // CLIENT REPLY OFF; SKIP: no reply to the next command

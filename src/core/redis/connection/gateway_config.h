@@ -64,6 +64,8 @@ typedef struct {
     uint64_t script_time;                       // Milliseconds; 0: no limit
     uint64_t transaction_bytes;                 // 0: commits are never sliced
     struct audience *audience;                  // See pubsub/audience.h; NULL: there are no subscribers
+    bool sentinel_mode;                         // gateway.mode is sentinel
+    uint32_t server_port;                       // The local port of gateway.endpoint
     const char *sentinel_names;                 // Comma-separated; NULL or "": not configured
     bool sentinel_anonymous;                    // Sentinel clients need no AUTH
     uint64_t (*clock) (void); // Nanoseconds, for timing commands; NULL: gateway_clock's time
@@ -97,6 +99,8 @@ typedef struct {
     void (*wake) (void *arg, uint32_t index);
     //  Returns a bit for each storage actor that has not executed all of this router's requests. May be NULL.
     uint64_t (*busy_actors) (void *arg);
+    //  Returns true if this router's connections to that member have broken. May be NULL.
+    bool (*is_disconnected) (void *arg, node_id_t node);
     //  Reads entries directly from this node's memory, where possible, except for values that are larger than
     //  size_max. NULL: not available.
     void (*read) (void *arg, bytes_t map, const bytes_t *keys, size_t count, size_t size_max, buf_t *copy,

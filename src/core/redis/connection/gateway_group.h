@@ -51,6 +51,7 @@ typedef struct {
     gateway_inbox_t inboxes[GATEWAY_GROUP_MAX];
     _Atomic bool has_sentinel_clients; // SENTINEL has been used since the start
     sentinel_names_t sentinel_names;
+    subscriptions_totals_t sentinel_subscriptions;
 } gateway_group_t;
 
 //  Frees the notices that were never delivered.

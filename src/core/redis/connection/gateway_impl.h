@@ -65,6 +65,7 @@ struct gateway {
     struct upstream *upstream;
     struct commits *commits;
     subscriptions_t *subscriptions;
+    subscriptions_t *sentinel_subscriptions; // Of the Sentinel port, which receives no published messages
     buf_t encoded[GATEWAY_PROTOCOLS];      // A published message for each protocol; empty: not encoded yet
     TAILQ_HEAD (, connection) connections; // Oldest first
     hash_table_t by_id;                    // The same connections; the id is the hash

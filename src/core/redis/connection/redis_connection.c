@@ -18,7 +18,8 @@ s_set_limits (redis_connection_t *self)
     self->limits = self->gateway->config.limits;
     if (self->authenticated)
         return;
-    self->limits.args_max = RESP_NOAUTH_ARGS_MAX;
+    self->limits.args_max = sentinel_admits_anonymous (self) ? 1 + SENTINEL_SUBSCRIPTIONS_MAX
+                                                             : RESP_NOAUTH_ARGS_MAX;
     self->limits.bulk_max = RESP_NOAUTH_BULK_MAX;
 }
 
@@ -85,7 +86,8 @@ subscriber_t *
 redis_connection_subscriber (redis_connection_t *self, bool make)
 {
     if (!self->subscriber && make)
-        self->subscriber = subscriber_new (self->gateway->subscriptions, self);
+        self->subscriber = subscriber_new (
+            self->is_sentinel ? self->gateway->sentinel_subscriptions : self->gateway->subscriptions, self);
     return self->subscriber;
 }
 

@@ -171,7 +171,8 @@ s_write_hello (redis_request_t *request)
 {
     resp_writer_t writer = request_writer (request);
     const redis_connection_t *connection = request_connection (request);
-    resp_write_map (writer, 7);
+    sentinel_role_t role = sentinel_role (request);
+    resp_write_map (writer, role == SENTINEL_ROLE_SENTINEL ? 6 : 7);
     resp_write_text (writer, "server");
     resp_write_text (writer, "redis");
     resp_write_text (writer, "version");
@@ -181,9 +182,11 @@ s_write_hello (redis_request_t *request)
     resp_write_text (writer, "id");
     resp_write_int (writer, (int64_t) connection->id);
     resp_write_text (writer, "mode");
-    resp_write_text (writer, cluster_shown (request_gateway (request)) ? "cluster" : "standalone");
-    resp_write_text (writer, "role");
-    resp_write_text (writer, "master");
+    resp_write_text (writer, cluster_mode_name (connection));
+    if (role != SENTINEL_ROLE_SENTINEL) {
+        resp_write_text (writer, "role");
+        resp_write_text (writer, role == SENTINEL_ROLE_MASTER ? "master" : "replica");
+    }
     resp_write_text (writer, "modules");
     resp_write_array (writer, 0);
     request_done (request);

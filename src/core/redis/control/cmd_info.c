@@ -5,6 +5,8 @@
 #include "redis/connection/cluster_redirect.h"
 #include "redis/commands/commands.h"
 #include "cmd_config.h"
+#include "cmd_replication.h"
+#include "redis/connection/acl.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
 #include "redis/gateway/gateway.h"
@@ -14,6 +16,7 @@
 #include "http/tree.h"
 #include "info.h"
 #include "base/args.h"
+#include "base/endpoint.h"
 #include "redis/transactions/read_set.h"
 #include "redis/notifications/subscriptions_impl.h"
 #include "cluster/feature.h"
@@ -126,7 +129,7 @@ s_fill (const redis_request_t *request, info_gateway_t *about)
     const gateway_config_t *config = &gateway->config;
     char room[CONFIG_ROOM];
     *about = (info_gateway_t) { .version = ZGRID_VERSION, .run_id = config->run_id, .port = config->port };
-    about->clustered = cluster_shown (gateway);
+    about->mode = cluster_mode_name (request_connection (request));
     about->slots = config->redirect != REDIRECT_NEVER; // redis-py expects it even with a single node
     about->waiting = gateway->waiting;
     about->wall = (int64_t) request_moment (request).wall;
@@ -143,6 +146,22 @@ s_fill (const redis_request_t *request, info_gateway_t *about)
     read_set_clear (&totals.seen);
 }
 
+//  In sentinel mode, the run ID and the port must be those that SENTINEL reports.
+static void
+s_identify (const redis_request_t *request, info_gateway_t *about, char run_id[SLOTS_ID_SIZE + 1])
+{
+    const gateway_t *gateway = request_gateway (request);
+    const redis_connection_t *connection = request_connection (request);
+    if (!gateway->config.sentinel_mode)
+        return;
+    about->run_id = run_id;
+    if (connection->is_sentinel) {
+        slots_id (gateway->config.node, run_id);
+        about->port = endpoint_port (connection->local);
+    } else
+        sentinel_run_id (gateway, gateway->config.node, run_id);
+}
+
 static void
 s_answer (redis_request_t *request, const s_info_t *info)
 {
@@ -153,7 +172,18 @@ s_answer (redis_request_t *request, const s_info_t *info)
     if (s_wants (info, INFO_commandstats, INFO_latencystats, INFO_latencystats))
         out->failed = !command_stats_sum (request_gateway (request), &sum) || out->failed;
     about.commands = sum.commands;
+    buf_t role = BUF_INIT, sentinel = BUF_INIT;
+    replication_describe_role (request, &role);
+    if (info->sections & 1u << INFO_sentinel)
+        replication_describe_sentinel (request, &sentinel);
+    about.role_lines = buf_bytes (&role);
+    about.sentinel_lines = buf_bytes (&sentinel);
+    char run_id[SLOTS_ID_SIZE + 1];
+    s_identify (request, &about, run_id);
     info_write (&info->facts, &about, info->sections, out);
+    out->failed = out->failed || role.failed || sentinel.failed;
+    buf_clear (&role);
+    buf_clear (&sentinel);
     command_stats_clear (&sum);
     request_text (request);
 }
@@ -215,7 +245,7 @@ s_request_sizes (redis_request_t *request, uint64_t databases, uint64_t flags)
     buf_t name = BUF_INIT;
     bool good = true;
     for (uint32_t at = 0; good && at < INFO_DATABASES_MAX && at < gateway->config.databases; at++) {
-        if (!(databases >> at & 1))
+        if (!(databases >> at & 1) || !acl_may_read (gateway, request_connection (request)->user, at))
             continue;
         good = gateway_map (gateway, at, &name);
         if (!good)
@@ -242,20 +272,35 @@ static bool
 s_send (redis_request_t *request, const s_info_t *info)
 {
     grid_request_t record = { .op = OP_STATS, .map = request_map (request), .value = value_nil () };
-    if (s_wants (info, INFO_memory, INFO_stats, INFO_memory)
-        && !request_send (request, &record, s_reply, S_STATS))
+    if (s_wants (info, INFO_memory, INFO_stats, INFO_memory) && !request_connection (request)->is_sentinel
+        && !request_send_as_server (request, &record, s_reply, S_STATS))
         return false;
     record.value = value_bytes (bytes_str ("process"));
     if (s_wants (info, INFO_server, INFO_memory, INFO_cpu)
-        && !request_send (request, &record, s_reply, S_PROCESS))
+        && !request_send_as_server (request, &record, s_reply, S_PROCESS))
         return false;
     record.value = value_bytes (bytes_str ("storage"));
-    if (info->sections & 1u << INFO_persistence && !request_send (request, &record, s_reply, S_DISK))
+    if (info->sections & 1u << INFO_persistence
+        && !request_send_as_server (request, &record, s_reply, S_DISK))
         return false;
     //  Counting keys needs the other members.
     return !(info->sections & 1u << INFO_keyspace) || request_gateway (request)->isolated
            || s_request_sizes (request, s_databases (request_gateway (request), request_count (request) > 1),
                                0);
+}
+
+//  Libraries read the version, the memory policy and the role when they connect, so those need no permission.
+static uint32_t
+s_visible_sections (const redis_connection_t *connection)
+{
+    const uint32_t statistics = 1u << INFO_stats | 1u << INFO_cpu | 1u << INFO_commandstats
+                                | 1u << INFO_errorstats | 1u << INFO_latencystats;
+    const uint32_t of_sentinel = 1u << INFO_server | 1u << INFO_clients | 1u << INFO_stats | 1u << INFO_cpu
+                                 | 1u << INFO_sentinel;
+    bool may_monitor = connection->authenticated
+                       && (!connection->gateway->users || users_may_some (connection->user, RIGHT_MONITOR));
+    return (connection->is_sentinel ? of_sentinel : ~(1u << INFO_sentinel))
+           & (may_monitor ? UINT32_MAX : ~statistics);
 }
 
 void
@@ -268,6 +313,7 @@ cmd_info (redis_request_t *request)
         info->sections = info_section (bytes_str ("default"));
     for (uint32_t at = 1; at < request_count (request); at++)
         info->sections |= info_section (request_arg (request, at));
+    info->sections &= s_visible_sections (request_connection (request));
     if (!request_in_multi (request) && !request_gateway (request)->waiting && !s_send (request, info))
         return;
     if (request_pending (request) == 0)

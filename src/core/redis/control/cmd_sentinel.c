@@ -6,13 +6,11 @@
 #include "base/args.h"
 #include "redis/commands/commands.h"
 #include "redis/connection/connection_impl.h"
+#include "redis/connection/gateway_impl.h"
 #include "redis/connection/sentinel.h"
-#include "redis/connection/slots.h"
 
 #define S_COUNT(list) (sizeof (list) / sizeof *(list))
 #define S_NO_MASTER "NOQUORUM This member cannot name a master at the moment; ask another member"
-
-typedef enum { S_REPLICAS, S_SENTINELS } s_list_t;
 
 //  Sentinel sends numbers as strings, even in RESP3.
 static void
@@ -37,75 +35,99 @@ s_write_text (resp_writer_t writer, const char *field, const char *text)
     resp_write_text (writer, text);
 }
 
+//  These fields describe how a Sentinel watches a server. They mean nothing here, but clients may parse them.
+static void
+s_write_zeros (resp_writer_t writer, const char *const *fields, size_t count)
+{
+    for (size_t at = 0; at < count; at++)
+        s_write_number (writer, fields[at], 0);
+}
+
+//  A broken connection shows before the member is suspected, so that clients do not dial a dead process.
+static void
+s_write_flags (redis_request_t *request, const sentinel_server_t *server, const char *kind)
+{
+    const gateway_port_t *port = &request_gateway (request)->port;
+    bool is_disconnected = server->is_down
+                           || (port->is_disconnected && port->is_disconnected (port->arg, server->node));
+    const char *down = !server->is_down ? "" : strcmp (kind, "master") == 0 ? "s_down,o_down," : "s_down,";
+    char flags[48];
+    snprintf (flags, sizeof flags, "%s%s%s", down, kind, is_disconnected ? ",disconnected" : "");
+    s_write_text (request_writer (request), "flags", flags);
+}
+
 //  Begins the description of a server. The caller adds `more` fields.
 static void
-s_write_server (resp_writer_t writer, bytes_t name, node_id_t node, const cluster_place_t *place,
+s_write_server (redis_request_t *request, bytes_t name, const sentinel_server_t *server, const char *kind,
                 unsigned more)
 {
+    static const char *const unused[] = { "link-pending-commands", "link-refcount", "last-ping-sent",
+                                          "last-ok-ping-reply", "last-ping-reply" };
+    resp_writer_t writer = request_writer (request);
+    const view_t *view = request_view (request);
     char id[SLOTS_ID_SIZE + 1];
-    slots_id (node, id);
-    resp_write_map (writer, 4 + more);
+    if (strcmp (kind, "sentinel") == 0)
+        slots_id (server->node, id);
+    else
+        sentinel_run_id (request_gateway (request), server->node, id);
+    resp_write_map (writer, 6 + S_COUNT (unused) + more);
     resp_write_text (writer, "name");
     resp_write_bulk (writer, name);
-    s_write_text (writer, "ip", place->host);
-    s_write_number (writer, "port", place->port);
+    s_write_text (writer, "ip", server->place.host);
+    s_write_number (writer, "port", server->place.port);
     s_write_text (writer, "runid", id);
-}
-
-//  As in Sentinel, one that is down stays listed, because clients may require a minimum number of them.
-static bool
-s_is_listed (const redis_request_t *request, const sentinel_master_t *master, s_list_t list,
-             const member_t *member)
-{
-    const gateway_t *gateway = request_gateway (request);
-    if (list == S_SENTINELS)
-        return member->id != request_config (request)->node && cluster_plain_place (gateway, member).port;
-    return member->id != master->node && !member->witness && sentinel_is_ready (gateway, member);
-}
-
-static uint32_t
-s_count (const redis_request_t *request, const sentinel_master_t *master, s_list_t list)
-{
-    const view_t *view = request_view (request);
-    uint32_t count = 0;
-    for (uint32_t at = 0; view && at < view->members_count; at++)
-        count += s_is_listed (request, master, list, &view->members[at]);
-    return count;
+    s_write_flags (request, server, kind);
+    s_write_zeros (writer, unused, S_COUNT (unused));
+    s_write_number (writer, "down-after-milliseconds", view ? view->agreed.detection : 0);
 }
 
 static void
 s_write_master (redis_request_t *request, const sentinel_master_t *master, bytes_t name)
 {
+    static const char *const unused[] = { "info-refresh", "role-reported-time", "failover-timeout",
+                                          "parallel-syncs" };
     resp_writer_t writer = request_writer (request);
-    const view_t *view = request_view (request);
-    s_write_server (writer, name, master->node, &master->place, 6);
-    s_write_text (writer, "flags", "master");
+    const gateway_t *gateway = request_gateway (request);
+    s_write_server (request, name, &master->server, "master", 5 + S_COUNT (unused));
     s_write_text (writer, "role-reported", "master");
     s_write_number (writer, "config-epoch", master->epoch);
-    s_write_number (writer, "num-slaves", s_count (request, master, S_REPLICAS));
-    s_write_number (writer, "num-other-sentinels", s_count (request, master, S_SENTINELS));
-    s_write_number (writer, "quorum", view ? view->voters_count / 2U + 1 : 1);
+    s_write_number (writer, "num-slaves", sentinel_count (gateway, master, SENTINEL_REPLICAS, true));
+    s_write_number (writer, "num-other-sentinels",
+                    sentinel_count (gateway, master, SENTINEL_SENTINELS, true));
+    s_write_number (writer, "quorum", gateway->view ? gateway->view->voters_count / 2U + 1 : 1);
+    s_write_zeros (writer, unused, S_COUNT (unused));
 }
 
 static void
-s_write_member (redis_request_t *request, const sentinel_master_t *master, s_list_t list,
-                const member_t *member)
+s_write_replica (redis_request_t *request, const sentinel_server_t *master, const sentinel_server_t *replica)
 {
+    static const char *const unused[] = { "info-refresh", "role-reported-time", "master-link-down-time",
+                                          "slave-repl-offset" };
     resp_writer_t writer = request_writer (request);
-    cluster_place_t place = cluster_plain_place (request_gateway (request), member);
     char name[CLUSTER_ADDRESS_MAX];
-    snprintf (name, sizeof name, "%s:%u", place.host, place.port);
-    s_write_server (writer, bytes_str (name), member->id, &place, list == S_SENTINELS ? 1 : 5);
-    if (list == S_SENTINELS) {
-        s_write_text (writer, "flags",
-                      member->status == MEMBER_SUSPECT ? "s_down,sentinel,disconnected" : "sentinel");
-        return;
-    }
-    s_write_text (writer, "flags", "slave");
+    snprintf (name, sizeof name, "%s:%u", replica->place.host, replica->place.port);
+    s_write_server (request, bytes_str (name), replica, "slave", 6 + S_COUNT (unused));
     s_write_text (writer, "role-reported", "slave");
-    s_write_text (writer, "master-link-status", "ok");
+    s_write_text (writer, "master-link-status", master->is_down || replica->is_down ? "err" : "ok");
     s_write_text (writer, "master-host", master->place.host);
     s_write_number (writer, "master-port", master->place.port);
+    s_write_number (writer, "slave-priority", 100);
+    s_write_number (writer, "replica-announced", 1);
+    s_write_zeros (writer, unused, S_COUNT (unused));
+}
+
+static void
+s_write_sentinel (redis_request_t *request, const sentinel_server_t *sentinel)
+{
+    static const char *const unused[] = { "last-hello-message", "voted-leader-epoch" };
+    char name[CLUSTER_ADDRESS_MAX];
+    if (request_config (request)->sentinel_mode)
+        slots_id (sentinel->node, name);
+    else
+        snprintf (name, sizeof name, "%s:%u", sentinel->place.host, sentinel->place.port);
+    s_write_server (request, bytes_str (name), sentinel, "sentinel", 1 + S_COUNT (unused));
+    s_write_text (request_writer (request), "voted-leader", "?");
+    s_write_zeros (request_writer (request), unused, S_COUNT (unused));
 }
 
 //  Returns false, after sending an error, if there is no master.
@@ -116,16 +138,19 @@ s_need_master (redis_request_t *request, sentinel_master_t *master)
 }
 
 static void
-s_list (redis_request_t *request, s_list_t list)
+s_list (redis_request_t *request, sentinel_list_t list)
 {
-    const view_t *view = request_view (request);
+    const gateway_t *gateway = request_gateway (request);
     sentinel_master_t master;
+    sentinel_server_t server;
     if (!s_need_master (request, &master))
         return;
-    resp_write_array (request_writer (request), s_count (request, &master, list));
-    for (uint32_t at = 0; view && at < view->members_count; at++)
-        if (s_is_listed (request, &master, list, &view->members[at]))
-            s_write_member (request, &master, list, &view->members[at]);
+    resp_write_array (request_writer (request), sentinel_count (gateway, &master, list, true));
+    for (uint32_t position = 0; sentinel_next (gateway, &master, list, &position, &server);)
+        if (list == SENTINEL_REPLICAS)
+            s_write_replica (request, &master.server, &server);
+        else
+            s_write_sentinel (request, &server);
     request_done (request);
 }
 
@@ -137,10 +162,11 @@ s_address (redis_request_t *request)
 {
     resp_writer_t writer = request_writer (request);
     sentinel_master_t master;
-    if (sentinel_find_master (request, &master)) {
+    if (sentinel_accept_name (request_gateway (request), request_arg (request, 2))
+        && sentinel_find_master (request, &master) && !master.server.is_down) {
         resp_write_array (writer, 2);
-        resp_write_text (writer, master.place.host);
-        s_write_digits (writer, master.place.port);
+        resp_write_text (writer, master.server.place.host);
+        s_write_digits (writer, master.server.place.port);
     } else
         resp_write_nil_array (writer);
     request_done (request);
@@ -177,21 +203,29 @@ s_masters (redis_request_t *request)
 static void
 s_replicas (redis_request_t *request)
 {
-    s_list (request, S_REPLICAS);
+    s_list (request, SENTINEL_REPLICAS);
 }
 
 static void
 s_sentinels (redis_request_t *request)
 {
-    s_list (request, S_SENTINELS);
+    s_list (request, SENTINEL_SENTINELS);
 }
 
 static void
 s_check_quorum (redis_request_t *request)
 {
     sentinel_master_t master;
-    if (s_need_master (request, &master))
-        request_ok (request);
+    const gateway_t *gateway = request_gateway (request);
+    char text[96] = "OK";
+    if (!s_need_master (request, &master))
+        return;
+    if (gateway->config.sentinel_mode)
+        snprintf (text, sizeof text,
+                  "OK %u usable Sentinels. Quorum and failover authorization can be reached",
+                  1 + sentinel_count (gateway, &master, SENTINEL_SENTINELS, false));
+    resp_write_status (request_writer (request), text);
+    request_done (request);
 }
 
 static void
@@ -218,7 +252,7 @@ s_help (redis_request_t *request)
         "MYID",
         "    Return this member's ID.",
         "REPLICAS <name>",
-        "    List the ready members other than the master.",
+        "    List its replicas.",
         "SENTINELS <name>",
         "    List the members other than this one."
     };
@@ -267,8 +301,12 @@ cmd_sentinel (redis_request_t *request)
         request_fail_arity (request);
     else {
         request_connection (request)->uses_sentinel = true;
-        sentinel_note_name (request_gateway (request),
-                            table[at].has_name ? request_arg (request, 2) : bytes_str (""));
-        table[at].run (request);
+        gateway_t *gateway = request_gateway (request);
+        gateway->group->has_sentinel_clients = true;
+        if (!table[at].has_name || table[at].run == s_address
+            || sentinel_accept_name (gateway, request_arg (request, 2)))
+            table[at].run (request);
+        else
+            request_fail (request, "ERR No such master with that name");
     }
 }

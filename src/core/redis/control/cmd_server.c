@@ -27,17 +27,6 @@ cmd_lastsave (redis_request_t *request)
     request_int (request, (int64_t) (request_config (request)->started / 1000));
 }
 
-//  Clients see each member as a master; CLUSTER shows the backups of each partition.
-void
-cmd_role (redis_request_t *request)
-{
-    resp_write_array (request_writer (request), 3);
-    resp_write_text (request_writer (request), "master");
-    resp_write_int (request_writer (request), 0);
-    resp_write_array (request_writer (request), 0);
-    request_done (request);
-}
-
 void
 cmd_lolwut (redis_request_t *request)
 {

@@ -134,7 +134,7 @@ s_server (const info_facts_t *facts, const info_gateway_t *gateway, buf_t *out)
     LINE ("redis_git_sha1:00000000");
     LINE ("redis_git_dirty:0");
     LINE ("redis_build_id:0");
-    LINE ("redis_mode:%s", gateway->clustered ? "cluster" : "standalone");
+    LINE ("redis_mode:%s", gateway->mode);
     LINE ("zgrid_version:%s", gateway->version);
     LINE ("os:%s %s", facts->system, facts->machine);
     LINE ("arch_bits:%d", (int) sizeof (void *) * 8);
@@ -276,10 +276,7 @@ s_stats (const info_facts_t *facts, const info_gateway_t *gateway, buf_t *out)
 static void
 s_replication (const info_gateway_t *gateway, buf_t *out)
 {
-    LINE ("role:master");
-    LINE ("connected_slaves:0");
-    LINE ("master_failover_state:no-failover");
-    LINE ("master_replid:%s", gateway->run_id);
+    buf_add (out, gateway->role_lines.data, gateway->role_lines.size);
     LINE ("master_replid2:0000000000000000000000000000000000000000");
     LINE ("master_repl_offset:0");
     LINE ("second_repl_offset:-1");
@@ -384,5 +381,7 @@ info_write (const info_facts_t *facts, const info_gateway_t *gateway, uint32_t s
             LINE ("cluster_enabled:%d", gateway->slots);
         else if (at == INFO_keyspace)
             s_keyspace (facts, out);
+        else if (at == INFO_sentinel)
+            buf_add (out, gateway->sentinel_lines.data, gateway->sentinel_lines.size);
     }
 }

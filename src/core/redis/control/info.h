@@ -42,7 +42,8 @@ typedef struct {
     const char *version; // Of zgrid; "": not shown
     const char *run_id;
     const char *waiting; // Why the node does not serve yet; NULL: it serves
-    bool clustered; // This node presents itself as a Redis cluster
+    const char *mode; // See cluster_mode_name
+    bytes_t role_lines, sentinel_lines; // See cmd_replication.h
     bool slots;     // CLUSTER SLOTS is available
     uint32_t port;
     int64_t wall;     // Milliseconds since 1970

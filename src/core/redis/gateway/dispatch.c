@@ -219,7 +219,8 @@ static bool
 s_is_allowed (redis_request_t *request)
 {
     uint32_t which;
-    if (!request->gateway->users || !request->command->rights || sentinel_allows_anonymous (request))
+    if (!request->gateway->users || !request->command->rights || sentinel_allows_anonymous (request)
+        || (request->connection->is_sentinel && request->command->rights == RIGHT_SUBSCRIBE))
         return true;
     acl_verdict_t verdict = acl_check (request->gateway, request->connection->user, request->command,
                                        request->args, request->count, request_map (request), &which);
@@ -254,12 +255,30 @@ s_fail_waiting (redis_request_t *request)
         request_fail (request, text);
 }
 
+//  In sentinel mode, each port has only the commands of its counterpart in Redis. Returns false after sending
+//  an error.
+static bool
+s_check_port (redis_request_t *request, const command_t *command)
+{
+    if (!sentinel_offers (request->connection, command))
+        s_unknown (request);
+    else if (request->connection->is_sentinel && request->command->id == COMMAND_ID_CLIENT_TRACKING)
+        s_unknown_sub (request, command);
+    else if (command->group == COMMAND_GROUP_CLUSTER)
+        request_fail (request, "ERR This instance has cluster support disabled");
+    else
+        return true;
+    return false;
+}
+
 //  Checks whether the connection may run it. `inner`: command, subcommand or NULL. False: an error was sent.
 static bool
 s_may (redis_request_t *request, const command_t *command, const command_t *inner)
 {
     const redis_connection_t *connection = request_connection (request);
     uint32_t count = request_count (request);
+    if (request->gateway->config.sentinel_mode && command && !s_check_port (request, command))
+        return false;
     if (inner && inner->state == COMMAND_ABSENT && s_is_for_collections (inner))
         s_unsupported (request, inner);
     else if (!command || command->state == COMMAND_ABSENT)
@@ -535,6 +554,7 @@ redis_connection_new (gateway_t *gateway, const char *address, const char *local
     TAILQ_INSERT_TAIL (&gateway->connections, self, list);
     gateway->stats.connections++;
     gateway->stats.accepted++;
+    self->is_sentinel = gateway->config.sentinel_mode && endpoint_port (local) != gateway->config.server_port;
     redis_connection_forget_user (self);
     self->address = mem_text (address);
     self->local = mem_text (local);

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "redis/connection/acl.h"
+#include "redis/connection/sentinel_events.h"
 #include "redis/connection/blocking.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/delivery.h"
@@ -121,7 +122,11 @@ gateway_new (const gateway_config_t *config, const gateway_port_t *port)
     subscriptions_port_t functions = { self, port->follow ? s_follow : NULL, s_message, s_settled };
     memcpy (wanted.seed, config->seed, sizeof wanted.seed);
     self->subscriptions = subscriptions_new (&wanted, &functions);
-    if (!self->commits || !self->subscriptions)
+    wanted.subscriptions_max = SENTINEL_SUBSCRIPTIONS_MAX;
+    wanted.totals = &self->group->sentinel_subscriptions;
+    functions.follow = NULL;
+    self->sentinel_subscriptions = subscriptions_new (&wanted, &functions);
+    if (!self->commits || !self->subscriptions || !self->sentinel_subscriptions)
         gateway_destroy (&self);
     return self;
 }
@@ -161,6 +166,7 @@ gateway_destroy (gateway_t **self_p)
     commits_destroy (&self->commits);
     upstream_destroy (&self->upstream);
     subscriptions_destroy (&self->subscriptions);
+    subscriptions_destroy (&self->sentinel_subscriptions);
     tracking_destroy (&self->tracking);
     for (unsigned at = 0; at < GATEWAY_PROTOCOLS; at++)
         buf_clear (&self->encoded[at]);
@@ -477,6 +483,7 @@ gateway_turn (gateway_t *self)
 {
     uint64_t upstream = upstream_turn (self->upstream, request_reply, self->moment.now);
     uint64_t rounds = subscriptions_turn (self->subscriptions, self->moment.now);
+    rounds = sooner (rounds, subscriptions_turn (self->sentinel_subscriptions, self->moment.now));
     uint64_t commits = commits_turn (self->commits, self->moment.now), until = self->pause.until;
     uint64_t next = upstream < rounds ? upstream : rounds;
     next = commits < next ? commits : next;

@@ -88,6 +88,7 @@ typedef enum {
     COMMAND_ID_PING,
     COMMAND_ID_PSUBSCRIBE,
     COMMAND_ID_SELECT,
+    COMMAND_ID_SENTINEL,
     COMMAND_ID_SET,
     COMMAND_ID_SORT, // Also SORT_RO
     COMMAND_ID_SSUBSCRIBE,
@@ -131,6 +132,7 @@ typedef struct command {
     command_id_t id;
     order_kind_t order;
     bool is_for_sentinels;        // gateway.sentinel_anonymous allows it before AUTH
+    bool describes_sentinel;      // The same, but only on the Sentinel port of sentinel mode
     uint8_t categories;           // COMMAND_CATEGORY_… bits
     uint8_t map_position;         // The argument that names the map, or 0 to use the selected database
     uint8_t numkeys_position;     // With MOVABLEKEYS, the argument that counts the keys, or 0 for STREAMS

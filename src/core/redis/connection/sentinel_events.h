@@ -1,0 +1,17 @@
+//  sentinel_events: tells Sentinel clients about changes of the master, the replicas and the Sentinels, and
+//  disconnects those that have to ask for the master again.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef SENTINEL_EVENTS_H_INCLUDED
+#define SENTINEL_EVENTS_H_INCLUDED
+
+#include "sentinel.h"
+
+//  Sends the events for a new view, and disconnects the clients of a replaced master. `before` may be NULL.
+void
+sentinel_view_changed (gateway_t *gateway, const view_t *before);
+
+//  Called when the member becomes isolated. Pending commands would keep clients here until their deadline.
+void
+sentinel_isolated (gateway_t *gateway);
+
+#endif
