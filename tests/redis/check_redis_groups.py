@@ -24,18 +24,21 @@ NOW = int(time.time() * 1000)
 SECONDS = 60 * cluster.PATIENCE
 
 
-def in_days(reply: Any) -> Any:
-    """Rounds the times in a reply of XINFO or XPENDING, and hides Redis's own data structures."""
+def in_days(reply: Any, hidden: tuple = (b"entries-read", b"lag")) -> Any:
+    """Rounds the times in a reply of XINFO or XPENDING, and hides Redis's own data structures. By default
+    it also hides a group's progress, which Redis 7.0 miscounts after a trim (check_redis_newer_forms.py)."""
     kind, value = reply
     if kind == b":" and abs(int(value) - NOW) < 100 * DAY:
         return b"time", round((int(value) - NOW) / DAY)
     if not isinstance(value, list):
         return reply
-    parts = [in_days(part) for part in value]
+    parts = [in_days(part, hidden) for part in value]
     is_pending_row = [part[0] for part in parts] == [b"$", b"$", b":", b":"]
     for at in range(1, len(parts)):
         if parts[at - 1][1] in (b"idle", b"radix-tree-keys", b"radix-tree-nodes") or (is_pending_row and at == 2):
             parts[at] = b"days", round(int(parts[at][1]) / DAY)
+        elif parts[at - 1][1] in hidden:
+            parts[at] = b"hidden", None
     return kind, parts
 
 
@@ -51,7 +54,7 @@ class GroupPair(Pair):
 
 
 def describe(wire: Wire, key: str) -> Any:
-    return in_days(wire.ask("XINFO", "STREAM", key, "FULL", "COUNT", 0))
+    return in_days(wire.ask("XINFO", "STREAM", key, "FULL", "COUNT", 0), hidden=())
 
 
 def compare_random_commands(pair: GroupPair) -> None:

@@ -115,10 +115,10 @@ group_close (consumer_group_t *self)
 
 //  True if XDEL may have left a gap at or after that ID.
 static bool
-s_has_gap (const collection_op_t *op, stream_id_t id, stream_id_t first)
+s_has_gap (const collection_op_t *op, stream_id_t id)
 {
     stream_id_t deleted = stream_head_id (op, STREAM_DELETED_ID);
-    return op_length (op) && !stream_is_before (deleted, first) && !stream_is_before (deleted, id);
+    return op_length (op) && stream_is_before (STREAM_ID_MIN, deleted) && !stream_is_before (deleted, id);
 }
 
 //  Counts the entries that were ever added up to that ID. Redis knows this only at the ends of a stream.
@@ -131,23 +131,27 @@ s_added_until (const collection_op_t *op, stream_id_t id, stream_id_t first)
         return ENTRIES_READ_UNKNOWN;
     if (op_length (op) == 0 || !stream_is_before (id, last))
         return added;
-    if (stream_is_before (first, id) || s_has_gap (op, first, first))
+    bool precedes_gap = stream_is_before (STREAM_ID_MIN, id)
+                        && stream_is_before (id, stream_head_id (op, STREAM_DELETED_ID));
+    if (stream_is_before (first, id) || s_has_gap (op, first) || precedes_gap)
         return ENTRIES_READ_UNKNOWN;
     return added - op_length (op) + !stream_is_before (id, first);
 }
 
 static bool
-s_has_exact_count (const consumer_group_t *self, stream_id_t first)
+s_has_exact_count (const consumer_group_t *self)
 {
-    return self->state.entries_read != ENTRIES_READ_UNKNOWN && !s_has_gap (self->op, self->state.id, first);
+    return self->state.entries_read != ENTRIES_READ_UNKNOWN && !s_has_gap (self->op, self->state.id);
 }
 
+//  A group that is behind the first entry may have lost entries to trimming. As in Valkey, its count then
+//  starts again from the stream's, because those entries would otherwise count as lag forever.
 void
 group_advance (consumer_group_t *self, stream_id_t id, stream_id_t first)
 {
+    bool is_next = s_has_exact_count (self) && !stream_is_before (self->state.id, first);
     self->state.id = id;
-    self->state.entries_read = s_has_exact_count (self, first) ? self->state.entries_read + 1
-                                                               : s_added_until (self->op, id, first);
+    self->state.entries_read = is_next ? self->state.entries_read + 1 : s_added_until (self->op, id, first);
     self->is_changed = true;
 }
 
@@ -156,8 +160,8 @@ group_lag (consumer_group_t *self, int64_t *lag_p)
 {
     stream_id_t first = stream_first_id (self->op);
     uint64_t added = stream_entries_added (self->op);
-    uint64_t read = s_has_exact_count (self, first) ? self->state.entries_read
-                                                    : s_added_until (self->op, self->state.id, first);
+    uint64_t read = s_has_exact_count (self) ? self->state.entries_read
+                                             : s_added_until (self->op, self->state.id, first);
     *lag_p = added ? (int64_t) (added - read) : 0;
     return added == 0 || read != ENTRIES_READ_UNKNOWN;
 }
