@@ -391,6 +391,7 @@ replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reas
     //  A backup that has the nodes of an expired collection needs its head too, or nothing would free them.
     if (self->archive && (reason != REMOVAL_EXPIRED || draft))
         archive_keep (self, store, place->entry);
+    key_waiters_note_removal (self, map, key);
     store_remove (store, place);
     return true;
 }

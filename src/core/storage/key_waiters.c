@@ -33,9 +33,15 @@ typedef struct waiter_queue {
 } s_queue_t;
 
 static uint64_t
+s_hash (const storage_t *storage, bytes_t map, uint64_t key_hash, bool has_version)
+{
+    return key_hash ^ hash_mix (hash_key (&storage->secret, map) + has_version);
+}
+
+static uint64_t
 s_queue_hash (const op_context_t *call, bool has_version)
 {
-    return call->place.hash ^ hash_mix (hash_key (&call->storage->secret, call->request->map) + has_version);
+    return s_hash (call->storage, call->request->map, call->place.hash, has_version);
 }
 
 static size_t
@@ -217,24 +223,45 @@ s_recheck (key_waiters_t *self, s_waiter_t *waiter, uint64_t now)
         timer_heap_set (&self->timers, &waiter->holder.timer, now + S_RECHECK_MS);
 }
 
-static void
-s_wake_queue (op_context_t *call, bool has_version, uint32_t most)
+//  Returns the first waiter that it has not woken, or NULL.
+static s_waiter_t *
+s_wake_queue (key_waiters_t *self, uint64_t hash, uint32_t most)
 {
-    key_waiters_t *self = &call->storage->waiters;
-    const s_queue_t *queue = (s_queue_t *) hash_table_find (&self->queues, s_queue_hash (call, has_version));
+    const s_queue_t *queue = (s_queue_t *) hash_table_find (&self->queues, hash);
     s_waiter_t *waiter = queue ? TAILQ_FIRST (&queue->waiters) : NULL;
     for (; waiter && most; most--) {
         timer_heap_set (&self->timers, &waiter->holder.timer, 0);
         waiter = s_leave_queue (self, waiter);
     }
-    s_recheck (self, waiter, call->moment.now);
+    return waiter;
 }
 
 void
 key_waiters_wake (op_context_t *call, uint32_t added)
 {
-    s_wake_queue (call, true, UINT32_MAX);
-    s_wake_queue (call, false, added);
+    key_waiters_t *self = &call->storage->waiters;
+    s_wake_queue (self, s_queue_hash (call, true), UINT32_MAX);
+    s_recheck (self, s_wake_queue (self, s_queue_hash (call, false), added), call->moment.now);
+}
+
+void
+key_waiters_note_removal (storage_t *storage, bytes_t map, bytes_t key)
+{
+    key_waiters_t *self = &storage->waiters;
+    if (self->queues.count)
+        s_wake_queue (self, s_hash (storage, map, hash_key (&storage->secret, key), true), UINT32_MAX);
+}
+
+//  Moving a timer to the front only moves those before it, which have been checked already.
+void
+key_waiters_note_destruction (op_context_t *call, const partition_t *part)
+{
+    timer_heap_t *timers = &call->storage->waiters.timers;
+    for (uint32_t at = 0; at < timers->count; at++) {
+        s_waiter_t *waiter = (s_waiter_t *) timers->timers[at];
+        if (waiter->part == part && waiter->version && bytes_equal (waiter->map, call->request->map))
+            timer_heap_set (timers, &waiter->holder.timer, 0);
+    }
 }
 
 void

@@ -11,6 +11,7 @@
 
 struct storage;
 struct op_context;
+struct partition;
 
 typedef struct {
     hash_table_t queues; // Of the waiters for one key
@@ -25,6 +26,12 @@ key_waiters_clear (key_waiters_t *self);
 //  Wakes those who wait for a new version of the call's key, and `added` of those who wait for an element.
 void
 key_waiters_wake (struct op_context *call, uint32_t added);
+//  Wakes those who wait for a new version of a key that is being removed.
+void
+key_waiters_note_removal (struct storage *storage, bytes_t map, bytes_t key);
+//  The same for all keys of the call's map in a partition.
+void
+key_waiters_note_destruction (struct op_context *call, const struct partition *part);
 //  Tells those who wait for the call's key that a delayed job is being added.
 void
 key_waiters_reschedule (struct op_context *call);

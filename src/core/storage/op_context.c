@@ -937,6 +937,7 @@ call_erase (op_context_t *call, tree_draft_t *draft, uint64_t *version_p)
         call_record_change (call, none, 0);
     if (call->storage->feeding)
         s_feed (call, CHANGE_FEED_REMOVE);
+    key_waiters_note_removal (call->storage, call->request->map, call->request->key);
     if (call->storage->archive && call->place.entry)
         archive_keep (call->storage, call->store, call->place.entry);
     if (call->place.entry)

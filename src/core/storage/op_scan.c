@@ -166,6 +166,7 @@ s_destroy_partition (op_context_t *call, uint32_t local, uint64_t *removed)
                                                .version = part->sequence,
                                                .map = map_name (call->map) });
     map_drop_store (call->map, local);
+    key_waiters_note_destruction (call, part);
     if (call->map == call->storage->intents)
         intents_publish (call->storage, part);
     return true;

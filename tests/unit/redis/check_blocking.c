@@ -252,6 +252,19 @@ TEST (all_readers_of_a_stream_get_its_next_entry)
     s_expect (2, entry);
 }
 
+TEST_LOOP (a_group_reader_notices_the_removal_of_its_stream_immediately, 0, 5)
+{
+    static const char *const removals[] = { "DEL s", "RENAME s {s}new", "EXPIRE s 0", "FLUSHDB",
+                                            "PEXPIRE s 50" };
+    redis_rig_words (&s_rig, "XGROUP CREATE s g $ MKSTREAM", "+OK");
+    s_send (1, "XREADGROUP GROUP g c BLOCK 0 STREAMS s >");
+    s_expect (1, "");
+    s_send (0, removals[_i]);
+    if (_i == 4) // The key expires long before its WAIT would
+        s_pass (500);
+    s_expect (1, "-UNBLOCKED the stream key no longer exists\r\n");
+}
+
 TEST (errors_and_transactions_do_not_block)
 {
     static const redis_line_t lines[] = {
