@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 
 static _Atomic uint64_t s_most = UINT64_MAX, s_bytes, s_refused;
+static _Atomic uint32_t s_silent;
 
 void
 guests_set_limit (uint64_t bytes)
@@ -25,6 +26,21 @@ guests_hold (uint64_t *held, uint64_t bytes)
         s_bytes += more;
     *held = bytes;
     return true;
+}
+
+bool
+guests_admit_silent (uint32_t most)
+{
+    if (s_silent++ < most && s_bytes <= s_most / 2)
+        return true;
+    s_silent--;
+    return false;
+}
+
+void
+guests_release_silent (void)
+{
+    s_silent--;
 }
 
 uint64_t

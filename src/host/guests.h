@@ -16,6 +16,13 @@ void
 bool
     guests_hold (uint64_t *held, uint64_t bytes);
 
+//  Counts a connection that stays open although it has sent nothing, as those of a pool do. Returns false if
+//  there are `most` already, or if half of the memory is in use, which is left to clients that log in.
+bool
+guests_admit_silent (uint32_t most);
+void
+guests_release_silent (void);
+
 //  Clients refused since the start of the process; bytes held now.
 uint64_t
     guests_refused (void);

@@ -218,6 +218,12 @@ tls_destroy (tls_t **self_p)
     *self_p = NULL;
 }
 
+bool
+tls_is_open (const tls_t *self)
+{
+    return self->open;
+}
+
 const char *
 tls_failure (const tls_t *self)
 {
@@ -414,6 +420,13 @@ tls_send (tls_t *self, int fd, const void *data, size_t size)
     (void) size;
     errno = EPROTO;
     return -1;
+}
+
+bool
+tls_is_open (const tls_t *self)
+{
+    (void) self;
+    return false;
 }
 
 const char *

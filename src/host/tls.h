@@ -26,6 +26,9 @@ tls_t *
 //  The reason why tls_new has returned NULL.
 const char *
     tls_unavailable (const certificate_t *certificate);
+//  True once the handshake has succeeded.
+bool
+    tls_is_open (const tls_t *self);
 //  Why the handshake of a connection that is being closed did not succeed; NULL: it did. A constant text.
 const char *
     tls_failure (const tls_t *self);

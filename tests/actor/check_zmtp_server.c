@@ -8,6 +8,7 @@
 #include <zmq.h>
 
 #include "actors/net/zmtp_server.h"
+#include "host/guests.h"
 #include "lib/test.h"
 #include "wire/zmtp.h"
 
@@ -204,23 +205,56 @@ TEST (bytes_may_come_one_by_one)
     buf_clear (&out);
 }
 
-TEST (who_says_nothing_is_disconnected)
+//  Sends the beginning of a greeting, and waits for the server's. Earlier connections are then accepted too.
+static void
+s_begin_greeting (int fd)
 {
-    int silent = s_connect_plain ();
-    int half = s_connect_plain ();
-    ck_assert_int_eq (send (half, "\xff\0\0", 3, 0), 3);
-    for (int turn = 0; turn < 5; turn++)
-        s_turn (10);
-
-    s_now += 3001;
-
-    s_wait_closed (silent);
     char greeting[64];
-    while (recv (half, greeting, sizeof greeting, MSG_DONTWAIT) != 0)
+    ck_assert_int_eq (send (fd, "\xff\0\0", 3, 0), 3);
+    for (ssize_t size; (size = recv (fd, greeting, sizeof greeting, MSG_DONTWAIT)) <= 0; s_turn (10))
+        ck_assert_int_lt (size, 0);
+}
+
+static void
+s_pass_deadline (int unfinished)
+{
+    s_now += 3001;
+    s_wait_closed (unfinished);
+    close (unfinished);
+}
+
+TEST (a_silent_client_stays_connected_but_an_unfinished_handshake_does_not)
+{
+    moved_conn_t passed;
+    int pooled = s_connect_plain (), late = s_connect_plain (), unfinished = s_connect_plain ();
+    s_begin_greeting (unfinished);
+    s_pass_deadline (unfinished);
+    ck_assert_uint_eq (s_counters.handshakes_late, 1);
+
+    s_begin_greeting (late);
+    s_pass_deadline (late);
+    ck_assert_uint_eq (s_counters.handshakes_late, 2);
+
+    ck_assert_int_eq (send (pooled, "PING\r\n", 6, 0), 6);
+    while (!conn_queue_take (&s_passed, 0, &passed))
         s_turn (10);
+    moved_conn_close (&passed);
+    close (pooled);
+}
+
+TEST (silent_clients_are_disconnected_above_their_limit)
+{
+    const uint32_t more_than_the_limit = 10001;
+    for (uint32_t at = 0; at < more_than_the_limit; at++)
+        ck_assert (guests_admit_silent (more_than_the_limit));
+    int silent = s_connect_plain (), unfinished = s_connect_plain ();
+    s_begin_greeting (unfinished);
+    s_pass_deadline (unfinished);
+    s_wait_closed (silent);
     ck_assert_uint_eq (s_counters.handshakes_late, 2);
     close (silent);
-    close (half);
+    for (uint32_t at = 0; at < more_than_the_limit; at++)
+        guests_release_silent ();
 }
 
 //  Behind a handshake: a frame of a terabyte, an endless message, a frame above the limit.

@@ -11,11 +11,15 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "host/files.h"
+#include "host/guests.h"
 #include "host/keepalive.h"
 
 #define S_HANDSHAKES 4         // Steps per turn
 #define S_DISCARDS 64          // Reads per call of server_discard
 #define S_TLS_RECORD_MAX 16384 // Bytes of plaintext
+#define S_SILENT_MAX 10000     // Connections of the whole process
+#define S_SILENT_SHARE 4       // They may use one in this many descriptors
 
 bool
 server_open (server_base_t *self)
@@ -53,6 +57,7 @@ void
 server_remove (server_base_t *self, server_conn_t *conn, moved_conn_t *to)
 {
     conn_table_remove (self->table, &conn->entry);
+    server_end_silence (conn);
     server_set_deadline (self, conn, 0);
     poll_watch_remove (&conn->watch);
     self->count--;
@@ -108,6 +113,27 @@ server_peek (const server_base_t *self, server_conn_t *conn, uint8_t *first)
     denial_log_handshake (self->denials, "TLS", tls_unavailable (self->certificate), conn->entry.address,
                           self->now);
     return SERVER_FAILED;
+}
+
+bool
+server_keep_silent (server_base_t *self, server_conn_t *conn)
+{
+    uint32_t most = (uint32_t) sooner (S_SILENT_MAX, (uint64_t) files_limit () / S_SILENT_SHARE);
+    bool is_in_handshake = conn->tls && !tls_is_open (conn->tls);
+    conn->is_silent = !is_in_handshake && guests_admit_silent (most);
+    if (conn->is_silent)
+        server_set_deadline (self, conn, 0);
+    return conn->is_silent;
+}
+
+bool
+server_end_silence (server_conn_t *conn)
+{
+    if (!conn->is_silent)
+        return false;
+    conn->is_silent = false;
+    guests_release_silent ();
+    return true;
 }
 
 ssize_t

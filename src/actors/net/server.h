@@ -14,6 +14,7 @@ typedef struct {
     poll_watch_t watch;
     tls_t *tls; // NULL: not encrypted by TLS
     bool was_reset; // The client has reset the connection
+    bool is_silent; // It is kept open by server_keep_silent
     int family;     // Of the socket; 0: not needed so far
     heap_timer_t deadline;
     conn_entry_t entry;
@@ -65,6 +66,14 @@ server_may_handshake (server_base_t *self);
 //  Looks at the client's first byte. If that starts TLS, later calls look at the first byte inside TLS.
 ssize_t
 server_peek (const server_base_t *self, server_conn_t *conn, uint8_t *first);
+
+//  Call when a connection's deadline passes before its first byte. Pools connect long before they send
+//  anything, so a limited number of such connections stay open. Returns false if it has to be closed.
+bool
+server_keep_silent (server_base_t *self, server_conn_t *conn);
+//  Call when a connection has events. Returns true if it was kept silent, and so needs a new deadline.
+bool
+server_end_silence (server_conn_t *conn);
 
 ssize_t
 server_read (const server_base_t *self, server_conn_t *conn, void *data, size_t capacity);

@@ -396,6 +396,8 @@ static bool
 s_meet (tcp_server_t *self, tcp_conn_t *conn)
 {
     uint8_t first;
+    if (server_end_silence (&conn->base))
+        server_set_deadline (&self->base, &conn->base, self->base.now + TLS_HANDSHAKE_MS);
     ssize_t size = conn->base.tls && !server_may_handshake (&self->base)
                        ? 0
                        : server_peek (&self->base, &conn->base, &first);
@@ -503,8 +505,11 @@ uint64_t
 tcp_server_resume (tcp_server_t *self, uint64_t now)
 {
     self->base.now = now;
-    for (server_conn_t *late; (late = server_expired (&self->base));)
-        s_end (self, (tcp_conn_t *) late);
+    for (server_conn_t *late; (late = server_expired (&self->base));) {
+        tcp_conn_t *conn = (tcp_conn_t *) late;
+        if (conn->connection || !self->protocol->has_pools || !server_keep_silent (&self->base, late))
+            s_end (self, conn);
+    }
     bool room = LIST_EMPTY (&self->paused) || self->protocol->has_room (self->service), again = false;
     for (tcp_conn_t *conn = room ? LIST_FIRST (&self->paused) : NULL, *next; conn; conn = next) {
         next = LIST_NEXT (conn, pauses);

@@ -18,6 +18,7 @@ typedef enum { TCP_OPEN, TCP_LAST, TCP_DEAD } tcp_end_t;
 //  The functions of a protocol. A service has the connections; they are pure logic.
 typedef struct {
     const char *door; // Its name in the table `clients`
+    bool has_pools;   // Its clients may connect long before their first request
     //  address, local: "host:port", to be copied. sealed: it is encrypted. owner: returned by `ready`. NULL:
     //  out of memory.
     void *(*open) (void *service, const char *address, const char *local, bool sealed, void *owner);
@@ -72,7 +73,8 @@ void
     tcp_server_destroy (tcp_server_t **self_p);
 
 //  With keys: clients may speak TLS, which their first byte shows. Those that do not send it soon are
-//  disconnected. To be called again after a change. The certificate must stay until then.
+//  disconnected, unless the protocol has pools. To be called again after a change. The certificate must stay
+//  until then.
 void
     tcp_server_guard (tcp_server_t *self, const certificate_t *certificate);
 

@@ -25,6 +25,7 @@ typedef struct conn {
     server_conn_t base; // It has a deadline during its handshake
     zmtp_conn_t zmtp;
     uint64_t counted; // Its bytes in the common counter
+    uint64_t timeout; // When its handshake must be complete
     uint64_t guest;   // Bytes held for it during its handshake
     bool blocked;     // The socket's buffer is full: waits for its descriptor
     bool paused;      // Its socket is not read
@@ -158,6 +159,13 @@ s_is_welcome (const zmtp_server_t *self, conn_t *conn)
            || guests_hold (&conn->guest, sizeof *conn + sizeof (curve_t) + conn->zmtp.in.room);
 }
 
+static void
+s_begin_handshake (zmtp_server_t *self, conn_t *conn)
+{
+    conn->timeout = self->base.now + S_HANDSHAKE_MS;
+    server_set_deadline (&self->base, &conn->base, self->base.now + S_READY_MS);
+}
+
 //  Takes a new connection, or one whose handshake another server has completed. False without memory.
 static bool
 s_add (void *arg, moved_conn_t *from, bool queued)
@@ -182,7 +190,7 @@ s_add (void *arg, moved_conn_t *from, bool queued)
     self->conns[self->free_from] = conn;
     conn->zmtp = (zmtp_conn_t) { .peer = from->peer, .in = from->in };
     if (is_new)
-        server_set_deadline (&self->base, &conn->base, self->base.now + S_READY_MS);
+        s_begin_handshake (self, conn);
     if (!s_is_welcome (self, conn))
         s_break (self, conn);
     return true;
@@ -495,6 +503,8 @@ s_handle_events (zmtp_server_t *self, conn_t *conn, uint32_t events)
         s_mark (self, conn);
     if (conn->broken || !(events & ~(uint32_t) EPOLLOUT))
         return;
+    if (server_end_silence (&conn->base))
+        s_begin_handshake (self, conn);
     if (conn->zmtp.peer.state != ZMTP_OPEN
         && ((conn->zmtp.peer.curve && !server_may_handshake (&self->base)) || s_pass (self, conn)))
         return;
@@ -661,13 +671,15 @@ s_write_all (zmtp_server_t *self)
 }
 
 //  A handshake has two deadlines. After the first one the server sends READY, which the client may be waiting
-//  for. After the second one the connection is closed.
+//  for. After the second one the connection is closed, unless it may belong to the pool of a Redis client.
 static void
 s_handle_deadline (zmtp_server_t *self, conn_t *conn)
 {
-    uint64_t timeout = conn->base.entry.began + S_HANDSHAKE_MS;
-    bool late = self->base.now >= timeout;
-    server_set_deadline (&self->base, &conn->base, late ? 0 : timeout);
+    bool late = self->base.now >= conn->timeout;
+    bool is_silent = !conn->zmtp.peer.greeted && !conn->zmtp.in.size && !conn->broken;
+    if (late && is_silent && self->config.redis && server_keep_silent (&self->base, &conn->base))
+        return;
+    server_set_deadline (&self->base, &conn->base, late ? 0 : conn->timeout);
     self->counters->handshakes_late += late && !conn->broken;
     if (late)
         s_break (self, conn);

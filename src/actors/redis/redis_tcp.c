@@ -102,6 +102,7 @@ s_count_slow (void *service)
 }
 
 const tcp_protocol_t redis_tcp = { .door = "redis",
+                                   .has_pools = true,
                                    .open = s_open,
                                    .close = s_close,
                                    .room = s_room,

@@ -29,6 +29,17 @@ TEST (guests_share_a_limit)
     ck_assert (guests_hold (&one, 0) && guests_hold (&other, 0) && guests_bytes () == 0);
 }
 
+TEST (silent_clients_leave_room_for_those_that_log_in)
+{
+    uint64_t held = 0;
+    guests_set_limit (100);
+    ck_assert (guests_admit_silent (1) && !guests_admit_silent (1));
+    guests_release_silent ();
+    ck_assert (guests_hold (&held, 51) && !guests_admit_silent (1));
+    ck_assert (guests_hold (&held, 0) && guests_admit_silent (1));
+    guests_release_silent ();
+}
+
 static char s_said[512];
 
 static void
