@@ -38,6 +38,19 @@ GETDEL {k}a
 DEL {k}a {k}c
 UNLINK {k}d
 GET {k}a""".splitlines()
+#  Each of these removes the last element of a collection
+for fill, removals in {
+    "RPUSH {k}x a": """LPOP {k}x; RPOP {k}x 5; LREM {k}x 0 a; LTRIM {k}x 1 0; BLPOP {k}x 1; BRPOP {k}x 1;
+        LMPOP 1 {k}x LEFT; BLMPOP 1 1 {k}x RIGHT; LMOVE {k}x {k}list LEFT RIGHT; RPOPLPUSH {k}x {k}list;
+        BLMOVE {k}x {k}list LEFT LEFT 1; LMOVE {k}x {k}x LEFT RIGHT;
+        EVAL redis.call('LPOP',KEYS[1]) 1 {k}x""",
+    "HSET {k}x a 1": "HDEL {k}x a",
+    "SADD {k}x a": """SREM {k}x a; SPOP {k}x; SPOP {k}x 5; SMOVE {k}x {k}set a;
+        EVAL redis.call('SPOP','{k}x') 0""",
+    "ZADD {k}x 1 a": """ZREM {k}x a; ZPOPMIN {k}x; ZPOPMAX {k}x; BZPOPMIN {k}x 1; BZPOPMAX {k}x 1;
+        ZMPOP 1 {k}x MIN; ZREMRANGEBYRANK {k}x 0 -1; ZREMRANGEBYSCORE {k}x 0 1; ZREMRANGEBYLEX {k}x - +""",
+}.items():
+    COMMANDS += [line for removal in removals.split(";") for line in ("DEL {k}x", fill, removal.strip())]
 
 
 def told(hearer, wire, end):
@@ -127,7 +140,7 @@ def slow(address):
 def scenario():
     with servers.Redis() as redis, servers.one_node() as grid:
         grid.up()
-        for classes in ("KA", "$gE", "AKE"):
+        for classes in ("KA", "$gE", "AKE", "K$lz"):
             (wanted, events), (found, others) = heard(redis.address, classes), heard(grid.address, classes)
             check(found == wanted, "CONFIG GET: %s, not %s" % (found, wanted))
             check(others == events, "\n".join("%s: %s\n    not %s" % (one[0], one[1], other[1])

@@ -12,6 +12,7 @@
 #define S_EVENT KEYSPACE_EVENT_PREFIX "event@"
 #define S_END "__:"
 #define S_DIGITS 9
+#define S_REMOVED_WHEN_EMPTY (KEYSPACE_LIST | KEYSPACE_SET | KEYSPACE_HASH | KEYSPACE_ZSET)
 
 //  ------------------------------------------------------------------------------------------------
 //  Translation
@@ -55,7 +56,11 @@ s_event (bytes_t name, bytes_t by, keyspace_event_t *change)
                  { "delete", NULL, "del", KEYSPACE_GENERIC },
                  { "expire", NULL, "expired", KEYSPACE_EXPIRED },
                  { "evict", NULL, "evicted", KEYSPACE_EVICTED } };
-    const collection_command_t *command = bytes_is (name, "put") ? collection_find (by) : NULL;
+    bool is_delete = bytes_is (name, "delete");
+    const collection_command_t *command = is_delete || bytes_is (name, "put") ? collection_find (by) : NULL;
+    if (command && is_delete && !(command->access & ACCESS_REMOVES)) // Its TTL has deleted the key
+        command = NULL;
+    change->second = command && is_delete ? "del" : NULL; // The command has removed the last element
     change->event = command ? command->event : NULL;
     change->class = command && *command->event ? s_classes[command->type] : 0;
     for (size_t at = 0; at < sizeof rows / sizeof rows[0] && !change->event; at++)
@@ -73,7 +78,8 @@ keyspace_event_translate (const key_event_t *event, keyspace_event_t *change)
     if (!event->has_key || !change->event)
         return false;
     change->key = event->key;
-    change->timed = event->sets_ttl && strcmp (change->event, "set") == 0;
+    if (event->sets_ttl && strcmp (change->event, "set") == 0)
+        change->second = "expire";
     //  An intermediate step invalidates clients' caches, but subscribers are not notified of it.
     if (bytes_is (event->cause, "STEP"))
         change->class = 0;
@@ -117,7 +123,7 @@ keyspace_classes_events (uint32_t classes)
     if (!(classes & (KEYSPACE_KEYSPACE | KEYSPACE_KEYEVENT)))
         return 0;
     return (classes & (KEYSPACE_GENERIC | KEYSPACE_STRING | KEYSPACE_COLLECTIONS) ? MAP_EVENT_PUT : 0)
-           | (classes & KEYSPACE_GENERIC ? MAP_EVENT_DELETE : 0)
+           | (classes & (KEYSPACE_GENERIC | S_REMOVED_WHEN_EMPTY) ? MAP_EVENT_DELETE : 0)
            | (classes & KEYSPACE_EXPIRED ? MAP_EVENT_EXPIRE : 0)
            | (classes & KEYSPACE_EVICTED ? MAP_EVENT_EVICT : 0);
 }

@@ -53,7 +53,7 @@ typedef struct {
     const char *event; // Redis's name: "set", "del", "expired", "evicted"…
     bytes_t key;       // Borrowed from the key_event_t
     uint32_t class;
-    bool timed; // A second event, "expire", follows
+    const char *second; // An event of the generic class that follows, such as "expire"; may be NULL
 } keyspace_event_t;
 
 //  Returns false if the event is of an unknown type, or does not concern a single key.

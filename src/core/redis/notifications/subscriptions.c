@@ -601,9 +601,9 @@ s_deliver_events (subscriptions_t *self, uint32_t database, bytes_t json)
     if (!key_event_decode (json, &self->event_key, &event) || !keyspace_event_translate (&event, &change))
         return;
     s_deliver_event (self, database, &change);
-    if (!change.timed)
+    if (!change.second)
         return;
-    change.event = "expire";
+    change.event = change.second;
     change.class = KEYSPACE_GENERIC;
     s_deliver_event (self, database, &change);
 }
