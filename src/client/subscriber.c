@@ -704,7 +704,8 @@ s_frame (zgrid_topic_t *self, topic_kind_t kind, zgrid_bytes_t name, uint8_t roo
 {
     if (s_inherited (self))
         return s_fail (self, ZGRID_UNAVAILABLE, CLIENT_INHERITED);
-    if ((name.size && !name.data) || !topic_name_valid (request_bytes (name)))
+    if ((name.size && !name.data) || name.size > TOPIC_SHORT_NAME_MAX
+        || !topic_name_valid (request_bytes (name)))
         return s_fail (self, ZGRID_MALFORMED, "a name must be 1 to 255 bytes long and contain no zero byte");
     *frame = bytes_of (room, topic_write (kind, request_bytes (name), room));
     return ZGRID_OK;

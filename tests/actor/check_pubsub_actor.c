@@ -303,14 +303,14 @@ TEST (nonsense_is_counted_and_harms_nobody)
 
 TEST (the_longest_names_are_taken)
 {
-    char name[TOPIC_NAME_MAX + 1];
-    memset (name, 'x', TOPIC_NAME_MAX);
-    name[TOPIC_NAME_MAX] = 0;
+    char name[TOPIC_SHORT_NAME_MAX + 1];
+    memset (name, 'x', TOPIC_SHORT_NAME_MAX);
+    name[TOPIC_SHORT_NAME_MAX] = 0;
     zsock_t *subscriber = pubsubs_subscriber (0);
     pubsubs_want (subscriber, TOPIC_CHANNEL, name, true);
     pubsubs_sync (subscriber);
     ck_assert_uint_eq (pubsubs_publish (0, name, "text"), 1);
-    ck_assert_uint_eq (pubsubs_next (subscriber, &s_reader).channel.size, TOPIC_NAME_MAX);
+    ck_assert_uint_eq (pubsubs_next (subscriber, &s_reader).channel.size, TOPIC_SHORT_NAME_MAX);
     zsock_destroy (&subscriber);
 }
 

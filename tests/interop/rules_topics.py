@@ -115,12 +115,11 @@ def publishing(server):
     publish(peer, channel, b"three", 3)
     check([found[4] for found in one.heard(4)] == [b"bin", b"str", b"", b"three"], "what came")
     two.heard(2)
-    longest = b"x" * 255
-    publish(peer, longest, b"x")
+    publish(peer, b"x" * 255, b"x")
     for key, text, wanted in (
         (None, b"x", MALFORMED),
         (b"", b"x", MALFORMED),
-        (longest + b"x", b"x", MALFORMED),
+        (b"x" * 4097, b"x", MALFORMED),
         (channel + b"\0", b"x", MALFORMED),
         (channel, None, MALFORMED),
         (channel, 5, MALFORMED),

@@ -14,12 +14,12 @@
 #include "xpub_socket.h"
 
 #define S_EVENT_FIELDS 3
-#define S_SLOT_BYTES                                                                                         \
-    (PUBSUB_EARLY_MESSAGE_MAX + MESSAGE_ROOM_MAX) // Of a body, for one place in an XPUB's queue
-#define S_QUEUE 1000                              // Receive queue for other actors
-#define S_LINGER_MS 500                           // For the last messages to subscribers
-#define S_RELAY_HWM 1000                          // Receive queue for one member
-#define S_MEMBER_WISHES 1000000                   // Most topics of one member
+//  The size of a body that counts as one place in an XPUB's queue.
+#define S_SLOT_BYTES (PUBSUB_EARLY_MESSAGE_MAX + MESSAGE_OVERHEAD + TOPIC_SHORT_NAME_MAX)
+#define S_QUEUE 1000            // Receive queue for other actors
+#define S_LINGER_MS 500         // For the last messages to subscribers
+#define S_RELAY_HWM 1000        // Receive queue for one member
+#define S_MEMBER_WISHES 1000000 // Most topics of one member
 #define S_MEMBERS_NAMES 16 // Names of all members, as a multiple of the limit for this node's subscribers
 
 //  The sockets in the order in which they are served.
@@ -380,7 +380,8 @@ pubsub_actor_make (pubsub_actor_t *self, const pubsub_actor_args_t *given, buf_t
 {
     //  Accepts whatever any member may send, so that their settings need not match
     self->peer_subscriptions = peer_subscriptions_new (
-        given->node, PUBSUB_MESSAGE_MAX + MESSAGE_ROOM_MAX + 1024, S_RELAY_HWM, given->mesh_affinity);
+        given->node, PUBSUB_MESSAGE_MAX + MESSAGE_OVERHEAD + TOPIC_NAME_MAX + 1024, S_RELAY_HWM,
+        given->mesh_affinity);
     if (!self->peer_subscriptions)
         return false;
     pubsub_config_t config = { .node = given->node,

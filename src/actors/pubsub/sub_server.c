@@ -53,8 +53,8 @@ sub_server_new (const sub_server_config_t *config)
     self->keyring = config->keyring;
     if (self->keyring)
         self->users = keyring_acquire (self->keyring, &self->users_version);
-    zmtp_server_config_t server = { .frame_max = SUBSCRIBERS_FRAME_MAX + 1,
-                                    .message_max = 2 * SUBSCRIBERS_FRAME_MAX,
+    zmtp_server_config_t server = { .frame_max = SUBSCRIBERS_NATIVE_FRAME_MAX + 1,
+                                    .message_max = 2 * SUBSCRIBERS_NATIVE_FRAME_MAX,
                                     .output_max = config->queue_max,
                                     .waiting = inflight_replies_waiting (),
                                     .yields = true,

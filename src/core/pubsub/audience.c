@@ -6,10 +6,8 @@
 #include <sys/queue.h>
 #include <zgrid_error.h>
 
-#include "base/glob.h"
 #include "base/hash_table.h"
 #include "base/mem.h"
-#include "message.h"
 
 #define S_OPEN_MAX 65536
 #define S_CACHED_CHANNELS 256
@@ -18,7 +16,8 @@ typedef struct counted_topic {
     hash_link_t link;
     LIST_ENTRY (counted_topic) patterns;
     uint64_t count;
-    uint8_t kind, size;
+    uint16_t size;
+    uint8_t kind;
     uint8_t name[];
 } counted_topic_t;
 
@@ -30,6 +29,7 @@ typedef struct {
 struct audience {
     hash_secret_t secret;
     _Atomic uint64_t message_max, early_message_max;
+    _Atomic bool needs_short_channels;
     audience_lock_t lock; // Protects the next four fields
     hash_table_t topics;
     LIST_HEAD (, counted_topic) patterns;
@@ -66,10 +66,19 @@ audience_destroy (audience_t **self_p)
 }
 
 void
-audience_set_limits (audience_t *self, uint64_t message_max, uint64_t early_message_max)
+audience_set_limits (audience_t *self, message_limits_t limits)
 {
-    self->message_max = message_max;
-    self->early_message_max = early_message_max;
+    self->message_max = limits.message_max;
+    self->early_message_max = limits.early_message_max;
+    self->needs_short_channels = limits.needs_short_channels;
+}
+
+static message_limits_t
+s_limits (const audience_t *self)
+{
+    return self
+               ? (message_limits_t) { self->message_max, self->early_message_max, self->needs_short_channels }
+               : (message_limits_t) { .message_max = UINT64_MAX };
 }
 
 static void
@@ -99,7 +108,7 @@ s_add (audience_t *self, uint64_t hash, topic_kind_t kind, bytes_t name, uint64_
     if (!topic)
         return;
     *topic = (counted_topic_t) {
-        .link.hash = hash, .count = count, .kind = (uint8_t) kind, .size = (uint8_t) name.size
+        .link.hash = hash, .count = count, .kind = (uint8_t) kind, .size = (uint16_t) name.size
     };
     memcpy (topic->name, name.data, name.size);
     hash_table_add (&self->topics, &topic->link);
@@ -132,12 +141,11 @@ s_count_patterns (audience_t *self, uint64_t hash, bytes_t channel)
 {
     cached_match_t *match = &self->matches[hash % S_CACHED_CHANNELS];
     const counted_topic_t *pattern;
-    uint64_t steps = 0;
     if (match->hash == hash && match->version == self->patterns_version)
         return match->count;
     *match = (cached_match_t) { hash, self->patterns_version, 0 };
     LIST_FOREACH (pattern, &self->patterns, patterns)
-        if (glob_match (bytes_of (pattern->name, pattern->size), channel, &steps))
+        if (topic_matches (bytes_of (pattern->name, pattern->size), channel))
             match->count += pattern->count;
     return match->count;
 }
@@ -182,8 +190,7 @@ audience_answer (audience_t *self, const request_t *request, buf_t *out)
         s_answer_numsub (self, request, out);
         return false;
     }
-    unsigned status = message_check (request, self ? self->message_max : UINT64_MAX,
-                                     self ? self->early_message_max : 0, false, &why);
+    unsigned status = message_check (request, s_limits (self), false, &why);
     if (status == ZGRID_OK)
         wire_reply (out, request->id, status, value_int ((int64_t) s_count (self, request->key, true)), 0,
                     NULL);

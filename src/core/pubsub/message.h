@@ -10,7 +10,7 @@
 #include "wire/wire.h"
 
 #define PUBSUB_OWN "zgrid." // Prefix of channels that clients may not publish to
-#define MESSAGE_ROOM_MAX (3 + 1 + 9 + 3 + 255 + 9 + 5) // Overhead of a body with one message
+#define MESSAGE_OVERHEAD (3 + 1 + 9 + 3 + 9 + 5) // Of a body with one message, apart from the channel
 
 typedef struct {
     uint64_t publisher;
@@ -31,10 +31,14 @@ bool
 bool
     message_next (mp_reader_t *reader, message_t *message, bool *broken);
 
-//  Validates a PUBLISH, and returns its status. `early_message_max` is the further limit during an upgrade,
-//  or 0. `own` means that the server itself publishes.
+typedef struct {
+    uint64_t message_max;
+    uint64_t early_message_max; // An additional limit during an upgrade, or 0
+    bool needs_short_channels;  // The cluster lacks FEATURE_LONG_CHANNELS
+} message_limits_t;
+
+//  Validates a PUBLISH, and returns its status. `own` means that the server itself publishes.
 unsigned
-message_check (const request_t *request, uint64_t message_max, uint64_t early_message_max, bool own,
-               const char **why);
+message_check (const request_t *request, message_limits_t limits, bool own, const char **why);
 
 #endif

@@ -27,17 +27,18 @@ s_member_topic (node_id_t member, char text[S_MEMBER_TOPIC_SIZE])
     return bytes_of (text, S_MEMBER_TOPIC_SIZE);
 }
 
-static uint64_t
-s_early_message_max (const pubsub_t *self)
+static message_limits_t
+s_limits (const pubsub_t *self)
 {
-    return self->early ? self->config.early_message_max : 0;
+    return (message_limits_t) { self->config.message_max, self->early ? self->config.early_message_max : 0,
+                                self->needs_short_channels };
 }
 
 static void
 s_share_limits (const pubsub_t *self)
 {
     if (self->config.audience)
-        audience_set_limits (self->config.audience, self->config.message_max, s_early_message_max (self));
+        audience_set_limits (self->config.audience, s_limits (self));
 }
 
 pubsub_t *
@@ -107,6 +108,7 @@ void
 pubsub_set_view (pubsub_t *self, const view_t *view)
 {
     self->early = view->level < PUBSUB_LARGE_LEVEL;
+    self->needs_short_channels = view->level < FEATURE_LONG_CHANNELS;
     s_share_limits (self);
     backlog_set_view (&self->backlog, view);
     node_id_t *members = mem_alloc (((size_t) view->members_count + 1) * sizeof (node_id_t));
@@ -166,7 +168,8 @@ static void
 s_add_to_batch (pubsub_t *self, topic_t *topic, bytes_t channel, bytes_t message)
 {
     message_t record = { self->config.node, channel, ++topic->number, message };
-    if (topic->batch.size && topic->batch.size + message.size + MESSAGE_ROOM_MAX > PUBSUB_BATCH)
+    if (topic->batch.size
+        && topic->batch.size + channel.size + message.size + MESSAGE_OVERHEAD > PUBSUB_BATCH)
         s_flush (self, topic);
     message_add (&topic->batch, &record);
     if (topic->waiting)
@@ -232,7 +235,7 @@ pubsub_publish (pubsub_t *self, bytes_t channel, bytes_t message, bool own)
 static unsigned
 s_fault (const pubsub_t *self, const request_t *request, bool own, const char **why)
 {
-    return message_check (request, self->config.message_max, s_early_message_max (self), own, why);
+    return message_check (request, s_limits (self), own, why);
 }
 
 void

@@ -37,6 +37,7 @@ struct pubsub {
     node_id_t *members; // Other members that can answer
     uint32_t members_count;
     bool early; // The cluster's format level is below PUBSUB_LARGE_LEVEL
+    bool needs_short_channels; // It is below FEATURE_LONG_CHANNELS
     buf_t body;
     sequencer_t *sequencer;    // NULL without an audience
     uint64_t released_channel; // The hash of the channel of the last message from a publication

@@ -381,7 +381,8 @@ s_process (subscribers_t *self, sub_connection_t *connection, bytes_t content, b
     if (kind == TOPIC_NONE && (self->config.members || self->config.counts) && content.size
         && content.data[0] == 'n')
         return s_count (self, connection, content, on, now);
-    if (kind == TOPIC_NONE)
+    bool is_native = !self->config.members && !self->config.counts;
+    if (kind == TOPIC_NONE || (is_native && name.size > TOPIC_SHORT_NAME_MAX))
         return SUB_EVENT_JUNK;
     if (!on) {
         s_change (self, connection, kind, name, UINT32_MAX, now);

@@ -20,6 +20,7 @@
 #define SUBSCRIBERS_KEYS_MAX (1u << 20)             // Keys are smaller
 #define SUBSCRIBERS_COSTS_MAX (8u << 20)            // Steps to match the patterns of all subscribers
 #define SUBSCRIBERS_FRAME_MAX (TOPIC_SIZE_MAX + 13) // Maximum size of a subscription, reached by "n"
+#define SUBSCRIBERS_NATIVE_FRAME_MAX (TOPIC_SHORT_NAME_MAX + 15) // The same for native subscribers
 #define SUBSCRIBERS_BIAS (1u << 21)
 #define SUBSCRIBERS_CHURN_MS 10000
 

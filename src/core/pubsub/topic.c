@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "topic.h"
 
+#include "base/glob.h"
+
 bool
 topic_name_valid (bytes_t name)
 {
@@ -30,6 +32,15 @@ topic_write (topic_kind_t kind, bytes_t name, uint8_t *frame)
     return name.size + 2;
 }
 
+bool
+topic_matches (bytes_t pattern, bytes_t channel)
+{
+    uint64_t steps = 0;
+    return pattern.size <= GLOB_PATTERN_MAX
+               ? glob_match (pattern, channel, &steps)
+               : glob_match_within (pattern, channel, (TOPIC_NAME_MAX + 1) * (pattern.size + 1), &steps);
+}
+
 uint64_t
 topic_cost (bytes_t pattern)
 {
@@ -37,5 +48,5 @@ topic_cost (bytes_t pattern)
     //  Up to the first star nothing is matched twice; nothing is matched after a star at the end
     if (!star || (size_t) (star - pattern.data) + 1 == pattern.size)
         return pattern.size + 1;
-    return (uint64_t) (TOPIC_NAME_MAX + 1) * (pattern.size + 1);
+    return (uint64_t) (TOPIC_SHORT_NAME_MAX + 1) * (pattern.size + 1);
 }

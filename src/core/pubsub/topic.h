@@ -11,8 +11,10 @@
 
 #include "base/buf.h"
 
-#define TOPIC_NAME_MAX 255                  // Bytes
+#define TOPIC_NAME_MAX 4096                 // Bytes
+#define TOPIC_SHORT_NAME_MAX 255            // For native subscribers, and below FEATURE_LONG_CHANNELS
 #define TOPIC_SIZE_MAX (TOPIC_NAME_MAX + 2) // Bytes of the whole topic
+#define TOPIC_TOO_EARLY "channel names of more than 255 bytes need format level 5; run `zgrid upgrade finish`"
 
 typedef enum { TOPIC_NONE = 0, TOPIC_CHANNEL = 'c', TOPIC_PATTERN = 'p', TOPIC_SYNC = 's' } topic_kind_t;
 
@@ -28,7 +30,11 @@ topic_kind_t
 size_t
     topic_write (topic_kind_t kind, bytes_t name, uint8_t *frame);
 
-//  Maximum number of steps of glob_match for a pattern and any channel.
+//  True if the pattern matches the channel. Unlike glob_match, it does not give up on long patterns.
+bool
+    topic_matches (bytes_t pattern, bytes_t channel);
+
+//  The most steps that matching a pattern takes for each TOPIC_SHORT_NAME_MAX bytes of a channel's name.
 uint64_t
     topic_cost (bytes_t pattern);
 

@@ -3,7 +3,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "topics.h"
 
-#include "base/glob.h"
 #include "base/mem.h"
 #include "key_event.h"
 
@@ -15,7 +14,7 @@ typedef struct {
     topic_t **list;
     uint32_t count;
     uint8_t size;
-    uint8_t name[TOPIC_NAME_MAX];
+    uint8_t name[TOPIC_SHORT_NAME_MAX];
 } s_matches_t;
 
 struct topics {
@@ -152,7 +151,7 @@ topics_add (topics_t *self, topic_kind_t kind, bytes_t name)
         return NULL;
     topic->link.hash = hash;
     topic->kind = (uint8_t) kind;
-    topic->size = (uint8_t) name.size;
+    topic->size = (uint16_t) name.size;
     memcpy (topic->name, name.data, name.size);
     if (kind == TOPIC_PATTERN && !s_add_pattern (self, topic)) {
         mem_free (topic);
@@ -252,7 +251,6 @@ topics_count (topics_t *self)
 static bool
 s_compare (topics_t *self, bytes_t channel)
 {
-    uint64_t steps = 0;
     buf_reset (&self->found);
     for (uint32_t at = 0; at < self->patterns_count; at++) {
         topic_t *topic = self->patterns[at];
@@ -260,7 +258,7 @@ s_compare (topics_t *self, bytes_t channel)
         uint8_t first = topic->name[0];
         if (first != channel.data[0] && first != '*' && first != '?' && first != '[' && first != '\\')
             continue;
-        if (glob_match (topic_name (topic), channel, &steps))
+        if (topic_matches (topic_name (topic), channel))
             buf_add (&self->found, &topic, sizeof topic);
     }
     return !self->found.failed;
@@ -297,9 +295,11 @@ topics_match (topics_t *self, bytes_t channel, topic_t *const **list, bool *fail
         return 0;
     if (matches->count)
         memcpy (matches->list, self->found.data, self->found.size);
-    matches->version = self->version;
-    matches->size = (uint8_t) channel.size;
-    memcpy (matches->name, channel.data, channel.size);
+    if (channel.size <= sizeof matches->name) { // Longer names are too rare to be worth caching
+        matches->version = self->version;
+        matches->size = (uint8_t) channel.size;
+        memcpy (matches->name, channel.data, channel.size);
+    }
     *list = matches->list;
     return matches->count;
 }

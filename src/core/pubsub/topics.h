@@ -34,7 +34,7 @@ struct topic {
     bool waiting, changed, followed;
     bool idle, charged, charged_there;
     uint8_t kind; // topic_kind_t
-    uint8_t size;
+    uint16_t size;
     uint8_t name[];
 };
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "lib/test.h"
+#include "pubsub/topic.h"
 #include "pubsub/message.h"
 
 static buf_t
@@ -57,13 +58,13 @@ TEST (a_body_that_is_cut_is_broken)
 
 TEST (the_largest_head_has_room)
 {
-    char channel[255];
+    char channel[TOPIC_NAME_MAX];
     memset (channel, 'x', sizeof channel);
     static char text[100000];
     buf_t out = BUF_INIT;
     message_t message = { UINT64_MAX, bytes_of (channel, sizeof channel), UINT64_MAX,
                           bytes_of (text, sizeof text) };
     message_add (&out, &message);
-    ck_assert_uint_le (out.size, sizeof text + MESSAGE_ROOM_MAX);
+    ck_assert_uint_le (out.size, sizeof text + sizeof channel + MESSAGE_OVERHEAD);
     buf_clear (&out);
 }

@@ -436,6 +436,20 @@ TEST (large_messages_wait_for_the_format_level)
     ck_assert_uint_eq (s_answer (0, OP_PUBLISH, "news", &large, NULL).status, ZGRID_OK);
 }
 
+TEST_LOOP (long_channel_names_wait_for_the_format_level, FEATURE_LONG_CHANNELS - 1, FEATURE_LONG_CHANNELS + 1)
+{
+    char name[TOPIC_SHORT_NAME_MAX + 2] = "";
+    value_t message = value_bytes (bytes_str ("text"));
+    view_t *view = s_view (NODES);
+    view->level = (uint8_t) _i;
+    pubsub_set_view (s_nodes[0].pubsub, view);
+    view_destroy (&view);
+    memset (name, 'x', sizeof name - 1);
+    ck_assert_uint_eq (s_answer (0, OP_PUBLISH, name + 1, &message, NULL).status, ZGRID_OK);
+    ck_assert_uint_eq (s_answer (0, OP_PUBLISH, name, &message, NULL).status,
+                       _i < FEATURE_LONG_CHANNELS ? ZGRID_MALFORMED : ZGRID_OK);
+}
+
 TEST (channels_and_patterns_of_the_whole_cluster_are_listed)
 {
     char name[16];

@@ -241,7 +241,7 @@ TEST (a_gateway_of_this_node_says_how_many_it_speaks_for)
 
 TEST (names_have_a_limit_together)
 {
-    char text[TOPIC_SIZE_MAX];
+    char text[TOPIC_SHORT_NAME_MAX + 2];
     memset (text, 'x', sizeof text);
     subscriber_event_t heard = SUB_EVENT_OK;
     for (uint32_t key = 0; key < 30; key++) {
@@ -255,12 +255,12 @@ TEST (names_have_a_limit_together)
     }
     ck_assert_int_eq (heard, SUB_EVENT_EXCESS);
     ck_assert_uint_le (topics_stats (s_topics)->names, 5000);
-    ck_assert_uint_ge (topics_stats (s_topics)->names, 5000 - TOPIC_NAME_MAX);
+    ck_assert_uint_ge (topics_stats (s_topics)->names, 5000 - TOPIC_SHORT_NAME_MAX);
 }
 
 TEST (patterns_that_explode_have_a_limit_together)
 {
-    char text[TOPIC_SIZE_MAX];
+    char text[TOPIC_SHORT_NAME_MAX + 2];
     memset (text, 'a', sizeof text);
     subscribers_destroy (&s_audience);
     subscribers_config_t config = { .subscriptions_max = 100000, .names_max = 1 << 30 };

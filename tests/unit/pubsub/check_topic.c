@@ -55,7 +55,7 @@ TEST (patterns_never_cost_more_than_is_said)
     static const char *const patterns[] = { "a",           "news.*",    "*",
                                             "*a",          "a*a*a*a*b", "*aaaaaaaaaaaaaaaaaaaab",
                                             "[a-e]*[^a]b", "?*?*?*b",   "**********b" };
-    uint8_t name[TOPIC_NAME_MAX];
+    uint8_t name[TOPIC_SHORT_NAME_MAX];
     for (size_t at = 0; at < sizeof patterns / sizeof patterns[0]; at++)
         for (int fill = 0; fill < 3; fill++) {
             uint64_t steps = 0;

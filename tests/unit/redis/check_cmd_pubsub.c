@@ -399,16 +399,13 @@ TEST (connections_that_end_count_no_more)
 
 TEST (names_and_limits_are_told)
 {
-    char text[400] = "SUBSCRIBE good ";
-    memset (text + strlen (text), 'x', 256);
-    ck_assert_ptr_nonnull (strstr (s_says (0, text), "-ERR a channel name must be 1 to 255 bytes"));
+    ck_assert_ptr_nonnull (strstr (s_says (0, "SUBSCRIBE good \"\""), "must be 1 to 4,096 bytes"));
     ck_assert_str_eq (s_says (2, "PUBSUB NUMSUB good"), "*2|$4|good|:0|"); // All or nothing
     ck_assert_str_eq (s_says (0, "SUBSCRIBE 1 2 3 4 5 6 7 8 9 10 11"), "-ERR too many subscriptions|");
     ck_assert_str_eq (s_says (2, "PUBSUB NUMSUB 1"), "*2|$1|1|:0|");
     ck_assert_ptr_nonnull (strstr (s_says (2, "PUBLISH \"\" x"), "-ERR a channel name"));
     ck_assert_ptr_nonnull (strstr (s_says (2, "PUBLISH zgrid.events x"), "-NOPERM"));
-    memcpy (text, "PUBSUB NUMSUB  ", 15);
-    ck_assert_ptr_nonnull (strstr (s_says (2, text), "|:0|"));
+    ck_assert_ptr_nonnull (strstr (s_says (2, "PUBSUB NUMSUB \"\""), "|:0|"));
 }
 
 TEST (who_does_not_read_is_disconnected)

@@ -6,7 +6,6 @@
 #include <stdio.h>
 
 #include "subscriptions_impl.h"
-#include "base/glob.h"
 #include "pubsub/key_event.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/subscribers.h"
@@ -83,7 +82,7 @@ s_add_entry (subscriptions_t *self, subscription_kind_t kind, bytes_t name)
         return NULL;
     entry->link.hash = s_hash (self, kind, name);
     entry->kind = (uint8_t) kind;
-    entry->size = (uint8_t) name.size;
+    entry->size = (uint16_t) name.size;
     memcpy (entry->name, name.data, name.size);
     hash_table_add (&self->names, &entry->link);
     return entry;
@@ -358,9 +357,8 @@ subscriber_announce (subscriber_t *self, bytes_t channel, bytes_t message)
     received.kind = SUBSCRIPTION_PATTERN;
     const subscription_t *subscription;
     TAILQ_FOREACH (subscription, &self->lists[SUBSCRIPTION_PATTERN], list) {
-        uint64_t steps = 0;
         received.pattern = subscriptions_name (subscription->entry);
-        if (glob_match (received.pattern, channel, &steps))
+        if (topic_matches (received.pattern, channel))
             port->message (port->arg, self->owner, &received);
     }
 }
@@ -473,12 +471,13 @@ s_topic (const subscribed_name_t *entry, uint8_t *frame)
 void
 subscriptions_report (const subscriptions_t *self, bytes_t topic, uint32_t before, uint32_t count)
 {
-    char frame[SUBSCRIBERS_FRAME_MAX] = "n";
+    char frame[SUBSCRIBERS_FRAME_MAX];
     size_t size = 1 + topic.size;
     if (count == before)
         return;
     if (!count || !before)
         self->port.follow (self->port.arg, topic, count > 0);
+    frame[0] = 'n';
     memcpy (frame + 1, topic.data, topic.size);
     size += (size_t) snprintf (frame + size, sizeof frame - size, "%" PRIu32,
                                (2 * self->config.index + 1) * SUBSCRIBERS_BIAS + count - before);
@@ -573,7 +572,6 @@ static void
 s_deliver_event (subscriptions_t *self, uint32_t database, const keyspace_event_t *change)
 {
     for (int which = 0; which < KEYSPACE_EVENT_CHANNELS; which++) {
-        uint64_t steps = 0;
         uint32_t channel = which == KEYSPACE_EVENT_SPACE ? KEYSPACE_KEYSPACE : KEYSPACE_KEYEVENT;
         if (!(self->event_classes & change->class) || !(self->event_classes & channel))
             continue;
@@ -588,7 +586,7 @@ s_deliver_event (subscriptions_t *self, uint32_t database, const keyspace_event_
         if (entry)
             s_deliver (self, entry, &reported);
         LIST_FOREACH (entry, &self->event_patterns, event_pattern)
-            if (glob_match (subscriptions_name (entry), reported.channel, &steps))
+            if (topic_matches (subscriptions_name (entry), reported.channel))
                 s_deliver (self, entry, &reported);
     }
 }

@@ -28,7 +28,7 @@ typedef struct subscribed_name {
     uint32_t count, reported;
     bool changed;
     uint8_t kind; // subscription_kind_t
-    uint8_t size;
+    uint16_t size;
     uint8_t name[];
 } subscribed_name_t;
 
