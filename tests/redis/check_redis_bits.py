@@ -42,13 +42,18 @@ class Commands:
                 for _ in range(2)]
         return [*ends, self.rarely(self.pick("BIT", "bit", "BYTE"), "x"), "x"][:self.rarely(self.pick(0, 1, 2, 3, 3), 4)]
 
+    def count_span(self) -> list[Any]:
+        """Redis 7.0 needs an end, and ignores some invalid arguments. See check_redis_newer_forms.py."""
+        span = self.span()
+        return [] if len(span) == 1 or "x" in span else span
+
     def next(self) -> list[Any]:
         bitmap, counter, bit = self.keys("b", 1)[0], self.keys("h", 1)[0], self.rarely(self.pick(0, 1), 2, -1, "x", "01")
         elements = [str(self.random.randrange(9999)) * self.pick(0, 1, 2, 5) for _ in range(self.pick(0, 1, 3, 400))]
         text = b"".join(self.pick(b"\0", b"\xff", b"a") * self.pick(0, 1, 19) for _ in range(2))
         words = self.pick(
             ["SETBIT", bitmap, self.offset(), bit], ["SETBIT", bitmap, self.offset(), 1], ["GETBIT", bitmap, self.offset()],
-            ["BITCOUNT", bitmap, *self.span()], ["BITPOS", bitmap, bit, *self.span()], ["GET", bitmap],
+            ["BITCOUNT", bitmap, *self.count_span()], ["BITPOS", bitmap, bit, *self.span()], ["GET", bitmap],
             ["BITOP", self.rarely(self.pick("AND", "or", "XOR", "NOT"), "x"), self.tag + "b1", *self.keys("b", 3)],
             ["PFADD", counter, *elements], ["PFCOUNT", *self.keys("h", 2)], ["PFMERGE", *self.keys("h", 3)],
             self.pick(["SET", self.tag + self.pick("b2", "b3"), text], ["DEL", self.tag + self.pick("b3", "b4", "h1", "h2")]))

@@ -26,7 +26,8 @@ TEMPLATES = {
         ZLEXCOUNT key lex lex; ZREMRANGEBYLEX key lex lex; ZRANGE key lex lex BYLEX range_option*; ZRANK key member""",
     "stream": """XADD key new_id pair pair*; XADD key new_id pair; XADD key xadd_option* new_id pair; XLEN key; XDEL key id id*;
         XRANGE key range_id range_id count_option?; XREVRANGE key range_id range_id count_option?; XTRIM key trim;
-        XREAD count_option? STREAMS key id; XREAD STREAMS key key 0 whole_id; XINFO STREAM key; XSETID key whole_id""",
+        XREAD count_option? STREAMS key read_id; XREAD STREAMS key key 0 whole_id;
+        XINFO STREAM key; XSETID key whole_id""",
 }
 GENERIC = """TYPE key; EXISTS key; DEL key; RENAME key key; RENAMENX key key; COPY key key REPLACE; COPY key key; GET key;
     SET key value; APPEND key value; INCR key; STRLEN key; MGET key key; GETEX key EX 5000; EXPIRE key 5000; PERSIST key;
@@ -169,6 +170,11 @@ class Commands:
     def id(self):
         time = self.random.randrange(self.time + 2)
         return self.rarely(self.pick(time, "%d-%d" % (time, self.pick(0, 1, 2))), "x", "+", "1-2-3")
+
+    def read_id(self):
+        """Redis 7.0 does not know the ID + in XREAD."""
+        found = self.id()
+        return "-" if found == "+" else found
 
     def range_id(self):
         return self.pick("-", "+", self.id(), self.id(), "(%s" % self.id())

@@ -42,7 +42,7 @@ class GroupCommands(Commands):
         return self.pick("$", 0, self.id())
 
     def after(self) -> Any:
-        return self.rarely(self.pick(">", 0, self.id()), "$")
+        return self.rarely(self.pick(">", 0, self.read_id()), "$")
 
     def idle(self) -> Any:
         return self.rarely(self.pick(0, 0, DAY), -1, "x")

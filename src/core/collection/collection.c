@@ -96,6 +96,28 @@ collection_reveals (value_t words)
     return false;
 }
 
+//  All other options of a scan have a value.
+static bool
+s_has_scan_flag (const bytes_t *args, uint32_t count, const char *flag)
+{
+    for (uint32_t at = 1; at < count; at += 2)
+        if (word_is (args[at], flag))
+            return true;
+    return false;
+}
+
+const char *
+collection_newer_form (collection_command_id_t command, const bytes_t *args, uint32_t count)
+{
+    if (command == COLLECTION_ZRANK || command == COLLECTION_ZREVRANK)
+        return count == 2 && word_is (args[1], "WITHSCORE") ? "WITHSCORE" : NULL;
+    if (command == COLLECTION_HSCAN)
+        return s_has_scan_flag (args, count, "NOVALUES") ? "NOVALUES" : NULL;
+    if (command == COLLECTION_ZSCAN)
+        return s_has_scan_flag (args, count, "NOSCORES") ? "NOSCORES" : NULL;
+    return command == COLLECTION_BITCOUNT && count == 1 ? "BITCOUNT without an end" : NULL;
+}
+
 static void
 s_read_pinned (collection_op_t *op, mp_reader_t *reader)
 {

@@ -17,6 +17,8 @@
 #define COLLECTION_TOO_EARLY                                                                                 \
     "hashes, lists, sets, sorted sets and streams need format level 3; run `zgrid upgrade finish`"
 #define COLLECTION_GROUPS_TOO_EARLY "consumer groups need format level 4; run `zgrid upgrade finish`"
+#define COLLECTION_ONLY_HSCAN "NOVALUES option can only be used in HSCAN"
+#define COLLECTION_ONLY_ZSCAN "NOSCORES option can only be used in ZSCAN"
 
 typedef enum {
     ACCESS_READS = 0,
@@ -33,7 +35,7 @@ typedef enum {
     SHAPE_SET,    // An array is a set in RESP3
     SHAPE_MAP,    // An array is a map in RESP3
     SHAPE_PAIRS,  // An array of pairs is flat in RESP2
-    SHAPE_COUNTED // Nil is a nil array if the command has arguments
+    SHAPE_COUNTED // Nil is a nil array if the command has optional arguments
 } collection_shape_t;
 
 typedef enum {
@@ -69,6 +71,9 @@ collection_command_of (value_t words);
 //  True if the value of an UPDATE asks for stored data, and so needs the permission to read.
 bool
 collection_reveals (value_t words);
+//  Returns the name of the form that these arguments use if it needs FEATURE_NEWER_FORMS, or else NULL.
+const char *
+collection_newer_form (collection_command_id_t command, const bytes_t *args, uint32_t count);
 //  Its name for the TYPE command.
 const char *
 collection_type_name (collection_type_t type);

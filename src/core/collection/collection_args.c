@@ -230,18 +230,23 @@ op_reply_random (collection_op_t *op, const char *with, op_item_fn *reply_item)
 static bool
 s_read_scan_options (collection_op_t *op, op_scan_t *scan)
 {
-    for (uint32_t at = 1; at < op->count; at += 2) {
+    collection_type_t type = op->command->type;
+    for (uint32_t at = 1; at < op->count && op->status == ZGRID_OK; at++) {
+        bytes_t option = op->args[at];
         int64_t count = 0;
-        if (at + 1 < op->count && word_is (op->args[at], "MATCH")) {
-            scan->pattern = op->args[at + 1];
+        if (at + 1 < op->count && word_is (option, "MATCH")) {
+            scan->pattern = op->args[++at];
             scan->has_pattern = true;
-        } else if (at + 1 < op->count && word_is (op->args[at], "COUNT") && op_int (op, at + 1, &count)
-                   && count > 0)
+        } else if (at + 1 < op->count && word_is (option, "COUNT") && op_int (op, ++at, &count) && count > 0)
             scan->count = count < COLLECTION_REMOVALS_MAX ? (uint64_t) count : COLLECTION_REMOVALS_MAX;
+        else if (word_is (option, "NOVALUES"))
+            scan->only_names = type == COLLECTION_HASH || op_reject (op, COLLECTION_ONLY_HSCAN);
+        else if (word_is (option, "NOSCORES"))
+            scan->only_names = type == COLLECTION_ZSET || op_reject (op, COLLECTION_ONLY_ZSCAN);
         else
-            return op_reject (op, COLLECTION_SYNTAX);
+            op_reject (op, COLLECTION_SYNTAX);
     }
-    return true;
+    return op->status == ZGRID_OK;
 }
 
 bool

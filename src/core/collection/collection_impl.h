@@ -124,6 +124,7 @@ typedef struct {
     uint64_t cursor, count;
     bytes_t pattern;
     bool has_pattern;
+    bool only_names; // NOVALUES or NOSCORES
     uint64_t steps; // Spent on matching
     size_t begin;   // Of the array of results
     uint32_t results;

@@ -327,8 +327,8 @@ hash_scan (collection_op_t *op)
         }
         last = item.key;
         if (s_split (op->pages, item.payload, &pair) && op_scan_matches (op, &scan, pair.field)
-            && s_reply_pair (op, &pair))
-            scan.results += s_results_per_item (op);
+            && (scan.only_names ? op_reply_bytes (op, pair.field) : s_reply_pair (op, &pair)))
+            scan.results += scan.only_names ? 1 : s_results_per_item (op);
     }
     op_end_scan (op, &scan, next);
 }

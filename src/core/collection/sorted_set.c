@@ -151,12 +151,22 @@ void
 zset_rank (collection_op_t *op)
 {
     member_place_t place;
-    if (!op_open (op) || !score_index_find (op->pages, op->args[0], &place)) {
+    bool back = op_has (op, VARIANT_BACK), with_score = op->count == 2;
+    if (op->count > 2)
+        op_reject (op, back ? "wrong number of arguments for 'zrevrank' command"
+                            : "wrong number of arguments for 'zrank' command");
+    else if (with_score && !word_is (op->args[1], "WITHSCORE"))
+        op_reject (op, COLLECTION_SYNTAX);
+    if (op->status != ZGRID_OK || !op_open (op) || !score_index_find (op->pages, op->args[0], &place)) {
         wire_add_nil (op->reply);
         return;
     }
     uint32_t rank = tree_rank (&place.member);
-    wire_add_uint (op->reply, op_has (op, VARIANT_BACK) ? op_length (op) - 1 - rank : rank);
+    if (with_score)
+        wire_add_array (op->reply, 2);
+    wire_add_uint (op->reply, back ? op_length (op) - 1 - rank : rank);
+    if (with_score)
+        wire_add_real (op->reply, s_score_of (place.key));
 }
 
 void
@@ -371,9 +381,12 @@ s_scan_members (collection_op_t *op, op_scan_t *scan, ranks_t ranks, uint64_t lo
         if (hash < low || hash >= high || !op_scan_matches (op, scan, item.payload))
             continue;
         op_reply_bytes (op, item.payload);
+        scan->results++;
+        if (scan->only_names)
+            continue;
         op_reply_bytes (
             op, bytes_of (score, (size_t) snprintf (score, sizeof score, "%.17g", s_score_of (item.key))));
-        scan->results += 2;
+        scan->results++;
     }
 }
 

@@ -449,7 +449,8 @@ stream_range (collection_op_t *op)
         stream_reply_entries (op, s_rank_of (op, low), stream_rank_after (op, high), most, back);
 }
 
-//  XAFTER id count. The reply has the ID too, which is the stream's last one if `$` was given.
+//  XAFTER id count. The reply has the ID too, which is the stream's last one if `$` or `+` was given. As in
+//  Valkey, `+` reads the entry with that ID, and so finds nothing if it has been deleted.
 void
 stream_after (collection_op_t *op)
 {
@@ -460,9 +461,11 @@ stream_after (collection_op_t *op)
     if (bytes_is (op->args[0], ">"))
         op_reject (op, "The > ID can be specified only when calling XREADGROUP using the GROUP "
                        "<group> <consumer> option.");
-    if (!bytes_is (op->args[0], "$") && !stream_parse_id (op, op->args[0], 0, true, &id))
+    bool reads_last = bytes_is (op->args[0], "+");
+    if (!reads_last && !bytes_is (op->args[0], "$") && !stream_parse_id (op, op->args[0], 0, true, &id))
         return;
     wire_add_array (op->reply, 2);
     stream_reply_id (op, id);
-    stream_reply_entries (op, stream_rank_after (op, id), op_length (op), most, false);
+    uint32_t first = reads_last ? s_rank_of (op, id) : stream_rank_after (op, id);
+    stream_reply_entries (op, first, op_length (op), most, false);
 }

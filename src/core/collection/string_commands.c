@@ -174,15 +174,15 @@ void
 bitmap_count (collection_op_t *op)
 {
     bit_range_t range = s_everything;
-    if (!s_is_string (op))
-        return;
-    if (op->stored.exists && op->count
-        && !((op->count == 2 || op->count == 3 || op_reject (op, COLLECTION_SYNTAX))
-             && op_int (op, 0, &range.first) && op_int (op, 1, &range.last)))
+    bool has_start = op->count > 0, has_end = op->count > 1;
+    if (op->count > 3)
+        op_reject (op, COLLECTION_SYNTAX);
+    if (op->count > 3 || (has_start && !op_int (op, 0, &range.first))
+        || (has_end && !op_int (op, 1, &range.last)) || !s_read_unit (op, 2, &range) || !s_is_string (op))
         return;
     if (!op->stored.exists || (range.first < 0 && range.last < range.first))
         wire_add_uint (op->reply, 0);
-    else if (s_read_unit (op, 2, &range))
+    else
         wire_add_uint (op->reply, s_count_ones (s_value (op), s_resolve (range, s_value (op))));
 }
 

@@ -7,6 +7,7 @@
 #include "collection/collection.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"
+#include "pubsub/topic.h"
 #include "redis/scripting/batch_format.h"
 #include "storage/map.h"
 
@@ -146,6 +147,39 @@ TEST (commands_that_are_left_out_say_so)
           "-ERR unknown command 'HEXPIRE': zgrid does not support this Redis command" },
     };
     REDIS_PLAY (&s_rig, lines);
+}
+
+#define S_NEEDS_LEVEL_5(form) "-ERR " form " needs format level 5; run `zgrid upgrade finish`"
+
+TEST (newer_forms_need_format_level_5)
+{
+    static const redis_line_t before[] = {
+        { "ZRANK z a WITHSCORE", S_NEEDS_LEVEL_5 ("WITHSCORE") },
+        { "ZREVRANK z a WITHSCORE", S_NEEDS_LEVEL_5 ("WITHSCORE") },
+        { "HSCAN h 0 COUNT 5 NOVALUES", S_NEEDS_LEVEL_5 ("NOVALUES") },
+        { "ZSCAN z 0 NOSCORES", S_NEEDS_LEVEL_5 ("NOSCORES") },
+        { "SET k new IFEQ old", S_NEEDS_LEVEL_5 ("IFEQ") },
+        { "XREAD STREAMS x +", S_NEEDS_LEVEL_5 ("the ID +") },
+        { "BITCOUNT k 1", S_NEEDS_LEVEL_5 ("BITCOUNT without an end") },
+        { "HSCAN h 0 MATCH NOVALUES", "*2\r\n$1\r\n0\r\n*0" },
+        { "XREAD STREAMS + 0", "*-1" },
+    };
+    static const redis_line_t after[] = { { "ZRANK z a WITHSCORE", "*-1" }, { "SET k new IFEQ old", "$-1" } };
+    redis_rig_set_view (&s_rig, 1, 4, 1);
+    REDIS_PLAY (&s_rig, before);
+    redis_rig_set_view (&s_rig, 2, 5, 1);
+    REDIS_PLAY (&s_rig, after);
+}
+
+TEST (long_channel_names_need_format_level_5)
+{
+    static const char *const verbs[] = { "SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "PUBLISH", "SPUBLISH" };
+    redis_rig_set_view (&s_rig, 1, 4, 1);
+    for (size_t at = 0; at < sizeof verbs / sizeof verbs[0]; at++) {
+        char line[300];
+        snprintf (line, sizeof line, "%s %0256d text", verbs[at], 0);
+        redis_rig_words (&s_rig, line, "-ERR " TOPIC_TOO_EARLY);
+    }
 }
 
 TEST (sorting_needs_format_level_4)

@@ -205,6 +205,8 @@ TEST (clients_are_killed)
     s_says ("CLIENT KILL foo bar\r\nCLIENT KILL ID 1 foo\r\nCLIENT KILL SKIPME x\r\n",
             "-ERR syntax error\r\n-ERR syntax error\r\n-ERR syntax error\r\n");
     s_says ("CLIENT KILL TYPE foo\r\n", "-ERR Unknown client type 'foo'\r\n");
+    s_says ("CLIENT KILL MAXAGE x\r\n", "-ERR maxage is not an integer or out of range\r\n");
+    s_says ("CLIENT KILL MAXAGE 0\r\n", "-ERR maxage should be greater than 0\r\n");
     s_says ("CLIENT KILL USER nobody\r\n", "-ERR No such user 'nobody'\r\n");
     s_says ("CLIENT KILL ID 99\r\nCLIENT KILL ID 1\r\nCLIENT KILL ID 2\r\nCLIENT KILL USER default\r\n",
             ":0\r\n:0\r\n:1\r\n:2\r\n"); // The others
@@ -212,6 +214,16 @@ TEST (clients_are_killed)
     ck_assert_ptr_nonnull (s_rig.talks[0]);
     s_says ("CLIENT KILL ID 1 SKIPME no\r\n", ":1\r\n"); // It is told before it goes
     ck_assert_ptr_null (s_rig.talks[0]);
+    redis_rig_close (&s_rig);
+}
+
+TEST (old_clients_are_killed_by_their_age)
+{
+    s_open ("");
+    redis_rig_pass (&s_rig, 9999);
+    s_says ("CLIENT KILL MAXAGE 10\r\n", ":0\r\n");
+    redis_rig_pass (&s_rig, 1);
+    s_says ("CLIENT KILL MAXAGE 10 ID 2\r\nCLIENT KILL MAXAGE 10\r\n", ":1\r\n:2\r\n");
     redis_rig_close (&s_rig);
 }
 

@@ -39,10 +39,13 @@ cmd_bits (redis_request_t *request)
     if (!s_is_available (request))
         return;
     const collection_command_t *command = collection_find (bytes_str (request_command (request)->name));
+    collection_command_id_t id = (collection_command_id_t) (command - collection_commands);
+    const bytes_t *args = request_args (request) + 2;
+    uint32_t count = request_count (request) - 2;
+    if (!collection_allows_form (request, collection_newer_form (id, args, count)))
+        return;
     buf_t *words = request_words (request);
-    grid_request_t record = collection_record (
-        request, (collection_command_id_t) (command - collection_commands), request_arg (request, 1),
-        request_args (request) + 2, request_count (request) - 2, words);
+    grid_request_t record = collection_record (request, id, request_arg (request, 1), args, count, words);
     if (record.value.kind == VALUE_NIL)
         request_fail (request, REDIS_OOM);
     else

@@ -22,10 +22,12 @@ static void
 s_send (redis_request_t *request, const collection_command_t *command, bytes_t key, const bytes_t *args,
         uint32_t count)
 {
-    if (!collection_is_available (request))
-        return;
     collection_command_id_t id = (collection_command_id_t) (command - collection_commands);
-    collection_shape_t shape = command->shape == SHAPE_COUNTED && !count ? SHAPE_PLAIN : command->shape;
+    if (!collection_is_available (request)
+        || !collection_allows_form (request, collection_newer_form (id, args, count)))
+        return;
+    bool has_options = (int64_t) count + 2 > -command->arity;
+    collection_shape_t shape = command->shape == SHAPE_COUNTED && !has_options ? SHAPE_PLAIN : command->shape;
     if (request_is_in_place (request) && command->type != COLLECTION_STRING) {
         reply_t reply;
         if (request_call_collection (request, id, key, args, count, &reply)

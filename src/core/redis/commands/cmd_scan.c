@@ -9,6 +9,7 @@
 #include "store/index.h"
 #include "redis/connection/cluster_redirect.h"
 #include "collection/collection.h"
+#include "collection/collection.h"
 #include "commands.h"
 #include "map_scan.h"
 #include "base/args.h"
@@ -157,6 +158,10 @@ s_scan_options (redis_request_t *request, options_t *options, uint64_t *mark)
             *mark = (*mark & S_NONE) | (value.size > GLOB_PATTERN_MAX ? S_LONG : 0) | (possible ? 0 : S_NONE);
         } else if (!last && word_is (word, "TYPE"))
             *mark |= s_set_type (request, options, value) ? 0 : S_NONE;
+        else if (word_is (word, "NOVALUES"))
+            return request_fail (request, "ERR " COLLECTION_ONLY_HSCAN);
+        else if (word_is (word, "NOSCORES"))
+            return request_fail (request, "ERR " COLLECTION_ONLY_ZSCAN);
         else
             return request_fail_syntax (request);
     }

@@ -145,14 +145,21 @@ cmd_substr (redis_request_t *request)
 //  ------------------------------------------------------------------------------------------------
 //  SET and its variants
 
+static bool
+s_has_failed_condition (const reply_t *reply)
+{
+    return reply->status == ZGRID_EXISTS || reply->status == ZGRID_NOTFOUND
+           || reply->status == ZGRID_MISMATCH;
+}
+
 static void
 s_stored (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
     (void) mark;
     if (reply->status == ZGRID_OK)
         request_ok (request);
-    else if (reply->status == ZGRID_EXISTS || reply->status == ZGRID_NOTFOUND) {
-        resp_write_nil (request_writer (request)); // The NX or XX condition failed
+    else if (s_has_failed_condition (reply)) {
+        resp_write_nil (request_writer (request));
         request_done (request);
     } else
         request_fail_status (request, reply);
@@ -163,7 +170,7 @@ static void
 s_stored_get (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
     reply_t answer = *reply;
-    if (reply->status == ZGRID_EXISTS || reply->status == ZGRID_NOTFOUND)
+    if (s_has_failed_condition (reply))
         answer.status = ZGRID_OK;
     s_value (request, &answer, mark);
 }
@@ -220,18 +227,23 @@ s_set_options (redis_request_t *request, options_t *options)
             && at + 1 < request_count (request)) {
             unit = more;
             time = ++at;
-        } else if (word_is (word, "NX") && !(options->given & OPT_xx))
+        } else if (word_is (word, "NX") && !(options->given & (OPT_xx | OPT_ifeq)))
             options->given |= OPT_nx;
-        else if (word_is (word, "XX") && !(options->given & OPT_nx))
+        else if (word_is (word, "XX") && !(options->given & (OPT_nx | OPT_ifeq)))
             options->given |= OPT_xx;
-        else if (word_is (word, "GET"))
+        else if (word_is (word, "IFEQ") && !(options->given & (OPT_nx | OPT_xx | OPT_ifeq))
+                 && at + 1 < request_count (request)) {
+            options->given |= OPT_ifeq;
+            options->ifeq = value_bytes (request_arg (request, ++at));
+        } else if (word_is (word, "GET"))
             options->given |= OPT_get;
         else if (word_is (word, "KEEPTTL") && !unit)
             options->given |= OPT_keepttl;
         else
             return request_fail_syntax (request);
     }
-    return !unit || s_time (request, request_arg (request, time), unit, options);
+    return (!unit || s_time (request, request_arg (request, time), unit, options))
+           && collection_allows_form (request, options->given & OPT_ifeq ? "IFEQ" : NULL);
 }
 
 void

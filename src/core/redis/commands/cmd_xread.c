@@ -155,7 +155,8 @@ s_entries_read (redis_request_t *request, const reply_t *reply, uint64_t mark)
         return;
     else if (mp_array (&result, &count) && mp_bytes (&result, &id) && id.size <= S_ID_MAX
              && mp_raw (&result, &entries)) {
-        memcpy (stream->id, id.data, stream->id_size = (uint8_t) id.size);
+        if (bytes_is (s_given_id (request, self, mark), "$"))
+            memcpy (stream->id, id.data, stream->id_size = (uint8_t) id.size);
         self->versions[mark] = reply->version;
         s_keep_entries (request, self, mark, entries, false);
     }
@@ -227,18 +228,20 @@ s_explain_missing_group (redis_request_t *request, const reply_t *length, uint64
                                : "UNBLOCKED the stream key no longer exists");
 }
 
+#define S_MEANINGLESS(id)                                                                                    \
+    "ERR The " id " ID is meaningless in the context of XREADGROUP: you want to read the history of this "   \
+    "consumer by specifying a proper ID, or use the > ID to get new messages. The " id " ID would just "     \
+    "return an empty result set."
+
 static void
 s_report_invalid (redis_request_t *request, const s_read_t *self)
 {
     unsigned status = self->invalid.status;
+    bytes_t id = s_given_id (request, self, self->invalid.index);
     if (self->has_waited && (status == ZGRID_MISMATCH || status == ZGRID_WRONGTYPE))
         s_send (request, self->invalid.index, COLLECTION_XLEN, NULL, 0, s_explain_missing_group);
-    else if (status == ZGRID_MALFORMED && bytes_is (s_given_id (request, self, self->invalid.index), "$"))
-        request_fail (
-            request,
-            "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history "
-            "of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID "
-            "would just return an empty result set.");
+    else if (status == ZGRID_MALFORMED && (bytes_is (id, "$") || bytes_is (id, "+")))
+        request_fail (request, bytes_is (id, "$") ? S_MEANINGLESS ("$") : S_MEANINGLESS ("+"));
     else
         collection_has_result (
             request, &(reply_t) { .status = status, .meta = buf_bytes (request_scratch (request)) });
@@ -353,6 +356,9 @@ s_begin (redis_request_t *request, bool has_group)
         return;
     }
     uint32_t count = (request_count (request) - first) / 2;
+    for (uint32_t at = first + count; at < request_count (request) && !has_group; at++)
+        if (bytes_is (request_arg (request, at), "+") && !collection_allows_form (request, "the ID +"))
+            return;
     s_read_t *self = request_state (request,
                                     sizeof *self + count * (sizeof (uint64_t) + sizeof (s_stream_t)));
     if (!self)

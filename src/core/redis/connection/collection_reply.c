@@ -37,6 +37,14 @@ collection_has_groups (redis_request_t *request)
 }
 
 bool
+collection_allows_form (redis_request_t *request, const char *form)
+{
+    return !form || request_has_feature (request, FEATURE_NEWER_FORMS)
+           || request_fail_word (request, "ERR ", bytes_str (form),
+                                 " needs format level 5; run `zgrid upgrade finish`");
+}
+
+bool
 collection_can_query_strings (const redis_request_t *request)
 {
     const view_t *view = request_view (request);

@@ -17,6 +17,9 @@ collection_is_available (redis_request_t *request);
 //  The same for consumer groups.
 bool
 collection_has_groups (redis_request_t *request);
+//  The same for a form of a command that members of release 0.4 cannot execute. NULL is always allowed.
+bool
+collection_allows_form (redis_request_t *request, const char *form);
 //  Checks that a reply has a result. False: the error was sent.
 bool
 collection_has_result (redis_request_t *request, const reply_t *reply);

@@ -123,6 +123,8 @@ s_kind (const s_call_t *call)
     for (uint32_t at = 3; at < call->count && call->command->id == COMMAND_ID_SET; at++)
         if (word_is (call->args[at], "NX"))
             return ORDER_CLAIM;
+        else if (word_is (call->args[at], "IFEQ")) // The value that follows may look like an option
+            break;
     return call->command->order != ORDER_NONE ? call->command->order : ORDER_PLAIN;
 }
 

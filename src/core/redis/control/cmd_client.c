@@ -93,6 +93,12 @@ s_flags (const redis_connection_t *connection, char *flags)
     *end = 0;
 }
 
+static uint64_t
+s_seconds_since (uint64_t then, uint64_t now)
+{
+    return now > then ? (now - then) / 1000 : 0;
+}
+
 static void
 s_line (const redis_request_t *request, const redis_connection_t *connection, buf_t *out)
 {
@@ -104,10 +110,8 @@ s_line (const redis_request_t *request, const redis_connection_t *connection, bu
     client_line_t line = { .id = connection->id,
                            .address = connection->address,
                            .local = connection->local,
-                           .age = now > connection->began ? (now - connection->began) / 1000 : 0,
-                           .idle = now > connection->last_command_at
-                                       ? (now - connection->last_command_at) / 1000
-                                       : 0,
+                           .age = s_seconds_since (connection->began, now),
+                           .idle = s_seconds_since (connection->last_command_at, now),
                            .redirect = tracker_redirect_id (connection->tracker),
                            .database = connection->database,
                            .queued = in_multi ? (int64_t) connection->multi.count : -1,
@@ -248,7 +252,9 @@ cmd_client_list (redis_request_t *request)
 
 typedef struct {
     bytes_t address, local, user;
-    int64_t id; // 0: any
+    int64_t id;  // 0: any
+    int64_t age; // Younger connections are spared; in seconds
+    uint64_t now;
     s_kind_t kind;
     bool skip_me;
     const redis_connection_t *caller;
@@ -263,6 +269,10 @@ s_kill_option (redis_request_t *request, bytes_t name, bytes_t value, s_kill_t *
         if (word_int (value, &kill->id) && kill->id > 0)
             return true;
         request_fail (request, "ERR client-id should be greater than 0");
+    } else if (word_is (name, "MAXAGE")) {
+        if (!word_int (value, &kill->age))
+            return request_fail (request, "ERR maxage is not an integer or out of range");
+        return kill->age > 0 || request_fail (request, "ERR maxage should be greater than 0");
     } else if (word_is (name, "TYPE"))
         return s_kind (request, value, &kill->kind);
     else if (word_is (name, "ADDR")) {
@@ -296,6 +306,7 @@ s_kill (void *arg, gateway_t *gateway)
             || (kill->address.data && !bytes_equal (kill->address, bytes_str (connection->address)))
             || (kill->local.data && !bytes_equal (kill->local, bytes_str (connection->local)))
             || (kill->user.data && !bytes_equal (kill->user, bytes_str (s_user (connection))))
+            || s_seconds_since (connection->began, kill->now) < (uint64_t) kill->age
             || !s_is_kind (connection, kill->kind) || (kill->skip_me && connection == kill->caller))
             continue;
         redis_connection_close (connection,
@@ -308,7 +319,9 @@ void
 cmd_client_kill (redis_request_t *request)
 {
     uint32_t count = request_count (request);
-    s_kill_t kill = { .skip_me = true, .caller = request_connection (request) };
+    s_kill_t kill = { .now = (uint64_t) request_moment (request).wall,
+                      .skip_me = true,
+                      .caller = request_connection (request) };
     if (count == 3) { // The old form: an address; it may match the caller itself
         kill.address = request_arg (request, 2);
         kill.skip_me = false;
