@@ -325,17 +325,32 @@ copies_reply (const copies_t *self, uint64_t id)
     return NULL;
 }
 
+static void
+s_deliver (copies_t *self, copies_message_t message)
+{
+    storage_peer (self->storage[message.to], bytes_of (message.bytes, message.size), self->now);
+    storage_flush (self->storage[message.to], self->now);
+    free (message.bytes);
+}
+
+void
+copies_deliver (copies_t *self)
+{
+    size_t count = self->message_count;
+    for (size_t at = 0; at < count; at++)
+        s_deliver (self, self->messages[at]);
+    self->message_count -= count;
+    memmove (self->messages, self->messages + count, self->message_count * sizeof *self->messages);
+}
+
 void
 copies_pump (copies_t *self)
 {
     for (size_t at = 0; at < self->message_count; at++) {
-        copies_message_t message = self->messages[at];
-        storage_peer (self->storage[message.to], bytes_of (message.bytes, message.size), self->now);
-        storage_flush (self->storage[message.to], self->now);
-        free (message.bytes);
+        s_deliver (self, self->messages[at]);
         if (at + 1 == COPIES_MESSAGES / 2) { // Answers have answers: room for more
             self->message_count -= at + 1;
-            memmove (self->messages, self->messages + at + 1, self->message_count * sizeof message);
+            memmove (self->messages, self->messages + at + 1, self->message_count * sizeof *self->messages);
             at = (size_t) -1;
         }
     }

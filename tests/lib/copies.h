@@ -116,6 +116,9 @@ void
     copies_pump (copies_t *self);
 void
     copies_run (copies_t *self, uint64_t ms);
+//  Delivers only what is on its way now, and not the replies to it.
+void
+    copies_deliver (copies_t *self);
 //  Forgets what is on its way.
 void
     copies_lose (copies_t *self);

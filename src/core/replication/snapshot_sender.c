@@ -22,8 +22,9 @@ struct sender {
     uint64_t credit; // Limit of on_way, set by the learner; one chunk is always allowed
     uint64_t again;  // The next chunk to resend; 0: none
     uint64_t sent_at, progress_at;
-    unsigned tries; // Resends since the last acknowledgement
-    bool failed;    // The learner cannot continue
+    uint64_t goal, goal_set_at; // See s_keeps_pace
+    unsigned tries;             // Resends since the last acknowledgement
+    bool failed;                // The learner cannot continue
 };
 
 uint64_t
@@ -327,6 +328,8 @@ s_is_stuck (const storage_t *self, const partition_t *part, uint64_t now)
 {
     const sender_t *sender = part->primary.sender;
     uint64_t silence = 2 * self->config.silence;
+    if (part->primary.move.state == MOVE_JOINT) // Writes are waiting for it
+        return now - part->primary.learner.progress_at > self->config.silence;
     //  With the last chunk its disk has to have all of them
     if (part->primary.move.state != MOVE_LEARNER && part->primary.learner.keeps
         && now - part->primary.learner.last_heard_at <= silence)
@@ -334,6 +337,23 @@ s_is_stuck (const storage_t *self, const partition_t *part, uint64_t now)
     if (part->primary.move.state == MOVE_LEARNER || sender->tries >= S_TRIES)
         return now - sender->progress_at > silence;
     return now - part->primary.learner.progress_at > silence;
+}
+
+//  Under steady writes, a distant learner is always a round trip behind. It is close enough once it has
+//  quickly reached what was committed a moment ago, because writes will then wait for it only briefly.
+static bool
+s_keeps_pace (const storage_t *self, partition_t *part, uint64_t now)
+{
+    sender_t *sender = part->primary.sender;
+    uint64_t ack = part->primary.learner.ack;
+    if (ack >= part->commit)
+        return true;
+    if (ack < sender->goal)
+        return false;
+    bool was_quick = sender->goal && now - sender->goal_set_at <= self->config.silence / 2;
+    sender->goal = part->commit;
+    sender->goal_set_at = now;
+    return was_quick;
 }
 
 void
@@ -352,13 +372,13 @@ replica_snapshot_tick (storage_t *self, partition_t *part, uint64_t now)
         s_resend (self, part, now);
         replica_snapshot_send (self, part, now);
     } else if (part->primary.move.state == MOVE_CATCHING_UP) {
-        //  Replication 9, rule 4: join when the learner has everything that was ever read and that is
-        //  committed. From then on it counts for commit until a newer epoch removes it
-        bool ready = HOLDS (join_committed, part->commit >= sender->reader.upto) && copy->ack >= part->commit;
+        //  Replication 9, rule 4: from here on the learner counts for commits, until a newer epoch removes it.
+        bool ready = HOLDS (join_committed, part->commit >= sender->reader.upto)
+                     && s_keeps_pace (self, part, now);
         if (ready || LEFT_OUT (join_counts))
             replica_move (self, part, MOVE_JOINT, now);
     }
-    if (part->primary.move.state == MOVE_JOINT)
+    if (part->primary.move.state == MOVE_JOINT && (copy->ack >= part->commit || LEFT_OUT (join_counts)))
         replica_request (self, part, PEER_JOIN, copy->id, now);
     //  Its own disk takes nothing: then others that have a copy go on
     else if (sender->failed || !copy->up || s_is_stuck (self, part, now)

@@ -174,6 +174,22 @@ TEST (the_order_of_messages_moves_with_its_partition)
     copies_close (&copies);
 }
 
+//  Whenever the primary looks, its last write is still on the way, as it is between distant members.
+TEST (a_learner_joins_although_writes_never_pause)
+{
+    copies_t copies;
+    s_open (&copies, 0);
+    s_begin (&copies);
+    for (unsigned round = 0; round < 400 && !copies.asked[PEER_JOIN]; round++, copies.now += 5) {
+        copies_deliver (&copies);
+        s_put (&copies, "map", "key", "value", 0);
+        storage_replicate (copies.storage[0], copies.now);
+        storage_flush (copies.storage[0], copies.now);
+    }
+    s_join (&copies);
+    copies_close (&copies);
+}
+
 TEST (an_empty_partition_moves)
 {
     copies_t copies;
