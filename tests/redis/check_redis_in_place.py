@@ -4,6 +4,7 @@ expiries, edit large strings, work in a full cache, and are atomic across the pa
 
 SPDX-License-Identifier: MPL-2.0
 """
+import struct
 from concurrent.futures import ThreadPoolExecutor
 
 import servers
@@ -68,6 +69,22 @@ def keep_expiry_in_sandbox(client):
         client.value("DEL", "timed")
 
 
+def store_hash_lookalikes(client):
+    """Release 0.2 stored a hash as a mark, and then the sizes and bytes of each field."""
+    mark = b"\xffhash\x00\x01\n"
+    field = struct.pack("<II", 1, 2000) + b"f" + b"v" * 2000
+    for value in mark, mark + b"text", mark + field[:-1], mark + field + b"more":
+        check(client.value("SET", "odd", value) == b"OK" and client.value("GET", "odd") == value
+              and client.value("EVAL", "return redis.call('GET', KEYS[1])", 1, "odd") == value, "%r is unreadable" % value[:20])
+        check(client.value("TYPE", "odd") == b"string" and client.value("HSET", "odd", "f", 1).startswith("WRONGTYPE"),
+              "%r is taken for a hash" % value[:20])
+    client.value("SET", "odd", mark + field[:-1])
+    for command in (["SET", "odd", mark + field], ["APPEND", "odd", "v"], ["SETBIT", "odd", 8 * len(mark + field) - 1, 1],
+                    ["EVAL", "return redis.call('SETRANGE', KEYS[1], ARGV[1], 'v')", 1, "odd", len(mark + field) - 1]):
+        check("mistaken for a hash" in client.value(*command), "%s stores a string that cannot be read" % command[0])
+    check(client.value("GETDEL", "odd") == mark + field[:-1], "a refused command has changed the string")
+
+
 def transfer_between_actors(address):
     keys = ["account%d" % number for number in range(8)]
 
@@ -98,6 +115,7 @@ def scenario():
             compare_long_series(Pair(ours, theirs), "")
             transfer_between_actors(grid.address)
             keep_expiry_in_sandbox(ours)
+            store_hash_lookalikes(ours)
             overfill_cache(ours)
             say("%d scripts ran in place" % runs(grid.living[0]))
             check(runs(grid.living[0]) > 500, "scripts across partitions do not run in place")
@@ -107,6 +125,7 @@ def scenario():
                 edit_large_string(site.living[0], ours)
                 keep_expiry_in_sandbox(ours)
                 keep_expiry_in_sandbox(subscriber)
+                store_hash_lookalikes(subscriber)
                 compare_long_series(Pair(ours, theirs), "{tag}")
                 site.admin("map", "default", "events", "all")
                 site.wait_settled(3)

@@ -84,6 +84,16 @@ string_patch_apply (bytes_t patch, uint8_t *value, size_t size)
         memcpy (value + range.offset, range.bytes.data, range.bytes.size);
 }
 
+void
+string_patch_apply_to_prefix (bytes_t patch, uint8_t *prefix, size_t size)
+{
+    bytes_t rest = bytes_after (patch, S_HEADER);
+    for (range_t range; s_next_range (&rest, &range);)
+        if (range.offset < size)
+            memcpy (prefix + range.offset, range.bytes.data,
+                    s_part (range.bytes, 0, size - range.offset).size);
+}
+
 bool
 string_patch_apply_to_buffer (bytes_t patch, buf_t *value)
 {

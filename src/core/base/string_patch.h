@@ -45,4 +45,8 @@ string_patch_apply_to_buffer (bytes_t patch, buf_t *value);
 void
 string_patch_invert (buf_t *out, bytes_t patch, bytes_t before);
 
+//  Applies only what falls into the first `size` bytes of the string.
+void
+string_patch_apply_to_prefix (bytes_t patch, uint8_t *prefix, size_t size);
+
 #endif

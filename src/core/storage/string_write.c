@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "string_write.h"
 
+#include "collection/small_hash.h"
 #include "base/string_patch.h"
 #include "replication/replica.h"
 
@@ -29,6 +30,27 @@ s_is_wanted_by_backup (const op_context_t *call, size_t size)
 {
     size_t before = entry_value (call->place.entry).size;
     return call->partition->tail && (size ^ before) > before;
+}
+
+//  An edit must not turn a string into an old hash, which could no longer be read as a string. Returns false
+//  after replying.
+static bool
+s_stays_string (op_context_t *call, bytes_t patch)
+{
+    bytes_t old = call->place.entry ? entry_value (call->place.entry) : bytes_str ("");
+    uint8_t prefix[SMALL_HASH_MARK_SIZE] = { 0 };
+    if (string_patch_size (patch) > SMALL_HASH_BYTES_MAX)
+        return true;
+    memcpy (prefix, old.data, sooner (old.size, sizeof prefix));
+    string_patch_apply_to_prefix (patch, prefix, sizeof prefix);
+    if (!small_hash_has_mark (bytes_of (prefix, sizeof prefix)) || small_hash_is_one (old))
+        return true;
+    buf_t value = BUF_INIT;
+    buf_add (&value, old.data, old.size);
+    bool stays = (string_patch_apply_to_buffer (patch, &value) || call_refuse_no_memory (call))
+                 && (!small_hash_is_one (buf_bytes (&value)) || call_malformed (call, SMALL_HASH_LOOKALIKE));
+    buf_clear (&value);
+    return stays;
 }
 
 static bool
@@ -60,6 +82,8 @@ call_patch_string (op_context_t *call, bytes_t patch, uint64_t deadline, uint64_
     size_t size = string_patch_size (patch);
     if (size > storage->config.value_max)
         return call_too_big (call, "value", size, "limits.value_max", storage->config.value_max);
+    if (!s_stays_string (call, patch))
+        return false;
     if (!entry || size <= patch.size || storage_level (storage) < FEATURE_STRING_PATCHES
         || replica_snapshot_needs_value (storage, call->partition, entry_version (entry))
         || s_is_wanted_by_backup (call, size) || s_is_wanted_by_watch (call, size))
@@ -92,7 +116,9 @@ call_write_range (op_context_t *call, size_t offset, bytes_t bytes, uint64_t dea
     bytes_t old = entry ? entry_value (entry) : bytes_of (NULL, 0);
     size_t end = offset + bytes.size, size = end > old.size ? end : old.size;
     bool patches = s_should_patch_range (call, size);
-    if (!patches && offset <= old.size && end == size)
+    bytes_t start = offset ? old : bytes;
+    bool may_have_mark = start.size && start.data[0] == (uint8_t) SMALL_HASH_MARK[0];
+    if (!patches && offset <= old.size && end == size && !may_have_mark)
         return call_store (call, bytes_of (old.data, offset), bytes, deadline, false, version_p);
     buf_t *patch = &call->storage->scratch;
     buf_reset (patch);
@@ -100,7 +126,8 @@ call_write_range (op_context_t *call, size_t offset, bytes_t bytes, uint64_t dea
     string_patch_add (patch, offset, bytes);
     bool is_stored = patch->failed ? call_refuse_no_memory (call)
                      : patches     ? call_patch_string (call, buf_bytes (patch), deadline, version_p)
-                                   : s_store_whole (call, buf_bytes (patch), deadline, version_p);
+                                   : s_stays_string (call, buf_bytes (patch))
+                                     && s_store_whole (call, buf_bytes (patch), deadline, version_p);
     buf_reset (patch);
     buf_trim (patch, S_KEEP);
     return is_stored;

@@ -1,5 +1,6 @@
 //  handlers: calls the handler of each command, from this directory or from commands/ (see commands.h there).
 //  SPDX-License-Identifier: MPL-2.0
+#include "collection/small_hash.h"
 #include "redis/commands/commands.h"
 
 #include "redis/connection/connection_impl.h"
@@ -38,9 +39,26 @@ s_audit (const redis_request_t *request)
     port->audit (port->arg, user ? user->name : NULL, request->args, request->count, connection->address);
 }
 
+//  Such a value could be stored, but not read back as a string. The storage checks the results of edits.
+static bool
+s_has_hash_lookalike (const redis_request_t *request)
+{
+    const command_t *command = request_command (request);
+    if (command->group != COMMAND_GROUP_STRING || !(command->flags & COMMAND_WRITE))
+        return false;
+    for (uint32_t at = 2; at < request->count; at++)
+        if (small_hash_is_one (request->args[at]))
+            return true;
+    return false;
+}
+
 void
 commands_execute (redis_request_t *request)
 {
+    if (s_has_hash_lookalike (request)) {
+        request_fail (request, "ERR " SMALL_HASH_LOOKALIKE);
+        return;
+    }
     if (s_is_audited (request_command (request)))
         s_audit (request);
     s_handlers[request_command (request) - commands](request);
