@@ -79,6 +79,26 @@ collection_may_lose_elements (unsigned op, value_t value)
            || op == OP_PEXPIREAT;
 }
 
+bool
+collection_takes_job (const collection_command_t *command)
+{
+    switch (command ? command - collection_commands : -1) {
+        case COLLECTION_LPOP:
+        case COLLECTION_RPOP:
+        case COLLECTION_LREM:
+        case COLLECTION_SPOP:
+        case COLLECTION_SREM:
+        case COLLECTION_ZPOPMIN:
+        case COLLECTION_ZPOPMAX:
+        case COLLECTION_ZREM:
+        case COLLECTION_XREADGROUP:
+        case COLLECTION_XACK:
+            return true;
+        default:
+            return false;
+    }
+}
+
 //  ZADD with INCR is ZINCRBY. Its options come before the first score.
 bool
 collection_reveals (value_t words)

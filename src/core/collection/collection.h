@@ -153,4 +153,9 @@ word_double (bytes_t word, bool lenient, double *number_p);
 bool
 collection_may_lose_elements (unsigned op, value_t value);
 
+//  True if queue libraries take or finish a job with this command. A script or transaction that uses one may
+//  exceed a memory limit a little, so that workers can drain a full queue. Accepts NULL.
+bool
+collection_takes_job (const collection_command_t *command);
+
 #endif

@@ -159,10 +159,23 @@ s_growth_of_map (op_context_t *call, const exec_item_t *records, uint32_t count,
 //  Workers must be able to store the results of a backlog that has filled the memory. The space that their
 //  jobs free is often in another partition, where it cannot be counted.
 static bool
-s_may_overdraw (const op_context_t *call, const map_t *map, promise_t growth)
+s_may_overdraw (const op_context_t *call, const map_t *map, promise_t growth, bool is_worker)
 {
-    return call->options.given & OPT_acks
-           && storage_can_overdraw (call->storage, map, (room_t) { growth.entries, growth.bytes });
+    return is_worker
+           && storage_fits_worker_reserve (call->storage, map, (room_t) { growth.entries, growth.bytes });
+}
+
+static bool
+s_takes_job (op_context_t *call, const exec_item_t *records, uint32_t count)
+{
+    for (const exec_item_t *record = records; record < records + count; record++)
+        if (record->request.op == OP_UPDATE
+            && collection_takes_job (collection_command_of (record->request.value))) {
+            call_turn_to (call, &record->request);
+            if (call->place.entry)
+                return true;
+        }
+    return false;
 }
 
 //  A map's limits apply to all slices of a transaction together, although the earlier ones are not stored
@@ -191,6 +204,7 @@ exec_make_room (op_context_t *call, const exec_item_t *records, uint32_t count, 
     storage_t *storage = call->storage;
     if (!storage->config.memory_limit && !storage->config.entries_limit && storage->evictors_count == 0)
         return NULL;
+    bool is_worker = call->options.given & OPT_acks || s_takes_job (call, records, count);
     key_index_t seen_maps = { .secret = &storage->secret };
     const char *why = NULL;
     for (uint32_t first = 0; first < count && !why; first++) {
@@ -205,11 +219,11 @@ exec_make_room (op_context_t *call, const exec_item_t *records, uint32_t count, 
         promise->deferred_bytes += growth.deferred_bytes;
         if (!key_index_add (&seen_maps, 0, name, first))
             why = "out of memory";
-        else if (map && !s_may_overdraw (call, map, growth))
+        else if (map && !s_may_overdraw (call, map, growth, is_worker))
             why = s_make_map_room (call, map, growth, is_slice);
     }
     key_index_clear (&seen_maps);
-    if (why || s_may_overdraw (call, NULL, *promise))
+    if (why || s_may_overdraw (call, NULL, *promise, is_worker))
         return why;
     return storage_make_room_of_node (storage, (room_t) { promise->entries, promise->bytes },
                                       call->moment.now);

@@ -51,7 +51,7 @@ in_place_destroy (in_place_t **self_p)
 
 //  Measures the growth. As for single commands, removals are allowed even if they need a little memory.
 static bool
-s_fits (in_place_actor_t *actor)
+s_fits (const in_place_t *self, in_place_actor_t *actor)
 {
     const op_context_t *call = actor->call;
     if (!actor->adds || !in_place_has_limits (call))
@@ -60,7 +60,9 @@ s_fits (in_place_actor_t *actor)
     actor->growth = (room_t) { .entries = after.entries - sooner (after.entries, actor->before.entries),
                                .bytes = after.bytes - sooner (after.bytes, actor->before.bytes) };
     return (actor->growth.entries <= actor->granted.entries && actor->growth.bytes <= actor->granted.bytes)
-           || limits_admit_growth (call->storage, call->map, actor->growth.bytes, call->moment.now);
+           || limits_admit_growth (call->storage, call->map, actor->growth.bytes, call->moment.now)
+           || (self->has_taken_job && !self->job->is_pipeline
+               && storage_fits_worker_reserve (call->storage, call->map, (room_t) { 0, 0 }));
 }
 
 static bool
@@ -137,6 +139,7 @@ s_attempt (in_place_t *self, buf_t *out, value_t *answer_p)
     buf_trim (&self->unsequenced_keys, S_KEEP);
     buf_reset (&self->unsequenced_keys);
     self->operations = self->changes = self->awaited_count = 0;
+    self->has_taken_job = false;
     for (uint32_t at = 0; at < self->joined_count; at++)
         in_place_begin_write_set (self, self->joined[at]);
     *answer_p = self->job->body (self->job->arg);
@@ -146,7 +149,7 @@ s_attempt (in_place_t *self, buf_t *out, value_t *answer_p)
         s_reserve_reply (self, answer_p->bytes.size, out);
     bool fits = true;
     for (uint32_t at = 0; at < self->joined_count && in_place_is_running (self); at++) {
-        fits = s_fits (self->joined[at]) && fits;
+        fits = s_fits (self, self->joined[at]) && fits;
         if (self->joined[at]->call->storage->write_set.notices.failed)
             in_place_refuse (self, ZGRID_NOMEM, "out of memory");
     }

@@ -48,6 +48,34 @@ const modes = {
     }
   },
 
+  // Adds jobs until memory is full, and then works them off while producers keep trying.
+  async overfill() {
+    const queue = new Queue('full', { ...options, defaultJobOptions: { removeOnComplete: true } });
+    let added = 0;
+    const add = (size) => queue.add('job', 'x'.repeat(size)).then(() => (added += 1), (error) => {
+      assert.match(error.message, /OOM/);
+      return 0;
+    });
+    for (const size of [20000, 1000, 1]) while (await add(size));
+    const backlog = added;
+    const done = new Set();
+    let isProducing = true;
+    const producers = Array.from({ length: 8 }, async () => {
+      while (isProducing) await add(20000);
+    });
+    const worker = new Worker('full', async () => 'r'.repeat(200), { ...options, concurrency: 4 }).on('error', log);
+    worker.on('completed', (job) => {
+      assert.ok(!done.has(job.id));
+      done.add(job.id);
+    });
+    while (done.size < backlog) await sleep(50);
+    isProducing = false;
+    await Promise.all(producers);
+    while (done.size < added) await sleep(50);
+    console.log(`a backlog of ${backlog} jobs, and ${added} in all`);
+    process.exit(0);
+  },
+
   async features() {
     const queue = new Queue('jobs', options);
     // From the start of the stream, because a job may finish before the first read of the events has arrived

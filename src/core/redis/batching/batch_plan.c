@@ -220,7 +220,7 @@ s_choose (s_scan_t *self, uint32_t flags)
     s_scan (self, flags, false);
     bool has_transactions = self->in_multi && self->items[0].kind == BATCH_MULTI;
     if (self->is_scattered && has_transactions && self->plan.transactions < S_MERGED_MIN
-        && !(flags & BATCH_ONE_SLOT)) {
+        && !(flags & BATCH_ONE_SLOT) && !gateway_is_full (self->connection->gateway)) {
         memset (self->pushed, 0, sizeof self->pushed);
         s_scan (self, flags, true);
         if (self->plan.transactions >= S_MERGED_MIN)

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "connection_impl.h"
+#include "gateway_impl.h"
 #include "request_impl.h"
 #include "upstream.h"
 
@@ -118,12 +119,13 @@ s_submit (commits_t *self, caller_t *caller, const exec_value_t *value)
         .request = { .conditions = { value->conditions_count, buf_bytes (&value->conditions) },
                      .records = { value->records_count, buf_bytes (&value->records) },
                      .parts = value->slices,
+                     .options = value->takes_job ? OPT_acks : 0,
                      .until = self->now + self->config->deadline },
         .caller.pointer = caller,
         .queues = !value->takeovers_count // The earlier transactions may be waiting for its locks
     };
     //  Joined writes share a version, by which a tracking client would mistake the others for its own.
-    if (job.queues && !caller->request->connection->tracker)
+    if (job.queues && !caller->request->connection->tracker && !gateway_is_full (caller->request->gateway))
         job.join_bytes = self->config->value_max / S_JOIN_MARGIN;
     buf_t joined = BUF_INIT;
     if (value->takeovers_count && !value->slices) {

@@ -4,6 +4,7 @@
 
 #include <zgrid_error.h>
 
+#include "collection/collection.h"
 #include "wire/slot.h"
 #include "base/timer_heap.h"
 #include "base/mem.h"
@@ -36,6 +37,8 @@ exec_value_record (exec_value_t *self, const grid_request_t *record)
     wire_request (&self->records, self->records_count, record->op, record->map,
                   record->has_key ? &record->key : NULL, &record->value, record->options);
     s_place (self, record->key);
+    self->takes_job |= record->op == OP_UPDATE
+                       && collection_takes_job (collection_command_of (record->value));
 }
 
 void
@@ -60,6 +63,8 @@ exec_value_repeat (exec_value_t *self, const request_t *request)
     wire_add_uint (&self->records, ++self->records_count);
     buf_add (&self->records, reader.at, (size_t) (reader.end - reader.at));
     s_place (self, request->key);
+    self->takes_job |= request->op == OP_UPDATE
+                       && collection_takes_job (collection_command_of (request->value));
 }
 
 void

@@ -17,6 +17,7 @@
 #include "base/lazy_free.h"
 
 #define GATEWAY_SPARE_REQUESTS 4096
+#define GATEWAY_FULL_MS 10000
 #define GATEWAY_PROTOCOLS 2                      // RESP 2 and 3
 #define GATEWAY_READ_REMOTE (-1)                 // gateway_found_t.status
 
@@ -96,6 +97,7 @@ struct gateway {
     bool lacks_collections;  // Set in a sandbox, which has no view
     unsigned sandbox_level;  // The format level, in a sandbox
     hash_secret_t secret;    // For tables of keys that clients choose
+    uint64_t full_until;        // See gateway_is_full
     uint64_t no_spanning_until; // A standalone node has declined a batch for several partitions
     uint32_t batch_seed;        // For the random numbers of scripts
     pause_t pause;
@@ -131,6 +133,14 @@ static inline bool
 gateway_is_standalone (const gateway_t *self)
 {
     return !self->view || self->view->members_count < 2;
+}
+
+//  True if a write was recently refused for lack of memory. Commands then share no commits, or producers
+//  would use up the reserve of the workers whom they join (collection_takes_job).
+static inline bool
+gateway_is_full (const gateway_t *self)
+{
+    return self->moment.now < self->full_until;
 }
 
 //  True on a standalone node, or if the cluster has reached that format level.

@@ -500,6 +500,8 @@ request_fail_status (redis_request_t *request, const reply_t *reply)
     }
     if (reply->status == ZGRID_TIMEOUT || reply->status == ZGRID_MAYBE)
         order_note_timeout (request);
+    if (reply->status == ZGRID_NOMEM)
+        request->gateway->full_until = request->gateway->moment.now + GATEWAY_FULL_MS;
     //  The command began before the member counted as isolated. After MAYBE, the next one is refused.
     if (request->gateway->isolated && reply->status == ZGRID_TIMEOUT) {
         request_fail_and_close (request, ISOLATION_ERROR);

@@ -107,9 +107,10 @@ s_join (optimistic_t *self, optimistic_t *other)
 {
     if (self->followers_count == 0)
         self->own_keys = self->keys.count;
-    bool joins = self->ops->join && !self->runs_alone && self->followers_count < S_FOLLOWERS_MAX
-                 && other->request->connection && other->ops == self->ops && !other->runs_alone
-                 && other->failure == ZGRID_OK && self->ops->join (self, other);
+    bool joins = self->ops->join && !self->runs_alone && !gateway_is_full (self->request->gateway)
+                 && self->followers_count < S_FOLLOWERS_MAX && other->request->connection
+                 && other->ops == self->ops && !other->runs_alone && other->failure == ZGRID_OK
+                 && self->ops->join (self, other);
     self->followers_count += joins;
     if (joins)
         self->queued_ms += self->request->gateway->moment.now - other->queued_at;
