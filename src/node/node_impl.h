@@ -43,7 +43,7 @@ struct zgrid_node {
     char *endpoint; // "": none
     uint32_t actors;
     uint32_t partitions;
-    uint32_t found_partitions; // Of the data directory, or of a cluster that has refused this node; 0: unknown
+    uint32_t found_partitions; // Of the data directory, or of a cluster that has refused this node
     context_t *context; // For the actors' sockets; NULL: the node is not running
     node_keys_t *keys;  // NULL: connections are neither encrypted nor checked
     epochs_t *epochs;

@@ -62,7 +62,7 @@ s_find_conflict (const settings_t *self)
         return "gateway.sentinel_names: sentinel mode allows only one name, because all masters would share "
                "their keys; give each application its own database number, or its own cluster";
     if (!settings_bool (self, SETTING_gateway_shared) || strcmp (client, "none") == 0)
-        return "gateway.mode: sentinel requires node.client and gateway.shared, since that port is the Sentinel";
+        return "gateway.mode: sentinel requires node.client and gateway.shared for the Sentinel's port";
     if (!*server)
         return "gateway.mode: sentinel requires gateway.endpoint, the address of the Redis server";
     if (endpoint_port (server) && endpoint_port (server) == endpoint_port (client))

@@ -51,7 +51,10 @@ REDIS_TESTS += tests/redis/check_redis_celery_results.py tests/redis/check_redis
 REDIS_TESTS += tests/redis/check_redis_sorting.py
 REDIS_TESTS += tests/redis/check_redis_newer_forms.py
 REDIS_TESTS += tests/redis/check_redis_collections.py
-REDIS_TESTS += tests/redis/check_redis_in_place.py
+REDIS_TESTS += tests/redis/check_redis_in_place.py tests/redis/check_redis_full_queue.py
+REDIS_TESTS += tests/redis/check_redis_sentinel_judge.py tests/redis/check_redis_sentinel_mode.py \
+    tests/redis/check_redis_sentinel_growth.py
+EXTRA_DIST += tests/redis/sentinel_mode.py
 EXTRA_DIST += tests/redis/random_commands.py
 EXTRA_DIST += tests/redis/go/tls.go tests/redis/node/tls_script.js
 dist_check_SCRIPTS += $(REDIS_TESTS)

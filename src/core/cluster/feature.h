@@ -58,7 +58,7 @@ typedef enum {
     FEATURE_STALL_REPORTS = 5,    // Members report work that stands still
     FEATURE_SESSION_END = 5,      // Clients end their sessions, whose number only memory limits
     FEATURE_MESSAGE_ORDER = 5,    // Messages follow the order of commits (ADR 95)
-    FEATURE_ADOPTED_PARTITIONS = 5, // A node with the wrong number of partitions gets MEET_ANSWER, not REFUSED
+    FEATURE_ADOPTED_PARTITIONS = 5, // MEET_ANSWER tells a node the right number of partitions
     FEATURE_READ_LIMITS = 5,      // `count` limits the size of a GET with the option `nodes`
     FEATURE_MANY_FENCES = 5,      // Only memory limits the number of locks and fences
     FEATURE_HISTORY_END = 5,      // A map's history ends when no cursor can resume

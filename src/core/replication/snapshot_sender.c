@@ -372,7 +372,7 @@ replica_snapshot_tick (storage_t *self, partition_t *part, uint64_t now)
         s_resend (self, part, now);
         replica_snapshot_send (self, part, now);
     } else if (part->primary.move.state == MOVE_CATCHING_UP) {
-        //  Replication 9, rule 4: from here on the learner counts for commits, until a newer epoch removes it.
+        //  Replication 9, rule 4: the learner counts for commits from now until a newer epoch removes it.
         bool ready = HOLDS (join_committed, part->commit >= sender->reader.upto)
                      && s_keeps_pace (self, part, now);
         if (ready || LEFT_OUT (join_counts))

@@ -9,7 +9,6 @@
 #include "store/index.h"
 #include "redis/connection/cluster_redirect.h"
 #include "collection/collection.h"
-#include "collection/collection.h"
 #include "commands.h"
 #include "map_scan.h"
 #include "base/args.h"

@@ -54,7 +54,9 @@ sentinel_find_master (const redis_request_t *request, sentinel_master_t *master)
 {
     const gateway_t *gateway = request_gateway (request);
     *master = sentinel_choose_master (gateway, gateway->view);
-    if (gateway->waiting || gateway->lacks_lease || (gateway->view && !master->server.node))
+    //  A lease often lapses during a failover, when a real Sentinel still names the old master.
+    bool is_outdated = gateway->config.sentinel_mode ? gateway->isolated : gateway->lacks_lease;
+    if (gateway->waiting || is_outdated || (gateway->view && !master->server.node))
         return false;
     if (!master->server.place.port) {
         master->server.node = gateway->config.node;
@@ -88,15 +90,20 @@ sentinel_run_id (const gateway_t *gateway, node_id_t node, char id[SLOTS_ID_SIZE
 //  Replicas and Sentinels
 
 //  Clients compare the result of WAIT with the number of replicas, so a member without the data is not one.
+//  While a copy is missing, such members are listed as down, because one of them is about to get it.
 static bool
-s_is_replica (const gateway_t *gateway, const view_t *view, const sentinel_master_t *master,
-              const member_t *member)
+s_describe_replica (const gateway_t *gateway, const view_t *view, const sentinel_master_t *master,
+                    const member_t *member, sentinel_server_t *server)
 {
+    const part_t *part = &view->parts[master->partition];
     if (member->id == master->server.node || member->witness)
         return false;
     if (!gateway->config.sentinel_mode)
         return member->status == MEMBER_UP;
-    return member->status == MEMBER_SUSPECT || part_has (&view->parts[master->partition], member->id);
+    if (server->is_down || part_has (part, member->id))
+        return true;
+    server->is_down = true;
+    return part->reps_count < view_copies (view);
 }
 
 //  A Sentinel that is down stays listed, because clients may require a minimum number of them.
@@ -109,7 +116,7 @@ sentinel_describe (const gateway_t *gateway, const view_t *view, const sentinel_
     *server = (sentinel_server_t) { member->id, cluster_plain_place (gateway, member),
                                     member->status == MEMBER_SUSPECT };
     if (list == SENTINEL_REPLICAS)
-        return server->place.port && s_is_replica (gateway, view, master, member);
+        return server->place.port && s_describe_replica (gateway, view, master, member, server);
     if (gateway->config.sentinel_mode && server->place.port)
         server->place.port = member->router_port;
     return server->place.port && member->id != gateway->config.node;

@@ -16,7 +16,7 @@ s_master_of (const redis_request_t *request, bool *is_linked)
 {
     const gateway_t *gateway = request_gateway (request);
     sentinel_master_t master;
-    *is_linked = sentinel_find_master (request, &master) && !master.server.is_down;
+    *is_linked = sentinel_find_master (request, &master) && !master.server.is_down && !gateway->lacks_lease;
     if (!master.server.place.port || master.server.node == gateway->config.node)
         return (sentinel_server_t) { .place = { "?", 0 } };
     return master.server;

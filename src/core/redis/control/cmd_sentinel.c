@@ -163,7 +163,7 @@ s_address (redis_request_t *request)
     resp_writer_t writer = request_writer (request);
     sentinel_master_t master;
     if (sentinel_accept_name (request_gateway (request), request_arg (request, 2))
-        && sentinel_find_master (request, &master) && !master.server.is_down) {
+        && sentinel_find_master (request, &master)) {
         resp_write_array (writer, 2);
         resp_write_text (writer, master.server.place.host);
         s_write_digits (writer, master.server.place.port);
@@ -295,7 +295,12 @@ cmd_sentinel (redis_request_t *request)
     size_t at = 0;
     while (at < S_COUNT (table) && !word_is (request_arg (request, 1), table[at].word))
         at++;
-    if (at == S_COUNT (table))
+    sentinel_master_t master;
+    if (request_config (request)->sentinel_mode && !sentinel_find_master (request, &master)) {
+        //  Predis tries the next Sentinel after a broken connection, but not after an error.
+        redis_connection_close (request_connection (request), CONNECTION_DEAD);
+        request_done (request);
+    } else if (at == S_COUNT (table))
         s_refuse (request, request_arg (request, 1));
     else if (request_count (request) != 2U + table[at].has_name)
         request_fail_arity (request);
