@@ -24,6 +24,7 @@ REDIS_TESTS += tests/redis/check_redis_migration.py
 REDIS_TESTS += tests/redis/check_redis_import.py tests/redis/check_redis_mirror.py \
     tests/redis/check_redis_mirror_changes.py
 EXTRA_DIST += tests/redis/imports.py tests/redis/mirrors.py
+EXTRA_DIST += tests/redis/installers.sh
 EXTRA_DIST += tests/redis/queues/node/package.json tests/redis/queues/node/package-lock.json \
     tests/redis/job_queues.py tests/redis/job_kills.py tests/redis/queues/install.sh tests/redis/queues/common.py \
     tests/redis/queues/celery_app.py tests/redis/queues/channels_app.py tests/redis/queues/dramatiq_app.py \
