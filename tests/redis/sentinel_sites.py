@@ -116,7 +116,8 @@ class Valkey(contextlib.ExitStack, Deployment):
     def serve(self) -> None:
         hosts = ",".join(f"IP:{host}" for host in self.net.hosts.values())
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                        "-subj", "/CN=valkey", "-addext", f"subjectAltName={hosts}", "-keyout", "tls.key", "-out", "tls.crt"],
+                        "-subj", "/CN=valkey", "-addext", f"subjectAltName={hosts}", "-addext", "basicConstraints=CA:FALSE",
+                        "-keyout", "tls.key", "-out", "tls.crt"],
                        cwd=self.keys, check=True, capture_output=True)
         for name in self.names:
             self._configure(name)
