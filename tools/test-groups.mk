@@ -5,9 +5,10 @@
 #  Unit tests that use threads or real clocks
 TIMED_UNITS = $(THREADED_UNITS) tests/unit/host/check_guests tests/unit/host/check_secret_file
 
-#  Slow tests that only `./runtests all` runs. Each is a variant of a test that the default run has, or tests the
-#  tests or the packaging.
+#  Slow tests that only `./runtests all` runs. Each is a variant of a test that the default run has, runs a whole
+#  application, or tests the tests or the packaging.
 ONLY_IN_ALL = \
+    $(APPLICATION_TESTS) \
     tests/release/check_release.py \
     tests/release/check_release_0_2.py \
     tests/sim/check_mutants.sh \

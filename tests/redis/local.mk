@@ -56,6 +56,13 @@ REDIS_TESTS += tests/redis/check_redis_in_place.py tests/redis/check_redis_full_
 REDIS_TESTS += tests/redis/check_redis_sentinel_judge.py tests/redis/check_redis_sentinel_mode.py \
     tests/redis/check_redis_sentinel_growth.py
 EXTRA_DIST += tests/redis/sentinel_mode.py
+#  Whole applications, which only `./runtests all` runs
+APPLICATION_TESTS = tests/redis/check_redis_app_exporter.py tests/redis/check_redis_app_glide.py \
+    tests/redis/check_redis_app_laravel.py tests/redis/check_redis_app_node_redis.py \
+    tests/redis/check_redis_app_redisson.py tests/redis/check_redis_app_seaweedfs.py \
+    tests/redis/check_redis_app_spring.py tests/redis/check_redis_app_symfony.py
+REDIS_TESTS += $(APPLICATION_TESTS)
+EXTRA_DIST += tests/redis/sentinel_applications.py tests/redis/applications
 EXTRA_DIST += tests/redis/random_commands.py
 EXTRA_DIST += tests/redis/go/tls.go tests/redis/node/tls_script.js
 dist_check_SCRIPTS += $(REDIS_TESTS)
@@ -77,6 +84,9 @@ interop: all
 	$(SHELL) $(srcdir)/tests/interop/zeromq/install.sh '$(abs_top_builddir)/zeromq-clients'
 	$(MAKE) $(AM_MAKEFLAGS) check TESTS='tests/redis/check_redis_recipes.py tests/system/check_zeromq.py \
 	    tests/redis/check_redis_asynq.py tests/redis/check_redis_import.py tests/redis/check_redis_queues.py'
+redis-applications:
+	$(SHELL) $(srcdir)/tests/redis/applications/install.sh '$(abs_top_builddir)/redis-applications'
 clean-local:
+	rm -rf '$(abs_top_builddir)/redis-applications'
 	rm -rf '$(abs_top_builddir)/redis-recipes' '$(abs_top_builddir)/redis-clients' '$(abs_top_builddir)/redis-go' '$(abs_top_builddir)/zeromq-clients'
-.PHONY: check-redis redis-clients interop
+.PHONY: check-redis redis-clients redis-applications interop

@@ -1,0 +1,8 @@
+#!/usr/bin/python3 -B
+"""check_redis_app_redisson: Redisson's locks, caches and Bloom filter survive ten kills of the master.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+from sentinel_applications import APPLICATIONS, main
+
+main(APPLICATIONS["redisson"])
