@@ -111,6 +111,11 @@ class ValkeySentinels(Valkey):
             with open(self.path(f"{name}/sentinel.conf"), "a", encoding="utf-8") as file:
                 print('requirepass ""', file=file)
 
+    def is_healthy(self) -> bool:
+        """The master calls a replica online before that has loaded the data."""
+        reports = (self.ask(host, DATA_PORT, "INFO", "replication") or b"" for host in self.net.hosts.values())
+        return super().is_healthy() and sum(b"master_link_status:up" in report for report in reports) == 2
+
     def enable_keyspace_events(self) -> None:
         for host in self.net.hosts.values():
             check(self.ask(host, DATA_PORT, "CONFIG", "SET", "notify-keyspace-events", "Egx") == b"OK", "CONFIG SET fails")
