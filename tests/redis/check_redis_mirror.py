@@ -72,6 +72,8 @@ def resynchronizes(source, target):
         mirror.converges("an expired cursor leads to a full copy")
         check(mirror.metric("resyncs_total") == 1, "the full copy is counted")
         target.tool("--map", "default", "destroy", "--yes")
+        mirror.until("lost keys count as lag", lambda: mirror.metric("missing_keys") and mirror.metric("lag_seconds") > 2)
+        mirror.until("the loss is reported", lambda: "has evicted or deleted at least" in mirror.errors)
         target.tool("--map", "zgrid.mirror", "del", "default")
         mirror.converges("deleting the cursor forces a new copy")
         check("mirroring map" not in mirror.errors, "a recovery is not a warning: " + mirror.errors)

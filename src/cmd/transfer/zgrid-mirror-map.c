@@ -24,6 +24,7 @@
 #define VERIFY_INTERVAL_MS 1000 // Between reads of a saved cursor that has not moved
 #define WAIT_MS 100             // The longest wait before the thread looks for a request to stop
 #define RETRY_PAUSE_MS 250
+#define AUDIT_RETRY_MS 30000
 #define RECOVERY_MS 1000 // A session that lasts this long has overcome the last error
 #define WARNINGS_MAX 20
 #define FINISH_LOCK_PREFIX "\xff" // No map's name starts with this byte
@@ -41,6 +42,8 @@ struct mirror_map {
     copy_batch_t collections; // The keys that must be read from the source
     copy_batch_t leases;
     mirror_plan_t plan;
+    mirror_audit_t audit;
+    bool has_reported_loss;
     copy_error_t error;
     bool checked;
     uint64_t extra_keys; // Counted by the check
@@ -454,6 +457,9 @@ s_begin_session (mirror_map_t *self)
         self->status.resyncs++;
     }
     self->status.in_snapshot = true;
+    self->status.missing = 0;
+    self->audit = (mirror_audit_t) { 0 };
+    self->has_reported_loss = false;
     s_publish (self);
     return target_scan (&self->target, self->name, false, s_delete_extra_keys, self)
            && s_note_write (self,
@@ -574,6 +580,31 @@ s_apply (mirror_map_t *self, const zgrid_change_t *changes, size_t count, uint64
 }
 
 static bool
+s_audit (mirror_map_t *self)
+{
+    mirror_audit_step_t step = self->audit.step;
+    uint64_t keys = 0;
+    if (s_now () < self->audit.due_at)
+        return true;
+    //  A count needs every partition. If one is unavailable, the others should still be mirrored.
+    if (step != MIRROR_COMPARE
+        && zgrid_client_size (step == MIRROR_COUNT_TARGET ? self->target_client : self->source, self->name,
+                              &keys)
+               != ZGRID_OK) {
+        self->audit = (mirror_audit_t) { .due_at = s_now () + AUDIT_RETRY_MS };
+        return s_keep_lock (self);
+    }
+    mirror_audit_advance (&self->audit, &self->status, keys, s_now ());
+    if (self->status.missing && !self->has_reported_loss)
+        tool_warn (self->config->tool,
+                   "the target has evicted or deleted at least %" PRIu64 " of the keys in map %s; check its "
+                   "limits, and run `zgrid --map " MIRROR_STATE_MAP " del %s` there to copy the map again",
+                   self->status.missing, self->name, self->name);
+    self->has_reported_loss |= self->status.missing > 0;
+    return true;
+}
+
+static bool
 s_apply_next_batch (mirror_map_t *self)
 {
     const zgrid_change_t *changes;
@@ -592,11 +623,10 @@ s_apply_next_batch (mirror_map_t *self)
         return false;
     self->status.changes += count;
     self->status.in_snapshot = zgrid_watch_in_snapshot (self->watch);
-    self->status.idle = !self->status.in_snapshot && !zgrid_watch_behind (self->watch);
-    if (self->status.idle)
-        self->status.complete_at = now;
+    if (!self->status.in_snapshot && !zgrid_watch_behind (self->watch))
+        mirror_status_set_idle (&self->status, now);
     s_publish (self);
-    return true;
+    return !self->status.idle || s_audit (self);
 }
 
 static bool

@@ -22,6 +22,39 @@ TEST (a_quiet_period_does_not_count_as_lag_but_an_outage_does)
     ck_assert_uint_eq (mirror_status_lag (&cut_off, 9050), 8050);
 }
 
+static uint64_t
+s_audit (mirror_audit_t *audit, mirror_status_t *status, uint64_t target, uint64_t source, uint64_t changes)
+{
+    mirror_audit_advance (audit, status, target, 0);
+    mirror_audit_advance (audit, status, source, 0);
+    status->changes += changes;
+    mirror_audit_advance (audit, status, 0, 0);
+    return status->missing;
+}
+
+TEST (keys_that_the_target_has_lost_count_as_lag)
+{
+    mirror_status_t status = { .complete_at = 1000, .skipped = 1 };
+    mirror_audit_t audit = { 0 };
+    ck_assert_uint_eq (s_audit (&audit, &status, 90, 100, 0), 0);
+    ck_assert_uint_eq (s_audit (&audit, &status, 90, 105, 5), 9);
+    mirror_status_set_idle (&status, 2000);
+    ck_assert_uint_eq (mirror_status_lag (&status, 2000), 1000);
+    ck_assert_uint_eq (s_audit (&audit, &status, 104, 105, 0), 0);
+    mirror_status_set_idle (&status, 3000);
+    ck_assert_uint_eq (mirror_status_lag (&status, 3000), 0);
+}
+
+TEST (keys_that_are_still_on_their_way_are_not_missing)
+{
+    mirror_status_t status = { 0 };
+    mirror_audit_t audit = { 0 };
+    ck_assert_uint_eq (s_audit (&audit, &status, 0, 50, 50), 0);
+    ck_assert_uint_eq (s_audit (&audit, &status, 50, 100, 0), 0);
+    ck_assert_uint_eq (s_audit (&audit, &status, 100, 150, 50), 0);
+    ck_assert_uint_eq (s_audit (&audit, &status, 150, 20, 0), 0);
+}
+
 TEST (metrics_have_a_sample_for_each_map)
 {
     const mirror_status_t maps[] = { { .map = "users", .complete_at = 950, .changes = 7 },

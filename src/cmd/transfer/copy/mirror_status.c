@@ -6,11 +6,13 @@
 
 #include "base/text.h"
 
+#define S_AUDIT_STEP_MS (MIRROR_HEARTBEAT_MS * 9 / 10) // Every heartbeat of a quiet map allows a step
+
 uint64_t
 mirror_status_lag (const mirror_status_t *self, uint64_t now)
 {
     uint64_t age = now > self->complete_at ? now - self->complete_at : 0;
-    return self->idle && age <= MIRROR_SILENCE_MS ? 0 : age;
+    return self->idle && !self->missing && age <= MIRROR_SILENCE_MS ? 0 : age;
 }
 
 void
@@ -20,7 +22,37 @@ mirror_status_set_busy (mirror_status_t *self, uint64_t now)
     self->idle = false;
 }
 
-enum { S_LAG, S_SNAPSHOT, S_CHANGES, S_SKIPPED, S_RESYNCS, S_REREADS, S_METRICS };
+void
+mirror_status_set_idle (mirror_status_t *self, uint64_t now)
+{
+    self->idle = true;
+    if (!self->missing)
+        self->complete_at = now;
+}
+
+void
+mirror_audit_advance (mirror_audit_t *self, mirror_status_t *status, uint64_t keys, uint64_t now)
+{
+    self->due_at = now + S_AUDIT_STEP_MS;
+    if (self->step == MIRROR_COUNT_TARGET) {
+        self->target_keys = keys;
+        self->changes = status->changes;
+        self->step = MIRROR_COUNT_SOURCE;
+    } else if (self->step == MIRROR_COUNT_SOURCE) {
+        self->source_keys = keys;
+        self->step = MIRROR_COMPARE;
+    } else {
+        //  Each change since the first count may have added a key, and skipped keys were reported already
+        uint64_t explained = self->target_keys + (status->changes - self->changes) + status->skipped;
+        uint64_t missing = self->source_keys > explained ? self->source_keys - explained : 0;
+        //  Changes can be held up on their way here, so two rounds must agree
+        status->missing = missing < self->suspected ? missing : self->suspected;
+        self->suspected = missing;
+        self->step = MIRROR_COUNT_TARGET;
+    }
+}
+
+enum { S_LAG, S_SNAPSHOT, S_CHANGES, S_SKIPPED, S_RESYNCS, S_REREADS, S_MISSING, S_METRICS };
 
 static const struct {
     const char *name, *type, *help;
@@ -31,6 +63,8 @@ static const struct {
     [S_SKIPPED] = { "skipped_total", "counter", "Changes that exceeded the target's size limits" },
     [S_RESYNCS] = { "resyncs_total", "counter", "Full copies after a saved cursor had become unusable" },
     [S_REREADS] = { "rereads_total", "counter", "Collections that were copied whole" },
+    [S_MISSING] = { "missing_keys", "gauge",
+                    "A lower bound on the keys that the target has evicted or deleted" },
 };
 
 static void
@@ -46,9 +80,13 @@ s_write_label (const char *text, buf_t *out)
 static void
 s_write_sample (const mirror_status_t *map, unsigned metric, uint64_t now, buf_t *out)
 {
-    const uint64_t values[S_METRICS] = {
-        mirror_status_lag (map, now), map->in_snapshot, map->changes, map->skipped, map->resyncs, map->rereads
-    };
+    const uint64_t values[S_METRICS] = { mirror_status_lag (map, now),
+                                         map->in_snapshot,
+                                         map->changes,
+                                         map->skipped,
+                                         map->resyncs,
+                                         map->rereads,
+                                         map->missing };
     text_printf (out, "zgrid_mirror_%s{map=\"", s_metrics[metric].name);
     s_write_label (map->map, out);
     if (metric == S_LAG)

@@ -15,10 +15,32 @@ typedef struct {
     bool idle;            // The mirror has written everything it knows of, and is waiting for the source
     bool in_snapshot;
     uint64_t changes, skipped, resyncs, rereads;
+    uint64_t missing; // The target has lost at least this many keys that were copied to it
 } mirror_status_t;
 
+//  An audit finds keys that the target has evicted or deleted, by comparing the sizes of the two maps. Its
+//  steps are about a second apart, and are taken only while the mirror is idle. The target is counted first,
+//  so that expiry cannot make it look smaller.
+typedef enum { MIRROR_COUNT_TARGET, MIRROR_COUNT_SOURCE, MIRROR_COMPARE } mirror_audit_step_t;
+
+typedef struct {
+    mirror_audit_step_t step; // The next one
+    uint64_t due_at;
+    uint64_t target_keys, source_keys;
+    uint64_t changes;   // The number that had been applied when the target was counted
+    uint64_t suspected; // The result of the previous round
+} mirror_audit_t;
+
+//  Takes the next step. `keys` is the size of the map that this step counts, and is ignored when comparing.
+void
+    mirror_audit_advance (mirror_audit_t *self, mirror_status_t *status, uint64_t keys, uint64_t now);
+
+//  Records that the mirror has written every change that it knows of.
+void
+    mirror_status_set_idle (mirror_status_t *self, uint64_t now);
+
 //  Returns how many milliseconds of the source's changes the target may lack. An idle mirror has no lag,
-//  unless the source has been silent for too long.
+//  unless the source has been silent for too long, or the target has lost keys.
 uint64_t
     mirror_status_lag (const mirror_status_t *self, uint64_t now);
 
