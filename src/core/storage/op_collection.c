@@ -228,7 +228,7 @@ s_count_read (op_context_t *call)
         CALL_COUNT (call, get_hits);
         store_touch (call->store, call->place.entry, storage_access_clock (call->storage));
     } else
-        CALL_COUNT (call, get_misses);
+        call_count_miss (call);
 }
 
 void

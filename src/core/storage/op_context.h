@@ -66,6 +66,10 @@ typedef void (op_fn) (op_context_t *call);
             (call)->map->counts->field++;                                                                    \
     } while (0)
 
+//  Counts a read of a key that does not exist, even if this actor has no entry of the map.
+void
+    call_count_miss (op_context_t *call);
+
 //  call.c: replies, arguments, and the key of a call
 void
 call_answer (op_context_t *call, unsigned status, value_t value, uint64_t version);

@@ -127,7 +127,7 @@ op_get (op_context_t *call)
         call->batch->track (call->batch->node_arg, call->request->map, call->request->key, call->place.hash,
                             call->partition->id);
     if (!call->place.entry) {
-        CALL_COUNT (call, get_misses);
+        call_count_miss (call);
         call_answer (call, ZGRID_NOTFOUND, value_nil (), s_missing_version (call));
         return;
     }

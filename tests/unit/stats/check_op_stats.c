@@ -332,7 +332,7 @@ TEST (counters_of_maps_and_partitions_are_those_of_a_model)
     static s_model_t model;
     uint64_t dice = 1, all = 0;
     s_open (2, 7);
-    for (unsigned map = 0; map < S_MODEL_MAPS; map++) // GET and DEL before the first PUT would be nobody's
+    for (unsigned map = 0; map < S_MODEL_MAPS; map++) // DEL before the first PUT would be nobody's
         for (unsigned key = 0; key < S_MODEL_KEYS; key++) {
             char text[16];
             snprintf (text, sizeof text, "k%u", key);
@@ -356,6 +356,16 @@ TEST (counters_of_maps_and_partitions_are_those_of_a_model)
         ck_assert_uint_eq (row[CELL_maps_del_misses].number, model.maps[map].del_misses);
     }
     s_assert_partitions (&model, all);
+}
+
+TEST (misses_are_counted_before_the_first_write)
+{
+    s_open (2, 7);
+    s_do (OP_GET, s_names[0], "a");
+    s_do (OP_GET, s_names[0], "b");
+    ck_assert_uint_eq (s_report ("maps"), 1);
+    ck_assert_uint_eq (s_row (s_names[0])[CELL_maps_get_misses].number, 2);
+    ck_assert_uint_eq (s_row (s_names[0])[CELL_maps_entries].number, 0);
 }
 
 TEST (expired_entries_are_counted_for_their_map)
