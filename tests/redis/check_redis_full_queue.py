@@ -40,8 +40,14 @@ def use_up_reserve(client):
     client.value("RPUSH", "{q}waiting", *[b"j" * 500] * 10)
     count_until_refused("RPUSH", "{q}filler", b"f" * 10000)
     count_until_refused("RPUSH", "{q}filler", b"f" * 100)
+    for _ in range(100):  # A producer that only looks like a worker
+        for command in ("MULTI",), ("LREM", "{q}waiting", 0, "absent"), ("RPUSH", "{q}filler", b"f" * 10000), ("EXEC",):
+            client.value(*command)
     for command in ("LMOVE", "{q}waiting", "{q}a", "LEFT", "LEFT"), ("BRPOPLPUSH", "{q}waiting", "{q}b", 1):
         check(client.value(*command) == b"j" * 500, "%s fails when memory is full" % command[0])
+    for command in ("MULTI",), ("ZADD", "unacked_index", 1, "tag"), ("HSET", "unacked", "tag", b"j" * 20000):
+        client.value(*command)
+    check(client.value("EXEC") == [1, 1], "Celery cannot store a job that it has popped")
     results = count_until_refused("EVAL", GREEDY, 2, "{q}waiting", "{q}results", b"r" * 10000)
     check(5 < results < 100, "the reserve holds %d results of 10 kB" % results)
     check(client.value("DEL", "{q}results", "{q}filler") == 2, "data cannot be deleted")

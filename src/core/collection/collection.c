@@ -79,6 +79,18 @@ collection_may_lose_elements (unsigned op, value_t value)
            || op == OP_PEXPIREAT;
 }
 
+//  Celery pops a job, and then stores it in this hash through another connection. If that is refused, the
+//  worker exits and the job is lost. Applications may put a prefix before the name.
+#define S_CELERY_JOBS "unacked"
+
+bool
+collection_keeps_job (const collection_command_t *command, bytes_t key)
+{
+    size_t size = sizeof S_CELERY_JOBS - 1;
+    return command == &collection_commands[COLLECTION_HSET] && key.size >= size
+           && bytes_is (bytes_after (key, key.size - size), S_CELERY_JOBS);
+}
+
 bool
 collection_takes_job (const collection_command_t *command)
 {

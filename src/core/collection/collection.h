@@ -158,4 +158,8 @@ collection_may_lose_elements (unsigned op, value_t value);
 bool
 collection_takes_job (const collection_command_t *command);
 
+//  True if a worker stores a job that it has just popped with this command, which counts as taking it.
+bool
+collection_keeps_job (const collection_command_t *command, bytes_t key);
+
 #endif

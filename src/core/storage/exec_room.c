@@ -159,23 +159,34 @@ s_growth_of_map (op_context_t *call, const exec_item_t *records, uint32_t count,
 //  Workers must be able to store the results of a backlog that has filled the memory. The space that their
 //  jobs free is often in another partition, where it cannot be counted.
 static bool
-s_may_overdraw (const op_context_t *call, const map_t *map, promise_t growth, bool is_worker)
+s_may_overdraw (const op_context_t *call, const map_t *map, promise_t growth, reserve_share_t share)
 {
-    return is_worker
-           && storage_fits_worker_reserve (call->storage, map, (room_t) { growth.entries, growth.bytes });
+    return share != RESERVE_NONE
+           && storage_fits_worker_reserve (call->storage, map, (room_t) { growth.entries, growth.bytes },
+                                           share);
 }
 
-static bool
-s_takes_job (op_context_t *call, const exec_item_t *records, uint32_t count)
+//  The records have not run yet, so a command such as ZREM may turn out to remove nothing. A producer that
+//  sends one must leave room for the workers.
+static reserve_share_t
+s_reserve_share (op_context_t *call, const exec_item_t *records, uint32_t count)
 {
-    for (const exec_item_t *record = records; record < records + count; record++)
-        if (record->request.op == OP_UPDATE
-            && collection_takes_job (collection_command_of (record->request.value))) {
-            call_turn_to (call, &record->request);
-            if (call->place.entry)
-                return true;
-        }
-    return false;
+    reserve_share_t share = RESERVE_NONE;
+    if (call->options.given & OPT_acks)
+        return RESERVE_WHOLE;
+    for (const exec_item_t *record = records; record < records + count; record++) {
+        const request_t *request = &record->request;
+        const collection_command_t *command = request->op == OP_UPDATE
+                                                  ? collection_command_of (request->value)
+                                                  : NULL;
+        if (collection_keeps_job (command, request->key))
+            return RESERVE_WHOLE;
+        if (share != RESERVE_NONE || !collection_takes_job (command))
+            continue;
+        call_turn_to (call, request);
+        share = call->place.entry ? RESERVE_HALF : RESERVE_NONE;
+    }
+    return share;
 }
 
 //  A map's limits apply to all slices of a transaction together, although the earlier ones are not stored
@@ -204,7 +215,7 @@ exec_make_room (op_context_t *call, const exec_item_t *records, uint32_t count, 
     storage_t *storage = call->storage;
     if (!storage->config.memory_limit && !storage->config.entries_limit && storage->evictors_count == 0)
         return NULL;
-    bool is_worker = call->options.given & OPT_acks || s_takes_job (call, records, count);
+    reserve_share_t share = s_reserve_share (call, records, count);
     key_index_t seen_maps = { .secret = &storage->secret };
     const char *why = NULL;
     for (uint32_t first = 0; first < count && !why; first++) {
@@ -219,11 +230,11 @@ exec_make_room (op_context_t *call, const exec_item_t *records, uint32_t count, 
         promise->deferred_bytes += growth.deferred_bytes;
         if (!key_index_add (&seen_maps, 0, name, first))
             why = "out of memory";
-        else if (map && !s_may_overdraw (call, map, growth, is_worker))
+        else if (map && !s_may_overdraw (call, map, growth, share))
             why = s_make_map_room (call, map, growth, is_slice);
     }
     key_index_clear (&seen_maps);
-    if (why || s_may_overdraw (call, NULL, *promise, is_worker))
+    if (why || s_may_overdraw (call, NULL, *promise, share))
         return why;
     return storage_make_room_of_node (storage, (room_t) { promise->entries, promise->bytes },
                                       call->moment.now);

@@ -62,7 +62,7 @@ s_fits (const in_place_t *self, in_place_actor_t *actor)
     return (actor->growth.entries <= actor->granted.entries && actor->growth.bytes <= actor->granted.bytes)
            || limits_admit_growth (call->storage, call->map, actor->growth.bytes, call->moment.now)
            || (self->has_taken_job && !self->job->is_pipeline
-               && storage_fits_worker_reserve (call->storage, call->map, (room_t) { 0, 0 }));
+               && storage_fits_worker_reserve (call->storage, call->map, (room_t) { 0, 0 }, RESERVE_WHOLE));
 }
 
 static bool

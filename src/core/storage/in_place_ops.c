@@ -292,8 +292,9 @@ s_take_result (in_place_t *self, const op_context_t *call, const collection_op_t
         (void) wire_value (&reader, &reply->value);
     }
     self->changes += op->changed;
-    self->has_taken_job |= op->changed && op->command->access & ACCESS_REMOVES
-                           && collection_takes_job (op->command);
+    self->has_taken_job |= op->changed
+                           && (collection_takes_job (op->command)
+                               || collection_keeps_job (op->command, op->key));
     s_actor (self, call)->adds |= op->changed && op->command->access & ACCESS_ADDS;
     return s_count_bytes (self, result.size);
 }

@@ -692,28 +692,29 @@ limits_is_node_refusal (const char *why)
 }
 
 static bool
-s_fits_reserve (const portion_t *portion, uint64_t used, uint64_t more)
+s_fits_reserve (const portion_t *portion, uint64_t used, uint64_t more, reserve_share_t share)
 {
-    return s_left (portion, used) >= (int64_t) more - (int64_t) (portion_most (portion) / S_BORROW);
+    uint64_t reserve = portion_most (portion) / S_BORROW * share / RESERVE_WHOLE;
+    return s_left (portion, used) >= (int64_t) more - (int64_t) reserve;
 }
 
 bool
-storage_fits_worker_reserve (const storage_t *self, const map_t *map, room_t room)
+storage_fits_worker_reserve (const storage_t *self, const map_t *map, room_t room, reserve_share_t share)
 {
     const eviction_t *own = map ? map->eviction : NULL;
     s_usage_t node = s_usage (self, NULL), usage = own ? s_usage (self, own) : node;
-    return s_fits_reserve (&self->entries, node.entries, room.entries)
-           && s_fits_reserve (&self->bytes, node.bytes, room.bytes)
+    return s_fits_reserve (&self->entries, node.entries, room.entries, share)
+           && s_fits_reserve (&self->bytes, node.bytes, room.bytes, share)
            && (!own
-               || (s_fits_reserve (&own->entries, usage.entries, room.entries)
-                   && s_fits_reserve (&own->bytes, usage.bytes, room.bytes)));
+               || (s_fits_reserve (&own->entries, usage.entries, room.entries, share)
+                   && s_fits_reserve (&own->bytes, usage.bytes, room.bytes, share)));
 }
 
 static bool
 s_nearly_fits (const portion_t *entries, const portion_t *bytes, s_usage_t usage, room_t room)
 {
     return s_left (entries, usage.entries) >= (int64_t) room.entries
-           && s_fits_reserve (bytes, usage.bytes, room.bytes);
+           && s_fits_reserve (bytes, usage.bytes, room.bytes, RESERVE_WHOLE);
 }
 
 bool

@@ -32,9 +32,11 @@ limits_admit_growth (storage_t *self, const map_t *map, uint64_t bytes, uint64_t
 //  The map may be NULL.
 bool
 storage_can_overdraw (const storage_t *self, const map_t *map, room_t room);
+//  How much of the workers' reserve a transaction may use, in halves.
+typedef enum { RESERVE_NONE, RESERVE_HALF, RESERVE_WHOLE } reserve_share_t;
 //  The same for workers, who may also exceed the limits on entries by a sixteenth.
 bool
-storage_fits_worker_reserve (const storage_t *self, const map_t *map, room_t room);
+storage_fits_worker_reserve (const storage_t *self, const map_t *map, room_t room, reserve_share_t share);
 //  True if every limit on the map's bytes is enforced by eviction, and eviction is keeping up.
 bool
 storage_can_evict_later (storage_t *self, const map_t *map);

@@ -8,6 +8,8 @@
 #include "wire/wire.h"
 
 static const info_gateway_t s_gateway = { .version = "9.9",
+                                          .mode = "standalone",
+                                          .role_lines = { (const void *) "role:master\r\n", 13 },
                                           .run_id = "0123",
                                           .port = 6380,
                                           .wall = 90061000,
@@ -65,7 +67,7 @@ TEST (lines_are_as_clients_read_them)
     for (size_t at = 0; at < sizeof lines / sizeof lines[0]; at++)
         ck_assert_msg (strstr (text, lines[at]), "%s", lines[at]);
     info_gateway_t other = s_gateway;
-    other.clustered = true;
+    other.mode = "cluster";
     ck_assert (strstr (s_text (&facts, &other, 1u << INFO_server), "\r\nredis_mode:cluster\r\n"));
     ck_assert_str_eq (s_text (&facts, &s_gateway, 0), "");
 }

@@ -97,6 +97,16 @@ s_answer (void *arg, committer_caller_t waiting, const reply_t *outcome)
     mem_free (caller);
 }
 
+static reply_t
+s_executed_reply (const caller_t *caller)
+{
+    mp_reader_t reader;
+    reply_t reply = { .status = ZGRID_MAYBE };
+    if (!caller->reply.failed && wire_open (buf_bytes (&caller->reply), &reader))
+        (void) wire_next_reply (&reader, &reply);
+    return reply;
+}
+
 //  On a standalone node it may need no steps. False: nothing was done.
 static bool
 s_execute (commits_t *self, caller_t *caller, const exec_value_t *value)
@@ -106,10 +116,15 @@ s_execute (commits_t *self, caller_t *caller, const exec_value_t *value)
         && self->functions->busy_actors (self->functions->arg))
         return false;
     buf_reset (&self->value);
-    return self->functions->exec && committer_is_idle (self->committer) && !value->takeovers_count
-           && !value->is_sliced && value->records_count <= EXEC_RECORDS_SMALL
-           && exec_value_write (value, &self->value)
-           && self->functions->exec (self->functions->arg, buf_bytes (&self->value), &caller->reply);
+    bool is_executed = self->functions->exec && committer_is_idle (self->committer) && !value->takeovers_count
+                       && !value->is_sliced && value->records_count <= EXEC_RECORDS_SMALL
+                       && exec_value_write (value, &self->value)
+                       && self->functions->exec (self->functions->arg, buf_bytes (&self->value),
+                                                 &caller->reply);
+    if (!is_executed || !value->takes_job || s_executed_reply (caller).status != ZGRID_NOMEM)
+        return is_executed;
+    buf_reset (&caller->reply); // Nothing has changed, and the committer may use the workers' reserve
+    return false;
 }
 
 static bool
@@ -154,11 +169,8 @@ s_deliver (commits_t *self)
     bool any = !SLIST_EMPTY (&self->executed);
     while (!SLIST_EMPTY (&self->executed)) {
         caller_t *caller = SLIST_FIRST (&self->executed);
-        mp_reader_t reader;
-        reply_t reply = { .status = ZGRID_MAYBE };
+        reply_t reply = s_executed_reply (caller);
         SLIST_REMOVE_HEAD (&self->executed, list);
-        if (!caller->reply.failed && wire_open (buf_bytes (&caller->reply), &reader))
-            (void) wire_next_reply (&reader, &reply);
         s_answer (self, (committer_caller_t) { .pointer = caller }, &reply);
     }
     return any;

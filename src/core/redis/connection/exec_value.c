@@ -30,6 +30,13 @@ exec_value_condition (exec_value_t *self, bytes_t map, bytes_t key, uint64_t ver
     s_place (self, key);
 }
 
+static void
+s_note_worker (exec_value_t *self, unsigned op, bytes_t key, value_t words)
+{
+    const collection_command_t *command = op == OP_UPDATE ? collection_command_of (words) : NULL;
+    self->takes_job |= collection_takes_job (command) || collection_keeps_job (command, key);
+}
+
 void
 exec_value_record (exec_value_t *self, const grid_request_t *record)
 {
@@ -37,8 +44,7 @@ exec_value_record (exec_value_t *self, const grid_request_t *record)
     wire_request (&self->records, self->records_count, record->op, record->map,
                   record->has_key ? &record->key : NULL, &record->value, record->options);
     s_place (self, record->key);
-    self->takes_job |= record->op == OP_UPDATE
-                       && collection_takes_job (collection_command_of (record->value));
+    s_note_worker (self, record->op, record->key, record->value);
 }
 
 void
@@ -63,8 +69,7 @@ exec_value_repeat (exec_value_t *self, const request_t *request)
     wire_add_uint (&self->records, ++self->records_count);
     buf_add (&self->records, reader.at, (size_t) (reader.end - reader.at));
     s_place (self, request->key);
-    self->takes_job |= request->op == OP_UPDATE
-                       && collection_takes_job (collection_command_of (request->value));
+    s_note_worker (self, request->op, request->key, request->value);
 }
 
 void

@@ -54,8 +54,8 @@ s_refuse (redis_request_t *request, subscriber_result_t result)
 {
     if (result == SUBSCRIBER_INVALID)
         request_fail (request,
-                      "ERR a channel name must be 1 to 4,096 bytes long, contain no NUL bytes, and not start "
-                      "with byte 1");
+                      "ERR a channel name must be 1 to 4,096 bytes long (4,095 for a shard channel), "
+                      "contain no NUL bytes, and not start with byte 1");
     else if (result == SUBSCRIBER_EXCESS)
         request_fail (request, "ERR too many subscriptions");
     else
