@@ -229,11 +229,16 @@ s_give_turn (const s_run_t *self)
         pthread_mutex_unlock (&self->actor->turn);
 }
 
+//  The timeout is what separates two borrowers that wait for each other, so it must use the kernel's clock.
+//  A preloaded library that fakes the time replaces clock_gettime, but not timespec_get.
 static bool
 s_wait_for_turn (actor_t *self, uint64_t timeout_ns)
 {
-    uint64_t end = clocks_ns (CLOCK_REALTIME) + timeout_ns; // The clock of pthread_mutex_timedlock
-    struct timespec until = { (time_t) (end / 1000000000), (long) (end % 1000000000) };
+    struct timespec until;
+    timespec_get (&until, TIME_UTC);
+    uint64_t nanoseconds = (uint64_t) until.tv_nsec + timeout_ns;
+    until.tv_sec += (time_t) (nanoseconds / 1000000000);
+    until.tv_nsec = (long) (nanoseconds % 1000000000);
     return pthread_mutex_timedlock (&self->turn, &until) == 0;
 }
 
