@@ -16,6 +16,7 @@ tls_unavailable (const certificate_t *certificate)
 #ifdef HAVE_OPENSSL
 
 #    include <netinet/in.h>
+#    include <netinet/tcp.h>
 #    include <openssl/err.h>
 #    include <openssl/ssl.h>
 #    include <openssl/x509v3.h>
@@ -338,7 +339,12 @@ tls_recv (tls_t *self, int fd, void *data, size_t room, bool peek)
             self->in = bytes_of (arrived, (size_t) size);
             self->arrived += self->open ? 0 : (uint64_t) size;
         }
+        bool was_open = self->open;
         done = s_decrypt (self, data, room, peek);
+        //  We send nothing after the handshake. A client that uses Nagle's algorithm, as PHP does, would hold
+        //  back its first command until the delayed acknowledgement, which takes 40 ms.
+        if (self->open && !was_open)
+            (void) setsockopt (fd, IPPROTO_TCP, TCP_QUICKACK, &(int) { 1 }, sizeof (int));
         s_keep (self);
         if (!self->open && self->arrived > TLS_HANDSHAKE_MAX) {
             self->failed = true;
