@@ -18,6 +18,10 @@ from sentinel_apps import FAILURES, LIBRARIES, Workload
 from sentinel_sites import DATA_PORT, SecureNet, Zgrid
 
 
+class Monitored(Zgrid):
+    permissions = (*Zgrid.permissions, "monitor")  # For CLIENT LIST
+
+
 def check_haproxy(site: Zgrid) -> None:
     """With the guide's configuration, a client that is blocked on a frozen member is disconnected, and can reconnect."""
     text = next(block.text for block in read_blocks("doc/sentinel.md") if block.language == "haproxy")
@@ -46,7 +50,7 @@ def scenario() -> str:
             servers.say("go-redis is left out, because it needs Go 1.26 or later")
         else:
             servers.absent(f"{name} (tests/redis/recipes/install.sh)")
-    with SecureNet() as network, Zgrid(network, int(os.environ.get("PARTITIONS", "1"))) as site, Workload(site) as workload:
+    with SecureNet() as network, Monitored(network, int(os.environ.get("PARTITIONS", "1"))) as site, Workload(site) as workload:
         site.serve()
         workload.start(libraries)
         for failure in FAILURES:

@@ -118,10 +118,12 @@ def redis_url(address, login=""):
 class JobSite(SecuredSite):
     """Three members with persistence and authentication, and a user who may also use pub/sub, as queues do."""
 
+    permissions = ("read,write,publish,subscribe:*",)
+
     def __init__(self, sets=(), **options):
         super().__init__(sets, **options)
         key = self.path("jobs.key")
-        tool("keys", "user", "jobs", "read,write,publish,subscribe:*", "--folder", self.keys, "--members", HOSTS, "--key", key)
+        tool("keys", "user", "jobs", *self.permissions, "--folder", self.keys, "--members", HOSTS, "--key", key)
         with open(key, encoding="ascii") as file:
             self.password = next(line.split()[1] for line in file if line.startswith("secret"))
         self.login = "jobs:%s@" % self.password
