@@ -252,7 +252,7 @@ who_unsubscribes_hears_nothing_more (subject_t *self)
 void
 wrong_topics_change_nothing (subject_t *self)
 {
-    char longest[257];
+    char longest[4097];
     memset (longest, 'x', sizeof longest);
     zgrid_bytes_t name = { longest, 255 }, longer = { longest, 256 }, none = { longest, 0 },
                   zero = { "a\0b", 3 };
@@ -262,6 +262,7 @@ wrong_topics_change_nothing (subject_t *self)
     EXPECT_INT (self, zgrid_topic_subscribe_pattern (topic, zero), ZGRID_MALFORMED);
     EXPECT_INT (self, zgrid_topic_unsubscribe (topic, zero), ZGRID_MALFORMED);
     EXPECT_INT (self, zgrid_topic_subscribe (topic, name), ZGRID_OK);
+    longer.size = sizeof longest; // Redis clients can subscribe to longer names, so these can be published
     EXPECT_INT (self, zgrid_client_publish (self->other, longer, name, NULL), ZGRID_MALFORMED);
     EXPECT_INT (self, zgrid_client_publish (self->other, none, name, NULL), ZGRID_MALFORMED);
     EXPECT_INT (self, zgrid_client_publish (self->other, zero, name, NULL), ZGRID_MALFORMED);

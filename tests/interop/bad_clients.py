@@ -158,12 +158,12 @@ def is_closed(connection):
 
 @attack("half-open connections")
 def half_open(target):
-    """Those that never end their handshake are closed by the server; others connect meanwhile."""
+    """Those that begin a handshake and never end it are closed by the server; others connect meanwhile."""
     connections = []
     for endpoint in target.endpoints:
         for number in range(60):
             connection = socket.create_connection(address(endpoint))
-            connection.sendall((b"", GREETING[:5], GREETING[:40], GREETING)[number % 4])
+            connection.sendall((GREETING[:1], GREETING[:5], GREETING[:40], GREETING)[number % 4])
             connection.setblocking(False)
             connections.append(connection)
         with target.peer(endpoint) as peer:

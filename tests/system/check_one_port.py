@@ -216,7 +216,11 @@ def check_strangers(port):
     assert read(huge, 1000)[:1] == b"\xff" and read(huge, 1) == b"", "a frame of a terabyte ends the connection"
     print("%d silent connections: a new client is served within %.1f ms (median)" % (SILENT, times[50] * 1000))
     for at, link in enumerate(strangers):
-        assert read(link, 1000)[:1] == (b"\xff" if at % 3 else b""), "who began a greeting gets one"
+        if at % 3:
+            assert read(link, 1000)[:1] == b"\xff", "who began a greeting gets one"
+        else:
+            link.sendall(b"PING\r\n")  # It may be a pooled connection
+            assert read(link, 1) in (b"+", b"-"), "a silent connection was closed"
         link.close()
     huge.close()
 
