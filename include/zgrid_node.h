@@ -85,7 +85,13 @@ ZGRID_EXPORT ZGRID_CHECKED int
 ZGRID_EXPORT const char *
     zgrid_node_endpoint (const zgrid_node_t *self);
 
-//  Makes zgrid_node_start stop waiting for a cluster. May be called from a signal handler or another thread.
+//  Lets other members take over the work of a member with storage.path, which may take up to 90 seconds. The
+//  node must be destroyed next. zgrid_node_destroy does this too, but cannot be interrupted.
+ZGRID_EXPORT void
+    zgrid_node_hand_over (zgrid_node_t *self);
+
+//  Makes zgrid_node_start or zgrid_node_hand_over stop waiting. May be called from a signal handler or
+//  another thread.
 ZGRID_EXPORT void
     zgrid_node_interrupt (zgrid_node_t *self);
 

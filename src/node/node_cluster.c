@@ -233,9 +233,8 @@ node_start_beacon (zgrid_node_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Waiting
 
-//  since: when waiting began.
-static void
-s_pause (uint64_t since)
+void
+node_pause (uint64_t since)
 {
     uint64_t look = (actor_moment ().now - since) / 32;
     look = look < S_LOOK_MS ? S_LOOK_MS : look > S_LOOK_MOST_MS ? S_LOOK_MOST_MS : look;
@@ -363,7 +362,7 @@ node_await_cluster (zgrid_node_t *self)
             s_set_waiting (self, state, s_hint (self, state, now - since, missing, sizeof missing));
             refresh = now + S_VOTERS_MS;
         }
-        s_pause (since);
+        node_pause (since);
     }
     return ZGRID_OK;
 }
@@ -390,12 +389,11 @@ s_log_leaving (const zgrid_node_t *self, s_leave_t *leave, uint64_t now)
               seconds, NULL);
 }
 
-//  Redirects clients that have not received the new view yet, instead of leaving them without a reply.
-static void
-s_farewell (void)
+void
+node_farewell (void)
 {
     for (uint64_t until = actor_moment ().now + S_FAREWELL_MS; actor_moment ().now < until;)
-        s_pause (until - S_FAREWELL_MS);
+        node_pause (until - S_FAREWELL_MS);
 }
 
 //  Why waiting has ended; NULL: it has not. Each of these conditions is met eventually, whatever other
@@ -426,13 +424,13 @@ node_leave_cluster (zgrid_node_t *self)
     const char *why = NULL;
     int state;
     while ((state = atomic_load (&self->status.state)) != CLUSTER_LEFT && state != CLUSTER_REFUSED && !why) {
-        s_pause (leave.began);
+        node_pause (leave.began);
         now = actor_moment ().now;
         s_log_leaving (self, &leave, now);
         why = s_stranded (self, &leave, limit, now);
     }
     if (state == CLUSTER_LEFT) {
-        s_farewell ();
+        node_farewell ();
         log_line (self->log, LEVEL_INFO, "left the cluster", NULL);
         return;
     }

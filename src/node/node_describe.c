@@ -166,7 +166,7 @@ s_publics (const zgrid_node_t *self, const view_t *view, bool pubsub, buf_t *out
         for (uint32_t at = 0; at < view->members_count; at++) {
             const member_t *member = &view->members[at];
             const char *endpoint = s_public (self, member, pubsub, text, sizeof text);
-            if (member->status != MEMBER_UP || !*endpoint)
+            if (member->status != MEMBER_UP || member->stopping || !*endpoint)
                 continue;
             if (round == 1)
                 wire_add_text (out, endpoint);
@@ -548,7 +548,7 @@ s_level_known (const beacon_question_t *question)
     return least;
 }
 
-//  Eleven pairs whose size does not depend on the number of partitions.
+//  Twelve pairs whose size does not depend on the number of partitions.
 static void
 s_summary (zgrid_node_t *self, const beacon_question_t *question, buf_t *out)
 {
@@ -583,6 +583,7 @@ s_summary (zgrid_node_t *self, const beacon_question_t *question, buf_t *out)
         s_member (self, question, &view->members[at], out);
     s_unreached (self, view, out);
     s_moves (self, question, out);
+    s_flag (out, "caught_up", cluster_has_caught_up (question->cluster));
 }
 
 //  Four pairs of a node that has no view yet.
@@ -622,7 +623,7 @@ node_describe_cluster (void *arg, const beacon_question_t *question, buf_t *out)
         s_counters (self, question->cluster, question->links, out);
         return;
     }
-    wire_add_map (out, question->brief ? 14 : question->plan ? 34 : 33);
+    wire_add_map (out, question->brief ? 15 : question->plan ? 35 : 34);
     s_who (self, question, out);
     s_summary (self, question, out);
     if (question->brief)

@@ -111,6 +111,7 @@ struct zgrid_node {
     uint32_t left;
     cluster_timing_t timing;
     node_info_t info;                  // Initial information for storage actors and router
+    bool has_handed_over;
     _Atomic bool interrupted;          // zgrid_node_interrupt
     void (*while_waiting) (void *arg); // Unless NULL, called repeatedly while the start waits for a cluster
     void *while_waiting_arg;
@@ -460,6 +461,14 @@ node_await_cluster (zgrid_node_t *self);
 //  Leaves the cluster: waits until other members have taken over this node's data, for at most limits.leave.
 void
 node_leave_cluster (zgrid_node_t *self);
+
+//  Sleeps briefly between two looks at the beacon's status. `since` is when the wait began.
+void
+node_pause (uint64_t since);
+
+//  Redirects clients that have not received the new view yet, instead of leaving them without a reply.
+void
+node_farewell (void);
 
 //  ------------------------------------------------------------------------------------------------
 //  node_describe.c: for beacon_words_t; arg is the node

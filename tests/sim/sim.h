@@ -243,7 +243,7 @@ struct process {
     _Atomic uint64_t commit_start;
     uint64_t router_wake;
     const view_t *view; // The newest its beacon showed
-    bool leaving;
+    bool leaving, stopping;
     bool outdated; // It was started with an older copy of its machine's disk
     uint32_t actors_count;
     actor_t actors[SIM_ACTORS_MAX];
@@ -356,6 +356,9 @@ void
     process_ask (process_t *self, peer_type_t what, const request_msg_t *request);
 void
     process_leave (process_t *self);
+//  A planned stop. The process starts again a little later.
+void
+    process_stop (process_t *self);
 uint64_t
     process_admin (process_t *self, const bytes_t *words, size_t count);
 
@@ -594,7 +597,7 @@ const view_t *
     TOTAL (elections) TOTAL (views) TOTAL (failovers) TOTAL (joins) TOTAL (handovers) TOTAL (removals) \
     TOTAL (upgrades) TOTAL (voter_swaps) TOTAL (suspects) TOTAL (takeovers) TOTAL (kills) TOTAL (pauses) \
     TOTAL (pauses_in_turn) TOTAL (stalls) TOTAL (isolations) TOTAL (cuts) TOTAL (role_cuts) \
-    TOTAL (weather) TOTAL (leaves) TOTAL (arrivals) \
+    TOTAL (weather) TOTAL (leaves) TOTAL (planned_stops) TOTAL (arrivals) \
     TOTAL (moves) TOTAL (messages) TOTAL (lost_messages) TOTAL (full_queues) TOTAL (events) TOTAL (seconds) \
     TOTAL (lost_partitions) TOTAL (ap_writes) TOTAL (ap_reads) TOTAL (ap_merged) \
     TOTAL (locks_granted) TOTAL (locks_passed) TOTAL (locks_expired) TOTAL (locks_refused) \

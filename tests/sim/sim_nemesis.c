@@ -432,6 +432,11 @@ s_leave (sim_t *sim)
 {
     uint32_t data = 0;
     process_t *victim = s_any (sim);
+    if (victim && victim->disk && victim->view && !victim->leaving && chance_of (&sim->chance, 0.7)) {
+        TRACE (sim, "n%" PRIu32 " begins a planned stop", victim->slot);
+        process_stop (victim);
+        return;
+    }
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++)
         if (process_at (sim, slot) && process_at (sim, slot)->leaving)
             return;

@@ -122,6 +122,12 @@ s_after (process_t *self)
         process_kill (self, chance_between (&sim->chance, 50000, 1000000));
         return;
     }
+    if (self->stopping && cluster_stop_work (self->cluster).is_done) {
+        TRACE (sim, "n%" PRIu32 " has stopped", self->slot);
+        sim->totals.planned_stops += cluster_stop_work (self->cluster).is_handed_over;
+        process_kill (self, chance_between (&sim->chance, 50000, 1000000));
+        return;
+    }
     health_judge_after_beacon (self);
     uint64_t wake = next == UINT64_MAX ? UINT64_MAX : process_time (self, next > local ? next : local + 1);
     if (wake == self->beacon_wake || wake == UINT64_MAX)
@@ -451,6 +457,14 @@ process_leave (process_t *self)
 {
     self->leaving = true;
     cluster_leave (self->cluster, process_local (self));
+    s_after (self);
+}
+
+void
+process_stop (process_t *self)
+{
+    self->stopping = true;
+    cluster_stop (self->cluster, process_local (self));
     s_after (self);
 }
 

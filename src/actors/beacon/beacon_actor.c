@@ -327,6 +327,20 @@ s_receive (void *arg, size_t which, const timestamps_t *moment)
     return which == 0 ? beacon_receive_inner (self) : s_receive_peer (self);
 }
 
+static void
+s_export_stop (beacon_t *self)
+{
+    stop_status_t *status = &self->status->stop;
+    if (atomic_load (&status->state) != STOP_WAITING)
+        return;
+    cluster_stop_t work = cluster_stop_work (self->cluster);
+    //  A primary becomes a backup before it is removed, which makes two steps.
+    atomic_store (&status->left, 2 * (work.primaries + work.only_replicas) + work.backups);
+    atomic_store (&status->only_replicas, work.only_replicas);
+    if (work.is_done)
+        atomic_store (&status->state, work.is_handed_over ? STOP_HANDED_OVER : STOP_DONE);
+}
+
 static uint64_t
 s_turn (void *arg, const timestamps_t *moment)
 {
@@ -362,6 +376,7 @@ s_turn (void *arg, const timestamps_t *moment)
     next = sooner (sooner (next, found), peer_links_turn (self->links, now));
     next = sooner (next, beacon_log_turn (&self->log, self->view, now));
     beacon_export_status (self);
+    s_export_stop (self);
     beacon_send_events (self);
     return next;
 }
@@ -374,6 +389,16 @@ s_leave (beacon_t *self)
         leave_begin (&self->leave, self->view->partitions, atomic_load (&self->status->held), self->now);
     atomic_store (&self->status->left_at, self->leave.at);
     cluster_leave (self->cluster, self->now);
+}
+
+static void
+s_begin_stop (beacon_t *self)
+{
+    self->now = actor_moment ().now;
+    cluster_stop (self->cluster, self->now);
+    (void) peer_links_turn (self->links, self->now); // The node may stop before the next turn
+    atomic_store (&self->status->stop.state, STOP_WAITING);
+    s_export_stop (self);
 }
 
 static const char *
@@ -392,6 +417,8 @@ s_command (void *arg, const char *name)
         self->watchdog.count = 0;
     if (strcmp (name, "LEAVE") == 0)
         s_leave (self);
+    if (strcmp (name, "HAND_OVER") == 0)
+        s_begin_stop (self);
     return NULL;
 }
 

@@ -50,6 +50,15 @@ typedef struct {
     void (*settings) (void *arg, cluster_t *cluster);
 } beacon_words_t;
 
+typedef enum { STOP_NONE, STOP_WAITING, STOP_DONE, STOP_HANDED_OVER } stop_state_t;
+
+//  The progress of a planned stop, as in cluster_stop_t.
+typedef struct {
+    _Atomic int state;     // stop_state_t
+    _Atomic uint32_t left; // Steps that remain
+    _Atomic uint32_t only_replicas;
+} stop_status_t;
+
 //  State that the node reads on its own thread.
 typedef struct {
     _Atomic int state; // cluster_state_t
@@ -63,6 +72,7 @@ typedef struct {
     _Atomic uint32_t held; // Copies, primaries and votes of this node in the view
     _Atomic bool last_copy; // Of some partition no other member that is UP has a copy in sync
     _Atomic uint64_t left_at; // Last progress while leaving (leave.h); 0: not leaving
+    stop_status_t stop;
     cluster_time_t time;
 } beacon_status_t;
 

@@ -86,8 +86,9 @@ static const char s_help[] =
     "ready client=ENDPOINT name=NAME pid=PID peer=ENDPOINT node=ID [redis=ENDPOINT] [http=ENDPOINT]\n"
     "\n"
     "SIGTERM or SIGINT stops the server. A cluster member without a data directory first moves its data\n"
-    "to other members; one with a data directory keeps its data for the next start. A second signal\n"
-    "exits immediately. SIGHUP reopens the log file and reloads keys, users and the configuration file.\n"
+    "to other members; a second signal then exits immediately. One with a data directory keeps its data,\n"
+    "and hands over its work for up to 90 seconds; a second signal ends that wait.\n"
+    "SIGHUP reopens the log file and reloads keys, users and the configuration file.\n"
     "Memory limits and the log level change at once; other settings need a restart.\n"
     "\n"
     "Exit status: 0 stopped by a signal, 1 failed to start or rejected by the cluster, 2 invalid usage\n"
@@ -416,9 +417,10 @@ s_wait (zgrid_node_t *node, const sigset_t *set)
     }
 }
 
-//  Handles signals while the node starts, which may include waiting for a cluster.
+//  Handles signals while the node waits for a cluster, or hands over its work.
 typedef struct {
     zgrid_node_t *node;
+    pthread_t thread;
     bool stopped; // Read after the thread has ended
 } watch_t;
 
@@ -428,7 +430,7 @@ s_signals_of_watch (sigset_t *set)
     sigemptyset (set);
     sigaddset (set, SIGTERM);
     sigaddset (set, SIGINT);
-    sigaddset (set, SIGUSR1); // Sent by s_start to end the thread
+    sigaddset (set, SIGUSR1); // Sent by s_end_watch to end the thread
 }
 
 static void *
@@ -443,6 +445,33 @@ s_watch (void *arg)
         zgrid_node_interrupt (self->node);
     }
     return NULL;
+}
+
+static bool
+s_begin_watch (watch_t *self)
+{
+    sigset_t set;
+    s_signals_of_watch (&set);
+    pthread_sigmask (SIG_BLOCK, &set, NULL);
+    return threads_start (&self->thread, s_watch, self) == 0;
+}
+
+static void
+s_end_watch (watch_t *self)
+{
+    pthread_kill (self->thread, SIGUSR1);
+    pthread_join (self->thread, NULL);
+}
+
+//  A second signal ends only the wait, so that the data directory is still closed cleanly.
+static void
+s_hand_over (zgrid_node_t *node)
+{
+    watch_t watch = { .node = node };
+    if (!*zgrid_node_setting (node, "storage.path") || !*zgrid_node_peer (node) || !s_begin_watch (&watch))
+        return;
+    zgrid_node_hand_over (node);
+    s_end_watch (&watch);
 }
 
 //  Large messages are frequent, and mapping new memory costs more than copying them, so malloc keeps it. But
@@ -464,12 +493,8 @@ s_keep_memory (zgrid_node_t *node)
 static int
 s_start (zgrid_node_t *node)
 {
-    watch_t watch = { node, false };
-    pthread_t thread;
-    sigset_t set;
-    s_signals_of_watch (&set);
-    pthread_sigmask (SIG_BLOCK, &set, NULL);
-    if (threads_start (&thread, s_watch, &watch)) {
+    watch_t watch = { .node = node };
+    if (!s_begin_watch (&watch)) {
         fprintf (stderr, "zgridd: cannot create the signal handling thread\n");
         return EXIT_FAILED;
     }
@@ -477,8 +502,7 @@ s_start (zgrid_node_t *node)
         s_hide_memory ();
     s_keep_memory (node);
     int status = zgrid_node_start_actors (node);
-    pthread_kill (thread, SIGUSR1);
-    pthread_join (thread, NULL);
+    s_end_watch (&watch);
     if (watch.stopped) { // The process may be ended before the node serves
         s_let_second_signal_kill ();
         return EXIT_DONE;
@@ -511,8 +535,9 @@ s_serve (zgrid_node_t **node_p)
             *redis ? " redis=" : "", redis, *http ? " http=" : "", http);
     fflush (stdout);
     code = s_wait (node, &set);
-    s_let_second_signal_kill ();
     notify_stopping ();
+    s_hand_over (node);
+    s_let_second_signal_kill ();
     zgrid_node_destroy (node_p);
     notify_stopped ();
     return code;

@@ -192,7 +192,7 @@ push_publish (push_t *self, uint64_t version)
 static bool
 s_is_lasting (const member_t *member)
 {
-    return member->status == MEMBER_UP && member->router_port;
+    return member->status == MEMBER_UP && !member->stopping && member->router_port;
 }
 
 static void

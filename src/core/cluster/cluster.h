@@ -262,6 +262,25 @@ uint64_t
 void
     cluster_leave (cluster_t *self, uint64_t now);
 
+//  Begins a planned stop. The member keeps serving until cluster_stop_work says that it is done.
+void
+    cluster_stop (cluster_t *self, uint64_t now);
+
+//  What a stopping member is still waiting for, in partitions.
+typedef struct {
+    uint32_t primaries;     // Another replica can take over
+    uint32_t only_replicas; // Another member has to catch up first
+    uint32_t backups;       // Their primaries still wait for this member
+    bool is_done;           // Waiting longer would not help
+    bool is_handed_over;    // Also, the cluster continues without it
+} cluster_stop_t;
+cluster_stop_t
+    cluster_stop_work (const cluster_t *self);
+
+//  True once this start has got back the replicas that the cluster was missing. It then stays true.
+bool
+    cluster_has_caught_up (const cluster_t *self);
+
 //  What a member has sent about itself. False: nothing yet (release 0.1 never does); level is 0 then, and
 //  release may be known from the view.
 typedef struct {

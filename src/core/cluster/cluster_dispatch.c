@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "agreed_settings.h"
 #include "cluster_impl.h"
+#include "planned_stop.h"
 #include "recovery.h"
 
 static bool
@@ -53,6 +54,7 @@ static cluster_handler_fn *const s_handlers[PEER_LIMIT] = {
     [PEER_REPORT_PLEASE] = survey_on_report_please,
     [PEER_REPORT] = survey_on_report,
     [PEER_SIZES] = cluster_sizes_on_report,
+    [PEER_STOPPING] = planned_stop_on_message,
     [PEER_SETTINGS] = agreed_settings_on_message,
     [PEER_SWIM_PING] = s_on_gossip,
     [PEER_SWIM_ACK] = s_on_gossip,

@@ -162,6 +162,17 @@ typedef struct {
     buf_t report;            // See settings_report.h
 } member_settings_t;
 
+//  When a member first and last announced that it is stopping (planned_stop.h), or 0.
+typedef struct {
+    uint64_t since, at;
+} peer_stop_t;
+
+typedef struct {
+    uint64_t leased_at;  // When this start got its first lease, or 0
+    uint64_t learned_at; // When it was last receiving a missing replica
+    bool is_complete;
+} catch_up_t;
+
 //  What this node knows of a member, itself included. Peers are sorted by ID.
 typedef struct {
     node_id_t id;
@@ -169,6 +180,7 @@ typedef struct {
     peer_voter_t voter;
     peer_coordinator_t coord;
     peer_survey_t survey;
+    peer_stop_t stop;
     trust_report_t trust;
     slowness_t slowness;
     member_settings_t settings;
@@ -400,6 +412,8 @@ struct cluster {
     uint64_t abstains_until; // That is a copy: until then it votes only if the cluster lists this start
     bool listed;  // The known view lists this start; always true without a folder
     bool leaving; // This process is shutting down
+    bool stopping; // Likewise, but it will return with its data directory
+    catch_up_t catch_up;
     bool drained; // An operator drained it, and has not cancelled that
 
     peer_t *peers;
@@ -497,6 +511,9 @@ void
 //  The coordinator steps down because another voter is better connected. Does nothing if it is the only one.
 void
     consensus_resign (cluster_t *self);
+//  That member says that it does not coordinate. If it did so far, an election begins at once.
+void
+    consensus_note_resignation (cluster_t *self, node_id_t node);
 //  There may soon be something to decide.
 void
     coordinator_wake (cluster_t *self);
@@ -504,7 +521,7 @@ void
 //  delayed messages, and members that can send but not receive.
 bool
     coordinator_is_responsive (const cluster_t *self, node_id_t id);
-//  True for a member with persistence that has been away for less than cluster.return_wait.
+//  True for a member with persistence that is stopping, or has been away for less than cluster.return_wait.
 bool
     coordinator_awaits (const cluster_t *self, const member_t *member);
 //  True if heartbeats with that member work in both directions. Can be passed to view_quorum.
@@ -824,6 +841,14 @@ void
 //  The standby has confirmed that it has its data: it takes over if the primary is still away.
 void
     coordinator_promote_standby (draft_t *draft, uint32_t partition);
+//  The in-sync replica that should replace the primary, or 0. `primaries` counts those of each member.
+node_id_t
+    coordinator_successor (const draft_t *draft, uint32_t partition, const uint32_t *primaries);
+//  Requests a handover and remembers it. Returns false if one is in progress there, or too many elsewhere.
+bool
+    coordinator_request_handover (cluster_t *self, uint32_t partition, node_id_t node);
+bool
+    coordinator_has_handovers (const cluster_t *self);
 //  Missing and surplus copies, and balance. coordinator_copies.c
 void
     coordinator_copies (draft_t *draft);

@@ -196,6 +196,17 @@ s_hasten_election (cluster_t *self)
 }
 
 void
+consensus_note_resignation (cluster_t *self, node_id_t node)
+{
+    uint64_t silence = consensus_patience (self) + 1;
+    if (node != self->coordinator || self->reg.promised.node != node || self->now < silence
+        || self->now - self->reg.heard_at >= silence)
+        return;
+    self->reg.heard_at = self->now - silence;
+    s_hasten_election (self);
+}
+
+void
 cluster_gone (cluster_t *self, node_id_t node)
 {
     peer_t *peer = peer_find (self, node);

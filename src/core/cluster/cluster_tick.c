@@ -4,6 +4,7 @@
 #include "agreed_settings.h"
 #include "cluster_impl.h"
 #include "member_fit.h"
+#include "planned_stop.h"
 #include "recovery.h"
 
 static uint64_t
@@ -91,6 +92,8 @@ cluster_tick (cluster_t *self, uint64_t now)
         agreed_settings_tick (self);
         member_fit_tick (self);
         admin_tick (self);
+        planned_stop_announce (self);
+        planned_stop_watch_catch_up (self);
     }
     if (self->state == CLUSTER_MEMBER && self->now >= self->swim_at)
         self->swim_at = swim_tick (self->swim, self->now);

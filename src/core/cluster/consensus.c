@@ -564,7 +564,7 @@ s_is_unfit (const cluster_t *self)
 {
     const member_t *own = heartbeat_self (self);
     return own && self->coordinator_at && self->now - self->coordinator_at < 2 * self->config.timing.lease
-           && (own->quarantined || second_opinion_contradicts (self));
+           && (own->quarantined || self->stopping || second_opinion_contradicts (self));
 }
 
 static bool

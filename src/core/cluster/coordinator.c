@@ -6,6 +6,7 @@
 #include "agreed_settings.h"
 #include "cluster_impl.h"
 #include "member_fit.h"
+#include "planned_stop.h"
 #include "recovery.h"
 
 void
@@ -259,7 +260,8 @@ s_carry_out (draft_t *draft, const coordinator_request_t *ask)
             //  To a member that is UP; otherwise the new epoch cancels the handover, or the primary would
             //  stay sealed (replication 9, rule 6)
             if (part_has (part, ask->node) && ask->node != part->primary && part_raise (draft, ask->partition)
-                && member_is (draft->view, ask->node, MEMBER_UP))
+                && member_is (draft->view, ask->node, MEMBER_UP)
+                && !view_member (draft->view, ask->node)->stopping)
                 part->primary = ask->node;
             break;
         case PEER_DROP_LEARNER:
@@ -311,6 +313,7 @@ s_decide (cluster_t *self)
     coordinator_requests (&draft);
     s_carry_out_requests (&draft);
     coordinator_parts (&draft);
+    planned_stop_decide (&draft);
     coordinator_copies (&draft);
     coordinator_voters (&draft);
     standby_review (&draft);
@@ -338,6 +341,7 @@ coordinator_tick (cluster_t *self)
     if (self->coord.resigns && !self->reg.pending) {
         self->coord.resigns = false;
         consensus_resign (self);
+        planned_stop_announce (self);
     }
 }
 

@@ -93,6 +93,34 @@ s_pleaded (const cluster_t *self, const plea_t *plea)
            && self->now - plea->at < 2 * cluster_heartbeat (self);
 }
 
+bool
+coordinator_request_handover (cluster_t *self, uint32_t partition, node_id_t node)
+{
+    plea_t *place = NULL;
+    for (unsigned index = 0; index < CLUSTER_PLEAS_MAX; index++) {
+        plea_t *plea = &self->coord.pleas[index];
+        if (!s_pleaded (self, plea))
+            place = plea;
+        else if (plea->partition == partition)
+            return false;
+    }
+    if (!place)
+        return false;
+    uint64_t epoch = self->known->view->parts[partition].epoch;
+    *place = (plea_t) { .partition = partition, .epoch = epoch, .node = node, .at = self->now };
+    coordinator_plea (self, partition, node);
+    return true;
+}
+
+bool
+coordinator_has_handovers (const cluster_t *self)
+{
+    for (unsigned index = 0; index < CLUSTER_PLEAS_MAX; index++)
+        if (s_pleaded (self, &self->coord.pleas[index]))
+            return true;
+    return false;
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  What is in progress
 
@@ -246,20 +274,9 @@ s_hand_over (moving_t *moving, uint32_t partition)
     if (!node || part->epoch != moving->draft->base->parts[partition].epoch)
         return;
     moving->waits = true;
-    plea_t *place = NULL;
-    for (unsigned index = 0; index < CLUSTER_PLEAS_MAX; index++) {
-        plea_t *plea = &self->coord.pleas[index];
-        if (!s_pleaded (self, plea))
-            place = plea;
-        else if (plea->partition == partition)
-            return;
-    }
     uint32_t *hands = s_counter (moving, moving->hands, part->primary);
-    if (!place || *hands >= s_moves_max (moving))
-        return;
-    ++*hands;
-    *place = (plea_t) { .partition = partition, .epoch = part->epoch, .node = node, .at = self->now };
-    coordinator_plea (self, partition, node);
+    if (*hands < s_moves_max (moving))
+        *hands += coordinator_request_handover (self, partition, node);
 }
 
 //  The next step to balance a partition, if it can be taken now.
@@ -347,11 +364,41 @@ s_drop_surplus (moving_t *moving, uint32_t partition)
 bool
 coordinator_awaits (const cluster_t *self, const member_t *member)
 {
-    const peer_t *peer = member->status == MEMBER_SUSPECT ? peer_find (self, member->id) : NULL;
+    bool is_away = member->status == MEMBER_SUSPECT || (member->status == MEMBER_UP && member->stopping);
+    const peer_t *peer = is_away ? peer_find (self, member->id) : NULL;
     //  The time is not set yet if it becomes SUSPECT with this draft
     uint64_t waited = peer && peer->coord.suspect_at ? self->now - peer->coord.suspect_at : 0;
     return peer && !member->witness && member_starts (member) && waited < self->config.return_wait
            && !member->quarantined && !LEFT_OUT (return_wait);
+}
+
+//  True if the partition's missing replicas are left to members that are expected back. One that has
+//  returned already does not have to wait for the others.
+static bool
+s_awaits_return (const moving_t *moving, uint32_t partition, uint32_t lasting)
+{
+    const view_t *view = moving->draft->view;
+    const part_t *part = &view->parts[partition];
+    uint32_t returning = moving->returning;
+    for (unsigned index = 0; returning && index < part->reps_count; index++) {
+        const member_t *member = view_member (view, part->reps[index]);
+        returning -= member && member->stopping && coordinator_awaits (moving->draft->cluster, member);
+    }
+    return lasting + returning >= moving->copies && !s_returned (moving, partition);
+}
+
+//  A learner would keep a stopping primary from handing over its role.
+static bool
+s_is_being_handed_over (const view_t *view, const part_t *part)
+{
+    if (!view_member (view, part->primary)->stopping)
+        return false;
+    for (unsigned index = 0; index < part->reps_count; index++) {
+        const member_t *member = view_member (view, part->reps[index]);
+        if (member->status == MEMBER_UP && !member->stopping)
+            return true;
+    }
+    return false;
 }
 
 //  The next step of one partition towards its target.
@@ -360,14 +407,14 @@ s_heal (moving_t *moving, uint32_t partition)
 {
     draft_t *draft = moving->draft;
     const part_t *part = &draft->view->parts[partition];
-    if (part->learner) {
+    if (part->learner || s_is_being_handed_over (draft->view, part)) {
         moving->waits = true;
         return;
     }
     if (member_gives_up_replicas (view_member (draft->view, part->primary)))
         s_hand_over (moving, partition);
     uint32_t lasting = s_lasting (draft->view, part);
-    if (lasting && lasting < moving->copies && lasting + moving->returning >= moving->copies)
+    if (lasting && lasting < moving->copies && s_awaits_return (moving, partition, lasting))
         moving->waits = true;
     else if (lasting < moving->copies)
         s_learn (moving, partition, true);
@@ -437,7 +484,7 @@ s_look (moving_t *moving)
     }
     for (uint32_t index = 0; index < view->members_count; index++) {
         const member_t *member = &view->members[index];
-        moving->missing |= !member->witness && member->status == MEMBER_SUSPECT;
+        moving->missing |= !member->witness && (member->status == MEMBER_SUSPECT || member->stopping);
         moving->returning += coordinator_awaits (draft->cluster, member);
     }
     return needs;

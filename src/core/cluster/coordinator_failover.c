@@ -27,10 +27,16 @@ s_may_follow (const draft_t *draft, uint32_t partition, const member_t *member)
            && recovery_trust (draft, partition, member->id) == TRUST_VERIFIED;
 }
 
+static bool
+s_is_going (const member_t *member)
+{
+    return member->status == MEMBER_LEAVING || member->stopping;
+}
+
 //  The copy that takes over: not on a leaving member if possible, then on the one with the fewest primaries
 //  for its weight. Only members of the in-sync set, ever (replication 7).
-static node_id_t
-s_successor (const draft_t *draft, uint32_t partition, const uint32_t *primaries)
+node_id_t
+coordinator_successor (const draft_t *draft, uint32_t partition, const uint32_t *primaries)
 {
     const view_t *view = draft->view;
     const member_t *best = NULL;
@@ -38,8 +44,8 @@ s_successor (const draft_t *draft, uint32_t partition, const uint32_t *primaries
         const member_t *member = &view->members[index];
         if (!s_may_follow (draft, partition, member))
             continue;
-        if (!best || (best->status == MEMBER_LEAVING && member->status == MEMBER_UP)
-            || (best->status == member->status
+        if (!best || (s_is_going (best) && !s_is_going (member))
+            || (s_is_going (best) == s_is_going (member)
                 && (uint64_t) primaries[index] * best->weight
                        < (uint64_t) primaries[best - view->members] * member->weight))
             best = member;
@@ -95,7 +101,7 @@ coordinator_relieve (draft_t *draft, uint32_t partition)
 {
     part_t *part = &draft->view->parts[partition];
     uint32_t *none = mem_alloc_zero (draft->view->members_count, sizeof *none);
-    node_id_t node = none ? s_successor (draft, partition, none) : 0;
+    node_id_t node = none ? coordinator_successor (draft, partition, none) : 0;
     if (part_raise (draft, partition) && node)
         s_set_reps (part, part->primary, node);
     mem_free (none);
@@ -135,7 +141,7 @@ s_fail_over (draft_t *draft, uint32_t partition, uint32_t *primaries)
         self->coord.restless_at = sooner (self->coord.restless_at, takeover_at);
         return;
     }
-    node_id_t node = s_successor (draft, partition, primaries);
+    node_id_t node = coordinator_successor (draft, partition, primaries);
     if (!node) {
         if (!s_lease_over (self, part->primary))
             return;

@@ -64,6 +64,7 @@ typedef enum {
     FEATURE_HISTORY_END = 5,      // A map's history ends when no cursor can resume
     FEATURE_STRING_EDITS = 5,     // A watched map logs only the edit of a string
     FEATURE_WIDE_NUMBERS = 5,     // Versions and tokens no longer grow with every epoch
+    FEATURE_PLANNED_STOP = 5,     // A member with persistence hands over its work before it stops
     FEATURE_BATCHES = 5,          // A RUN can carry a pipeline (ADR 93)
     FEATURE_NEWER_FORMS = 5,      // Forms of commands that Redis 7.0 lacks, such as ZRANK with WITHSCORE
     FEATURE_LONG_CHANNELS = 5,    // Channel names and patterns of more than 255 bytes

@@ -112,8 +112,10 @@ s_follow_addresses (cluster_t *self, const view_t *before, const view_t *view)
         peer_t *peer = was && was->generation == member->generation ? NULL : peer_find (self, member->id);
         if (peer)
             member_endpoint (member, peer->endpoint);
-        if (peer && was && member_starts (was) != member_starts (member))
+        if (peer && was && member_starts (was) != member_starts (member)) {
             peer->has_sizes = false;
+            peer->stop = (peer_stop_t) { 0 };
+        }
     }
 }
 

@@ -79,7 +79,7 @@ s_look_at_members (placement_t *self)
     uint32_t takers = 0;
     for (uint32_t place = 0; place < self->members; place++) {
         const member_t *member = &self->view->members[place];
-        self->frozen |= !member->witness && member->status == MEMBER_SUSPECT;
+        self->frozen |= !member->witness && (member->status == MEMBER_SUSPECT || member->stopping);
         self->takes[place] = member_takes_replicas (member) && member->weight > 0;
         takers += self->takes[place];
         if (!self->takes[place] || seen[self->zone[place]])
@@ -227,7 +227,8 @@ placement_primary (const placement_t *self, uint32_t partition)
     if (self->idle || wanted == NOBODY || !primary || primary->status == MEMBER_SUSPECT)
         return 0;
     const member_t *member = &self->view->members[wanted];
-    return member->id != part->primary && member->status == MEMBER_UP && part_has (part, member->id)
+    return member->id != part->primary && member->status == MEMBER_UP && !member->stopping
+                   && part_has (part, member->id)
                ? member->id
                : 0;
 }

@@ -91,6 +91,7 @@ typedef struct {
     uint8_t quarantined; // link_kind_t: it is SUSPECT because these connections to it fail, or it is slow
     uint8_t fit;         // member_fit_t
     uint8_t syncs;       // It has a data directory, and storage.sync is always
+    uint8_t stopping;    // It is handing over its work, and will return with its data (planned_stop.h)
     bool unleased;       // Only in an observed view (health.h): it reports that it has no lease
     bool heard;          // Only in an observed view: its heartbeats arrive, even if it is SUSPECT
 } member_t;
@@ -127,7 +128,7 @@ member_gives_up_replicas (const member_t *self)
 static inline bool
 member_takes_replicas (const member_t *self)
 {
-    return self->status == MEMBER_UP && !self->witness && !member_is_too_small (self);
+    return self->status == MEMBER_UP && !self->witness && !self->stopping && !member_is_too_small (self);
 }
 
 //  The lower half, for people.

@@ -60,6 +60,7 @@ typedef enum {
     S_FORM_METRICS,
     S_FORM_HEALTH,
     S_FORM_READY,
+    S_FORM_CAUGHT_UP,
     S_FORM_SAFE,
     S_FORM_JSON,
     S_FORM_CLUSTER, // Its answer names the members that overview.h then asks
@@ -195,7 +196,7 @@ s_reasons (bytes_t state, bool unsafe, buf_t *out)
 }
 
 //  Adds what a starting node is waiting for. The details after the colon name members and addresses, so they
-//  are left out if the node has users: /healthz and /readyz need no authentication.
+//  are left out if the node has users: the probes need no authentication.
 static void
 s_add_waiting (const site_t *self, bytes_t reason, buf_t *out)
 {
@@ -244,6 +245,17 @@ s_state (const site_t *self, bytes_t state, bool safe, buf_t *out)
     else
         s_reasons (state, safe, out);
     return 503;
+}
+
+static unsigned
+s_caught_up (const site_t *self, bytes_t state, buf_t *out)
+{
+    if (!tree_number (state, "ready"))
+        return s_state (self, state, false, out);
+    bool has_caught_up = tree_number (state, "caught_up");
+    buf_add_text (out, has_caught_up ? "caught up\n"
+                                     : "not caught up\nthis member is still receiving its replicas\n");
+    return has_caught_up ? 200 : 503;
 }
 
 static unsigned
@@ -301,6 +313,8 @@ s_write (const site_t *self, size_t page, bool openmetrics, buf_t *out)
         case S_FORM_READY:
         case S_FORM_SAFE:
             return s_state (self, answers[S_STATE], s_pages[page].form == S_FORM_SAFE, out);
+        case S_FORM_CAUGHT_UP:
+            return s_caught_up (self, answers[S_STATE], out);
         case S_FORM_JSON:
             return s_json (page, answers, out);
         case S_FORM_OVERVIEW:
@@ -505,7 +519,8 @@ s_accept (site_t *self, http_connection_t *client, buf_t *questions)
     while (page < S_PAGES && !http_path_is (request->path, s_pages[page].path))
         page++;
     s_form_t form = page < S_PAGES ? s_pages[page].form : S_FORM_INDEX;
-    if (form != S_FORM_HEALTH && form != S_FORM_READY && !visitor_admit (&self->config.visitors, client))
+    if (form != S_FORM_HEALTH && form != S_FORM_READY && form != S_FORM_CAUGHT_UP
+        && !visitor_admit (&self->config.visitors, client))
         return;
     if (page == S_PAGES)
         s_refuse (client);

@@ -29,7 +29,7 @@ void
 void
     site_set_limits (site_t *self, const memory_limits_t *limits);
 
-//  Sets who may see the pages, but for /healthz and /readyz, which everybody may. Not owned; the former
+//  Sets who may see the pages, but for the probes, which everybody may. Not owned; the former
 //  users may be destroyed afterwards.
 void
     site_set_users (site_t *self, const users_t *users);
