@@ -196,6 +196,9 @@ libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c sr
     src/core/cluster/view_field.h src/core/cluster/voters.c src/core/cluster/voters.h src/core/cluster/wait_window.c \
     src/core/cluster/wait_window.h
 libzgrid_core_la_SOURCES += src/core/cluster/renewals.c src/core/cluster/renewals.h
+libzgrid_core_la_SOURCES += src/core/storage/key_waiter_queues.c src/core/storage/key_waiter_queues.h
+libzgrid_core_la_SOURCES += src/core/storage/history_budget.c src/core/storage/history_budget.h
+libzgrid_core_la_SOURCES += src/core/base/sizing.c src/core/base/sizing.h
 libzgrid_core_la_SOURCES += src/core/cluster/planned_stop.c src/core/cluster/planned_stop.h
 libzgrid_core_la_SOURCES += src/core/cluster/era.c src/core/storage/sessions.c src/core/storage/sessions.h \
     src/core/replication/session_table.c src/core/replication/session_table.h src/core/storage/op_bye.c

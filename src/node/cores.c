@@ -13,11 +13,12 @@
 #include <string.h>
 
 #define S_CORES_MAX (1u << 20)
+#define S_MEMORY_MAX (1LL << 60) // Version 1 shows a missing limit as almost 2^63
 
-//  Reads the quota of version 2 (cpu.max), or of the controller cpu of version 1 (cpu.cfs_quota_us,
-//  cpu.cfs_period_us).
+//  Where a limit is read: in version 2, or from one controller of version 1.
 typedef struct {
     bool unified;
+    const char *controller;
     const char *root;
     char mounted_at[PATH_MAX];   // Empty: not mounted
     char mounted_from[PATH_MAX]; // The group at the mount point
@@ -71,7 +72,7 @@ s_find_mount (s_place_t *place)
             || sscanf (rest + 3, "%63s %*s %1023s", type, options) != 2)
             continue;
         if (strcmp (type, place->unified ? "cgroup2" : "cgroup") != 0
-            || (!place->unified && !s_lists (options, "cpu")))
+            || (!place->unified && !s_lists (options, place->controller)))
             continue;
         s_unescape (from);
         s_unescape (at);
@@ -98,7 +99,7 @@ s_find_group (s_place_t *place)
         *path++ = 0;
         path[strcspn (path, "\n")] = 0;
         found = place->unified ? strncmp (line, "0:", 2) == 0 && !controllers[1]
-                               : s_lists (controllers + 1, "cpu");
+                               : s_lists (controllers + 1, place->controller);
         if (found)
             snprintf (place->group, sizeof place->group, "%s", path);
     }
@@ -119,7 +120,7 @@ s_number (const s_place_t *place, const char *folder, const char *name, long lon
 }
 
 //  The quota of one group.
-static uint32_t
+static uint64_t
 s_quota_of (const s_place_t *place, const char *folder)
 {
     long long quota = 0, period = 0;
@@ -133,19 +134,30 @@ s_quota_of (const s_place_t *place, const char *folder)
                || !s_number (place, folder, "/cpu.cfs_period_us", &period))
         quota = 0;
     if (quota <= 0 || period <= 0)
-        return UINT32_MAX;
-    long long cores = quota / period + (quota % period != 0);
-    return cores > S_CORES_MAX ? UINT32_MAX : (uint32_t) cores;
+        return UINT64_MAX;
+    return (uint64_t) (quota / period + (quota % period != 0));
 }
 
-static uint32_t
-s_quota (const char *root, bool unified)
+static uint64_t
+s_memory_of (const s_place_t *place, const char *folder)
+{
+    long long bytes;
+    bool is_set = s_number (place, folder, place->unified ? "/memory.max" : "/memory.limit_in_bytes", &bytes);
+    return is_set && bytes > 0 && bytes < S_MEMORY_MAX ? (uint64_t) bytes : UINT64_MAX;
+}
+
+//  Returns a limit of one group, or UINT64_MAX.
+typedef uint64_t (s_limit_fn) (const s_place_t *place, const char *folder);
+
+static uint64_t
+s_least_in (const char *root, bool unified, const char *controller, s_limit_fn *limit_of)
 {
     s_place_t *place = calloc (1, sizeof (s_place_t));
-    uint32_t least = UINT32_MAX;
+    uint64_t least = UINT64_MAX;
     if (!place)
         return least;
     place->unified = unified;
+    place->controller = controller;
     place->root = root;
     s_find_mount (place);
     if (place->mounted_at[0] && s_find_group (place)) {
@@ -156,8 +168,8 @@ s_quota (const char *root, bool unified)
         char folder[2 * PATH_MAX];
         snprintf (folder, sizeof folder, "%s%s", place->mounted_at, below ? place->group + shown : "");
         for (size_t top = strlen (place->mounted_at); strlen (folder) >= top; *strrchr (folder, '/') = 0) {
-            uint32_t cores = s_quota_of (place, folder);
-            least = cores < least ? cores : least;
+            uint64_t limit = limit_of (place, folder);
+            least = limit < least ? limit : least;
             if (!strchr (folder, '/'))
                 break;
         }
@@ -166,11 +178,26 @@ s_quota (const char *root, bool unified)
     return least;
 }
 
+static uint64_t
+s_least (const char *root, const char *controller, s_limit_fn *limit_of)
+{
+    uint64_t unified = s_least_in (root, true, controller, limit_of);
+    uint64_t old = s_least_in (root, false, controller, limit_of);
+    return unified < old ? unified : old;
+}
+
 uint32_t
 cores_quota (const char *root)
 {
-    uint32_t unified = s_quota (root, true), old = s_quota (root, false);
-    return unified < old ? unified : old;
+    uint64_t cores = s_least (root, "cpu", s_quota_of);
+    return cores > S_CORES_MAX ? UINT32_MAX : (uint32_t) cores;
+}
+
+uint64_t
+cores_memory_limit (const char *root)
+{
+    uint64_t bytes = s_least (root, "memory", s_memory_of);
+    return bytes == UINT64_MAX ? 0 : bytes;
 }
 
 //  The kernel refuses a set smaller than its own.

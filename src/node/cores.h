@@ -1,4 +1,4 @@
-//  cores: the number of cores that this process may use; in a container it can be smaller than the machine's.
+//  cores: the cores and the memory that this process may use, which in a container are not the machine's.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef CORES_H_INCLUDED
 #define CORES_H_INCLUDED
@@ -14,5 +14,9 @@ uint32_t
 //  points; empty except in tests.
 uint32_t
     cores_quota (const char *root);
+
+//  The smallest memory limit of its control group and those above, in bytes, or 0 if there is none.
+uint64_t
+    cores_memory_limit (const char *root);
 
 #endif

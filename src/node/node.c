@@ -25,10 +25,18 @@
 #define S_CLIENT_HWM_MAX 1000
 #define S_REBIND_MS 2000
 #define S_IO_THREADS 2
+#define S_JOURNAL_QUEUE_MIN (8 << 20)
+#define S_WAITING_MIN (64 << 20)
 #define S_GATEWAY "gateway." // How the errors of a router's gateway begin
 
 //  ------------------------------------------------------------------------------------------------
 //  Starting
+
+static uint64_t
+s_waiting_bytes (const zgrid_node_t *self)
+{
+    return node_buffer_bytes (self, SETTING_limits_waiting_bytes, 4, S_WAITING_MIN);
+}
 
 static client_socket_config_t
 s_client_socket_config (const zgrid_node_t *self)
@@ -134,7 +142,9 @@ s_start_storage (zgrid_node_t *self, uint32_t index, const char *endpoint, const
                                   .events_inproc = self->publish_inproc,
                                   .events_wanted = &self->pubsub_status.key_events,
                                   .journal_inproc = self->journal_inproc,
-                                  .journal_most = settings_uint (self->settings, SETTING_storage_queue_bytes),
+                                  .journal_most = node_buffer_bytes (self, SETTING_storage_queue_bytes,
+                                                                     8 * (uint64_t) self->actors,
+                                                                     S_JOURNAL_QUEUE_MIN),
                                   .journal_waits = node_durable (self) == DURABLE_ALWAYS,
                                   .journal = &self->journal_status,
                                   .index = index,
@@ -145,8 +155,7 @@ s_start_storage (zgrid_node_t *self, uint32_t index, const char *endpoint, const
                                   .logger = node_log_fn (self),
                                   .budgets = index == 0 ? self->budgets : NULL,
                                   .limits = &self->limits,
-                                  .waiting_max = settings_uint (self->settings,
-                                                                SETTING_limits_waiting_bytes) };
+                                  .waiting_max = s_waiting_bytes (self) };
     args.client_socket.redis = index == 0 && node_sends_redis_to_storage (self) ? &self->redis_clients : NULL;
     char subject[32];
     snprintf (subject, sizeof subject, "storage actor %u", index);
@@ -271,8 +280,7 @@ s_make_storages (zgrid_node_t *self)
     bool made = self->audience && self->epochs && self->budgets && self->connections;
     if (made) {
         budgets_set_limits (self->budgets, &self->limits);
-        atomic_store (&inflight_replies_waiting ()->most,
-                      settings_uint (self->settings, SETTING_limits_waiting_bytes));
+        atomic_store (&inflight_replies_waiting ()->most, s_waiting_bytes (self));
         guests_set_limit (settings_uint (self->settings, SETTING_limits_guest_bytes));
     }
     for (uint32_t index = 0; made && index < self->actors; index++)
@@ -351,23 +359,11 @@ s_start_storages (zgrid_node_t *self)
     return true;
 }
 
-static uint32_t
-s_count_routers (const zgrid_node_t *self)
-{
-    uint32_t configured = (uint32_t) settings_uint (self->settings, SETTING_node_routers);
-    if (!node_listens (self) && !node_has_gateway (self))
-        return 1; // There are no connections to deal out
-    //  With a busy router on every core, any other thread makes one of them wait for a whole scheduler tick.
-    bool leaves_core = self->actors > 1 && settings_uint (self->settings, SETTING_storage_actors) == 0;
-    return configured ? configured : (uint32_t) sooner (self->actors - leaves_core, NODE_ROUTERS_MAX);
-}
-
 //  The beacon starts after the other actors, so that it can advertise their ports. They serve after the first
 //  view that contains this node.
 static bool
 s_start_all (zgrid_node_t *self)
 {
-    self->router_count = s_count_routers (self);
     if (!node_has_means (self) || !node_begin_life (self) || !s_open_context (self))
         return false;
     context_t *before = context_enter (self->context);
@@ -380,6 +376,18 @@ s_start_all (zgrid_node_t *self)
               && node_test_ports (self, false);
     context_enter (before);
     return started;
+}
+
+static void
+s_warn_about_container (const zgrid_node_t *self)
+{
+    char bytes[24];
+    if (!self->limits.container || memory_limits_bytes (&self->limits) < self->limits.container)
+        return;
+    snprintf (bytes, sizeof bytes, "%" PRIu64, self->limits.container);
+    log_line (self->log, LEVEL_WARNING,
+              "the kernel will kill this process before it reaches its memory limit", "cgroup_limit", bytes,
+              "hint", "set memory.process to about 80% of the cgroup's limit", NULL);
 }
 
 static void
@@ -570,6 +578,7 @@ zgrid_node_start (zgrid_node_t *self)
     if (settings_have_several_masters (self->settings))
         log_line (self->log, LEVEL_WARNING, "gateway.sentinel_names is " SETTINGS_SEVERAL_MASTERS, NULL);
     status = s_start_serving (self);
+    s_warn_about_container (self);
     atomic_store (&self->interrupted, false); // It may be started again
     if (status != ZGRID_OK) {
         log_line (self->log, LEVEL_ERROR, "start failed", "reason", zgrid_node_error (self), NULL);

@@ -2,22 +2,18 @@
 //  reserves some descriptors that clients cannot use.
 //  SPDX-License-Identifier: MPL-2.0
 #include "actors/runtime/limiter.h"
+#include "base/sizing.h"
 #include "host/files.h"
 #include "host/threads.h"
 #include "node_impl.h"
 
-//  Descriptors of a node without clients and other members: the measured number and a reserve
-#define S_FILES 70
-#define S_FILES_ACTOR 15 // For each storage actor
-#define S_FILES_ROUTER 24
 #define S_THREADS 9 // Without routers and storage actors: three of ZeroMQ, two of CZMQ, and the other actors
 #define S_THREADS_DISK 3 // The journal, and its threads for files and for votes
 
 bool
 node_has_means (zgrid_node_t *self)
 {
-    size_t needed = S_FILES + S_FILES_ACTOR * (size_t) self->actors
-                    + S_FILES_ROUTER * (size_t) self->router_count;
+    size_t needed = sizing_files ((thread_counts_t) { self->actors, self->router_count }, 0);
     uint32_t threads = S_THREADS + self->actors + self->router_count
                        + (node_has_disk (self) ? S_THREADS_DISK : 0);
     bool files = files_allow (needed);

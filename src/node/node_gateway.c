@@ -138,7 +138,7 @@ s_window (const zgrid_node_t *self)
 static uint64_t
 s_transaction_bytes (const zgrid_node_t *self)
 {
-    const uint64_t least = UINT64_C (64) << 20, half = self->limits.process / 2;
+    const uint64_t least = UINT64_C (64) << 20, half = node_memory_ceiling (self) / 2;
     uint64_t bytes = s_number (self, SETTING_gateway_transaction_bytes);
     if (!half || !settings_is_default (self->settings, SETTING_gateway_transaction_bytes))
         return bytes;
@@ -217,7 +217,7 @@ s_make_own (zgrid_node_t *self)
         return node_fail (self, "cannot get random bytes from the operating system");
     own->group.working_memory.budgets = self->budgets;
     //  A sandbox holds up to four copies of what it has claimed.
-    own->group.working_memory.pool_max = self->limits.process / 16;
+    own->group.working_memory.pool_max = node_memory_ceiling (self) / 16;
     sodium_bin2hex (own->run_id, sizeof own->run_id, random, sizeof random);
     own->group.queued_ms = &self->queued_ms;
     return true;

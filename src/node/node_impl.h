@@ -462,6 +462,14 @@ node_await_cluster (zgrid_node_t *self);
 void
 node_leave_cluster (zgrid_node_t *self);
 
+//  The memory that the process must stay within: memory.process, or else its cgroup's limit. 0 means none.
+uint64_t
+node_memory_ceiling (const zgrid_node_t *self);
+
+//  The size of a buffer. Its default shrinks to one `share`th of the cgroup's memory limit, down to `least`.
+uint64_t
+node_buffer_bytes (const zgrid_node_t *self, setting_t id, uint64_t share, uint64_t least);
+
 //  Sleeps briefly between two looks at the beacon's status. `since` is when the wait began.
 void
 node_pause (uint64_t since);

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "host/async_task.h"
 #include "host/files.h"
+#include "cores.h"
 #include "node_impl.h"
 #include "wire/wire.h"
 
@@ -68,6 +69,7 @@ s_limits (const settings_t *settings)
     return (memory_limits_t) { .bytes = settings_uint (settings, SETTING_memory_limit),
                                .process = settings_uint (settings, SETTING_memory_process),
                                .entries = settings_uint (settings, SETTING_memory_entries),
+                               .container = cores_memory_limit (""),
                                .policy = strcmp (policy, "lru") == 0      ? MAP_POLICY_LRU
                                          : strcmp (policy, "s3fifo") == 0 ? MAP_POLICY_S3FIFO
                                                                           : MAP_POLICY_NONE };

@@ -4,6 +4,8 @@
 
 #include <stdarg.h>
 
+#include "base/sizing.h"
+#include "host/files.h"
 #include "cores.h"
 #include "host/context.h"
 
@@ -67,15 +69,44 @@ node_inherited (zgrid_node_t *self)
     return inherited;
 }
 
+//  A cluster may grow later, so even a founder leaves room for two peers.
+static uint32_t
+s_expected_peers (const zgrid_node_t *self)
+{
+    uint32_t expect = (uint32_t) settings_uint (self->settings, SETTING_cluster_expect);
+    return !node_has_peers (self) ? 0 : expect > 3 ? expect - 1 : 2;
+}
+
 void
 node_count_actors (zgrid_node_t *self)
 {
-    uint64_t actors = settings_uint (self->settings, SETTING_storage_actors);
-    uint32_t cores = cores_allowed ();
     self->partitions = (uint32_t) settings_uint (self->settings, SETTING_cluster_partitions);
-    self->actors = actors ? (uint32_t) actors : cores > NODE_ACTORS_MAX ? NODE_ACTORS_MAX : cores;
-    if (self->actors > self->partitions)
-        self->actors = self->partitions;
+    sizing_t sizing = { .configured = { (uint32_t) settings_uint (self->settings, SETTING_storage_actors),
+                                        (uint32_t) settings_uint (self->settings, SETTING_node_routers) },
+                        .cores = cores_allowed (),
+                        .partitions = self->partitions,
+                        .files = (uint32_t) files_limit (),
+                        .peers = s_expected_peers (self) };
     if (settings_bool (self->settings, SETTING_node_witness))
-        self->actors = 1; // It holds no data, but answers requests
+        sizing.configured.actors = 1; // It holds no data, but answers requests
+    if (!node_listens (self) && !node_has_gateway (self))
+        sizing.configured.routers = 1; // There are no connections to deal out
+    thread_counts_t counts = sizing_choose (&sizing);
+    self->actors = counts.actors;
+    self->router_count = counts.routers;
+}
+
+uint64_t
+node_memory_ceiling (const zgrid_node_t *self)
+{
+    return self->limits.process ? self->limits.process : self->limits.container;
+}
+
+uint64_t
+node_buffer_bytes (const zgrid_node_t *self, setting_t id, uint64_t share, uint64_t least)
+{
+    uint64_t bytes = settings_uint (self->settings, id), fitting = self->limits.container / share;
+    if (!self->limits.container || !settings_is_default (self->settings, id))
+        return bytes;
+    return sooner (bytes, fitting > least ? fitting : least);
 }

@@ -53,6 +53,8 @@ REDIS_TESTS += tests/redis/check_redis_sorting.py
 REDIS_TESTS += tests/redis/check_redis_newer_forms.py
 REDIS_TESTS += tests/redis/check_redis_collections.py
 REDIS_TESTS += tests/redis/check_redis_in_place.py tests/redis/check_redis_full_queue.py
+REDIS_TESTS += tests/redis/check_redis_rolling_restart.py
+EXTRA_DIST += tests/redis/rolling.py
 REDIS_TESTS += tests/redis/check_redis_sentinel_judge.py tests/redis/check_redis_sentinel_mode.py \
     tests/redis/check_redis_sentinel_growth.py
 EXTRA_DIST += tests/redis/sentinel_mode.py

@@ -11,14 +11,16 @@ from every_write import EveryWrite
 from many_cores import DEFAULT_THREADS, with_cores
 from secured import SecuredSite
 
+ACTORS = {1: 1, 4: 4, 64: 16}
+
 
 def serve_with(site, *cores):
     for node, count in zip(site.nodes.values(), cores):
-        node.where = with_cores(count)
+        node.where = with_cores(count, files=4096)
     site.serve()
     endpoints = json.loads(site.tool("--json", "routes"))["endpoints"]
     actors = tuple(sum("//%s:" % node.host in endpoint for endpoint in endpoints) for node in site.nodes.values())
-    check(actors == cores, "members with %r cores have %r storage actors" % (cores, actors))
+    check(actors == tuple(map(ACTORS.get, cores)), "members with %r cores have %r storage actors" % (cores, actors))
     say("the members have %r cores" % (cores,))
 
 

@@ -109,8 +109,8 @@ check_LTLIBRARIES += tests/system/many_cores.la
 tests_system_many_cores_la_SOURCES = tests/system/many_cores.c
 tests_system_many_cores_la_LDFLAGS = -module -avoid-version -shared -rpath /nowhere
 endif
-dist_check_SCRIPTS += tests/system/check_distant_members.py tests/system/check_many_cores.py
-TESTS += tests/system/check_distant_members.py tests/system/check_many_cores.py
+dist_check_SCRIPTS += tests/system/check_distant_members.py tests/system/check_many_cores.py tests/system/check_default_threads.py
+TESTS += tests/system/check_distant_members.py tests/system/check_many_cores.py tests/system/check_default_threads.py
 EXTRA_DIST += tests/system/distant.py tests/system/many_cores.py
 
 #  Earlier releases, from the repository's history

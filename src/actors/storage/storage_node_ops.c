@@ -32,7 +32,8 @@ s_add_usage (storage_actor_t *self, stats_table_t *table)
         [CELL_usage_process_limit] = { .number = limits->process },
         [CELL_usage_entries] = { .number = stats->entries },
         [CELL_usage_entries_limit] = { .number = limits->entries },
-        [CELL_usage_evicts] = { .number = stats->evicting }
+        [CELL_usage_evicts] = { .number = stats->evicting },
+        [CELL_usage_cgroup_limit] = { .number = limits->container }
     };
     if (self->journal) {
         const journal_status_t *disk = self->journal_status;

@@ -1,5 +1,5 @@
 //  planned_stop: a member with persistence hands over its work before it stops, but keeps its data and its
-//  vote for the next start (doc/dev/replication.md 23). For the files of the control plane only.
+//  vote for the next start (doc/dev/replication.md 25). For the files of the control plane only.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef PLANNED_STOP_H_INCLUDED
 #define PLANNED_STOP_H_INCLUDED

@@ -4,6 +4,7 @@
 
 #include "base/string_patch.h"
 #include "collection/collection.h"
+#include "storage/history_budget.h"
 #include "storage/map.h"
 #include "log_tail.h"
 
@@ -78,7 +79,9 @@ s_append (storage_t *self, map_history_t *history, uint64_t seq, const history_c
 {
     if (!self->cluster.waits)
         s_wake_key (self, history_map_name (history), change->key);
+    uint64_t appended = self->histories.appended;
     histories_append (&self->histories, history, seq, change);
+    history_budget_note_growth (self, appended);
 }
 
 static void

@@ -8,6 +8,7 @@
 #include "queue_flow.h"
 
 #define S_FULL_PERCENT 80
+#define S_CGROUP_PERCENT 90
 #define S_DISK_RESERVE_SHARE 20 // After a full disk, writes resume once this share of it is free
 
 void
@@ -51,6 +52,15 @@ s_write_usage (const cell_t *cells, buf_t *out)
         text_printf (out, " uses %" PRIu64 "%% of its %s; see `zgrid big`, or raise the limit", percent,
                      limits[at].setting);
         break;
+    }
+    uint64_t of_cgroup = s_percent (cells, CELL_usage_process_bytes, CELL_usage_cgroup_limit);
+    if (of_cgroup >= S_CGROUP_PERCENT && out->size == start) {
+        buf_add_text (out, "member ");
+        text_quote (out, cells[CELL_usage_member].bytes);
+        text_printf (out,
+                     " uses %" PRIu64 "%% of its cgroup's memory limit, at which the kernel kills it; "
+                     "raise that limit, or set a lower memory.process",
+                     of_cgroup);
     }
     if (disk && free < cells[CELL_usage_files_bytes].number + disk / S_DISK_RESERVE_SHARE) {
         buf_add_text (out, out->size > start ? ". The disk of member " : "the disk of member ");

@@ -3,6 +3,7 @@
 #include "budget.h"
 
 #include "base/mem.h"
+#include "base/sizing.h"
 
 #define S_BLOCKS 64 // A portion follows its share's size in so many steps, small ones one by one;
 #define S_FINE 16   // and in finer ones when nothing is left
@@ -160,6 +161,7 @@ struct budgets {
     uint64_t working_peak, working_until; // Its recent maximum, and for how long that counts
     uint64_t overhead;                    // What the process needed beyond its entries before that
     _Atomic uint64_t grace_bytes, grace_until, garbage_until;
+    _Atomic uint64_t history[SIZING_ACTORS_MAX]; // Bytes, by storage actor
     atomic_flag busy; // Guards the list; held briefly when a map or its limits come or go
     s_map_t *maps;
 };
@@ -350,4 +352,25 @@ budgets_leave (budgets_t *self, budget_pair_t *pair)
     s_unlock (self);
     if (last)
         mem_free (map);
+}
+
+//  This is max-min fairness: actors below the level keep what they have, and the others divide the rest.
+uint64_t
+budgets_share_history (budgets_t *self, uint32_t actor, uint32_t actors, uint64_t share, uint64_t bytes)
+{
+    if (atomic_load_explicit (&self->history[actor], memory_order_relaxed) != bytes)
+        atomic_store_explicit (&self->history[actor], bytes, memory_order_relaxed);
+    for (uint64_t level = share;;) {
+        uint64_t rest = share * actors, contenders = 1;
+        for (uint32_t other = 0; other < actors; other++) {
+            uint64_t held = atomic_load_explicit (&self->history[other], memory_order_relaxed);
+            if (other != actor && held >= level)
+                contenders++;
+            else if (other != actor)
+                rest -= held < rest ? held : rest;
+        }
+        if (rest / contenders <= level)
+            return level;
+        level = rest / contenders;
+    }
 }

@@ -125,6 +125,11 @@ void
 bool
     budgets_are_freeing_garbage (const budgets_t *self, uint64_t now);
 
+//  Reports how much history a storage actor holds, and returns how much it may hold: what the others leave
+//  of `actors` times `share`, or as much as the largest of them.
+uint64_t
+    budgets_share_history (budgets_t *self, uint32_t actor, uint32_t actors, uint64_t share, uint64_t bytes);
+
 //  The budget of a map: created by its first user, destroyed with the last. NULL without memory.
 budget_pair_t *
     budgets_join (budgets_t *self, bytes_t map);

@@ -6,6 +6,7 @@
 #include "replication/replica.h"
 #include "op_context.h"
 #include "job_schedule.h"
+#include "key_waiter_queues.h"
 
 //  A woken waiter may have gone away. The next one therefore looks after this long whether an element is
 //  left.
@@ -13,64 +14,22 @@
 #define S_SKIPPED_MAX                                                                                        \
     64 // Behind more Redis clients than this, a worker finds a due job only with its next WAIT
 
-typedef struct key_waiter {
-    ticket_holder_t holder; // Must be first
-    TAILQ_ENTRY (key_waiter) link;
-    struct waiter_queue *queue; // NULL once it has been woken, and with a ticket
-    lock_waiter_t *envelope;
-    partition_t *part;
-    uint64_t until, version;
-    uint32_t clients; // A gateway shares one WAIT among the readers of a stream
-    bool has_version, has_ticket, pops_list;
-    bool takes; // It will send a native TAKE, which also finds delayed jobs
-    bytes_t map, key;
-} s_waiter_t;
-
-//  Waiters with and without a version have separate queues. Keys whose hashes collide merely share hints.
-typedef struct waiter_queue {
-    hash_link_t link;
-    TAILQ_HEAD (, key_waiter) waiters;
-} s_queue_t;
-
-static uint64_t
-s_hash (const storage_t *storage, bytes_t map, uint64_t key_hash, bool has_version)
-{
-    return key_hash ^ hash_mix (hash_key (&storage->secret, map) + has_version);
-}
-
 static uint64_t
 s_queue_hash (const op_context_t *call, bool has_version)
 {
-    return s_hash (call->storage, call->request->map, call->place.hash, has_version);
+    return waiter_queue_hash (call->storage, call->request->map, call->place.hash, has_version);
 }
 
 static size_t
 s_size (bytes_t map, bytes_t key)
 {
-    return sizeof (s_waiter_t) + map.size + key.size;
-}
-
-//  Returns the next waiter in the queue, or NULL.
-static s_waiter_t *
-s_leave_queue (key_waiters_t *self, s_waiter_t *waiter)
-{
-    s_queue_t *queue = waiter->queue;
-    if (!queue)
-        return NULL;
-    waiter->queue = NULL;
-    TAILQ_REMOVE (&queue->waiters, waiter, link);
-    s_waiter_t *next = TAILQ_FIRST (&queue->waiters);
-    if (!next) {
-        hash_table_remove (&self->queues, &queue->link);
-        mem_free (queue);
-    }
-    return next;
+    return sizeof (key_waiter_t) + map.size + key.size;
 }
 
 static void
-s_remove (key_waiters_t *self, s_waiter_t *waiter)
+s_remove (key_waiters_t *self, key_waiter_t *waiter)
 {
-    s_leave_queue (self, waiter);
+    waiter_queue_leave (self, waiter);
     timer_heap_unset (&self->timers, &waiter->holder.timer);
     lock_waiters_destroy (&self->envelopes, &waiter->envelope);
     self->bytes -= s_size (waiter->map, waiter->key);
@@ -81,7 +40,7 @@ void
 key_waiters_clear (key_waiters_t *self)
 {
     while (self->timers.count)
-        s_remove (self, (s_waiter_t *) self->timers.timers[0]);
+        s_remove (self, (key_waiter_t *) self->timers.timers[0]);
     hash_table_clear (&self->queues, NULL);
     mem_free (self->timers.timers);
 }
@@ -91,7 +50,7 @@ key_waiters_each (const key_waiters_t *self, uint32_t most,
                   void (*visit) (void *arg, const key_waiter_info_t *), void *arg)
 {
     for (uint32_t at = 0; at < self->timers.count && at < most; at++) {
-        const s_waiter_t *waiter = (const s_waiter_t *) self->timers.timers[at];
+        const key_waiter_t *waiter = (const key_waiter_t *) self->timers.timers[at];
         visit (arg, &(key_waiter_info_t) { waiter->part, waiter->map, waiter->key, waiter->clients,
                                            waiter->pops_list, waiter->takes });
     }
@@ -100,10 +59,10 @@ key_waiters_each (const key_waiters_t *self, uint32_t most,
 //  ------------------------------------------------------------------------------------------------
 //  Parking
 
-static s_queue_t *
+static waiter_queue_t *
 s_make_queue (key_waiters_t *self, uint64_t hash)
 {
-    s_queue_t *queue = (s_queue_t *) hash_table_find (&self->queues, hash);
+    waiter_queue_t *queue = (waiter_queue_t *) hash_table_find (&self->queues, hash);
     if (queue || !hash_table_reserve (&self->queues) || !(queue = mem_alloc (sizeof *queue)))
         return queue;
     queue->link.hash = hash;
@@ -119,8 +78,8 @@ s_takes (const op_context_t *call)
 }
 
 //  The one waiter of a queue that wakes up for delayed jobs, so that they do not all compete for each.
-static s_waiter_t *
-s_first_taker (s_waiter_t *waiter)
+static key_waiter_t *
+s_first_taker (key_waiter_t *waiter)
 {
     for (unsigned skipped = 0; waiter && !waiter->takes && skipped < S_SKIPPED_MAX; skipped++)
         waiter = TAILQ_NEXT (waiter, link);
@@ -138,7 +97,7 @@ s_park (op_context_t *call, uint64_t wait, uint64_t due)
     if (lock_waiters_full (&self->envelopes) || self->bytes > WAITER_BYTES_MAX
         || !timer_heap_reserve (&self->timers, self->timers.count + 1))
         return false;
-    s_waiter_t *waiter = mem_alloc_zero (1, s_size (map, key));
+    key_waiter_t *waiter = mem_alloc_zero (1, s_size (map, key));
     if (!waiter)
         return false;
     uint8_t *names = (uint8_t *) (waiter + 1);
@@ -217,39 +176,18 @@ op_wait (op_context_t *call)
 //  Waking
 
 static void
-s_recheck (key_waiters_t *self, s_waiter_t *waiter, uint64_t now)
+s_recheck (key_waiters_t *self, key_waiter_t *waiter, uint64_t now)
 {
     if (waiter && now + S_RECHECK_MS < waiter->holder.timer.at)
         timer_heap_set (&self->timers, &waiter->holder.timer, now + S_RECHECK_MS);
-}
-
-//  Returns the first waiter that it has not woken, or NULL.
-static s_waiter_t *
-s_wake_queue (key_waiters_t *self, uint64_t hash, uint32_t most)
-{
-    const s_queue_t *queue = (s_queue_t *) hash_table_find (&self->queues, hash);
-    s_waiter_t *waiter = queue ? TAILQ_FIRST (&queue->waiters) : NULL;
-    for (; waiter && most; most--) {
-        timer_heap_set (&self->timers, &waiter->holder.timer, 0);
-        waiter = s_leave_queue (self, waiter);
-    }
-    return waiter;
 }
 
 void
 key_waiters_wake (op_context_t *call, uint32_t added)
 {
     key_waiters_t *self = &call->storage->waiters;
-    s_wake_queue (self, s_queue_hash (call, true), UINT32_MAX);
-    s_recheck (self, s_wake_queue (self, s_queue_hash (call, false), added), call->moment.now);
-}
-
-void
-key_waiters_note_removal (storage_t *storage, bytes_t map, bytes_t key)
-{
-    key_waiters_t *self = &storage->waiters;
-    if (self->queues.count)
-        s_wake_queue (self, s_hash (storage, map, hash_key (&storage->secret, key), true), UINT32_MAX);
+    waiter_queue_wake (self, s_queue_hash (call, true), UINT32_MAX);
+    s_recheck (self, waiter_queue_wake (self, s_queue_hash (call, false), added), call->moment.now);
 }
 
 //  Moving a timer to the front only moves those before it, which have been checked already.
@@ -258,7 +196,7 @@ key_waiters_note_destruction (op_context_t *call, const partition_t *part)
 {
     timer_heap_t *timers = &call->storage->waiters.timers;
     for (uint32_t at = 0; at < timers->count; at++) {
-        s_waiter_t *waiter = (s_waiter_t *) timers->timers[at];
+        key_waiter_t *waiter = (key_waiter_t *) timers->timers[at];
         if (waiter->part == part && waiter->version && bytes_equal (waiter->map, call->request->map))
             timer_heap_set (timers, &waiter->holder.timer, 0);
     }
@@ -268,15 +206,16 @@ void
 key_waiters_reschedule (op_context_t *call)
 {
     key_waiters_t *self = &call->storage->waiters;
-    const s_queue_t *queue = (s_queue_t *) hash_table_find (&self->queues, s_queue_hash (call, false));
-    s_waiter_t *waiter = queue ? s_first_taker (TAILQ_FIRST (&queue->waiters)) : NULL;
+    const waiter_queue_t *queue = (waiter_queue_t *) hash_table_find (&self->queues,
+                                                                      s_queue_hash (call, false));
+    key_waiter_t *waiter = queue ? s_first_taker (TAILQ_FIRST (&queue->waiters)) : NULL;
     if (waiter)
         timer_heap_set (&self->timers, &waiter->holder.timer, 0);
 }
 
 //  Writes the waiter's reply. Returns false if it should keep waiting.
 static bool
-s_write_reply (storage_t *storage, const s_waiter_t *waiter, uint64_t now, buf_t *out)
+s_write_reply (storage_t *storage, const key_waiter_t *waiter, uint64_t now, buf_t *out)
 {
     uint64_t id = lock_waiters_id (waiter->envelope);
     if (waiter->part->role != ROLE_PRIMARY) {
@@ -300,7 +239,7 @@ s_write_reply (storage_t *storage, const s_waiter_t *waiter, uint64_t now, buf_t
 static void
 s_answer (storage_t *storage, ticket_holder_t *holder, uint64_t now)
 {
-    s_waiter_t *waiter = (s_waiter_t *) holder;
+    key_waiter_t *waiter = (key_waiter_t *) holder;
     key_waiters_t *self = &storage->waiters;
     buf_t *body = &storage->cluster.body;
     buf_reset (body);
@@ -324,7 +263,7 @@ s_answer (storage_t *storage, ticket_holder_t *holder, uint64_t now)
     else
         storage->cluster.port.release (storage->cluster.port.arg, lock_waiters_tag (waiter->envelope), before,
                                        count, &frame, 1, 1);
-    s_recheck (self, s_leave_queue (self, waiter), now);
+    s_recheck (self, waiter_queue_leave (self, waiter), now);
     tickets_detach (storage, holder, now);
     s_remove (self, waiter);
 }
@@ -338,10 +277,10 @@ key_waiters_drop (storage_t *storage, key_waiters_fn *answers, void *arg)
     for (bool has_dropped = true; has_dropped;) {
         has_dropped = false;
         for (uint32_t at = self->timers.count; at-- > 0;) {
-            s_waiter_t *waiter = (s_waiter_t *) self->timers.timers[at];
+            key_waiter_t *waiter = (key_waiter_t *) self->timers.timers[at];
             if (!answers (arg, waiter->envelope, waiter->map))
                 continue;
-            s_recheck (self, s_leave_queue (self, waiter), 0);
+            s_recheck (self, waiter_queue_leave (self, waiter), 0);
             tickets_detach (storage, &waiter->holder, 0);
             s_remove (self, waiter);
             has_dropped = true;
@@ -354,7 +293,7 @@ static void
 s_wake_moved (key_waiters_t *self)
 {
     for (uint32_t at = 0; at < self->timers.count; at++)
-        if (((const s_waiter_t *) self->timers.timers[at])->part->role != ROLE_PRIMARY)
+        if (((const key_waiter_t *) self->timers.timers[at])->part->role != ROLE_PRIMARY)
             timer_heap_set (&self->timers, self->timers.timers[at], 0);
 }
 

@@ -8,6 +8,7 @@
 //  A limit of 0 means no limit.
 typedef struct memory_limits {
     uint64_t bytes, process, entries;
+    uint64_t container; // The cgroup's limit. It sizes buffers and causes warnings, but never evictions
     uint8_t policy; // map_policy_t
 } memory_limits_t;
 

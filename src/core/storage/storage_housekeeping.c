@@ -4,6 +4,7 @@
 #include "replication/log_tail.h"
 #include "replication/replica_room.h"
 #include "companion_sweep.h"
+#include "history_budget.h"
 #include "history_end.h"
 #include "job_grace.h"
 #include "job_lease.h"
@@ -260,6 +261,7 @@ s_tidy (storage_t *self, uint64_t now)
     queue_report_tick (self, now);
     archive_tick (self, now);
     log_tail_tick (self, now);
+    history_budget_update (self);
     history_end_tick (self, now);
     bool shrinking = storage_shrink (self, now);
     shrinking = replica_room_evict (self, now) || shrinking;
@@ -280,7 +282,7 @@ s_tidy (storage_t *self, uint64_t now)
     //  Even an empty actor has to review its alarms, because another one may free the memory that they share.
     if (self->pool.entries || self->pool.index_bytes || alarms_any_stands (&self->alarms))
         return S_ROUND_MS / 4;
-    return map_count (self) ? S_ROUND_MS : UINT64_MAX;
+    return map_count (self) || self->histories.bytes ? S_ROUND_MS : UINT64_MAX;
 }
 
 //  Garbage is freed every millisecond. The other work takes larger steps, so it must keep its slower pace.

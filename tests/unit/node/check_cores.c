@@ -65,6 +65,21 @@ TEST (the_least_quota_on_the_way_up_counts)
     ck_assert_uint_eq (cores_quota (s_root), 2);
 }
 
+TEST (the_least_memory_limit_counts)
+{
+    s_unified ("/", "/pod/app");
+    s_file ("/sys/fs/cgroup/pod/app/memory.max", "max\\n");
+    ck_assert_uint_eq (cores_memory_limit (s_root), 0);
+    s_file ("/sys/fs/cgroup/pod/memory.max", "8589934592\\n");
+    ck_assert_uint_eq (cores_memory_limit (s_root), UINT64_C (8) << 30);
+    s_file ("/proc/self/mountinfo", "31 22 0:27 / /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory\\n");
+    s_file ("/proc/self/cgroup", "4:memory:/job\\n");
+    s_file ("/sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\\n");
+    ck_assert_uint_eq (cores_memory_limit (s_root), 0);
+    s_file ("/sys/fs/cgroup/memory/job/memory.limit_in_bytes", "268435456\\n");
+    ck_assert_uint_eq (cores_memory_limit (s_root), 256 << 20);
+}
+
 TEST (a_container_sees_its_own_group_as_the_root)
 {
     s_file ("/sys/fs/cgroup/cpu.max", "300000 100000\\n");

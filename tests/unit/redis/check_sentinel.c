@@ -107,9 +107,9 @@ TEST (lists_and_errors)
     s_open ();
     s_apply (s_view (1, 3));
     s_send (1, "SENTINEL masters\r\n");
-    ck_assert (s_got (1, "*2\r\n*20\r\n") && s_got (1, "\ncache\r") && s_got (1, "sentinels\r\n$1\r\n2"));
+    ck_assert (s_got (1, "*2\r\n*40\r\n") && s_got (1, "\ncache\r") && s_got (1, "sentinels\r\n$1\r\n2"));
     s_send (1, "HELLO 3\r\nSENTINEL slaves jobs\r\n");
-    ck_assert (s_got (1, "*1\r\n%9\r\n$4\r\nname\r\n$8\r\n::2:6379"));
+    ck_assert (s_got (1, "%21\r\n$4\r\nname\r\n$8\r\n::2:6379"));
     s_send (1, "SENTINEL sentinels jobs\r\n");
     ck_assert (s_got (1, "::2") && s_got (1, "s_down") && !s_got (1, "::1"));
     s_send (1, "SENTINEL failover jobs\r\nSENTINEL master\r\nSENTINEL other\r\n");

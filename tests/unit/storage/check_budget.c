@@ -106,6 +106,16 @@ TEST (a_small_limit_of_a_map_is_exact)
     ck_assert_uint_eq (s_do (OP_PUT, 1000, 10), ZGRID_OK);
 }
 
+TEST (history_goes_to_the_actors_that_need_it)
+{
+    s_open (0, 0, MAP_POLICY_NONE);
+    ck_assert_uint_eq (budgets_share_history (s_budgets, 0, 4, 100, 0), 400);
+    ck_assert_uint_eq (budgets_share_history (s_budgets, 1, 4, 100, 20), 400);
+    ck_assert_uint_eq (budgets_share_history (s_budgets, 0, 4, 100, 380), 380);
+    ck_assert_uint_eq (budgets_share_history (s_budgets, 2, 4, 100, 190), 190);
+    ck_assert_uint_eq (budgets_share_history (s_budgets, 0, 4, 100, 380), 190);
+}
+
 TEST (the_last_hundred_are_a_hundred)
 {
     s_open (0, 0, MAP_POLICY_NONE);

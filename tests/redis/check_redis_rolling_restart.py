@@ -1,0 +1,74 @@
+#!/usr/bin/python3 -B
+"""check_redis_rolling_restart: a planned stop costs clients nothing but a reconnection, and never the last replica.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import signal
+
+import servers
+from rolling import RedisClient, RollingSite
+from servers import check, log_in, say, wait
+
+KEYS = 64
+
+
+def restart_under_load(site):
+    load = site.load(key=site.admin_key)
+    clients = [RedisClient(site, name) for name in site.names]
+    for name in site.names:
+        site.restart(name)
+    load.finish(failures=0)
+    for outcomes in map(RedisClient.finish, clients):
+        say("Redis client: %s" % dict(outcomes))
+        check(set(outcomes) == {"ok", "disconnected"} and outcomes["disconnected"] == 1, "a Redis client was disturbed")
+    for name in site.names:
+        check("have a new primary" not in site.said(name), "a stop caused a failover")
+
+
+def stop_too_early(site):
+    """Returns once n2 is waiting for n1, which catches up very slowly."""
+    site.wait_safe(3, 60)
+    site.nodes["n1"].leave()
+    with log_in(site, site.nodes["n3"]) as client:
+        for key in range(KEYS):
+            check(client.value("SET", key, site.dice.randbytes(500000)) == b"OK", "a write fails without n1")
+    site.tool("rebalance", "--rate", "262144", "--no-wait")
+    site.begin("n1").ready()
+    check(not site.probe("n1"), "n1 claims to have caught up")
+    site.nodes["n2"].send(signal.SIGTERM)
+    wait("n2 to say why it waits", lambda: "still serving until another member has caught up" in site.said("n2"), 30)
+
+
+def wait_for_the_learner(site):
+    stop_too_early(site)
+    site.tool("rebalance", "--rate", "0", "--no-wait")
+    check(site.nodes["n2"].process.wait(120) == 0, "n2 fails to stop")
+    with log_in(site, site.nodes["n3"]) as client:
+        check([client.value("STRLEN", key) for key in range(KEYS)] == [500000] * KEYS, "keys are unavailable without n2")
+    site.begin("n2").ready()
+
+
+def interrupt_the_wait(site):
+    stop_too_early(site)
+    check(site.nodes["n2"].leave(30) == 0 and "the wait was interrupted" in site.said("n2"), "a second signal has no effect")
+    site.begin("n2").ready()
+    site.tool("rebalance", "--rate", "0", "--no-wait")
+    site.wait_safe(3, 60)
+
+
+def stop_all(site):
+    for node in site.living:
+        node.send(signal.SIGTERM)
+    for name, node in site.nodes.items():
+        check(node.process.wait(60) == 0 and "stopping before" not in site.said(name), name + " waited for the others")
+
+
+def scenario():
+    with RollingSite(profile="lan") as site:
+        site.serve()
+        for step in restart_under_load, wait_for_the_learner, interrupt_the_wait, stop_all:
+            say(step.__name__)
+            step(site)
+
+
+servers.cluster.main("rolling restart", scenario, 600)

@@ -1,0 +1,128 @@
+//  check_planned_stop: a member with persistence hands over its work, and catches up when it returns.
+//  SPDX-License-Identifier: MPL-2.0
+#include "lib/grid.h"
+#include "lib/test.h"
+
+static grid_t s_grid;
+static unsigned s_member, s_coordinator;
+
+static void
+s_setup (void)
+{
+    grid_init (&s_grid, 7);
+    s_grid.disks = true;
+    s_grid.config.partitions = 90;
+    s_grid.config.return_wait = 60000;
+    s_coordinator = grid_begin (&s_grid, 3);
+    grid_run (&s_grid, 3000);
+}
+
+static void
+s_teardown (void)
+{
+    grid_clear (&s_grid);
+}
+
+static cluster_stop_t
+s_work (void)
+{
+    return cluster_stop_work (s_grid.nodes[s_member].cluster);
+}
+
+static bool
+s_is_done (grid_t *grid)
+{
+    (void) grid;
+    return s_work ().is_done;
+}
+
+static bool
+s_has_caught_up (grid_t *grid)
+{
+    return cluster_has_caught_up (grid->nodes[s_member].cluster);
+}
+
+static void
+s_begin_stop (unsigned node)
+{
+    s_member = node;
+    cluster_stop (s_grid.nodes[node].cluster, s_grid.now);
+}
+
+static unsigned
+s_replicas (unsigned node)
+{
+    const view_t *view = grid_view (&s_grid);
+    unsigned count = 0;
+    for (uint32_t at = 0; at < view->partitions; at++)
+        count += part_has (&view->parts[at], grid_id (&s_grid, node));
+    return count;
+}
+
+static void
+s_stop (unsigned node)
+{
+    s_begin_stop (node);
+    grid_until (&s_grid, 400, s_is_done);
+    ck_assert (s_work ().is_handed_over);
+    ck_assert_uint_eq (s_replicas (node), 0);
+    ck_assert_uint_ne (grid_coordinator (&s_grid), node);
+    grid_kill (&s_grid, node);
+}
+
+TEST_CASE ("planned_stop", .setup = s_setup, .teardown = s_teardown, .timeout = TEST_TIMEOUT);
+
+TEST_LOOP (a_member_hands_over_everything_and_gets_its_replicas_back, 0, 3)
+{
+    unsigned node = (s_coordinator + (unsigned) _i) % 3, other = (node + 1) % 3;
+    s_stop (node);
+    grid_run (&s_grid, 5000);
+    ck_assert_uint_eq (s_replicas (other), 60); // Nothing is copied in the meantime
+    ck_assert (view_is_voter (grid_view (&s_grid), grid_id (&s_grid, node)));
+    s_grid.idle_storage = true;
+    grid_return (&s_grid, node);
+    grid_run (&s_grid, 2000);
+    ck_assert (!s_has_caught_up (&s_grid));
+    s_grid.idle_storage = false;
+    grid_until (&s_grid, 5000, s_has_caught_up);
+    ck_assert_uint_eq (s_replicas (node), 60);
+    ck_assert (!view_member (grid_view (&s_grid), grid_id (&s_grid, node))->stopping);
+}
+
+TEST_LOOP (the_only_current_replica_serves_until_another_has_caught_up, 1, 3)
+{
+    unsigned first = s_coordinator, second = (first + (unsigned) _i) % 3;
+    s_stop (first);
+    grid_run (&s_grid, 2000);
+    s_grid.idle_storage = true;
+    grid_return (&s_grid, first);
+    grid_run (&s_grid, 1000);
+    s_begin_stop (second);
+    grid_run (&s_grid, 5000);
+    ck_assert (!s_work ().is_done);
+    ck_assert_uint_eq (s_work ().only_replicas, 30);
+    s_grid.idle_storage = false;
+    grid_until (&s_grid, 10000, s_is_done);
+    ck_assert_uint_eq (s_replicas (second), 0);
+}
+
+TEST (stopping_all_members_changes_nothing)
+{
+    uint64_t version = grid_view (&s_grid)->version;
+    for (unsigned node = 0; node < 3; node++) {
+        s_begin_stop (node);
+        grid_run (&s_grid, 10);
+    }
+    for (s_member = 0; s_member < 3; s_member++)
+        ck_assert (s_work ().is_done && !s_work ().is_handed_over);
+    grid_run (&s_grid, 1000);
+    ck_assert_uint_eq (grid_view (&s_grid)->version, version);
+}
+
+TEST (nobody_waits_for_a_member_that_is_down)
+{
+    s_stop (s_coordinator);
+    grid_run (&s_grid, 2000);
+    s_begin_stop ((s_coordinator + 1) % 3);
+    ck_assert (s_work ().is_done);
+}
