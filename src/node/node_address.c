@@ -303,7 +303,6 @@ node_check_addresses (zgrid_node_t *self)
 {
     static int (*const s_checks[]) (zgrid_node_t *, size_t,
                                     const endpoint_t *) = { s_check_secure, s_check_members, s_check_ports };
-    node_count_actors (self);
     node_find_own_host (self);
     for (size_t check = 0; check < sizeof s_checks / sizeof s_checks[0]; check++)
         for (size_t place = 0; place < S_PLACES; place++) {

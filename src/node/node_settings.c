@@ -134,8 +134,10 @@ zgrid_node_check (zgrid_node_t *self)
         return ZGRID_NOMEM;
     }
     int status = s_finish (self, settings_check (self->settings, &self->why));
-    if (status == ZGRID_OK && !self->running)
+    if (status == ZGRID_OK && !self->running) {
+        node_count_actors (self);
         status = node_check_addresses (self);
+    }
     if (status == ZGRID_OK && !self->running)
         status = s_check_witness (self);
     if (status == ZGRID_OK && !self->running)

@@ -4,9 +4,6 @@
 
 #include <stdarg.h>
 
-#include "base/sizing.h"
-#include "host/files.h"
-#include "cores.h"
 #include "host/context.h"
 
 bool
@@ -67,33 +64,6 @@ node_inherited (zgrid_node_t *self)
     if (inherited)
         node_fail (self, "the node belongs to the parent process and cannot be used after fork");
     return inherited;
-}
-
-//  A cluster may grow later, so even a founder leaves room for two peers.
-static uint32_t
-s_expected_peers (const zgrid_node_t *self)
-{
-    uint32_t expect = (uint32_t) settings_uint (self->settings, SETTING_cluster_expect);
-    return !node_has_peers (self) ? 0 : expect > 3 ? expect - 1 : 2;
-}
-
-void
-node_count_actors (zgrid_node_t *self)
-{
-    self->partitions = (uint32_t) settings_uint (self->settings, SETTING_cluster_partitions);
-    sizing_t sizing = { .configured = { (uint32_t) settings_uint (self->settings, SETTING_storage_actors),
-                                        (uint32_t) settings_uint (self->settings, SETTING_node_routers) },
-                        .cores = cores_allowed (),
-                        .partitions = self->partitions,
-                        .files = (uint32_t) files_limit (),
-                        .peers = s_expected_peers (self) };
-    if (settings_bool (self->settings, SETTING_node_witness))
-        sizing.configured.actors = 1; // It holds no data, but answers requests
-    if (!node_listens (self) && !node_has_gateway (self))
-        sizing.configured.routers = 1; // There are no connections to deal out
-    thread_counts_t counts = sizing_choose (&sizing);
-    self->actors = counts.actors;
-    self->router_count = counts.routers;
 }
 
 uint64_t
