@@ -4,8 +4,6 @@
 
 #include "op_context.h"
 
-#define S_MAPS_FOR_MISSES 1024
-
 void
 call_answer (op_context_t *call, unsigned status, value_t value, uint64_t version)
 {
@@ -215,20 +213,6 @@ call_turn_to (op_context_t *call, const request_t *request)
     call->place = (lookup_t) { request->key, hash, NULL, NULL };
     if (call->store)
         call->place = store_find (call->store, hash, request->key);
-}
-
-void
-call_count_miss (op_context_t *call)
-{
-    storage_t *self = call->storage;
-    unsigned status;
-    //  The counters belong to the map, which is removed again once it is unused. Readers of arbitrary names
-    //  must not make the directory expensive to copy, nor take the room that writers need.
-    if (!call->map && map_count (self) < S_MAPS_FOR_MISSES && map_count (self) < self->config.maps_max / 2)
-        call->map = map_make (self, call->request->map, &status);
-    if (call->map && !call->store)
-        map_use_note (&call->map->use, self->ages.now);
-    CALL_COUNT (call, get_misses);
 }
 
 //  The table is not replicated, so what it has from an earlier tenure of this primary must not be found.

@@ -10,6 +10,7 @@
 #include "op_context.h"
 #include "storage_limits.h"
 
+#define S_MAPS_FOR_MISSES 1024
 #define S_LOOK_MAX 65536 // Most stores examined to find an empty map
 
 static void
@@ -271,6 +272,20 @@ map_find_or_copy (storage_t *self, bytes_t name)
         return map;
     s_is_full (self, &empty);
     return s_make (self, name, empty);
+}
+
+void
+call_count_miss (op_context_t *call)
+{
+    storage_t *self = call->storage;
+    unsigned status;
+    //  The counters belong to the map, which is removed again once it is unused. Readers of arbitrary names
+    //  must not make the directory expensive to copy, nor take the room that writers need.
+    if (!call->map && map_count (self) < S_MAPS_FOR_MISSES && map_count (self) < self->config.maps_max / 2)
+        call->map = map_make (self, call->request->map, &status);
+    if (call->map && !call->store)
+        map_use_note (&call->map->use, self->ages.now);
+    CALL_COUNT (call, get_misses);
 }
 
 store_t *
