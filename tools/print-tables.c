@@ -566,7 +566,7 @@ static void
 s_maps (void)
 {
     static const char *const s_units[] = {
-        [MAP_KIND_TIME] = "milliseconds", [MAP_KIND_SIZE] = "bytes", [MAP_KIND_EVENTS] = ""
+        [MAP_KIND_TIME] = "milliseconds", [MAP_KIND_SIZE] = "bytes", [MAP_KIND_FLAG] = ""
     };
     char usual[MAP_WORD_MAX], range[64];
     printf ("| Setting | Default | Range | Unit | Meaning |\n|---|---|---|---|---|\n");

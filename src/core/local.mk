@@ -78,6 +78,7 @@ libzgrid_core_la_SOURCES += src/core/router/fan_in.c src/core/router/fan_in.h sr
     src/core/router/forward.h src/core/router/forward_answer.c \
     src/core/router/forward_connection.c src/core/router/forward_group.c \
     src/core/router/forward_impl.h src/core/router/forward_record.c src/core/router/forward_send.c \
+    src/core/router/mode_guard.c src/core/router/mode_guard.h \
     src/core/router/forward_step.c src/core/router/transact.c src/core/router/transact.h \
     src/core/router/split.c src/core/router/split.h
 libzgrid_core_la_SOURCES += src/core/security/audit.c src/core/security/audit.h \
@@ -182,6 +183,8 @@ libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c sr
     src/core/cluster/event.c src/core/cluster/event.def src/core/cluster/event.h src/core/cluster/finding.def \
     src/core/cluster/health.c src/core/cluster/health.h src/core/cluster/heartbeat.c src/core/cluster/lease.h \
     src/core/cluster/loads.c src/core/cluster/loads.h src/core/cluster/map_setting.def \
+    src/core/cluster/map_admin.c src/core/cluster/map_admin.h src/core/cluster/map_change.c \
+    src/core/cluster/map_change.h \
     src/core/cluster/map_settings_text.c src/core/cluster/map_settings_text.h src/core/cluster/migration.c \
     src/core/cluster/migration.h src/core/cluster/migration_state.def src/core/cluster/peer.c \
     src/core/cluster/peer.def src/core/cluster/peer.h src/core/cluster/placement.c src/core/cluster/placement.h \

@@ -141,24 +141,10 @@ s_fill_cluster (const zgrid_node_t *self, cluster_config_t *config, const char *
     config->timing = self->timing;
 }
 
-//  The cluster's settings take precedence over those of a member that joins it, so warn if they differ.
-static void
-s_compare_maps (zgrid_node_t *self, const view_t *view)
-{
-    uint32_t count;
-    const map_settings_t *maps = settings_maps (self->settings, &count);
-    for (uint32_t at = 0; !self->maps_compared && at < count; at++)
-        if (!map_settings_equal (&maps[at], view_map (view, bytes_str (maps[at].name))))
-            log_line (self->log, LEVEL_WARNING,
-                      "the cluster's settings for a map override the configured ones", "map", maps[at].name,
-                      "hint", "change them with `zgrid map set`", NULL);
-    self->maps_compared = true;
-}
-
 static bool
 s_keep_view (void *arg, const view_t *view, bytes_t encoded)
 {
-    s_compare_maps (arg, view);
+    node_compare_maps (arg, view);
     return node_keep_view (arg, view, encoded);
 }
 

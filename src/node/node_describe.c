@@ -66,7 +66,8 @@ node_describe_hello (void *arg, const view_t *view, buf_t *out)
     wire_add_named_text (out, "gateway_map", node_text (self, SETTING_gateway_map));
     wire_add_named_uint (out, "gateway_databases", settings_uint (settings, SETTING_gateway_databases));
     wire_add_named_uint (out, "bye", view->level >= FEATURE_SESSION_END);
-    return 17;
+    wire_add_named_text (out, "cluster_name", view->name);
+    return 18;
 }
 
 //  ------------------------------------------------------------------------------------------------

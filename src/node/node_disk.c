@@ -248,7 +248,7 @@ node_read_disk (zgrid_node_t *self)
     if (self->disk.view && !self->disk.member && !self->disk.finished && node_durable (self) == DURABLE_LATER)
         log_line (self->log, LEVEL_WARNING, "the last writes before the stop may be missing", "path",
                   self->disk.folder.path, "reason", "storage.sync is not always", NULL);
-    return true;
+    return node_keep_maps_visible (self);
 }
 
 bool

@@ -407,6 +407,13 @@ bool
 node_open_disk (zgrid_node_t *self);
 bool
 node_read_disk (zgrid_node_t *self);
+//  node_maps.c: keeps the configuration from declaring a map AP if the node has loaded entries of it. It must
+//  run before the storage actors start. Returns false if out of memory.
+bool
+node_keep_maps_visible (zgrid_node_t *self);
+//  node_maps.c: warns once about configured map settings that the cluster overrides, or that have no effect.
+void
+node_compare_maps (zgrid_node_t *self, const view_t *view);
 //  If the data directory was loaded by a wrong clock, makes the next load use the cluster's time and returns
 //  true.
 bool

@@ -28,7 +28,8 @@ def put(node, map_name, key):
         return peer.ask("PUT", map_name, key, b"v", {"deadline": 1000}).status
 
 
-USUAL = {"mode": "cp", "min_sync": 1, "ttl": 0, "idle": 0, "max_entries": 0, "max_bytes": 0, "policy": "node", "events": "none"}
+USUAL = {"mode": "cp", "min_sync": 1, "ttl": 0, "idle": 0, "max_entries": 0, "max_bytes": 0, "policy": "node", "events": "none",
+         "protected": "no"}
 
 
 def settings(cluster):

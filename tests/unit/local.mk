@@ -48,6 +48,7 @@ CORE_TESTS += tests/unit/cluster/check_even
 CORE_TESTS += tests/unit/cluster/check_byte_balance
 CORE_TESTS += tests/unit/cluster/check_health
 CORE_TESTS += tests/unit/cluster/check_map_admin
+CORE_TESTS += tests/unit/cluster/check_map_change
 CORE_TESTS += tests/unit/cluster/check_map_settings_text
 CORE_TESTS += tests/unit/cluster/check_members
 CORE_TESTS += tests/unit/cluster/check_migration
@@ -201,6 +202,7 @@ CORE_TESTS += tests/unit/router/check_forward_connection
 CORE_TESTS += tests/unit/router/check_forward_locks
 CORE_TESTS += tests/unit/router/check_forward_refusals
 CORE_TESTS += tests/unit/router/check_forward_sessions
+CORE_TESTS += tests/unit/router/check_mode_guard
 CORE_TESTS += tests/unit/router/check_transact
 CORE_TESTS += tests/unit/router/check_forward_watch
 

@@ -56,7 +56,7 @@ s_answer_node (router_t *self, const client_msg_t *arrival, const request_t *req
     }
     uint8_t session[SESSION_SIZE];
     node_info_hello (&self->info, request, router_make_session (self, session) ? session : NULL,
-                     arrival->user, out);
+                     arrival->user, forward_view (self->forward), out);
     uint32_t wants = node_info_wants (request);
     self->maintenance_due = true;
     if (wants & OPT_views)
@@ -94,14 +94,18 @@ s_pass_to_beacon (router_t *self, group_t *group, const request_t *request)
     self->here_ops[request->op]++;
     if (s_answer_during_replay (self, group, request))
         return;
-    uint64_t number = forward_outside (self->forward, group, request, ROUTER_BEACON_MS, false, self->now);
-    node_msg_t message = { .kind = NODE_MSG_RECORD,
-                           .index = NODE_MSG_ROUTER + self->index,
-                           .number = number,
-                           .record = request->raw };
+    bytes_t guarded = mode_guard_find_map (forward_view (self->forward), request);
+    if (guarded.size && !self->serving) {
+        router_too_early (self, group, request->id);
+        return;
+    }
+    uint64_t within = ROUTER_BEACON_MS + (guarded.size ? MODE_GUARD_MS : 0);
+    uint64_t number = forward_outside (self->forward, group, request, within, false, self->now);
     if (number == 0)
         return;
-    if (!node_msg_send (self->beacon.socket, NULL, &message))
+    if (guarded.size == 0)
+        router_send_to_beacon (self, number, request->raw);
+    else if (!mode_guard_check (&self->mode_guard, number, request, guarded, self->now))
         router_give_busy (self, number, "too many pending cluster requests");
 }
 

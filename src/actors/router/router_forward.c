@@ -115,6 +115,17 @@ s_receive_events (router_t *self, const node_msg_t *message)
     push_publish (self->listeners, event_log_last (self->events));
 }
 
+void
+router_send_to_beacon (void *arg, uint64_t number, bytes_t record)
+{
+    router_t *self = arg;
+    node_msg_t message = {
+        .kind = NODE_MSG_RECORD, .index = NODE_MSG_ROUTER + self->index, .number = number, .record = record
+    };
+    if (!node_msg_send (self->beacon.socket, NULL, &message))
+        router_give_busy (self, number, "too many pending cluster requests");
+}
+
 bool
 router_receive_beacon (router_t *self)
 {
@@ -290,6 +301,9 @@ router_join (router_t *self, const router_actor_args_t *given, buf_t *why)
     }
     self->forward = forward_new (&config, &port);
     self->transact = s_make_transact (self, given);
+    self->mode_guard = (mode_guard_t) { .forward = self->forward,
+                                        .pass = router_send_to_beacon,
+                                        .arg = self };
     self->owners = owner_connections_new (&owners);
     self->push = push_new (PUSH_MAX);
     self->listeners = push_new (PUSH_MAX);
@@ -309,6 +323,7 @@ router_leave (router_t *self)
 {
     transact_destroy (&self->transact);
     forward_destroy (&self->forward);
+    mode_guard_clear (&self->mode_guard);
     owner_connections_destroy (&self->owners);
     push_destroy (&self->push);
     push_destroy (&self->listeners);

@@ -5,6 +5,7 @@
 
 #include "router/forward.h"
 #include "router/fan_in.h"
+#include "router/mode_guard.h"
 #include "router/transact.h"
 #include "router/watch_monitor.h"
 #include "actors/net/owner_connections.h"
@@ -83,6 +84,7 @@ typedef struct router {
     buf_t info_copies;
     forward_t *forward;
     transact_t *transact;
+    mode_guard_t mode_guard;
     owner_connections_t *owners;
     buf_t relays; // Requests of router_relay.c that have not been sent
     const lease_t *lease;
@@ -121,6 +123,10 @@ router_reply_singly (router_t *self, bytes_t route, bytes_t body);
 //  Counts a refusal, and appends the error reply to out.
 void
 router_refuse (router_t *self, buf_t *out, uint64_t id, unsigned status, const char *text);
+//  Sends a record of forward_outside to the beacon. It is a mode_guard_pass_fn.
+void
+router_send_to_beacon (void *arg, uint64_t number, bytes_t record);
+
 //  Replies BUSY for a record of forward_outside that another actor cannot accept.
 void
 router_give_busy (router_t *self, uint64_t number, const char *text);

@@ -60,12 +60,29 @@ node_info_random (uint8_t random[SESSION_RANDOM])
     return getrandom (random, SESSION_RANDOM, 0) == SESSION_RANDOM;
 }
 
+//  Adds the names of the protected maps that the user may write, and returns their number.
+static uint32_t
+s_list_protected (const view_t *view, const user_t *user, buf_t *names)
+{
+    uint32_t count = 0;
+    for (uint32_t at = 0; view && at < view->maps_count; at++) {
+        const map_settings_t *map = &view->maps[at];
+        if (map->protected && (!user || users_may (user, RIGHT_WRITE, bytes_str (map->name)))) {
+            wire_add_text (names, map->name);
+            count++;
+        }
+    }
+    return count;
+}
+
 void
 node_info_hello (const node_info_t *info, const request_t *request, const uint8_t *session,
-                 const user_t *user, buf_t *out)
+                 const user_t *user, const view_t *view, buf_t *out)
 {
-    buf_t tree = BUF_INIT, rights = BUF_INIT;
-    wire_add_map (&tree, info->pairs + 1 + (session ? 1 : 0) + (user ? 2 : 0) + info->is_isolated);
+    buf_t tree = BUF_INIT, rights = BUF_INIT, names = BUF_INIT;
+    uint32_t protected_count = s_list_protected (view, user, &names);
+    wire_add_map (&tree, info->pairs + 1 + (session ? 1 : 0) + (user ? 2 : 0) + info->is_isolated
+                             + (protected_count > 0));
     buf_add (&tree, info->hello.data, info->hello.size);
     wire_add_named_uint (&tree, "era", info->era);
     if (info->is_isolated)
@@ -81,11 +98,17 @@ node_info_hello (const node_info_t *info, const request_t *request, const uint8_
         wire_add_named_text (&tree, "rights", rights.failed ? "" : (const char *) rights.data);
         buf_clear (&rights);
     }
-    if (tree.failed)
+    if (protected_count) {
+        wire_add_text (&tree, "protected");
+        wire_add_array (&tree, protected_count);
+        buf_add (&tree, names.data, names.size);
+    }
+    if (tree.failed || names.failed)
         wire_reply_error (out, request->id, ZGRID_NOMEM, "out of memory");
     else
         wire_reply (out, request->id, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) },
                     0, NULL);
+    buf_clear (&names);
     buf_clear (&tree);
 }
 
@@ -95,7 +118,7 @@ node_info_reply (const node_info_t *info, const request_t *request, buf_t *out)
     value_t value = { .kind = VALUE_TREE };
     switch (request->op) {
         case OP_HELLO:
-            node_info_hello (info, request, NULL, NULL, out);
+            node_info_hello (info, request, NULL, NULL, NULL, out);
             return;
         case OP_ROUTES:
             value.bytes = info->routes;

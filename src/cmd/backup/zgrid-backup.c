@@ -648,10 +648,14 @@ s_add_orders (archive_manifest_t *manifest, json_t *maps)
     json_t *map;
     json_array_foreach (maps, index, map)
     {
-        wire_add_array (&manifest->orders, 2 + 2 * MAP_SETTINGS);
+        //  Older releases reject a setting that they do not know, even if it has its default value.
+        bool is_protected = map_setting_value (map, MAP_SETTING_protected);
+        wire_add_array (&manifest->orders, 2 + 2 * (MAP_SETTINGS - !is_protected));
         wire_add_named_text (&manifest->orders, "map", cluster_text (map, "name"));
         for (unsigned number = 0; number < MAP_SETTINGS; number++) {
             char text[MAP_WORD_MAX];
+            if (number == MAP_SETTING_protected && !is_protected)
+                continue;
             wire_add_text (&manifest->orders, map_settings_list[number].name);
             wire_add_text (&manifest->orders,
                            map_setting_print (number, map_setting_value (map, number), text));

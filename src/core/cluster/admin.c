@@ -7,7 +7,7 @@
 #include "wire/status.h"
 #include "cluster_impl.h"
 #include "recovery.h"
-#include "map_settings_text.h"
+#include "map_admin.h"
 #include "plan.h"
 
 #define S_HANDOVER_MS 3000 // A handover that takes longer counts as failed
@@ -270,44 +270,6 @@ s_set (draft_t *draft, order_t *request, const bytes_t *words)
     draft->changed = true;
 }
 
-static void
-s_map (draft_t *draft, order_t *request, const bytes_t *words, size_t count)
-{
-    view_t *view = draft->view;
-    bytes_t name = words[1];
-    map_settings_t map = *view_map (view, name);
-    bool declared = map.name[0] != 0;
-    if (name.size == 0 || name.size > VIEW_MAP_MAX || memchr (name.data, 0, name.size)) {
-        s_refuse (request, ZGRID_MALFORMED,
-                  "a map name must be 1 to 255 bytes long and contain no zero byte");
-        return;
-    }
-    char why[MAP_SENTENCE_MAX];
-    if (count == 3) {
-        //  Default settings need no declaration; but an ap map stays an ap map
-        map_settings_reset (&map);
-        if (declared && map.mode == MAP_CP)
-            view_remove_map (view, name);
-        draft->changed |= declared && (map.mode == MAP_CP || view_set_map (view, &map));
-        return;
-    }
-    unsigned status = map_settings_change (&map, view->copies, words + 2, count - 2, why);
-    memcpy (map.name, name.data, name.size);
-    map.name[name.size] = 0;
-    const char *later = map_settings_later (&map, view->level);
-    if (status != ZGRID_OK)
-        s_refuse (request, status, why);
-    else if (later) {
-        snprintf (why, sizeof why, "%s needs a newer format level; see `zgrid upgrade`", later);
-        s_refuse (request, ZGRID_MISMATCH, why);
-    } else if (!declared && view->maps_count >= VIEW_MAPS_MAX)
-        s_refuse (request, ZGRID_TOOBIG, "at most 1,024 maps can have their own settings; reset one first");
-    else if (view_set_map (view, &map))
-        draft->changed = true;
-    else
-        s_refuse (request, ZGRID_NOMEM, "out of memory");
-}
-
 //  Whether other members can take over a member's partitions.
 static bool
 s_has_heir (const view_t *view, const member_t *leaving)
@@ -550,6 +512,10 @@ s_restoring (view_t *view, order_t *request, bytes_t verb, uint64_t number)
         return 0;
     if (begins && restoring && (restoring & ~VIEW_EMPTIED) != number)
         s_refuse (request, ZGRID_MISMATCH, "another backup is being restored; see `zgrid restore --abort`");
+    else if (begins && !restoring && map_admin_has_protected (view))
+        s_refuse (request, ZGRID_DENIED,
+                  "a restore replaces all maps, but some are protected; find them with `zgrid map list`, and "
+                  "run `zgrid map set NAME protected no`");
     else if (!begins && restoring == 0)
         s_refuse (request, ZGRID_MISMATCH, "no backup is being restored");
     else if (begins) {
@@ -557,6 +523,9 @@ s_restoring (view_t *view, order_t *request, bytes_t verb, uint64_t number)
         return restoring ? restoring : number;
     } else if (bytes_is (verb, "abort")) {
         snprintf (request->text, sizeof request->text, "%s", begun ? "remove" : "");
+        //  No map was protected when the restore began, and the partly restored ones must now be destroyed.
+        if (begun)
+            map_admin_lift_protection (view);
         return begun ? VIEW_EMPTIED : 0;
     } else if (begun || numbering_restore (view, number))
         return restoring | VIEW_EMPTIED;
@@ -579,8 +548,10 @@ s_restore (draft_t *draft, order_t *request, const bytes_t *words, size_t count)
         s_refuse (request, ZGRID_MISMATCH,
                   "restoring a backup needs format level 2 or later; see `zgrid upgrade`");
     else {
+        bool had_protected = map_admin_has_protected (draft->view);
         uint64_t restoring = s_restoring (draft->view, request, words[1], number);
-        draft->changed |= restoring != draft->view->restoring;
+        draft->changed |= restoring != draft->view->restoring
+                          || had_protected != map_admin_has_protected (draft->view);
         draft->view->restoring = restoring;
     }
 }
@@ -609,8 +580,8 @@ s_words (draft_t *draft, order_t *request)
     size_t count = s_words_of (buf_bytes (&request->words), words);
     if (count == 3 && bytes_is (words[0], "set"))
         s_set (draft, request, words);
-    else if (count >= 3 && bytes_is (words[0], "map") && (count != 3 || bytes_is (words[2], "reset")))
-        s_map (draft, request, words, count);
+    else if (map_admin_is_request (words, count))
+        request->status = map_admin_apply (draft->view, words, count, &draft->changed, request->text);
     else if (count == 2 && bytes_is (words[0], "drain"))
         s_drain (draft, request, words[1]);
     else if (count == 3 && bytes_is (words[0], "drain") && bytes_is (words[2], "cancel"))

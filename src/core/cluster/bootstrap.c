@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "agreed_settings.h"
 #include "cluster_impl.h"
+#include "map_change.h"
 #include "voters.h"
 
 #define CALL_PERIODS 4 // How long a founder waits for its seeds, and for members that know its address
@@ -315,14 +316,20 @@ s_begin_cluster (cluster_t *self, view_t *view)
 }
 
 //  A standalone node that restarts already has declarations. The configuration replaces them, unless that
-//  would change the mode of a map or exceed the limit on maps. Returns false if there is no memory.
+//  would change the mode of a map, get around its protection, or exceed the limit on maps. Returns false if
+//  there is no memory.
 static bool
-s_declare_maps (const cluster_config_t *config, view_t *view)
+s_declare_maps (const cluster_config_t *config, view_t *view, unsigned level)
 {
     for (uint32_t at = 0; at < config->maps_count; at++) {
-        const map_settings_t *map = &config->maps[at], *stored = view_map (view, bytes_str (map->name));
-        bool allowed = *stored->name ? stored->mode == map->mode : view->maps_count < VIEW_MAPS_MAX;
-        if (allowed && !view_set_map (view, map))
+        char why[MAP_SENTENCE_MAX];
+        map_settings_t map = config->maps[at];
+        const map_settings_t *stored = view_map (view, bytes_str (map.name));
+        map.protected = level >= map_settings_list[MAP_SETTING_protected].level
+                        && (map.protected || stored->protected);
+        bool allowed = *stored->name ? stored->mode == map.mode && map_change_is_allowed (stored, &map, why)
+                                     : view->maps_count < VIEW_MAPS_MAX;
+        if (allowed && !view_set_map (view, &map))
             return false;
     }
     return true;
@@ -334,7 +341,7 @@ s_found (cluster_t *self)
 {
     const cluster_config_t *config = &self->config;
     view_t *view = config->before ? s_go_on (self) : view_new (config->partitions);
-    if (view && !s_declare_maps (config, view))
+    if (view && !s_declare_maps (config, view, config->before ? view->level : s_level (self)))
         view_destroy (&view);
     if (!view)
         return; // Later

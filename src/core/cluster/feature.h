@@ -68,6 +68,7 @@ typedef enum {
     FEATURE_BATCHES = 5,          // A RUN can carry a pipeline (ADR 93)
     FEATURE_NEWER_FORMS = 5,      // Forms of commands that Redis 7.0 lacks, such as ZRANK with WITHSCORE
     FEATURE_LONG_CHANNELS = 5,    // Channel names and patterns of more than 255 bytes
+    FEATURE_MAP_REVERT = 5,       // An AP map can become a CP map again (ADR 98)
 } feature_t;
 
 #endif

@@ -18,7 +18,8 @@ const map_setting_t map_settings_list[MAP_SETTINGS] = {
 
 static const char *const s_modes[] = { "cp", "ap" };
 static const char *const s_policies[] = { "node", "none", "lru", "s3fifo" };
-static const char *const s_events[] = { "put", "delete", "expire", "evict" }; // By bit
+static const char *const s_flags[] = { "no", "yes", "false", "true", "off", "on" }; // Odd means yes
+static const char *const s_events[] = { "put", "delete", "expire", "evict" };       // By bit
 #define COUNT_OF(list) (sizeof (list) / sizeof (list)[0])
 
 uint64_t
@@ -145,7 +146,10 @@ s_read (unsigned number, bytes_t word, bool units, uint64_t *value)
         good = s_among (s_policies, COUNT_OF (s_policies), word, value);
     else if (setting->kind == MAP_KIND_EVENTS)
         good = s_read_events (word, value);
-    else
+    else if (setting->kind == MAP_KIND_FLAG) {
+        good = s_among (s_flags, COUNT_OF (s_flags), word, value);
+        *value = good && *value % 2;
+    } else
         good = (units || s_is_plain (word)) && quantity_read (word, s_kind (number), value) == QUANTITY_OK;
     return good && *value >= setting->least && *value <= setting->most;
 }
@@ -173,6 +177,8 @@ map_setting_print (unsigned number, uint64_t value, char text[MAP_WORD_MAX])
         snprintf (text, MAP_WORD_MAX, "%s", value < COUNT_OF (s_modes) ? s_modes[value] : "?");
     else if (kind == MAP_KIND_POLICY)
         snprintf (text, MAP_WORD_MAX, "%s", value < COUNT_OF (s_policies) ? s_policies[value] : "?");
+    else if (kind == MAP_KIND_FLAG)
+        snprintf (text, MAP_WORD_MAX, "%s", s_flags[value != 0]);
     else if (kind != MAP_KIND_EVENTS)
         snprintf (text, MAP_WORD_MAX, "%llu", (unsigned long long) value);
     else if (value == 0 || value == MAP_EVENT_ALL)
@@ -208,7 +214,8 @@ map_setting_range (unsigned number)
         [MAP_KIND_TIME] = "milliseconds",
         [MAP_KIND_SIZE] = "bytes",
         [MAP_KIND_POLICY] = "node, none, lru or s3fifo",
-        [MAP_KIND_EVENTS] = "all, none, or a comma-separated list of put, delete, expire and evict"
+        [MAP_KIND_EVENTS] = "all, none, or a comma-separated list of put, delete, expire and evict",
+        [MAP_KIND_FLAG] = "yes or no"
     };
     return s_ranges[map_settings_list[number].kind];
 }
@@ -278,7 +285,9 @@ map_settings_change (map_settings_t *self, uint8_t copies, const bytes_t *words,
         return ZGRID_MALFORMED;
     }
     if (declared && self->mode != mode) {
-        snprintf (why, MAP_SENTENCE_MAX, "cannot change the mode of an existing map");
+        snprintf (why, MAP_SENTENCE_MAX, "cannot change the mode of an existing map; %s",
+                  mode == MAP_AP ? "see `zgrid map revert`"
+                                 : "use another name, or run `zgrid map reset` first");
         return ZGRID_MISMATCH;
     }
     static const uint8_t s_cp_only[] = { MAP_SETTING_idle, MAP_SETTING_max_entries, MAP_SETTING_max_bytes };
@@ -296,6 +305,6 @@ map_settings_reset (map_settings_t *self)
 {
     self->tracking = 0; // A gateway that still needs it turns it on again
     for (unsigned number = 0; number < MAP_SETTINGS; number++)
-        if (number != MAP_SETTING_mode)
+        if (number != MAP_SETTING_mode && number != MAP_SETTING_protected)
             map_settings_put (self, number, map_settings_list[number].usual);
 }

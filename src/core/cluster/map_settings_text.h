@@ -8,7 +8,8 @@
 #include "view.h"
 
 typedef enum {
-    MAP_KIND_MODE, MAP_KIND_COUNT, MAP_KIND_TIME, MAP_KIND_SIZE, MAP_KIND_POLICY, MAP_KIND_EVENTS
+    MAP_KIND_MODE, MAP_KIND_COUNT, MAP_KIND_TIME, MAP_KIND_SIZE, MAP_KIND_POLICY, MAP_KIND_EVENTS,
+    MAP_KIND_FLAG
 } map_kind_t;
 
 //  The switch of CLIENT TRACKING, which gateways turn on with the words "tracking" "on".
@@ -62,7 +63,8 @@ static inline bool
 map_setting_is_word (unsigned number)
 {
     map_kind_t kind = map_settings_list[number].kind;
-    return kind == MAP_KIND_MODE || kind == MAP_KIND_POLICY || kind == MAP_KIND_EVENTS;
+    return kind == MAP_KIND_MODE || kind == MAP_KIND_POLICY || kind == MAP_KIND_EVENTS
+           || kind == MAP_KIND_FLAG;
 }
 
 //  Reads the wire form. False: wrong type, or out of range.
@@ -97,7 +99,7 @@ unsigned
     map_settings_change (map_settings_t *self, uint8_t copies, const bytes_t *words, size_t count,
                          char why[MAP_SENTENCE_MAX]);
 
-//  Resets all settings except the mode.
+//  Resets all settings except the mode and the protection.
 void
     map_settings_reset (map_settings_t *self);
 

@@ -1,6 +1,7 @@
 //  ap: creation, views, housekeeping and statistics of the AP maps; see ap.h.
 //  SPDX-License-Identifier: MPL-2.0
 #include "ap_impl.h"
+#include "cluster/feature.h"
 
 #define S_BUCKETS 4096  // Buckets scanned in one sweep
 #define S_RESTAMPED 256 // Buckets per tick for the access clock
@@ -91,6 +92,23 @@ s_review_stale_shares (ap_t *self, bool first, uint64_t now)
     self->has_old = old;
 }
 
+//  A reverted map leaves tombstones behind, and entries whose deletion has not reached this replica yet.
+//  Nothing would ever repair those, because members ignore AP messages about a CP map.
+static void
+s_drop_reverted_maps (ap_t *self)
+{
+    for (uint32_t number = 0; self->view->level >= FEATURE_MAP_REVERT && number < self->maps_count;
+         number++) {
+        ap_map_t *map = self->maps[number];
+        const map_settings_t *settings = view_map (self->view, map->name);
+        if (!*settings->name || settings->mode == MAP_AP)
+            continue;
+        for (uint32_t local = 0; local < self->local_partitions; local++)
+            if (map->shares[local])
+                ap_hand_over_share (self, map, local);
+    }
+}
+
 void
 ap_set_view (ap_t *self, const view_t *view, uint64_t now)
 {
@@ -100,6 +118,7 @@ ap_set_view (ap_t *self, const view_t *view, uint64_t now)
         self->config.grace = view->agreed.ap_grace;
     if (self->has_old || first)
         s_review_stale_shares (self, first, now);
+    s_drop_reverted_maps (self);
     self->round_again = self->in_round;
     self->round_at = now;
     self->leaving = true;

@@ -302,7 +302,7 @@ s_busy (forward_t *self, group_t *group, uint64_t id)
 static void
 s_fan_out (forward_t *self, group_t *group, const request_t *request, const options_t *options, uint64_t now)
 {
-    bool passes = self->alone && group->client->ordered == 0;
+    bool passes = self->alone && group->client->ordered == 0 && !group->step;
     uint32_t partitions = passes ? self->targets_count : self->view->partitions;
     fanout_t *sum = self->count + partitions <= self->config.records_max ? mem_alloc_zero (1, sizeof *sum)
                                                                          : NULL;

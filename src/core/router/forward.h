@@ -165,6 +165,19 @@ forward_close (forward_t *self, group_t *group, uint64_t now);
 bool
 forward_step (forward_t *self, const commit_ask_t *ask, uint64_t tag, uint64_t now);
 
+//  Adds a SIZE for a whole map as a step. forward_take_step_replies passes its reply to `done`. Returns false
+//  if out of memory.
+typedef void (forward_size_fn) (void *arg, uint64_t tag, const reply_t *reply, uint64_t now);
+typedef struct {
+    bytes_t map;
+    uint64_t within; // Milliseconds
+    forward_size_fn *done;
+    void *arg;
+    uint64_t tag;
+} forward_size_ask_t;
+bool
+forward_ask_size (forward_t *self, const forward_size_ask_t *ask, uint64_t now);
+
 //  True if forward_take_step_replies has something to pass on.
 bool
 forward_has_step_replies (const forward_t *self);
@@ -172,7 +185,7 @@ forward_has_step_replies (const forward_t *self);
 //  Passes on the replies to steps, each once. The function may call any function of this module.
 typedef void (forward_step_fn) (void *arg, uint64_t tag, const reply_t *reply);
 void
-forward_take_step_replies (forward_t *self, forward_step_fn *fn, void *arg);
+forward_take_step_replies (forward_t *self, forward_step_fn *fn, void *arg, uint64_t now);
 
 //  ------------------------------------------------------------------------------------------------
 //  Replies (forward_answer.c), and time (forward_send.c)

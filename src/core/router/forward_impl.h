@@ -53,6 +53,8 @@ struct group {
     bool step;     // It holds one record of forward_step
     bool repeatable; // That step needs no session
     uint64_t tag;  // Of that step
+    forward_size_fn *size_done; // Set if that step comes from forward_ask_size
+    void *size_arg;
     uint64_t said; // Records in `replies`
     buf_t replies;
     //  Set by WITH

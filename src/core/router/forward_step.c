@@ -8,27 +8,28 @@ static const uint8_t s_route[] = { 0, 't' };
 
 //  Encodes the record into self->step and decodes it from there. Returns false if out of memory.
 static bool
-s_make_request (forward_t *self, const commit_ask_t *ask, request_t *request)
+s_make_request (forward_t *self, const commit_ask_t *ask, bytes_t map, request_t *request)
 {
     options_t options = ask->options ? *ask->options : (options_t) { .given = 0 };
     options.given &= ~(uint64_t) (OPT_session | OPT_ack); // They are added each time the record is sent
     buf_reset (&self->step);
-    wire_request (&self->step, ask->id ? ask->id : 1, ask->op, intent_map (),
-                  ask->key.size ? &ask->key : NULL, &ask->value, &options);
+    wire_request (&self->step, ask->id ? ask->id : 1, ask->op, map, ask->key.size ? &ask->key : NULL,
+                  &ask->value, &options);
     mp_reader_t reader = mp_of (buf_bytes (&self->step));
     return !self->step.failed && wire_next_request (&reader, request) == WIRE_RECORD;
 }
 
-bool
-forward_step (forward_t *self, const commit_ask_t *ask, uint64_t tag, uint64_t now)
+//  Returns the step's group, which is valid until its reply is taken, or NULL if out of memory.
+static group_t *
+s_add (forward_t *self, const commit_ask_t *ask, bytes_t map, uint64_t tag, uint64_t now)
 {
     static const options_t none = { .given = 0 };
     request_t request;
-    group_t *group = s_make_request (self, ask, &request)
+    group_t *group = s_make_request (self, ask, map, &request)
                          ? forward_open (self, bytes_of (s_route, sizeof s_route), NULL, 0)
                          : NULL;
     if (!group)
-        return false;
+        return NULL;
     group->step = true;
     group->repeatable = ask->repeatable;
     group->tag = tag;
@@ -38,9 +39,27 @@ forward_step (forward_t *self, const commit_ask_t *ask, uint64_t tag, uint64_t n
     buf_trim (&self->step, self->config.body_bytes);
     if (group->pending == 0) {
         group_destroy (self, group);
-        return false;
+        return NULL;
     }
     forward_close (self, group, now);
+    return group;
+}
+
+bool
+forward_step (forward_t *self, const commit_ask_t *ask, uint64_t tag, uint64_t now)
+{
+    return s_add (self, ask, intent_map (), tag, now) != NULL;
+}
+
+bool
+forward_ask_size (forward_t *self, const forward_size_ask_t *ask, uint64_t now)
+{
+    const commit_ask_t size = { .op = OP_SIZE, .value = value_nil (), .until = now + ask->within };
+    group_t *group = s_add (self, &size, ask->map, ask->tag, now);
+    if (!group)
+        return false;
+    group->size_done = ask->done;
+    group->size_arg = ask->arg;
     return true;
 }
 
@@ -51,7 +70,7 @@ forward_has_step_replies (const forward_t *self)
 }
 
 void
-forward_take_step_replies (forward_t *self, forward_step_fn *fn, void *arg)
+forward_take_step_replies (forward_t *self, forward_step_fn *fn, void *arg, uint64_t now)
 {
     while (forward_has_step_replies (self)) {
         group_t *group = TAILQ_FIRST (&self->answered_steps);
@@ -61,7 +80,10 @@ forward_take_step_replies (forward_t *self, forward_step_fn *fn, void *arg)
         if (group->replies.failed || !wire_open (buf_bytes (&group->replies), &reader)
             || wire_next_reply (&reader, &reply) != WIRE_RECORD)
             reply = (reply_t) { .status = ZGRID_MAYBE };
-        fn (arg, group->tag, &reply);
+        if (group->size_done)
+            group->size_done (group->size_arg, group->tag, &reply, now);
+        else
+            fn (arg, group->tag, &reply);
         group_destroy (self, group);
     }
 }

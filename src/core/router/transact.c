@@ -304,7 +304,7 @@ uint64_t
 transact_turn (transact_t *self, uint64_t now)
 {
     self->now = now;
-    forward_take_step_replies (self->forward, s_step_replied, self);
+    forward_take_step_replies (self->forward, s_step_replied, self, now);
     uint64_t resolver = committer_turn (self->committer, now);
     uint64_t next = forward_turn (self->forward, now);
     if (forward_has_step_replies (self->forward))

@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "cluster/map_change.h"
 #include "collection/collection.h"
 #include "commit/intent.h"
 #include "wire/op_options.h"
@@ -266,6 +267,11 @@ s_perform (op_context_t *call, s_item_t *item)
     }
     if (self->cluster.restoring && !call_may_restore (call))
         return;
+    if (item->request.op == OP_DESTROY && self->cluster.view
+        && view_map (self->cluster.view, item->request.map)->protected) {
+        call_refuse (call, ZGRID_DENIED, MAP_PROTECTED_ERROR);
+        return;
+    }
     if (self->cluster.ap && !op_is_archive (item->request.op) && item->request.op != OP_POLL
         && item->request.op != OP_BYE && ap_try_execute (self->cluster.ap, self->cluster.view, call))
         return;

@@ -47,6 +47,29 @@ s_may_remove (storage_t *storage, map_t *map, uint64_t now)
     return true;
 }
 
+static bool
+s_hides_entries (storage_t *storage, bytes_t name)
+{
+    const view_t *view = storage->cluster.view;
+    return view && view_map (view, name)->mode == MAP_AP && storage_has_entries (storage, name);
+}
+
+//  The alarm names one map at a time, and stands until that map is reverted or its entries are gone.
+static void
+s_report_hidden_entries (storage_t *storage, uint64_t now)
+{
+    const alarm_t *alarm = &storage->alarms.list[FINDING_HIDDEN_ENTRIES - ALARM_FIRST];
+    const view_t *view = storage->cluster.view;
+    bool stands = alarm->stands && s_hides_entries (storage, bytes_str (alarm->map));
+    for (uint32_t at = 0; !stands && view && at < view->maps_count; at++) {
+        bytes_t name = bytes_str (view->maps[at].name);
+        stands = s_hides_entries (storage, name);
+        if (stands)
+            alarms_raise (&storage->alarms, FINDING_HIDDEN_ENTRIES, 0, 0, name, now);
+    }
+    alarms_stand (&storage->alarms, FINDING_HIDDEN_ENTRIES, stands);
+}
+
 bool
 map_review_tick (storage_t *storage, uint64_t now)
 {
@@ -73,6 +96,7 @@ map_review_tick (storage_t *storage, uint64_t now)
     if (map)
         return true;
     self->next = 0;
+    s_report_hidden_entries (storage, now);
     alarms_check_limit (&storage->alarms, self->occupied, storage->config.maps_max, "maps; raise limits.maps",
                         now);
     if (storage->cluster.view)

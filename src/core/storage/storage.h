@@ -522,6 +522,10 @@ storage_set_readers (storage_t *self, bool readers);
 
 typedef struct map map_t;
 
+//  True if this storage actor holds CP entries of the map, in any role.
+bool
+storage_has_entries (storage_t *self, bytes_t map);
+
 //  The hash of a key in this cluster's tables.
 uint64_t
 storage_hash (const storage_t *self, bytes_t key);

@@ -316,6 +316,16 @@ map_drop_store (map_t *map, uint32_t local)
     store_destroy (&store);
 }
 
+bool
+storage_has_entries (storage_t *self, bytes_t name)
+{
+    const map_t *map = map_find (self, name);
+    for (uint32_t local = 0; map && local < self->local_partitions; local++)
+        if (map_store (map, local) && store_entries (map_store (map, local)))
+            return true;
+    return false;
+}
+
 //  Replies that there is no room for a map. Returns false.
 static bool
 s_refuse_map (op_context_t *call, bytes_t name, unsigned status)

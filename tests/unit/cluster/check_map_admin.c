@@ -60,6 +60,18 @@ TEST (settings_of_maps_are_agreed_on_and_taken_back)
     ck_assert (s_settings ("a")->ttl == 0 && s_settings ("a")->mode == MAP_AP);
 }
 
+TEST (an_ap_map_is_reverted_only_on_request)
+{
+    grid_begin (&s_grid, 1);
+    const char *text;
+
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map a revert", &text), ZGRID_MISMATCH);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map a mode ap ttl 5", &text), ZGRID_OK);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map a mode cp", &text), ZGRID_MISMATCH);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map a revert", &text), ZGRID_OK);
+    ck_assert (s_settings ("a")->ttl == 5 && s_settings ("a")->mode == MAP_CP);
+}
+
 TEST (maps_with_settings_of_their_own_are_limited)
 {
     grid_begin (&s_grid, 1);

@@ -256,7 +256,7 @@ cmd_dm_destroy (redis_request_t *request)
     };
     if (request_count (request) > 2)
         request_fail (request, "ERR LC is not supported: a map can only be destroyed on all members at once");
-    else
+    else if (scan_may_destroy (request, record.map))
         request_send (request, &record, s_ok, 0);
 }
 

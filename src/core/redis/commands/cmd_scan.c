@@ -425,13 +425,28 @@ s_flushed (redis_request_t *request, const reply_t *reply, uint64_t mark)
         request_ok (request);
 }
 
-//  Empties the databases from `first` up to, not including, `end`.
+bool
+scan_may_destroy (redis_request_t *request, bytes_t map)
+{
+    const map_settings_t *settings = request_view (request) ? view_map (request_view (request), map) : NULL;
+    return !settings || !settings->protected
+           || request_fail_word (request, "NOPERM map '", map,
+                                 "' is protected; an administrator can lift that with `zgrid map set NAME "
+                                 "protected no`");
+}
+
+//  Empties the databases from `first` up to, not including, `end`, or none of them if one is protected.
 static void
 s_flush (redis_request_t *request, uint32_t first, uint32_t end)
 {
     s_flush_t *flush = request_state (request, sizeof (s_flush_t));
     if (!flush)
         return;
+    for (uint32_t database = first; database < end; database++) {
+        buf_t *name = request_scratch (request);
+        if (request_map_of (request, database, name) && !scan_may_destroy (request, buf_bytes (name)))
+            return;
+    }
     flush->left = end - first;
     for (uint32_t database = first; database < end; database++) {
         buf_t *name = request_scratch (request);

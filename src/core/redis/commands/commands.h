@@ -34,4 +34,9 @@ bool
     scan_send_size (redis_request_t *request, bytes_t map, uint64_t flags, redis_reply_fn *then,
                     uint64_t mark);
 
+//  cmd_scan.c: returns false after sending an error if the map is protected. The storage actors check this
+//  too, but only after FLUSHALL may have emptied other maps.
+bool
+scan_may_destroy (redis_request_t *request, bytes_t map);
+
 #endif
