@@ -13,6 +13,7 @@
 
 typedef struct {
     tool_t *tool;
+    const restore_plan_t *plan;
     copy_target_t target;
     copy_error_t error;
     archive_collections_t collections; // Of the current file
@@ -64,7 +65,8 @@ s_add_chunk (void *arg, const archive_part_t *part, archive_what_t what, bytes_t
     progress_show (&self->progress, self->restored, self->bytes + part->row.size);
     while (what == ARCHIVE_ENTRIES
            && (item = snapshot_chunk_next (&at, end, &map, &entry)) != SNAPSHOT_CHUNK_END) {
-        if (item != SNAPSHOT_CHUNK_IS_ENTRY || !bytes_equal (companion_owner (map.name), wanted))
+        if (item != SNAPSHOT_CHUNK_IS_ENTRY || !bytes_equal (companion_owner (map.name), wanted)
+            || restore_is_hidden (self->plan, map.name, part->row.partition == ARCHIVE_AP))
             continue;
         uint64_t deadline = entry.left ? part->moment + entry.left : 0;
         uint64_t expires_at = copy_expiry (deadline ? (int64_t) (deadline - now) : -1, monotonic);
@@ -90,7 +92,10 @@ s_copy (s_restore_t *self, const restore_plan_t *plan)
         total += archive_row (plan->manifest, at).size;
     progress_begin (&self->progress, "restored", total, self->tool->json);
     bool good = true;
-    for (uint32_t at = 0; good && at < files; at++) {
+    //  The AP file is the last one. It is read first, because its entries are newer than any hidden ones.
+    uint32_t first = files && archive_row (plan->manifest, files - 1).partition == ARCHIVE_AP ? files - 1 : 0;
+    for (uint32_t done = 0; good && done < files; done++) {
+        uint32_t at = (first + done) % files;
         //  Strings come first, so that a leased job cannot recreate a queue that a string has replaced.
         good = archive_read_file (self->tool, plan->directory, plan->manifest, at, s_add_chunk, self)
                && s_write_collections (self);
@@ -121,7 +126,7 @@ restore_map (tool_t *tool, restore_plan_t *plan)
     int code = plan->order.size ? s_declare (tool, plan->order) : EXIT_DONE;
     if (code != EXIT_DONE)
         return code;
-    s_restore_t self = { .tool = tool };
+    s_restore_t self = { .tool = tool, .plan = plan };
     bool good = target_init (&self.target, tool->client, &self.error);
     self.target.mode = strcmp (cluster_text (plan->settings, "mode"), "ap") == 0 ? TARGET_MERGE_AP
                                                                                  : TARGET_MERGE;

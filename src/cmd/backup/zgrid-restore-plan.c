@@ -16,6 +16,7 @@
 
 //  The entries that will be restored. The memory is a lower bound, so a backup that fits is never refused.
 typedef struct {
+    const restore_plan_t *plan;
     bytes_t map; // Empty for all maps
     uint64_t now;
     bool found; // The backup mentions the map, even if all its entries have expired
@@ -35,6 +36,21 @@ typedef struct {
 //  ------------------------------------------------------------------------------------------------
 //  The backup
 
+static json_t *
+s_hidden_count (const restore_plan_t *plan, bytes_t map)
+{
+    bytes_t owner = companion_owner (map);
+    char name[VIEW_MAP_MAX + 1];
+    snprintf (name, sizeof name, "%.*s", (int) owner.size, (const char *) owner.data);
+    return json_object_get (plan->hidden, name);
+}
+
+bool
+restore_is_hidden (const restore_plan_t *plan, bytes_t map, bool from_ap_file)
+{
+    return !from_ap_file && json_object_size (plan->hidden) && s_hidden_count (plan, map);
+}
+
 static bool
 s_measure (void *arg, const archive_part_t *part, archive_what_t what, bytes_t chunk)
 {
@@ -49,6 +65,11 @@ s_measure (void *arg, const archive_part_t *part, archive_what_t what, bytes_t c
             || (self->map.size && !bytes_equal (companion_owner (map.name), self->map)))
             continue;
         self->found = true;
+        if (restore_is_hidden (self->plan, map.name, part->row.partition == ARCHIVE_AP)) {
+            json_t *count = s_hidden_count (self->plan, map.name);
+            json_integer_set (count, json_integer_value (count) + !is_companion (map.name));
+            continue;
+        }
         bool is_hidden = is_companion (map.name), of_collection = is_hidden || entry.is_collection;
         self->has_collections = self->has_collections || of_collection;
         self->needs_level_4 = self->needs_level_4 || part->needs_level_4;
@@ -129,6 +150,52 @@ s_choose_settings (const tool_t *tool, restore_plan_t *plan, json_t *saved, byte
         if (value != map_setting_value (plan->settings, number))
             tool_warn (tool, "map %s keeps its current %s, which was %s in the backup", tool->map,
                        map_settings_list[number].name, map_setting_print (number, value, text));
+    }
+}
+
+//  True if the map that --map names stays a CP map, whatever its mode is in the backup.
+static bool
+s_stays_cp (const tool_t *tool, const restore_plan_t *plan, uint64_t entries)
+{
+    size_t index;
+    json_t *map;
+    json_array_foreach (json_object_get (plan->cluster, "maps"), index, map)
+    {
+        if (s_is_named (map, tool->map))
+            return s_setting (map, "mode") == MAP_CP;
+    }
+    return entries > 0;
+}
+
+//  Lists the backup's AP maps in plan->hidden, unless one is being restored into a CP map.
+static void
+s_find_ap_maps (const tool_t *tool, restore_plan_t *plan, uint64_t entries)
+{
+    mp_reader_t reader = mp_of (buf_bytes (&plan->manifest->orders));
+    bytes_t order;
+    plan->hidden = json_object ();
+    if (tool->map_explicit && s_stays_cp (tool, plan, entries))
+        return;
+    for (uint32_t at = 0; at < plan->manifest->orders_count && mp_raw (&reader, &order); at++) {
+        json_t *map = s_settings_of_order (order);
+        if (s_setting (map, "mode") == MAP_AP)
+            json_object_set_new (plan->hidden, cluster_text (map, "name"), json_integer (0));
+        json_decref (map);
+    }
+}
+
+static void
+s_warn_about_hidden (const tool_t *tool, const restore_plan_t *plan)
+{
+    const char *map;
+    json_t *count;
+    json_object_foreach (plan->hidden, map, count)
+    {
+        if (json_integer_value (count))
+            tool_warn (tool,
+                       "%lld entries of map %s were hidden when it was declared AP, and are left out; to get "
+                       "them back, run `zgrid map revert %s` and then `zgrid restore %s --map %s --merge`",
+                       (long long) json_integer_value (count), map, map, plan->directory, map);
     }
 }
 
@@ -384,6 +451,25 @@ s_allows_collections (const tool_t *tool, const restore_plan_t *plan, const s_co
                            tool->map);
 }
 
+static bool
+s_allows_min_sync (const tool_t *tool, const restore_plan_t *plan)
+{
+    mp_reader_t reader = mp_of (buf_bytes (&plan->manifest->orders));
+    uint64_t needed = 0, copies = (uint64_t) cluster_number (plan->cluster, "copies");
+    bytes_t order;
+    for (uint32_t at = 0; at < plan->manifest->orders_count && mp_raw (&reader, &order); at++) {
+        json_t *map = s_settings_of_order (order);
+        needed = s_setting (map, "min_sync") > needed ? s_setting (map, "min_sync") : needed;
+        json_decref (map);
+    }
+    return needed <= copies
+           || tool_reject (tool,
+                           "a map in the backup has min_sync %" PRIu64
+                           ", but the replication factor is %" PRIu64 "; run `zgrid set copies %" PRIu64
+                           "`, and rerun this command. Nothing was restored",
+                           needed, copies, needed);
+}
+
 int
 restore_check (tool_t *tool, restore_plan_t *plan)
 {
@@ -395,11 +481,16 @@ restore_check (tool_t *tool, restore_plan_t *plan)
         code = s_check_empty (tool, plan->cluster, &entries);
     if (code != EXIT_DONE)
         return code;
-    s_contents_t contents = { .map = bytes_str (tool->map_explicit ? tool->map : NULL),
+    if (!tool->map_explicit && !s_allows_min_sync (tool, plan))
+        return EXIT_REFUSED;
+    s_find_ap_maps (tool, plan, entries);
+    s_contents_t contents = { .plan = plan,
+                              .map = bytes_str (tool->map_explicit ? tool->map : NULL),
                               .now = archive_now (),
                               .found = plan->manifest->map.size > 0 };
     if (!archive_check (tool, plan->directory, plan->manifest, s_measure, &contents))
         return EXIT_USAGE;
+    s_warn_about_hidden (tool, plan);
     bool evicts = s_read_settings (tool, plan, &contents, entries);
     if (tool->map_explicit && !contents.found) {
         tool_complain (tool, "%s does not contain a map named %s; check the name", plan->directory,
@@ -421,6 +512,7 @@ restore_plan_clear (restore_plan_t *plan)
 {
     json_decref (plan->cluster);
     json_decref (plan->settings);
+    json_decref (plan->hidden);
 }
 
 //  ------------------------------------------------------------------------------------------------

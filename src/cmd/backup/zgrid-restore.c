@@ -204,7 +204,8 @@ s_add_entries (restore_t *self, bytes_t chunk)
     while (good && (item = snapshot_chunk_next (&at, end, &map, &entry)) != SNAPSHOT_CHUNK_END) {
         if (item == SNAPSHOT_CHUNK_IS_MAP)
             self->map = map.name;
-        else if (!bytes_equal (self->map, intent_map ()))
+        else if (!bytes_equal (self->map, intent_map ())
+                 && !restore_is_hidden (&self->plan, self->map, self->ap))
             good = s_add_entry (self, &entry);
     }
     //  The names are in the file's block, which is over

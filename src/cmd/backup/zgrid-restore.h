@@ -12,6 +12,7 @@ typedef struct {
     json_t *cluster;  // The reply to CLUSTER before the restore
     json_t *settings; // With --map, the settings that the map will have, or NULL for the defaults
     bytes_t order;    // With --map, the request that declares the map, if the cluster needs it
+    json_t *hidden;   // The maps for restore_is_hidden, each with the number of entries that are left out
     bool idles;       // A map deletes idle entries, so entries may disappear during the restore
     uint64_t value_max; // Of the cluster
     uint64_t evictions_before, evicted;
@@ -24,6 +25,11 @@ int
 restore_check (tool_t *tool, restore_plan_t *plan);
 void
 restore_plan_clear (restore_plan_t *plan);
+
+//  True for the entries that a map had before it was declared AP. An AP map cannot hold them, so they are
+//  left out. `map` may be a companion, and `from_ap_file` says whether they are in the backup's AP file.
+bool
+restore_is_hidden (const restore_plan_t *plan, bytes_t map, bool from_ap_file);
 
 //  Says what has to change before a restore that failed with this status can succeed. The text is to be
 //  followed by "rerun this command".
