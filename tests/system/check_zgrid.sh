@@ -188,7 +188,10 @@ does 0 "1" --map another size
 does 1 "" get k
 does 2 "" destroy
 does 0 "3" size
-does 0 "3" destroy --yes
+run tool destroy --yes
+is "destroy: exit status" 0 "$code"
+is "destroy: stdout" 3 "$(out)"
+matches "destroy: stderr" 'zgrid: warning: .* all 3 entries of map default' "$(err)"
 does 0 '{"removed":0}' destroy --yes --json
 does 0 "v" --map another get k
 does 2 "" --map "" size

@@ -37,6 +37,16 @@ does () {
     [ "$code" -le 1 ] && is "zgrid $*: stderr" "" "$(err)"
 }
 
+#  Like `does 0`, for a command that warns about removing data.
+warns () {
+    expected_out=$1
+    shift
+    run tool "$@"
+    is "zgrid $*: exit status" 0 "$code"
+    is "zgrid $*: stdout" "$expected_out" "$(out)"
+    matches "zgrid $*: stderr" 'zgrid: warning: in the cluster at .*' "$(err | head -n 1)"
+}
+
 #  member NAME STATUS VOTER WITNESS PRIMARIES COPIES
 member () {
     printf '{"id":"00000000000000%s","name":"%s","zone":"","host":"127.0.0.1","status":"%s","generation":1,' \
@@ -98,6 +108,7 @@ is "map list: stdout" \
 ap        1         90s       -         -            1025       lru       put,evict  $unknown  near" \
     "$(out)"
 usual='"ttl":0,"idle":0,"max_entries":0,"max_bytes":0,"policy":"node","events":"none"'
+usual=$usual',"protected":"no"'
 does 0 "[{\"name\":\"far\",\"mode\":\"cp\",\"min_sync\":1,$usual}]" map show far --json
 does 0 'mode         ap
 min_sync     1
@@ -106,7 +117,8 @@ idle         -
 max_entries  -
 max_bytes    1025
 policy       lru
-events       put,evict' map show near
+events       put,evict
+protected    no' map show near
 
 #  ---- One member is gone; a row has lost its copies, one is being copied
 ill='{"under_replicated":2,"lost":1,"moving":1,"suspects":1,"voters_suspect":0,"swapping":true}'
@@ -172,12 +184,12 @@ does 0 'did set on_lost wipe' set on_lost wipe
 does 0 'did set voters 5' set voters 5
 does 0 'did map near mode ap min_sync 1' map create near --mode ap
 does 0 'did map two mode cp min_sync 2' map create two --min-sync 2
-does 0 'did map two ttl 10000 idle 300000 max_bytes 67108864 events put,evict' \
+warns 'did map two ttl 10000 idle 300000 max_bytes 67108864 events put,evict' \
     map set two ttl 10s idle 5m max_bytes 64M events evict,put
 does 0 'did map two reset' map reset two
 does 0 'did drain n2' drain n2 --no-wait
-does 0 'did recover 3 accept-data-loss' recover 3 --accept-data-loss
-does 0 'did refound accept-data-loss' recover --refound --accept-data-loss
+warns 'did recover 3 accept-data-loss' recover 3 --accept-data-loss
+warns 'did refound accept-data-loss' recover --refound --accept-data-loss
 does 0 '{"status":"OK","text":"did drain n2"}' drain n2 --json --no-wait
 does 0 'did drain n2 cancel' drain --cancel n2
 does 0 '0 moves' rebalance --no-wait

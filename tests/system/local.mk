@@ -23,6 +23,8 @@ TESTS += tests/system/check_churn.py
 #  Queue marks and map settings in dumps, mirrors and restores
 dist_check_SCRIPTS += tests/system/check_copied_maps.py
 TESTS += tests/system/check_copied_maps.py
+dist_check_SCRIPTS += tests/system/check_removal_warnings.py
+TESTS += tests/system/check_removal_warnings.py
 #  Members at their memory limits
 dist_check_SCRIPTS += tests/system/check_cluster_memory.py
 TESTS += tests/system/check_cluster_memory.py
@@ -141,6 +143,9 @@ CLUSTER_TESTS = tests/system/check_cluster_kill.py tests/system/check_cluster_ki
     tests/system/check_backup_moment.py tests/system/check_backup_collections.py
 CLUSTER_TESTS += tests/system/check_bank.py
 CLUSTER_TESTS += tests/system/check_empty_maps.py
+CLUSTER_TESTS += tests/system/check_hidden_entries.py
+CLUSTER_TESTS += tests/system/check_protected_maps.py
+EXTRA_DIST += tests/system/hidden-entries.tar.gz tests/system/tool_runs.py
 CLUSTER_TESTS += tests/system/check_operations.py tests/system/check_five_lines.py tests/system/check_kubernetes.py tests/system/check_confine.py
 dist_check_SCRIPTS += $(CLUSTER_TESTS) tests/system/check_clock.py tests/system/check_http.py \
     tests/system/check_notify.py tests/system/check_overview.py tests/system/check_reload.py

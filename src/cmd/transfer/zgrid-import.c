@@ -7,6 +7,7 @@
 #include <signal.h>
 
 #include "base/mem.h"
+#include "cmd/zgrid/zgrid-removal.h"
 
 #define WAIT_MS 100
 #define INSPECT_INTERVAL 0.5 // Seconds
@@ -75,11 +76,21 @@ s_check_map (import_t *self, import_map_t *map)
                           "whether the source has lost its data. To empty the map deliberately, run `zgrid "
                           "--map %s destroy --yes`",
                           map->name, map->name);
-    if (map->needs_prune && !tool->replace && !import_count_extra (self, map, &extra))
+    if ((map->needs_prune || tool->follow) && !target_check_replaceable (&self->target, map->name))
         return false;
+    if (map->needs_prune && !import_count_extra (self, map, &extra))
+        return false;
+    if (extra && tool->replace) {
+        progress_end (&self->progress);
+        removal_announce (tool,
+                          "--replace %s delete about %" PRIu64 " of the %" PRIu64
+                          " entries of map %s, because the source lacks them",
+                          tool->check_only ? "would" : "will", extra, size, map->name);
+        self->removes_most |= removal_is_most (extra, size);
+    }
     map->exclusive = size == 0 || tool->follow || tool->replace;
     map->needs_copy = true;
-    return extra == 0
+    return extra == 0 || tool->replace
            || copy_fail (&self->error, ZGRID_EXISTS,
                          "map %s has %" PRIu64 " key%s that the source lacks, which --follow would delete; "
                          "confirm that with --replace, or choose another map with --map",
@@ -139,6 +150,8 @@ s_synchronize (import_t *self, bool *worked)
         if ((prune || copy) && !*worked)
             s_begin_progress (self, "copied", true);
         *worked |= prune || copy;
+        if (prune && !target_check_replaceable (&self->target, map->name))
+            return false;
         if ((prune && !import_prune (self, map)) || (copy && !import_copy (self, map)))
             return false;
     }
@@ -292,6 +305,12 @@ s_warn_about_source (const import_t *self)
 }
 
 static bool
+s_keep_source_alive (void *source)
+{
+    return source_keep_alive (source, NULL);
+}
+
+static bool
 s_import (import_t *self)
 {
     const tool_t *tool = self->tool;
@@ -307,6 +326,9 @@ s_import (import_t *self)
         || ((tool->follow || tool->replace) && !s_add_empty_databases (self)) || !s_add_new_maps (self))
         return false;
     s_warn_about_source (self);
+    if (self->removes_most && !tool->check_only
+        && !removal_count_down (tool, s_keep_source_alive, self->source))
+        return false;
     //  The switch-over is too late to learn what will not work.
     if (tool->follow && ((!tool->check_only && !import_audit (self, true)) || !source_follow (self->source)))
         return false;

@@ -34,6 +34,7 @@ typedef struct {
     copy_target_t target;
     import_map_t *maps; // In the order of the source's keyspaces
     uint32_t map_count, map_room;
+    bool removes_most; // --replace will delete most of a map
     bool following; // The passes must take the source's changes as they go
     source_changes_t changes;
     progress_t progress;

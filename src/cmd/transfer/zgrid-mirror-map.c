@@ -17,6 +17,7 @@
 #include "http/tree.h"
 #include "wire/queue_keys.h"
 #include "cmd/transfer/copy/mirror_plan.h"
+#include "cmd/zgrid/zgrid-removal.h"
 #include "zgrid-mirror-jobs.h"
 
 #define RENEW_INTERVAL_MS 500
@@ -45,7 +46,7 @@ struct mirror_map {
     mirror_audit_t audit;
     bool has_reported_loss;
     copy_error_t error;
-    bool checked;
+    bool checked, removes_most;
     uint64_t extra_keys; // Counted by the check
     //  The state in the target
     uint64_t token, finish_token, renewed_at;
@@ -423,10 +424,17 @@ s_check (mirror_map_t *self)
         return false;
     zgrid_watch_destroy (&self->watch);
     self->extra_keys = 0;
-    if (size && !self->cursor_version && !self->config->tool->replace
-        && !target_scan (&self->target, self->name, false, s_count_extra_keys, self))
+    if (!target_check_replaceable (&self->target, self->name)
+        || (size && !resumed && !target_scan (&self->target, self->name, false, s_count_extra_keys, self)))
         return false;
-    self->checked = self->extra_keys == 0;
+    const tool_t *tool = self->config->tool;
+    self->checked = self->extra_keys == 0 || self->cursor_version || tool->replace;
+    self->removes_most = removal_is_most (self->extra_keys, size);
+    if (self->checked && self->extra_keys)
+        removal_announce_at (tool, self->target_client, self->config->target.endpoints,
+                             "mirroring will delete about %" PRIu64 " of the %" PRIu64
+                             " entries of map %s, because the source lacks them",
+                             self->extra_keys, size, self->name);
     return self->checked
            || copy_fail (
                &self->error, ZGRID_EXISTS,
@@ -451,6 +459,8 @@ s_begin_session (mirror_map_t *self)
         return false;
     if (resumed)
         return true;
+    if (!target_check_replaceable (&self->target, self->name))
+        return false;
     if (self->cursor_version || self->saved_at) {
         tool_warn (self->config->tool, "cannot resume map %s from a saved cursor; copying it again",
                    self->name);
@@ -740,6 +750,12 @@ mirror_map_check (mirror_map_t *self, copy_error_t *error)
         return true;
     *error = self->error;
     return false;
+}
+
+bool
+mirror_map_removes_most (const mirror_map_t *self)
+{
+    return self->removes_most;
 }
 
 bool

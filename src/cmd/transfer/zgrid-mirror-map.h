@@ -46,6 +46,10 @@ void
 bool
     mirror_map_check (mirror_map_t *self, copy_error_t *error);
 
+//  True if mirror_map_check has found that most entries in the target will be deleted.
+bool
+mirror_map_removes_most (const mirror_map_t *self);
+
 //  Starts the thread, which retries for as long as either cluster is unavailable.
 bool
     mirror_map_start (mirror_map_t *self, copy_error_t *error);

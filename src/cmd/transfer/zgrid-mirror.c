@@ -17,6 +17,7 @@
 #include "zgrid-mirror-jobs.h"
 #include "zgrid-mirror-map.h"
 #include "cmd/zgrid/zgrid-progress.h"
+#include "cmd/zgrid/zgrid-removal.h"
 #include "cmd/zgrid/zgrid-server.h"
 #include "zgrid-target.h"
 
@@ -274,9 +275,12 @@ s_prepare (mirror_t *self)
                                   "the source and the target are the same cluster; name the source with "
                                   "--server, and the target after `mirror`"))
                 && s_choose_maps (self, &self->target);
-    for (size_t at = 0; good && at < self->count; at++)
+    bool removes_most = false;
+    for (size_t at = 0; good && at < self->count; at++) {
         good = mirror_map_check (self->maps[at], &self->error);
-    return good;
+        removes_most |= mirror_map_removes_most (self->maps[at]);
+    }
+    return good && (!removes_most || removal_count_down (self->tool, NULL, NULL));
 }
 
 //  Starts the threads of new maps, waits a moment, and returns false if a thread has failed.

@@ -5,7 +5,9 @@
 #include <sodium.h>
 
 #include "host/clocks.h"
+#include "cluster/map_change.h"
 #include "cmd/zgrid/zgrid-cluster.h"
+#include "cmd/zgrid/zgrid-removal.h"
 
 #define SCAN_KEYS 1000
 
@@ -96,6 +98,16 @@ target_check_map (copy_target_t *self, const char *map, uint64_t *size)
     if (status == ZGRID_NOTFOUND || status == ZGRID_MISMATCH || status == ZGRID_NOT_IN_AP_MODE)
         status = ZGRID_OK;
     return s_check (self, status, map) && s_check (self, zgrid_client_size (self->client, map, size), map);
+}
+
+bool
+target_check_replaceable (copy_target_t *self, const char *map)
+{
+    bool is_protected;
+    return s_check (self, removal_check_protection (self->client, map, &is_protected), map)
+           && (!is_protected
+               || copy_fail (self->error, ZGRID_DENIED,
+                             "cannot replace map %s in the target: " MAP_PROTECTED_ERROR, map));
 }
 
 const char *

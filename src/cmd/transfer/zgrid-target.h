@@ -71,6 +71,11 @@ target_fail (copy_target_t *self, int status, const char *map, const char *detai
 bool
 target_check_map (copy_target_t *self, const char *map, uint64_t *size);
 
+//  Fails if the map is protected. The server cannot tell a replacement from ordinary deletions, so the
+//  commands that make a map equal to its source must check this.
+bool
+target_check_replaceable (copy_target_t *self, const char *map);
+
 //  Returns the reason why the map cannot store collections, or NULL if it can or the target does not say.
 const char *
 target_collection_refusal (copy_target_t *self, const char *map);

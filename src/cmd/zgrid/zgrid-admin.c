@@ -8,6 +8,7 @@
 
 #include "zgrid-all-stats.h"
 #include "zgrid-cluster.h"
+#include "zgrid-removal.h"
 #include "zgrid-commands.h"
 
 int
@@ -154,6 +155,7 @@ command_recover (tool_t *self)
         return tool_complain (
             self,
             "this permanently discards the lost replicas' data; rerun with --accept-data-loss to confirm");
+    removal_announce (self, "recover will discard any entries that only the lost replicas had");
     if (self->refound)
         return cluster_carry_out (self, (const char *[]) { "refound", "accept-data-loss" }, 2);
     if (self->all)

@@ -26,9 +26,9 @@ typedef char partition_key_t[12];
 partition_key_t *
 cluster_partition_keys (uint32_t partitions);
 
-//  zgrid-map.c: all maps of a reply to CLUSTER, declared or not: their names, settings and sizes. The caller
-//  owns it. If a member did not answer, sizes are left out, undeclared maps may be missing, and *complete
-//  (which may be NULL) is false.
+//  zgrid-map-list.c: all maps of a reply to CLUSTER, declared or not: their names, settings and sizes. The
+//  caller owns it. If a member did not answer, sizes are left out, undeclared maps may be missing, and
+//  *complete (which may be NULL) is false.
 json_t *
     map_list (const tool_t *tool, json_t *tree, bool *complete);
 

@@ -126,6 +126,8 @@ context_apply (tool_t *self, const char *name)
     json_t *context = meant ? json_object_get (json_object_get (s_found, "contexts"), meant) : NULL;
     if (!context && name)
         return tool_reject (self, "no context named %s; see zgrid context list", name);
+    self->context = context ? meant : NULL;
+    self->server_is_blank = !name && server;
     if (!self->endpoint)
         self->endpoint = json_string_value (json_object_get (context, "server"));
     if (!self->map)

@@ -1,13 +1,12 @@
-//  zgrid-map: the settings of maps: create, set, reset, show, list.
+//  zgrid-map: the settings of maps: create, set, reset, revert, show, list.
 //  SPDX-License-Identifier: MPL-2.0
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "cluster/map_settings_text.h"
-#include "stats/stats_table.h"
+#include "cluster/map_change.h"
 #include "zgrid-cluster.h"
-#include "zgrid-all-stats.h"
+#include "zgrid-map-impact.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Showing
@@ -50,13 +49,21 @@ s_width (unsigned number)
     return size < 8 ? 8 : size;
 }
 
+//  Scripts read the list by the position of its columns, so only a terminal gets those of later releases.
+static bool
+s_has_column (unsigned number)
+{
+    return map_settings_list[number].level == 1 || terminal_is_attached (stdout);
+}
+
 static void
 s_print_map (json_t *map)
 {
     char text[MAP_WORD_MAX];
     for (unsigned number = 0; number < MAP_SETTINGS; number++)
-        printf ("%-*s  ", (int) s_width (number),
-                map_setting_print_units (number, map_setting_value (map, number), text));
+        if (s_has_column (number))
+            printf ("%-*s  ", (int) s_width (number),
+                    map_setting_print_units (number, map_setting_value (map, number), text));
     static const char *const s_more[] = { "entries", "bytes" };
     for (size_t at = 0; at < sizeof s_more / sizeof *s_more; at++) {
         if (json_object_get (map, s_more[at]))
@@ -72,7 +79,8 @@ static void
 s_print_list (json_t *list)
 {
     for (unsigned number = 0; number < MAP_SETTINGS; number++)
-        printf ("%-*s  ", (int) s_width (number), map_settings_list[number].name);
+        if (s_has_column (number))
+            printf ("%-*s  ", (int) s_width (number), map_settings_list[number].name);
     printf ("%10s  %10s  name\n", "entries", "bytes");
     size_t index;
     json_t *map;
@@ -97,92 +105,6 @@ s_declared (json_t *tree, const char *name)
     json_array_foreach (json_object_get (tree, "maps"), index,
                         map) if (strcmp (cluster_text (map, "name"), name) == 0) return json_incref (map);
     return json_pack ("{s:s}", "name", name);
-}
-
-//  Adds a member's data about maps. False: no answer.
-static bool
-s_add_sizes (stats_table_t *sum, zgrid_client_t *client)
-{
-    int status;
-    stats_table_t *one = client ? all_stats_table (client, TABLE_maps, &status) : NULL;
-    bool good = one && !stats_table_has_more (one);
-    uint32_t rows = one ? stats_table_settle (one) : 0;
-    for (uint32_t row = 0; row < rows; row++)
-        good = stats_table_add (sum, stats_table_row (one, row)) && good;
-    stats_table_destroy (&one);
-    return good;
-}
-
-//  Returns false unless every member answered. Suspect members do not count if others have taken over all
-//  their partitions.
-static bool
-s_ask_members (const tool_t *tool, json_t *tree, stats_table_t *sum)
-{
-    json_t *members = json_object_get (tree, "members"), *member;
-    if (json_array_size (members) == 1)
-        return s_add_sizes (sum, tool->client);
-    member_clients_t clients = { .timeout_ms = tool->timeout_ms };
-    size_t index, expected = 0, answered = 0;
-    json_array_foreach (members, index, member) expected += cluster_member_responds (member);
-    member_clients_follow (&clients, tree);
-    for (size_t at = 0; at < clients.count; at++)
-        answered += s_add_sizes (sum, clients.ships[at].client);
-    member_clients_end (&clients);
-    return answered > 0 && answered == expected && cluster_number (cluster_health (tree), "unavailable") == 0;
-}
-
-//  Adds the entries and bytes of all maps, including undeclared ones. Returns false if they are unknown.
-static bool
-s_add_known (const tool_t *tool, json_t *tree, json_t *list)
-{
-    stats_table_t *sum = stats_table_new (TABLE_maps, UINT32_MAX);
-    bool whole = sum && s_ask_members (tool, tree, sum);
-    uint32_t rows = sum ? stats_table_settle (sum) : 0;
-    size_t index, declared = json_array_size (list);
-    json_t *map;
-    json_array_foreach (list, index, map)
-    {
-        json_object_set_new (map, "declared", json_true ());
-        if (whole)
-            json_object_update_new (map, json_pack ("{s:i, s:i}", "entries", 0, "bytes", 0));
-    }
-    for (uint32_t row = 0; row < rows; row++) {
-        const cell_t *cells = stats_table_row (sum, row);
-        bytes_t name = cells[CELL_maps_map].bytes;
-        map = NULL;
-        for (index = 0; index < declared && !map; index++)
-            if (bytes_equal (name, bytes_str (cluster_text (json_array_get (list, index), "name"))))
-                map = json_array_get (list, index);
-        if (!map) {
-            map = json_pack ("{s:s%, s:b}", "name", (const char *) name.data, name.size, "declared", 0);
-            json_array_append_new (list, map);
-        }
-        if (whole && map)
-            json_object_update_new (map, json_pack ("{s:I, s:I}", "entries",
-                                                    (json_int_t) cells[CELL_maps_entries].number, "bytes",
-                                                    (json_int_t) cells[CELL_maps_data_bytes].number));
-    }
-    stats_table_destroy (&sum);
-    return whole;
-}
-
-bool
-map_is_internal (zgrid_bytes_t name)
-{
-    static const char prefix[] = "zgrid.";
-    return name.size >= strlen (prefix) && memcmp (name.data, prefix, strlen (prefix)) == 0;
-}
-
-json_t *
-map_list (const tool_t *tool, json_t *tree, bool *complete)
-{
-    json_t *list = json_array (), *map;
-    size_t index;
-    json_array_foreach (json_object_get (tree, "maps"), index, map) json_array_append (list, map);
-    bool whole = s_add_known (tool, tree, list);
-    if (complete)
-        *complete = whole;
-    return list;
 }
 
 //  name NULL: all maps.
@@ -250,6 +172,50 @@ s_unknown (tool_t *self, const char *word)
     return tool_complain (self, "unknown map setting %s; expected one of %s", word, names);
 }
 
+//  Works out the settings that a request will lead to. Returns false if the cluster is going to refuse it.
+//  Without the reply to CLUSTER, the map is taken to have the default settings.
+static bool
+s_predict (json_t *cluster, const char *const *words, size_t count, map_settings_t *before,
+           map_settings_t *after)
+{
+    bytes_t pairs[2 * MAP_SETTINGS];
+    char why[MAP_SENTENCE_MAX];
+    json_t *map = s_declared (cluster, words[1]);
+    *before = (map_settings_t) { .name = "" };
+    if (json_object_get (map, "mode"))
+        snprintf (before->name, sizeof before->name, "%s", words[1]);
+    for (unsigned number = 0; number < MAP_SETTINGS; number++)
+        map_settings_put (before, number, map_setting_value (map, number));
+    json_decref (map);
+    for (size_t at = 2; at < count; at++)
+        pairs[at - 2] = bytes_str (words[at]);
+    *after = *before;
+    json_int_t copies = cluster ? cluster_number (cluster, "copies") : VIEW_COPIES_MAX;
+    return map_settings_change (after, (uint8_t) copies, pairs, count - 2, why) == ZGRID_OK
+           && map_change_is_allowed (before, after, why);
+}
+
+//  Sends "map" NAME and pairs of words, with warnings about what the settings will and will not do.
+static int
+s_apply (tool_t *self, const char *const *words, size_t count)
+{
+    int status;
+    map_settings_t before, after;
+    json_t *cluster = cluster_fetch (self->client, self->map, NULL, &status);
+    bool is_valid = s_predict (cluster, words, count, &before, &after);
+    if (is_valid && before.mode == after.mode) // A map with entries cannot change its mode
+        map_impact_announce (self, cluster, words[1], &before, &after);
+    json_decref (cluster);
+    int code = cluster_carry_out (self, words, count);
+    for (unsigned number = 0; is_valid && code == EXIT_DONE && number < MAP_SETTINGS; number++) {
+        char text[MAP_SENTENCE_MAX];
+        if (map_setting_has_no_effect (&after, number))
+            tool_warn (self, "%s has no effect, because %s is an AP map; use a CP map if you need it",
+                       map_setting_describe (&after, number, text), words[1]);
+    }
+    return code;
+}
+
 //  Sends "map" NAME and pairs of words, whose values may have units. Ignores case.
 static int
 s_set (tool_t *self, const char *name, const char *const *pairs, int count)
@@ -269,7 +235,7 @@ s_set (tool_t *self, const char *name, const char *const *pairs, int count)
         words[2 + at] = map_settings_list[number].name;
         words[3 + at] = map_setting_print (number, value, texts[at / 2]);
     }
-    return cluster_carry_out (self, words, 2 + (size_t) count);
+    return s_apply (self, words, 2 + (size_t) count);
 }
 
 int
@@ -281,6 +247,8 @@ command_map (tool_t *self)
         return tool_complain (self, "--mode and --min-sync are only valid with map create");
     if (self->all && strcmp (verb, "list") != 0)
         return tool_complain (self, "--all is only valid with map list");
+    if (self->yes && strcmp (verb, "set") != 0)
+        return tool_complain (self, "--yes is only valid with map set");
     if (create && one) {
         const char *pairs[] = { "mode", self->mode ? self->mode : "cp", "min_sync",
                                 self->min_sync ? self->min_sync : "1" };
@@ -288,12 +256,13 @@ command_map (tool_t *self)
     }
     if (strcmp (verb, "set") == 0 && self->operand_count > 3)
         return s_set (self, name, self->operands + 2, self->operand_count - 2);
-    if (strcmp (verb, "reset") == 0 && one)
-        return cluster_carry_out (self, (const char *[]) { "map", name, "reset" }, 3);
+    if ((strcmp (verb, "reset") == 0 || strcmp (verb, "revert") == 0) && one)
+        return cluster_carry_out (self, (const char *[]) { "map", name, verb }, 3);
     if (strcmp (verb, "show") == 0 && one)
         return s_show (self, name);
     if (strcmp (verb, "list") == 0 && !name)
         return s_show (self, NULL);
-    return tool_complain (self, "usage: zgrid map create NAME [--mode cp|ap] [--min-sync N] | "
-                                "set NAME SETTING VALUE... | reset NAME | show NAME | list");
+    return tool_complain (self,
+                          "usage: zgrid map create NAME [--mode cp|ap] [--min-sync N] | "
+                          "set NAME SETTING VALUE... [--yes] | reset NAME | revert NAME | show NAME | list");
 }

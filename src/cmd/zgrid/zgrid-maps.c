@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "zgrid-tool.h"
+#include "zgrid-removal.h"
 
 #define TRIES 3 // Of one step of an iteration
 
@@ -88,10 +88,26 @@ command_size (tool_t *self)
     return s_print_count (self, "size", count, status);
 }
 
+//  A protected map gets no warning, because the server is about to refuse.
+static void
+s_announce_destruction (const tool_t *self)
+{
+    bool is_protected;
+    uint64_t count = 0;
+    if (removal_check_protection (self->client, self->map, &is_protected) != ZGRID_OK || is_protected)
+        return;
+    int status = zgrid_client_size (self->client, self->map, &count);
+    if (status != ZGRID_OK && status != ZGRID_MALFORMED)
+        removal_announce (self, "destroy will delete all entries of map %s", self->map);
+    else if (count)
+        removal_announce (self, "destroy will delete all %" PRIu64 " entries of map %s", count, self->map);
+}
+
 int
 command_destroy (tool_t *self)
 {
     uint64_t count = 0;
+    s_announce_destruction (self);
     int status = zgrid_client_destroy_map (self->client, self->map, &count);
     return s_print_count (self, "removed", count, status);
 }

@@ -42,6 +42,8 @@ typedef enum {
 
 typedef struct {
     const char *endpoint;
+    const char *context;  // The context that is in use, or NULL
+    bool server_is_blank; // No server was named, although ZGRID_SERVER is set
     const char *map;
     bool map_named; // events: those of this map
     bool map_explicit; // --map is part of this command, and does not come from a context or the shell
@@ -49,7 +51,7 @@ typedef struct {
     bool json;                      // Answers and errors as JSON
     bool values;                    // scan: values too
     const char *regex;              // scan; NULL: not given
-    bool yes;                       // destroy: confirmed
+    bool yes;                       // Confirms a removal
     bool if_absent, if_present;     // put
     bool raw;                       // get: no newline after the value
     const char *read;               // get: lease, confirm or stale; NULL: not given

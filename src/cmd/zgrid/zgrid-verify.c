@@ -7,6 +7,7 @@
 
 #include "cluster/feature.h"
 #include "zgrid-cluster.h"
+#include "zgrid-removal.h"
 #include "zgrid-progress.h"
 
 #define WINDOW 512        // Partitions that are polled at a time
@@ -327,7 +328,11 @@ command_repair (tool_t *self)
     int code = s_open (&run, self);
     if (code == EXIT_DONE)
         code = s_wait (&run);
-    if (code == EXIT_DONE && run.first < run.end && s_is (&run.partitions[run.first], "different"))
+    if (code == EXIT_DONE && run.first < run.end && s_is (&run.partitions[run.first], "different")) {
+        removal_announce (self,
+                          "repair will discard the entries of partition %s that differ from those on %s",
+                          self->operands[0], self->operands[1]);
         code = s_keep (&run, self->operands[1]);
+    }
     return s_close (&run, code == EXIT_DONE ? s_report (&run) : code);
 }
