@@ -141,6 +141,9 @@ void
 redis_connection_forget_user (redis_connection_t *self);
 bool
 redis_connection_is_subscribed (const redis_connection_t *self);
+//  True if gateway.sentinel_anonymous applies to this connection.
+bool
+redis_connection_admits_anonymous (const redis_connection_t *connection);
 //  Continues with buffered input before the turn ends.
 void
 redis_connection_resume (redis_connection_t *self);

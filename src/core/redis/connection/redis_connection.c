@@ -18,8 +18,8 @@ s_set_limits (redis_connection_t *self)
     self->limits = self->gateway->config.limits;
     if (self->authenticated)
         return;
-    self->limits.args_max = sentinel_admits_anonymous (self) ? 1 + SENTINEL_SUBSCRIPTIONS_MAX
-                                                             : RESP_NOAUTH_ARGS_MAX;
+    self->limits.args_max = redis_connection_admits_anonymous (self) ? 1 + SENTINEL_SUBSCRIPTIONS_MAX
+                                                                     : RESP_NOAUTH_ARGS_MAX;
     self->limits.bulk_max = RESP_NOAUTH_BULK_MAX;
 }
 
@@ -319,4 +319,11 @@ redis_connection_share_input (redis_connection_t *self, bytes_t bytes)
     if (!self->shared_input)
         self->shared_input = shared_buffer_new (input);
     return self->shared_input;
+}
+
+bool
+redis_connection_admits_anonymous (const redis_connection_t *connection)
+{
+    const gateway_config_t *config = &connection->gateway->config;
+    return config->sentinel_anonymous && (connection->is_sentinel || !config->sentinel_mode);
 }

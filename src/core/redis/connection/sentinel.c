@@ -215,18 +215,11 @@ sentinel_offers (const redis_connection_t *connection, const command_t *command)
 }
 
 bool
-sentinel_admits_anonymous (const redis_connection_t *connection)
-{
-    const gateway_config_t *config = &connection->gateway->config;
-    return config->sentinel_anonymous && (connection->is_sentinel || !config->sentinel_mode);
-}
-
-bool
 sentinel_allows_anonymous (const redis_request_t *request)
 {
     const command_t *command = request_command (request);
     const redis_connection_t *connection = request_connection (request);
-    if (!sentinel_admits_anonymous (connection))
+    if (!redis_connection_admits_anonymous (connection))
         return false;
     if (connection->is_sentinel)
         return command->is_for_sentinels || command->describes_sentinel;

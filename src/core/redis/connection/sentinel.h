@@ -81,10 +81,6 @@ sentinel_check_handshake (redis_request_t *request);
 bool
 sentinel_offers (const redis_connection_t *connection, const command_t *command);
 
-//  True if gateway.sentinel_anonymous applies to this connection.
-bool
-sentinel_admits_anonymous (const redis_connection_t *connection);
-
 //  True if gateway.sentinel_anonymous allows this command before AUTH.
 bool
 sentinel_allows_anonymous (const redis_request_t *request);
