@@ -115,3 +115,11 @@ cluster_leave (cluster_t *self, uint64_t now)
     if (self->state < CLUSTER_MEMBER)
         cluster_end (self, CLUSTER_LEFT, "");
 }
+
+void
+cluster_stop (cluster_t *self, uint64_t now)
+{
+    cluster_set_now (self, now);
+    self->stopping = true;
+    planned_stop_announce (self);
+}

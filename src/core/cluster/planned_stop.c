@@ -127,14 +127,6 @@ s_measure (const cluster_t *self, const view_t *view, node_id_t id)
     return work;
 }
 
-void
-cluster_stop (cluster_t *self, uint64_t now)
-{
-    cluster_set_now (self, now);
-    self->stopping = true;
-    planned_stop_announce (self);
-}
-
 cluster_stop_t
 cluster_stop_work (const cluster_t *self)
 {
