@@ -297,6 +297,15 @@ s_check_cluster (const settings_t *self, buf_t *why)
     return result;
 }
 
+static int
+s_check_password (const settings_t *self, buf_t *why)
+{
+    bytes_t value = bytes_str (settings_text (self, SETTING_gateway_password));
+    const char *fault = "is the placeholder from --print-config, not a password; set the real password";
+    return s_report (SETTING_gateway_password, value, bytes_is (value, SETTINGS_PLACEHOLDER) ? fault : NULL,
+                     why);
+}
+
 int
 settings_check (const settings_t *self, buf_t *why)
 {
@@ -314,6 +323,8 @@ settings_check (const settings_t *self, buf_t *why)
     if (s_check_addresses (self, why))
         result = ZGRID_MALFORMED;
     if (s_check_cluster (self, why))
+        result = ZGRID_MALFORMED;
+    if (s_check_password (self, why))
         result = ZGRID_MALFORMED;
     if (settings_check_maps (self, why))
         result = ZGRID_MALFORMED;

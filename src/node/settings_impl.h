@@ -70,6 +70,9 @@ int
 int
     settings_check_maps (const settings_t *self, buf_t *why);
 
+//  Replaces a password in output. Files that contain it exist, so it must stay invalid as a password.
+#define SETTINGS_PLACEHOLDER "(not shown)"
+
 //  The part of settings_check for sentinel mode.
 int
     settings_check_sentinel (const settings_t *self, buf_t *why);

@@ -54,7 +54,8 @@ settings_review (settings_t *self, uint64_t lease, uint64_t detection, buf_t *re
             continue;
         const char *value = settings_value (self, id);
         bool is_secret = id == SETTING_gateway_password && *value;
-        settings_report_add (report, REPORTED_VALUE, settings_name (id), is_secret ? "(not shown)" : value);
+        settings_report_add (report, REPORTED_VALUE, settings_name (id),
+                             is_secret ? SETTINGS_PLACEHOLDER : value);
     }
     s_check_units (self, report);
     if (settings_have_several_masters (self))

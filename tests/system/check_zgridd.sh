@@ -154,6 +154,11 @@ is "what was printed means the same" "$(cat "$folder/printed.conf")" "$(out)"
 
 run "$ZGRIDD" --set gateway.password=sesame --print-config
 is "a password is not printed" 0 "$(grep -c sesame "$folder/out")"
+cp "$folder/out" "$folder/printed.conf"
+run "$ZGRIDD" -c "$folder/printed.conf" --check-config
+is "the placeholder is not a password" "2 1" "$code $(grep -c 'set the real password' "$folder/err")"
+run env ZGRID_GATEWAY_PASSWORD=sesame "$ZGRIDD" -c "$folder/printed.conf" --check-config
+is "a real password overrides the placeholder" 0 "$code"
 
 #  ---- Defaults, file, environment, flags: later ones win
 printf 'limits\n    maps = 10\n    drain = 10s\n    local_clients = 10\n' > "$folder/z.conf"
