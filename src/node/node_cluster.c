@@ -125,6 +125,7 @@ s_fill_cluster (const zgrid_node_t *self, cluster_config_t *config, const char *
     const char *peer = node_text (self, SETTING_node_peer);
     config->found_at_once = endpoint_port (peer) == 0;
     config->bootstrap = settings_bool (settings, SETTING_cluster_bootstrap);
+    config->join_only = !settings_bool (settings, SETTING_cluster_create);
     config->expect = (uint32_t) settings_uint (settings, SETTING_cluster_expect);
     config->seeds = seeds;
     config->seeds_count = count;
@@ -245,6 +246,17 @@ s_other_seeds (const zgrid_node_t *self, char text[SEEDS_ROOM])
     return text;
 }
 
+//  The reason for waiting if this node may not bootstrap a cluster, and NULL otherwise.
+static const char *
+s_join_only_hint (const zgrid_node_t *self)
+{
+    return settings_bool (self->settings, SETTING_cluster_create) || self->disk.view
+               ? NULL
+               : "it has no data, no member has answered, and cluster.create is false; check that the data "
+                 "directory is mounted and the other members are running, or set cluster.create=true to "
+                 "bootstrap a new, empty cluster";
+}
+
 //  The reason for waiting. NULL: unknown.
 static const char *
 s_hint (const zgrid_node_t *self, int state, uint64_t waited, char *why, size_t room)
@@ -260,6 +272,8 @@ s_hint (const zgrid_node_t *self, int state, uint64_t waited, char *why, size_t 
     }
     if (state == CLUSTER_JOINING && waited > S_SAY_MS)
         return "the cluster has not admitted this node; run `zgrid check` against one of its members";
+    if (state == CLUSTER_MEETING && s_join_only_hint (self) && !atomic_load (&self->status.refused))
+        return s_join_only_hint (self);
     if (state != CLUSTER_MEETING || !*node_text (self, SETTING_cluster_seeds))
         return NULL;
     if (!*s_other_seeds (self, seeds))
@@ -294,7 +308,7 @@ s_set_waiting (zgrid_node_t *self, int state, const char *hint)
 void
 node_begin_waiting (zgrid_node_t *self)
 {
-    s_set_waiting (self, CLUSTER_MEETING, NULL);
+    s_set_waiting (self, CLUSTER_MEETING, s_join_only_hint (self));
 }
 
 static void

@@ -71,20 +71,35 @@ node_set_id (zgrid_node_t *self, node_id_t id)
     snprintf (self->id_text, sizeof self->id_text, "%016" PRIx64, id);
 }
 
-//  What a node alone has kept becomes the beginning of a cluster, never a part of another one: there it
-//  would be deleted.
+//  A standalone node's data can only start a cluster, because joining another one would delete it. Seeds
+//  alone ask to join.
 static bool
 s_may_found (zgrid_node_t *self)
 {
-    bool alone = *node_text (self, SETTING_cluster_seeds) == 0
-                 && *node_text (self, SETTING_discover_interface) == 0
-                 && settings_uint (self->settings, SETTING_cluster_expect) <= 1;
-    if (!self->disk.view || self->disk.member || !node_has_peers (self) || alone
-        || settings_bool (self->settings, SETTING_cluster_bootstrap))
+    bool joins = (*node_text (self, SETTING_cluster_seeds) || *node_text (self, SETTING_discover_interface))
+                 && settings_uint (self->settings, SETTING_cluster_expect) == 0
+                 && !settings_bool (self->settings, SETTING_cluster_bootstrap);
+    if (!self->disk.view || self->disk.member || !node_has_peers (self) || !joins)
         return true;
-    return node_fail (
-        self, "%s belongs to a standalone node: start once with --bootstrap to create a cluster from it",
-        self->disk.folder.path);
+    return node_fail (self,
+                      "%s belongs to a standalone node: start once with --bootstrap or --expect to create a "
+                      "cluster from it, or use an empty directory to join an existing cluster",
+                      self->disk.folder.path);
+}
+
+//  A standalone node has no cluster to wait for, so it fails if it has no data and may not start empty.
+static bool
+s_check_create (zgrid_node_t *self)
+{
+    if (self->disk.view || node_has_peers (self) || settings_bool (self->settings, SETTING_cluster_create))
+        return true;
+    if (!node_has_disk (self))
+        return node_fail (self, "cluster.create is false, but a standalone node without storage.path always "
+                                "starts empty; set storage.path, or set cluster.create=true");
+    return node_fail (self,
+                      "%s holds no data, and cluster.create is false; check that its disk is mounted, or set "
+                      "cluster.create=true to start empty",
+                      self->disk.folder.path);
 }
 
 //  With --new-folder a copy belongs to a new member. The cluster expects no vote and no copy of its id, so
@@ -189,7 +204,7 @@ node_open_disk (zgrid_node_t *self)
 {
     buf_t why = BUF_INIT;
     if (!node_has_disk (self))
-        return true;
+        return s_check_create (self);
     self->disk_config = s_config (self);
     s_choose_load_time (self);
     bool is_open = journal_load_open (&self->disk, &self->disk_config, &why);
@@ -202,7 +217,7 @@ node_open_disk (zgrid_node_t *self)
         return s_renew (self);
     if (self->disk.member)
         node_set_id (self, self->disk.state.node);
-    return s_may_found (self);
+    return s_check_create (self) && s_may_found (self);
 }
 
 static void

@@ -180,7 +180,7 @@ def refuses_folders(disk):
     refused(disk, "%s is in use by process %d$" % (path, disk.node.process.pid))
     check(disk.node.leave() == 0, "SIGTERM")
     refused(disk, "belongs to a standalone node: start once with --bootstrap", "--peer", "tcp://127.0.0.1:*",
-            "--set", "cluster.expect=3")
+            "--seeds", "tcp://127.0.0.1:1")
     refused(disk, "has 32 partitions, but cluster.partitions is 64", "--set", "cluster.partitions=64")
     copy = disk.data + ".copy"
     shutil.copytree(disk.data, copy)

@@ -202,11 +202,19 @@ s_send_meet (cluster_t *self, peer_type_t type, node_id_t to, const char *endpoi
     buf_clear (&member);
 }
 
+//  True if this node's data directory ties it to a cluster. It names that cluster even before it is running,
+//  so that new nodes wait for it instead of bootstrapping another one.
+static bool
+s_brings_cluster (const cluster_t *self)
+{
+    return self->returns || self->config.before;
+}
+
 //  The cluster that this node belongs to or joins; 0: none yet.
 static uint64_t
 s_cluster (const cluster_t *self)
 {
-    return self->known || self->returns || (self->state == CLUSTER_JOINING && !self->reg.accepted)
+    return self->known || s_brings_cluster (self) || (self->state == CLUSTER_JOINING && !self->reg.accepted)
                ? self->cluster
                : 0;
 }
@@ -451,7 +459,7 @@ s_has_waited (const cluster_t *self)
 static bool
 s_gives_way (const cluster_t *self)
 {
-    if (self->now - self->began_at >= 2 * CALL_PERIODS * s_period (self))
+    if (self->config.before || self->now - self->began_at >= 2 * CALL_PERIODS * s_period (self))
         return false;
     for (uint32_t index = 0; index < self->contacts_count; index++) {
         const contact_t *contact = &self->contacts[index];
@@ -486,10 +494,11 @@ static void
 s_try_to_found (cluster_t *self)
 {
     const cluster_config_t *config = &self->config;
-    if (self->called_at && self->now - self->called_at < CONTACT_PERIODS * s_period (self))
+    if ((config->join_only && !config->before)
+        || (self->called_at && self->now - self->called_at < CONTACT_PERIODS * s_period (self)))
         return;
     if (self->state == CLUSTER_MEETING
-        && (config->bootstrap || (config->expect <= 1 && !s_has_seeds (self)))) {
+        && (config->before || config->bootstrap || (config->expect <= 1 && !s_has_seeds (self)))) {
         s_try_alone (self);
         return;
     }
@@ -624,6 +633,12 @@ bootstrap_return (cluster_t *self)
 static void
 s_receive_foreign (cluster_t *self, node_id_t from, const char *endpoint)
 {
+    //  A standalone node that expects new nodes would otherwise become a second cluster beside that one.
+    if (self->state == CLUSTER_MEETING && self->config.before && self->config.expect)
+        cluster_end (
+            self, CLUSTER_REFUSED,
+            "CLUSTER_MISMATCH: a seed has the data of a different cluster, which cannot be merged with "
+            "this standalone node's; correct cluster.seeds, or join with an empty data directory");
     if (self->state != CLUSTER_MEMBER && !self->returns)
         return;
     self->foreign_at = self->now;
@@ -842,9 +857,10 @@ bootstrap_on_meet (cluster_t *self, node_id_t from, const peer_message_t *messag
         return true;
     }
     if (s_contacted (self, &meeting)) {
-        //  Beside a cluster that is about to return no other one is founded
-        s_send_meet (self, PEER_MEET_ANSWER, from, meeting.endpoint, self->returns ? self->cluster : 0);
-        if (self->meet_cluster && self->state == CLUSTER_MEETING) {
+        s_send_meet (self, PEER_MEET_ANSWER, from, meeting.endpoint,
+                     s_brings_cluster (self) ? self->cluster : 0);
+        bool awaits_this_node = self->config.before && self->meet_cluster == self->cluster;
+        if (self->meet_cluster && self->state == CLUSTER_MEETING && !awaits_this_node) {
             //  A call from a member: the answer to the next MEET names its cluster
             self->called_at = self->meet_at = self->now;
         }
@@ -879,8 +895,11 @@ bootstrap_on_meet_answer (cluster_t *self, node_id_t from, const peer_message_t 
             cluster_refuse (self, from, "the sender has a different cluster.partitions");
         return true;
     }
-    if (self->meet_cluster && self->cluster && self->cluster != self->meet_cluster)
+    if (self->meet_cluster && self->cluster && self->cluster != self->meet_cluster) {
+        if (self->config.before)
+            s_receive_foreign (self, from, meeting.endpoint);
         return true;
+    }
     if (s_other_name (self, &meeting)) {
         cluster_refuse (self, from, "the sender has a different cluster.name");
         return true;

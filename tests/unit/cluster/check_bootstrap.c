@@ -286,6 +286,82 @@ TEST (nobody_founds_before_all_have_met)
     ck_assert_int_eq (s_state (1), CLUSTER_MEETING);
 }
 
+TEST_LOOP (nodes_that_may_only_join_never_bootstrap, 0, 3)
+{
+    s_grid.config.join_only = true;
+    s_grid.config.bootstrap = _i == 1;
+    s_grid.config.expect = _i == 2 ? 3 : 0;
+    for (unsigned node = 0; node < 3; node++)
+        grid_start (&s_grid, node > 0);
+
+    grid_run (&s_grid, 60000);
+
+    for (unsigned node = 0; node < 3; node++)
+        ck_assert_int_eq (s_state (node), CLUSTER_MEETING);
+}
+
+TEST (a_node_that_may_only_join_joins)
+{
+    grid_start (&s_grid, false);
+    s_grid.config.join_only = true;
+    grid_start (&s_grid, true);
+
+    grid_until (&s_grid, 10000, grid_healthy);
+
+    ck_assert_int_eq (s_state (1), CLUSTER_MEMBER);
+}
+
+//  Returns the view that a standalone node leaves on its disk, and starts the grid over with this seed.
+static view_t *
+s_standalone_view (uint64_t seed)
+{
+    grid_start (&s_grid, false);
+    grid_run (&s_grid, 1);
+    view_t *view = view_copy (cluster_view (s_grid.nodes[0].cluster));
+    grid_clear (&s_grid);
+    grid_init (&s_grid, seed);
+    s_grid.config.found_at_once = false;
+    return view;
+}
+
+//  The seeds vary which of the three nodes has the smallest ID.
+TEST_LOOP (new_nodes_join_a_standalone_node_that_has_data, 0, 12)
+{
+    view_t *before = s_standalone_view (100 + (uint64_t) _i);
+    s_grid.config.before = before;
+    s_grid.config.bootstrap = _i % 2;
+    s_grid.config.expect = _i % 2 ? 0 : 3;
+    grid_start (&s_grid, false);
+    s_grid.config.before = NULL;
+    s_grid.config.bootstrap = false;
+    s_grid.config.expect = 3;
+    grid_start (&s_grid, true);
+    grid_start (&s_grid, true);
+
+    grid_run (&s_grid, 15000);
+
+    for (unsigned node = 0; node < 3; node++) {
+        ck_assert_int_eq (s_state (node), CLUSTER_MEMBER);
+        ck_assert_uint_eq (cluster_view (s_grid.nodes[node].cluster)->cluster, before->cluster);
+    }
+    view_destroy (&before);
+}
+
+TEST (a_standalone_node_does_not_grow_beside_another_cluster)
+{
+    view_t *before = s_standalone_view (100);
+    grid_start (&s_grid, false);
+    grid_run (&s_grid, 5000);
+    s_grid.config.before = before;
+    s_grid.config.expect = 3;
+    grid_start (&s_grid, true);
+
+    grid_run (&s_grid, 5000);
+
+    ck_assert_int_eq (s_state (1), CLUSTER_REFUSED);
+    view_destroy (&before);
+}
+
 TEST (a_promise_to_a_dead_founder_is_stuck)
 {
     s_grid.config.expect = 3;
