@@ -496,10 +496,13 @@ s_identify (folder_t *self, bool adopts, buf_t *why)
     self->copied = self->self.inode != here.inode
                    || memcmp (self->self.machine, here.machine, sizeof here.machine) != 0;
     return !self->copied || adopts
-           || text_fail (why,
-                         "%s was copied. If the original will never be used again, start once with --adopt. "
-                         "Otherwise, use --new-member to join as a new member that resyncs from this data",
-                         self->path);
+           || text_fail (
+               why,
+               "%s was copied. If the original will never be used again, start once with --adopt to take "
+               "its place. If the original is a cluster member, --new-member adds this node to that same "
+               "cluster, whatever cluster.seeds says, and it will serve that cluster's live data. For a "
+               "separate copy, such as a test cluster, use an empty directory and `zgrid restore`",
+               self->path);
 }
 
 bool

@@ -194,8 +194,9 @@ s_check_outdated (zgrid_node_t *self)
     return s_is_renewed (self)
            || node_fail (
                self,
-               "%s is an older copy of the member's data; start once with --new-member, or delete the "
-               "file '" S_OUTDATED "' in it if all other members have been rolled back too",
+               "%s is an older copy of the member's data; start once with --new-member to rejoin the same "
+               "cluster as a new member, or delete the file '" S_OUTDATED
+               "' in it if all other members have been rolled back too",
                folder->path);
 }
 

@@ -69,7 +69,7 @@ def joins_with_a_copy(site):
     answer(site, "n1", "DEL", "m", b"0")
     site.add("n3")
     third = site.start("n3", "--path", site.path("n3"))
-    check(third.process.wait(timeout=60) != 0 and "use --new-member to join as a new member" in site.said("n3"),
+    check(third.process.wait(timeout=60) != 0 and "--new-member adds this node to that same cluster" in site.said("n3"),
           "a copy is not refused in words")
     site.start("n3", "--path", site.path("n3"), "--new-folder").ready()
     site.wait_healed(3)

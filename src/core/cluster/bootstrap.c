@@ -798,9 +798,10 @@ s_is_in_use (cluster_t *self, peer_t *peer, const meeting_t *meeting)
         peer->liveness.later_at = self->now;
     }
     if (peer->liveness.lives_at > peer->liveness.later_at + 2 * heartbeat)
-        s_refuse (self, peer->id, meeting->endpoint,
-                  "CLUSTER_MISMATCH: this data directory is a copy of a running member's; "
-                  "use an empty directory or --new-member");
+        s_refuse (
+            self, peer->id, meeting->endpoint,
+            "CLUSTER_MISMATCH: this data directory is a copy of a running member's; add --new-member "
+            "only if this node should join that member's cluster, and otherwise use an empty directory");
     return peer->id == self->id
            || (peer->liveness.lives_at && self->now - peer->liveness.lives_at <= heartbeat * 3 / 2);
 }
