@@ -625,7 +625,8 @@ s_alert_expression (const char *labels, bool unsafe)
     printf ("        expr: >-\n          max by (%s) (zgrid_findings{name=~\"", labels);
     for (int kind = 0; kind < FINDING_LIMIT; kind++) {
         const finding_info_t *info = finding_info ((finding_kind_t) kind);
-        if (info->level == FINDING_FAULT && info->unsafe == unsafe) {
+        bool is_routine = kind == FINDING_MOVING || kind == FINDING_LEAVING; // See ZgridMigrationSlow
+        if (info->level == FINDING_FAULT && info->unsafe == unsafe && !is_routine) {
             printf ("%s%s", separator, info->name);
             separator = "|";
         }

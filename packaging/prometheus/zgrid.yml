@@ -22,13 +22,21 @@ groups:
       - alert: ZgridNotSafe
         #  <!-- table unsafefaults -->
         expr: >-
-          max by (job) (zgrid_findings{name=~"gone|replaying|waiting for quorum|waiting for cluster|no coordinator|electing|silent|silent voter|quarantined|quarantined as slow|quarantined as stuck|stalled|slow quorum|leaving|lost|undecided|unavailable|awaited|unusable|no primary|short|moving|voters change|no lease|disk|stuck thread|commit waiting|replicas differ|replication link"}) > 0
+          max by (job) (zgrid_findings{name=~"gone|replaying|waiting for quorum|waiting for cluster|no coordinator|electing|silent|silent voter|quarantined|quarantined as slow|quarantined as stuck|stalled|slow quorum|lost|undecided|unavailable|awaited|unusable|no primary|short|voters change|no lease|disk|stuck thread|commit waiting|replicas differ|replication link"}) > 0
         #  <!-- end of table -->
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "One more failure may cost data or the quorum"
           manual: doc/troubleshooting.md#zgridnotsafe
+      - alert: ZgridMigrationSlow
+        #  Adding or draining a member is routine, and can take hours. Missing replicas raise ZgridNotSafe instead
+        expr: max by (job) (zgrid_findings{name=~"moving|leaving"}) > 0
+        for: 24h
+        labels: {severity: warning}
+        annotations:
+          summary: "Rebalancing or a drain has been running for over a day"
+          manual: doc/troubleshooting.md#zgridmigrationslow
       - alert: ZgridPartitionsLost
         expr: max by (job) (zgrid_partitions_lost) > 0
         for: 10s
@@ -37,12 +45,14 @@ groups:
           summary: "{{ $value }} partitions have no reachable replica"
           manual: doc/troubleshooting.md#zgridpartitionslost
       - alert: ZgridMemoryFull
+        #  A cache is always full, so this waits until less than a tenth of the data can be evicted
         expr: >-
-          (zgrid_used_bytes + zgrid_index_bytes
+          ((zgrid_used_bytes + zgrid_index_bytes
           + (zgrid_lock_bytes + zgrid_fence_bytes + zgrid_session_bytes or 0 * zgrid_used_bytes))
           / zgrid_memory_limit_bytes > 0.9
           or zgrid_process_resident_memory_bytes / zgrid_memory_process_limit_bytes > 0.9
-          or zgrid_entries / zgrid_memory_entries_limit > 0.9
+          or zgrid_entries / zgrid_memory_entries_limit > 0.9)
+          unless zgrid_evictable_bytes > 0.1 * zgrid_used_bytes
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -82,18 +92,20 @@ groups:
           summary: "The last backup is {{ $value | humanizeDuration }} old"
           manual: doc/troubleshooting.md#zgridbackupold
       - alert: ZgridBackupMissing
-        #  A job that cannot even log in leaves no trace in the cluster, so this expects a backup of every cluster.
-        #  Give the targets of a cluster that needs none the label backup="none"
+        #  A job that cannot even log in leaves no trace in the cluster, so this expects a backup of every cluster
+        #  whose memory.policy does not evict. Give the targets of any other that needs none the label backup="none"
         expr: >-
           max by (job) (zgrid_partitions{backup!="none"}) and on (job) max_over_time(zgrid_partitions[1d] offset 26h)
           unless on (job) last_over_time(zgrid_last_backup_timestamp_seconds[26h])
+          unless on (job) zgrid_evicting == 1
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "The cluster has run for over a day, and no backup has succeeded"
           manual: doc/troubleshooting.md#zgridbackupmissing
       - alert: ZgridCertificateExpiring
-        expr: zgrid_tls_certificate_expiry_timestamp_seconds - time() < 30 * 24 * 3600 > 0
+        #  Tools such as certbot and cert-manager renew a certificate when it has 30 days left
+        expr: zgrid_tls_certificate_expiry_timestamp_seconds - time() < 21 * 24 * 3600 > 0
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -216,6 +216,18 @@ def backup_time(cluster, addresses):
         wait("the time of the backup", lambda: began <= figures(address).get(name, 0) <= time.time(), 30)
 
 
+def evictable_bytes(cluster, addresses):
+    """ZgridMemoryFull recognizes a cache by this metric, also if only a map's policy evicts."""
+    def total():
+        return sum(figures(address)["zgrid_evictable_bytes"] for address in addresses.values())
+    check(total() == 0, "data without an eviction policy counts as evictable")
+    with zgp.Peer(cluster.context, cluster.nodes["n1"].endpoint, 8) as peer:
+        check(peer.ask("ADMIN", "", None, ["map", "cached", "policy", "lru"]).status == zgp.OK, "map set")
+        check(peer.ask("PUT", "cached", b"key", b"x" * 1000).status == zgp.OK, "PUT")
+        wait("both replicas to count as evictable", lambda: total() >= 2000, 30)
+        check(peer.ask("DEL", "cached", b"key").status == zgp.OK, "DEL")
+
+
 def alerts(directory):
     """Runs the rules on made-up series: every fault raises an alert, and a healthy cluster raises none."""
     with open(os.path.join(SOURCE, "src", "core", "cluster", "finding.def"), encoding="utf-8") as file:
@@ -230,7 +242,8 @@ def alerts(directory):
                     "exp_samples": [{"labels": '{alertname="%s"}' % name, "value": 1} for name in expected]}]}
 
     cases = [case({'zgrid_findings{name="%s"}' % name: "1x24"}, "ZgridNotSafe" if unsafe == "true" else "ZgridFault")
-             for name, level, unsafe in findings if level == "FAULT" and name != "disk"]
+             for name, level, unsafe in findings if level == "FAULT" and name not in ("disk", "moving", "leaving")]
+    full = {"zgrid_used_bytes": "900x24", "zgrid_index_bytes": "90x24", "zgrid_memory_limit_bytes": "1000x24"}
     files = {"zgrid_storage_snapshot_bytes": "60x24", "zgrid_storage_log_bytes": "40x24"}
     cases += [case({'zgrid_findings{name="disk"}': "1x24"}, "ZgridNotSafe", "ZgridDiskFailed"),
               case({"zgrid_safe": "0x24", 'zgrid_findings{name="single voter"}': "1x24"}),
@@ -242,8 +255,16 @@ def alerts(directory):
               case({'zgrid_watcher_expiry_percent{state="behind"}': "80x24"}, "ZgridWatcherBehind"),
               case({'zgrid_watcher_lag_seconds{state="silent"}': "90x24"}),
               case({"zgrid_watch_expired_total": "0+1x24"}, "ZgridWatchExpired"),
-              case({EXPIRY: "3000000x24"}),
-              case({EXPIRY: "2000000x24"}, "ZgridCertificateExpiring"),
+              case({'zgrid_findings{name="moving"}': "1x400", 'zgrid_findings{name="leaving"}': "1x400"}, at="23h"),
+              case({'zgrid_findings{name="moving"}': "1x400"}, "ZgridMigrationSlow", at="25h"),
+              case({'zgrid_findings{name="leaving"}': "1x400"}, "ZgridMigrationSlow", at="25h"),
+              case(full, "ZgridMemoryFull"),
+              case({**full, "zgrid_evictable_bytes": "50x24"}, "ZgridMemoryFull"),
+              case({**full, "zgrid_evictable_bytes": "800x24"}),
+              case({"zgrid_partitions": "32x400", "zgrid_evicting": "1x400"}, at="27h"),
+              case({"zgrid_partitions": "32x400", "zgrid_evicting": "0x400"}, "ZgridBackupMissing", at="27h"),
+              case({EXPIRY: "2500000x24"}),
+              case({EXPIRY: "1500000x24"}, "ZgridCertificateExpiring"),
               case({EXPIRY: "3600x24"}, "ZgridCertificateExpired"),
               case({EXPIRY: "3600x11", "up": "1x11 0x12"}, "ZgridCertificateExpired"),
               case({"zgrid_last_backup_timestamp_seconds": "-80000x24"}),
@@ -280,6 +301,7 @@ def play():
             with open(node.log, encoding="utf-8") as log:
                 check("rejected peer messages" not in log.read(), "a clean start of %s logs a warning" % node.name)
         backup_time(cluster, addresses)
+        evictable_bytes(cluster, addresses)
         bad_input(addresses["n2"])
         say("bad input")
         with contextlib.ExitStack() as stack:

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage_actor_impl.h"
 #include "storage/alarm.h"
+#include "storage/footprint.h"
 
 #include "actors/redis/lua_machine.h"
 #include "actors/runtime/process_info.h"
@@ -151,6 +152,7 @@ storage_actor_node_operation (void *arg, const request_t *request, buf_t *out)
         return;
     }
     s_update_counters (self);
+    footprint_measure (self->storage, self->now); // For evictable_bytes
     buf_t tree = BUF_INIT;
     node_info_stats (&self->info, storage_stats (self->storage), NULL, 0, self->now, &tree);
     wire_reply (out, request->id, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, 0,

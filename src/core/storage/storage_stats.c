@@ -49,6 +49,8 @@ storage_stats (storage_t *self)
     stats->capacity_bytes = self->config.memory_limit;
     stats->capacity_entries = self->config.entries_limit;
     stats->evicting = self->eviction.policy != MAP_POLICY_NONE;
+    stats->evictable_bytes = self->footprint.primaries.bytes + self->footprint.backups.bytes
+                             + self->footprint.learners.bytes;
     stats->rehashes = pool->rehashes;
     if (self->cluster.ap) {
         ap_stats_t ap = ap_stats (self->cluster.ap);
