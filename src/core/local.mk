@@ -80,7 +80,7 @@ libzgrid_core_la_SOURCES += src/core/router/fan_in.c src/core/router/fan_in.h sr
     src/core/router/forward_impl.h src/core/router/forward_record.c src/core/router/forward_send.c \
     src/core/router/mode_guard.c src/core/router/mode_guard.h \
     src/core/router/forward_step.c src/core/router/transact.c src/core/router/transact.h \
-    src/core/router/split.c src/core/router/split.h
+    src/core/router/member_request.c src/core/router/member_request.h src/core/router/split.c src/core/router/split.h
 libzgrid_core_la_SOURCES += src/core/security/audit.c src/core/security/audit.h \
     src/core/security/keys.c src/core/security/keys.h \
     src/core/security/password_queue.c src/core/security/password_queue.h \

@@ -4,6 +4,7 @@
 #include "router_impl.h"
 
 #include "host/files.h"
+#include "router/member_request.h"
 #include "wire/op_options.h"
 
 //  Checks a record and its options. 0: valid.
@@ -129,6 +130,46 @@ s_disconnect (router_t *self, group_t *group, const request_t *request)
     return true;
 }
 
+//  A relayed request has no more permissions than its user would have on a connection to this member.
+static void
+s_answer_for_member (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request)
+{
+    bool is_named;
+    denial_t denial;
+    const user_t *user = router_acting_user (self, arrival, request, &is_named);
+    if (is_named && !user)
+        router_refuse_in_group (
+            self, group, request->id, ZGRID_DENIED,
+            "this member does not know the user; copy the key directory to it, and reload it "
+            "with SIGHUP or as another user");
+    else if (is_named && !permission_check (user, request, &denial))
+        router_refuse_in_group (self, group, request->id, denial.status, denial.text);
+    else if (request->op == OP_STATS)
+        router_request_stats (self, group, arrival, request);
+    else if (request->op == OP_CLUSTER || !s_disconnect (self, group, request))
+        s_pass_to_beacon (self, group, request);
+}
+
+//  STATS, CLUSTER and ADMIN can name the member that is to answer them.
+static void
+s_route_to_member (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request)
+{
+    bytes_t name;
+    request_t inner;
+    buf_t record = BUF_INIT;
+    if (!member_request_split (request, &name, &inner, &record))
+        s_answer_for_member (self, group, arrival, request);
+    else if (inner.faulty)
+        router_refuse_in_group (self, group, request->id, inner.faulty, inner.fault);
+    else if (bytes_is (name, self->info.name))
+        s_answer_for_member (self, group, arrival, &inner);
+    else if (self->serving)
+        router_relay (self, group, arrival, name, &inner);
+    else
+        router_too_early (self, group, request->id);
+    buf_clear (&record);
+}
+
 //  Returns false if the record gets no reply.
 static bool
 s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request)
@@ -147,11 +188,8 @@ s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const r
     switch (request->op) {
         case OP_CLUSTER:
         case OP_ADMIN:
-            if (request->op == OP_CLUSTER || !s_disconnect (self, group, request))
-                s_pass_to_beacon (self, group, request);
-            break;
         case OP_STATS:
-            router_request_stats (self, group, arrival, request);
+            s_route_to_member (self, group, arrival, request);
             break;
         case OP_PUBLISH:
         case OP_RELEASE:

@@ -177,8 +177,14 @@ router_visit (router_t *self, void (*fn) (void *arg, router_t *router), void *ar
 
 #define ROUTER_RELAY_MARK (FORWARD_PARKED - 1)
 
+//  Passes a request that member_request_split has accepted on to the member with that name.
 void
-router_relay_stats (router_t *self, group_t *group, const request_t *request, const stats_request_t *report);
+router_relay (router_t *self, group_t *group, const client_msg_t *arrival, bytes_t name,
+              const request_t *request);
+//  Returns the user on whose behalf another member has relayed this request, or NULL if this member does not
+//  know that user. *is_named is false for all other requests, and the result is then their sender.
+const user_t *
+router_acting_user (router_t *self, const client_msg_t *arrival, const request_t *request, bool *is_named);
 //  Sends the requests that it has queued. Returns the milliseconds until the next call; UINT64_MAX: none.
 uint64_t
 router_send_relays (router_t *self);

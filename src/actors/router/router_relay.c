@@ -1,8 +1,12 @@
-//  router_relay: passes a request for another member's statistics table on to that member's router.
+//  router_relay: passes a request for another member (member_request.h) on to that member's router.
 //  SPDX-License-Identifier: MPL-2.0
 #include "router_impl.h"
 
+#include "cluster/feature.h"
+#include "router/member_request.h"
+
 #define S_TIMEOUT_MS 2000
+#define S_ADMIN_TIMEOUT_MS 10000 // A reload reads files
 #define S_RETRY_MS 10
 #define S_UNSENT_BYTES (1U << 20)
 
@@ -22,27 +26,45 @@ s_find_member (const view_t *view, bytes_t name)
     return NULL;
 }
 
-//  The request arrives with a member's permissions, so the option `relayed` asks for nothing that needs more
-//  than the permission to monitor.
-void
-router_relay_stats (router_t *self, group_t *group, const request_t *request, const stats_request_t *report)
+//  The other member sees this member's key, so the request has to say whose it is. With the option `relayed`,
+//  the map field names the user; without a name, the reply reveals only what any monitoring user may see.
+//  A client that may do everything needs neither.
+static void
+s_encode (const router_t *self, const client_msg_t *arrival, const request_t *request, uint64_t id,
+          buf_t *body)
 {
-    const member_t *member = s_find_member (forward_view (self->forward), report->member);
+    bool is_proxy = arrival->route.size != CONN_ID_SIZE; // The dashboard shows the reply to its own users
+    bool is_user = arrival->user && arrival->user != &user_member;
+    bool names_user = is_user && forward_view (self->forward)->level >= FEATURE_RELAYED_USERS;
+    wire_begin (body);
+    member_request_encode (request, id, bytes_str (names_user ? arrival->user->name : ""),
+                           is_proxy || is_user, body);
+}
+
+const user_t *
+router_acting_user (router_t *self, const client_msg_t *arrival, const request_t *request, bool *is_named)
+{
+    bytes_t name = member_request_user (request);
+    *is_named = name.size && arrival->user == &user_member;
+    return *is_named ? client_socket_find_user (self->clients, name) : arrival->user;
+}
+
+void
+router_relay (router_t *self, group_t *group, const client_msg_t *arrival, bytes_t name,
+              const request_t *request)
+{
+    const member_t *member = s_find_member (forward_view (self->forward), name);
     if (!member) {
         router_refuse_in_group (self, group, request->id, ZGRID_NOTFOUND,
                                 "there is no member with that name; see zgrid members");
         return;
     }
-    uint64_t number = forward_outside (self->forward, group, request, S_TIMEOUT_MS, false, self->now);
+    uint64_t timeout = request->op == OP_ADMIN ? S_ADMIN_TIMEOUT_MS : S_TIMEOUT_MS;
+    uint64_t number = forward_outside (self->forward, group, request, timeout, false, self->now);
     if (number == 0)
         return;
-    const options_t options = { .given = OPT_relayed | (report->most ? OPT_count : 0),
-                                .count = report->most };
-    value_t word = value_bytes (bytes_str (stats_table_info (report->which).word));
     buf_t body = BUF_INIT;
-    wire_begin (&body);
-    wire_request (&body, number, OP_STATS, bytes_of (NULL, 0), report->after.size ? &report->after : NULL,
-                  &word, &options);
+    s_encode (self, arrival, request, number, &body);
     const s_unsent_t unsent = { member->id, self->now + S_TIMEOUT_MS, body.size };
     if (body.failed || self->relays.size > S_UNSENT_BYTES
         || !buf_reserve (&self->relays, sizeof unsent + body.size)) {

@@ -100,13 +100,12 @@ s_add_requests (void *arg, router_t *router)
 //  Adds what routers and gateways know about clients and their requests. That happens when the request
 //  arrives, because its user decides which arguments are shown. Rows are missing if memory runs out.
 static void
-s_add_own_rows (router_t *self, const client_msg_t *arrival, bool is_relayed, stats_table_t *table)
+s_add_own_rows (router_t *self, slow_log_viewer_t viewer, stats_table_t *table)
 {
     stats_table_id_t which = table ? stats_table_which (table) : STATS_TABLE_NONE;
     if (which != TABLE_slow && which != TABLE_commands && which != TABLE_clients)
         return;
-    s_totals_t totals = { .table = table,
-                          .viewer = { arrival->user, is_relayed || arrival->route.size != CONN_ID_SIZE } };
+    s_totals_t totals = { .table = table, .viewer = viewer };
     router_visit (self, s_add_requests, &totals, false);
     if (totals.failed)
         stats_table_more (table);
@@ -173,7 +172,10 @@ s_ask_storages (router_t *self, group_t *group, const client_msg_t *arrival, con
                                    : fan_in_open (self->fan_in, number, report->which, report->most,
                                                   self->now + S_TIMEOUT_MS);
     if (ticket) {
-        s_add_own_rows (self, arrival, report->is_relayed, fan_in_table (ticket));
+        bool is_named;
+        const user_t *user = router_acting_user (self, arrival, request, &is_named);
+        bool is_proxy = (report->is_relayed && !is_named) || arrival->route.size != CONN_ID_SIZE;
+        s_add_own_rows (self, (slow_log_viewer_t) { user, is_proxy }, fan_in_table (ticket));
         for (uint32_t actor = 0; actor < self->actors; actor++) // One whose queue is full is reported missing
             router_send_to_storage (self, actor, REQUESTER_STATS, number, buf_bytes (&body));
     } else
@@ -194,8 +196,6 @@ router_request_stats (router_t *self, group_t *group, const client_msg_t *arriva
         s_describe_process (self, group, request->id);
     else if (!self->serving) // The storage actors answer nothing before their first view
         router_too_early (self, group, request->id);
-    else if (report.member.size && !bytes_is (report.member, self->info.name))
-        router_relay_stats (self, group, request, &report);
     else
         s_ask_storages (self, group, arrival, request, &report);
 }

@@ -364,6 +364,12 @@ s_sender (const client_socket_t *self, bytes_t route)
     return key ? keyring_find (self->users, key) : users_guest (self->users->users);
 }
 
+const user_t *
+client_socket_find_user (const client_socket_t *self, bytes_t name)
+{
+    return users_find (self->users->users, name);
+}
+
 uint64_t
 client_socket_users_version (client_socket_t *self)
 {

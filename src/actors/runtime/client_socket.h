@@ -124,6 +124,10 @@ client_socket_push (void *arg, bytes_t route, const bytes_t *frames, size_t coun
 bool
     client_socket_may (client_socket_t *self, bytes_t route, uint32_t rights, bytes_t name);
 
+//  Looks up a user while a message is being handled, on a node with keys. Returns NULL if there is none.
+const user_t *
+client_socket_find_user (const client_socket_t *self, bytes_t name);
+
 //  Changes whenever the users have been reloaded.
 uint64_t
     client_socket_users_version (client_socket_t *self);

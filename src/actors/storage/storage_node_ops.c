@@ -139,8 +139,7 @@ storage_actor_node_operation (void *arg, const request_t *request, buf_t *out)
     stats_request_t report;
     const char *why;
     bool is_valid = stats_request_decode (request, &report, &why);
-    if (!is_valid || report.kind == STATS_REQUEST_PROCESS
-        || (report.member.size && !bytes_is (report.member, self->info.name))) {
+    if (!is_valid || report.kind == STATS_REQUEST_PROCESS) {
         self->counters->malformed++;
         wire_reply_error (out, request->id, ZGRID_MALFORMED,
                           is_valid ? "a storage actor cannot serve this request; send it to node.client"

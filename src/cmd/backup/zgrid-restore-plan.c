@@ -237,12 +237,9 @@ s_read_settings (const tool_t *tool, restore_plan_t *plan, s_contents_t *content
 //  The cluster
 
 static json_t *
-s_ask (zgrid_client_t *client, const char *operation)
+s_hello (zgrid_client_t *client)
 {
-    zgrid_entry_t entry;
-    bool good = client
-                && zgrid_client_call (client, operation, "default", NULL, NULL, NULL, &entry) == ZGRID_OK;
-    return good && entry.has_value ? tree_to_json (entry.value) : NULL;
+    return member_link_fetch (member_link_of (client), "HELLO", NULL);
 }
 
 //  A limit of 0 means none. That is also assumed of members that do not answer or run an older release.
@@ -259,10 +256,11 @@ s_raise_limit (uint64_t *most, json_int_t limit)
         *most = limit <= 0 ? UINT64_MAX : (uint64_t) limit;
 }
 
+//  HELLO is not relayed, so the connected member's size limits stand in for those of a member behind it.
 static void
-s_add_member (s_capacity_t *self, zgrid_client_t *client)
+s_add_member (s_capacity_t *self, member_link_t link)
 {
-    json_t *stats = s_ask (client, "STATS"), *hello = s_ask (client, "HELLO");
+    json_t *stats = member_link_fetch (link, "STATS", NULL), *hello = s_hello (link.client);
     s_add_limit (&self->bytes, cluster_number (stats, "capacity_bytes"));
     s_add_limit (&self->entries, cluster_number (stats, "capacity_entries"));
     s_raise_limit (&self->key_max, cluster_number (hello, "key_max"));
@@ -280,22 +278,22 @@ static s_capacity_t
 s_capacity (const tool_t *tool, json_t *cluster)
 {
     s_capacity_t capacity = { .evicts = false };
-    member_clients_t clients = { .timeout_ms = tool->timeout_ms };
+    member_clients_t clients = { .tool = tool };
     json_t *members = json_object_get (cluster, "members"), *member;
     size_t index;
     if (json_array_size (members) <= 1) {
-        s_add_member (&capacity, tool->client);
+        s_add_member (&capacity, member_link_of (tool->client));
         return capacity;
     }
     member_clients_follow (&clients, cluster);
     json_array_foreach (members, index, member)
     {
-        zgrid_client_t *client = NULL;
+        member_link_t link = member_link_of (NULL);
         for (size_t at = 0; at < clients.count; at++)
             if (strcmp (clients.ships[at].name, cluster_text (member, "name")) == 0)
-                client = clients.ships[at].client;
+                link = clients.ships[at].link;
         if (!cluster_flag (member, "witness"))
-            s_add_member (&capacity, client);
+            s_add_member (&capacity, link);
     }
     member_clients_end (&clients);
     return capacity;
@@ -305,7 +303,7 @@ s_capacity (const tool_t *tool, json_t *cluster)
 static int
 s_check_permission (const tool_t *tool)
 {
-    json_t *hello = s_ask (tool->client, "HELLO");
+    json_t *hello = s_hello (tool->client);
     const char *rights = json_string_value (json_object_get (hello, "rights"));
     bool allowed = !rights;
     //  The text has the form "read,write:PATTERN admin"

@@ -1,7 +1,6 @@
 //  zgrid-admin: changes by operators: set, recover, disconnect (map: zgrid-map.c). Each sends one ADMIN
 //  record, an array of words, for the cluster's coordinator, or for the member's router.
 //  SPDX-License-Identifier: MPL-2.0
-#include <msgpack.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,22 +13,7 @@
 int
 cluster_order (tool_t *self, const char *const *words, size_t count, zgrid_entry_t *entry)
 {
-    msgpack_sbuffer body;
-    msgpack_packer packer;
-    msgpack_sbuffer_init (&body);
-    msgpack_packer_init (&packer, &body, msgpack_sbuffer_write);
-    int failed = msgpack_pack_array (&packer, count);
-    for (size_t at = 0; at < count && !failed; at++) {
-        size_t size = strlen (words[at]);
-        failed = msgpack_pack_str (&packer, size) || msgpack_pack_str_body (&packer, words[at], size);
-    }
-    zgrid_bytes_t value = { body.data, body.size };
-    int status = failed ? ZGRID_NOMEM
-                        : zgrid_client_call (self->client, "ADMIN", self->map, NULL, &value, NULL, entry);
-    msgpack_sbuffer_destroy (&body);
-    if (status == ZGRID_OK && !entry->has_value)
-        entry->value = zgrid_str ("");
-    return status;
+    return member_link_order (member_link_of (self->client), self->map, words, count, entry);
 }
 
 int
@@ -48,13 +32,16 @@ cluster_refused (const tool_t *self, int status, const zgrid_entry_t *entry)
     return tool_fail (self, status, entry->error ? entry->error : zgrid_client_error (self->client));
 }
 
-int
-cluster_carry_out (tool_t *self, const char *const *words, size_t count)
+static int
+s_carry_out (const tool_t *self, member_link_t link, const char *const *words, size_t count)
 {
     zgrid_entry_t entry;
-    int status = cluster_order (self, words, count, &entry);
-    if (status != ZGRID_OK)
-        return cluster_refused (self, status, &entry);
+    int status = member_link_order (link, self->map, words, count, &entry);
+    if (status != ZGRID_OK) {
+        tool_t asker = *self;
+        asker.client = link.client;
+        return cluster_refused (&asker, status, &entry);
+    }
     if (self->json) {
         json_t *object = json_pack ("{s:s}", "status", "OK");
         if (!object || !json_set_bytes (object, "text", entry.value)) {
@@ -67,6 +54,12 @@ cluster_carry_out (tool_t *self, const char *const *words, size_t count)
     if (entry.value.size)
         putchar ('\n');
     return EXIT_DONE;
+}
+
+int
+cluster_carry_out (tool_t *self, const char *const *words, size_t count)
+{
+    return s_carry_out (self, member_link_of (self->client), words, count);
 }
 
 bool
@@ -171,16 +164,12 @@ int
 command_disconnect (tool_t *self)
 {
     const char *const words[] = { "disconnect", self->operands[0] };
-    zgrid_client_t *connected = self->client;
     all_stats_t members;
     int code = EXIT_NO;
     if (!self->node)
         return cluster_carry_out (self, words, 2);
-    if (all_stats_begin (&members, self, &code)) {
-        self->client = all_stats_client (&members, 0);
-        code = cluster_carry_out (self, words, 2);
-        self->client = connected;
-    }
+    if (all_stats_begin (&members, self, &code))
+        code = s_carry_out (self, all_stats_link (&members, 0), words, 2);
     all_stats_end (&members);
     return code;
 }

@@ -35,13 +35,13 @@ s_count_silent (all_stats_t *self, json_t *tree)
 bool
 all_stats_begin (all_stats_t *self, tool_t *tool, int *code)
 {
-    *self = (all_stats_t) { .tool = tool, .clients.timeout_ms = tool->timeout_ms };
+    *self = (all_stats_t) { .tool = tool, .clients.tool = tool };
     json_t *tree = cluster_read (tool, code);
     if (!tree)
         return false;
     member_clients_follow (&self->clients, tree);
     for (size_t at = self->clients.count; at-- > 0;)
-        if (!self->clients.ships[at].client
+        if (!self->clients.ships[at].link.client
             || (tool->node && strcmp (self->clients.ships[at].name, tool->node)))
             member_clients_leave (&self->clients, at);
     s_count_silent (self, tree);
@@ -72,24 +72,16 @@ all_stats_name (const all_stats_t *self, size_t at)
     return self->clients.ships[at].name;
 }
 
-zgrid_client_t *
-all_stats_client (const all_stats_t *self, size_t at)
+member_link_t
+all_stats_link (const all_stats_t *self, size_t at)
 {
-    return self->clients.ships[at].client;
-}
-
-static int
-s_call (zgrid_client_t *client, const char *word, const zgrid_bytes_t *key, zgrid_entry_t *entry)
-{
-    zgrid_bytes_t value = zgrid_str (word ? word : "");
-    int status = zgrid_client_call (client, "STATS", "default", key, word ? &value : NULL, NULL, entry);
-    return status == ZGRID_OK && !entry->has_value ? ZGRID_WRONGTYPE : status;
+    return self->clients.ships[at].link;
 }
 
 int
-all_stats_request (zgrid_client_t *client, const char *word, zgrid_entry_t *entry)
+all_stats_request (member_link_t link, const char *word, zgrid_entry_t *entry)
 {
-    return s_call (client, word, NULL, entry);
+    return member_link_query (link, "STATS", word, NULL, entry);
 }
 
 //  The cursor of the next page. False: there is none.
@@ -112,7 +104,7 @@ s_next (const stats_table_t *page, uint32_t rows, char *text, size_t room, zgrid
 }
 
 stats_table_t *
-all_stats_table (zgrid_client_t *client, stats_table_id_t which, int *status)
+all_stats_table (member_link_t link, stats_table_id_t which, int *status)
 {
     stats_table_t *all = stats_table_new (which, UINT32_MAX);
     char text[256];
@@ -124,7 +116,8 @@ all_stats_table (zgrid_client_t *client, stats_table_id_t which, int *status)
         stats_table_t *page = good ? stats_table_new (which, UINT32_MAX) : NULL;
         good = page != NULL;
         if (good
-            && (*status = s_call (client, stats_table_info (which).word, next ? &key : NULL, &entry))
+            && (*status = member_link_query (link, "STATS", stats_table_info (which).word, next ? &key : NULL,
+                                             &entry))
                    != ZGRID_OK)
             good = false;
         else if (good && !stats_table_merge (page, (bytes_t) { entry.value.data, entry.value.size })) {

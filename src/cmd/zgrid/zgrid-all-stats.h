@@ -25,16 +25,16 @@ size_t
     all_stats_count (const all_stats_t *self);
 const char *
     all_stats_name (const all_stats_t *self, size_t at);
-zgrid_client_t *
-    all_stats_client (const all_stats_t *self, size_t at);
+member_link_t
+    all_stats_link (const all_stats_t *self, size_t at);
 
 //  All pages of a member's table. NULL, and *status: no answer. The caller owns it.
 stats_table_t *
-    all_stats_table (zgrid_client_t *client, stats_table_id_t which, int *status);
+    all_stats_table (member_link_t link, stats_table_id_t which, int *status);
 
 //  A member's reply to STATS; word: of the request, or NULL; entry points to the reply.
 int
-    all_stats_request (zgrid_client_t *client, const char *word, zgrid_entry_t *entry);
+    all_stats_request (member_link_t link, const char *word, zgrid_entry_t *entry);
 
 //  zgrid-storage.c: prints rows of the table `storage`, each with the member's name.
 void

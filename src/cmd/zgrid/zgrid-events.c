@@ -79,25 +79,35 @@ s_on_event (void *arg, zgrid_bytes_t json, uint64_t version)
     s_print_event (arg, json);
 }
 
-static void
-s_listen (void *arg, zgrid_client_t *client)
-{
-    zgrid_client_on_event (client, s_on_event, arg);
-}
-
-//  A restarted member has lost the subscriptions: renew them on all members.
+//  A restarted member has lost the subscriptions: renew them on all members. Events are not relayed, so for
+//  the members that cannot be reached directly, the connected one reports what it sees of them.
 static int
-s_look (tool_t *self, member_clients_t *clients)
+s_look (tool_t *self, member_clients_t *clients, bool *warned)
 {
     int status;
-    json_t *tree = cluster_fetch (self->client, self->map, "moves", &status);
+    json_t *tree = cluster_fetch (self->client, self->map, "moves", &status), *member;
     if (!tree)
         return status;
+    const char *connected = "";
+    size_t index;
+    json_array_foreach (json_object_get (tree, "members"), index, member)
+    {
+        if (json_equal (json_object_get (member, "id"), json_object_get (tree, "node")))
+            connected = cluster_text (member, "name");
+    }
     member_clients_follow (clients, tree);
+    for (size_t at = 0; at < clients->count; at++) {
+        member_link_t link = clients->ships[at].link;
+        if (link.client && (!link.relay_to || strcmp (link.relay_to, connected) == 0))
+            zgrid_client_on_event (link.client, s_on_event, self);
+        else if (link.client && !*warned) {
+            tool_warn (self,
+                       "some members cannot be reached directly, so events that only they see are missing; "
+                       "read those in their logs");
+            *warned = true;
+        }
+    }
     json_decref (tree);
-    for (size_t at = 0; at < clients->count; at++)
-        if (clients->ships[at].client)
-            s_listen (self, clients->ships[at].client);
     return ZGRID_OK;
 }
 
@@ -108,7 +118,7 @@ s_receive (member_clients_t *clients)
     nfds_t count = 0;
     int wait = WAIT_MS;
     for (size_t at = 0; at < clients->count; at++) {
-        zgrid_client_t *client = clients->ships[at].client;
+        zgrid_client_t *client = clients->ships[at].link.client;
         if (!client)
             continue;
         zgrid_client_process (client);
@@ -144,13 +154,13 @@ command_events (tool_t *self)
     }
     if (self->wait_ms || self->count)
         return tool_complain (self, "--wait and --count require --map");
-    member_clients_t clients = { .opened = s_listen, .arg = self, .timeout_ms = self->timeout_ms };
+    member_clients_t clients = { .tool = self };
     double look_at = 0;
-    bool silent = false;
+    bool silent = false, warned = false;
     setvbuf (stdout, NULL, _IOLBF, BUFSIZ);
     while (!ferror (stdout)) {
         if (progress_now () >= look_at) {
-            int status = s_look (self, &clients);
+            int status = s_look (self, &clients, &warned);
             if (status != ZGRID_OK && (clients.count == 0 || tool_exit_code (status) != EXIT_UNREACHABLE)) {
                 member_clients_end (&clients);
                 return tool_fail_client (self, status);

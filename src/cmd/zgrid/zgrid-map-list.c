@@ -8,10 +8,10 @@
 
 //  Adds a member's data about maps. False: no answer.
 static bool
-s_add_sizes (stats_table_t *sum, zgrid_client_t *client)
+s_add_sizes (stats_table_t *sum, member_link_t link)
 {
     int status;
-    stats_table_t *one = client ? all_stats_table (client, TABLE_maps, &status) : NULL;
+    stats_table_t *one = link.client ? all_stats_table (link, TABLE_maps, &status) : NULL;
     bool good = one && !stats_table_has_more (one);
     uint32_t rows = one ? stats_table_settle (one) : 0;
     for (uint32_t row = 0; row < rows; row++)
@@ -27,13 +27,13 @@ s_ask_members (const tool_t *tool, json_t *tree, stats_table_t *sum)
 {
     json_t *members = json_object_get (tree, "members"), *member;
     if (json_array_size (members) == 1)
-        return s_add_sizes (sum, tool->client);
-    member_clients_t clients = { .timeout_ms = tool->timeout_ms };
+        return s_add_sizes (sum, member_link_of (tool->client));
+    member_clients_t clients = { .tool = tool };
     size_t index, expected = 0, answered = 0;
     json_array_foreach (members, index, member) expected += cluster_member_responds (member);
     member_clients_follow (&clients, tree);
     for (size_t at = 0; at < clients.count; at++)
-        answered += s_add_sizes (sum, clients.ships[at].client);
+        answered += s_add_sizes (sum, clients.ships[at].link);
     member_clients_end (&clients);
     return answered > 0 && answered == expected && cluster_number (cluster_health (tree), "unavailable") == 0;
 }

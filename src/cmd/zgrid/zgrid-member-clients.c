@@ -12,26 +12,65 @@
 #define PATIENCE_MS 1000
 #define AGAIN 5.0 // Seconds until a member is tried again
 
+static uint32_t
+s_timeout (const member_clients_t *self)
+{
+    return self->tool->timeout_ms ? self->tool->timeout_ms : PATIENCE_MS;
+}
+
 static void
-s_open (member_clients_t *self, member_clients_ship_t *ship)
+s_disconnect (member_clients_ship_t *ship)
+{
+    if (!ship->link.relay_to)
+        zgrid_client_destroy (&ship->link.client);
+    ship->link = member_link_of (NULL);
+}
+
+//  Seen from here, an advertised address such as 127.0.0.1 may belong to a server of another cluster.
+static bool
+s_connect (const member_clients_t *self, member_clients_ship_t *ship, const char *cluster)
 {
     zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
     options.endpoints = server_address (ship->endpoint);
     options.key = server_key (NULL);
-    options.timeout_ms = self->timeout_ms ? self->timeout_ms : PATIENCE_MS;
+    options.timeout_ms = s_timeout (self);
     options.indirect = true; // It must not switch to another member
-    if (ship->client || progress_now () < ship->again_at)
+    if (zgrid_client_new (&ship->link.client, &options) != ZGRID_OK)
+        return false;
+    json_t *hello = member_link_fetch (ship->link, "HELLO", NULL);
+    if (strcmp (cluster_text (hello, "cluster"), cluster) != 0)
+        s_disconnect (ship);
+    json_decref (hello);
+    return ship->link.client != NULL;
+}
+
+//  This fails if the connected member runs a release before 0.5.
+static bool
+s_relay (const member_clients_t *self, member_clients_ship_t *ship)
+{
+    zgrid_entry_t entry;
+    member_link_t link = { self->tool->client, ship->name, s_timeout (self) };
+    if (member_link_query (link, "STATS", "process", NULL, &entry) == ZGRID_OK)
+        ship->link = link;
+    return ship->link.client != NULL;
+}
+
+static void
+s_open (member_clients_t *self, member_clients_ship_t *ship, const char *cluster)
+{
+    if (ship->link.client || progress_now () < ship->again_at)
         return;
-    if (zgrid_client_new (&ship->client, &options) != ZGRID_OK)
+    if (self->prefers_relay ? s_relay (self, ship) || s_connect (self, ship, cluster)
+                            : s_connect (self, ship, cluster) || s_relay (self, ship))
+        self->prefers_relay = ship->link.relay_to != NULL;
+    else
         ship->again_at = progress_now () + AGAIN;
-    else if (self->opened)
-        self->opened (self->arg, ship->client);
 }
 
 static void
 s_close (member_clients_ship_t *ship)
 {
-    zgrid_client_destroy (&ship->client);
+    s_disconnect (ship);
     ship->again_at = progress_now () + AGAIN;
 }
 
@@ -77,7 +116,7 @@ s_add (member_clients_t *self, json_t *member)
 void
 member_clients_leave (member_clients_t *self, size_t at)
 {
-    zgrid_client_destroy (&self->ships[at].client);
+    s_disconnect (&self->ships[at]);
     free (self->ships[at].endpoint);
     free (self->ships[at].name);
     self->ships[at] = self->ships[--self->count];
@@ -93,7 +132,7 @@ member_clients_follow (member_clients_t *self, json_t *tree)
             member_clients_leave (self, at);
     json_array_foreach (members, index, member) s_add (self, member);
     for (size_t at = 0; at < self->count; at++)
-        s_open (self, &self->ships[at]);
+        s_open (self, &self->ships[at], cluster_text (tree, "cluster"));
 }
 
 static double
@@ -118,13 +157,12 @@ member_clients_request (member_clients_t *self, int64_t *streamed, double *parts
     *parts = 0;
     for (size_t at = 0; at < self->count; at++) {
         member_clients_ship_t *ship = &self->ships[at];
-        int status = ZGRID_OK;
-        json_t *tree = ship->client ? cluster_fetch (ship->client, "default", "moves", &status) : NULL;
+        json_t *tree = member_link_fetch (ship->link, "CLUSTER", "moves");
         json_t *moves = json_object_get (tree, "moves");
-        if (tree) {
+        if (moves) {
             ship->streamed = cluster_number (moves, "streamed");
             ship->parts = s_parts (moves);
-        } else if (ship->client)
+        } else if (ship->link.client)
             s_close (ship);
         json_decref (tree);
         *streamed += ship->streamed;

@@ -1,16 +1,17 @@
-//  zgrid-member-clients.h: a client for each member of a cluster, for data that only the member itself has.
+//  zgrid-member-clients.h: a link to each member of a cluster, for data that only the member itself has. A
+//  member that cannot be reached at its advertised address is asked through the tool's own connection.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ZGRID_MEMBER_CLIENTS_H_INCLUDED
 #define ZGRID_MEMBER_CLIENTS_H_INCLUDED
 
-#include "zgrid-tool.h"
+#include "zgrid-member-link.h"
 
 #define MEMBER_CLIENTS_MAX 64 // Most members; further ones are ignored
 
 typedef struct {
     char *endpoint;
     char *name;
-    zgrid_client_t *client; // NULL: no answer
+    member_link_t link;     // Its client belongs to the tool if the link is relayed
     double again_at;        // Time of the next attempt
     int64_t streamed;       // Bytes sent in migrations
     double parts;           // Progress of its migrations, added up
@@ -19,9 +20,8 @@ typedef struct {
 typedef struct {
     member_clients_ship_t ships[MEMBER_CLIENTS_MAX];
     size_t count;
-    void (*opened) (void *arg, zgrid_client_t *client); // Called for each new client; may be NULL
-    void *arg;
-    uint32_t timeout_ms; // The value of --timeout; 0 means one second
+    const tool_t *tool;
+    bool prefers_relay; // A member could only be reached that way, so it is tried first for the others
 } member_clients_t;
 
 //  Creates clients for new members in a reply to CLUSTER, and removes those of others. A member that does not

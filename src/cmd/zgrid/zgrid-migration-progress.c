@@ -20,7 +20,7 @@ void
 migration_progress_begin (migration_progress_t *self, const tool_t *tool, FILE *out)
 {
     *self = (migration_progress_t) { .tool = tool, .out = tool->json ? stdout : out };
-    self->clients.timeout_ms = tool->timeout_ms;
+    self->clients.tool = tool;
     self->terminal = !tool->json && isatty (fileno (self->out));
     setvbuf (stdout, NULL, _IOLBF, BUFSIZ);
 }

@@ -97,15 +97,11 @@ s_read_limits (const tool_t *self, s_figure_t *figures, const char *text, bool c
 static double
 s_memory (const tool_t *tool, json_t *tree)
 {
-    member_clients_t clients = { .timeout_ms = tool->timeout_ms };
+    member_clients_t clients = { .tool = tool };
     json_int_t most = 0;
     member_clients_follow (&clients, tree);
     for (size_t at = 0; at < clients.count; at++) {
-        zgrid_client_t *client = clients.ships[at].client;
-        zgrid_entry_t entry;
-        json_t *process = client && all_stats_request (client, "process", &entry) == ZGRID_OK
-                              ? tree_to_json (entry.value)
-                              : NULL;
+        json_t *process = member_link_fetch (clients.ships[at].link, "STATS", "process");
         json_int_t one = cluster_number (process, "rss_bytes");
         most = one > most ? one : most;
         json_decref (process);

@@ -203,16 +203,16 @@ s_keep_open_clients (json_t *rows)
 }
 
 static int
-s_merge_member (tool_t *tool, s_table_t *table, zgrid_client_t *client, const char *name, bool several)
+s_merge_member (tool_t *tool, s_table_t *table, member_link_t link, const char *name, bool several)
 {
     int status;
-    stats_table_t *merged = all_stats_table (client, table->which, &status);
+    stats_table_t *merged = all_stats_table (link, table->which, &status);
     if (!merged && status == ZGRID_MALFORMED)
         return tool_complain (tool, "%s%s does not have the table %s; upgrade it",
                               name ? "member " : "the server", name ? name : "",
                               stats_table_info (table->which).word);
     if (!merged)
-        return tool_fail (tool, status, zgrid_client_error (client));
+        return tool_fail (tool, status, zgrid_client_error (link.client));
     if (name)
         json_array_append_new (table->names, json_string (name));
     uint32_t rows = stats_table_settle (merged);
@@ -297,9 +297,9 @@ s_table (tool_t *tool, stats_table_id_t which, all_stats_t *all_stats, bool is_r
     if (!table.sum || !table.rows || !table.names)
         code = tool_fail (tool, ZGRID_NOMEM, NULL);
     else if (!all_stats)
-        code = s_merge_member (tool, &table, tool->client, NULL, false);
+        code = s_merge_member (tool, &table, member_link_of (tool->client), NULL, false);
     for (size_t at = 0; all_stats && table.sum && at < all_stats_count (all_stats); at++) {
-        int one = s_merge_member (tool, &table, all_stats_client (all_stats, at),
+        int one = s_merge_member (tool, &table, all_stats_link (all_stats, at),
                                   all_stats_name (all_stats, at), all_stats_count (all_stats) > 1);
         code = one != EXIT_DONE ? EXIT_PARTLY : code;
     }
@@ -337,12 +337,12 @@ s_trees (tool_t *tool, const char *word, all_stats_t *all_stats)
     for (size_t at = 0; trees && at < all_stats_count (all_stats); at++) {
         zgrid_entry_t entry;
         stats_t stats;
-        int status = all_stats_request (all_stats_client (all_stats, at), word, &entry);
+        int status = all_stats_request (all_stats_link (all_stats, at), word, &entry);
         json_t *tree = status == ZGRID_OK ? tree_to_json (entry.value) : NULL;
         if (!json_is_object (tree)) {
             json_decref (tree);
             tool_fail (tool, status == ZGRID_OK ? ZGRID_WRONGTYPE : status,
-                       zgrid_client_error (all_stats_client (all_stats, at)));
+                       zgrid_client_error (all_stats_link (all_stats, at).client));
             code = EXIT_PARTLY;
             continue;
         }
@@ -370,7 +370,7 @@ static int
 s_tree (tool_t *tool, const char *word)
 {
     zgrid_entry_t entry;
-    int status = all_stats_request (tool->client, word, &entry);
+    int status = all_stats_request (member_link_of (tool->client), word, &entry);
     if (status != ZGRID_OK)
         return tool_fail (tool, status, zgrid_client_error (tool->client));
     json_t *tree = tree_to_json (entry.value);

@@ -39,20 +39,20 @@ s_clear (s_moment_t *self)
 //  False: no answer. A member that lacks the table `commands` is not asked for it again, because it would
 //  count each such request as malformed.
 static bool
-s_request (zgrid_client_t *client, const s_moment_t *before, s_moment_t *moment)
+s_request (member_link_t link, const s_moment_t *before, s_moment_t *moment)
 {
     zgrid_entry_t entry;
     int status;
     s_clear (moment);
-    moment->operations = all_stats_table (client, TABLE_operations, &status);
-    if (!moment->operations || all_stats_request (client, NULL, &entry) != ZGRID_OK
+    moment->operations = all_stats_table (link, TABLE_operations, &status);
+    if (!moment->operations || all_stats_request (link, NULL, &entry) != ZGRID_OK
         || !stats_decode ((bytes_t) { entry.value.data, entry.value.size }, &moment->stats))
         return false;
     moment->at = progress_now ();
     if (before->commands || before->at <= 0)
-        moment->commands = all_stats_table (client, TABLE_commands, &status);
-    json_t *process = all_stats_request (client, "process", &entry) == ZGRID_OK ? tree_to_json (entry.value)
-                                                                                : NULL;
+        moment->commands = all_stats_table (link, TABLE_commands, &status);
+    json_t *process = all_stats_request (link, "process", &entry) == ZGRID_OK ? tree_to_json (entry.value)
+                                                                              : NULL;
     if (!process)
         return false;
     moment->cpu_ms = (uint64_t) (cluster_number (process, "cpu_user_ms")
@@ -125,10 +125,10 @@ s_add_rates (stats_table_t *sum, stats_table_t *before, stats_table_t *now, doub
 }
 
 static void
-s_add_slow (json_t *rows, zgrid_client_t *client, const char *name)
+s_add_slow (json_t *rows, member_link_t link, const char *name)
 {
     int status;
-    stats_table_t *table = all_stats_table (client, TABLE_slow, &status);
+    stats_table_t *table = all_stats_table (link, TABLE_slow, &status);
     if (table)
         activity_add_rows (rows, table, name);
     stats_table_destroy (&table);
@@ -341,12 +341,12 @@ s_round (all_stats_t *all_stats, s_moment_t *before, screen_t *screen, bool show
     int code = has_memory ? EXIT_DONE : tool_fail (all_stats->tool, ZGRID_NOMEM, NULL);
     for (size_t at = 0; has_memory && at < all_stats_count (all_stats); at++) {
         s_moment_t now = { 0 };
-        bool answered = s_request (all_stats_client (all_stats, at), &before[at], &now);
+        bool answered = s_request (all_stats_link (all_stats, at), &before[at], &now);
         if (answered && before[at].at > 0) {
             nodes[picture.count++] = s_node (all_stats_name (all_stats, at), &before[at], &now);
             s_add_rates (picture.rates, before[at].operations, now.operations, now.at - before[at].at);
             s_add_rates (picture.commands, before[at].commands, now.commands, now.at - before[at].at);
-            s_add_slow (picture.slow, all_stats_client (all_stats, at), all_stats_name (all_stats, at));
+            s_add_slow (picture.slow, all_stats_link (all_stats, at), all_stats_name (all_stats, at));
         } else if (!answered) {
             picture.silent[picture.silent_count++] = all_stats_name (all_stats, at);
             if (!screen)

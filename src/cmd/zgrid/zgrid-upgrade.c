@@ -17,12 +17,10 @@ static json_t *
 s_read (tool_t *self, int *code)
 {
     json_t *tree = cluster_read (self, code), *member;
-    member_clients_t clients = { .timeout_ms = self->timeout_ms };
+    member_clients_t clients = { .tool = self };
     member_clients_follow (&clients, tree);
     for (size_t at = 0; at < clients.count; at++) {
-        int status;
-        zgrid_client_t *client = clients.ships[at].client;
-        json_t *own = client ? cluster_fetch (client, self->map, "moves", &status) : NULL, *report = NULL;
+        json_t *own = member_link_fetch (clients.ships[at].link, "CLUSTER", "moves"), *report = NULL;
         size_t index;
         json_array_foreach (json_object_get (own, "members"), index, member)
         {

@@ -43,16 +43,14 @@ command_whoami (tool_t *self)
 //  Lets one member read its folder anew. Returns its digest, which the caller frees; NULL: refused, and
 //  reported.
 static char *
-s_reload (const tool_t *self, const char *name, zgrid_client_t *client)
+s_reload (const tool_t *self, const char *name, member_link_t link)
 {
-    tool_t asker = *self;
     zgrid_entry_t entry;
-    asker.client = client;
-    int status = cluster_order (&asker, (const char *[]) { "reload" }, 1, &entry);
+    int status = member_link_order (link, self->map, (const char *[]) { "reload" }, 1, &entry);
     if (status == ZGRID_OK && entry.has_value)
         return strndup ((const char *) entry.value.data, entry.value.size);
     char text[512];
-    snprintf (text, sizeof text, "%s: %s", name, zgrid_client_error (client));
+    snprintf (text, sizeof text, "%s: %s", name, zgrid_client_error (link.client));
     tool_fail (self, status, text);
     return NULL;
 }
@@ -67,7 +65,7 @@ s_reload_all (const tool_t *self, const all_stats_t *all, json_t *members, bool 
     bool whole = all->silent == all->away;
     *same = *settled = true;
     for (size_t at = 0; at < all_stats_count (all); at++) {
-        char *digest = s_reload (self, all_stats_name (all, at), all_stats_client (all, at));
+        char *digest = s_reload (self, all_stats_name (all, at), all_stats_link (all, at));
         whole = whole && digest;
         if (!digest)
             continue;
@@ -109,15 +107,13 @@ s_print_changes (const char *member, json_t *settings)
 //  Makes one member reread its configuration file, and adds what changed to `changes`. Sets *keys unless the
 //  member is known to run without authentication. Returns false after reporting a failure.
 static bool
-s_reload_config (const tool_t *self, const char *name, zgrid_client_t *client, json_t *changes, bool *keys)
+s_reload_config (const tool_t *self, const char *name, member_link_t link, json_t *changes, bool *keys)
 {
-    tool_t asker = *self;
     zgrid_entry_t entry;
-    asker.client = client;
-    int status = cluster_order (&asker, (const char *[]) { "reload", "config" }, 2, &entry);
+    int status = member_link_order (link, self->map, (const char *[]) { "reload", "config" }, 2, &entry);
     json_t *tree = status == ZGRID_OK && entry.has_value ? tree_to_json (entry.value) : NULL;
     const char *error = tree ? json_string_value (json_object_get (tree, "error"))
-                             : zgrid_client_error (client);
+                             : zgrid_client_error (link.client);
     bool old = status == ZGRID_MALFORMED, good = old || (tree && (!error || !*error));
     if (!tree || cluster_number (tree, "keys"))
         *keys = true;
@@ -142,11 +138,11 @@ command_reload (tool_t *self)
         return code;
     //  A busy member can take longer to read its files than the second that it gets to report statistics.
     for (size_t at = 0; at < all_stats_count (&all) && !self->timeout_ms; at++)
-        zgrid_client_set_timeout (all_stats_client (&all, at), S_RELOAD_TIMEOUT_MS);
+        all.clients.ships[at].link.timeout_ms = S_RELOAD_TIMEOUT_MS;
     json_t *changes = json_object ();
     bool configured = true, keys = false;
     for (size_t at = 0; at < all_stats_count (&all); at++)
-        configured &= s_reload_config (self, all_stats_name (&all, at), all_stats_client (&all, at), changes,
+        configured &= s_reload_config (self, all_stats_name (&all, at), all_stats_link (&all, at), changes,
                                        &keys);
     const char *name;
     json_t *members = json_object (), *digest;

@@ -69,6 +69,7 @@ typedef enum {
     FEATURE_NEWER_FORMS = 5,      // Forms of commands that Redis 7.0 lacks, such as ZRANK with WITHSCORE
     FEATURE_LONG_CHANNELS = 5,    // Channel names and patterns of more than 255 bytes
     FEATURE_MAP_REVERT = 5,       // An AP map can become a CP map again (ADR 98)
+    FEATURE_RELAYED_USERS = 5,    // A request that is relayed to another member names its user
 } feature_t;
 
 #endif

@@ -41,11 +41,6 @@ stats_request_decode (const request_t *request, stats_request_t *decoded, const 
         decoded->kind = STATS_REQUEST_PROCESS;
         return true;
     }
-    const uint8_t *at = word.size ? memchr (word.data, '@', word.size) : NULL;
-    if (at) {
-        decoded->member = bytes_after (word, (size_t) (at - word.data) + 1);
-        word.size = (size_t) (at - word.data);
-    }
     decoded->is_relayed = options.given & OPT_relayed;
     decoded->which = stats_table_find (word);
     if (decoded->which == STATS_TABLE_NONE) {

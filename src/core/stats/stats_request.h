@@ -18,7 +18,6 @@ typedef struct {
     uint32_t most;          // Maximum number of rows, see stats_table_new
     bytes_t after;          // Maps: continue after this name
     uint64_t first;         // Partitions: first one to list, one after the requested key
-    bytes_t member;         // From "TABLE@MEMBER"; empty: the one that receives the request
     bool is_relayed;        // Another member asks on behalf of a client
 } stats_request_t;
 
