@@ -56,7 +56,7 @@ zgrid_SOURCES += src/cmd/zgrid/command.def src/cmd/zgrid/option.def src/cmd/zgri
     src/cmd/zgrid/zgrid-watch.c src/cmd/zgrid/zgrid-words.c src/cmd/zgrid/zgrid-words.h src/cmd/zgrid/zgrid.c
 zgrid_SOURCES += src/cmd/transfer/zgrid-import-audit.c src/cmd/transfer/zgrid-import-signals.c \
     src/cmd/transfer/zgrid-source-field-ttls.c src/cmd/transfer/zgrid-source-rdb.c src/cmd/transfer/zgrid-source-rdb.h \
-    src/cmd/transfer/zgrid-source-role.c
+    src/cmd/transfer/zgrid-snapshots.c src/cmd/transfer/zgrid-snapshots.h src/cmd/transfer/zgrid-source-role.c
 zgrid_SOURCES += src/cmd/backup/zgrid-archive.c src/cmd/backup/zgrid-archive.h src/cmd/backup/zgrid-backup-follow.c \
     src/cmd/backup/zgrid-backup-follow.h src/cmd/backup/zgrid-backup.c src/cmd/backup/zgrid-prune.c \
     src/cmd/backup/zgrid-restore-map.c src/cmd/backup/zgrid-restore-plan.c src/cmd/backup/zgrid-restore.c \

@@ -52,6 +52,7 @@ libzgrid_core_la_SOURCES += src/core/pubsub/audience.c src/core/pubsub/audience.
     src/core/pubsub/sequencer.c src/core/pubsub/sequencer.h src/core/wire/publication.h \
     src/core/storage/last_publications.c src/core/storage/last_publications.h src/core/storage/op_sequence.c
 libzgrid_core_la_SOURCES += src/core/archive/archive_file.c src/core/archive/archive_file.h \
+    src/core/archive/archive_window.c src/core/archive/archive_window.h \
     src/core/storage/op_archive.c src/core/archive/archive_cut.c src/core/archive/archive_cut.h \
     src/core/archive/archive_merge.c src/core/archive/archive_merge.h
 libzgrid_core_la_SOURCES += src/core/storage/intent_waiters.c src/core/storage/intent_waiters.h

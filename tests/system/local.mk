@@ -113,9 +113,9 @@ tests_system_many_cores_la_LDFLAGS = -module -avoid-version -shared -rpath /nowh
 endif
 dist_check_SCRIPTS += tests/system/check_distant_members.py tests/system/check_many_cores.py tests/system/check_default_threads.py
 TESTS += tests/system/check_distant_members.py tests/system/check_many_cores.py tests/system/check_default_threads.py
-dist_check_SCRIPTS += tests/system/check_cluster_create.py
-TESTS += tests/system/check_cluster_create.py
-EXTRA_DIST += tests/system/distant.py tests/system/many_cores.py
+dist_check_SCRIPTS += tests/system/check_remote_tool.py tests/system/check_cluster_create.py
+TESTS += tests/system/check_remote_tool.py tests/system/check_cluster_create.py
+EXTRA_DIST += tests/system/forwarded.py tests/system/distant.py tests/system/many_cores.py
 
 #  Earlier releases, from the repository's history
 RELEASE_TESTS = tests/release/check_release.py tests/release/check_release_0_2.py tests/release/check_release_0_3.py

@@ -2,6 +2,7 @@
 #  One line for each program. tests/local.mk explains CORE_TESTS and LIBRARY_TESTS.
 
 CORE_TESTS += tests/unit/archive/check_archive_cut
+CORE_TESTS += tests/unit/archive/check_archive_window
 CORE_TESTS += tests/unit/archive/check_archive_file
 
 CORE_TESTS += tests/unit/base/check_buf

@@ -215,12 +215,18 @@ archive_out_cancel (const archive_out_t *self)
         rmdir (self->path);
 }
 
+static bool
+s_open_file (archive_out_t *self, const char *name, int flags)
+{
+    snprintf (self->file, sizeof self->file, "%.*s/%s", ARCHIVE_PATH - 40, self->path, name);
+    self->handle = openat (self->folder, name, O_WRONLY | O_CLOEXEC | flags, 0600);
+    return self->handle >= 0 || s_fail (self, self->file);
+}
+
 bool
 archive_out_create (archive_out_t *self, const char *name)
 {
-    snprintf (self->file, sizeof self->file, "%.*s/%s", ARCHIVE_PATH - 40, self->path, name);
-    self->handle = openat (self->folder, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    return self->handle >= 0 || s_fail (self, self->file);
+    return s_open_file (self, name, O_CREAT | O_EXCL);
 }
 
 static bool
@@ -244,15 +250,33 @@ archive_out_write (archive_out_t *self, const void *data, size_t size)
     return s_write_all (self->handle, data, size) || s_fail (self, self->file);
 }
 
-bool
-archive_out_close (archive_out_t *self)
+static bool
+s_close_file (archive_out_t *self, bool syncs)
 {
-    bool good = fsync (self->handle) == 0;
-    //  A server here needs the memory, and --verify has to read the disk
+    bool good = !syncs || fsync (self->handle) == 0;
+    //  A server here needs the memory, and --verify has to read the disk. This also starts the writeback.
     (void) posix_fadvise (self->handle, 0, 0, POSIX_FADV_DONTNEED);
     good = close (self->handle) == 0 && good;
     self->handle = -1;
     return good || s_fail (self, self->file);
+}
+
+bool
+archive_out_close (archive_out_t *self)
+{
+    return s_close_file (self, true);
+}
+
+bool
+archive_out_close_unsynced (archive_out_t *self)
+{
+    return s_close_file (self, false);
+}
+
+bool
+archive_out_sync (archive_out_t *self, const char *name)
+{
+    return s_open_file (self, name, 0) && archive_out_close (self);
 }
 
 bool

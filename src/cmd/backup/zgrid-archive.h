@@ -46,6 +46,12 @@ bool
 //  Closes the file once it is on disk.
 bool
     archive_out_close (archive_out_t *self);
+//  Closes the file and starts to write it out. archive_out_sync must follow before the manifest is written.
+bool
+archive_out_close_unsynced (archive_out_t *self);
+//  Waits until a closed file is on disk.
+bool
+archive_out_sync (archive_out_t *self, const char *name);
 //  Makes it the backup of that name.
 bool
     archive_out_publish (archive_out_t *self, const char *folder);

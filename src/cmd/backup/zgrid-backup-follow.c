@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "archive/archive_window.h"
 #include "replication/archive_changes.h"
 #include "base/msgpack_reader.h"
 
@@ -18,6 +19,7 @@
 #define RELEASE_TIMEOUT_MS 5000 // The reply to a release waits for a commit
 #define SETTLE_SECONDS 20 // A transaction whose member has died is finished by another one within this time
 #define SETTLE_PAUSE_MS 10
+#define PROBES 16 // In the first round trip that looks for storage actors
 #define UNKNOWN UINT64_MAX
 
 static bool
@@ -58,14 +60,22 @@ s_reply (zgrid_future_t *future)
 //  Changes
 
 int
-follower_start (follower_t *self, uint32_t partition)
+follower_start (follower_t *self, const uint32_t *partitions, uint32_t count)
 {
-    zgrid_bytes_t key = zgrid_str (self->keys[partition]), value = zgrid_str ("follow");
-    zgrid_options_t options = ZGRID_OPTIONS_INIT;
-    zgrid_entry_t entry;
-    options.if_version = &self->id;
-    options.timeout_ms = TIMEOUT_MS;
-    return zgrid_client_call (self->tool->client, "BACKUP", "backup", &key, &value, &options, &entry);
+    zgrid_future_t *futures[ARCHIVE_WINDOW_PARTITIONS];
+    int status = ZGRID_OK;
+    for (uint32_t at = 0; at < count; at++)
+        futures[at] = s_send (self, "BACKUP", partitions[at], "follow", self->id, TIMEOUT_MS);
+    for (uint32_t at = 0; at < count; at++) {
+        if (status == ZGRID_OK) {
+            const zgrid_entry_t *reply = s_reply (futures[at]);
+            status = reply->status;
+            const char *why = status == ZGRID_BUSY ? "another backup is in progress" : reply->error;
+            snprintf (self->error, sizeof self->error, "%s", why ? why : "");
+        }
+        zgrid_future_destroy (&futures[at]);
+    }
+    return status;
 }
 
 //  Returns true if the partition has a backlog. Most errors are transient, so the next poll asks again.
@@ -173,25 +183,40 @@ s_forget_positions (const follower_t *self, s_barrier_t *barrier)
         barrier->positions[partition] = UNKNOWN;
 }
 
-//  Finds the storage actors. This also keeps writers from being paused in vain while a primary is down.
+//  Probes up to `most` partitions from `first` on whose storage actors are not known yet, and keeps each
+//  future at its partition's index. Returns the partition at which it has stopped.
+static uint32_t
+s_send_probes (follower_t *self, s_barrier_t *barrier, uint32_t first, uint32_t most)
+{
+    uint32_t end = first;
+    for (; end < self->partitions && most; end++)
+        if (barrier->positions[end] == UNKNOWN) {
+            barrier->futures[end] = s_send (self, "BARRIER", end, "probe", barrier->id, TIMEOUT_MS);
+            most--;
+        }
+    return end;
+}
+
+//  Finds the storage actors. This also keeps writers from being paused in vain while a primary is down. Each
+//  reply lists all partitions of one actor, so the first few probes usually make most others unnecessary.
 static bool
 s_probe (follower_t *self, s_barrier_t *barrier)
 {
-    uint32_t others = self->partitions;
+    uint32_t others = self->partitions, partition = 0;
+    bool answered = true;
     s_forget_positions (self, barrier);
-    for (uint32_t partition = 0; partition < self->partitions; partition++) {
-        if (barrier->positions[partition] != UNKNOWN) {
-            barrier->order[--others] = partition;
-            continue;
+    for (uint32_t most = PROBES; answered && partition < self->partitions; most *= 2) {
+        for (uint32_t end = s_send_probes (self, barrier, partition, most); partition < end; partition++) {
+            if (barrier->positions[partition] != UNKNOWN)
+                barrier->order[--others] = partition;
+            else if (answered) {
+                answered = s_read_positions (self, s_reply (barrier->futures[partition]), barrier->positions);
+                barrier->order[barrier->actors++] = partition;
+            }
+            zgrid_future_destroy (&barrier->futures[partition]);
         }
-        zgrid_future_t *future = s_send (self, "BARRIER", partition, "probe", barrier->id, TIMEOUT_MS);
-        bool answered = s_read_positions (self, s_reply (future), barrier->positions);
-        zgrid_future_destroy (&future);
-        if (!answered)
-            return false;
-        barrier->order[barrier->actors++] = partition;
     }
-    return true;
+    return answered;
 }
 
 static bool

@@ -24,11 +24,13 @@ typedef struct {
     bool timed_out;     // A request in the last poll timed out
     unsigned doublings; // How many times the timeout has been doubled
     bool failed;        // An error was reported, and the backup cannot continue
+    char error[256];    // Explains the status of follower_start; may be empty
 } follower_t;
 
-//  Asks the partition's primary to record its changes. Returns the status; zgrid_client_error has the cause.
+//  Asks the primaries of up to ARCHIVE_WINDOW_PARTITIONS partitions to record their changes. Returns the
+//  status of the first failure.
 int
-follower_start (follower_t *self, uint32_t partition);
+follower_start (follower_t *self, const uint32_t *partitions, uint32_t count);
 
 //  Fetches new changes if that is due. A partition whose changes are lost is dropped from `cut`.
 void

@@ -1,11 +1,12 @@
 //  zgrid-backup: copies a running cluster into a directory (ADR 54). It reads a snapshot of each partition
-//  in turn into a temporary file, and meanwhile collects their changes up to a common barrier
+//  into a temporary file (zgrid-snapshots.h), and meanwhile collects their changes up to a common barrier
 //  (zgrid-backup-follow.h). Then it merges the two into the final files. AP maps are read last, as by `dump`.
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/random.h>
 #include <time.h>
 #include <zgrid_version.h>
@@ -17,12 +18,14 @@
 #include "replication/snapshot_chunk.h"
 #include "wire/wire.h"
 #include "zgrid-backup-follow.h"
+#include "cmd/transfer/zgrid-snapshots.h"
 #include "cmd/zgrid/zgrid-cluster.h"
 
 #define TRIES 100          // To read a partition, which fails when it moves or a map is destroyed
 #define PATIENCE_MS 15000  // Longer than ARCHIVE_IDLE: until a backup that has ended counts no more
-#define RESTS 9            // After each partition it rests this many times as long as it has worked,
+#define RESTS 9            // After each group it rests this many times as long as it has worked,
 #define REST_MAX 5         // but not longer than these seconds
+#define SLOWEST_RATE 2e6   // Bytes per second that even a slow member reads
 #define PAUSE_MS 100       // Between two tries
 #define QUEUE_SECONDS 3600 // How long it waits for another backup before it has started
 #define READS_MAX 10       // Of one partition whose changes keep getting lost
@@ -31,6 +34,7 @@
 #define BARRIER_LEVEL FEATURE_BACKUP_BARRIERS
 #define WAKE_MS 20               // While it waits, it checks this often whether changes have to be fetched
 #define BLOCK_BYTES (256u << 10) // Of changed entries in one block
+#define SMALL_FILE (256u << 10)  // Smaller files are synced at the end, when one commit covers them all
 #define BATCH_RECORDS 64         // Of maps in ap mode
 #define SHARE UINT64_C (1000)    // Of a partition in the progress
 
@@ -42,7 +46,10 @@ typedef struct {
     archive_part_t source; // The snapshot being read
     uint64_t position;     // The last log entry in the file being written
     partition_key_t *keys;
+    snapshots_t snapshots;
+    uint64_t received; // Bytes of the snapshot being read
     follower_t follower;
+    double polled; // Total seconds spent on fetching changes
     bool follows;  // Changes are being collected, so the backup can still become one moment
     bool degraded; // The cluster supports that, but the attempt had to be given up
     struct {
@@ -180,7 +187,8 @@ s_write_number (backup_t *self, journal_what_t what, uint64_t number)
 static bool
 s_end_file (backup_t *self)
 {
-    if (!archive_out_close (&self->out))
+    if (!(self->part.row.size < SMALL_FILE ? archive_out_close_unsynced (&self->out)
+                                           : archive_out_close (&self->out)))
         return false;
     buf_add (&self->manifest.rows, &self->part.row, sizeof self->part.row);
     self->manifest.has_collections |= self->part.has_collections;
@@ -192,6 +200,18 @@ s_end_file (backup_t *self)
     if (self->part.epoch > self->manifest.epoch)
         self->manifest.epoch = self->part.epoch;
     return !self->manifest.rows.failed;
+}
+
+static bool
+s_sync_small_files (backup_t *self)
+{
+    bool good = true;
+    for (uint32_t at = 0; good && at < archive_rows (&self->manifest); at++) {
+        char name[32];
+        archive_row_t row = archive_row (&self->manifest, at);
+        good = row.size >= SMALL_FILE || archive_out_sync (&self->out, archive_name (row.partition, name));
+    }
+    return good;
 }
 
 static void
@@ -219,8 +239,10 @@ s_degrade (backup_t *self, const char *why)
 static bool
 s_poll (backup_t *self)
 {
+    double start = progress_now ();
     if (self->follows)
         follower_poll (&self->follower);
+    self->polled += progress_now () - start;
     return !self->follower.failed;
 }
 
@@ -240,36 +262,22 @@ s_pause (backup_t *self, double seconds)
     return false;
 }
 
-static zgrid_future_t *
-s_request (backup_t *self, uint64_t number)
+//  Returns false, after reporting it, for a status that further tries will not change.
+static bool
+s_may_retry (const backup_t *self, int status, const char *why, bool last)
 {
-    char text[24];
-    uint64_t id = self->manifest.head.folder;
-    snprintf (text, sizeof text, "%" PRIu64, number);
-    zgrid_bytes_t key = zgrid_str (self->keys[self->source.row.partition]), value = zgrid_str (text);
-    zgrid_options_t options = ZGRID_OPTIONS_INIT;
-    options.if_version = &id;
-    return zgrid_client_call_future (self->tool->client, "BACKUP", "backup", &key, &value, &options);
-}
-
-typedef enum { TRY_DONE, TRY_AGAIN, TRY_BUSY, TRY_FAILED } try_t;
-
-//  Reports a status that further tries will not change.
-static try_t
-s_judge (backup_t *self, int status, const char *why, bool last)
-{
-    if (!last && status == ZGRID_BUSY)
-        return TRY_BUSY;
+    if (status == SNAPSHOTS_STOPPED)
+        return false;
     if (!last
-        && (status == ZGRID_MISMATCH || status == ZGRID_TRYAGAIN || status == ZGRID_UNAVAILABLE
-            || status == ZGRID_TIMEOUT))
-        return TRY_AGAIN;
+        && (status == ZGRID_BUSY || status == ZGRID_MISMATCH || status == ZGRID_TRYAGAIN
+            || status == ZGRID_UNAVAILABLE || status == ZGRID_TIMEOUT))
+        return true;
     if (status == ZGRID_BADOP)
         tool_complain (self->tool,
                        "a member runs a release that does not support backups; see `zgrid upgrade`");
     else
-        tool_fail (self->tool, status, why ? why : zgrid_client_error (self->tool->client));
-    return TRY_FAILED;
+        tool_fail (self->tool, status, *why ? why : NULL);
+    return false;
 }
 
 //  Checks a reply's records, and starts to follow the partition with the first ones.
@@ -294,42 +302,45 @@ s_inspect (backup_t *self, bytes_t records)
     return true;
 }
 
-static try_t
-s_read_chunks (backup_t *self, uint32_t partition, bool last)
+static bool
+s_finish_snapshot (backup_t *self, uint32_t partition)
 {
-    uint64_t number = 0, bytes = 0;
-    zgrid_future_t *future = s_request (self, number);
-    try_t result = TRY_DONE;
-    while (result == TRY_DONE && !self->source.whole) {
-        if (!future) {
-            s_report_no_memory (self);
-            return TRY_FAILED;
-        }
-        while (!zgrid_future_wait (future, WAKE_MS))
-            s_poll (self);
-        const zgrid_entry_t *entry = zgrid_future_entry (future);
-        bytes_t records = bytes_of (entry->value.data, entry->value.size);
-        zgrid_future_t *next = NULL;
-        if (entry->status != ZGRID_OK)
-            result = s_judge (self, entry->status, entry->error, last);
-        else if (!archive_part_continues (&self->source, entry->version))
-            result = s_judge (self, ZGRID_MISMATCH, "the member restarted the partition's transfer", last);
-        else if (!s_inspect (self, records))
-            result = TRY_FAILED;
-        else {
-            next = self->source.whole ? NULL : s_request (self, ++number);
-            if (next)
-                zgrid_client_flush (self->tool->client); // The server reads on while this is written
-            if (!archive_spool_append (&self->out, partition, SPOOL_SNAPSHOT, records) || !s_poll (self))
-                result = TRY_FAILED;
-            bytes += records.size;
-        }
-        zgrid_future_destroy (&future);
-        future = next;
-        s_show (self, archive_row_keys (self->source.row), bytes, self->source.bytes);
+    archive_cut_t *cut = self->follower.cut;
+    if (!self->partitions[partition].complete) {
+        self->entries += archive_row_keys (self->source.row);
+        self->done++;
     }
-    zgrid_future_destroy (&future);
-    return result;
+    self->partitions[partition].complete = true;
+    if (!archive_cut_follows (cut, partition))
+        return true;
+    bytes_t changes;
+    bool good = archive_spool_map (&self->out, partition, SPOOL_CHANGES, &changes)
+                && (archive_cut_replay (cut, partition, changes) || s_report_no_memory (self));
+    archive_spool_unmap (&changes);
+    return good;
+}
+
+static bool
+s_take_piece (void *arg, bytes_t records)
+{
+    backup_t *self = arg;
+    uint32_t partition = self->source.row.partition;
+    if (!self->source.begun) {
+        self->received = 0;
+        if (!archive_spool_remove (&self->out, partition))
+            return false;
+    }
+    if (!s_inspect (self, records) || !archive_spool_append (&self->out, partition, SPOOL_SNAPSHOT, records))
+        return false;
+    self->received += records.size;
+    s_show (self, archive_row_keys (self->source.row), self->received, self->source.bytes);
+    return s_poll (self) && (!self->source.whole || s_finish_snapshot (self, partition));
+}
+
+static bool
+s_wait_for_piece (void *arg)
+{
+    return s_poll (arg);
 }
 
 static void
@@ -341,60 +352,65 @@ s_warn_about_release (backup_t *self)
     self->follows = false;
 }
 
-//  Reads the partition once, from its beginning.
-static try_t
-s_try (backup_t *self, uint32_t partition, bool last)
+//  Tries once to read the next group of partitions. Returns a status, which *why explains.
+static int
+s_read_group (backup_t *self, const char **why)
 {
-    archive_cut_t *cut = self->follower.cut;
-    archive_cut_drop (cut, partition);
-    s_begin_source (self, partition);
-    if (!archive_spool_remove (&self->out, partition))
-        return TRY_FAILED;
-    int status = self->follows ? follower_start (&self->follower, partition) : ZGRID_OK;
+    snapshots_t *snapshots = &self->snapshots;
+    uint32_t count = snapshots_group_size (snapshots);
+    for (uint32_t at = 0; at < count; at++)
+        archive_cut_drop (self->follower.cut, snapshots->queue[at]);
+    //  This takes a round trip of its own, because a snapshot would disturb a backup that is in progress.
+    int status = self->follows ? follower_start (&self->follower, snapshots->queue, count) : ZGRID_OK;
+    *why = self->follower.error;
+    if (self->follower.failed)
+        return SNAPSHOTS_STOPPED;
     if (status == ZGRID_MALFORMED || status == ZGRID_BADOP)
         s_warn_about_release (self);
     else if (status != ZGRID_OK)
-        return s_judge (self, status, status == ZGRID_BUSY ? "another backup is in progress" : NULL, last);
-    try_t result = s_read_chunks (self, partition, last);
-    if (result != TRY_DONE || !archive_cut_follows (cut, partition))
-        return result;
-    bytes_t changes;
-    bool good = archive_spool_map (&self->out, partition, SPOOL_CHANGES, &changes)
-                && (archive_cut_replay (cut, partition, changes) || s_report_no_memory (self));
-    archive_spool_unmap (&changes);
-    return good ? TRY_DONE : TRY_FAILED;
+        return status;
+    *why = snapshots->error;
+    return snapshots_read_group (snapshots);
+}
+
+//  Pauses, so that the members spend most of their time serving clients. Time in the network is no work for
+//  them, and neither is a delay that the amount of data cannot explain.
+static bool
+s_rest (backup_t *self, double elapsed)
+{
+    const snapshots_t *snapshots = &self->snapshots;
+    double worked = elapsed - snapshots->in_transit - (self->follows ? snapshots->round_trip : 0);
+    worked = MIN (worked, (double) snapshots->received / SLOWEST_RATE);
+    return s_pause (self, self->tool->fast || snapshots->queued == 0 ? 0 : MIN (worked * RESTS, REST_MAX));
 }
 
 static bool
-s_read_snapshot (backup_t *self, uint32_t partition)
+s_read_queue (backup_t *self)
 {
-    double since = progress_now (), start;
-    bool queued = false;
-    for (unsigned tries = 1;; tries++) {
-        start = progress_now ();
-        bool late = tries >= TRIES || (start - since) * 1000 > PATIENCE_MS;
-        try_t result = s_try (self, partition, late);
-        if (result == TRY_DONE)
-            break;
-        if (result == TRY_FAILED || !s_pause (self, PAUSE_MS / 1000.0))
+    double since = progress_now ();
+    bool announced = false;
+    for (unsigned tries = 1; self->snapshots.queued; tries++) {
+        double start = progress_now (), polled = self->polled;
+        uint32_t queued = self->snapshots.queued;
+        bool last = tries >= TRIES || (start - since) * 1000 > PATIENCE_MS;
+        const char *why;
+        int status = s_read_group (self, &why);
+        bool advanced = self->snapshots.queued < queued;
+        if (status == ZGRID_OK
+                ? !s_rest (self, progress_now () - start - (self->polled - polled))
+                : !s_may_retry (self, status, why, last && !advanced) || !s_pause (self, PAUSE_MS / 1000.0))
             return false;
         //  A backup that has not started yet can wait for another one without getting in its way
-        if (result == TRY_BUSY && self->done == 0 && start - self->progress.start < QUEUE_SECONDS) {
-            if (!queued && !self->tool->json)
-                fputs ("zgrid: waiting for another backup to finish\n", stderr);
-            queued = true;
+        bool waits = status == ZGRID_BUSY && self->done == 0 && start - self->progress.start < QUEUE_SECONDS;
+        if (waits && !announced && !self->tool->json)
+            fputs ("zgrid: waiting for another backup to finish\n", stderr);
+        announced = announced || waits;
+        if (advanced || waits) {
             since = progress_now ();
             tries = 0;
         }
     }
-    if (!self->partitions[partition].complete) {
-        self->entries += archive_row_keys (self->source.row);
-        self->done++;
-    }
-    self->partitions[partition].complete = true;
-    //  Pause, so that the members spend most of their time serving clients
-    double rest = self->tool->fast ? 0 : (progress_now () - start) * RESTS;
-    return s_pause (self, rest < REST_MAX ? rest : REST_MAX);
+    return true;
 }
 
 //  Reads the partitions that have no snapshot yet, or whose changes were lost, for example in a failover.
@@ -408,10 +424,10 @@ s_read_snapshots (backup_t *self)
         if (++self->partitions[partition].reads > READS_MAX)
             s_degrade (self, "a partition kept moving, or changed faster than its changes could be read; try "
                              "again with --fast, or from a machine closer to the cluster");
-        else if (!s_read_snapshot (self, partition))
-            return false;
+        else
+            snapshots_enqueue (&self->snapshots, partition);
     }
-    return true;
+    return s_read_queue (self);
 }
 
 static bool
@@ -583,7 +599,10 @@ static bool
 s_ap_map (backup_t *self, const char *map)
 {
     ap_batch_t *batch = calloc (1, sizeof *batch);
-    zgrid_iterator_t *iterator = zgrid_iterator_new (self->tool->client, map, NULL, false, BATCH_RECORDS);
+    zgrid_iterator_options_t options = ZGRID_ITERATOR_OPTIONS_INIT;
+    options.page = BATCH_RECORDS;
+    options.parallel = TOOL_SCAN_LANES;
+    zgrid_iterator_t *iterator = zgrid_iterator_open (self->tool->client, map, &options);
     bool good = batch && iterator;
     int status = ZGRID_OK;
     if (batch)
@@ -775,10 +794,19 @@ s_prepare (backup_t *self, json_t *tree)
                                     .id = self->manifest.head.folder,
                                     .secret = &self->secret,
                                     .cut = archive_cut_new (partitions, self->manifest.map) };
+    self->snapshots = (snapshots_t) { .client = self->tool->client,
+                                      .keys = self->keys,
+                                      .id = self->manifest.head.folder,
+                                      .part = &self->source,
+                                      .take = s_take_piece,
+                                      .wait = s_wait_for_piece,
+                                      .arg = self };
     self->follows = !self->only_ap;
     if (self->follows && cluster_number (tree, "level") < BARRIER_LEVEL)
         s_warn_about_release (self);
-    return (self->keys && self->partitions && self->follower.cut) || s_report_no_memory (self);
+    return (self->keys && self->partitions && self->follower.cut
+            && snapshots_open (&self->snapshots, partitions))
+           || s_report_no_memory (self);
 }
 
 //  Writes all files except the manifest. The map settings are read now, because maps may have been declared
@@ -795,7 +823,7 @@ s_write_files (backup_t *self, json_t *tree)
     progress_begin (&self->progress, "backed up", self->manifest.partitions * SHARE, self->tool->json);
     for (uint32_t partition = 0; good && !self->only_ap && partition < self->manifest.partitions; partition++)
         good = s_merge_partition (self, partition);
-    good = good && s_ap_maps (self, maps, tree);
+    good = good && s_ap_maps (self, maps, tree) && s_sync_small_files (self);
     json_decref (maps);
     json_decref (latest);
     return good;
@@ -868,6 +896,7 @@ command_backup (tool_t *tool)
     archive_part_end (&self->source);
     archive_manifest_clear (&self->manifest);
     archive_cut_destroy (&self->follower.cut);
+    snapshots_close (&self->snapshots);
     free (self->partitions);
     free (self->keys);
     free (self);

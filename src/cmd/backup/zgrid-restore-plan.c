@@ -338,7 +338,8 @@ s_is_cluster_empty (const tool_t *tool, json_t *cluster)
     if (sum)
         tool_complain (tool,
                        "the cluster holds %" PRIu64
-                       " entries; restore requires an empty cluster, or --map to restore one map",
+                       " entries; restore requires an empty cluster, or --map to restore one map. If an "
+                       "interrupted run of this command stored these entries, the restore is complete",
                        sum);
     return sum == 0;
 }
@@ -363,8 +364,8 @@ s_check_empty (const tool_t *tool, json_t *cluster, uint64_t *entries)
         return EXIT_DONE;
     tool_complain (tool,
                    "map %s holds %" PRIu64
-                   " entries; add --merge to restore only the missing keys, or first empty the "
-                   "map with: zgrid --map %s destroy --yes",
+                   " entries; add --merge to restore only the missing keys, as after an interruption, or "
+                   "first empty the map with: zgrid --map %s destroy --yes",
                    tool->map, *entries, tool->map);
     return EXIT_REFUSED;
 }

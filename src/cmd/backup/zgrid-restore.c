@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "cluster/view.h"
@@ -327,20 +328,39 @@ s_load (restore_t *self)
 //  ----------------------------------------------------------------------------------------------
 //  The cluster
 
+//  Sends an operation without a value to every partition, a window at a time, and adds up the replies.
+//  NOTFOUND counts as 0. Returns false after any other failure, which is reported if `reports` is set.
+static bool
+s_ask_partitions (restore_t *self, const char *op, bool reports, uint64_t *sum)
+{
+    bool good = true;
+    *sum = 0;
+    for (uint32_t first = 0; good && first < self->partitions; first += WINDOW) {
+        zgrid_future_t *futures[WINDOW];
+        uint32_t count = MIN (self->partitions - first, WINDOW);
+        for (uint32_t at = 0; at < count; at++) {
+            zgrid_bytes_t key = zgrid_str (self->keys[first + at]);
+            futures[at] = zgrid_client_call_future (self->tool->client, op, "restore", &key, NULL, NULL);
+        }
+        for (uint32_t at = 0; at < count; at++) {
+            const zgrid_entry_t *entry = &(zgrid_entry_t) { .status = ZGRID_NOMEM };
+            if (good && futures[at] && zgrid_future_wait (futures[at], 0))
+                entry = zgrid_future_entry (futures[at]);
+            if (entry->status == ZGRID_OK)
+                *sum += (uint64_t) entry->integer;
+            else if (good && entry->status != ZGRID_NOTFOUND)
+                good = reports && s_fail (self, entry->status, entry->error);
+            zgrid_future_destroy (&futures[at]);
+        }
+    }
+    return good;
+}
+
 //  The number of entries, including those of companions. False: reported.
 static bool
 s_count (restore_t *self, uint64_t *entries)
 {
-    *entries = 0;
-    for (uint32_t partition = 0; partition < self->partitions; partition++) {
-        zgrid_entry_t entry;
-        zgrid_bytes_t key = zgrid_str (self->keys[partition]);
-        int status = zgrid_client_call (self->tool->client, "RESTORE", "restore", &key, NULL, NULL, &entry);
-        if (status != ZGRID_OK)
-            return s_fail (self, status, entry.error);
-        *entries += (uint64_t) entry.integer;
-    }
-    return true;
+    return s_ask_partitions (self, "RESTORE", true, entries);
 }
 
 //  Declares the maps of the backup.
@@ -403,9 +423,8 @@ s_prepare (restore_t *self)
 static void
 s_wait_until_served (restore_t *self)
 {
-    int status = ZGRID_OK;
-    for (uint32_t at = 0; at < self->partitions && (status == ZGRID_OK || status == ZGRID_NOTFOUND); at++)
-        status = zgrid_client_exists (self->tool->client, "restore", zgrid_str (self->keys[at]));
+    uint64_t found;
+    s_ask_partitions (self, "EXISTS", false, &found);
 }
 
 //  After a failure the cluster serves as before.
@@ -451,8 +470,12 @@ s_restore (restore_t *self)
                        self->lasting - there);
         return false;
     }
+    //  A rerun is refused once clients are let in, so from here on a signal must not hide the success.
+    tool_catch_stop_signals ();
     if (!s_order (self, "end", NULL, &entry))
-        return false;
+        return tool_reject (self->tool,
+                            "all entries are restored, but clients may still be locked out; rerun "
+                            "this command if `zgrid check` still reports a restore");
     s_wait_until_served (self);
     return true;
 }

@@ -12,8 +12,8 @@
 #include "cmd/transfer/copy/resp_dump.h"
 #include "cmd/transfer/table/table_columns.h"
 #include "zgrid-collections.h"
+#include "cmd/zgrid/zgrid-cluster.h"
 #include "cmd/zgrid/zgrid-progress.h"
-#include "cmd/zgrid/zgrid-tool.h"
 
 #define BATCH_RECORDS 512
 #define TRIES 3 // Of one step of the iteration
@@ -324,7 +324,10 @@ command_dump (tool_t *tool)
     if (!self)
         return tool_fail (tool, ZGRID_NOMEM, NULL);
     self->tool = tool;
-    self->iterator = zgrid_iterator_new (tool->client, tool->map, NULL, false, BATCH_RECORDS);
+    zgrid_iterator_options_t options = ZGRID_ITERATOR_OPTIONS_INIT;
+    options.page = BATCH_RECORDS;
+    options.parallel = TOOL_SCAN_LANES;
+    self->iterator = zgrid_iterator_open (tool->client, tool->map, &options);
     self->pipeline = zgrid_pipeline_new (tool->client);
     progress_begin (&self->progress, "dumped", 0, tool->json);
     int code = EXIT_DONE;

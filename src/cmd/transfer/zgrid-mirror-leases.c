@@ -2,22 +2,19 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "zgrid-mirror-leases.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "host/clocks.h"
-#include "archive/archive_file.h"
 #include "replication/snapshot_chunk.h"
-#include "cmd/zgrid/zgrid-cluster.h"
+#include "zgrid-snapshots.h"
 #include "zgrid-mirror-jobs.h"
 
 typedef struct {
-    zgrid_client_t *source;
     const copy_target_t *target;
     const char *const *maps;
     size_t count;
     copy_batch_t *leases;
-    uint64_t archive_id;
+    archive_part_t part;
 } s_reader_t;
 
 static bool
@@ -77,60 +74,62 @@ s_search_chunk (s_reader_t *self, bytes_t chunk)
 }
 
 static bool
-s_read_piece (s_reader_t *self, archive_part_t *part, const char *key, uint64_t number)
+s_is_running (void *arg)
 {
-    char text[24];
-    snprintf (text, sizeof text, "%" PRIu64, number);
-    zgrid_bytes_t name = zgrid_str (key), value = zgrid_str (text);
-    zgrid_options_t options = ZGRID_OPTIONS_INIT;
-    zgrid_entry_t reply;
-    options.if_version = &self->archive_id;
-    int status = zgrid_client_call (self->source, "BACKUP", "backup", &name, &value, &options, &reply);
-    if (status != ZGRID_OK && status != ZGRID_MISMATCH)
-        return s_fail (self, status, zgrid_client_error (self->source));
-    if (status == ZGRID_MISMATCH || !archive_part_continues (part, reply.version))
-        return s_fail (self, ZGRID_MISMATCH, "a member has restarted its snapshot");
-    bytes_t records = bytes_of (reply.value.data, reply.value.size), chunk;
-    for (archive_what_t found; (found = archive_part_read (part, &records, &chunk)) != ARCHIVE_END;) {
+    return !tool_stop_requested () || s_fail (arg, ZGRID_TIMEOUT, "interrupted");
+}
+
+static bool
+s_take_piece (void *arg, bytes_t records)
+{
+    s_reader_t *self = arg;
+    bytes_t chunk;
+    for (archive_what_t found; (found = archive_part_read (&self->part, &records, &chunk)) != ARCHIVE_END;) {
         if (found == ARCHIVE_DAMAGED)
             return s_fail (self, ZGRID_MALFORMED, "a snapshot is corrupt");
         if (found == ARCHIVE_ENTRIES && !s_search_chunk (self, chunk))
             return false;
     }
-    return true;
+    return s_is_running (self);
 }
 
 static bool
-s_read_partition (s_reader_t *self, uint32_t partition, const char *key)
+s_read_snapshots (s_reader_t *self, snapshots_t *snapshots, uint32_t partitions)
 {
-    archive_part_t part;
-    bool good = true;
-    archive_part_begin (&part, self->archive_id, partition);
-    for (uint64_t number = 0; good && !part.whole; number++)
-        good = tool_stop_requested () ? s_fail (self, ZGRID_TIMEOUT, "interrupted")
-                                      : s_read_piece (self, &part, key, number);
-    archive_part_end (&part);
-    return good;
+    for (uint32_t partition = 0; partition < partitions; partition++)
+        snapshots_enqueue (snapshots, partition);
+    int status = ZGRID_OK;
+    while (status == ZGRID_OK && snapshots->queued)
+        status = snapshots_read_group (snapshots);
+    return status == ZGRID_OK
+           || (status != SNAPSHOTS_STOPPED
+               && s_fail (self, status, *snapshots->error ? snapshots->error : zgrid_status_text (status)));
 }
 
 bool
 mirror_leases_read (zgrid_client_t *source, const copy_target_t *target, const char *const *maps,
                     size_t count, copy_batch_t *leases)
 {
-    //  A member answers a repeated ID from its previous snapshot, so each reading needs a new one.
-    s_reader_t self = { source, target, maps, count, leases, clocks_ms (CLOCK_REALTIME) };
+    s_reader_t self = { .target = target, .maps = maps, .count = count, .leases = leases };
     int status;
     json_t *tree = cluster_fetch (source, maps[0], NULL, &status);
     if (!tree)
         return s_fail (&self, status, zgrid_client_error (source));
     uint32_t partitions = (uint32_t) cluster_number (tree, "partitions");
     json_decref (tree);
-    partition_key_t *keys = cluster_partition_keys (partitions);
-    if (!keys)
-        return copy_out_of_memory (target->error);
-    bool good = true;
-    for (uint32_t partition = 0; good && partition < partitions; partition++)
-        good = s_read_partition (&self, partition, keys[partition]);
-    free (keys);
+    //  A member answers a repeated ID from its previous snapshot, so each reading needs a new one.
+    snapshots_t snapshots = { .client = source,
+                              .keys = cluster_partition_keys (partitions),
+                              .id = clocks_ms (CLOCK_REALTIME),
+                              .part = &self.part,
+                              .take = s_take_piece,
+                              .wait = s_is_running,
+                              .arg = &self };
+    bool good = snapshots.keys && snapshots_open (&snapshots, partitions)
+                    ? s_read_snapshots (&self, &snapshots, partitions)
+                    : copy_out_of_memory (target->error);
+    snapshots_close (&snapshots);
+    archive_part_end (&self.part);
+    free (snapshots.keys);
     return good;
 }

@@ -5,6 +5,8 @@
 
 #include "zgrid-tool.h"
 
+#define TOOL_SCAN_LANES 64 // The partitions whose keys an iterator lists in one round trip
+
 //  Requests the cluster's state: a map; doc/reference/protocol.md has the names. NULL: reported, and *code is
 //  the exit code. The caller owns it. A starting member does not know its cluster yet, so this waits for it
 //  up to the client's timeout.

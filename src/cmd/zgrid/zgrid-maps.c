@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "zgrid-removal.h"
+#include "zgrid-cluster.h"
 
 #define TRIES 3 // Of one step of an iteration
 
@@ -46,6 +47,7 @@ command_scan (tool_t *self)
     options.match = match;
     options.regex = self->regex;
     options.with_values = self->values;
+    options.parallel = self->values ? 0 : TOOL_SCAN_LANES; // Pages with values can be large
     zgrid_iterator_t *iterator = zgrid_iterator_open (self->client, self->map, &options);
     if (!iterator)
         return tool_fail (self, ZGRID_NOMEM, NULL);
