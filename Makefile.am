@@ -43,10 +43,12 @@ include bench/local.mk
 include doc/local.mk
 #  The folder of units is one that systemd looks into for the prefixes /usr and /usr/local
 unitdir = $(prefix)/lib/systemd/system
-nodist_unit_DATA = packaging/zgridd.service packaging/zgrid-backup.service
+nodist_unit_DATA = packaging/zgridd.service packaging/zgridd-prepare.service packaging/zgrid-backup.service
 dist_unit_DATA = packaging/zgrid-backup.timer
+dist_pkgdata_DATA = packaging/zgridd-prepare.sh
 $(nodist_unit_DATA): %: %.in Makefile
-	$(AM_V_GEN)$(MKDIR_P) packaging && sed 's|@bindir[@]|$(bindir)|' $< > $@
+	$(AM_V_GEN)$(MKDIR_P) packaging && \
+	    sed -e 's|@bindir[@]|$(bindir)|' -e 's|@pkgdatadir[@]|$(pkgdatadir)|' $< > $@
 
 CLEANFILES += $(nodist_unit_DATA)
 include packaging/local.mk

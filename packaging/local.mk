@@ -44,6 +44,7 @@ install-exec-hook:
 
 EXTRA_DIST += $(DEBIAN) packaging/container/Containerfile packaging/container/entrypoint.sh \
     packaging/kubernetes/zgrid.yaml \
-    packaging/zgridd.service.in packaging/zgrid-backup.service.in packaging/cmake/zgrid-config.cmake.in \
+    packaging/zgridd.service.in packaging/zgridd-prepare.service.in packaging/zgrid-backup.service.in \
+    packaging/cmake/zgrid-config.cmake.in \
     packaging/cmake/zgrid-config-version.cmake.in packaging/zgrid.conf \
     packaging/grafana/zgrid.json packaging/grafana/README.md

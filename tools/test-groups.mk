@@ -11,6 +11,7 @@ ONLY_IN_ALL = \
     $(APPLICATION_TESTS) \
     tests/release/check_release.py \
     tests/release/check_release_0_2.py \
+    tests/release/check_systemd.py \
     tests/sim/check_mutants.sh \
     tests/system/check_client_installed.py \
     tests/system/check_cluster_kill_two.py \

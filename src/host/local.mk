@@ -7,6 +7,7 @@ libzgrid_inner_la_SOURCES += \
     src/host/files.c src/host/files.h \
     src/host/folder.c src/host/folder.h \
     src/host/guests.c src/host/guests.h \
+    src/host/journald.c src/host/journald.h \
     src/host/keepalive.c src/host/keepalive.h \
     src/host/key_pair.c src/host/key_pair.h src/host/keyring.c src/host/keyring.h \
     src/host/local_socket.c src/host/local_socket.h \

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "host/files.h"
+#include "host/journald.h"
 #include "base/mem.h"
 #include "base/printable.h"
 #include "base/utf8.h"
@@ -26,12 +27,14 @@ struct log {
     int fd;
     _Atomic log_level_t level;
     log_format_t format;
+    bool journald; // Each line starts with its priority.
     unsigned lost; // Dropped lines; protected by lock
     char *file;    // "": stderr
     char *node;
 };
 
 static const char *const s_levels[] = { "error", "warning", "info", "debug" };
+static const char *const s_priorities[] = { JOURNALD_ERROR, JOURNALD_WARNING, JOURNALD_INFO, JOURNALD_DEBUG };
 static const char *const s_formats[] = { "text", "logfmt", "json" };
 
 #define S_PATIENCE 100 // Milliseconds that a line waits for a slow reader of the log; 0 after a dropped one
@@ -40,7 +43,8 @@ static const char *const s_formats[] = { "text", "logfmt", "json" };
 typedef struct {
     char data[LOG_LINE_MAX];
     size_t size;
-    bool full; // Something was left out
+    size_t start; // Where the first pair goes, in a format that consists only of pairs
+    bool full;    // Something was left out
 } log_line_t;
 
 static int
@@ -95,6 +99,7 @@ log_new (const char *level, const char *format, const char *file, const char *no
     self->file = files_absolute (file);
     self->node = mem_text (node);
     self->fd = *file ? s_open (file) : STDERR_FILENO;
+    self->journald = !*file && journald_is_connected (STDERR_FILENO);
     if (self->fd >= 0 && self->file && self->node)
         return self;
     int error = self->fd < 0 ? errno : ENOMEM;
@@ -220,7 +225,7 @@ static void
 s_add_pair (log_line_t *line, log_format_t format, const char *name, const char *value)
 {
     size_t before = line->size;
-    bool first = before == 0 || line->data[before - 1] == '{';
+    bool first = before == line->start;
     if (line->full)
         return;
     if (format == FORMAT_JSON) {
@@ -252,6 +257,9 @@ s_begin (log_line_t *line, const log_t *self, log_level_t level, const char *eve
     snprintf (stamp + size, sizeof stamp - size, ".%03ldZ", now.tv_nsec / 1000000);
     line->size = 0;
     line->full = false;
+    s_add_str (line, self->journald ? s_priorities[level] : "");
+    s_add_str (line, self->format == FORMAT_JSON ? "{" : "");
+    line->start = line->size;
     if (self->format == FORMAT_TEXT) {
         s_add_str (line, stamp);
         s_add_str (line, " ");
@@ -259,7 +267,6 @@ s_begin (log_line_t *line, const log_t *self, log_level_t level, const char *eve
         s_add_str (line, " ");
         s_add_str (line, event);
     } else {
-        s_add_str (line, self->format == FORMAT_JSON ? "{" : "");
         s_add_pair (line, self->format, "time", stamp);
         s_add_pair (line, self->format, "level", s_levels[level]);
         s_add_pair (line, self->format, "event", event);

@@ -240,6 +240,14 @@ s_check_members (zgrid_node_t *self, size_t place, const endpoint_t *endpoint)
     const char *text = node_text (self, s_places[place].id);
     if (s_places[place].users != S_MEMBERS || *s_advertised (self))
         return ZGRID_OK;
+    //  This is not a configuration error, because the network may still be coming up.
+    if (endpoint_is_wildcard (endpoint) && self->seeds_unroutable) {
+        node_fail (self,
+                   "%s: %s is a wildcard address, and there is no route to any seed; check the network and "
+                   "DNS, or set node.advertise to the address that other members should use",
+                   s_name (place), text);
+        return ZGRID_UNAVAILABLE;
+    }
     if (endpoint_is_wildcard (endpoint)) {
         node_fail (
             self,

@@ -88,6 +88,7 @@ struct zgrid_node {
     char *forward_endpoints[NODE_ACTORS_MAX]; // For requests forwarded by other members; "": the same
     char *data_endpoints[NODE_ACTORS_MAX];    // For other members' storage actors; "": a node without cluster
     char own_host[256];                       // See node_find_own_host; "": none
+    bool seeds_unroutable;                    // own_host is unknown because there is no route to any seed
     char *peer_endpoint;                      // Of the beacon; "": a node without cluster
     char *move_endpoint;                      // Of the rebalancer; NULL: there is none
     char *subscribe_endpoint;                 // For subscribers; "": none

@@ -121,6 +121,7 @@ node_find_own_host (zgrid_node_t *self)
     unsigned found = 0;
     bool routed = false;
     self->own_host[0] = 0;
+    self->seeds_unroutable = false;
     if (*node_text (self, SETTING_node_advertise)
         || endpoint_read (bytes_str (node_text (self, SETTING_node_peer)), &peer)
         || !endpoint_is_wildcard (&peer) || getifaddrs (&own) != 0)
@@ -140,6 +141,7 @@ node_find_own_host (zgrid_node_t *self)
         at += size + (at[size] == ',');
     }
     freeifaddrs (own);
+    self->seeds_unroutable = found == 0 && !routed && *node_text (self, SETTING_cluster_seeds);
     if (found > 1) // Any of them could be this node
         self->own_host[0] = 0;
     //  Mapped ports mean that others reach this machine through an address that it does not know

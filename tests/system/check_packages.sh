@@ -81,8 +81,9 @@ is "a container with persistence turned off" "" "$(container "VOLUME=yes ZGRID_S
 if command -v systemd-analyze > /dev/null; then
     sed "s|=/[^ ]*/zgridd |=$(command -v true) |" "$ZGRID_BUILD/packaging/zgridd.service" \
         > "$folder/zgridd.service"
-    is "the unit names its program" 2 "$(grep -c "=$(command -v true) -c" "$folder/zgridd.service")"
-    run systemd-analyze verify --man=no "$folder/zgridd.service"
+    is "the unit names its program" 1 "$(grep -c "=$(command -v true) -c" "$folder/zgridd.service")"
+    cp "$ZGRID_BUILD/packaging/zgridd-prepare.service" "$folder"
+    run systemd-analyze verify --man=no "$folder/zgridd.service" "$folder/zgridd-prepare.service"
     is "systemd understands the unit" "" "$(grep zgridd "$folder/err")"
     cp "$ZGRID_BUILD/packaging/zgrid-backup.service" "$ZGRID_SOURCE/packaging/zgrid-backup.timer" "$folder"
     run systemd-analyze verify --man=no "$folder/zgrid-backup.timer" "$folder/zgrid-backup.service"

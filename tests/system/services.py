@@ -66,8 +66,6 @@ def start():
         os.remove(path)
     with open(LOG, "a", encoding="utf-8") as log, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as told:
         told.bind(path)
-        for words in unit("ExecStartPre"):
-            subprocess.run(words, stdout=log, stderr=log, check=True)
         process = subprocess.Popen(next(unit("ExecStart")), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                    start_new_session=True, env=dict(os.environ, NOTIFY_SOCKET=path))
         with open(PID, "w", encoding="ascii") as file:

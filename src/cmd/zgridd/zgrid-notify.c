@@ -19,6 +19,12 @@
 static int s_pipe[2] = { -1, -1 }; // Closed to end the thread
 static pthread_t s_thread;
 
+bool
+notify_is_supervised (void)
+{
+    return getenv ("NOTIFY_SOCKET") != NULL;
+}
+
 void
 notify (const char *text)
 {
@@ -52,7 +58,7 @@ notify_stopping (void)
 {
     notify ("STOPPING=1\n"
             "STATUS=Shutting down\n" EXTEND);
-    if (!getenv ("NOTIFY_SOCKET") || pipe (s_pipe) != 0)
+    if (!notify_is_supervised () || pipe (s_pipe) != 0)
         return;
     if (threads_start (&s_thread, s_extend, NULL) == 0)
         return;

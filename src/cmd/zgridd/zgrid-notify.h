@@ -4,6 +4,12 @@
 #ifndef ZGRID_NOTIFY_H_INCLUDED
 #define ZGRID_NOTIFY_H_INCLUDED
 
+#include <stdbool.h>
+
+//  Returns true if a service manager has started the process and waits for its notifications.
+bool
+    notify_is_supervised (void);
+
 //  Sends assignments, one a line.
 void
     notify (const char *text);

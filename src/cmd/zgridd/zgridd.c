@@ -20,6 +20,7 @@
 #    include <malloc.h>
 #endif
 
+#include "host/journald.h"
 #include "host/threads.h"
 #include "cmd/zgrid/zgrid-near.h"
 #include "zgrid-notify.h"
@@ -267,8 +268,9 @@ s_settings (zgrid_node_t *node, const start_plan_t *plan)
         s_hide_password (plan->flags[at]);
     if (status == ZGRID_OK)
         status = zgrid_node_check (node);
-    //  Other errors are reported by the start
-    bool refused = status == ZGRID_DENIED || status == ZGRID_UNAVAILABLE;
+    //  The start reports these with status 1, after which systemd tries again. That helps if a file or the
+    //  network is late, but an insecure address stays wrong until the configuration is edited.
+    bool refused = status == ZGRID_UNAVAILABLE || (status == ZGRID_DENIED && !notify_is_supervised ());
     if (status == ZGRID_OK || (refused && !plan->check))
         return EXIT_DONE;
     fprintf (stderr, "zgridd: %s\n", zgrid_node_error (node));
@@ -531,6 +533,8 @@ s_serve (zgrid_node_t **node_p)
     if (strcmp (redis, zgrid_node_endpoint (node)) == 0)
         redis = ""; // The same port
     const char *http = zgrid_node_http (node);
+    if (journald_is_connected (STDOUT_FILENO))
+        fputs (JOURNALD_INFO, stdout); // The unit logs lines without a priority as errors.
     printf ("ready client=%s name=%s pid=%ld peer=%s node=%s%s%s%s%s\n", *endpoint ? endpoint : "none",
             name ? name : "", (long) getpid (), *peer ? peer : "none", zgrid_node_id (node),
             *redis ? " redis=" : "", redis, *http ? " http=" : "", http);

@@ -8,6 +8,7 @@
 #include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -277,4 +278,34 @@ TEST (the_file_stays_where_it_was)
     log_line (s_log, LEVEL_INFO, "here", NULL);
     ck_assert_int_eq (chdir (folder), 0);
     ck_assert_ptr_nonnull (strstr (s_read (s_file), "here"));
+}
+
+//  Logs one warning to stderr, which is redirected to the file. JOURNAL_STREAM names that file, or another.
+static const char *
+s_warn_on_stderr (const char *format, bool is_journal)
+{
+    struct stat file;
+    char identity[48];
+    int saved = dup (STDERR_FILENO), fd = open (s_file, O_WRONLY | O_CREAT | O_TRUNC, 0600);
+    ck_assert_int_eq (fstat (fd, &file), 0);
+    snprintf (identity, sizeof identity, "%lu:%lu", (unsigned long) file.st_dev,
+              (unsigned long) file.st_ino + !is_journal);
+    setenv ("JOURNAL_STREAM", identity, 1);
+    dup2 (fd, STDERR_FILENO);
+    s_log = log_new ("info", format, "", "n1");
+    log_line (s_log, LEVEL_WARNING, "slow", NULL);
+    log_destroy (&s_log);
+    dup2 (saved, STDERR_FILENO);
+    unsetenv ("JOURNAL_STREAM");
+    close (saved);
+    close (fd);
+    return s_read (s_file);
+}
+
+TEST (only_lines_for_the_journal_start_with_their_priority)
+{
+    ck_assert_mem_eq (s_warn_on_stderr ("text", true), "<4>20", 5);
+    ck_assert_mem_eq (s_warn_on_stderr ("logfmt", true), "<4>time=", 8);
+    ck_assert_mem_eq (s_warn_on_stderr ("json", true), "<4>{\"time\":", 11);
+    ck_assert_mem_eq (s_warn_on_stderr ("text", false), "20", 2);
 }
