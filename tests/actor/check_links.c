@@ -256,6 +256,39 @@ s_count (void *arg, node_id_t node, uint64_t now)
     ((uint32_t *) arg)[node]++;
 }
 
+//  Returns the number of refusals that one complete probe reports.
+static uint32_t
+s_probe_once (const char *host, uint16_t port)
+{
+    probes_t probes = { 0 };
+    uint32_t refused = 0;
+    probes_begin (&probes, 0, host, port, s_now ());
+    while (probes_turn (&probes, s_count, &refused, s_now ()) != UINT64_MAX)
+        ;
+    return refused;
+}
+
+//  On most machines localhost also has an IPv6 address, which refuses connections to the open IPv4 port.
+TEST (a_host_name_refuses_only_if_all_of_its_addresses_do)
+{
+    char *endpoint;
+    zsock_t *port = s_port (&endpoint);
+    uint16_t closed;
+    int fd = s_closed (&closed);
+    endpoint_t name;
+    resolver_answer_t answer;
+    ck_assert_ptr_null (endpoint_read_host (bytes_str ("localhost"), &name));
+    ck_assert (resolver_wait (&name, 30000, &answer));
+    resolver_prefer (&name, &answer.addresses[answer.count - 1]);
+
+    ck_assert_uint_eq (s_probe_once ("localhost", closed), 1);
+    ck_assert_uint_eq (s_probe_once ("localhost", endpoint_port (endpoint)), 0);
+
+    zsock_destroy (&port);
+    zstr_free (&endpoint);
+    close (fd);
+}
+
 TEST (a_probe_tells_a_refusal_from_a_port_that_is_open)
 {
     char *endpoint;
@@ -271,7 +304,7 @@ TEST (a_probe_tells_a_refusal_from_a_port_that_is_open)
         ;
     ck_assert_uint_eq (refused[1], 1);
     probes_begin (&probes, 2, "127.0.0.1", open, s_now ());
-    probes_begin (&probes, 3, "a.name.that.is.not.looked.up", closed, s_now ());
+    probes_begin (&probes, 3, "not a host", closed, s_now ());
     probes_begin (&probes, 3, "127.0.0.1", 0, s_now ());
     while (probes_turn (&probes, s_count, refused, s_now ()) != UINT64_MAX)
         ;

@@ -66,7 +66,8 @@ def check_tool_timeout(grid):
 
 
 def scenario():
-    with Site(sets={"storage.actors": 1}, profile="lan") as site:
+    #  Failure detection is so slow that only a refused connection can cause a failover in time.
+    with Site(sets={"storage.actors": 1, "cluster.detection": "60s"}, profile="lan") as site:
         grid = Grid(site)
         for node in grid.nodes:
             grid.start(node)

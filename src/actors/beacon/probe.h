@@ -5,12 +5,16 @@
 #define PROBE_H_INCLUDED
 
 #include "cluster/view.h"
+#include "host/resolver.h"
 
 #define PROBES_MAX 64 // Maximum number at a time
 
 typedef struct {
     node_id_t node;
-    int fd;
+    resolver_answer_t host;
+    uint32_t tried; // Number of the host's addresses that have been tried
+    bool refused;   // One of those has refused the connection
+    int fd;         // -1 between two addresses
     uint64_t until;
 } address_probe_t;
 
@@ -22,8 +26,8 @@ typedef struct {
 //  Called when a connection to the node's address was refused.
 typedef void (probe_refused_fn) (void *arg, node_id_t node, uint64_t now);
 
-//  Starts connecting to a numeric address without blocking; names are ignored, because resolving them would
-//  block. A running probe of the same node continues.
+//  Starts a probe without blocking, unless one is running for this node. A host name counts as refusing only
+//  if all of its reachable addresses do, and is ignored while the resolver knows no address for it.
 void
     probes_begin (probes_t *self, node_id_t node, const char *host, uint16_t port, uint64_t now);
 
