@@ -287,19 +287,33 @@ s_take_hosts (certificate_t *self, STACK_OF (X509) * chain, EVP_PKEY *key)
     return true;
 }
 
-//  host: a name or an address, as in an endpoint. NULL: none is for it.
-static X509 *
-s_for_host (const certificate_t *self, const char *host)
+//  The host is a name or an address, written as in an endpoint.
+static bool
+s_is_for_host (X509 *certificate, const char *host)
 {
     char bare[ENDPOINT_HOST_MAX + 1];
     int brackets = *host == '[';
     snprintf (bare, sizeof bare, "%.*s", (int) strlen (host) - 2 * brackets, host + brackets);
-    for (int at = 0; *bare && at < sk_X509_num (self->hosts); at++) {
-        X509 *one = sk_X509_value (self->hosts, at);
-        if (X509_check_ip_asc (one, bare, 0) == 1 || X509_check_host (one, bare, 0, 0, NULL) == 1)
-            return one;
-    }
+    return *bare
+           && (X509_check_ip_asc (certificate, bare, 0) == 1
+               || X509_check_host (certificate, bare, 0, 0, NULL) == 1);
+}
+
+//  Searches the certificates after the first one. Returns NULL if none of them is for this host.
+static X509 *
+s_for_host (const certificate_t *self, const char *host)
+{
+    for (int at = 0; at < sk_X509_num (self->hosts); at++)
+        if (s_is_for_host (sk_X509_value (self->hosts, at), host))
+            return sk_X509_value (self->hosts, at);
     return NULL;
+}
+
+bool
+certificate_covers (const certificate_t *self, const char *host)
+{
+    return self->context
+           && (s_is_for_host (SSL_CTX_get0_certificate (self->context), host) || s_for_host (self, host));
 }
 
 //  chain: all certificates of the file.
@@ -359,6 +373,14 @@ void
 certificate_clear (certificate_t *self)
 {
     (void) self;
+}
+
+bool
+certificate_covers (const certificate_t *self, const char *host)
+{
+    (void) self;
+    (void) host;
+    return false;
 }
 
 #endif

@@ -40,6 +40,10 @@ bool
 void
     certificate_clear (certificate_t *self);
 
+//  Returns true if a client that connects to this host, written as in an endpoint, can verify the server.
+bool
+    certificate_covers (const certificate_t *self, const char *host);
+
 typedef enum { CERTIFICATE_VALID, CERTIFICATE_EXPIRING, CERTIFICATE_INVALID } certificate_state_t;
 
 //  Returns the worst state at this time among the roles up to and including `last`. Unless that is VALID,

@@ -18,6 +18,19 @@
 #    define S_DAY 86400
 #    define S_NAME_MAX (ENDPOINT_HOST_MAX + 8)
 
+//  Clients reject a wildcard directly below a top-level domain, so the domain must have a dot.
+static bool
+s_write_wildcard (bytes_t text, char name[S_NAME_MAX], buf_t *why)
+{
+    endpoint_t domain;
+    if (endpoint_read_host (bytes_after (text, 2), &domain) || domain.kind != ENDPOINT_NAME
+        || !strchr (domain.host, '.'))
+        return text_fail (why, "%.*s: invalid wildcard; use the form *.example.com", (int) text.size,
+                          (const char *) text.data);
+    snprintf (name, S_NAME_MAX, "DNS:*.%s", domain.host);
+    return true;
+}
+
 //  "DNS:a" or "IP:10.0.0.1"; "" if the endpoint has no host. False: see why.
 static bool
 s_write_name (bytes_t text, char name[S_NAME_MAX], buf_t *why)
@@ -126,7 +139,9 @@ certificate_make (const char *endpoints, buf_t *certificate, buf_t *key, buf_t *
     for (const char *at = endpoints; good && *at;) {
         char name[S_NAME_MAX];
         size_t size = strcspn (at, ",");
-        good = s_write_name (bytes_of (at, size), name, why)
+        bytes_t host = bytes_of (at, size);
+        good = (certificate_is_wildcard (at) ? s_write_wildcard (host, name, why)
+                                             : s_write_name (host, name, why))
                && (!*name || s_add (pair, name, certificate, why));
         at += size + (at[size] == ',');
     }

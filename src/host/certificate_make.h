@@ -12,8 +12,15 @@
 bool
     certificate_is_possible (void);
 
-//  Makes a key, and certificates for it, as PEM: one for localhost, and one for the host of each endpoint.
-//  endpoints: with commas between them. False: see why. Wipe the key afterwards.
+static inline bool
+certificate_is_wildcard (const char *host)
+{
+    return host[0] == '*' && host[1] == '.';
+}
+
+//  Makes a key and its certificates in PEM format: one for localhost, and one for each entry of `endpoints`,
+//  a comma-separated list of endpoints and of wildcards such as *.example.com. Wipe the key afterwards. On
+//  failure, `why` has the reason.
 bool
     certificate_make (const char *endpoints, buf_t *certificate, buf_t *key, buf_t *why);
 

@@ -380,6 +380,33 @@ def check_own_host(node):
                 other.terminate()
 
 
+def check_wildcard(node):
+    """A wildcard in --members is valid for the hosts one level below it, and is not an endpoint."""
+    check("invalid wildcard" in tool("keys", "tls", node.keys, "--members", "a.example,*.example", code=5), "a top-level domain")
+    check("not a wildcard" in tool("keys", "tls", node.keys, "--members", "*.db.example", code=5), "no endpoint")
+    tool("keys", "tls", node.keys, "--members", "*.db.example," + HOST)
+    node.reload()
+    with node.context().wrap_socket(socket.create_connection((HOST, node.ports[0]), 20), server_hostname="n9.db.example") as link:
+        check(link.getpeercert()["subjectAltName"] == (("DNS", "*.db.example"),), link.getpeercert())
+
+
+def check_advertised_host(node):
+    """A member without a certificate for its advertised host starts, and is reported until it gets one."""
+    host, log = "127.0.0.2", os.path.join(node.folder, "member.log")
+    words = ["--client", "tcp://%s:0" % host, "--peer", "tcp://%s:*" % host, "--set", "node.keys=" + node.keys,
+             "--set", "log.file=" + log]
+    with subprocess.Popen([BUILD + "/zgridd", *words], stdout=subprocess.PIPE, text=True) as member:
+        try:
+            admin = ["-s", member.stdout.readline().split()[1].removeprefix("client="), "--key", node.admin]
+            wait("a hint", lambda: "advertises %s, but has no TLS certificate" % host in tool(*admin, "check"), 30)
+            check("warning no TLS certificate covers the advertised host" in read(log), "there is no warning in the log")
+            tool("keys", "tls", node.keys, "--members", "%s,%s" % (HOST, host))
+            tool(*admin, "reload")
+            wait("no hint", lambda: "certificate" not in tool(*admin, "check"), 30)
+        finally:
+            member.terminate()
+
+
 def check_urls(node):
     """The tools take the URLs of the other clients, and no message shows a secret."""
     host, ca = "%s:%d" % (HOST, node.ports[0]), node.file("tls.crt")
@@ -591,6 +618,8 @@ def main():
             check_renewal(node)
             check_hosts(node)
             check_own_host(node)
+            check_wildcard(node)
+            check_advertised_host(node)
         finally:
             node.process.terminate()
             check(node.process.wait(60) == 0, "the end")

@@ -162,6 +162,18 @@ s_set_certificate_alarm (beacon_t *self, finding_kind_t kind, bool stands, bytes
     s_sum (self);
 }
 
+//  Other members send clients to this member's advertised host. Returns that host if the certificate is not
+//  valid for it, and otherwise "". This is only a hint, because the cluster may have no TLS clients at all.
+static bytes_t
+s_uncovered_host (const beacon_t *self, const certificate_t *certificate)
+{
+    const member_t *member = self->peers && self->view ? view_member (self->view, self->id) : NULL;
+    bool serves_clients = member && !member->witness && (member->router_port || member->gateway_port);
+    if (!serves_clients || !certificate->context || certificate_covers (certificate, member->host))
+        return bytes_str ("");
+    return bytes_of (member->host, strnlen (member->host, VIEW_MAP_MAX));
+}
+
 uint64_t
 beacon_look_at_certificates (beacon_t *self)
 {
@@ -174,7 +186,9 @@ beacon_look_at_certificates (beacon_t *self)
     const keyring_state_t *keys = keyring_acquire (self->ring, &alarms->keyring_version);
     certificate_state_t state = certificate_state (&keys->certificate, CERTIFICATE_CLIENT_CA,
                                                    (int64_t) (self->wall / 1000), &text);
+    bytes_t uncovered = s_uncovered_host (self, &keys->certificate);
     keyring_release (self->ring, keys);
+    s_set_certificate_alarm (self, FINDING_CERTIFICATE_HOST, uncovered.size > 0, uncovered);
     s_set_certificate_alarm (self, FINDING_CERTIFICATE_INVALID, state == CERTIFICATE_INVALID,
                              buf_bytes (&text));
     s_set_certificate_alarm (self, FINDING_CERTIFICATE_EXPIRING, state == CERTIFICATE_EXPIRING,
@@ -263,6 +277,9 @@ s_wording (finding_kind_t kind)
     if (kind == FINDING_CERTIFICATE_INVALID)
         return (s_wording_t) { "a TLS certificate is not valid", "all TLS certificates are valid again",
                                "detail" };
+    if (kind == FINDING_CERTIFICATE_HOST)
+        return (s_wording_t) { "no TLS certificate covers the advertised host; run `zgrid check`",
+                               "a TLS certificate now covers the advertised host", "host" };
     if (kind == FINDING_REPLICAS_DIFFER)
         return (s_wording_t) { "the replicas of a partition differ; run `zgrid verify`",
                                "this member no longer reports replicas that differ", "detail" };

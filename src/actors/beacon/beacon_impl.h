@@ -159,8 +159,8 @@ void
 //  Reports to other members which ones this node cannot reach. Called once a turn.
 void
     beacon_look_at_reach (beacon_t *self);
-//  Checks whether a TLS certificate has expired or will soon. Returns the milliseconds until the next check;
-//  UINT64_MAX: none.
+//  Checks whether a TLS certificate has expired or will soon, and whether one covers the advertised host.
+//  Returns the milliseconds until the next check, or UINT64_MAX if there is none.
 uint64_t
     beacon_look_at_certificates (beacon_t *self);
 //  Reports stuck threads. Returns the milliseconds until the next call.

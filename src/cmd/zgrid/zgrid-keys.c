@@ -117,13 +117,15 @@ s_write_client (buf_t *why, const char *path, const client_key_t *key)
     return good;
 }
 
-//  The client endpoints of members: "a,b" gives tcp://a:3320,tcp://b:3320.
+//  Converts "a,b" to tcp://a:3320,tcp://b:3320. It skips wildcards, which are only for certificates.
 static bool
 s_endpoints (buf_t *why, const char *members, char endpoints[KEYS_ENDPOINTS_MAX + 1])
 {
     size_t at = 0;
-    while (*members) {
-        size_t size = strcspn (members, ",");
+    for (size_t size; *members; members += size + (members[size] == ',')) {
+        size = strcspn (members, ",");
+        if (certificate_is_wildcard (members))
+            continue;
         bool whole = memchr (members, ':', size) != NULL;
         int more = snprintf (endpoints + at, KEYS_ENDPOINTS_MAX + 1 - at, "%s%s%.*s%s", at ? "," : "",
                              whole ? "" : "tcp://", (int) size, members, whole ? "" : ":" S_CLIENT_PORT);
@@ -131,9 +133,8 @@ s_endpoints (buf_t *why, const char *members, char endpoints[KEYS_ENDPOINTS_MAX 
             return text_fail (why, size ? "too many members"
                                         : "--members requires a comma-separated list of hosts");
         at += (size_t) more;
-        members += size + (members[size] == ',');
     }
-    return true;
+    return at || text_fail (why, "--members requires at least one host that is not a wildcard");
 }
 
 //  Those that --members names; else the same as in one's own key file.
@@ -170,15 +171,22 @@ s_write_file (buf_t *why, const char *path, bytes_t text)
                                     : s_create_shared (why, path, text);
 }
 
-//  Writes a new certificate for these members, and its key.
+//  Writes a new key, with certificates for the endpoints and for any wildcards in `members` (or NULL).
 static bool
-s_write_certificate (buf_t *why, const char *folder, const char *endpoints)
+s_write_certificate (buf_t *why, const char *folder, const char *endpoints, const char *members)
 {
     char path[S_PATH_MAX], key_path[S_PATH_MAX];
-    buf_t certificate = BUF_INIT, key = BUF_INIT;
+    buf_t hosts = BUF_INIT, certificate = BUF_INIT, key = BUF_INIT;
+    text_printf (&hosts, "%s", endpoints);
+    for (size_t size; members && *members; members += size + (members[size] == ',')) {
+        size = strcspn (members, ",");
+        if (certificate_is_wildcard (members))
+            text_printf (&hosts, ",%.*s", (int) size, members);
+    }
+    buf_add (&hosts, "", 1);
     buf_reserve (&key, 4096); // A growing buffer would leave copies
     bool good = s_path (why, path, folder, "tls.crt", "") && s_path (why, key_path, folder, "tls.key", "")
-                && certificate_make (endpoints, &certificate, &key, why)
+                && !hosts.failed && certificate_make ((const char *) hosts.data, &certificate, &key, why)
                 && s_write_file (why, key_path, buf_bytes (&key))
                 && s_write_file (why, path, buf_bytes (&certificate));
     //  Clients get a copy
@@ -186,6 +194,7 @@ s_write_certificate (buf_t *why, const char *folder, const char *endpoints)
         text_printf (why, "%s: %s", path, strerror (errno));
         good = false;
     }
+    buf_clear (&hosts);
     buf_clear (&certificate);
     secret_file_forget (&key);
     return good;
@@ -196,7 +205,8 @@ s_tls (tool_t *self, const char *folder)
 {
     buf_t why = BUF_INIT;
     char endpoints[KEYS_ENDPOINTS_MAX + 1];
-    if (!s_find_endpoints (&why, self, endpoints) || !s_write_certificate (&why, folder, endpoints))
+    if (!s_find_endpoints (&why, self, endpoints)
+        || !s_write_certificate (&why, folder, endpoints, self->members))
         return s_fail (self, &why);
     if (self->json)
         return tool_print_json (json_pack ("{s:s}", "folder", folder));
@@ -210,7 +220,8 @@ s_tls (tool_t *self, const char *folder)
 //  new
 
 static bool
-s_write_folder (buf_t *why, const char *folder, const cluster_keys_t *keys, const client_key_t *admin)
+s_write_folder (buf_t *why, const char *folder, const cluster_keys_t *keys, const client_key_t *admin,
+                const char *members)
 {
     char path[S_PATH_MAX], hex[KEYS_HEX_MAX];
     buf_t text = BUF_INIT;
@@ -232,7 +243,7 @@ s_write_folder (buf_t *why, const char *folder, const cluster_keys_t *keys, cons
     //  A certificate that is there already may be one that others have signed
     return good && s_path (why, path, folder, "tls.crt", "")
            && (!certificate_is_possible () || access (path, F_OK) == 0
-               || s_write_certificate (why, folder, admin->endpoints));
+               || s_write_certificate (why, folder, admin->endpoints, members));
 }
 
 //  Reads the hosts that clients connect to: how many, and cluster.seeds from them. 0: their ports differ, so
@@ -332,9 +343,12 @@ s_new (tool_t *self, const char *folder)
         text_printf (&why, "%s: already exists and was not changed; choose another file with --key", path);
         good = false;
     }
-    good = good && s_make_folder (&why, folder, 0755) && s_write_folder (&why, folder, &keys, &admin)
+    //  With a wildcard, the other hosts are not the complete list that cluster.seeds and cluster.expect need.
+    bool lists_members = self->members && !strstr (self->members, "*.");
+    good = good && s_make_folder (&why, folder, 0755)
+           && s_write_folder (&why, folder, &keys, &admin, self->members)
            && s_write_client (&why, path, &admin)
-           && (!self->members || s_write_settings (&why, folder, admin.endpoints, settings));
+           && (!lists_members || s_write_settings (&why, folder, admin.endpoints, settings));
     sodium_memzero (&keys, sizeof keys);
     sodium_memzero (&admin, sizeof admin);
     if (!good)
