@@ -16,6 +16,7 @@ ONLY_IN_ALL = \
     tests/system/check_client_installed.py \
     tests/system/check_cluster_kill_two.py \
     tests/system/check_keys_on.py \
+    tests/system/check_kubernetes_life_cycle.py \
     tests/system/check_moves_odd.py \
     tests/system/check_progress_all.py \
     tests/system/check_write_faults_all.py \

@@ -1,9 +1,11 @@
-#  A three-member zgrid cluster with persistence, authentication and zones. Create its credentials first:
-#      zgrid keys new keys --key admin.key --members zgrid,zgrid-0.zgrid-members,zgrid-1.zgrid-members,zgrid-2.zgrid-members
-#      kubectl create secret generic zgrid-keys --from-file=keys
-#      kubectl apply -f packaging/kubernetes/zgrid.yaml
-#  Clients connect to tcp://zgrid:3320 from pods with the label zgrid-client=true. Pods with the label zgrid-monitor=true
-#  can reach the HTTP port. See doc/deploying.md.
+#  A three-member zgrid cluster with persistence, authentication and zones. Create its credentials first. The wildcard
+#  makes the TLS certificate valid for members that you add later.
+#      ns=default
+#      zgrid keys new keys --key admin.key --members "zgrid.$ns.svc,zgrid,*.zgrid-members.$ns.svc"
+#      kubectl -n $ns create secret generic zgrid-keys --from-file=keys
+#      kubectl -n $ns apply -f packaging/kubernetes/zgrid.yaml
+#  Clients connect to tcp://zgrid.NAMESPACE.svc:3320 from pods with the label zgrid-client=true. If they are in another
+#  namespace, it needs that label too. Pods with the label zgrid-monitor=true can reach the HTTP port. See doc/deploying.md.
 #  SPDX-License-Identifier: MPL-2.0
 apiVersion: v1
 kind: Service
@@ -38,7 +40,7 @@ spec:
   replicas: 3
   #  The cluster is founded when two have met
   podManagementPolicy: Parallel
-  #  During a rolling update, this lets a restarted member's replicas catch up before the next one stops
+  #  This gives DNS caches time to learn a restarted member's address. A safe rolling update does not depend on it.
   minReadySeconds: 30
   selector:
     matchLabels: {app: zgrid}
@@ -50,7 +52,8 @@ spec:
         prometheus.io/scheme: https
         prometheus.io/port: "9320"
     spec:
-      terminationGracePeriodSeconds: 120
+      #  A stopping member hands over its work for up to 90 s, and then needs time to shut down.
+      terminationGracePeriodSeconds: 150
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -80,8 +83,11 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: ZGRID_NODE_NAME, value: $(POD_NAME)}
-            - {name: ZGRID_NODE_ADVERTISE, value: $(POD_NAME).zgrid-members}
+            #  Clients are sent to this name. It resolves in every namespace, whatever the cluster's domain is.
+            - {name: ZGRID_NODE_ADVERTISE, value: $(POD_NAME).zgrid-members.$(POD_NAMESPACE).svc}
             #  Kubernetes 1.35 and later copy this label from the node. Without it, each member is a separate zone
             - name: ZGRID_NODE_ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
@@ -115,8 +121,9 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          #  A rolling update stops the next pod once this succeeds, so it must wait for the replicas to catch up.
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: HTTPS}
+            httpGet: {path: /caughtupz, port: http, scheme: HTTPS}
             periodSeconds: 5
           securityContext:
             allowPrivilegeEscalation: false
@@ -158,6 +165,10 @@ spec:
             matchLabels: {app: zgrid}
     - from:
         - podSelector:
+            matchLabels: {zgrid-client: "true"}
+        - namespaceSelector:
+            matchLabels: {zgrid-client: "true"}
+          podSelector:
             matchLabels: {zgrid-client: "true"}
       ports:
         - {port: 3320, endPort: 3321}

@@ -6,23 +6,15 @@ The schemas of Kubernetes are asked where the module kubernetes-validate is inst
 SPDX-License-Identifier: MPL-2.0
 """
 import os
-import re
 import signal
-import ssl
 import subprocess
 import sys
-import urllib.error
-import urllib.request
 
-import yaml
-
-from cluster import SOURCE, check, say, wait
+import manifest
+from cluster import check, say, wait
 from machines import machines_main
 
-
-def documents():
-    with open(os.path.join(SOURCE, "packaging", "kubernetes", "zgrid.yaml"), encoding="utf-8") as file:
-        return {(one["kind"], one["metadata"]["name"]): one for one in yaml.safe_load_all(file)}
+NAMESPACE = "default"
 
 
 def look_at_schemas(every):
@@ -37,14 +29,11 @@ def look_at_schemas(every):
     say("%d documents fit the schemas of Kubernetes %s" % (len(every), kubernetes_validate.latest_version()))
 
 
-def start(machine, number, container):
-    """As the container's process 1."""
-    pod = "zgrid-%d" % number
-    variables = {}
-    for one in container["env"]:
-        #  The machines share their ports, so each listens at its own address
-        field = "zone-of-" + pod if "zone" in str(one.get("valueFrom")) else pod
-        variables[one["name"]] = one.get("value", field).replace("$(POD_NAME)", pod).replace("*", machine.address)
+def start(machine, number):
+    """Starts a member as the container's process 1."""
+    #  The machines share their ports, so each listens on its own address.
+    variables = {name: value.replace("*", machine.address)
+                 for name, value in manifest.variables("zgrid-%d" % number, NAMESPACE).items()}
     with open(os.path.join(machine.folder, "journal"), "a", encoding="utf-8") as log:
         return subprocess.Popen(["nsenter", "-t", str(machine.holder.pid), "-m", "-u", "unshare", "--pid", "--fork",
                                  "--kill-child", "zgridd"], env=dict(machine.environment, **variables),
@@ -57,49 +46,35 @@ def inner(process):
         return int(children.read().split()[0])
 
 
-def probe(machine, container, name):
-    where = container[name]["httpGet"]
-    port = next(port["containerPort"] for port in container["ports"] if port["name"] == where["port"])
-    url = "%s://%s:%d%s" % (where["scheme"].lower(), machine.address, port, where["path"])
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # The kubelet does not verify either
-    try:
-        with urllib.request.urlopen(url, timeout=10, context=context) as answer:
-            return answer.status == 200
-    except (urllib.error.URLError, OSError):
-        return False
-
-
-def mount_secret(machines, pod):
+def mount_secret(machines):
     """Runs the manifest's command that creates the credentials, and lays them out as the kubelet does."""
-    with open(os.path.join(SOURCE, "packaging", "kubernetes", "zgrid.yaml"), encoding="utf-8") as file:
-        machines[0].run(re.search(r"zgrid keys new .*", file.read())[0])
-    path = next(mount["mountPath"] for mount in pod["containers"][0]["volumeMounts"] if mount["name"] == "keys")
+    machines[0].run(manifest.keys_command(NAMESPACE))
     for machine in machines:
         machine.run("rm -rf {0} && mkdir -p {0} && cd {0} && cp -r {1}/keys ..data && chmod {2:o} ..data/*\nln -s ..data/* ."
-                    .format(path, machines[0].folder, pod["volumes"][0]["secret"]["defaultMode"]))
+                    .format(manifest.MOUNTS["keys"], machines[0].folder, manifest.POD["volumes"][0]["secret"]["defaultMode"]))
 
 
 def play(machines):
-    every = documents()
+    every, pods = manifest.DOCUMENTS, manifest.STATEFUL_SET
     look_at_schemas(every)
-    pods = every["StatefulSet", "zgrid"]["spec"]
-    container = pods["template"]["spec"]["containers"][0]
     service = every["Service", pods["serviceName"]]
     check(service["spec"]["selector"].items() <= pods["template"]["metadata"]["labels"].items(), "labels")
     for machine in machines:
         with open(os.path.join(machine.folder, "etc", "hosts"), "a", encoding="ascii") as hosts:
             for number, other in enumerate(machines):
-                hosts.write("%s zgrid-%d.%s\n" % (other.address, number, pods["serviceName"]))
-    rules = every["NetworkPolicy", "zgrid"]["spec"]["ingress"]
-    check(all(rule.get("from") for rule in rules), "a port is open to every pod")
-    mount_secret(machines, pods["template"]["spec"])
+                name = "zgrid-%d.%s" % (number, pods["serviceName"])
+                hosts.write("%s %s %s.%s.svc\n" % (other.address, name, name, NAMESPACE))
+    check(all(rule.get("from") for rule in manifest.INGRESS), "a port is open to every pod")
+    labelled = {"matchLabels": {"zgrid-client": "true"}}
+    check(any({"namespaceSelector": labelled, "podSelector": labelled} in rule["from"] for rule in manifest.INGRESS),
+          "clients in other namespaces are locked out")
+    mount_secret(machines)
     tool = "zgrid -s tcp://127.0.0.2:3320 --key %s/admin.key " % machines[0].folder
-    members = [start(machine, number, container) for number, machine in enumerate(machines)]
+    members = [start(machine, number) for number, machine in enumerate(machines)]
     try:
         for machine in machines:
             for name in ("startupProbe", "livenessProbe", "readinessProbe"):
-                wait("%s of %s" % (name, machine.name), lambda: probe(machine, container, name), 30)
+                wait("%s of %s" % (name, machine.name), lambda: manifest.probe(name, machine.address), 30)
         machines[0].run("until %s safe; do sleep 0.2; done\n%s put a 1\n" % (tool, tool))
         say("three members are safe")
         check(machines[0].run("zgrid --timeout 1s -s tcp://127.0.0.2:3320 get a 2> /dev/null || true") == "",
@@ -108,7 +83,7 @@ def play(machines):
         for process in members:
             os.kill(inner(process), signal.SIGTERM)
         check([process.wait(60) for process in members] == [0] * 3, "they end with 0")
-        members = [start(machine, number, container) for number, machine in enumerate(machines)]
+        members = [start(machine, number) for number, machine in enumerate(machines)]
         wait("the data survives", lambda: machines[1].run(tool + "get a || true") == "1\n", 60)
     finally:
         for process in members:

@@ -4,6 +4,7 @@ The test runs in network and mount namespaces of its own, so nothing of this is 
 
 SPDX-License-Identifier: MPL-2.0
 """
+import atexit
 import os
 import shutil
 import socket
@@ -61,16 +62,18 @@ def forget(ends):
 class NameServer:
     """Answers from `records`, which maps names to lists of addresses, after `delay` seconds; never if that is None."""
 
-    def __init__(self, records):
+    def __init__(self, records, address=NAME_SERVER):
         self.records, self.delay = records, 0
-        for path, text in ("/etc/resolv.conf", "nameserver %s\n" % NAME_SERVER), ("/etc/nsswitch.conf", "hosts: dns\n"):
-            with tempfile.NamedTemporaryFile("w") as file:
-                file.write(text)
-                file.flush()
-                if os.path.exists(path):
-                    subprocess.run(["mount", "--bind", file.name, path], check=True)
+        for path, text in ("/etc/resolv.conf", "nameserver %s\n" % address), ("/etc/nsswitch.conf", "hosts: dns\n"):
+            #  The file stays until the test ends, because nothing can be mounted on top of a deleted one.
+            file = tempfile.NamedTemporaryFile("w")
+            atexit.register(file.close)
+            file.write(text)
+            file.flush()
+            if os.path.exists(path):
+                subprocess.run(["mount", "--bind", file.name, path], check=True)
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        self.socket.bind((NAME_SERVER, 53))
+        self.socket.bind((address, 53))
         threading.Thread(target=self._serve, daemon=True).start()
 
     def _answer(self, query):
