@@ -24,26 +24,31 @@ int supported;
   AC_MSG_ERROR([zgrid needs a 64-bit, little-endian processor; build it for x86-64 or ARM64])])
 AM_PROG_AR
 LT_INIT
+m4_ifndef([PKG_PROG_PKG_CONFIG], [m4_fatal([pkg-config is missing; install it and run ./autogen.sh again])])
 PKG_PROG_PKG_CONFIG
+AS_IF([test -z "$PKG_CONFIG$ZMQ_LIBS"], [AC_MSG_ERROR([pkg-config is missing; install it or pkgconf])])
 PKG_INSTALLDIR
 
-AC_SUBST([ZGRID_VERSION_MAJOR], [0])
-AC_SUBST([ZGRID_VERSION_MINOR], [4])
-AC_SUBST([ZGRID_VERSION_PATCH], [0])
+m4_define([zg_version], m4_dquote(m4_bpatsubst(AC_PACKAGE_VERSION, [\.], [,])))
+AC_SUBST([ZGRID_VERSION_MAJOR], m4_argn([1], zg_version))
+AC_SUBST([ZGRID_VERSION_MINOR], m4_argn([2], zg_version))
+AC_SUBST([ZGRID_VERSION_PATCH], m4_argn([3], zg_version))
 
-PKG_CHECK_MODULES([ZMQ], [libzmq >= 4.3])
-PKG_CHECK_MODULES([CZMQ], [libczmq >= 4.2])
-PKG_CHECK_MODULES([MSGPACK], [msgpack-c], [], [PKG_CHECK_MODULES([MSGPACK], [msgpack])])
-#  XXH3_generateSecret of 0.8.0 has other parameters
-PKG_CHECK_MODULES([XXHASH], [libxxhash >= 0.8.1])
-PKG_CHECK_MODULES([JANSSON], [jansson])
-PKG_CHECK_MODULES([SODIUM], [libsodium >= 1.0.18])
+ZG_REQUIRE([ZMQ], [libzmq >= 4.3])
+ZG_REQUIRE([CZMQ], [libczmq >= 4.2])
+ZG_FIND_MODULE([msgpack_module], [msgpack-c msgpack])
+ZG_REQUIRE([MSGPACK], [$msgpack_module])
+#  XXH3_generateSecret has different parameters in 0.8.0.
+ZG_REQUIRE([XXHASH], [libxxhash >= 0.8.1])
+ZG_REQUIRE([JANSSON], [jansson])
+ZG_REQUIRE([SODIUM], [libsodium >= 1.0.18])
+#  Only `zgrid import` uses hiredis; the library does not depend on it.
+ZG_REQUIRE([HIREDIS], [hiredis >= 0.14])
+ZG_REPORT_MISSING
 PKG_CHECK_MODULES([CHECK], [check >= 0.15], [have_check=yes], [have_check=no])
 AS_IF([test "$have_check" = no], [AC_MSG_WARN([libcheck is not here: unit and actor tests are left out])])
 AM_CONDITIONAL([HAVE_CHECK], [test "$have_check" = yes])
 AM_CONDITIONAL([HAVE_SHARED], [test "$enable_shared" != no])
-#  Only `zgrid import` uses hiredis; the library does not depend on it
-PKG_CHECK_MODULES([HIREDIS], [hiredis >= 0.14])
 AC_ARG_WITH([lz4], [AS_HELP_STRING([--without-lz4], [batches of moves are never compressed])], [],
   [with_lz4=auto])
 AS_CASE([$with_lz4],
@@ -80,13 +85,15 @@ AC_SUBST([EDIT_CFLAGS])
 AC_SUBST([EDIT_LIBS])
 AC_ARG_WITH([lua], [AS_HELP_STRING([--without-lua], [EVAL knows only the scripts of usual locks])],
   [], [with_lua=auto])
+#  Distributions name Lua 5.1 differently, and a plain "lua" is usually a later, incompatible version.
+ZG_FIND_MODULE([lua_module], [lua5.1 lua-5.1 lua51 lua], [$zg_module >= 5.1 $zg_module < 5.2])
 AS_CASE([$with_lua],
   [no], [],
-  [auto], [PKG_CHECK_MODULES([LUA], [lua5.1], [with_lua=yes],
-    [with_lua=no; AC_MSG_WARN([liblua5.1 is not here: EVAL knows only the scripts of usual locks])])],
-  [PKG_CHECK_MODULES([LUA], [lua5.1])])
+  [auto], [PKG_CHECK_MODULES([LUA], [$lua_module], [with_lua=yes],
+    [with_lua=no; AC_MSG_WARN([Lua 5.1 was not found: EVAL will accept only common lock scripts])])],
+  [PKG_CHECK_MODULES([LUA], [$lua_module])])
 AS_IF([test "$with_lua" != no], [LUA_CFLAGS="$LUA_CFLAGS -DHAVE_LUA"])
-AS_IF([test "$with_lua" != no], [LUA_REQUIRES=lua5.1], [LUA_REQUIRES=])
+AS_IF([test "$with_lua" != no], [LUA_REQUIRES=$lua_module], [LUA_REQUIRES=])
 AC_SUBST([LUA_REQUIRES])
 AC_SUBST([LUA_CFLAGS])
 AC_SUBST([LUA_LIBS])

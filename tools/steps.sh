@@ -16,9 +16,14 @@ node_packages ()
     { command -v node && command -v npm; } >/dev/null 2>&1 || echo nodejs npm
 }
 
-#  need_packages NAME...: installs those that are missing. Asks nobody if none is.
+#  need_packages NAME...: installs the Debian packages that are missing, and fails if that is not possible.
+#  Other distributions have different package names, so there it is left to configure to name what is missing.
 need_packages ()
 {
+    if ! command -v dpkg-query >/dev/null 2>&1 || ! command -v apt-get >/dev/null 2>&1; then
+        echo "this system has no apt, so no packages are installed"
+        return 0
+    fi
     missing=
     for package; do
         status=$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)
@@ -27,20 +32,17 @@ need_packages ()
     [ -n "$missing" ] || return 0
     echo "missing packages:$missing"
     as_root=
-    if ! command -v apt-get >/dev/null 2>&1; then
-        echo "this is not a Debian system: please install the like of them, and try again"
-        exit 1
-    elif [ "$(id -u)" != 0 ]; then
+    if [ "$(id -u)" != 0 ]; then
         as_root=sudo
         if ! command -v sudo >/dev/null 2>&1 || ! { sudo -n true 2>/dev/null || [ -t 0 ]; }; then
-            echo "neither root nor sudo: please have them installed, and try again:"
+            echo "cannot install them without root or sudo; ask an administrator to run:"
             echo "    apt-get install --no-install-recommends$missing"
-            exit 1
+            return 1
         fi
     fi
-    echo "apt-get installs them, and what they depend on"
+    echo "installing them with apt-get"
     #  shellcheck disable=SC2086
-    step "packages" "$LOGS/packages.log" install_packages $missing || exit 1
+    step "packages" "$LOGS/packages.log" install_packages $missing
 }
 
 install_packages ()

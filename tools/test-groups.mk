@@ -15,6 +15,7 @@ ONLY_IN_ALL = \
     tests/sim/check_mutants.sh \
     tests/system/check_client_installed.py \
     tests/system/check_cluster_kill_two.py \
+    tests/system/check_configure.sh \
     tests/system/check_keys_on.py \
     tests/system/check_kubernetes_life_cycle.py \
     tests/system/check_moves_odd.py \

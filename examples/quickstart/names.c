@@ -1,7 +1,7 @@
 //  names: the names of all Unicode characters, in a node inside this process. It loads them, reads
 //  them back through the C client over TCP, lets a plain ZeroMQ script do the same, and compares.
 //
-//      names FILE [SCRIPT]     FILE: Perl's unicore/Name.pl; SCRIPT: names.py
+//      names FILE [SCRIPT [PYTHON]]     FILE: Perl's unicore/Name.pl; SCRIPT: names.py
 //  SPDX-License-Identifier: MPL-2.0
 #include <spawn.h>
 #include <stdio.h>
@@ -141,13 +141,12 @@ s_read_back_tcp (const char *endpoint, const data_t *data)
 
 //  The same by a script in another language, which reads the file by itself.
 static bool
-s_run_script (char *script, char *endpoint, char *file)
+s_run_script (char *python, char *script, char *endpoint, char *file)
 {
-    char python[] = "/usr/bin/python3"; // Debian's, which sees Debian's modules
     char *arguments[] = { python, script, endpoint, file, NULL };
     pid_t process;
     int result;
-    if (posix_spawn (&process, python, NULL, NULL, arguments, environ) != 0) {
+    if (posix_spawnp (&process, python, NULL, NULL, arguments, environ) != 0) {
         fprintf (stderr, "cannot run %s\n", python);
         return false;
     }
@@ -167,7 +166,7 @@ s_start (zgrid_node_t *node)
 }
 
 static bool
-s_main_job (zgrid_node_t *node, const data_t *data, char *file, char *script)
+s_main_job (zgrid_node_t *node, const data_t *data, char *file, char *script, char *python)
 {
     zgrid_client_t *client;
     char endpoint[256];
@@ -176,7 +175,8 @@ s_main_job (zgrid_node_t *node, const data_t *data, char *file, char *script)
     snprintf (endpoint, sizeof endpoint, "%s", zgrid_node_endpoint (node));
     printf ("  a node inside this process listens on %s\n", endpoint);
     bool good = s_load (client, data) && s_read_back (client, data, "read back, embedded node")
-                && s_read_back_tcp (endpoint, data) && (!script || s_run_script (script, endpoint, file));
+                && s_read_back_tcp (endpoint, data)
+                && (!script || s_run_script (python, script, endpoint, file));
     zgrid_client_destroy (&client);
     return good;
 }
@@ -184,8 +184,9 @@ s_main_job (zgrid_node_t *node, const data_t *data, char *file, char *script)
 int
 main (int argc, char **argv)
 {
-    if (argc < 2 || argc > 3) {
-        fprintf (stderr, "usage: %s FILE [SCRIPT]\n", argv[0]);
+    char system_python[] = "/usr/bin/python3"; // It sees the distribution's modules.
+    if (argc < 2 || argc > 4) {
+        fprintf (stderr, "usage: %s FILE [SCRIPT [PYTHON]]\n", argv[0]);
         return 2;
     }
     data_t data;
@@ -197,7 +198,7 @@ main (int argc, char **argv)
     if (good) {
         printf ("  %zu names of Unicode characters from %s\n", data.count, argv[1]);
         zgrid_node_t *node = zgrid_node_new ();
-        good = node && s_main_job (node, &data, argv[1], argc == 3 ? argv[2] : NULL);
+        good = node && s_main_job (node, &data, argv[1], argv[2], argc == 4 ? argv[3] : system_python);
         zgrid_node_destroy (&node);
     }
     data_free (&data);

@@ -49,6 +49,8 @@ TESTS += tests/system/check_bad_input.sh
 #  README
 dist_check_SCRIPTS += tests/system/check_readme.sh
 TESTS += tests/system/check_readme.sh
+dist_check_SCRIPTS += tests/system/check_configure.sh
+TESTS += tests/system/check_configure.sh
 
 #  zgrid-bench
 dist_check_SCRIPTS += tests/system/check_bench.sh
