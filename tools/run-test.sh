@@ -2,9 +2,11 @@
 #  run-test.sh TEST: automake's LOG_COMPILER under ./runtests. Runs a test for at most TEST_SECONDS, and
 #  records its result and duration at the end of its log and as a line of the file TEST_RESULTS:
 #      RESULT  SECONDS  CPU-SECONDS  BUILD:TEST
+#  TEST_EMULATOR is the command that runs the programs of a cross build.
 #  SPDX-License-Identifier: MPL-2.0
 start=$(date +%s%3N)
-timeout --foreground -k 30 "${TEST_SECONDS:?}" "$@"
+#  shellcheck disable=SC2086 # A command with arguments, or empty
+timeout --foreground -k 30 "${TEST_SECONDS:?}" $TEST_EMULATOR "$@"
 status=$?
 [ $status -ne 124 ] || echo "the test was stopped after $TEST_SECONDS s"
 name=${1#"$ZGRID_SOURCE"/}

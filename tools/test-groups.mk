@@ -72,6 +72,9 @@ GROUP_ASAN_QUICK = $(filter-out $(CHECKS),$(GROUP_QUICK))
 GROUP_UNSIGNED_CHAR = $(GROUP_ASAN_QUICK) tests/conformance/conformance tests/redis/check_redis_lines.py \
     tests/system/check_zgrid.sh
 GROUP_MINIMAL = $(SMOKE_TESTS) tests/system/check_zgridd.sh tests/system/check_cluster_start.py
+GROUP_CLANG = $(SMOKE_TESTS)
+#  check_resident would measure the emulator's memory along with its own.
+GROUP_ARM64 = $(filter-out tests/unit/storage/check_resident,$(filter tests/unit/%,$(TESTS)))
 
 #  Programs and libraries that the groups need
 BUILD_ALL = $(check_PROGRAMS) $(check_LTLIBRARIES)
