@@ -42,7 +42,7 @@ install-exec-hook:
 	@test -n '$(DESTDIR)' || PATH="$$PATH:/usr/sbin:/sbin" ldconfig 2> /dev/null \
 	    || echo "For programs to find the library in $(libdir), run as root: ldconfig"
 
-EXTRA_DIST += $(DEBIAN) packaging/container/Containerfile packaging/container/entrypoint.sh \
+EXTRA_DIST += $(DEBIAN) .dockerignore packaging/container/Containerfile packaging/container/entrypoint.sh \
     packaging/kubernetes/zgrid.yaml \
     packaging/zgridd.service.in packaging/zgridd-prepare.service.in packaging/zgrid-backup.service.in \
     packaging/cmake/zgrid-config.cmake.in \
