@@ -15,7 +15,7 @@ import socket
 import subprocess
 import urllib.request
 
-from cluster import BUILD, STORAGE_ACTORS, check, free_ports, main, say, wait, zgp
+from cluster import BUILD, check, free_ports, main, say, wait, zgp
 from secured import HOSTS, SecuredSite, tool
 from storage import Disk
 
@@ -130,7 +130,7 @@ def watchers(operator, peer):
             cursor = watcher.ask("CHANGES", "feed", None, cursor, {"count": 1}).value[0]
             return operator.rows("watchers")[0]
 
-        peer.batch([("PUT", "feed", b"hot", b"x" * 1000)] * 200)  # Of 256 KiB per storage actor
+        peer.batch([("PUT", "feed", b"hot", b"x" * 1000)] * 200)  # Of the 256 KiB of memory.history
         wait("the watcher is behind", lambda: has(read_one(), state="behind"), 20)
         rows = operator.rows("watchers")
         check(len(rows) == 1 and has(rows[0], member="n2", map="feed", scope="map", user="admin")
@@ -245,7 +245,7 @@ def failover(operator):
 
 
 def play():
-    with SecuredSite({"memory.limit": "12MiB", "memory.history": "%dKiB" % (256 * STORAGE_ACTORS)}, profile="lan") as site:
+    with SecuredSite({"memory.limit": "12MiB", "memory.history": "256KiB"}, profile="lan") as site:
         operator = Operator(site)
         with zgp.Peer(site.context, site.nodes["n1"].endpoint, 20) as peer:
             check(peer.ask("STATS", None, None, "usage@n2").value["name"] == "n2", "the first relayed request")

@@ -27,6 +27,10 @@ def refuses_to_hide(node: Node) -> None:
     refuses(node, "would hide the 200 entries", "map", "set", "users", "ttl", "1h", "mode", "ap", code=1)
     reply = node.ask(10, "ADMIN", ["map", "users", "mode", "ap"])
     check(reply.status == zgp.MISMATCH and size(node, "users") == 200, "ADMIN returns %r" % (reply,))
+    with zgp.Peer(node.cluster.context, node.endpoint, 10) as peer:
+        peer.ask("UPDATE", "jobs", b"q", ["RPUSH", "job"])
+        check(peer.ask("TAKE", "jobs", b"q", None, {"px": 60000}).status == zgp.OK, "cannot take the job")
+    refuses(node, "leased jobs", "map", "create", "jobs", "--mode", "ap", code=1)
 
 
 def standalone() -> None:

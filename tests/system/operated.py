@@ -14,7 +14,8 @@ class OperatedSite(Site):
     def __init__(self, **options):
         super().__init__(3, 2, **options)
         self.key = self.path("admin.key")
-        subprocess.run([os.path.join(BUILD, "zgrid"), "keys", "new", self.path("keys"), "--members", "127.0.0.1",
+        hosts = ",".join(node.host for node in self.nodes.values())
+        subprocess.run([os.path.join(BUILD, "zgrid"), "keys", "new", self.path("keys"), "--members", hosts,
                         "--key", self.key], capture_output=True, timeout=60, check=True)
         self.flags += ["--set", "node.keys=" + self.path("keys")]
 

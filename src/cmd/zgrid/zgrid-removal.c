@@ -3,12 +3,14 @@
 #include "zgrid-removal.h"
 
 #include <poll.h>
+#include <sodium.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/url.h"
 #include "zgrid-cluster.h"
+#include "zgrid-context.h"
 #include "zgrid-progress.h"
 #include "zgrid-server.h"
 
@@ -44,6 +46,21 @@ s_announce (const tool_t *tool, zgrid_client_t *client, const char *address, con
     json_decref (hello);
 }
 
+//  A key file that supplies the endpoints is easily forgotten, so the warning spells them out.
+static const char *
+s_address (const tool_t *tool, char address[KEYS_ENDPOINTS_MAX + 1])
+{
+    client_key_t key;
+    buf_t why = BUF_INIT;
+    bool is_in_file = server_is_in_key_file (tool->endpoint)
+                      && context_read_key (&why, server_key (NULL), &key) && *key.endpoints;
+    if (is_in_file)
+        memcpy (address, key.endpoints, sizeof key.endpoints);
+    sodium_memzero (&key, sizeof key);
+    buf_clear (&why);
+    return is_in_file ? address : tool->endpoint;
+}
+
 void
 removal_announce (const tool_t *tool, const char *format, ...)
 {
@@ -54,7 +71,8 @@ removal_announce (const tool_t *tool, const char *format, ...)
         tool_warn (tool, "ZGRID_SERVER is set but empty, so the default server is used");
     va_list arguments;
     va_start (arguments, format);
-    s_announce (tool, tool->client, server_name (tool->endpoint), format, arguments);
+    char address[KEYS_ENDPOINTS_MAX + 1];
+    s_announce (tool, tool->client, s_address (tool, address), format, arguments);
     va_end (arguments);
 }
 

@@ -54,7 +54,13 @@ forward_step (forward_t *self, const commit_ask_t *ask, uint64_t tag, uint64_t n
 bool
 forward_ask_size (forward_t *self, const forward_size_ask_t *ask, uint64_t now)
 {
-    const commit_ask_t size = { .op = OP_SIZE, .value = value_nil (), .until = now + ask->within };
+    static const options_t with_leases = { .given = OPT_nodes };
+    bool counts_leases = self->view->level >= FEATURE_MAP_REVERT
+                         && view_map (self->view, ask->map)->mode == MAP_CP;
+    const commit_ask_t size = { .op = OP_SIZE,
+                                .value = value_nil (),
+                                .options = counts_leases ? &with_leases : NULL,
+                                .until = now + ask->within };
     group_t *group = s_add (self, &size, ask->map, ask->tag, now);
     if (!group)
         return false;

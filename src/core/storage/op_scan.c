@@ -182,6 +182,11 @@ s_one_partition (op_context_t *call, uint32_t local, uint64_t *sum)
     store_t *store = call->map ? map_store (call->map, local) : NULL;
     if (store)
         *sum += call->options.given & OPT_withttl ? store->expiring : store_entries (store);
+    //  A queue whose jobs are all leased has entries only in the map's companion.
+    store = call->options.given & OPT_nodes
+                ? companion_store (call->storage, call->partition, call->request->map)
+                : NULL;
+    *sum += store ? store_entries (store) : 0;
     return true;
 }
 

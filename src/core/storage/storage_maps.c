@@ -319,10 +319,12 @@ map_drop_store (map_t *map, uint32_t local)
 bool
 storage_has_entries (storage_t *self, bytes_t name)
 {
-    const map_t *map = map_find (self, name);
-    for (uint32_t local = 0; map && local < self->local_partitions; local++)
-        if (map_store (map, local) && store_entries (map_store (map, local)))
-            return true;
+    companion_name_t companion;
+    const map_t *maps[] = { map_find (self, name), map_find (self, companion_name (name, &companion)) };
+    for (unsigned at = 0; at < 2; at++)
+        for (uint32_t local = 0; maps[at] && local < self->local_partitions; local++)
+            if (map_store (maps[at], local) && store_entries (map_store (maps[at], local)))
+                return true;
     return false;
 }
 

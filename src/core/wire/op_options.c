@@ -48,7 +48,7 @@ const op_options_t op_options[OP_LIMIT] = {
     [OP_APPEND] = S_KEY_WRITE (S_TTL, 0),
     [OP_SCAN] = S_READ (OPT_read | OPT_partition | OPT_cursor | OPT_count | OPT_match | OPT_regex | OPT_type
                         | OPT_withvalues),
-    [OP_SIZE] = S_READ (OPT_read | OPT_partition | OPT_withttl),
+    [OP_SIZE] = S_READ (OPT_read | OPT_partition | OPT_withttl | OPT_nodes),
     [OP_DESTROY] = S_WRITE (OPT_partition | OPT_locks, S_EXPIRY),
     [OP_HELLO] = S_READ (OPT_views | OPT_events),
     [OP_ROUTES] = S_READ (0),
