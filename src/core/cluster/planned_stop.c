@@ -253,8 +253,13 @@ planned_stop_watch_catch_up (cluster_t *self)
     //  After a crash, the coordinator needs a few heartbeats to remove the replicas that may be incomplete.
     if (cluster_doubts (self) && self->now - state->leased_at < 4 * cluster_heartbeat (self))
         return;
-    bool is_next = lacks_replicas && !self->config.self.witness && view_health (view).suspects == 0
-                   && self->now - state->learned_at < S_NO_REPLICA_MS;
+    //  What is missing while another member is away is usually that member's. But a new member may be the
+    //  replacement for it, and then has to take over its replicas and its vote.
+    view_health_t health = view_health (view);
+    bool lacks_vote = health.swapping || (health.voters_suspect && !view_is_voter (view, self->id));
+    bool is_needed = (lacks_replicas && !self->config.self.witness) || lacks_vote;
+    bool is_next = is_needed && (health.suspects == 0 || !self->returns)
+                   && self->now - state->learned_at < self->config.return_wait + S_NO_REPLICA_MS;
     state->is_complete = !is_learning && !is_next;
 }
 

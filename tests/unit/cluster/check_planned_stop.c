@@ -106,6 +106,17 @@ TEST_LOOP (the_only_current_replica_serves_until_another_has_caught_up, 1, 3)
     ck_assert_uint_eq (s_replicas (second), 0);
 }
 
+TEST (a_replacement_with_an_empty_disk_needs_its_replicas_and_its_vote)
+{
+    unsigned lost = 2;
+    s_stop (lost);
+    grid_run (&s_grid, 1000);
+    s_member = grid_restart (&s_grid, lost, true);
+    grid_until (&s_grid, 120000, s_has_caught_up);
+    ck_assert_uint_eq (view_health (grid_view (&s_grid)).under_replicated, 0);
+    ck_assert (view_is_voter (grid_view (&s_grid), grid_id (&s_grid, s_member)));
+}
+
 TEST (stopping_all_members_changes_nothing)
 {
     uint64_t version = grid_view (&s_grid)->version;
