@@ -255,6 +255,8 @@ class SilentClient(Condition):
 class Restarting(Condition):
     """In between: all members reload their users, and one stops and starts again."""
     name = "restarting"
+    #  A member leaves the in-sync sets when it stops, so the killed one may have had the only current replicas.
+    diagnosis_after_kill = r"partition \d+ is waiting for n2; start"
 
     def begin(self):
         self.site.add_user("newcomer")

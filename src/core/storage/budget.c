@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "budget.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/sizing.h"
 
@@ -152,6 +153,8 @@ typedef struct s_map {
     uint8_t name[];
 } s_map_t;
 
+#define S_NAME_BUCKETS 1024
+
 struct budgets {
     budget_pair_t node;
     uint64_t process, bytes; // Limits: of the process, and of the node's entries as configured
@@ -164,6 +167,7 @@ struct budgets {
     _Atomic uint64_t history[SIZING_ACTORS_MAX]; // Bytes, by storage actor
     atomic_flag busy; // Guards the list; held briefly when a map or its limits come or go
     s_map_t *maps;
+    _Atomic uint32_t names[S_NAME_BUCKETS]; // Counts the maps by hash, so that a miss rarely needs the lock
 };
 
 budgets_t *
@@ -314,6 +318,32 @@ s_unlock (budgets_t *self)
     atomic_flag_clear_explicit (&self->busy, memory_order_release);
 }
 
+static _Atomic uint32_t *
+s_bucket (budgets_t *self, bytes_t name)
+{
+    return &self->names[hash_bytes (name) % S_NAME_BUCKETS];
+}
+
+static s_map_t *
+s_find (const budgets_t *self, bytes_t name)
+{
+    s_map_t *map = self->maps;
+    while (map && !bytes_equal (bytes_of (map->name, map->size), name))
+        map = map->next;
+    return map;
+}
+
+bool
+budgets_have_map (budgets_t *self, bytes_t name)
+{
+    if (atomic_load_explicit (s_bucket (self, name), memory_order_relaxed) == 0)
+        return false;
+    s_lock (self);
+    bool found = s_find (self, name) != NULL;
+    s_unlock (self);
+    return found;
+}
+
 budget_pair_t *
 budgets_join (budgets_t *self, bytes_t name)
 {
@@ -323,10 +353,9 @@ budgets_join (budgets_t *self, bytes_t name)
     fresh->size = name.size;
     memcpy (fresh->name, name.data, name.size);
     s_lock (self);
-    s_map_t *map = self->maps;
-    while (map && !bytes_equal (bytes_of (map->name, map->size), name))
-        map = map->next;
+    s_map_t *map = s_find (self, name);
     if (!map) {
+        ++*s_bucket (self, name);
         map = fresh;
         map->next = self->maps;
         self->maps = map;
@@ -347,6 +376,7 @@ budgets_leave (budgets_t *self, budget_pair_t *pair)
     for (s_map_t **link = &self->maps; last && *link; link = &(*link)->next)
         if (*link == map) {
             *link = map->next;
+            --*s_bucket (self, bytes_of (map->name, map->size));
             break;
         }
     s_unlock (self);

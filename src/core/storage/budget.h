@@ -130,6 +130,10 @@ bool
 uint64_t
     budgets_share_history (budgets_t *self, uint32_t actor, uint32_t actors, uint64_t share, uint64_t bytes);
 
+//  True if any storage actor of the node has this map.
+bool
+    budgets_have_map (budgets_t *self, bytes_t name);
+
 //  The budget of a map: created by its first user, destroyed with the last. NULL without memory.
 budget_pair_t *
     budgets_join (budgets_t *self, bytes_t map);

@@ -10,7 +10,6 @@
 #include "op_context.h"
 #include "storage_limits.h"
 
-#define S_MAPS_FOR_MISSES 1024
 #define S_LOOK_MAX 65536 // Most stores examined to find an empty map
 
 static void
@@ -279,9 +278,10 @@ call_count_miss (op_context_t *call)
 {
     storage_t *self = call->storage;
     unsigned status;
-    //  The counters belong to the map, which is removed again once it is unused. Readers of arbitrary names
-    //  must not make the directory expensive to copy, nor take the room that writers need.
-    if (!call->map && map_count (self) < S_MAPS_FOR_MISSES && map_count (self) < self->config.maps_max / 2)
+    //  The counters belong to the map, so this actor needs it too. A read must not create a map that the node
+    //  does not have, nor displace another one.
+    if (!call->map && self->config.budgets && map_count (self) < self->config.maps_max
+        && budgets_have_map (self->config.budgets, call->request->map))
         call->map = map_make (self, call->request->map, &status);
     if (call->map && !call->store)
         map_use_note (&call->map->use, self->ages.now);

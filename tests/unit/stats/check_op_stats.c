@@ -358,16 +358,6 @@ TEST (counters_of_maps_and_partitions_are_those_of_a_model)
     s_assert_partitions (&model, all);
 }
 
-TEST (misses_are_counted_before_the_first_write)
-{
-    s_open (2, 7);
-    s_do (OP_GET, s_names[0], "a");
-    s_do (OP_GET, s_names[0], "b");
-    ck_assert_uint_eq (s_report ("maps"), 1);
-    ck_assert_uint_eq (s_row (s_names[0])[CELL_maps_get_misses].number, 2);
-    ck_assert_uint_eq (s_row (s_names[0])[CELL_maps_entries].number, 0);
-}
-
 TEST (expired_entries_are_counted_for_their_map)
 {
     s_open (2, 7);

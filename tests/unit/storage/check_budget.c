@@ -116,6 +116,22 @@ TEST (history_goes_to_the_actors_that_need_it)
     ck_assert_uint_eq (budgets_share_history (s_budgets, 0, 4, 100, 380), 190);
 }
 
+TEST (all_actors_count_misses_once_the_node_has_the_map)
+{
+    s_open (0, 0, MAP_POLICY_NONE);
+    s_do (OP_GET, 1, 0);
+    ck_assert_uint_eq (rig_stats (&s_rig).maps, 0);
+    s_do (OP_PUT, 0, 1);
+    for (unsigned number = 1; number <= 200; number++)
+        s_do (OP_GET, number, 0);
+    uint64_t misses = 0;
+    for (uint32_t at = 0; at < ACTORS; at++) {
+        const map_t *map = map_find (s_rig.storage[at], bytes_str ("m"));
+        misses += map ? map->counts->get_misses : 0;
+    }
+    ck_assert_uint_eq (misses, 200);
+}
+
 TEST (the_last_hundred_are_a_hundred)
 {
     s_open (0, 0, MAP_POLICY_NONE);

@@ -123,7 +123,7 @@ TEST (a_table_that_cannot_grow_refuses_and_recovers)
     unsigned refused = 0;
     for (int number = 0; number < 600; number++) {
         snprintf (key, sizeof key, "{t}%d", number);
-        if (number % 3 < 2) // A write comes first, so that creating the map is refused too
+        if (number % 3)
             refused += s_do (OP_PUT, key, bytes_str ("v"), "");
         else
             rig_do (&s_rig, OP_GET, key, NULL, "");
