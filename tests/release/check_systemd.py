@@ -111,6 +111,9 @@ def check_upgrade(old, before):
         #  A reboot would remove a bind mount.
         system.run("zgrid put b 2 && systemctl stop zgridd && { ! mountpoint -q /var/lib/zgrid || umount /var/lib/zgrid; }")
         check(system.run("systemctl start zgridd && zgrid get a && zgrid get b") == "1\n2", "the next start has lost data")
+        system.run("systemctl stop zgridd; ! mountpoint -q /var/lib/zgrid || { umount /var/lib/zgrid; rmdir /var/lib/zgrid; }")
+        install(system, old, old)
+        check(system.run("systemctl start zgridd && zgrid get b") == "2", "the return to 0.4 has lost data")
 
 
 def scenario():

@@ -184,10 +184,18 @@ final class Features {
         same(List.of(true, false), List.of(result(grid.commitAsync(steps)), grid.commit(PATIENCE, steps)));
         same(null, accounts.get("ann"));
         same("x", result(grid.transactAsync(tx -> tx.map(log).get("new"))));
-        fails(ZgridException.Conflict.class, () -> grid.transact(BRIEFLY, tx -> {
-            tx.map(log).set("hot", tx.map(log).getOrDefault("hot", "never"));
-            return log.put("hot", "changed");
-        }));
+        fails(ZgridException.Conflict.class, () -> {
+            for (int tries = 1;; tries++) {
+                try {
+                    return grid.transact(BRIEFLY, tx -> {
+                        tx.map(log).set("hot", tx.map(log).getOrDefault("hot", "never"));
+                        return log.put("hot", "changed");
+                    });
+                } catch (ZgridException.Timeout | ZgridException.Maybe late) {
+                    if (tries == 20) throw late; // On a busy machine, the deadline can interrupt an attempt.
+                }
+            }
+        });
     }
 
     private static void badTransactions(Grid grid) {
