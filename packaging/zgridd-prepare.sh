@@ -3,7 +3,7 @@
 #  none.
 #
 #  Up to release 0.4, the unit had DynamicUser=yes, which made /var/lib/zgrid a link to /var/lib/private/zgrid.
-#  systemd moves such a directory back by itself. If it is on another file system, however, systemd deletes
+#  systemd moves such a directory back automatically. If it is on another file system, however, systemd deletes
 #  the link and then fails, and the next start would find no data. This script bind-mounts it instead.
 #  SPDX-License-Identifier: MPL-2.0
 set -e
