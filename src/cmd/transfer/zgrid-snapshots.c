@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "zgrid-snapshots.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -125,10 +126,12 @@ s_check_complete (snapshots_t *self, const s_transfer_t *transfer, bool *is_comp
 static int
 s_deliver (snapshots_t *self, s_transfer_t *transfer, bool continues)
 {
+    const uint32_t depth = self->window.pieces;
+    assert (depth > 0);
     archive_part_end (self->part);
     archive_part_begin (self->part, self->id, transfer->partition);
     for (; !self->part->whole; transfer->pieces++) {
-        zgrid_future_t **future = &transfer->futures[transfer->pieces % self->window.pieces];
+        zgrid_future_t **future = &transfer->futures[transfer->pieces % depth];
         bytes_t records;
         int status = s_receive (self, *future, self->part, &records);
         if (status != ZGRID_OK)
@@ -139,7 +142,7 @@ s_deliver (snapshots_t *self, s_transfer_t *transfer, bool continues)
         self->received += records.size;
         zgrid_future_destroy (future);
         if (continues && !self->part->whole) {
-            *future = s_request (self, transfer->partition, transfer->pieces + self->window.pieces);
+            *future = s_request (self, transfer->partition, transfer->pieces + depth);
             zgrid_client_flush (self->client);
         }
     }
@@ -167,6 +170,7 @@ snapshots_read_group (snapshots_t *self)
     uint64_t most_pieces = 0, most_bytes = 0;
     bool overflowed = false;
     int result = ZGRID_OK;
+    assert (depth > 0);
     self->error[0] = 0;
     self->received = 0;
     for (uint32_t at = 0; at < count * depth; at++)

@@ -77,6 +77,7 @@ static const sample_t s_samples[] = {
     SAMPLE (SETTINGS, "\x9a\x50\1\2\3\4\5\6\7\1\xc4\1r", .starts = 1, .serial = 2, .lease = 3, .detection = 4,
             .return_wait = 5, .slow_wait = 6, .ap_grace = 7, .policy = 1,
             .report = { (const uint8_t *) "r", 1 }),
+    SAMPLE (STOPPING, "\x93\x51\2\1", .starts = 2, .coordinates = 1),
     SAMPLE (WAITS, "\x95\x35\1\2\3\4", .node = 1, .cause = 2, .usual = 3, .peak = 4),
     SAMPLE (NEW_EPOCH, "\x96\x28\1\2\3\4\5", ROW, .tenure = 3, .tenure_start = 4, .commit = 5),
     SAMPLE (NEW_EPOCH_ACK, "\x94\x29\1\2\3", ROW, .last = 3),
