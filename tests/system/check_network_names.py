@@ -66,8 +66,9 @@ def check_tool_timeout(grid):
 
 
 def scenario():
-    #  Failure detection is so slow that only a refused connection can cause a failover in time.
-    with Site(sets={"storage.actors": 1, "cluster.detection": "60s"}, profile="lan") as site:
+    #  Failure detection is so slow that only a refused connection can cause a failover in time. Primaries still wait a
+    #  quarter of it for a suspected backup.
+    with Site(sets={"storage.actors": 1, "cluster.detection": "28s"}, profile="lan") as site:
         grid = Grid(site)
         for node in grid.nodes:
             grid.start(node)
@@ -77,7 +78,7 @@ def scenario():
             grid.names.delay = None
             victim.kill()
             for node in grid.nodes[:2]:
-                wait("%s accepts writes" % node.name, lambda node=node: grid.accepts_writes(node), 10)
+                wait("%s accepts writes" % node.name, lambda node=node: grid.accepts_writes(node), 18)
             say("the survivors work without a name server")
             check_tool_timeout(grid)
             victim.host = "127.0.4.%d" % (number % 250 + 1)
