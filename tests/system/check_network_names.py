@@ -41,6 +41,9 @@ class Grid:
     def accepts_writes(self, node):
         return all(self.succeeds(node, "put", key, "value") for key in KEYS)
 
+    def suspicions(self):
+        return sum(self.site.said(node.name).count("member suspect") for node in self.nodes[:2])
+
     def delivers(self, sender, receiver):
         command = self.command(receiver, "subscribe", "news", "--count", "1", "--wait", "%ds" % (5 * PATIENCE))
         with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as subscriber:
@@ -66,9 +69,9 @@ def check_tool_timeout(grid):
 
 
 def scenario():
-    #  Failure detection is so slow that only a refused connection can cause a failover in time. Primaries still wait a
-    #  quarter of it for a suspected backup.
-    with Site(sets={"storage.actors": 1, "cluster.detection": "28s"}, profile="lan") as site:
+    #  Failure detection is so slow that only a refused connection can get a member suspected in time.
+    #  Primaries then still wait a quarter of that for a suspected backup.
+    with Site(sets={"storage.actors": 1, "cluster.detection": "16s"}, profile="lan") as site:
         grid = Grid(site)
         for node in grid.nodes:
             grid.start(node)
@@ -76,9 +79,11 @@ def scenario():
         victim = grid.nodes[2]
         for number in range(rounds(1)):
             grid.names.delay = None
+            before = grid.suspicions()
             victim.kill()
+            wait("n3 is suspected", lambda before=before: grid.suspicions() > before, 8)
             for node in grid.nodes[:2]:
-                wait("%s accepts writes" % node.name, lambda node=node: grid.accepts_writes(node), 18)
+                wait("%s accepts writes" % node.name, lambda node=node: grid.accepts_writes(node), 40)
             say("the survivors work without a name server")
             check_tool_timeout(grid)
             victim.host = "127.0.4.%d" % (number % 250 + 1)
