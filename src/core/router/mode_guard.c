@@ -47,11 +47,12 @@ s_refuse (mode_guard_t *self, uint64_t number, bool is_ap, const reply_t *size, 
                   "dump`, destroy the map, revert it, and load them again",
                   size->value.integer);
     else
-        snprintf (
-            why, sizeof why,
-            "AP mode would hide the %" PRId64 " entries of this map, including any leased jobs and parts of "
-            "collections; create an AP map with another name, and copy them with `zgrid dump` and `zgrid load`",
-            size->value.integer);
+        snprintf (why, sizeof why,
+                  "AP mode would hide the %" PRId64
+                  " entries of this map, including any leased jobs and parts of "
+                  "collections; create an AP map with another name, and copy them with `zgrid dump` and "
+                  "`zgrid load`",
+                  size->value.integer);
     wire_reply_error (&reply, number, ZGRID_MISMATCH, why);
     if (!reply.failed) // Otherwise the request runs into its deadline
         forward_give (self->forward, number, buf_bytes (&reply), now);
