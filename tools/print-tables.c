@@ -54,7 +54,7 @@ typedef enum { FOR_CLIENTS, FOR_OPERATORS, FOR_MEMBERS } audience_t;
 static audience_t
 s_audience (unsigned op)
 {
-    if (op == OP_POLL || op == OP_RUN || op == OP_SEQUENCE || op == OP_RELEASE)
+    if (op == OP_POLL || op == OP_RUN || op == OP_SEQUENCE || op == OP_RELEASE || op == OP_OUTCOME)
         return FOR_MEMBERS;
     if (op == OP_STATS || op == OP_CLUSTER || op == OP_ADMIN || op_is_archive (op))
         return FOR_OPERATORS;

@@ -66,8 +66,9 @@ node_describe_hello (void *arg, const view_t *view, buf_t *out)
     wire_add_named_text (out, "gateway_map", node_text (self, SETTING_gateway_map));
     wire_add_named_uint (out, "gateway_databases", settings_uint (settings, SETTING_gateway_databases));
     wire_add_named_uint (out, "bye", view->level >= FEATURE_SESSION_END);
+    wire_add_named_uint (out, "level", view->level);
     wire_add_named_text (out, "cluster_name", view->name);
-    return 18;
+    return 19;
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -70,6 +70,8 @@ typedef enum {
     FEATURE_LONG_CHANNELS = 5,    // Channel names and patterns of more than 255 bytes
     FEATURE_MAP_REVERT = 5,       // An AP map can become a CP map again (ADR 98)
     FEATURE_RELAYED_USERS = 5,    // A request that is relayed to another member names its user
+    FEATURE_SHARED_COMMITS = 5,   // HELD, PREVIEW, CLAIM and OUTCOME; increments and collections in TRANSACT
+    FEATURE_DEAD_REASONS = 5,     // A dead letter records why it failed, and REQUEUE returns it
 } feature_t;
 
 #endif

@@ -93,3 +93,9 @@ op_jobs (op_context_t *call)
     call->saw = call->partition->sequence;
     call_answer_tree (call, tree);
 }
+
+void
+op_requeue (op_context_t *call)
+{
+    op_elsewhere (call);
+}

@@ -41,3 +41,21 @@ op_sequence (op_context_t *call)
     call->keeps_result = true;
     call_answer (call, ZGRID_OK, value_bytes (bytes_of (found, count * sizeof *found)), 0);
 }
+
+void
+op_held (op_context_t *call)
+{
+    op_elsewhere (call);
+}
+
+void
+op_claim (op_context_t *call)
+{
+    op_elsewhere (call);
+}
+
+void
+op_outcome (op_context_t *call)
+{
+    op_elsewhere (call);
+}

@@ -89,9 +89,14 @@ const op_options_t op_options[OP_LIMIT] = {
     [OP_BYE] = S_WRITE (OPT_partition, 0),
     [OP_SEQUENCE] = S_WRITE (0, 0),
     [OP_RELEASE] = S_WRITE (OPT_wait, 0),
+    [OP_REQUEUE] = S_KEY_WRITE (OPT_count, 0),
+    [OP_HELD] = S_WRITE (0, 0),
+    [OP_PREVIEW] = S_WRITE (0, 0),
+    [OP_CLAIM] = S_WRITE (OPT_px | OPT_release, 0),
+    [OP_OUTCOME] = S_WRITE (0, 0),
 };
 
-_Static_assert(OP_LIMIT == OP_RELEASE + 1, "a new operation needs a row in op_options");
+_Static_assert(OP_LIMIT == OP_OUTCOME + 1, "a new operation needs a row in op_options");
 
 bool
 op_options_ignore (unsigned op, options_t *options, uint64_t unused, const char **why)

@@ -239,6 +239,7 @@ typedef struct {
     bytes_t ignored;   // Encoded array of the names of ignored options
     uint64_t at;       // TTL: when the entry expires, Unix time in milliseconds by the owner's clock
     uint64_t attempts; // TAKE: deliveries of the job including this one, if there was an earlier one
+    bytes_t reason;    // TAKE: why the job became a dead letter
 } meta_t;
 
 enum {
@@ -255,6 +256,7 @@ enum {
     META_ignored = 1u << 10,
     META_at = 1u << 11,
     META_attempts = 1u << 13,
+    META_reason = 1u << 14,
     META_park = 1u << 12 // TRYAGAIN: the request may be repeated at once with the option `park`
 };
 

@@ -56,6 +56,10 @@ s_meta (msgpack_packer *packer, buf_t *out, const meta_t *meta)
         wire_pack_str (packer, "attempts");
         msgpack_pack_uint64 (packer, meta->attempts);
     }
+    if (meta->given & META_reason) {
+        wire_pack_str (packer, "reason");
+        wire_pack_text (packer, meta->reason);
+    }
     if (meta->given & META_age) {
         wire_pack_str (packer, "age");
         msgpack_pack_uint64 (packer, meta->age);
@@ -345,6 +349,10 @@ s_pair (mp_reader_t *reader, meta_t *meta, bytes_t name)
     if (bytes_is (name, "attempts")) {
         meta->given |= META_attempts;
         return mp_uint (reader, &meta->attempts);
+    }
+    if (bytes_is (name, "reason")) {
+        meta->given |= META_reason;
+        return mp_bytes (reader, &meta->reason);
     }
     if (bytes_is (name, "age")) {
         meta->given |= META_age;
