@@ -5,6 +5,7 @@ CLIENT_TESTS = tests/system/check_client_python.py tests/system/check_client_nod
     tests/system/check_client_installed.py tests/system/check_client_readmes.py \
     tests/system/check_client_features.py tests/system/check_client_sources.sh tests/system/check_client_outage.py \
     tests/system/check_native_waits.py tests/system/check_exactly_once.py tests/system/check_client_close.py
+CLIENT_TESTS += tests/system/check_client_service.py tests/system/check_client_service_all.py
 dist_check_SCRIPTS += $(CLIENT_TESTS)
 TESTS += $(CLIENT_TESTS)
 PYTHON_CLIENT = __init__.py _caches.py _core.py _grid.py _locks.py _near.py _network.py _plans.py _safety.py _search.py \
@@ -15,7 +16,7 @@ PYTHON_CLIENT = __init__.py _caches.py _core.py _grid.py _locks.py _near.py _net
 PYTHON_CLIENT_TESTS = cachelib cases django features frameworks history kill ordering server service settings
 EXTRA_DIST += clients/cases.json clients/packages.sh clients/python/README.md clients/python/pyproject.toml \
     clients/python/tests/bank.py clients/python/tests/worker.py clients/python/tests/counting_worker.py \
-    clients/python/tests/closer.py \
+    clients/python/tests/closer.py clients/python/tests/service.py \
     $(PYTHON_CLIENT:%=clients/python/zgrid/%) $(PYTHON_CLIENT_TESTS:%=clients/python/tests/check_%.py)
 NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.js keyv.cjs keyv.d.cts keyv.d.ts keyv.js \
     package.json lib/codecs.js lib/core.js lib/dial.js lib/errors.js lib/grid.js lib/keyv.js lib/msgpack.js lib/near.js \

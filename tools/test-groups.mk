@@ -14,6 +14,7 @@ ONLY_IN_ALL = \
     tests/release/check_systemd.py \
     tests/sim/check_mutants.sh \
     tests/system/check_client_installed.py \
+    tests/system/check_client_service_all.py \
     tests/system/check_cluster_kill_two.py \
     tests/system/check_configure.sh \
     tests/system/check_keys_on.py \
