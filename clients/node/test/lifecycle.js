@@ -1,5 +1,5 @@
-//  service: what a service needs from start to shutdown: queues in transactions, collections, ordering and a clean close.
-//  Usage: service.js ZGRIDD. It starts its own server, because it pauses and restarts it.
+//  lifecycle: what a service needs from start to shutdown: queues in transactions, collections, ordering and a clean close.
+//  Usage: lifecycle.js ZGRIDD. It starts its own server, because it pauses and restarts it.
 //  SPDX-License-Identifier: MPL-2.0
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -270,5 +270,5 @@ for (const check of Object.values(checks)) {
   }
   await Promise.all(clients.map((client) => client.close()));
 }
-console.log(`service: ${Object.keys(checks).length - failed} passed, ${failed} failed`);
+console.log(`lifecycle: ${Object.keys(checks).length - failed} passed, ${failed} failed`);
 process.exit(failed ? 1 : 0);
