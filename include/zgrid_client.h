@@ -23,7 +23,7 @@
     Operations on one key, including transactions, take effect in the order in which they were started on
     the handle, even if a server rejects one and it is retried. The exceptions are stale reads, writes that
     end with ZGRID_MAYBE, and retries in AP maps or on servers older than release 0.4. A later write can also
-    overtake a rejected read, TAKE, ACK or write without a session that was sent in the same message.
+    overtake a rejected TAKE, ACK or write without a session that was sent in the same message.
 
     After a fork the child may use the handles that it has inherited, unless another thread was using them at
     that moment. Each connects anew with its first call, under a session of its own and with an empty near

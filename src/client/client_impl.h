@@ -120,9 +120,10 @@ struct client_request {
     bool guarded;     // Under a session: repeating it is safe
     bool routed;      // It goes to the router; the slot only keeps its order among others
     bool doubt;       // It may have been executed, but the reply is missing
-    bool waits;       // LOCK, CHANGES and WAIT: the server may hold back the reply for a long time
+    bool waits;       // LOCK, CHANGES, WAIT and claims: the server may hold back the reply for a long time
     bool apart;       // Sent under the session for locks: not counted in the ack of the other
-    bool needs_order; // Starting it activates order.c
+    uint8_t order;    // An order_mode_t
+    bool settles;     // It acknowledges or releases a delivery, which needs to know the result
     bool in_run;      // runs.c keeps it in order with other requests for its key
     bool is_encoded;  // Once DONE: the value of the result is MessagePack
 };
@@ -208,7 +209,17 @@ connection_set_state (connection_t *self, connection_state_t state)
 static inline bool
 item_is_long_poll (const client_request_t *self)
 {
-    return self->op == OP_CHANGES || self->op == OP_WAIT;
+    return self->op == OP_CHANGES || self->op == OP_WAIT || (self->op == OP_TRANSACT && self->waits);
+}
+
+//  Overrides how a new request is ordered. ORDER_SHARED keeps the default for its operation.
+static inline void
+item_set_order (client_request_t *self, order_mode_t order)
+{
+    if (order != ORDER_SHARED)
+        self->order = (uint8_t) order;
+    if (order == ORDER_NONE)
+        self->in_run = false;
 }
 
 //  True if requests can be sent to it.
@@ -277,7 +288,7 @@ typedef struct {
 } pending_t;
 
 typedef struct {
-    LIST_HEAD (run_list, client_request) reads, writes; // Writes are sorted by rank, highest first
+    LIST_HEAD (run_list, client_request) reads, leases, writes; // Writes are sorted by rank, highest first
 } run_bucket_t;
 
 //  Where the most recent request for a slot was queued.
@@ -292,6 +303,8 @@ typedef struct {
     uint32_t slots[SLOT_COUNT];
     run_bucket_t buckets[CLIENT_RUN_BUCKETS];
     run_tail_t tails[SLOT_COUNT];
+    uint8_t plan;                // Numbers the messages that are being planned, modulo 256
+    uint8_t read_in[SLOT_COUNT]; // The last of them that had a read for each slot
 } runs_t;
 
 #include "client_failover.h"
@@ -400,8 +413,13 @@ struct zgrid_client {
     zgrid_state_t state;
     zgrid_state_fn *on_state; // NULL: no handler
     void *state_arg;
-    renewer_t *renewer; // NULL until the first renewing lock
+    renewer_t *renewer; // NULL until the first renewing lock or delivery
     void (*stop_renewer) (renewer_t *renewer);
+    //  Set by the first delivery. It is called when an ACK or a TRANSACT starts, and with its result if it
+    //  has set item->settles.
+    void (*track_acks) (zgrid_client_t *client, client_request_t *item, int status);
+    uint64_t futures_started;
+    uint64_t level; // The format level in the last HELLO
     client_counters_t counters;
     int64_t age;          // Of the last result of a blocking call, if it came from a copy; else -1
     bool is_encoded;      // The value of that result is MessagePack

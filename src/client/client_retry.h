@@ -247,7 +247,7 @@ int
 static inline void
 wait_dispatch (zgrid_client_t *self, client_request_t *item)
 {
-    if (retry_waits (self, item->slot)) {
+    if (retry_waits (self, item->slot) && item->order != ORDER_NONE) {
         if (self->divert)
             retry_divert (self);
         retry_behind (self, item);
@@ -270,7 +270,9 @@ wait_start (zgrid_client_t *self, client_request_t *item)
 {
     if (self->cached)
         near_cache_started (self, item);
-    if (self->order.active || item->needs_order) {
+    if (self->track_acks && (item->op == OP_ACK || item->op == OP_TRANSACT))
+        self->track_acks (self, item, ZGRID_TRYAGAIN);
+    if (self->order.active || item->order != ORDER_SHARED) {
         wait_resume (self);
         if (!order_admit (self, item))
             return;

@@ -17,6 +17,23 @@ runs_may_follow (const zgrid_client_t *client, const client_request_t *item)
 const client_request_t *
 runs_blocker (zgrid_client_t *client, client_request_t *item);
 
+bool
+runs_follows_read (zgrid_client_t *client, client_request_t *first, client_request_t *item);
+
+//  Returns false for a write to a key that is read earlier in the message that begins with `first`. If the
+//  read had to be retried, it would see that write.
+static inline bool
+runs_fits_message (zgrid_client_t *client, client_request_t *first, client_request_t *item)
+{
+    runs_t *runs = &client->runs;
+    if (!item->in_run)
+        return true;
+    if (item->writes)
+        return runs->read_in[item->slot] != runs->plan || !runs_follows_read (client, first, item);
+    runs->read_in[item->slot] = runs->plan;
+    return true;
+}
+
 //  Returns the connection in whose queue the slot's most recent request still waits, or NULL.
 connection_t *
 runs_queued_on (const zgrid_client_t *client, uint16_t slot);

@@ -173,6 +173,7 @@ s_plan (const connection_t *self, zgrid_client_t *client)
     size_t charged = self->flying_bytes, flying = self->flying - self->waiting;
     bool narrow = false;
     client_request_t *item;
+    client->runs.plan++;
     STAILQ_FOREACH (item, &self->queue, place)
     {
         if (plan.count == client->batch_records)
@@ -190,6 +191,8 @@ s_plan (const connection_t *self, zgrid_client_t *client)
             break;
         }
         if (runs_may_follow (client, item) && (plan.blocker = runs_blocker (client, item)))
+            break;
+        if (!runs_fits_message (client, STAILQ_FIRST (&self->queue), item))
             break;
         plan.guard = guard ? guard : plan.guard;
         plan.bytes += item->size;
@@ -458,6 +461,8 @@ connection_end (zgrid_client_t *client, client_request_t *item)
 {
     if (client->cached)
         near_cache_ended (client, item);
+    if (item->settles)
+        client->track_acks (client, item, reply_overdue (item));
     if (item->ticket)
         order_end (client, item);
     //  BYE could overtake and cancel an unanswered write, such as the release of a lock.

@@ -386,6 +386,7 @@ future_give_up (zgrid_client_t *client, client_request_t *item)
     self->until = wait_clock () + (s_acquires (&kept) ? CLIENT_FORSAKEN_MS : client->timeout_ms);
     self->item = kept;
     self->item.ticket = NULL;
+    self->item.settles = false;
     self->item.run.le_prev = NULL;
     self->item.kind = ITEM_OF_FUTURE;
     self->item.data = self->data;

@@ -258,7 +258,8 @@ s_drop_transaction (cache_t *cache, const client_request_t *item)
         return;
     uint32_t count = request_open_transaction (request.value.bytes, &reader);
     while (count-- && wire_next_request (&reader, &request) == WIRE_RECORD)
-        cache_drop (cache, request.map, request.key);
+        if (request.op != OP_HELD)
+            cache_drop (cache, request.map, request.key);
 }
 
 void

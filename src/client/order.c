@@ -4,8 +4,6 @@
 #include "base/mem.h"
 #include "client_impl.h"
 
-typedef enum { ORDER_SHARED, ORDER_EXCLUSIVE } order_mode_t;
-
 //  A key is known only by its hash, because a collision merely makes a request wait longer.
 typedef struct {
     hash_link_t link; // Must be first
@@ -34,7 +32,7 @@ struct order_ticket {
 static bool
 s_is_ordered (const client_request_t *item)
 {
-    return item->op == OP_TRANSACT || op_keeps_order (item->op);
+    return item->order != ORDER_NONE && (item->op == OP_TRANSACT || op_keeps_order (item->op));
 }
 
 static void
@@ -58,7 +56,8 @@ s_hash_transaction (bytes_t value, buf_t *hashes)
         s_add_hash (hashes, record.map, record.key);
     count = request_open_transaction (value, &reader);
     while (count-- && wire_next_request (&reader, &record) == WIRE_RECORD)
-        s_add_hash (hashes, record.map, record.key);
+        if (record.op != OP_HELD)
+            s_add_hash (hashes, record.map, record.key);
 }
 
 static void
@@ -82,7 +81,7 @@ s_hash_keys (const client_request_t *item, buf_t *hashes)
 static bool
 s_is_free_for (const order_key_t *key, order_mode_t mode)
 {
-    return key->admitted == 0 || (mode == ORDER_SHARED && key->mode == ORDER_SHARED);
+    return key->admitted == 0 || (mode == key->mode && mode != ORDER_EXCLUSIVE);
 }
 
 static void
@@ -180,8 +179,7 @@ order_admit (zgrid_client_t *client, client_request_t *item)
     bool is_only_request = client->batch == &client->one && LIST_EMPTY (&client->open);
     if (is_only_request || !s_is_ordered (item))
         return true;
-    order_mode_t mode = item->needs_order ? ORDER_EXCLUSIVE : ORDER_SHARED;
-    if (!(self->active || s_activate (client)) || !s_track (client, item, mode))
+    if (!(self->active || s_activate (client)) || !s_track (client, item, (order_mode_t) item->order))
         return false;
     if (!item->ticket->blocked)
         return true;

@@ -16,6 +16,13 @@
 struct client_request;
 typedef struct order_ticket order_ticket_t;
 
+typedef enum {
+    ORDER_SHARED,     // A request for one key
+    ORDER_EXCLUSIVE,  // A request for several keys
+    ORDER_CONCURRENT, // A transaction that may run beside others of this mode
+    ORDER_NONE        // It neither waits for other requests nor holds them back
+} order_mode_t;
+
 typedef struct {
     hash_table_t keys;
     TAILQ_HEAD (, order_ticket) ready; // Requests that were held and may be sent now

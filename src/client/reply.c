@@ -180,6 +180,8 @@ s_finish (zgrid_client_t *client, client_request_t *item, answer_t *answer)
 {
     if (client->cached)
         near_cache_answered (client, item, &answer->entry);
+    if (item->settles)
+        client->track_acks (client, item, answer->entry.status);
     if (item->ticket)
         order_end (client, item);
     item->is_encoded = answer->is_encoded;

@@ -249,8 +249,9 @@ s_classify (const zgrid_client_t *client, const record_t *record, client_request
         item->wait_until = wait_clock () + wait;
     item->guarded = item->writes && item->slot != SLOT_NONE && !item->routed;
     item->in_run = record->key && !item->routed && op_keeps_order (record->op);
-    item->needs_order = record->op == OP_TRANSACT || record->op == OP_EXEC || record->op == OP_RENAME
-                        || record->op == OP_COPY;
+    if (record->op == OP_TRANSACT || record->op == OP_EXEC || record->op == OP_RENAME
+        || record->op == OP_COPY)
+        item->order = ORDER_EXCLUSIVE;
     if (record->op == OP_TRANSACT)
         s_classify_transaction (record, item);
 }

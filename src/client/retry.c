@@ -156,7 +156,7 @@ s_unqueue (zgrid_client_t *client, connection_t *connection, bool divert)
         STAILQ_REMOVE_HEAD (&items, place);
         if (item->state == ITEM_DONE)
             continue;
-        if (divert && retry_waits (client, item->slot))
+        if (divert && retry_waits (client, item->slot) && item->order != ORDER_NONE)
             retry_behind (client, item);
         else
             runs_queue (client, divert ? connection : s_target (client, item), item);

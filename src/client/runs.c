@@ -1,8 +1,8 @@
 //  runs: keeps the requests for a key in order when a server rejects one and would execute the next.
 //
 //  A request names the write in flight before it in the option `after`, and the server rejects it unless that
-//  write has been executed. Servers remember neither reads nor writes without a session, so a request that
-//  must follow one of those goes in the same message, or else waits for its reply.
+//  write has been executed. Servers do not remember a write without a session, so a request that must follow
+//  one goes in the same message, or else waits for its reply. A write always waits for earlier reads.
 //
 //  Most requests are alone in their slot, so a key is hashed only when a second request joins the slot.
 //  SPDX-License-Identifier: MPL-2.0
@@ -41,7 +41,9 @@ static void
 s_insert (zgrid_client_t *client, client_request_t *item)
 {
     run_bucket_t *bucket = s_bucket (client, item);
-    struct run_list *list = s_is_write (item) ? &bucket->writes : &bucket->reads;
+    struct run_list *list = s_is_write (item) ? &bucket->writes
+                            : item->writes    ? &bucket->leases
+                                              : &bucket->reads;
     client_request_t *newer = NULL, *at = s_is_write (item) ? LIST_FIRST (list) : NULL;
     for (; at && at->rank > item->rank; at = LIST_NEXT (at, run))
         newer = at;
@@ -82,7 +84,18 @@ runs_blocker (zgrid_client_t *client, client_request_t *item)
         && (!write->guard || write->connection != item->connection
             || (item->guarded && session_of (client, item) != write->guard)))
         return write;
-    return s_is_write (item) ? s_find_earlier (&bucket->reads, item) : NULL;
+    const client_request_t *read = item->writes ? s_find_earlier (&bucket->reads, item) : NULL;
+    return read || !s_is_write (item) ? read : s_find_earlier (&bucket->leases, item);
+}
+
+bool
+runs_follows_read (zgrid_client_t *client, client_request_t *first, client_request_t *item)
+{
+    for (client_request_t *at = first; at != item; at = STAILQ_NEXT (at, place))
+        if (at->slot == item->slot && at->in_run && !at->writes
+            && s_bucket (client, at) == s_bucket (client, item) && at->key_hash == item->key_hash)
+            return true;
+    return false;
 }
 
 connection_t *

@@ -132,6 +132,17 @@ TEST (a_request_that_was_lost_is_sent_again)
     ck_assert_uint_eq (s_client->counters.resent, 2);
 }
 
+TEST_LOOP (a_retried_read_does_not_see_a_later_write, 0, 2)
+{
+    zgrid_bytes_t key = zgrid_str ("k");
+    s_set (_i ? FAKE_SILENT : FAKE_TRYAGAIN, 1);
+    zgrid_future_t *read = zgrid_client_get_future (s_client, "map", key, NULL);
+    ck_assert_int_eq (zgrid_client_put (s_client, "map", key, key, NULL, NULL), ZGRID_OK);
+    ck_assert (zgrid_future_wait (read, 0));
+    ck_assert_int_eq (zgrid_future_entry (read)->status, ZGRID_NOTFOUND);
+    zgrid_future_destroy (&read);
+}
+
 //  The pause between sendings grows.
 TEST (silence_is_broken_more_and_more_rarely)
 {
