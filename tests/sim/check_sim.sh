@@ -27,6 +27,7 @@ for copies in 2 3; do
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --commits --disks || exit 1
     "$sim" --first 1 --count $((few * 2)) --copies $copies --jobs "$jobs" --need --transact || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --transact --disks || exit 1
+    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --shared --disks || exit 1
     "$sim" --first 1 --count $((few * 2)) --copies $copies --jobs "$jobs" --need --joined || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --joined --disks || exit 1
     "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --pipelines || exit 1

@@ -671,6 +671,7 @@ struct plan {
     bool strict_order;
     uint64_t gateway_deadline; // Milliseconds
     bool joined;    // Some gateways join their transactions
+    bool shared;    // Native transactions share commits
     bool transacts; // Some clients send TRANSACT
     bool collections;       // Some clients use collections and queues
     bool large_collections; // One of them has inner nodes, and some elements exceed SESSION_RESULT_MAX
@@ -759,6 +760,7 @@ struct sim {
 #define SIDE_CLOCKS (1u << 25) // One machine has a wrong wall clock
 #define SIDE_BACKUP 2048u // Backups are made, and the last one is restored into another cluster with disks
 #define SIDE_TRANSACT 262144u // Clients send each TRANSACT to several members
+#define SIDE_SHARED (1u << 30) // With SIDE_TRANSACT: many of them increment the same keys, under fences
 #define SIDE_JOINED 4194304u // Gateways join waiting transactions into one commit
 #define SIDE_PIPELINES 8388608u // A client pipelines requests for one key
 #define SIDE_GATEWAY (1u << 29) // Members serve Redis clients

@@ -17,6 +17,7 @@
 //    sim --gateway              and Redis clients, which use the real gateway
 //    sim --joined               and gateways that join waiting transactions into one commit
 //    sim --transact             and clients that send each TRANSACT to several members
+//    sim --shared               the same, with increments and fences in shared commits
 //    sim --levels               and members are of two releases, until the format level is raised
 //    sim --calls                and routers execute requests themselves where they can
 //    sim --disks                and members keep their data on disks, and may all end at once
@@ -97,6 +98,7 @@ static const struct {
     { "levels", SIDE_LEVELS },
     { "calls", SIDE_CALLS },
     { "commits", SIDE_COMMITS },
+    { "shared", SIDE_TRANSACT | SIDE_SHARED },
     { "transact", SIDE_TRANSACT },
     { "joined", SIDE_JOINED },
     { "pipelines", SIDE_PIPELINES },

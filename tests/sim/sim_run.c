@@ -266,6 +266,7 @@ s_plan (sim_t *sim, uint32_t copies, unsigned sides)
     sim->plan.levels = sides & SIDE_LEVELS;
     sim->plan.calls = sides & SIDE_CALLS;
     sim->plan.commits = (sides & SIDE_COMMITS) && !sim->plan.memory_limit;
+    sim->plan.shared = sides & SIDE_SHARED;
     sim->plan.transacts = (sides & SIDE_TRANSACT) && !sim->plan.memory_limit;
     sim->plan.pipelines = (sides & SIDE_PIPELINES) && !sim->plan.memory_limit;
     sim->plan.joined = (sides & SIDE_JOINED) && !sim->plan.memory_limit;

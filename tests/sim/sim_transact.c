@@ -2,6 +2,8 @@
 //  and repeat it again long afterwards. Only its owner writes a client's keys, so every outcome and every
 //  read can be predicted. All clients sometimes write one further key, so that they conflict.
 //  In every third schedule the map has min_sync 2, and acknowledged values must have reached a second member.
+//  With --shared, more clients start at the same moments, mostly at one member. Each write is fenced and counts
+//  itself in a hash that all share, and some fail on purpose.
 //  SPDX-License-Identifier: MPL-2.0
 #include <assert.h>
 #include <inttypes.h>
@@ -14,6 +16,8 @@
 #include "storage/map.h"
 
 #define S_CLIENTS 3
+#define S_SHARED_CLIENTS 10
+#define S_SHARED_STEP 50000
 #define S_KEYS 3  // Of a client. The last one is its flag, which is stored and deleted in turn
 #define S_IDS 64U // Requests of a client
 #define S_MAP "attempts"
@@ -21,6 +25,7 @@
 typedef struct {
     uint64_t id; // The last write that has committed. It is the value of the keys; 0: they are absent
     bool flag;
+    uint64_t count; // Of the writes that have committed
 } s_state_t;
 
 typedef struct {
@@ -32,6 +37,8 @@ typedef struct {
     buf_t body;  // The present request; empty once it is answered
     uint64_t resend_at;
     bool reads;
+    bool shares, locks; // With --shared, its first request acquires a lock
+    int64_t token;
     bool is_strict;          // All members knew of min_sync 2 when the present request began
     s_state_t state, next;   // Before and after the present write
     bool in_doubt;           // The session has expired, so the next read has to tell which of the two holds
@@ -41,7 +48,8 @@ typedef struct {
 
 struct transact_side {
     chance_t chance;
-    s_client_t clients[S_CLIENTS];
+    uint32_t count;
+    s_client_t clients[S_SHARED_CLIENTS];
     uint64_t replicated[SIM_PARTITIONS_MAX]; // The last log entry that a backup or learner has ever had
 };
 
@@ -53,7 +61,10 @@ s_send (sim_t *sim, uint32_t client, bytes_t body)
     event->process = SIM_NOBODY;
     event->port = SIM_ROUTER_PORT;
     event->route = (route_t) { .client = SIM_TRANSACT_CLIENT + client, .via = SIM_NOBODY };
-    network_send (sim, SIM_NOBODY, chance_below (&sim->transacts->chance, sim->plan.slots), event);
+    uint32_t slot = chance_below (&sim->transacts->chance, sim->plan.slots);
+    if (sim->plan.shared && chance_of (&sim->transacts->chance, 0.7))
+        slot = (uint32_t) (sim->now / SIM_SECOND % sim->plan.slots);
+    network_send (sim, SIM_NOBODY, slot, event);
 }
 
 static void
@@ -145,16 +156,48 @@ s_key (const s_client_t *self, uint32_t at, char text[32])
     return bytes_str (text);
 }
 
+//  Reads the client's field of the shared hash, or increments it.
+static void
+s_add_count (const s_client_t *self, op_t op, buf_t *tree)
+{
+    char text[32];
+    bytes_t key = bytes_str ("counts");
+    buf_t words = BUF_INIT;
+    wire_add_array (&words, op == OP_QUERY ? 2 : 3);
+    wire_add_text (&words, op == OP_QUERY ? "HGET" : "HINCRBY");
+    wire_add_bytes (&words, s_key (self, 0, text));
+    if (op == OP_UPDATE)
+        wire_add_text (&words, "1");
+    value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (&words) };
+    wire_request (tree, 1, op, bytes_str (S_MAP), &key, &value, NULL);
+    buf_clear (&words);
+}
+
+//  Adds three records, which fail if `status` says so.
+static void
+s_add_shared (const s_client_t *self, unsigned status, buf_t *tree)
+{
+    char text[32];
+    bytes_t lock = s_key (self, S_KEYS, text),
+            total = bytes_str (status == ZGRID_WRONGTYPE ? "counts" : "total");
+    value_t token = value_int (self->token + (status == ZGRID_FENCED));
+    s_add_count (self, OP_UPDATE, tree);
+    wire_request (tree, 1, OP_INCR, bytes_str (S_MAP), &total, NULL, NULL);
+    wire_request (tree, 1, OP_HELD, bytes_str (S_MAP), &lock, &token, NULL);
+}
+
 static void
 s_add_reads (const s_client_t *self, buf_t *tree)
 {
     char text[32];
     wire_add_array (tree, 0);
-    wire_add_array (tree, S_KEYS);
+    wire_add_array (tree, (uint32_t) S_KEYS + self->shares);
     for (uint32_t at = 0; at < S_KEYS; at++) {
         bytes_t key = s_key (self, at, text);
         wire_request (tree, at + 1, OP_GET, bytes_str (S_MAP), &key, NULL, NULL);
     }
+    if (self->shares)
+        s_add_count (self, OP_QUERY, tree);
 }
 
 //  The condition that the flag is absent can fail now and hold later, when a duplicate arrives.
@@ -162,23 +205,28 @@ static void
 s_add_writes (s_client_t *self, chance_t *chance, buf_t *tree)
 {
     char text[32], number[24];
-    bool conditional = chance_of (chance, 0.5), fails = conditional && self->state.flag;
-    s_state_t written = { self->id, chance_of (chance, 0.5) };
+    bool conditional = chance_of (chance, self->shares ? 0.2 : 0.5), fails = conditional && self->state.flag;
+    s_state_t written = { self->id, chance_of (chance, 0.5), self->state.count + 1 };
     snprintf (number, sizeof number, "%" PRIu64, self->id);
     value_t value = value_bytes (bytes_str (number));
     wire_add_array (tree, conditional);
     if (conditional)
         intent_add_condition (tree, bytes_str (S_MAP), s_key (self, S_KEYS - 1, text), 0);
     uint32_t count = S_KEYS + chance_of (chance, 0.2);
-    wire_add_array (tree, count);
+    unsigned status = fails ? ZGRID_MISMATCH : ZGRID_OK;
+    wire_add_array (tree, count + (self->shares ? 3 : 0));
+    if (self->shares && !fails && chance_of (chance, 0.1))
+        status = chance_of (chance, 0.5) ? ZGRID_FENCED : ZGRID_WRONGTYPE;
+    if (self->shares)
+        s_add_shared (self, status, tree);
     for (uint32_t at = 0; at < count; at++) {
         bytes_t key = at < S_KEYS ? s_key (self, at, text) : bytes_str ("shared");
         bool deletes = at == S_KEYS - 1 && !written.flag;
         wire_request (tree, at + 1, deletes ? OP_DEL : OP_PUT, bytes_str (S_MAP), &key,
                       deletes ? NULL : &value, NULL);
     }
-    self->next = fails ? self->state : written;
-    self->expected[self->id] = 1 + (fails ? ZGRID_MISMATCH : ZGRID_OK);
+    self->next = status != ZGRID_OK ? self->state : written;
+    self->expected[self->id] = (uint8_t) (1 + status);
 }
 
 static bool
@@ -203,18 +251,27 @@ s_begin (sim_t *sim, s_client_t *self)
     s_declare_min_sync (sim);
     self->is_strict = s_is_strict_everywhere (sim);
     self->id++;
-    self->reads = !sim->faults_on || self->in_doubt || chance_of (chance, 0.4);
+    self->reads = !sim->faults_on || self->in_doubt || chance_of (chance, self->shares ? 0.15 : 0.4);
+    self->locks = self->shares && !self->reads && self->id == 1;
+    self->shares = self->shares && (self->locks || self->token);
     wire_add_array (&tree, 2);
     if (self->reads)
         s_add_reads (self, &tree);
-    else
+    else if (!self->locks)
         s_add_writes (self, chance, &tree);
     options_t options = { .given = OPT_session | OPT_ack,
                           .session = value_bytes (bytes_of (self->session, SESSION_SIZE)),
                           .ack = chance_of (chance, 0.3) ? self->id : 0 };
     value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) };
     wire_begin (&self->body);
-    wire_request (&self->body, self->id, OP_TRANSACT, bytes_of (NULL, 0), NULL, &value, &options);
+    if (self->locks) {
+        char text[32];
+        bytes_t lock = s_key (self, S_KEYS, text);
+        options.given |= OPT_px;
+        options.px = LOCK_LEASE_MAX;
+        wire_request (&self->body, self->id, OP_TRYLOCK, bytes_str (S_MAP), &lock, NULL, &options);
+    } else
+        wire_request (&self->body, self->id, OP_TRANSACT, bytes_of (NULL, 0), NULL, &value, &options);
     buf_clear (&tree);
     self->done = !sim->faults_on;
     self->resend_at = sim->now;
@@ -238,7 +295,8 @@ s_on_step (sim_t *sim, event_t *event)
         s_send (sim, self->index, buf_bytes (&self->body));
         self->resend_at = sim->now + chance_between (&sim->transacts->chance, 100000, 1500000);
     }
-    sim_at (sim, sim->now + chance_between (&sim->transacts->chance, 1000, 100000), event);
+    uint64_t next = sim->now + chance_between (&sim->transacts->chance, 1000, 100000);
+    sim_at (sim, sim->plan.shared ? (next / S_SHARED_STEP + 1) * S_SHARED_STEP : next, event);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -252,14 +310,18 @@ s_shows (const reply_t *outcome, s_state_t state)
     reply_t reply;
     char number[24];
     snprintf (number, sizeof number, "%" PRIu64, state.id);
-    bool same = mp_array (&reader, &count) && count == S_KEYS;
+    bool same = mp_array (&reader, &count) && count >= S_KEYS;
     for (uint32_t at = 0; same && at < S_KEYS; at++) {
         bool exists = at < S_KEYS - 1 ? state.id != 0 : state.flag;
         same = wire_next_reply (&reader, &reply) == WIRE_RECORD
                && (exists ? bytes_equal (reply.value.bytes, bytes_str (number)) && reply.status == ZGRID_OK
                           : reply.status == ZGRID_NOTFOUND);
     }
-    return same;
+    if (!same || count == S_KEYS)
+        return same;
+    snprintf (number, sizeof number, "%" PRIu64, state.count);
+    return wire_next_reply (&reader, &reply) == WIRE_RECORD
+           && (state.count ? bytes_is (reply.value.bytes, number) : reply.value.kind == VALUE_NIL);
 }
 
 static void
@@ -316,7 +378,10 @@ transact_side_on_reply (sim_t *sim, event_t *event)
                status_name ((int) reply.status));
         if (self->expected[reply.id])
             s_on_written (sim, self, &reply, present);
-        else if (present)
+        else if (present && self->locks) {
+            self->token = reply.status == ZGRID_OK ? reply.value.integer : 0;
+            buf_reset (&self->body);
+        } else if (present)
             s_on_read (sim, self, &reply);
     }
     event_free (event);
@@ -333,7 +398,9 @@ transact_side_start (sim_t *sim)
     transact_side_t *self = sim->transacts = calloc (1, sizeof *self);
     assert (self);
     self->chance.state = sim->seed * 0xe7037ed1a0b428db + sim->plan.copies;
-    for (uint32_t index = 0; index < S_CLIENTS; index++) {
+    self->count = sim->plan.shared ? S_SHARED_CLIENTS : S_CLIENTS;
+    for (uint32_t index = 0; index < self->count; index++) {
+        self->clients[index].shares = sim->plan.shared;
         event_t *event = event_new (s_on_step, bytes_of (NULL, 0));
         event->number = self->clients[index].index = index;
         sim_at (sim, sim->now + chance_between (&self->chance, 200000, 900000), event);
@@ -343,7 +410,7 @@ transact_side_start (sim_t *sim)
 void
 transact_side_destroy (sim_t *sim)
 {
-    for (uint32_t index = 0; sim->transacts && index < S_CLIENTS; index++)
+    for (uint32_t index = 0; sim->transacts && index < sim->transacts->count; index++)
         buf_clear (&sim->transacts->clients[index].body);
     free (sim->transacts);
     sim->transacts = NULL;
@@ -352,7 +419,7 @@ transact_side_destroy (sim_t *sim)
 bool
 transact_side_settled (sim_t *sim, char *why, size_t size)
 {
-    for (uint32_t index = 0; sim->transacts && index < S_CLIENTS; index++) {
+    for (uint32_t index = 0; sim->transacts && index < sim->transacts->count; index++) {
         const s_client_t *client = &sim->transacts->clients[index];
         if (!client->done || client->body.size) {
             snprintf (why, size, "client %" PRIu32 " waits for a TRANSACT", index);

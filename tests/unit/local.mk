@@ -206,6 +206,8 @@ CORE_TESTS += tests/unit/router/check_forward_refusals
 CORE_TESTS += tests/unit/router/check_forward_sessions
 CORE_TESTS += tests/unit/router/check_mode_guard
 CORE_TESTS += tests/unit/router/check_transact
+CORE_TESTS += tests/unit/router/check_shared_commits
+EXTRA_DIST += tests/lib/transact_rig.h
 CORE_TESTS += tests/unit/router/check_forward_watch
 
 CORE_TESTS += tests/unit/security/check_audit

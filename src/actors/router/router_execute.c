@@ -32,7 +32,7 @@ s_is_quick (const request_t *request)
     if (request->options.size
         && memmem (request->options.data, request->options.size, "yield", strlen ("yield")))
         return false;
-    if (request->op == OP_EXEC)
+    if (request->op == OP_EXEC || request->op == OP_PREVIEW)
         return request->value.bytes.size <= S_EXEC_MAX;
     return request->op != OP_LOCK
            || (options_decode (request->options, &options, &why) && options.given & OPT_wait

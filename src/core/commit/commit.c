@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "wire/status.h"
 #include "commit_probes.h"
+#include "outcome.h"
 
 //  The `result` that a decision records identifies its attempt, and has this bit. Others are statuses.
 #define S_ATTEMPT_BIT (UINT64_C (1) << 62)
@@ -14,11 +15,15 @@
 #define S_REREADS 2          // A reader tries again this often before it takes locks, which hold up writers
 #define S_REREAD_SHARE 50    // And only within this fraction of its time
 #define S_SLICES_IN_FLIGHT 4 // More would make other requests wait behind them
+#define S_FEW 3              // With so few parts, or after so many conflicts, it waits for every part
+#define S_CONTENDED_MS 1000
 
 typedef enum {
     S_EXECUTING, // The only partition executes everything at once
     S_PROBING,   // The two rounds of commit_probes.h
     S_VALIDATING,
+    S_SCREENING, // See commit_mode_t
+    S_CLAIMING,
     S_PREPARING,
     S_COMMITTING,
     S_WITHDRAWING, // The home no longer knows the request, so its intent has to show what happened
@@ -40,13 +45,14 @@ struct commit {
     unsigned status;         // Why it does not happen; 0: nothing speaks against it
     buf_t meta;              // Of the reply that said so
     bool taken;              // Another transaction uses some of the keys
-    bool patient;            // Not the first attempt
+    uint32_t next_contended; // The contended parts before this one have been asked to prepare
     uint32_t attempts;       // That have ended
     uint32_t rereads;
     bool committed, answered, troubled;
-    bool brief, has_session; // As in commit_request_t
+    bool brief, has_session, is_native; // As in commit_request_t
     request_key_t request_key;
-    uint64_t options, fence;
+    uint64_t options, fence, ticket;
+    uint64_t *contended_until;
     bool recorded;  // The outcome is the one that the home has recorded
     bool duplicate; // Another attempt has committed
     bool keeps_replies;
@@ -105,7 +111,7 @@ s_send (commit_t *self, const commit_part_t *part, const uint64_t *result)
     options_t options;
     options.given = 0;
     bool urgent = self->phase <= S_PREPARING;
-    commit_ask_t ask = { .op = OP_EXEC,
+    commit_ask_t ask = { .op = self->phase == S_SCREENING ? OP_PREVIEW : OP_EXEC,
                          .key = bytes_str (part->key),
                          .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&self->value) },
                          .until = urgent ? self->until : 0,
@@ -119,7 +125,8 @@ s_send (commit_t *self, const commit_part_t *part, const uint64_t *result)
         ask.id = self->has_session ? self->request_key.id : 0;
     }
     if (self->options && urgent) {
-        options.given |= self->options;
+        options.given |= self->phase == S_SCREENING ? self->options & OPT_ticket : self->options;
+        options.ticket = self->ticket;
         options.fence = self->fence;
         ask.options = &options;
     }
@@ -170,15 +177,29 @@ s_exec_plain (commit_t *self, const commit_part_t *part, intent_list_t condition
 }
 
 static void
+s_send_part (commit_t *self, const commit_part_t *part, const uint64_t *result)
+{
+    if (!s_exec_plain (self, part, s_list (part->conditions_count, &part->conditions),
+                       s_list (part->records_count, &part->records), result))
+        self->status = ZGRID_NOMEM;
+}
+
+static void
 s_execute (commit_t *self)
 {
     static const uint64_t result = ZGRID_OK;
-    const commit_part_t *part = self->parts.items;
     s_name (self);
     self->phase = S_EXECUTING;
-    if (!s_exec_plain (self, part, s_list (part->conditions_count, &part->conditions),
-                       s_list (part->records_count, &part->records), self->brief ? &result : NULL))
-        self->status = ZGRID_NOMEM;
+    s_send_part (self, self->parts.items, self->brief ? &result : NULL);
+}
+
+static void
+s_screen (commit_t *self)
+{
+    s_name (self);
+    self->phase = S_SCREENING;
+    for (uint32_t at = 0; at < self->parts.count && !self->status; at++)
+        s_send_part (self, &self->parts.items[at], NULL);
 }
 
 //  Listing all parts in every intent would take space quadratic in their number.
@@ -212,11 +233,11 @@ s_prepare (commit_t *self, commit_part_t *part)
     intent_list_t conditions = s_list (part->conditions_count, &part->conditions);
     static const intent_under_t none = { .version = 0 };
     intent_t intent = { .state = INTENT_PREPARED,
-                        .patient = self->patient && part->slice <= 1, // Only partitions have an order
+                        .patient = part->is_contended && part->slice <= 1, // Only partitions have an order
+                        .is_native = self->is_native,
                         .parts = s_listed_parts (self, part),
                         .conditions = conditions,
                         .records = s_list (part->records_count, &part->records) };
-    self->asked++;
     if (part == self->parts.items)
         conditions = s_with_min_sync (self, part, conditions);
     if (self->conditions.failed || !s_exec (self, part, &intent, &none, &conditions, &takeover))
@@ -311,7 +332,10 @@ s_record (commit_t *self)
     static const intent_list_t none = { .count = 0 };
     uint64_t result = self->status;
     self->phase = S_RECORDING;
-    if (!s_exec_plain (self, self->parts.items, none, none, &result))
+    buf_reset (&self->first);
+    outcome_add_condition (&self->first, self->port.tags[self->parts.items->partition], &self->request_key);
+    if (self->first.failed
+        || !s_exec_plain (self, self->parts.items, s_list (1, &self->first), none, &result))
         self->status = ZGRID_TIMEOUT;
 }
 
@@ -327,7 +351,9 @@ s_await (commit_t *self)
         const commit_part_t *part = &self->parts.items[at];
         mp_reader_t reader = mp_of (buf_bytes (&part->records));
         request_t record;
-        bool has_record = wire_next_request (&reader, &record) == WIRE_RECORD;
+        bool has_record = false;
+        while (!has_record && wire_next_request (&reader, &record) == WIRE_RECORD)
+            has_record = record.op != OP_HELD;
         if (!has_record && at > 0)
             continue;
         buf_reset (&self->first);
@@ -341,10 +367,21 @@ s_await (commit_t *self)
 }
 
 static void
-s_prepare_more (commit_t *self)
+s_prepare_more (commit_t *self, bool may_wait)
 {
-    while (s_may_send_more (self) && !self->status && !self->taken && !(self->patient && self->asked))
-        s_prepare (self, &self->parts.items[self->asked]);
+    commit_part_t *parts = self->parts.items;
+    if (self->status || self->taken)
+        return;
+    while (self->next_contended < self->parts.count && !parts[self->next_contended].is_contended)
+        self->next_contended++;
+    if (self->next_contended == self->parts.count) {
+        for (; s_may_send_more (self) && !self->status; self->asked++)
+            if (!parts[self->asked].is_contended)
+                s_prepare (self, &parts[self->asked]);
+    } else if (may_wait)
+        s_prepare (self, &parts[self->next_contended++]);
+    else
+        self->status = ZGRID_TIMEOUT;
 }
 
 static void
@@ -352,11 +389,15 @@ s_begin (commit_t *self)
 {
     s_name (self);
     self->phase = S_PREPARING;
-    self->asked = 0;
+    self->asked = self->next_contended = 0;
     self->taken = false;
-    for (uint32_t at = 0; at < self->parts.count; at++)
-        buf_reset (&self->parts.items[at].replies);
-    s_prepare_more (self);
+    bool waits_for_all = self->attempts
+                         >= (self->parts.items->slice || self->parts.count <= S_FEW ? 1 : S_FEW);
+    for (commit_part_t *part = self->parts.items; part < self->parts.items + self->parts.count; part++) {
+        buf_reset (&part->replies);
+        part->is_contended = part->is_contended || waits_for_all;
+    }
+    s_prepare_more (self, true);
 }
 
 //  The list is valid until the next request is built.
@@ -432,8 +473,16 @@ s_refuse (commit_t *self, unsigned status, const reply_t *reply)
         buf_add (&self->meta, reply->meta.data, reply->meta.size);
 }
 
+static bool
+s_is_claimed (const reply_t *reply)
+{
+    char text[WIRE_ERROR_MAX];
+    wire_reply_text (reply, text);
+    return strcmp (text, INTENT_KEY_IS_CLAIMED) == 0;
+}
+
 static void
-s_prepared (commit_t *self, commit_part_t *part, const reply_t *reply)
+s_prepared (commit_t *self, commit_part_t *part, const reply_t *reply, uint64_t now)
 {
     mp_reader_t reader;
     reply_t first;
@@ -443,9 +492,11 @@ s_prepared (commit_t *self, commit_part_t *part, const reply_t *reply)
         part->version = first.version;
     } else if (opened && first.status == ZGRID_TOOBIG) // The intent exceeds limits.value_max
         s_refuse (self, first.status, &first);
-    else if (reply->status == ZGRID_LOCKED && !self->parts.takes_over)
-        self->taken = true;
-    else if (reply->status == ZGRID_MAYBE || reply->status == ZGRID_OK) {
+    else if (reply->status == ZGRID_LOCKED && !self->parts.takes_over && !s_is_claimed (reply)) {
+        self->taken = part->is_contended = true;
+        if (self->contended_until)
+            self->contended_until[part->partition] = now + S_CONTENDED_MS;
+    } else if (reply->status == ZGRID_MAYBE || reply->status == ZGRID_OK) {
         part->state = PART_DOUBTFUL;
         self->troubled = true;
         s_refuse (self, ZGRID_TIMEOUT, NULL);
@@ -550,7 +601,8 @@ s_must_record (const commit_t *self)
 {
     unsigned status = self->status;
     return self->has_session && !self->recorded && !s_is_forgotten (self) && status != ZGRID_TIMEOUT
-           && status != ZGRID_UNAVAILABLE && status != ZGRID_BUSY && !LEFT_OUT (outcome_failure);
+           && status != ZGRID_LOCKED && status != ZGRID_UNAVAILABLE && status != ZGRID_BUSY
+           && !LEFT_OUT (outcome_failure);
 }
 
 static void
@@ -589,10 +641,9 @@ s_after_release (commit_t *self, uint64_t now)
 {
     if (self->duplicate)
         s_await (self);
-    else if (!self->status && now < self->until && ++self->attempts < COMMIT_ATTEMPTS) {
-        self->patient = true;
+    else if (!self->status && now < self->until && ++self->attempts < COMMIT_ATTEMPTS)
         s_begin (self);
-    } else {
+    else {
         self->status = self->status ? self->status : ZGRID_TIMEOUT;
         if (s_must_record (self))
             s_record (self);
@@ -626,6 +677,18 @@ s_after_reading (commit_t *self, uint64_t now)
     }
 }
 
+static void
+s_after_screening (commit_t *self)
+{
+    if (self->status == ZGRID_EXISTS) { // The session has an answer, and trying to record another returns it
+        self->status = ZGRID_TIMEOUT;
+        s_record (self);
+    } else if (self->status)
+        s_release (self);
+    else
+        s_end (self);
+}
+
 //  All replies of the phase are there.
 static void
 s_go_on (commit_t *self, uint64_t now)
@@ -638,12 +701,17 @@ s_go_on (commit_t *self, uint64_t now)
         case S_PREPARING:
             if ((self->status || self->taken) && !LEFT_OUT (intent_whole))
                 s_release (self);
-            else if (self->asked == self->parts.count)
-                s_commit (self);
-            else if (now < self->until)
-                s_prepare (self, &self->parts.items[self->asked]);
             else
-                s_refuse (self, ZGRID_TIMEOUT, NULL);
+                s_commit (self);
+            break;
+        case S_SCREENING:
+            s_after_screening (self);
+            break;
+        case S_CLAIMING:
+            if (self->status || self->asked == self->parts.count)
+                s_end (self);
+            else
+                s_send_part (self, &self->parts.items[self->asked++], NULL);
             break;
         case S_COMMITTING:
             s_after_decision (self);
@@ -696,8 +764,13 @@ commit_reply (commit_t *self, const reply_t *reply, uint32_t mark, uint64_t now)
             s_was_read (self, part, reply);
             break;
         case S_PREPARING:
-            s_prepared (self, part, reply);
-            s_prepare_more (self);
+            s_prepared (self, part, reply, now);
+            s_prepare_more (self, now < self->until);
+            break;
+        case S_SCREENING:
+        case S_CLAIMING:
+            if (reply->status != ZGRID_OK)
+                s_refuse (self, reply->status == ZGRID_MAYBE ? ZGRID_TIMEOUT : reply->status, reply);
             break;
         case S_EXECUTING:
             (self->brief ? s_adopt : s_executed) (self, reply);
@@ -732,7 +805,7 @@ commit_reply (commit_t *self, const reply_t *reply, uint32_t mark, uint64_t now)
 static bool
 s_needs_no_locks (const commit_t *self, const commit_request_t *request)
 {
-    return request->may_probe && !self->parts.writes && !self->parts.takes_over
+    return request->may_probe && !self->parts.writes && !self->parts.takes_over && !self->parts.pins_lock
            && (request->slice_bytes || request->parts
                || request->conditions.count + request->records.count <= EXEC_RECORDS_LARGE / 2);
 }
@@ -750,6 +823,19 @@ s_find_strictest_map (commit_t *self, const view_t *view)
     return !self->strictest_map.failed;
 }
 
+//  Another attempt may be part of a shared commit. Its keys at the home usually keep this one from deciding
+//  meanwhile, but a home that has only a HELD has none. Returns false if out of memory.
+static bool
+s_guard_outcome (commit_t *self)
+{
+    commit_part_t *home = self->parts.items;
+    if (!self->has_session || !self->parts.pins_lock || self->parts.count == 1)
+        return true;
+    outcome_add_condition (&home->conditions, self->port.tags[home->partition], &self->request_key);
+    home->conditions_count++;
+    return !home->conditions.failed;
+}
+
 commit_t *
 commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *request, uint64_t now)
 {
@@ -765,21 +851,31 @@ commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *
     self->request_key = request->request_key;
     self->options = request->options;
     self->fence = request->fence;
+    self->ticket = request->ticket;
+    self->is_native = request->is_native;
+    self->contended_until = request->contended_until;
     self->keeps_replies = !request->brief && !request->parts;
     if (request->parts) {
         self->parts = *request->parts;
         *request->parts = (commit_parts_t) { 0 };
     }
     if ((!request->parts && !commit_parts_divide (&self->parts, request, port->partitions))
-        || !s_find_strictest_map (self, request->view)) {
+        || !s_find_strictest_map (self, request->view) || !s_guard_outcome (self)) {
         commit_destroy (&self);
         return NULL;
     }
+    for (uint32_t at = 0; self->contended_until && at < self->parts.count; at++)
+        self->parts.items[at].is_contended = now < self->contended_until[self->parts.items[at].partition];
     if (request->is_stale) {
         s_name (self);
         self->status = ZGRID_MISMATCH;
         s_release (self);
-    } else if (self->parts.count == 1 && !self->parts.takes_over)
+    } else if (request->mode == COMMIT_CLAIM) {
+        s_name (self);
+        self->phase = S_CLAIMING;
+    } else if (request->mode == COMMIT_SCREEN)
+        s_screen (self);
+    else if (self->parts.count == 1 && !self->parts.takes_over)
         s_execute (self);
     else if (s_needs_no_locks (self, request))
         s_read (self, S_PROBING);
@@ -812,6 +908,12 @@ bool
 commit_is_answered (const commit_t *self)
 {
     return self->answered;
+}
+
+bool
+commit_has_passed (const commit_t *self)
+{
+    return !self->status && !self->committed && !self->duplicate;
 }
 
 bool

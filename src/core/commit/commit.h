@@ -3,12 +3,12 @@
 //
 //      PREPARING --> COMMITTING --> FINISHING --> FORGETTING --> over
 //          |              |
-//          +--> RELEASING <+ --> over, or PREPARING once more, one part after the other
+//          +--> RELEASING <+ --> over, or PREPARING once more
 //
 //  Each part is prepared by an EXEC that checks its conditions and stores an intent. The EXEC at the first
 //  part, its home, decides: it replaces the intent and executes the records there. Then the others execute
-//  theirs. If other transactions use the keys, it lets go of its parts, and prepares them in the order of
-//  partitions, waiting for each. So there are no deadlocks.
+//  theirs. If other transactions use the keys, it releases its parts. It then prepares the contended ones in
+//  the order of partitions, waiting for each, and the rest without waiting. So there are no deadlocks.
 //
 //  Keys in a single partition need no intent: one EXEC checks the conditions and executes the records. A
 //  transaction that only reads first tries without intents too (commit_probes.h). A large one has several
@@ -51,6 +51,12 @@ typedef struct {
 
 typedef struct commit commit_t;
 
+typedef enum {
+    COMMIT_EXECUTE,
+    COMMIT_SCREEN, // Only finds out, without locks, whether it would fail. It waits for claims on its keys
+    COMMIT_CLAIM   // Its records are CLAIMs, which are sent to one partition after another
+} commit_mode_t;
+
 //  What a transaction does. The lists are as in EXEC, and must be well-formed.
 typedef struct {
     intent_list_t conditions;
@@ -62,7 +68,10 @@ typedef struct {
     bool brief;
     bool has_session; // Requires `brief`
     request_key_t request_key;
-    uint64_t options; // OPT_fence and OPT_acks, for the steps that prepare it
+    commit_mode_t mode;
+    bool is_native;   // As in intent_t. It fails with LOCKED if another transaction has claimed a key
+    uint64_t ticket;  // See storage/claims.h
+    uint64_t options; // OPT_fence, OPT_acks and OPT_ticket, for the steps that prepare it
     uint64_t fence;       // Checked for the key of each record when it is prepared
     bool may_probe;       // The cluster has FEATURE_MISSING_KEY_VERSIONS
     bool is_stale;        // A condition is known to fail, so only the session has to be consulted
@@ -73,6 +82,8 @@ typedef struct {
     //  content, and the outcome then has no value, as with `brief`. May be NULL.
     struct commit_parts *parts;
     const view_t *view; // Only read by commit_new. May be NULL if no map has a min_sync above 1
+    //  By partition, the time until which it expects conflicts there. It updates this array, which may be NULL.
+    uint64_t *contended_until;
 } commit_request_t;
 
 //  Starts a transaction, and copies the request. serial: another number each time. NULL: out of memory, or
@@ -90,6 +101,9 @@ commit_reply (commit_t *self, const reply_t *reply, uint32_t mark, uint64_t now)
 //  True: the outcome is known.
 bool
 commit_is_answered (const commit_t *self);
+//  True if an answered COMMIT_SCREEN has found nothing. Otherwise its outcome is that of the transaction.
+bool
+commit_has_passed (const commit_t *self);
 //  True: nothing is left to be done. It may be destroyed.
 bool
 commit_is_over (const commit_t *self);

@@ -102,6 +102,7 @@ s_add_record (divider_t *self, mp_reader_t *reader)
     buf_add (&part->records, record.raw.data, record.raw.size);
     part->records_count++;
     parts->writes = parts->writes || op_info (record.op)->writes;
+    parts->pins_lock = parts->pins_lock || record.op == OP_HELD;
     parts->places[parts->records++] = part->number;
     return !part->records.failed;
 }

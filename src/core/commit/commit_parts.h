@@ -23,6 +23,7 @@ typedef struct {
     buf_t takeover; // The record that removes the partition's reservation, if there is one
     //  The commit's progress
     commit_part_state_t state;
+    bool is_contended; // Its preparation waits for other transactions
     char key[INTENT_KEY_MAX];
     uint64_t version; // Of its intent
     buf_t replies;
@@ -37,6 +38,7 @@ typedef struct commit_parts {
     uint32_t *places; // The index of each record's part
     uint32_t records;
     bool writes;     // A record may change a key
+    bool pins_lock;  // A record is HELD
     bool takes_over; // A part has a reservation
 } commit_parts_t;
 

@@ -1,71 +1,21 @@
 //  committer: see committer.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "committer.h"
+#include "committer_impl.h"
 
 #include <stdatomic.h>
-#include <sys/queue.h>
 
 #include "base/fault_rules.h"
-#include "base/hash_table.h"
 #include "base/mem.h"
-#include "resolver.h"
 #include "wire/status.h"
 #include "cluster/feature.h"
-#include "contention.h"
 #include "base/timer_heap.h"
-#include "commit_parts.h"
+#include "outcome.h"
 
 #define S_INDEXES (UINT64_C (2) * COMMITTER_GATEWAYS_MAX)
-#define S_MARK_BITS 16    // A tag holds a run's number above the mark of its commit
-#define S_KEEP (1U << 16) // Buffer size that is kept between outcomes
-//  A larger transaction is queued only by its first keys. Key hashes are short, so it would otherwise hold up
-//  all other transactions.
-#define S_PLACES_MAX 2048
-#define S_JOINED_MAX 32
-#define S_STALE_SEARCHED 256 // Waiting transactions that are checked after each outcome
-
-typedef struct run run_t;
-
-//  A run's place in the queue of a key hash.
-typedef struct place {
-    struct place *previous, *next;
-    run_t *run;
-    uint16_t hash;
-} place_t;
-
-//  A transaction.
-struct run {
-    hash_link_t link; // The hash is its number
-    TAILQ_ENTRY (run) in_ready;
-    committer_t *committer;
-    committer_job_t job;
-    buf_t lists;      // The job's conditions and records, while it waits
-    commit_t *commit; // NULL: it has not begun
-    run_t *leader;    // The run whose commit includes this one, which may be itself; NULL: it is not joined
-    run_t *next_joined;
-    contention_t contention;
-    uint64_t queued_at; // 0 once its wait has been counted
-    bool answered;
-    uint32_t blocked; // The number of queues in which it is not the first
-    uint32_t count;
-    place_t places[];
-};
-
-struct committer {
-    committer_config_t config;
-    committer_port_t port;
-    uint64_t start;
-    resolver_t *resolver;
-    const view_t *view;
-    bool has_strict_maps; // A map has a min_sync above 1
-    uint32_t *tags;       // NULL before the first transaction
-    place_t **tails;      // The same. By key hash, the last place in its queue
-    hash_table_t runs;
-    TAILQ_HEAD (, run) ready; // They have reached the front of all their queues
-    uint64_t last_number;
-    uint32_t large_runs; // Those that may lock keys by which they are not queued
-    buf_t outcome;
-};
+#define S_MARK_BITS 16       // A tag holds a run's number above the mark of its commit
+#define S_KEEP (1U << 16)    // Buffer size that is kept between outcomes
+#define S_STALE_SEARCHED 256 // Waiting transactions that are checked in vain after each outcome
+#define S_SUSPICIONS_MAX 2   // After so many screenings, a transaction commits alone
 
 _Static_assert(COMMITTER_NUMBER_MAX == UINT64_MAX / S_INDEXES / COMMIT_ATTEMPTS, "serials must not overflow");
 
@@ -185,77 +135,6 @@ committer_may_lock (const committer_t *self, uint16_t hash, uint64_t now)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  Queues
-
-static void
-s_enqueue_key (run_t *run, bytes_t key)
-{
-    uint16_t hash = committer_hash (key);
-    place_t *last = run->committer->tails[hash];
-    if (last && last->run == run)
-        return;
-    place_t *place = &run->places[run->count++];
-    *place = (place_t) { .previous = last, .run = run, .hash = hash };
-    if (last) {
-        last->next = place;
-        run->blocked++;
-    }
-    run->committer->tails[hash] = place;
-}
-
-static void
-s_enqueue_lists (run_t *run, bytes_t conditions, bytes_t records)
-{
-    mp_reader_t reader = mp_of (conditions);
-    bytes_t map, keys[2];
-    request_t record;
-    while (run->count < S_PLACES_MAX && intent_next_condition (&reader, &map, &keys[0]))
-        s_enqueue_key (run, keys[0]);
-    reader = mp_of (records);
-    while (run->count < S_PLACES_MAX && wire_next_request (&reader, &record) == WIRE_RECORD)
-        for (uint32_t at = intent_keys_of (&record, keys); at--;)
-            s_enqueue_key (run, keys[at]);
-}
-
-static void
-s_enqueue (run_t *run)
-{
-    const commit_parts_t *parts = run->job.request.parts;
-    if (!parts)
-        s_enqueue_lists (run, run->job.request.conditions.bytes, run->job.request.records.bytes);
-    for (uint32_t at = 0; parts && at < parts->count; at++)
-        s_enqueue_lists (run, buf_bytes (&parts->items[at].conditions),
-                         buf_bytes (&parts->items[at].records));
-    run->committer->large_runs += run->count >= S_PLACES_MAX;
-    if (run->count >= S_PLACES_MAX && run->committer->config.locks) {
-        run->committer->config.locks->large_runs++;
-        run->committer->config.locks->any = true;
-    }
-}
-
-//  A run that does not queue may leave from the middle of a queue.
-static void
-s_dequeue (run_t *run)
-{
-    committer_t *self = run->committer;
-    for (const place_t *place = run->places; place < run->places + run->count; place++) {
-        place_t *next = place->next;
-        if (next)
-            next->previous = place->previous;
-        else
-            self->tails[place->hash] = place->previous;
-        if (place->previous)
-            place->previous->next = next;
-        else if (next && --next->run->blocked == 0 && next->run->job.queues && !next->run->leader)
-            TAILQ_INSERT_TAIL (&self->ready, next->run, in_ready);
-    }
-    self->large_runs -= run->count >= S_PLACES_MAX;
-    if (run->count >= S_PLACES_MAX && self->config.locks)
-        self->config.locks->large_runs--;
-    run->count = 0;
-}
-
-//  ------------------------------------------------------------------------------------------------
 //  Transactions
 
 static void
@@ -270,7 +149,7 @@ s_free (void *arg)
 static void
 s_remove (run_t *run)
 {
-    s_dequeue (run);
+    run_dequeue (run);
     hash_table_remove (&run->committer->runs, &run->link);
     s_free (run);
 }
@@ -281,50 +160,6 @@ s_ask (void *arg, const commit_ask_t *ask, uint32_t mark)
     const run_t *run = arg;
     const committer_port_t *port = &run->committer->port;
     return port->ask (port->arg, ask, run->link.hash << S_MARK_BITS | mark);
-}
-
-//  A run may join if it waits for nobody but the group.
-static bool
-s_may_join (const run_t *leader, const run_t *run, size_t bytes)
-{
-    if (run->commit || run->leader || run->count >= S_PLACES_MAX
-        || bytes + run->job.request.records.bytes.size > run->job.join_bytes)
-        return false;
-    for (const place_t *place = run->places; place < run->places + run->count; place++)
-        if (place->previous && place->previous->run->leader != leader)
-            return false;
-    return contention_may_join (&run->job.request);
-}
-
-static bool
-s_join (run_t *leader, run_t *run, buf_t *records)
-{
-    bytes_t own = run->job.request.records.bytes;
-    if (!s_may_join (leader, run, records->size) || !buf_reserve (records, own.size))
-        return false;
-    buf_add (records, own.data, own.size);
-    run->leader = leader;
-    return true;
-}
-
-//  Joins the runs that wait directly behind the leader. Returns the records of all, which may be in `room`.
-static intent_list_t
-s_gather (run_t *leader, buf_t *room)
-{
-    intent_list_t records = leader->job.request.records;
-    run_t *last = leader->lists.size && s_join (leader, leader, room) ? leader : NULL;
-    for (unsigned joined = 1; last && joined < S_JOINED_MAX; joined++, last = last->next_joined)
-        for (uint32_t at = 0; at < last->count && !last->next_joined; at++) {
-            const place_t *next = last->places[at].next;
-            if (next && s_join (leader, next->run, room)) {
-                last->next_joined = next->run;
-                records.count += next->run->job.request.records.count;
-                records.bytes = buf_bytes (room);
-            }
-        }
-    if (!leader->next_joined)
-        leader->leader = NULL;
-    return records;
 }
 
 //  The runs still have their places in the queues, so they will take their turns one by one.
@@ -347,44 +182,87 @@ s_count_wait (run_t *run, uint64_t now)
     run->queued_at = 0;
 }
 
+//  Combines the lists of a leader and its followers, and adds their OUTCOMEs. Returns false if out of memory.
+static bool
+s_combine (const run_t *leader, commit_request_t *request, buf_t *conditions, buf_t *records)
+{
+    request->conditions.count = request->records.count = 0;
+    for (const run_t *run = leader; run; run = run->next_joined) {
+        const commit_request_t *own = &run->job.request;
+        buf_add (conditions, own->conditions.bytes.data, own->conditions.bytes.size);
+        buf_add (records, own->records.bytes.data, own->records.bytes.size);
+        if (own->has_session)
+            outcome_add_record (records, run->committer->tags[run->job.home], &own->request_key);
+        request->conditions.count += own->conditions.count;
+        request->records.count += own->records.count + own->has_session;
+        request->until = sooner (request->until, own->until);
+        if (own->is_native) // A producer must not use the memory that is reserved for workers
+            request->options &= own->options;
+    }
+    request->conditions.bytes = buf_bytes (conditions);
+    request->records.bytes = buf_bytes (records);
+    return !conditions->failed && !records->failed;
+}
+
 static void
 s_begin (run_t *run, uint64_t now)
 {
-    const committer_t *self = run->committer;
+    committer_t *self = run->committer;
     commit_port_t port = { s_ask, run, self->config.partitions, self->tags, self->config.node, self->start };
     commit_request_t request = run->job.request;
-    buf_t joined = BUF_INIT;
-    request.records = s_gather (run, &joined);
+    buf_t conditions = BUF_INIT, records = BUF_INIT;
+    run_gather (run, now);
+    bool has_lists = (!run->leader && request.mode != COMMIT_SCREEN)
+                     || s_combine (run, &request, &conditions, &records);
+    if (run->leader && request.is_native) {
+        if (!self->contended_until)
+            self->contended_until = mem_alloc_zero (self->config.partitions, sizeof (uint64_t));
+        request.contended_until = self->contended_until;
+        request.has_session = false;
+    }
     request.view = self->has_strict_maps ? self->view : NULL;
     request.may_probe = !self->view || self->view->level >= FEATURE_MISSING_KEY_VERSIONS;
     for (run_t *member = run; member; member = member->next_joined) {
         s_count_wait (member, now);
+        member->contention = contention_of (&member->job.request);
         for (uint32_t at = 0; at < member->count; at++)
             committer_announce (self, member->places[at].hash, now);
     }
-    run->contention = contention_of (&request);
-    run->commit = commit_new (&port, s_serial (self, run->link.hash), &request, now);
-    buf_clear (&joined);
+    if (has_lists)
+        run->commit = commit_new (&port, s_serial (self, run->link.hash), &request, now);
+    buf_clear (&conditions);
+    buf_clear (&records);
     if (!run->commit)
         s_disband (run);
-    if (!run->leader)
+    if (!run->leader && !request.is_native)
         buf_clear (&run->lists);
+    if (request.mode == COMMIT_CLAIM) // It was queued only so that its keys are announced
+        run_dequeue (run);
 }
 
-//  Transactions that are certain to fail leave the queue. If each took its turn, those behind them would be
-//  stale as well by the time they had theirs.
+//  Transactions that are certain to fail leave the queue, and those that are likely to fail leave it to be
+//  screened. If each took its turn, those behind them would be stale as well by the time they had theirs.
 static void
 s_reject_stale (const run_t *ended, unsigned status)
 {
-    unsigned searched = 0;
-    for (uint32_t at = 0; ended->job.request.conditions.count && at < ended->count; at++)
-        for (const place_t *place = ended->places[at].next; place && searched++ < S_STALE_SEARCHED;) {
+    unsigned in_vain = 0;
+    for (const place_t *own = ended->places; own < ended->places + ended->count; own++)
+        for (const place_t *place = own->uses & USE_CONDITION ? own->next : NULL, *next;
+             place && in_vain < S_STALE_SEARCHED; place = next) {
             run_t *run = place->run;
-            place = place->next;
-            if (run->commit || !contention_is_stale (&ended->contention, status, &run->job.request))
+            bool is_affected = !run->commit && !run->leader && run->job.queues && place->uses & USE_CONDITION;
+            next = place->next;
+            if (is_affected && contention_is_stale (&ended->contention, status, &run->job.request))
+                run->job.request.is_stale = true;
+            else if (is_affected && status == ZGRID_MISMATCH && run->job.request.is_native
+                     && run->suspicions < S_SUSPICIONS_MAX) {
+                run->suspicions++;
+                run->job.request.mode = COMMIT_SCREEN;
+            } else {
+                in_vain++;
                 continue;
-            run->job.request.is_stale = true;
-            s_dequeue (run);
+            }
+            run_dequeue (run);
             TAILQ_INSERT_TAIL (&run->committer->ready, run, in_ready);
         }
 }
@@ -396,7 +274,7 @@ s_answer (run_t *run, const reply_t *outcome)
     run->answered = true;
     s_reject_stale (run, outcome->status);
     port->answer (port->arg, run->job.caller, outcome);
-    s_dequeue (run);
+    run_dequeue (run);
 }
 
 //  Gives each run its share of the replies.
@@ -406,9 +284,10 @@ s_answer_joined (run_t *leader, const reply_t *outcome)
     mp_reader_t replies = mp_of (outcome->value.bytes);
     buf_t share = BUF_INIT;
     uint32_t count;
-    bool has_replies = outcome->status == ZGRID_OK && mp_array (&replies, &count);
+    bool has_replies = outcome->status == ZGRID_OK && outcome->value.kind == VALUE_TREE
+                       && mp_array (&replies, &count);
     for (run_t *run = leader, *next; run; run = next) {
-        reply_t own = { .status = ZGRID_MAYBE };
+        reply_t own = { .status = run->job.request.brief ? outcome->status : ZGRID_MAYBE };
         bytes_t reply;
         next = run->next_joined;
         buf_reset (&share);
@@ -435,14 +314,46 @@ s_restart (run_t *run)
     hash_table_remove (&self->runs, &run->link);
     run->link.hash = s_next_number (self);
     hash_table_add (&self->runs, &run->link);
-    TAILQ_INSERT_TAIL (&self->ready, run, in_ready);
+    if (!run->blocked || !run->job.queues)
+        TAILQ_INSERT_TAIL (&self->ready, run, in_ready);
+}
+
+//  True for the failures of a native commit whose cause a screening can find or wait for.
+static bool
+s_needs_screening (const run_t *run, unsigned status)
+{
+    if (!run->job.request.is_native)
+        return false;
+    return status == ZGRID_LOCKED
+           || (run->leader && status != ZGRID_OK && status != ZGRID_MAYBE && status != ZGRID_NOMEM);
+}
+
+//  The runs are screened side by side and outside the queues, where one that waits would hold up all others.
+static void
+s_screen_all (run_t *leader, unsigned status)
+{
+    for (run_t *run = leader, *next; run; run = next) {
+        next = run->next_joined;
+        run_dequeue (run);
+        run->leader = run->next_joined = NULL;
+        run->job.request.mode = COMMIT_SCREEN;
+        if (status != ZGRID_LOCKED && ++run->suspicions >= S_SUSPICIONS_MAX)
+            run->job.join_bytes = 0;
+        if (run != leader) // s_settle restarts the leader
+            TAILQ_INSERT_TAIL (&run->committer->ready, run, in_ready);
+    }
 }
 
 //  A joined commit that has changed nothing may have failed because of any one run, so none is answered.
 static void
 s_report (run_t *run, const reply_t *outcome, uint64_t now)
 {
-    if (!run->leader)
+    if (run->job.request.mode == COMMIT_SCREEN && commit_has_passed (run->commit)) {
+        run->job.request.mode = COMMIT_EXECUTE;
+        run_enqueue (run);
+    } else if (s_needs_screening (run, outcome->status))
+        s_screen_all (run, outcome->status);
+    else if (!run->leader)
         s_answer (run, outcome);
     else if (outcome->status == ZGRID_OK || (outcome->status == ZGRID_MAYBE && !LEFT_OUT (joined_unknown)))
         s_answer_joined (run, outcome);
@@ -461,7 +372,7 @@ s_settle (run_t *run, uint64_t now)
 {
     committer_t *self = run->committer;
     if (!run->answered && commit_is_answered (run->commit)) {
-        if (run->count >= S_PLACES_MAX && self->config.locks)
+        if (run->count >= RUN_PLACES_MAX && self->config.locks)
             self->config.locks->large_until = now + self->config.locks_linger;
         reply_t outcome = commit_outcome (run->commit, &self->outcome);
         if (self->outcome.failed) // It was executed, but the replies are lost
@@ -518,8 +429,8 @@ s_copy_lists (run_t *run)
 bool
 committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
 {
-    size_t places = sooner (job->request.conditions.count + (size_t) 2 * job->request.records.count,
-                            S_PLACES_MAX + 1);
+    size_t places = sooner (1 + job->request.conditions.count + (size_t) 2 * job->request.records.count,
+                            RUN_PLACES_MAX + 1);
     if (!self->tails)
         self->tails = mem_alloc_zero (UINT16_MAX + 1, sizeof (place_t *));
     run_t *run = self->tails && committer_tags (self) && hash_table_reserve (&self->runs)
@@ -529,11 +440,13 @@ committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
         return false;
     *run = (run_t) { .link.hash = s_next_number (self), .committer = self, .job = *job, .queued_at = now };
     hash_table_add (&self->runs, &run->link);
-    s_enqueue (run);
+    run_enqueue (run);
     bool waits = run->blocked && job->queues;
-    if (!waits)
+    bool needs_copy = job->request.is_native || (waits && !job->request.parts);
+    bool has_lists = !needs_copy || s_copy_lists (run);
+    if (has_lists && !waits)
         s_begin (run, now);
-    if (waits ? job->request.parts || s_copy_lists (run) : run->commit && !commit_is_answered (run->commit))
+    if (waits ? has_lists : run->commit && !commit_is_answered (run->commit))
         return true;
     s_remove (run);
     return false;
@@ -607,6 +520,7 @@ committer_destroy (committer_t **self_p)
     hash_table_clear (&self->runs, s_free);
     mem_free (self->tags);
     mem_free (self->tails);
+    mem_free (self->contended_until);
     buf_clear (&self->outcome);
     mem_free (self);
     *self_p = NULL;

@@ -64,6 +64,8 @@ typedef struct {
     bool queues;  // It waits for earlier transactions with the same keys
     bool expires; // It gets TIMEOUT instead of a try if its time has run out in the queue
     uint64_t join_bytes; // It may be joined with others, up to this size of all their records; 0: never
+    uint64_t extra_bytes; // What it counts for beyond the size of its records
+    uint32_t home;        // The lowest of its partitions. Only a native transaction with a session needs it
 } committer_job_t;
 
 //  Copies a transaction and starts it as soon as possible. It is never answered during this call. Returns

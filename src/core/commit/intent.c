@@ -6,8 +6,12 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "collection/collection.h"
 #include "wire/slot.h"
 #include "wire/status.h"
+
+#define S_PATIENT 1U
+#define S_NATIVE 2U
 
 void
 intent_add_list (buf_t *out, const intent_list_t *list)
@@ -21,7 +25,7 @@ intent_write (buf_t *out, const intent_t *intent)
 {
     wire_add_array (out, 5);
     wire_add_uint (out, intent->state);
-    wire_add_uint (out, intent->patient);
+    wire_add_uint (out, (intent->patient ? S_PATIENT : 0) | (intent->is_native ? S_NATIVE : 0));
     intent_add_list (out, &intent->parts);
     intent_add_list (out, &intent->conditions);
     intent_add_list (out, &intent->records);
@@ -45,14 +49,14 @@ intent_read (bytes_t value, intent_t *intent)
 {
     mp_reader_t reader = mp_of (value);
     uint32_t fields;
-    uint64_t state, patient;
+    uint64_t state, flags;
     if (!mp_array (&reader, &fields) || fields != 5 || !mp_uint (&reader, &state)
-        || !mp_uint (&reader, &patient) || state > INTENT_ABORTED
-        || !intent_read_list (&reader, &intent->parts) || !intent_read_list (&reader, &intent->conditions)
-        || !intent_read_list (&reader, &intent->records))
+        || !mp_uint (&reader, &flags) || state > INTENT_ABORTED || !intent_read_list (&reader, &intent->parts)
+        || !intent_read_list (&reader, &intent->conditions) || !intent_read_list (&reader, &intent->records))
         return false;
     intent->state = (intent_state_t) state;
-    intent->patient = patient != 0;
+    intent->patient = flags & S_PATIENT;
+    intent->is_native = flags & S_NATIVE;
     return true;
 }
 
@@ -90,6 +94,8 @@ intent_keys_of (const request_t *record, bytes_t keys[2])
 {
     keys[0] = record->key;
     keys[1] = record->value.bytes;
+    if (record->op == OP_HELD || record->op == OP_CLAIM)
+        return 0;
     return (record->op == OP_RENAME || record->op == OP_COPY) && record->value.kind == VALUE_BYTES ? 2 : 1;
 }
 
@@ -168,6 +174,19 @@ intent_exec_only_reads (value_t value)
         if (wire_next_request (&reader, &record) != WIRE_RECORD || op_info (record.op)->writes)
             return false;
     return true;
+}
+
+bool
+intent_is_push (const request_t *record)
+{
+    const collection_command_t *command = record->op == OP_UPDATE ? collection_command_of (record->value)
+                                                                  : NULL;
+    options_t options;
+    const char *why;
+    return (command == &collection_commands[COLLECTION_RPUSH]
+            || command == &collection_commands[COLLECTION_LPUSH])
+           && options_decode (record->options, &options, &why)
+           && (options.given & (OPT_queue | OPT_TTLS)) == OPT_queue;
 }
 
 bool

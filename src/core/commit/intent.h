@@ -2,7 +2,8 @@
 //  an entry of the map WIRE_INTENT_MAP, stored in that partition by an EXEC: so it is copied, moved and kept
 //  on disk like any other entry. While it is prepared, its keys are locked (storage/intents.c).
 //
-//      value = [state, patient, parts, conditions, records]
+//      value = [state, flags, parts, conditions, records]
+//      flags = 1 for `patient`, plus 2 for `is_native`
 //      parts = the keys of all intents of the transaction; its home is the first, whose intent decides
 //
 //  Conditions and records are those of EXEC (wire/op.def). Only the home lists all parts; the other intents
@@ -28,6 +29,9 @@
 #define EXEC_RECORDS_LARGE 200000
 #define EXEC_LARGE_LEVEL FEATURE_LARGE_EXEC
 
+#define TRANSACT_ITEMS_MAX 10000 // Conditions, and as many records
+#define TRANSACT_TOO_MANY "a transaction may have at most 10,000 conditions and 10,000 records; split it up"
+
 typedef enum {
     INTENT_PREPARED,
     INTENT_COMMITTED, // At home only: the transaction happens
@@ -43,6 +47,7 @@ typedef struct {
 typedef struct {
     intent_state_t state;
     bool patient; // Who prepares it waits for keys that others use, because it prepares its parts in order
+    bool is_native; // It belongs to a TRANSACT, so none of its records may fail. From FEATURE_SHARED_COMMITS
     intent_list_t parts, conditions, records;
 } intent_t;
 
@@ -80,7 +85,7 @@ bool
 bool
     intent_next_condition (mp_reader_t *reader, bytes_t *map, bytes_t *key);
 
-//  The keys that a record uses: one, or two (RENAME and COPY). Returns their number.
+//  The keys that a record locks: one, two (RENAME and COPY) or none (HELD and CLAIM). Returns their number.
 uint32_t
     intent_keys_of (const request_t *record, bytes_t keys[2]);
 
@@ -125,6 +130,13 @@ void
 //  True if the value of an EXEC is well-formed and has no record that writes.
 bool
     intent_exec_only_reads (value_t value);
+
+//  True if the record is an RPUSH or LPUSH with the option `queue` and without a TTL.
+bool
+intent_is_push (const request_t *record);
+
+//  The message of a LOCKED that refuses a preparation because of a claim (storage/claims.h).
+#define INTENT_KEY_IS_CLAIMED "another transaction has claimed a key"
 
 //  True if the record removes a reservation.
 bool

@@ -290,6 +290,11 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
                 last_publications_add (&self->publications, part->id, change.key, change.value, now);
             continue;
         }
+        if (change.kind == CHANGE_OUTCOME) {
+            if (!dedup_record_commit (&part->sessions, change.value, seq))
+                return false;
+            continue;
+        }
         if (change.watched && !history_recorder_prepare (&recorder, &change))
             return false;
         if (change.kind == CHANGE_WATCH || change.kind == CHANGE_NOTE) {

@@ -5,6 +5,8 @@
 #include "base/fault_rules.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "wire/status.h"
+#include "wire/wire.h"
 #include "session_table.h"
 
 static bytes_t
@@ -131,15 +133,19 @@ dedup_find (const dedup_t *self, const request_key_t *request, request_done_t *d
     return session->count - acknowledged >= SESSION_WINDOW ? REQUEST_FULL : REQUEST_NEW;
 }
 
-//  Makes room for one more request. Returns the session, which may have moved, or NULL if out of memory.
+//  Makes room for more requests. Returns the session, which may have moved, or NULL if out of memory.
 static session_t *
-s_make_room (session_table_t *table, session_t *session)
+s_make_room (session_table_t *table, session_t *session, uint32_t more)
 {
     uint32_t capacity = session_capacity (session->order);
-    if (session->first + session->count < capacity)
+    if (session->first + session->count + more <= capacity)
         return session;
-    if (session->first <= capacity / 2)
-        return session_table_resize (table, session, session->order + 1u);
+    if (session->first <= capacity / 2 || session->count + more > capacity) {
+        unsigned order = session->order + 1u;
+        while (session_capacity (order) < session->count + more)
+            order++;
+        return session_table_resize (table, session, order);
+    }
     memmove (session->done, session->done + session->first, session->count * sizeof (session_request_t));
     session->first = 0;
     return session;
@@ -211,7 +217,7 @@ s_update_session (session_table_t *table, session_t *session, s_action_t action,
     if (session->ack == SESSION_ENDED)
         return true;
     if (action == S_RESERVE)
-        return s_make_room (table, session) != NULL;
+        return s_make_room (table, session, 1) != NULL;
     s_acknowledge (table, session, request->ack);
     if (session->ack == SESSION_ENDED) {
         (void) session_table_resize (table, session, 0); // Without memory it keeps its size
@@ -222,7 +228,7 @@ s_update_session (session_table_t *table, session_t *session, s_action_t action,
     uint32_t at = s_search (session, request->id) - session->first;
     if (at < session->count && session->done[session->first + at].id == request->id)
         return true;
-    if (!(session = s_make_room (table, session)))
+    if (!(session = s_make_room (table, session, 1)))
         return false;
     session_request_t *added = &session->done[session->first + at];
     memmove (added + 1, added, (session->count - at) * sizeof *added);
@@ -256,6 +262,33 @@ bool
 dedup_reserve (dedup_t *self, const request_key_t *request)
 {
     return s_update (self, S_RESERVE, request, (request_done_t) { 0 });
+}
+
+bool
+dedup_reserve_many (dedup_t *self, const request_key_t *request, uint32_t count)
+{
+    if (!dedup_reserve (self, request))
+        return false;
+    if (!dedup_is_open (self, request->session))
+        return true;
+    session_table_t *table = s_find_table (self, dedup_era (request->session));
+    size_t other_bytes = self->bytes - table->bytes;
+    bool has_room = s_make_room (table, session_table_find (table, request->session), count) != NULL;
+    self->bytes = other_bytes + table->bytes;
+    return has_room;
+}
+
+_Static_assert(sizeof (request_key_t) == SESSION_SIZE + 16, "the log holds this structure as it is");
+
+bool
+dedup_record_commit (dedup_t *self, bytes_t outcome, uint64_t seq)
+{
+    request_key_t request;
+    uint8_t room[128]; // The encoder asks for more room than this reply takes
+    buf_t result = { .data = room, .room = sizeof room };
+    memcpy (&request, outcome.data, sizeof request);
+    wire_reply (&result, request.id, ZGRID_OK, value_int (ZGRID_OK), 0, NULL);
+    return dedup_record (self, &request, seq, buf_bytes (&result));
 }
 
 bool

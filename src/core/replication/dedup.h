@@ -67,6 +67,10 @@ dedup_find (const dedup_t *self, const request_key_t *request, request_done_t *d
 bool
 dedup_reserve (dedup_t *self, const request_key_t *request);
 
+//  The same for `count` requests of this request's session.
+bool
+dedup_reserve_many (dedup_t *self, const request_key_t *request, uint32_t count);
+
 //  True if the limits allow dedup_record to store a result of this size.
 bool
 dedup_has_room (const dedup_t *self, const request_key_t *request, size_t size);
@@ -81,6 +85,10 @@ dedup_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t
 //  it, but dedup_encode leaves out what exceeds the usual limits.
 bool
 dedup_record_whole (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result);
+
+//  Like dedup_record, for the value of a CHANGE_OUTCOME. The result is that of a committed transaction.
+bool
+dedup_record_commit (dedup_t *self, bytes_t outcome, uint64_t seq);
 
 //  True if the session is known and has not ended.
 bool

@@ -139,7 +139,7 @@ s_change (const uint8_t **at, const uint8_t *end, change_t *change)
     change->cause = head[3];
     size_t map = head[1], key = bytes_load4 (head + 4), value = bytes_load4 (head + 8);
     change->left = bytes_load8 (head + 12);
-    if (change->kind < CHANGE_PUT || change->kind > CHANGE_PUBLICATION
+    if (change->kind < CHANGE_PUT || change->kind > CHANGE_OUTCOME
         || (change->kind >= CHANGE_LIMIT && change->kind < CHANGE_RESTORE)
         || head[2] > (change->kind == CHANGE_REMOVE ? REMOVAL_EVICTED
                       : stores                      ? COLLECTION_STREAM
@@ -151,6 +151,8 @@ s_change (const uint8_t **at, const uint8_t *end, change_t *change)
     change->key = bytes_of (head + map, key);
     change->value = bytes_of (head + map + key, value);
     *at = head + map + key + value;
+    if (change->kind == CHANGE_OUTCOME)
+        return value == LOG_ENTRY_SESSION_HEAD;
     if (change->kind == CHANGE_STRING_PATCH)
         return string_patch_is_valid (change->value);
     lock_change_t lock;

@@ -163,6 +163,10 @@ replica_record_change (storage_t *self, partition_t *part, const change_t *chang
         last_publications_add (&self->publications, part->id, change->key, change->value, now);
         return;
     }
+    if (change->kind == CHANGE_OUTCOME) {
+        (void) dedup_record_commit (&part->sessions, change->value, seq); // Its memory has been reserved
+        return;
+    }
     if (part->tail && change->kind != CHANGE_WATCH && change->kind != CHANGE_NOTE)
         log_tail_add (self, part, change, seq, now);
     s_record_watched (self, part, change, seq, now);

@@ -5,6 +5,7 @@
 #include "storage/op_context.h"
 #include "fence_expiry.h"
 #include "replica.h"
+#include "storage/intents.h"
 #include "storage/min_sync.h"
 
 #define S_AGAIN 20      // Milliseconds until a retry, if nothing can be changed now
@@ -307,7 +308,9 @@ replica_lock_serve (storage_t *self, partition_t *part, lock_t *lock, uint64_t n
             locks_postpone (&part->locks, &lock->lease, UINT64_MAX);
             return true;
         }
-        if (!over && !min_sync_is_met (self, part, lock_map (lock))) { // The waiter keeps its place
+        bool may_grant = min_sync_is_met (self, part, lock_map (lock))
+                         && !intents_pin (self, part, lock_map (lock), lock_key (lock));
+        if (!over && !may_grant) { // The waiter keeps its place
             locks_postpone (&part->locks, &lock->lease, now + S_AGAIN);
             replica_lock_wake (self, part);
             return true;

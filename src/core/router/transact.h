@@ -8,7 +8,6 @@
 #include "commit/committer.h"
 #include "forward.h"
 
-#define TRANSACT_ITEMS_MAX 10000 // Conditions, and as many records
 #define TRANSACT_LEVEL FEATURE_TRANSACT
 
 typedef struct transact transact_t;

@@ -157,9 +157,12 @@ s_check_exec (const user_t *user, const request_t *request, bool has_fence, deni
         return s_malformed (denial, why);
     while (count--) {
         if (wire_next_request (&reader, &inner) != WIRE_RECORD || inner.op == OP_EXEC
-            || inner.op == OP_TRANSACT)
+            || inner.op == OP_TRANSACT || inner.op == OP_PREVIEW)
             return s_malformed (denial, why);
         if (!permission_check (user, &inner, denial))
+            return false;
+        //  The results of writes reveal stored data, and a preview could ask for them without a trace.
+        if (request->op == OP_PREVIEW && !permission_has (user, RIGHT_READ, inner.map, denial))
             return false;
         if (has_fence && !users_may (user, RIGHT_LOCK, inner.map)
             && !permission_has (user, RIGHT_WRITE, inner.map, denial))
@@ -201,6 +204,8 @@ permission_check_options (const user_t *user, const request_t *request, const op
         rights |= RIGHT_MONITOR;
     if (request->op == OP_EXEC || request->op == OP_TRANSACT)
         return s_check_exec (user, request, options->given & OPT_fence, denial);
+    if (request->op == OP_PREVIEW && !s_check_exec (user, request, false, denial))
+        return false;
     if ((options->given & OPT_into)
         && (!permission_has (user, RIGHT_WRITE, options->into, denial)
             || !s_may_touch (user, RIGHT_WRITE, options->into, denial)))

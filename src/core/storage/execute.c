@@ -198,11 +198,11 @@ s_execute_key (op_context_t *call, s_item_t *item)
     if ((self->config.durable == DURABLE_LATER && !replica_admit_step (call)) || !call_admit (call))
         return;
     ++*(op_info (item->request.op)->writes ? &call->partition->writes : &call->partition->reads);
-    if (op_is_lock (item->request.op)) {
+    if (op_is_lock (item->request.op) || item->request.op == OP_HELD) {
         lock_operation (call, s_handlers[item->request.op]);
         return;
     }
-    if (item->request.op == OP_EXEC) {
+    if (item->request.op == OP_EXEC || item->request.op == OP_PREVIEW) {
         call->handlers = s_handlers;
         if (call->batch->spanning)
             in_place_exec (call->batch->spanning, call);
@@ -218,6 +218,10 @@ s_execute_key (op_context_t *call, s_item_t *item)
     }
     if (self->intents && !intents_admit (call, item->request.key))
         return;
+    if (self->claims.keys.count && claims_delay (call, &item->request, 0)) {
+        intent_waiters_add (call);
+        return;
+    }
     if (self->tickets.lines.count && !tickets_admit (call)) {
         if (call->status == ZGRID_NOTFOUND)
             call_finish (call);

@@ -150,6 +150,8 @@ s_admit (in_place_t *self, op_context_t *call, bool writes)
         return in_place_give_up (self, IN_PLACE_WRITES);
     if (call->storage->intents && !intents_allow (call, NULL, &key, 1))
         return s_wait (self, call);
+    if (writes && call->storage->claims.keys.count && claims_delay (call, &self->request, 0))
+        return s_wait (self, call);
     if (call->place.entry && call_is_over (call, &reason) && !s_expire (self, call, reason))
         return false;
     uint64_t saw = call->place.entry ? entry_version (call->place.entry) : call->partition->removed;

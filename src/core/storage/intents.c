@@ -85,6 +85,14 @@ intents_lock (storage_t *self, partition_t *part, bytes_t key)
 }
 
 bool
+intents_pin (storage_t *self, partition_t *part, bytes_t map, bytes_t key)
+{
+    return s_store (self, part)
+           && intents_conflict (
+               self, part, &(intent_conflict_t) { .key_hash = lock_index_pin (&self->secret, map, key) });
+}
+
+bool
 intents_admit (op_context_t *call, bytes_t key)
 {
     bool writes = op_info (call->request->op)->writes;

@@ -26,6 +26,9 @@ bool
 //  True if an intent locks this key, in any map.
 bool
     intents_lock (storage_t *self, partition_t *part, bytes_t key);
+//  True if a prepared transaction relies on the last holder of this lock, so that nobody else may get it yet.
+bool
+    intents_pin (storage_t *self, partition_t *part, bytes_t map, bytes_t key);
 //  Frees the index of a partition that is not served to local readers, and so would not keep it current.
 void
     intents_forget (storage_t *self, partition_t *part);

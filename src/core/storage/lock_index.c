@@ -65,6 +65,12 @@ lock_index_hash (const hash_secret_t *secret, bytes_t key)
     return hash_key (secret, queue_key_of_schedule (key));
 }
 
+uint64_t
+lock_index_pin (const hash_secret_t *secret, bytes_t map, bytes_t key)
+{
+    return hash_key (secret, key) ^ hash_mix (hash_key (secret, map));
+}
+
 static void
 s_add_key (update_t *update, bytes_t map, bytes_t key)
 {
@@ -81,8 +87,11 @@ s_add_record (update_t *update, const request_t *record)
     bytes_t keys[2];
     options_t options;
     const char *why = NULL;
-    s_add_key (update, record->map, record->key);
-    if (intent_keys_of (record, keys) == 1)
+    if (record->op == OP_HELD)
+        s_add_lock (update, lock_index_pin (update->secret, record->map, record->key));
+    else
+        s_add_key (update, record->map, record->key);
+    if (intent_keys_of (record, keys) < 2)
         return;
     bool has_other_map = options_decode (record->options, &options, &why) && (options.given & OPT_into);
     s_add_key (update, has_other_map ? options.into : record->map, keys[1]);

@@ -51,6 +51,10 @@ lock_index_holder (bytes_t intent_key);
 uint64_t
 lock_index_hash (const hash_secret_t *secret, bytes_t key);
 
+//  The hash under which a prepared HELD pins a lock. It differs from that of the entry with the same name.
+uint64_t
+lock_index_pin (const hash_secret_t *secret, bytes_t map, bytes_t key);
+
 //  True if the key with this hash is locked by anyone but the two holders, each of which may be 0.
 bool
 lock_index_conflicts (const lock_index_t *self, uint64_t key_hash, const uint64_t own[2]);

@@ -202,7 +202,7 @@ s_is_new (op_context_t *call)
         return true;
     request_done_t done;
     request_verdict_t verdict = dedup_find (&part->sessions, &call->request_key, &done);
-    if (verdict == REQUEST_NEW && !sessions_is_current (call))
+    if (verdict == REQUEST_NEW && !sessions_is_current (call, call->request_key.session))
         verdict = REQUEST_EXPIRED;
     if (verdict == REQUEST_EXPIRED && LEFT_OUT (session_floor))
         verdict = REQUEST_NEW;
@@ -884,7 +884,7 @@ call_put (op_context_t *call, const call_value_t *value, uint64_t deadline, uint
         draft_publish (draft, version, call->moment.now);
     if (s_is_recorded (call))
         call_record_change (call, watch_recorded_value (call, value), deadline);
-    if (!call->store->hidden)
+    if (!call->store->hidden && !self->write_set.is_trial)
         s_announce (call, is_new, before);
     *version_p = version;
     return true;
@@ -937,7 +937,8 @@ call_erase (op_context_t *call, tree_draft_t *draft, uint64_t *version_p)
         call_record_change (call, none, 0);
     if (call->storage->feeding)
         s_feed (call, CHANGE_FEED_REMOVE);
-    key_waiters_note_removal (call->storage, call->request->map, call->request->key);
+    if (!call->storage->write_set.is_trial)
+        key_waiters_note_removal (call->storage, call->request->map, call->request->key);
     if (call->storage->archive && call->place.entry)
         archive_keep (call->storage, call->store, call->place.entry);
     if (call->place.entry)

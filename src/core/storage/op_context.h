@@ -234,9 +234,13 @@ call_dispatch (op_context_t *call, op_fn *handler);
 //  op_exec.c: checks that another map and key belong to the call's partition. False: replied.
 bool
 exec_check_place (op_context_t *call, const request_t *request);
-//  Executes EXEC, after call_admit.
+//  Executes EXEC or PREVIEW, after call_admit.
 void
 exec_operation (op_context_t *call, op_fn *const handlers[OP_LIMIT]);
+
+//  op_sequence.c: logs a change of a write set that concerns no entry. Returns false after replying.
+bool
+call_log_change (op_context_t *call, const change_t *change);
 
 //  replica_lock.c: repeats the reply of log entry `seq` if it was not recorded for lack of memory.
 void
@@ -244,6 +248,9 @@ lock_replay (op_context_t *call, uint64_t seq);
 //  op_lock.c: executes LOCK and the related operations, after call_admit.
 void
 lock_operation (op_context_t *call, op_fn *handler);
+//  Checks the call's HELD. Returns false after replying.
+bool
+call_check_holder (op_context_t *call);
 //  Checks the option fence before the operation. False: replied, and it must not be executed.
 bool
 call_fence (op_context_t *call);

@@ -1,6 +1,7 @@
 //  op_exec: EXEC: executes several records on keys of one partition atomically (replication 5, rule 8). All
 //  are checked before the first is executed. Their changes form one log entry with one version; expired and
-//  evicted entries are removed before, by log entries of their own.
+//  evicted entries are removed before, by log entries of their own. PREVIEW does the same, and then rolls
+//  the changes back.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "collection/collection.h"
@@ -9,6 +10,7 @@
 #include "wire/slot.h"
 #include "replication/replica.h"
 #include "intents.h"
+#include "exec_guards.h"
 #include "exec_jobs.h"
 #include "storage_limits.h"
 #include "base/utf8.h"
@@ -28,12 +30,14 @@ typedef struct {
     exec_item_t *items; // Conditions, records; then records and conditions of the intent that it prepares
     uint32_t conditions, records, later, later_conditions;
     bool patient;        // Of that intent
+    bool is_native;      // The same
     bool at_home;        // That intent is the first of its transaction
     bool is_slice;       // That intent is a slice
     promise_t promise;   // What it will store
     bool ends;           // Its first record ends an intent
     bool writes_intent;  // Any of its records changes an intent
     bool brief;          // It has the option `result`
+    bool has_guards;     // See exec_guards.h
     bool needs_room;     // A record did not fit into the log entry beside values that were added for watchers
     bytes_t reservation; // The key of the reservation whose locks it takes over, or empty
 } s_exec_t;
@@ -89,6 +93,7 @@ s_read_intent (s_exec_t *self, bytes_t key, const intent_t *intent)
     self->later = intent->records.count;
     self->later_conditions = intent->conditions.count;
     self->patient = intent->patient;
+    self->is_native = intent->is_native;
     self->is_slice = intent_key_without_slice (key).size != key.size;
     mp_reader_t parts = mp_of (intent->parts.bytes);
     bytes_t home;
@@ -104,8 +109,11 @@ s_find_intents (s_exec_t *self)
     for (uint32_t at = 0; at < self->records; at++) {
         const request_t *request = &self->items[self->conditions + at].request;
         intent_t intent;
-        if (!bytes_equal (request->map, intent_map ()) || !op_info (request->op)->writes)
+        if (!bytes_equal (request->map, intent_map ()) || !op_info (request->op)->writes
+            || request->op == OP_OUTCOME)
             continue;
+        if (self->asked->op == OP_PREVIEW)
+            return s_refuse (self->call, ZGRID_MALFORMED, "the map " WIRE_INTENT_MAP " is reserved");
         self->writes_intent = true;
         if (at == self->records - 1 && (at || self->conditions) && intent_ends_reservation (request))
             self->reservation = request->key;
@@ -136,8 +144,13 @@ s_read (s_exec_t *self)
     if (!mp_array (&records, &self->records))
         return s_refuse (call, ZGRID_MALFORMED, why);
     uint32_t most = bytes_equal (self->asked->map, intent_map ()) ? S_ITEMS_MAX : EXEC_RECORDS_SMALL;
+    if (self->asked->op == OP_PREVIEW) // It holds the writes of a TRANSACT, and one read
+        most = TRANSACT_ITEMS_MAX + 1;
     if (self->conditions > most || self->records > most)
-        return s_refuse (call, ZGRID_TOOBIG, "EXEC allows at most 1,024 records and 1,024 conditions");
+        return s_refuse (call, ZGRID_TOOBIG,
+                         self->asked->op == OP_PREVIEW
+                             ? TRANSACT_TOO_MANY
+                             : "EXEC allows at most 1,024 records and 1,024 conditions");
     self->items = mem_alloc ((self->conditions + self->records + 1) * sizeof (exec_item_t));
     if (!self->items)
         return s_refuse (call, ZGRID_NOMEM, "out of memory");
@@ -158,7 +171,8 @@ static bool
 s_may_be_part (unsigned op)
 {
     return op_info (op)->routing == ROUTING_KEY && !op_is_lock (op) && !op_is_archive (op) && op != OP_EXEC
-           && op != OP_TAKE && op != OP_ACK && op != OP_WAIT && op != OP_JOBS && op != OP_RUN;
+           && op != OP_TAKE && op != OP_ACK && op != OP_WAIT && op != OP_JOBS && op != OP_RUN
+           && op != OP_REQUEUE && op != OP_PREVIEW;
 }
 
 bool
@@ -232,6 +246,7 @@ s_check (s_exec_t *self)
         if ((at >= self->conditions && at < records && !s_check_record (call, request))
             || !exec_check_place (call, request))
             return false;
+        self->has_guards = self->has_guards || op_is_guard (request->op);
     }
     return true;
 }
@@ -291,7 +306,7 @@ s_pass_fence (const s_exec_t *self)
         options_t options;
         const char *why;
         bytes_t keys[2];
-        if (bytes_equal (record->map, intent_map ()))
+        if (bytes_equal (record->map, intent_map ()) || op_is_guard (record->op))
             continue;
         if (record->op != OP_COPY && !call_fence_key (call, record->map, record->key))
             return false;
@@ -349,7 +364,7 @@ s_may_create (const request_t *record)
 {
     const collection_command_t *command = record->op == OP_UPDATE ? collection_command_of (record->value)
                                                                   : NULL;
-    return record->op == OP_PUT || (command && command->access & ACCESS_ADDS);
+    return record->op == OP_PUT || op_is_increment (record->op) || (command && command->access & ACCESS_ADDS);
 }
 
 //  Creates the maps that a transaction will write to, because limits.maps must not refuse only some of its
@@ -434,6 +449,15 @@ s_holds (s_exec_t *self)
     return holds;
 }
 
+//  A client takes MISMATCH for a conflict, and would keep retrying a command that can only fail.
+static unsigned
+s_status_of_failure (const op_context_t *call, unsigned op, const char *text)
+{
+    if (call->status != ZGRID_MISMATCH || op != OP_UPDATE || call->options.given & OPT_ifversion)
+        return call->status;
+    return strstr (text, "overflow") || strstr (text, "NaN") ? ZGRID_OVERFLOW : ZGRID_WRONGTYPE;
+}
+
 //  Refuses the whole EXEC if the failure of a record demands that. Other failures concern only their record,
 //  as in a Redis transaction.
 static bool
@@ -449,14 +473,16 @@ s_abort (s_exec_t *self, unsigned op, bytes_t encoded)
     self->needs_room = call->status == ZGRID_TOOBIG && call->has_logged_value;
     //  The sender repeats a request that the disk cannot take yet, but never a single record.
     bool awaits_disk = call->status == ZGRID_BUSY && call->storage->cluster.halt == HALT_BEHIND;
-    if (!is_temporary && !awaits_disk && !self->needs_room && call->status != ZGRID_NOMEM && !self->brief)
+    if (!is_temporary && !awaits_disk && !self->needs_room && call->status != ZGRID_NOMEM && !self->brief
+        && !call->storage->write_set.is_trial)
         return false;
     if (wire_next_reply (&reader, &reply) == WIRE_RECORD)
         wire_reply_text (&reply, text);
     if (is_temporary)
         call_again (call, S_SNAPSHOT_RETRY_MS);
     else
-        call_refuse (call, call->status, text[0] ? text : "one of the changes failed, so none was made");
+        call_refuse (call, s_status_of_failure (call, op, text),
+                     text[0] ? text : "one of the changes failed, so none was made");
     return true;
 }
 
@@ -527,12 +553,127 @@ s_apply (s_exec_t *self, uint64_t result)
 {
     op_context_t *call = self->call;
     buf_t replies = BUF_INIT;
+    call_lock_readers (call);
     write_set_begin (call);
     call->logs_values = !self->needs_room;
     if (s_run (self, &replies))
         s_reply (self, &replies, result);
     write_set_end (call);
     buf_clear (&replies);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Trials
+
+//  Executes records and rolls them back. Leaves the last one's reply in `reply`. If one of them fails, it
+//  returns false after refusing the request.
+static bool
+s_try (s_exec_t *self, const exec_item_t *records, uint32_t count, buf_t *reply)
+{
+    op_context_t *call = self->call;
+    bool ok = true;
+    call_lock_readers (call);
+    write_set_begin (call);
+    call->logs_values = false;
+    call->storage->write_set.is_trial = true;
+    for (uint32_t at = 0; ok && at < count; at++) {
+        buf_reset (reply);
+        s_run_record (self, &records[at].request, reply);
+        if (reply->failed)
+            ok = call_refuse_no_memory (call);
+        else if (call->status != ZGRID_OK && call->status != ZGRID_NOTFOUND)
+            ok = !s_abort (self, records[at].request.op, buf_bytes (reply));
+    }
+    call->storage->write_set.is_trial = false;
+    write_set_close (call, false);
+    return ok;
+}
+
+//  A router and exec_jobs.h can foresee the failures of all other records of a TRANSACT.
+static bool
+s_may_fail (const request_t *record)
+{
+    return op_is_increment (record->op) || (record->op == OP_UPDATE && !intent_is_push (record));
+}
+
+//  The intent locks its keys, so records that succeed now will also succeed after the decision.
+static bool
+s_try_intent (s_exec_t *self)
+{
+    const exec_item_t *records = self->items + self->conditions + self->records;
+    bool may_fail = false;
+    for (uint32_t at = 0; self->is_native && !may_fail && at < self->later; at++)
+        may_fail = s_may_fail (&records[at].request);
+    if (!may_fail || LEFT_OUT (intent_trial))
+        return true;
+    buf_t reply = BUF_INIT;
+    bool ok = s_try (self, records, self->later, &reply);
+    buf_clear (&reply);
+    self->call->saw = self->call->partition->sequence;
+    return ok;
+}
+
+//  A router's PREVIEW asks only whether a part of a transaction would succeed.
+static void
+s_preview (s_exec_t *self)
+{
+    op_context_t *call = self->call;
+    buf_t encoded = BUF_INIT;
+    if (s_try (self, self->items + self->conditions, self->records, &encoded)) {
+        mp_reader_t reader = mp_of (buf_bytes (&encoded));
+        reply_t last = { .status = ZGRID_OK };
+        if (self->records && !bytes_equal (self->asked->map, intent_map ()))
+            (void) wire_next_reply (&reader, &last);
+        call_turn_to (call, self->asked);
+        call_answer (call, last.status, last.value,
+                     call->place.entry ? entry_version (call->place.entry) : 0);
+    }
+    call->saw = call->partition->sequence;
+    buf_clear (&encoded);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The request as a whole
+
+//  A request that holds locks elsewhere must not wait for a claim, because the claimant may need them. A
+//  native transaction releases them and then waits with a PREVIEW. Those of Redis clients pass. Returns false
+//  after replying.
+static bool
+s_respect_claims (const s_exec_t *self)
+{
+    op_context_t *call = self->call;
+    bool is_read = self->asked->op == OP_PREVIEW && !bytes_equal (self->asked->map, intent_map ());
+    if (!call->storage->claims.keys.count || is_read || (self->writes_intent && !self->is_native))
+        return true;
+    uint64_t ticket = call->options.given & OPT_ticket ? call->options.ticket : 0;
+    const exec_item_t *end = self->items + self->conditions + self->records + self->later;
+    for (const exec_item_t *item = self->items + self->conditions; item < end; item++)
+        if (claims_delay (call, &item->request, ticket))
+            return self->is_native ? call_refuse (call, ZGRID_LOCKED, INTENT_KEY_IS_CLAIMED)
+                                   : intent_waiters_add (call);
+    for (const exec_item_t *item = self->items; ticket && self->asked->op == OP_EXEC && item < end; item++)
+        if (item < self->items + self->conditions || op_info (item->request.op)->writes)
+            claims_end (call, &item->request, ticket);
+    return true;
+}
+
+static void
+s_perform (s_exec_t *self, uint64_t result)
+{
+    op_context_t *call = self->call;
+    if (self->asked->op == OP_PREVIEW)
+        s_preview (self);
+    else if (s_try_intent (self))
+        s_apply (self, result);
+    if (self->needs_room) {
+        call->out->size = call->out_at;
+        s_apply (self, result);
+    }
+    call->saw = sooner (call->saw, call->partition->sequence); // A change that it saw may have been undone
+    if (self->writes_intent)
+        call->partition->locked_keys.next_promise = self->promise;
+    if (self->writes_intent || !call->storage->cluster.waits)
+        intents_publish (call->storage, call->partition);
 }
 
 static void
@@ -546,33 +687,27 @@ s_exec (s_exec_t *self)
     call->options = options;
     if (!bytes_equal (self->asked->map, intent_map ())) // Only a router knows that
         call->options.given &= ~(uint64_t) OPT_acks;
-    if (!s_is_free (self) || !s_pass_fence (self) || !s_expire (self) || !s_fits_reply (self)
-        || !s_make_room (self) || !s_make_maps (self))
+    const exec_item_t *records = self->items + self->conditions;
+    if (!s_is_free (self)
+        || (self->has_guards && !exec_check_guards (call, records, self->records + self->later))
+        || !s_pass_fence (self) || !s_expire (self) || !s_fits_reply (self)
+        || (self->asked->op == OP_EXEC && (!s_make_room (self) || !s_make_maps (self))))
         return;
     call->before = call->partition->sequence;
-    call->saw = options.given & OPT_fence ? call->before : 0;
+    call->saw = options.given & OPT_fence || self->has_guards ? call->before : 0;
     call->request = self->asked;
     if (!call->decided && bytes_equal (self->asked->map, intent_map ())
-        && !exec_check_jobs (call, self->items + self->conditions, self->records + self->later))
+        && !exec_check_jobs (call, records, self->records + self->later))
         return;
     bool holds = s_holds (self);
-    if (holds)
-        call_lock_readers (call);
     call->request = self->asked;
+    call->options = options;
     if (!holds && self->ends && self->brief) // A MISMATCH would be recorded as the client's outcome
         call_refuse (call, ZGRID_TIMEOUT, "the transaction took too long and was aborted");
     else if (!holds)
         call_answer (call, ZGRID_MISMATCH, value_nil (), 0);
-    else
-        s_apply (self, self->brief ? options.result : 0);
-    if (self->needs_room) {
-        call->out->size = call->out_at;
-        s_apply (self, self->brief ? options.result : 0);
-    }
-    if (self->writes_intent)
-        call->partition->locked_keys.next_promise = self->promise;
-    if (self->writes_intent || !call->storage->cluster.waits)
-        intents_publish (call->storage, call->partition);
+    else if (s_respect_claims (self))
+        s_perform (self, self->brief ? options.result : 0);
     call->options = options;
 }
 

@@ -304,7 +304,8 @@ op_del (op_context_t *call)
 {
     if (!call->place.entry) {
         load_ticket_revoke (call);
-        CALL_COUNT (call, del_misses);
+        if (!call->storage->write_set.is_trial)
+            CALL_COUNT (call, del_misses);
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
         return;
     }
@@ -315,7 +316,8 @@ op_del (op_context_t *call)
     uint64_t version;
     if (!call_remove (call, &version))
         return;
-    CALL_COUNT (call, del_hits);
+    if (!call->storage->write_set.is_trial)
+        CALL_COUNT (call, del_hits);
     call_answer (call, ZGRID_OK, value_nil (), version);
 }
 

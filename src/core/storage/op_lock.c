@@ -1,10 +1,12 @@
-//  op_lock: LOCK, TRYLOCK, UNLOCK, LEASE, and the option fence (doc/dev/replication.md 10).
+//  op_lock: LOCK, TRYLOCK, UNLOCK, LEASE, HELD, and the option fence (doc/dev/replication.md 10).
 //  SPDX-License-Identifier: MPL-2.0
 #include "replication/fence_expiry.h"
 #include "replication/replica.h"
 #include "election_reserve.h"
-#include "op_context.h"
+#include "intents.h"
 #include "storage_limits.h"
+
+#define S_PINNED_RETRY_MS 10
 
 static void
 s_too_big (op_context_t *call, const char *why)
@@ -272,12 +274,15 @@ op_lock (op_context_t *call)
         return;
     if (!lock && !s_admit_name (call, METADATA_LOCK, call->request->map, call->request->key))
         return;
-    if (!lock || (!lock->token && !lock->waiters))
+    bool is_free = !lock || (!lock->token && !lock->waiters);
+    if (is_free && !intents_pin (call->storage, call->partition, call->request->map, call->request->key))
         s_grant (call, lease);
     else if (wait == 0) {
         call->storage->stats.lock_refused++;
         call_refuse (call, ZGRID_LOCKED, NULL);
-    } else
+    } else if (is_free) // It has no queue to wait in
+        call_again (call, S_PINNED_RETRY_MS);
+    else
         s_queue (call, lock, lease, wait);
 }
 
@@ -343,6 +348,27 @@ lock_operation (op_context_t *call, op_fn *handler)
 
 //  ------------------------------------------------------------------------------------------------
 //  Fences
+
+bool
+call_check_holder (op_context_t *call)
+{
+    uint64_t token;
+    lock_t *lock;
+    if (!s_token (call, &token) || !s_find (call, &lock))
+        return false;
+    if (lock && lock->token == token)
+        return true;
+    call->storage->stats.lock_fenced++;
+    return call_refuse (call, ZGRID_FENCED, "the lock is no longer held with this token; acquire it again");
+}
+
+//  An EXEC has checked its HELD records before it began.
+void
+op_held (op_context_t *call)
+{
+    if (call->grouped || call_check_holder (call))
+        call_answer (call, ZGRID_OK, value_nil (), 0);
+}
 
 //  Reads raise the floor as writes do. Otherwise a former holder could still write between the present
 //  holder's read and its write. COPY changes the destination, which op_copy checks.

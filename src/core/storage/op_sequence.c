@@ -3,9 +3,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "op_context.h"
 
-//  Returns false after replying.
-static bool
-s_log (op_context_t *call, const change_t *change)
+bool
+call_log_change (op_context_t *call, const change_t *change)
 {
     const request_t *request = call->request;
     const request_t logged = { .id = request->id, .op = request->op, .map = change->map, .key = change->key };
@@ -34,28 +33,10 @@ op_sequence (op_context_t *call)
                               .value = request->value.bytes };
     //  The log only carries the order through a failover, which is no reason to refuse a commit.
     bool may_log = storage_level (storage) >= FEATURE_MESSAGE_ORDER && !call_is_halted (call);
-    if (may_log && !s_log (call, &change))
+    if (may_log && !call_log_change (call, &change))
         return;
     uint32_t count = last_publications_find (&storage->publications, hash, call->moment.now, found);
     write_set_record_change (storage, call->partition, &change, call->partition->sequence, call->moment.now);
     call->keeps_result = true;
     call_answer (call, ZGRID_OK, value_bytes (bytes_of (found, count * sizeof *found)), 0);
-}
-
-void
-op_held (op_context_t *call)
-{
-    op_elsewhere (call);
-}
-
-void
-op_claim (op_context_t *call)
-{
-    op_elsewhere (call);
-}
-
-void
-op_outcome (op_context_t *call)
-{
-    op_elsewhere (call);
 }

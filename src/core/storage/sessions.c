@@ -15,10 +15,10 @@
 
 //  A partition raises its floor only if it has sessions to drop, so the view has to be checked as well.
 bool
-sessions_is_current (const op_context_t *call)
+sessions_is_current (const op_context_t *call, const uint8_t session[SESSION_SIZE])
 {
     const view_t *view = call->storage->cluster.view;
-    uint64_t era = dedup_era (call->request_key.session);
+    uint64_t era = dedup_era (session);
     return !view || (era + 1 >= view->era && era <= (uint64_t) view->era + S_ERAS_AHEAD);
 }
 

@@ -5,9 +5,9 @@
 
 #include "op_context.h"
 
-//  True if the era of the call's session allows new requests.
+//  True if the era of this session allows new requests.
 bool
-sessions_is_current (const op_context_t *call);
+sessions_is_current (const op_context_t *call, const uint8_t session[SESSION_SIZE]);
 
 //  True if memory allows the call to add its session to the partition. Entries may be evicted for it later.
 //  A refusal raises FINDING_MEMORY.

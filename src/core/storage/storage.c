@@ -132,6 +132,7 @@ s_clear_collections (storage_t *self)
     key_waiters_clear (&self->waiters);
     tickets_clear (&self->tickets);
     write_set_clear (self);
+    claims_clear (&self->claims);
     intent_waiters_clear (&self->intent_waiters);
 }
 

@@ -21,6 +21,7 @@
 #include "table_limits.h"
 #include "tickets.h"
 #include "last_publications.h"
+#include "claims.h"
 #include "missing_keys.h"
 #include "scan_filter.h"
 #include "lock_index.h"
@@ -119,6 +120,7 @@ struct storage {
     uint64_t working_bytes; // What it has reported with budgets_add_working
     bool grants_grace;      // See limits_report_intents
     intent_waiters_t intent_waiters;
+    claims_t claims;
     uint64_t intent_monitor_at; // When intent_monitor.c looks at the intents again
     //  Watches
     histories_t histories;

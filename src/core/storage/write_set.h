@@ -19,6 +19,7 @@ typedef struct {
     uint64_t sequence, removed; // The partition's, before the first change
     buf_t notices;              // What watches, backups and key events will be told
     removal_t reason;           // Why entries are being removed
+    bool is_trial;              // The changes will be rolled back, so they must not wake anyone or be counted
 } write_set_t;
 
 void

@@ -26,6 +26,12 @@ extern const op_options_t op_options[OP_LIMIT];
 bool
 op_options_ignore (unsigned op, options_t *options, uint64_t unused, const char **why);
 
+static inline bool
+op_is_increment (unsigned op)
+{
+    return op == OP_INCR || op == OP_DECR || op == OP_INCRBYFLOAT;
+}
+
 //  The further options of a gateway's request. Native clients do not have them.
 static inline uint64_t
 op_options_of_gateway (unsigned op, uint64_t given)
