@@ -85,6 +85,8 @@ void
 committer_set_view (committer_t *self, const view_t *view)
 {
     self->view = view;
+    if (self->losers) // A restore or a recovery can bring old versions back
+        memset (self->losers, 0, sizeof *self->losers);
     self->has_strict_maps = false;
     for (uint32_t at = 0; view && at < view->maps_count; at++)
         self->has_strict_maps = self->has_strict_maps || view->maps[at].min_sync > 1;
@@ -272,6 +274,8 @@ s_answer (run_t *run, const reply_t *outcome)
 {
     const committer_port_t *port = &run->committer->port;
     run->answered = true;
+    if (run->job.request.is_native && run->committer->losers)
+        contention_remember (run->committer->losers, &run->contention, outcome->status, &run->job.request);
     s_reject_stale (run, outcome->status);
     port->answer (port->arg, run->job.caller, outcome);
     run_dequeue (run);
@@ -426,6 +430,17 @@ s_copy_lists (run_t *run)
     return true;
 }
 
+//  True if the transaction is likely to fail, and so does not queue.
+static bool
+s_is_likely_loser (committer_t *self, commit_request_t *request)
+{
+    if (!request->is_native || !request->conditions.count)
+        return false;
+    if (!self->losers)
+        self->losers = mem_alloc_zero (1, sizeof *self->losers);
+    return self->losers && contention_recall (self->losers, request);
+}
+
 bool
 committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
 {
@@ -440,7 +455,8 @@ committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
         return false;
     *run = (run_t) { .link.hash = s_next_number (self), .committer = self, .job = *job, .queued_at = now };
     hash_table_add (&self->runs, &run->link);
-    run_enqueue (run);
+    if (!s_is_likely_loser (self, &run->job.request))
+        run_enqueue (run);
     bool waits = run->blocked && job->queues;
     bool needs_copy = job->request.is_native || (waits && !job->request.parts);
     bool has_lists = !needs_copy || s_copy_lists (run);
@@ -520,6 +536,7 @@ committer_destroy (committer_t **self_p)
     hash_table_clear (&self->runs, s_free);
     mem_free (self->tags);
     mem_free (self->tails);
+    mem_free (self->losers);
     mem_free (self->contended_until);
     buf_clear (&self->outcome);
     mem_free (self);

@@ -61,6 +61,7 @@ struct committer {
     uint32_t *tags;       // NULL before the first transaction
     place_t **tails;      // The same. By key hash, the last place in its queue
     uint64_t *contended_until; // See commit_request_t. NULL before the first shared commit
+    contention_losers_t *losers; // NULL before the first native transaction with a condition
     hash_table_t runs;
     TAILQ_HEAD (, run) ready; // They have reached the front of all their queues
     uint64_t last_number;

@@ -91,3 +91,33 @@ contention_is_stale (const contention_t *ended, unsigned status, const commit_re
                 return true;
     return false;
 }
+
+void
+contention_remember (contention_losers_t *self, const contention_t *ended, unsigned status,
+                     const commit_request_t *request)
+{
+    mp_reader_t reader = mp_of (request->conditions.bytes);
+    intent_condition_t condition;
+    for (unsigned at = 0; at < CONTENTION_CONDITIONS && intent_read_condition (&reader, &condition); at++) {
+        uint64_t hash = s_hash (&condition);
+        self->doubtful[hash % CONTENTION_LOSERS] = status == ZGRID_MISMATCH ? hash : 0;
+        if (status == ZGRID_OK && ended->overwritten[at])
+            self->stale[hash % CONTENTION_LOSERS] = hash;
+    }
+}
+
+bool
+contention_recall (const contention_losers_t *self, commit_request_t *request)
+{
+    mp_reader_t reader = mp_of (request->conditions.bytes);
+    intent_condition_t condition;
+    for (unsigned at = 0; at < CONTENTION_CONDITIONS && intent_read_condition (&reader, &condition); at++) {
+        uint64_t hash = s_hash (&condition);
+        //  Without a session a stale transaction sends nothing, and it must not end while it is submitted.
+        if (self->stale[hash % CONTENTION_LOSERS] == hash && request->has_session)
+            request->is_stale = true;
+        else if (self->doubtful[hash % CONTENTION_LOSERS] == hash)
+            request->mode = COMMIT_SCREEN;
+    }
+    return request->is_stale || request->mode == COMMIT_SCREEN;
+}

@@ -25,4 +25,21 @@ contention_of (const commit_request_t *request);
 bool
 contention_is_stale (const contention_t *ended, unsigned status, const commit_request_t *waiting);
 
+//  Conditions that have recently lost. A client that orders its commits sends them one at a time, so they
+//  never meet the winner in a queue. Initialize with zeros.
+#define CONTENTION_LOSERS 1024
+typedef struct {
+    uint64_t stale[CONTENTION_LOSERS];    // A commit has replaced that version
+    uint64_t doubtful[CONTENTION_LOSERS]; // It was part of a transaction that ended in MISMATCH
+} contention_losers_t;
+
+//  Remembers what the outcome of a transaction reveals.
+void
+contention_remember (contention_losers_t *self, const contention_t *ended, unsigned status,
+                     const commit_request_t *request);
+
+//  Marks a new transaction as stale, or for screening, if it has such a condition. Returns true if it did.
+bool
+contention_recall (const contention_losers_t *self, commit_request_t *request);
+
 #endif

@@ -211,7 +211,10 @@ TEST (a_failure_affects_only_its_own_transaction)
             s_add (OP_ACK, "c", s_text (UINT64_C (1000000000000000) + id), "");
         s_submit (s_one, id);
     }
-    ck_assert (!s_run (30)); // One by one, they would take hundreds of rounds
+    for (unsigned round = 0; round < 40; round++) { // One by one, they would take hundreds
+        s_run (1);
+        rig_pass (&s_rig, 5);
+    }
     for (uint64_t id = 1; id <= S_MANY; id++)
         ck_assert_uint_eq (s_one->statuses[id], expected[id % 10]);
     s_expect_orders (S_MANY * 6 / 10);
@@ -262,6 +265,21 @@ TEST_LOOP (the_losers_for_one_seat_are_rejected_together, 0, 3)
     ck_assert (!s_run (60));
     for (uint64_t id = 1; id < S_IDS; id++)
         ck_assert_uint_eq (s_one->statuses[id], id == 1 ? ZGRID_OK : ZGRID_MISMATCH);
+}
+
+TEST_LOOP (losers_that_arrive_one_by_one_lock_nothing, 0, 2)
+{
+    s_if ("a", _i ? 0 : rig_do (&s_rig, OP_PUT, "a", "free", "").version);
+    s_put_all ("sold");
+    ck_assert_uint_eq (s_ask (s_one, 1), ZGRID_OK);
+    ck_assert_uint_eq (s_ask (s_one, 2), ZGRID_MISMATCH);
+    s_submit (s_one, 3);
+    while (s_run (1))
+        ck_assert (s_all_have ("sold"));
+    ck_assert_uint_eq (s_one->statuses[3], ZGRID_MISMATCH);
+    ck_assert_uint_eq (s_ask (s_one, 1), ZGRID_OK);
+    s_delete_all ();
+    ck_assert_uint_eq (s_ask (s_one, 4), _i ? ZGRID_OK : ZGRID_MISMATCH);
 }
 
 //  ------------------------------------------------------------------------------------------------

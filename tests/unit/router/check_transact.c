@@ -76,7 +76,8 @@ TEST (an_invalid_record_prevents_all)
         const char *map, *key, *value, *options, *text;
     } cases[] = {
         { OP_GET, ZGRID_MALFORMED, "m", "b", NULL, "", "only GET" },
-        { OP_INCR, ZGRID_MALFORMED, "m", "b", NULL, "", "only PUT, DEL" },
+        { OP_INCR, ZGRID_BADOP, "m", "b", NULL, "", "release 0.5" },
+        { OP_GETDEL, ZGRID_MALFORMED, "m", "b", NULL, "", "only PUT, DEL" },
         { OP_PUT, ZGRID_MALFORMED, "m", NULL, "1", "", "key" },
         { OP_PUT, ZGRID_MALFORMED, "m", "b", NULL, "", "value" },
         { OP_PUT, ZGRID_MALFORMED, "m", "b", "1", "nx", "options" },
