@@ -243,6 +243,7 @@ CORE_TESTS += tests/unit/storage/check_op_queue
 CORE_TESTS += tests/unit/storage/check_past_versions
 CORE_TESTS += tests/unit/storage/check_job_grace
 CORE_TESTS += tests/unit/storage/check_job_schedule
+CORE_TESTS += tests/unit/storage/check_dead_letter
 CORE_TESTS += tests/unit/storage/check_queue_mark
 CORE_TESTS += tests/unit/storage/check_parked_requests
 CORE_TESTS += tests/unit/router/check_forward_permission

@@ -55,7 +55,9 @@ mirror_jobs_add (copy_batch_t *leases, const char *map, bytes_t receipt, uint64_
 {
     s_key_t key;
     buf_t value = BUF_INIT;
-    lease_encode_head (lease, &value);
+    job_lease_t plain = *lease;
+    plain.reason.size = 0; // A mirror copies only the values of dead letters
+    lease_encode_head (&plain, &value);
     buf_add (&value, lease->element.data, lease->element.size);
     buf_add (&value, &(uint64_t) { htole64 (version) }, sizeof version);
     bool good = !value.failed

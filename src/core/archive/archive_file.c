@@ -8,7 +8,7 @@
 #include "replication/snapshot_chunk.h"
 #include "cluster/numbering.h"
 #include "wire/wire.h"
-#include "collection/pages.h"
+#include "collection/job_list.h"
 
 #define S_MANIFEST ((journal_kind_t) 16)
 #define S_FIELDS 5     // Of the manifest
@@ -283,10 +283,11 @@ s_count_entries (archive_part_t *self, bytes_t chunk)
         self->row.entries++;
         self->row.hidden += is_companion (map.name);
         self->has_collections = self->has_collections || entry.is_collection || is_companion (map.name);
-        self->needs_level_4 = self->needs_level_4 || (entry.is_collection && head_needs_level_4 (entry.value))
-                              || (is_companion (map.name) && entry.key.size == LEASE_KEY_SIZE
-                                  && entry.value.size
-                                  && *entry.value.data & (LEASE_HAS_ATTEMPTS | LEASE_IS_BATCH));
+        bool is_lease = is_companion (map.name) && entry.key.size == LEASE_KEY_SIZE && entry.value.size;
+        unsigned lease_flags = is_lease ? *entry.value.data & (LEASE_HAS_ATTEMPTS | LEASE_IS_BATCH) : 0;
+        self->needs_level_4 |= lease_flags || (entry.is_collection && head_needs_level_4 (entry.value));
+        self->needs_level_5 |= lease_flags == LEASE_HAS_REASON
+                               || (entry.is_collection && head_list_flags (entry.value) & TREE_HAS_NOTES);
     }
 }
 

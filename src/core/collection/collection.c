@@ -358,7 +358,7 @@ collection_estimate_bytes (pages_t *pages)
     uint64_t count = tree_count (pages), samples = count < S_SAMPLES ? count : S_SAMPLES, bytes = 0;
     for (uint64_t at = 0; at < samples; at++)
         if (tree_read_rank (&cursor, pages, (uint32_t) ((2 * at + 1) * count / (2 * samples)), &item))
-            bytes += pages->width + 1 + item.payload.size;
+            bytes += pages->width + 1 + item.payload.size + tree_read_note (&cursor).size;
     bytes = samples ? bytes / samples * count : 0;
     return pages->key.size + pages->root + bytes + (1 + bytes / PAGE_SIZE_MAX) * S_ENTRY_BYTES;
 }

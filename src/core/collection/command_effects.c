@@ -76,7 +76,8 @@ effects_finish (const collection_op_t *op)
         return false;
     if (op->effects->count)
         return !op->effects->commands.failed;
-    if (command == &job_commands[JOB_POP_DUE] || command->function == list_pop)
+    if (command == &job_commands[JOB_POP_DUE] || command == &job_commands[JOB_POP_DEAD]
+        || command->function == list_pop)
         s_describe_list_pop (op, command == &collection_commands[COLLECTION_RPOP]);
     else if (command->function == zset_pop)
         s_describe_sorted_pop (op);

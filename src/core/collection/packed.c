@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "packed.h"
 
+#include "base/utf8.h"
 #include "collection_impl.h"
 #include "garbage.h"
 
@@ -17,7 +18,23 @@ packed_add_item (buf_t *out, tree_item_t item, bool is_compact)
 }
 
 static bool
-s_take_item (bytes_t packed, bytes_t *items, tree_item_t *item)
+s_has_notes (const pages_t *pages)
+{
+    return !pages->width && pages_head (pages)[HEAD_FLAGS] & TREE_HAS_NOTES;
+}
+
+static bool
+s_take_note (bytes_t *items, bytes_t *note)
+{
+    mp_reader_t reader = mp_of (*items);
+    if (mp_at_end (&reader) || !mp_bytes (&reader, note))
+        return false;
+    *items = bytes_after (*items, (size_t) (reader.at - items->data));
+    return note->size <= TREE_NOTE_MAX && utf8_is_valid (*note);
+}
+
+static bool
+s_take_item (bytes_t packed, bytes_t *items, tree_item_t *item, bytes_t *note)
 {
     mp_reader_t reader = mp_of (*items);
     if (head_list_flags (packed) & PACKED_COMPACT) {
@@ -28,15 +45,16 @@ s_take_item (bytes_t packed, bytes_t *items, tree_item_t *item)
                || (*item = packed_read_item (items->data)).payload.size > items->size - PACKED_ITEM_HEADER)
         return false;
     *items = bytes_after (*items, (size_t) (item->payload.data + item->payload.size - items->data));
-    return true;
+    *note = bytes_str ("");
+    return !(head_list_flags (packed) & TREE_HAS_NOTES) || s_take_note (items, note);
 }
 
 uint32_t
 packed_count (bytes_t piece)
 {
-    bytes_t items = bytes_after (piece, head_fixed_size (piece));
+    bytes_t items = bytes_after (piece, head_fixed_size (piece)), note;
     uint32_t count = 0;
-    for (tree_item_t item; s_take_item (piece, &items, &item);)
+    for (tree_item_t item; s_take_item (piece, &items, &item, &note);)
         count++;
     return count;
 }
@@ -68,7 +86,10 @@ collection_pack (collection_op_t *op)
            && (size == 0 || size + item.payload.size <= (uint64_t) bytes))
         if (!op->omits_elements) {
             packed_add_item (out, item, is_compact);
-            size += PACKED_ITEM_HEADER + item.payload.size;
+            bytes_t note = tree_read_note (&walk.cursor);
+            if (s_has_notes (op->pages))
+                wire_add_bytes (out, note);
+            size += PACKED_ITEM_HEADER + item.payload.size + note.size;
         }
     //  A bin has the same header as an array, except for its first byte.
     op_end_array (op, begin, (uint32_t) (out->size - begin - 1 - sizeof (uint32_t)));
@@ -119,11 +140,12 @@ collection_unpack (collection_op_t *op)
     for (bytes_t items = bytes_after (packed, head_fixed_size (packed)); items.size && op_is_sound (op);) {
         tree_cursor_t cursor;
         tree_item_t item;
-        if (!s_take_item (packed, &items, &item)
+        bytes_t note;
+        if (!s_take_item (packed, &items, &item, &note) || (note.size && !s_has_notes (op->pages))
             || (item.key && !op->pages->width && !(pages_head (op->pages)[HEAD_FLAGS] & HEAD_TAGGED)))
             op_reject (op, invalid);
         else if (tree_seek_rank (&cursor, op->pages, tree_count (op->pages), UINT64_MAX))
-            tree_insert (&cursor, item.key, &item.payload, 1);
+            tree_insert_with_note (&cursor, item.key, &item.payload, 1, note);
     }
     wire_add_text (op->reply, "OK");
 }

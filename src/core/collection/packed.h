@@ -7,6 +7,8 @@
 //
 //  The pieces of a list without tags are *compact*: each item is only its payload, as a MessagePack string.
 //  The full form would be several times as large as a list of short elements.
+//
+//  In a list with TREE_HAS_NOTES, each item is followed by its note as a MessagePack string.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef PACKED_H_INCLUDED
 #define PACKED_H_INCLUDED

@@ -5,6 +5,9 @@
 //      inner node = (child u48, items below it u32, lowest sort key)…
 //      leaf       = (sort key, size in 1 or 2 bytes, payload | sort key, 0xff, blob u48)…
 //
+//  With 0xfd in place of 0xfe, the stored payload ends with a note and the note's size as a u16. Reading an
+//  item leaves the note out, so commands do not see it.
+//
 //  A blob is a node that holds one large payload. The first sort key of an inner node is not maintained.
 //  Functions return false after a failure, which is in pages_t.status. Any change invalidates all cursors and
 //  payloads.
@@ -20,6 +23,9 @@
 #define TREE_WALK_BATCH 64 // A good number of items for one call of tree_walk_read
 #define TREE_BLOB 0xff
 #define TREE_TAG 0xfe
+#define TREE_NOTE 0xfd
+#define TREE_NOTE_MAX 1024
+#define TREE_HAS_NOTES 1u // In the HEAD_FLAGS of a list whose items may have notes
 #define TREE_LINK_COUNT 6 // Offsets within an item of an inner node
 #define TREE_LINK_KEY 10
 
@@ -50,7 +56,7 @@ tree_count (const pages_t *pages)
 static inline size_t
 tree_key_size (size_t width, const uint8_t *item)
 {
-    return width || *item != TREE_TAG ? width : 1 + sizeof (uint64_t);
+    return width || (*item != TREE_TAG && *item != TREE_NOTE) ? width : 1 + sizeof (uint64_t);
 }
 
 //  Returns the size of the leaf item at `item`, or 0 if it is malformed.
@@ -112,6 +118,9 @@ tree_peek (tree_cursor_t *self, uint64_t *key_p);
 //  The same for the whole item.
 bool
 tree_read (tree_cursor_t *self, tree_item_t *item);
+//  Returns the note of the item that was just read, which is empty if it has none.
+bytes_t
+tree_read_note (tree_cursor_t *self);
 //  Moves past the item that was just peeked at or read.
 void
 tree_skip (tree_cursor_t *self);
@@ -157,7 +166,10 @@ tree_count_part (pages_t *pages, bytes_t part, bool is_leaf);
 
 bool
 tree_insert (tree_cursor_t *self, uint64_t key, const bytes_t *parts, size_t count);
-//  Gives the item at the cursor another payload.
+//  The same for a list, with at most two parts and a note, which may be empty. The caller sets TREE_HAS_NOTES.
+bool
+tree_insert_with_note (tree_cursor_t *self, uint64_t tag, const bytes_t *parts, size_t count, bytes_t note);
+//  Gives the item at the cursor another payload, and drops its note.
 bool
 tree_replace (tree_cursor_t *self, const bytes_t *parts, size_t count);
 bool

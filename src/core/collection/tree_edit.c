@@ -1,5 +1,6 @@
 //  tree_edit: inserts and removes items, and splits and merges nodes; see tree.h.
 //  SPDX-License-Identifier: MPL-2.0
+#include <assert.h>
 #include <stdlib.h>
 
 #include "garbage.h"
@@ -182,12 +183,13 @@ s_split (const s_path_t *self, s_cut_t cut)
 
 //  Returns the size of the encoded item, or 0 after a failure.
 static size_t
-s_encode (pages_t *pages, uint64_t key, const bytes_t *parts, size_t count, uint8_t item[TREE_ITEM_MAX])
+s_encode (pages_t *pages, uint64_t key, bool has_note, const bytes_t *parts, size_t count,
+          uint8_t item[TREE_ITEM_MAX])
 {
-    bool has_tag = key && !pages->width;
+    bool has_tag = (key || has_note) && !pages->width;
     uint8_t *to = item + (has_tag ? 1 + sizeof key : pages->width);
     size_t size = 0;
-    *item = TREE_TAG;
+    *item = has_note ? TREE_NOTE : TREE_TAG;
     memcpy (item + has_tag, &key, sizeof key);
     for (size_t at = 0; at < count; at++)
         size += parts[at].size;
@@ -209,20 +211,37 @@ s_encode (pages_t *pages, uint64_t key, const bytes_t *parts, size_t count, uint
 }
 
 //  A tree that grows at one end is split there, so that queues and streams fill their nodes completely.
-bool
-tree_insert (tree_cursor_t *self, uint64_t key, const bytes_t *parts, size_t count)
+static inline bool
+s_insert (tree_cursor_t *self, uint64_t key, bool has_note, const bytes_t *parts, size_t count)
 {
     pages_t *pages = self->pages;
     uint8_t item[TREE_ITEM_MAX];
     s_path_t path;
     if (tree_count (pages) >= S_COUNT_MAX)
         return pages_fail (pages, PAGES_EXHAUSTED);
-    size_t size = s_encode (pages, key, parts, count, item);
+    size_t size = s_encode (pages, key, has_note, parts, count, item);
     return size && s_edit_path (&path, self, 1, 0)
            && pages_splice (pages, path.nodes[path.leaf], path.at[path.leaf], 0, bytes_of (item, size))
            && s_split (&path, path.is_last    ? S_BEFORE_LAST
                               : path.is_first ? S_AFTER_FIRST
                                               : S_IN_HALF);
+}
+
+bool
+tree_insert (tree_cursor_t *self, uint64_t key, const bytes_t *parts, size_t count)
+{
+    return s_insert (self, key, false, parts, count);
+}
+
+bool
+tree_insert_with_note (tree_cursor_t *self, uint64_t tag, const bytes_t *parts, size_t count, bytes_t note)
+{
+    if (note.size == 0)
+        return tree_insert (self, tag, parts, count);
+    assert (count <= 2 && note.size <= TREE_NOTE_MAX && !self->pages->width);
+    const uint16_t size = (uint16_t) note.size;
+    const bytes_t all[] = { parts[0], count > 1 ? parts[1] : s_nothing, note, bytes_of (&size, sizeof size) };
+    return s_insert (self, tag, true, all, sizeof all / sizeof all[0]);
 }
 
 //  Frees the blob of the item at the cursor, if it has one. Returns the item's size, or 0 after a failure.
@@ -248,7 +267,7 @@ tree_replace (tree_cursor_t *self, const bytes_t *parts, size_t count)
     uint64_t key = 0;
     s_path_t path;
     size_t removed = s_release_item (self, &key);
-    size_t size = removed ? s_encode (pages, key, parts, count, item) : 0;
+    size_t size = removed ? s_encode (pages, key, false, parts, count, item) : 0;
     if (size == 0)
         return false;
     const tree_level_t *leaf = &self->levels[self->leaf];

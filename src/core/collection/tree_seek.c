@@ -345,28 +345,59 @@ tree_peek (tree_cursor_t *self, uint64_t *key_p)
     if (self->item_size == 0)
         return s_damaged (pages);
     const uint8_t *item = leaf->node.data + leaf->at;
-    *key_p = pages->width ? bytes_load8 (item) : *item == TREE_TAG ? bytes_load8 (item + 1) : 0;
+    *key_p = pages->width ? bytes_load8 (item) : tree_key_size (0, item) ? bytes_load8 (item + 1) : 0;
     return true;
+}
+
+static bool
+s_split_note (pages_t *pages, bytes_t *payload, bytes_t *note)
+{
+    uint16_t size;
+    if (payload->size < sizeof size)
+        return s_damaged (pages);
+    payload->size -= sizeof size;
+    memcpy (&size, payload->data + payload->size, sizeof size);
+    if (size > payload->size || size > TREE_NOTE_MAX)
+        return s_damaged (pages);
+    payload->size -= size;
+    *note = bytes_of (payload->data + payload->size, size);
+    return true;
+}
+
+//  Sets *note only if the item has one.
+static inline bool
+s_read_payload (tree_cursor_t *self, bytes_t *payload, bytes_t *note)
+{
+    const tree_level_t *leaf = &self->levels[self->leaf];
+    const uint8_t *item = leaf->node.data + leaf->at;
+    const uint8_t *size = item + tree_key_size (self->pages->width, item);
+    page_view_t blob;
+    if (*size < 0x80)
+        *payload = bytes_of (size + 1, *size);
+    else if (*size != TREE_BLOB)
+        *payload = bytes_of (size + 2, (*size & 0x7fu) << 8 | size[1]);
+    else if (pages_read (self->pages, pages_load6 (size + 1), &blob))
+        *payload = bytes_of (blob.data, blob.size);
+    else
+        return false;
+    return self->pages->width || *item != TREE_NOTE || s_split_note (self->pages, payload, note);
 }
 
 bool
 tree_read (tree_cursor_t *self, tree_item_t *item)
 {
-    if (!pages_charge (self->pages, WORK_READ) || !tree_peek (self, &item->key))
-        return false;
-    const tree_level_t *leaf = &self->levels[self->leaf];
-    const uint8_t *size = leaf->node.data + leaf->at;
-    size += tree_key_size (self->pages->width, size);
-    page_view_t blob;
-    if (*size < 0x80)
-        item->payload = bytes_of (size + 1, *size);
-    else if (*size != TREE_BLOB)
-        item->payload = bytes_of (size + 2, (*size & 0x7fu) << 8 | size[1]);
-    else if (pages_read (self->pages, pages_load6 (size + 1), &blob))
-        item->payload = bytes_of (blob.data, blob.size);
-    else
-        return false;
-    return true;
+    bytes_t note;
+    return pages_charge (self->pages, WORK_READ) && tree_peek (self, &item->key)
+           && s_read_payload (self, &item->payload, &note);
+}
+
+bytes_t
+tree_read_note (tree_cursor_t *self)
+{
+    bytes_t payload, note = bytes_str ("");
+    if (!self->pages->width && pages_head (self->pages)[HEAD_FLAGS] & TREE_HAS_NOTES)
+        (void) s_read_payload (self, &payload, &note);
+    return note;
 }
 
 void

@@ -47,6 +47,17 @@ lease_is_pop (unsigned command)
     return command == COLLECTION_LPOP || command == COLLECTION_RPOP || lease_has_score (command);
 }
 
+static bool
+s_take_reason (bytes_t *value, bytes_t *reason)
+{
+    uint16_t size;
+    if (!bytes_take (value, &size, sizeof size) || size > value->size || size > JOB_REASON_MAX)
+        return false;
+    *reason = bytes_of (value->data, size);
+    *value = bytes_after (*value, size);
+    return true;
+}
+
 bool
 lease_decode (bytes_t value, job_lease_t *lease)
 {
@@ -58,9 +69,12 @@ lease_decode (bytes_t value, job_lease_t *lease)
         && !(bytes_take (&value, &lease->tag, sizeof lease->tag)
              && bytes_take (&value, &lease->max_attempts, sizeof lease->max_attempts)))
         return false;
+    bool has_reason = (lease->command & LEASE_HAS_REASON) == LEASE_HAS_REASON;
+    if (has_reason && !s_take_reason (&value, &lease->reason))
+        return false;
     if (!bytes_take (&value, &size, sizeof size) || size > value.size)
         return false;
-    lease->is_batch = lease->command & LEASE_IS_BATCH;
+    lease->is_batch = !has_reason && lease->command & LEASE_IS_BATCH;
     lease->command &= LEASE_IS_BATCH - 1;
     lease->is_queue = !lease_has_score (lease->command) && lease->score > 0;
     lease->queue = bytes_of (value.data, size);
@@ -156,6 +170,10 @@ lease_answer (op_context_t *call, const job_lease_t *lease, value_t value, uint6
     meta_t meta = { .given = META_ttl | (job_attempts (lease->tag) ? META_attempts : 0),
                     .attempts = job_attempts (lease->tag) + 1,
                     .ttl = deadline > call->moment.now ? (int64_t) (deadline - call->moment.now) : 1 };
+    if (lease->reason.size && value.kind != VALUE_NIL) {
+        meta.given |= META_reason;
+        meta.reason = lease->reason;
+    }
     call->status = ZGRID_OK;
     wire_reply (call->out, call->request->id, ZGRID_OK, value, version, &meta);
 }
@@ -163,14 +181,19 @@ lease_answer (op_context_t *call, const job_lease_t *lease, value_t value, uint6
 void
 lease_encode_head (const job_lease_t *lease, buf_t *out)
 {
-    bool has_attempts = lease->tag || lease->max_attempts;
-    unsigned flags = (has_attempts ? LEASE_HAS_ATTEMPTS : 0) | (lease->is_batch ? LEASE_IS_BATCH : 0);
+    bool has_attempts = lease->tag || lease->max_attempts || lease->reason.size;
+    unsigned flags = (has_attempts ? LEASE_HAS_ATTEMPTS : 0) | (lease->is_batch ? LEASE_IS_BATCH : 0)
+                     | (lease->reason.size ? LEASE_HAS_REASON : 0);
     buf_reset (out);
     buf_add (out, &(uint8_t) { (uint8_t) (lease->command | flags) }, 1);
     buf_add (out, lease->is_queue ? &(double) { 1 } : &lease->score, sizeof lease->score);
     if (has_attempts) {
         buf_add (out, &lease->tag, sizeof lease->tag);
         buf_add (out, &lease->max_attempts, sizeof lease->max_attempts);
+    }
+    if (lease->reason.size) {
+        buf_add (out, &(uint16_t) { (uint16_t) lease->reason.size }, sizeof (uint16_t));
+        buf_add (out, lease->reason.data, lease->reason.size);
     }
     buf_add (out, &(uint32_t) { (uint32_t) lease->queue.size }, sizeof (uint32_t));
     buf_add (out, lease->queue.data, lease->queue.size);

@@ -9,6 +9,7 @@
 //  the score. They are left out for a first attempt without a limit.
 //  If bit 6 is set, the lease is a batch: in place of the element it has several in MessagePack, in the order
 //  in which they were popped. A member of a sorted set is an array with its score.
+//  If both bits are set, it is no batch but a dead letter, whose reason follows the attempts with a size u16.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef JOB_LEASE_H_INCLUDED
 #define JOB_LEASE_H_INCLUDED
@@ -26,6 +27,7 @@ typedef struct {
     double score;
     uint64_t tag; // What the job had in its list, so 0 on the first attempt
     bytes_t queue, element;
+    bytes_t reason; // Why the job became a dead letter; otherwise empty
 } job_lease_t;
 
 //  The request for a lease's entry.

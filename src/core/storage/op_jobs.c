@@ -1,6 +1,7 @@
-//  op_jobs: the operation JOBS, which counts the jobs of a queue.
+//  op_jobs: the operation JOBS, which counts the jobs of a queue and can list its dead letters.
 //  SPDX-License-Identifier: MPL-2.0
 #include "collection/job_list.h"
+#include "dead_letter.h"
 #include "job_lease.h"
 #include "job_schedule.h"
 #include "op_collection.h"
@@ -82,20 +83,23 @@ op_jobs (op_context_t *call)
     } counts[] = {
         { "ready", ready + due }, { "leased", leased }, { "delayed", scheduled - due }, { "dead", dead }
     };
+    bool lists = queue->value.kind != VALUE_NIL;
+    bytes_t letters = bytes_str ("");
+    call_turn_to (call, queue);
+    if (lists && !dead_letter_list (call, &letters))
+        return;
     buf_t *tree = &call->storage->scratch;
     buf_reset (tree);
-    wire_add_map (tree, sizeof counts / sizeof counts[0]);
+    wire_add_map (tree, sizeof counts / sizeof counts[0] + lists);
     for (size_t at = 0; at < sizeof counts / sizeof counts[0]; at++) {
         wire_add_text (tree, counts[at].name);
         wire_add_uint (tree, counts[at].count);
     }
-    call->request = queue;
+    if (lists) {
+        wire_add_text (tree, "dead_letters");
+        buf_add (tree, letters.data, letters.size);
+    }
     call->saw = call->partition->sequence;
     call_answer_tree (call, tree);
-}
-
-void
-op_requeue (op_context_t *call)
-{
-    op_elsewhere (call);
+    buf_trim (tree, 1u << 20);
 }

@@ -3,7 +3,9 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "dead_letter.h"
 #include "job_lease.h"
+#include "job_move.h"
 #include "op_collection.h"
 #include "queue_mark.h"
 #include "collection/job_list.h"
@@ -81,37 +83,13 @@ s_take (op_context_t *call, const collection_op_t *op, const job_lease_t *lease,
     lease_address (&address, asked, lease_receipt (call->storage, version));
     write_set_begin (call);
     call->frees = true;
-    call->forgets_result = lease->element.size > S_RECORDED_MAX;
+    call->forgets_result = lease->element.size + lease->reason.size > S_RECORDED_MAX;
     if ((lease->is_queue && !queue_mark_keep (call, asked, deadline))
         || !s_store_lease (call, &address, lease, deadline))
         return;
     call->command = (uint8_t) (LOG_CAUSE_COLLECTION + lease->command);
     if (call_commit_command (call, op, queue_mark_apply (call, op, lease->is_queue), &version))
         lease_answer_taken (call, lease, version, deadline);
-}
-
-static bool
-s_change (op_context_t *call, const request_t *list, collection_op_t *op, collection_command_id_t event)
-{
-    uint64_t version;
-    call_turn_to (call, list);
-    call->command = (uint8_t) (LOG_CAUSE_COLLECTION + event);
-    return call_run_command (call, op)
-           && call_commit_command (call, op, queue_mark_apply (call, op, true), &version);
-}
-
-static void
-s_move_due (op_context_t *call, const request_t *schedule, const request_t *queue)
-{
-    collection_op_t op = { .command = &job_commands[JOB_POP_DUE] };
-    if (!s_change (call, schedule, &op, COLLECTION_LPOP))
-        return;
-    buf_t popped = *op.reply; // The next command would overwrite it
-    bytes_t jobs = buf_bytes (&popped);
-    *op.reply = (buf_t) BUF_INIT;
-    op = (collection_op_t) { .command = &job_commands[JOB_PUSH_DUE], .args = &jobs, .count = 1 };
-    (void) s_change (call, queue, &op, COLLECTION_RPUSH);
-    buf_clear (&popped);
 }
 
 //  Moves some due jobs to the queue. They get a separate log entry, because the largest job would not fit
@@ -127,7 +105,8 @@ s_promote (op_context_t *call)
         return false;
     call->frees = true;
     write_set_begin (call);
-    s_move_due (call, &schedule, queue);
+    (void) job_move (call, &schedule, queue, &(collection_op_t) { .command = &job_commands[JOB_POP_DUE] },
+                     JOB_PUSH_DUE);
     write_set_end (call);
     call_close (call);
     call->grouped = false;
@@ -170,6 +149,7 @@ s_pop (op_context_t *call, collection_op_t *op, job_lease_t *lease)
             *op = batch;
             op->args = NULL;
             lease->is_batch = true;
+            lease->reason.size = 0;
             return true;
         }
     }
@@ -187,6 +167,7 @@ op_take (op_context_t *call)
                                                            : COLLECTION_COMMANDS),
                           .queue = call->request->key };
     uint64_t deadline = 0;
+    uint8_t reason[JOB_REASON_MAX];
     if (!lease_is_pop (lease.command)) {
         call_malformed (call, "the value must be nil, LPOP, RPOP, ZPOPMIN or ZPOPMAX");
         return;
@@ -194,7 +175,7 @@ op_take (op_context_t *call)
     bool is_native = !(call->options.given & OPT_plain) && !lease_has_score (lease.command);
     if (!call_has_collections (call) || !s_read_deadline (call, &deadline)
         || !s_read_attempts (call, &lease, is_native) || (is_native && !s_promote (call))
-        || !s_pop (call, &op, &lease))
+        || !dead_letter_read_reason (call, &lease, reason) || !s_pop (call, &op, &lease))
         return;
     lease.is_queue = (is_native && queue_mark_request (call)) || entry_is_queue (call->place.entry);
     if (op.changed && s_read_popped (&op, &lease)) {
@@ -213,6 +194,8 @@ typedef struct {
     request_t list;
     collection_op_t op;
     collection_command_id_t event;
+    bytes_t job[2];  // The arguments of `op` for a list: the element and its reason
+    bytes_t failure; // Why this attempt has failed
 } job_return_t;
 
 //  If another type occupies the dead-letter key, the job goes to the back of its queue. It is then neither
@@ -225,16 +208,19 @@ s_plan_dead_letter (op_context_t *call, const request_t *queue, job_return_t *pl
     call_turn_to (call, queue);
     if (!intents_admit (call, plan->list.key) || !job_turn_to_related (call, &plan->list))
         return false;
-    plan->op.command = &collection_commands[plan->event = COLLECTION_RPUSH];
+    plan->op.command = &job_commands[JOB_BURY];
+    plan->event = COLLECTION_RPUSH;
     if (!call_may_hold_jobs (call))
         plan->list = *queue;
+    else if (dead_letter_may_keep (call, plan->failure))
+        plan->job[1] = plan->failure;
     return true;
 }
 
 static bool
 s_plan_delay (op_context_t *call, const request_t *queue, job_return_t *plan)
 {
-    plan->op.command = &job_commands[JOB_SCHEDULE];
+    plan->op.command = &job_commands[JOB_RETURN_LATER];
     plan->op.due = call->moment.wall + call->options.delay;
     plan->event = COLLECTION_RPUSH;
     call_turn_to (call, queue);
@@ -295,7 +281,9 @@ s_put_back_batch (op_context_t *call, const request_t *queue, job_lease_t batch)
             *--arg = lease_print_score (single.score, score);
     }
     collection_command_id_t push = batch.command == COLLECTION_LPOP ? COLLECTION_LPUSH : COLLECTION_RPUSH;
-    job_return_t plan = { *queue, { .args = args, .count = words }, has_score ? COLLECTION_ZADD : push };
+    job_return_t plan = { *queue,
+                          { .args = args, .count = words },
+                          .event = has_score ? COLLECTION_ZADD : push };
     plan.op.command = &collection_commands[plan.event];
     bool is_back = s_put_back (call, &plan, batch.is_queue);
     call->request = queue;
@@ -317,11 +305,15 @@ s_end_lease (op_context_t *call, const request_t *queue, const lease_address_t *
 
 static void
 s_release (op_context_t *call, const request_t *queue, const lease_address_t *address,
-           const job_lease_t *lease)
+           const job_lease_t *lease, bytes_t reason)
 {
     char score[LEASE_SCORE_SIZE];
     const bytes_t zadd[] = { bytes_str ("NX"), lease_print_score (lease->score, score), lease->element };
-    job_return_t plan = { *queue, { .args = &lease->element, .count = 1 }, COLLECTION_ZADD };
+    job_return_t plan = { .list = *queue,
+                          .op = { .args = plan.job, .count = 2 },
+                          .event = COLLECTION_ZADD,
+                          .job = { lease->element, lease->reason },
+                          .failure = reason.size ? reason : dead_letter_default_reason (call) };
     uint64_t version;
     if (lease_has_score (lease->command))
         plan.op = (collection_op_t) { .command = &collection_commands[COLLECTION_ZADD],
@@ -360,7 +352,11 @@ op_ack (op_context_t *call)
     uint64_t receipt, deadline = 0, version;
     lease_address_t address;
     job_lease_t lease;
-    if (!lease_parse_receipt (asked->value, &receipt) || (extends && releases)) {
+    value_t value = asked->value;
+    bytes_t reason = bytes_str ("");
+    if (releases && value.kind == VALUE_TREE && !dead_letter_parse_release (call, &value, &reason))
+        return;
+    if (!lease_parse_receipt (value, &receipt) || (extends && releases)) {
         call_malformed (call, extends && releases ? "a lease cannot be both extended and released"
                                                   : "the value must be a receipt from TAKE");
         return;
@@ -378,7 +374,7 @@ op_ack (op_context_t *call)
     else if (options_delay (&call->options) && (lease_has_score (lease.command) || lease.is_batch))
         call_malformed (call, "only a job from a list can be delayed");
     else if (releases)
-        s_release (call, asked, &address, &lease);
+        s_release (call, asked, &address, &lease, reason);
     else if (extends)
         s_extend (call, asked, &address, &lease, deadline);
     else if (s_end_lease (call, asked, &address, lease, &version))

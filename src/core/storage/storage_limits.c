@@ -710,6 +710,14 @@ storage_fits_worker_reserve (const storage_t *self, const map_t *map, room_t roo
                    && s_fits_reserve (&own->bytes, usage.bytes, room.bytes, share)));
 }
 
+bool
+storage_bytes_fit_reserve (const storage_t *self, const map_t *map, uint64_t bytes, reserve_share_t share)
+{
+    const eviction_t *own = map ? map->eviction : NULL;
+    return s_fits_reserve (&self->bytes, s_usage (self, NULL).bytes, bytes, share)
+           && (!own || s_fits_reserve (&own->bytes, s_usage (self, own).bytes, bytes, share));
+}
+
 static bool
 s_nearly_fits (const portion_t *entries, const portion_t *bytes, s_usage_t usage, room_t room)
 {

@@ -37,6 +37,9 @@ typedef enum { RESERVE_NONE, RESERVE_HALF, RESERVE_WHOLE } reserve_share_t;
 //  The same for workers, who may also exceed the limits on entries by a sixteenth.
 bool
 storage_fits_worker_reserve (const storage_t *self, const map_t *map, room_t room, reserve_share_t share);
+//  The same for growth that adds no entries, whose limits may therefore be exceeded already.
+bool
+storage_bytes_fit_reserve (const storage_t *self, const map_t *map, uint64_t bytes, reserve_share_t share);
 //  True if every limit on the map's bytes is enforced by eviction, and eviction is keeping up.
 bool
 storage_can_evict_later (storage_t *self, const map_t *map);
