@@ -24,7 +24,10 @@ NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.
     lib/wire.js test/cases.js test/history.js test/keyv.test.js test/kill.js test/server.js test/settings.js \
     test/types.ts lib/calls.js lib/elections.js lib/loading.js lib/locks.js lib/renewal.js lib/timing.js \
     lib/transactions.js lib/watch.js test/bank.js test/features.js lib/queues.js test/worker.js lib/sessions.js test/closer.js \
-    lib/collections.js lib/options.js lib/ordering.js lib/runs.js test/ordering.js test/lifecycle.js test/old-server.js test/quiet-watch.js
+    lib/collections.js lib/options.js lib/ordering.js lib/runs.js test/ordering.js test/lifecycle.js test/old-server.js test/quiet-watch.js \
+    lib/attempt.js lib/claims.js lib/commits.js lib/fence.js lib/fenced.js lib/identity.js lib/jobs.js lib/leases.js \
+    lib/probe.js lib/reads.js lib/request.js lib/transaction-collections.js test/harness.js test/identity.js test/jobs.js \
+    test/service.js test/transactions.js
 EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
 JAVA_CLIENT = AsyncMap Call Callbacks Change Codec ConnectOptions Connection ConnectionState ElectionOptions Feed \
     Grid GridCollection GridHash GridList GridLock GridMap GridQueue GridSet GridSortedSet Holdings Job Json KeyOrder \

@@ -4,14 +4,16 @@
 
 const { GridHash, GridList, GridSet, GridSortedSet } = require('./lib/collections.js');
 const { Election, Observer } = require('./lib/elections.js');
-const { Closed, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor, LeaseLost, LockLost, Locked, Maybe, Refused,
-  ServerTooOld, Timeout, Unavailable, ZgridError } = require('./lib/errors.js');
+const { Closed, ClusterMismatch, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor, LeaseLost, LockLost, Locked,
+  Maybe, Refused, ServerTooOld, Timeout, Unavailable, ZgridError } = require('./lib/errors.js');
+const { Fence } = require('./lib/fence.js');
 const { Grid, GridMap, connect } = require('./lib/grid.js');
+const { Job } = require('./lib/jobs.js');
 const { Lock } = require('./lib/locks.js');
-const { Job, Queue } = require('./lib/queues.js');
+const { Queue } = require('./lib/queues.js');
 const { Subscription } = require('./lib/topics.js');
 const { Watch } = require('./lib/watch.js');
 
-module.exports = { Closed, CodecError, Conflict, CursorExpired, Election, Fenced, Full, Grid, GridHash, GridList, GridMap,
-  GridSet, GridSortedSet, InvalidCursor, Job, LeaseLost, Lock, LockLost, Locked, Maybe, Observer, Queue, Refused, ServerTooOld,
-  Subscription, Timeout, Unavailable, Watch, ZgridError, connect };
+module.exports = { Closed, ClusterMismatch, CodecError, Conflict, CursorExpired, Election, Fence, Fenced, Full, Grid, GridHash,
+  GridList, GridMap, GridSet, GridSortedSet, InvalidCursor, Job, LeaseLost, Lock, LockLost, Locked, Maybe, Observer, Queue,
+  Refused, ServerTooOld, Subscription, Timeout, Unavailable, Watch, ZgridError, connect };

@@ -15,6 +15,8 @@ export interface GridOptions {
   codec?: string | Codec;
   /** Seconds for a call, 5 by default. Meanwhile the client retries, and changes to another member. */
   timeout?: number;
+  /** The `cluster.name` that the servers must report. The default is that of the first server that answers. */
+  cluster?: string;
   /** A zgrid key file. It turns TLS on, and supplies the user, the secret and, if the URL names none, the servers. */
   key?: string;
   /** A PEM file with the certificates to trust. The default is `tls.crt` beside the key file, or the system's. */
@@ -41,7 +43,7 @@ export interface LockOptions {
   /** Seconds to wait for it, then `Locked` is thrown. Without it: as long as it takes. */
   wait?: number;
   map?: string;
-  /** Ends the wait, and the call rejects with the signal's reason. */
+  /** Bounds the whole call, even on a frozen server. The call rejects with the signal's reason, and a late grant is released. */
   signal?: AbortSignal;
   /** Renews the lease until the lock is released, and aborts `lost` if that fails. */
   renew?: boolean;
@@ -79,11 +81,15 @@ export interface QueueOptions {
   lease?: number;
   /** A job that this object takes moves to the queue `dead` once so many attempts have failed. The default is no limit. */
   maxAttempts?: number;
+  /** Renews each job's lease until the job is acknowledged, released or abandoned, and aborts `job.lost` if that fails. */
+  renew?: boolean;
 }
 
 export interface ReleaseOptions {
   /** Seconds until the job is ready again. It then joins the back of the queue. */
   delay?: number;
+  /** Why the job failed. If it becomes a dead letter, it keeps the first 1,024 bytes. */
+  reason?: string | Error;
 }
 
 export interface QueueStats {
@@ -98,7 +104,7 @@ export interface TakeOptions {
   lease?: number;
   /** Seconds to wait for a job. The default is no limit. */
   timeout?: number;
-  /** Ends the wait, and the call rejects with the signal's reason. */
+  /** Bounds the whole call, even on a frozen server. The call rejects with the signal's reason, and a late grant is released. */
   signal?: AbortSignal;
 }
 
@@ -107,8 +113,8 @@ export interface Commit {
   expect?: Iterable<{ map: string | GridMap; key: Key; version: number }>;
   put?: Iterable<{ map: string | GridMap; key: Key; value: any; ttl?: number; keepTtl?: boolean }>;
   delete?: Iterable<{ map: string | GridMap; key: Key }>;
-  /** The token of the lock that protects the keys that are written. */
-  fence?: number;
+  /** A lock that must still be held, or a token that applies to every key that is written. */
+  fence?: Fence | number;
   /** Seconds for this call. */
   timeout?: number;
 }
@@ -137,8 +143,37 @@ export interface TransactionMap<V = any> {
   has(key: Key): Promise<boolean>;
   set(key: Key, value: V, options?: { ttl?: number; keepTtl?: boolean }): void;
   delete(key: Key): void;
+  /** Adds to a number without reading it, so it causes no conflict. */
+  add(key: Key, amount?: number | bigint, options?: { initial?: number; initialTtl?: number; ttl?: number }): void;
   queue<J = V>(key: Key): TransactionQueue<J>;
+  hash<E = V>(key: Key, options?: { ttl?: number }): TransactionHash<E>;
+  list<E = V>(key: Key, options?: { ttl?: number }): TransactionList<E>;
+  setOf<E = V>(key: Key, options?: { ttl?: number }): TransactionSet<E>;
+  sortedSet<E = V>(key: Key, options?: { ttl?: number }): TransactionSortedSet<E>;
 }
+
+/** In a transaction, a collection's writes return nothing and cause no conflict. Reads and pops see those writes, and make the
+ *  commit depend on the whole collection. */
+type InTransaction<C, Writes extends keyof C> = Omit<C, Writes | 'clear' | 'command'>
+  & { [Name in Writes]: C[Name] extends (...values: infer Values) => unknown ? (...values: Values) => void : never }
+  & { clear(): void; command(name: string, ...words: (Key | number | bigint)[]): Promise<CommandResult> | undefined };
+
+export type TransactionHash<V = any> = InTransaction<GridHash<V>, 'set' | 'setMany' | 'delete' | 'increment'>;
+export type TransactionList<V = any> = InTransaction<GridList<V>, 'push' | 'unshift' | 'set' | 'remove' | 'trim'>;
+export type TransactionSet<V = any> = InTransaction<Omit<GridSet<V>, 'pop'>, 'add' | 'delete'>;
+export type TransactionSortedSet<V = any> = InTransaction<GridSortedSet<V>, 'add' | 'addMany' | 'increment' | 'delete' | 'deleteByScore'>;
+
+/** The condition that a lock is still held with this token. Another process can rebuild it from its three properties. */
+export class Fence {
+  constructor(map: string, key: Key, token: number | bigint);
+  private readonly brand; // A plain object with the same properties is not accepted.
+  readonly map: string;
+  readonly key: Key;
+  readonly token: number;
+}
+
+/** The options of a call that also accepts a `Fence`, and then runs as a small transaction. */
+type WithFence<Options> = Omit<Options, 'fence'> & { fence?: Fence | number };
 
 export interface ReadOptions {
   /** The token of a lock. Earlier holders can then no longer write the key, and the near cache is not used. */
@@ -183,9 +218,9 @@ export class Grid {
   observe(name: Key, options?: { map?: string }): Promise<Observer>;
   /** Runs a function as one transaction over any keys and maps, and resolves with its result. The function runs again if
    *  a key that it read has changed, so it should have no other effects. If it throws, nothing is written. Rejects with
-   *  `Conflict` after 30 seconds of conflicts. A `timeout` replaces that limit, and bounds the whole call. `fence` applies
-   *  to every key that is written. */
-  transact<R>(run: (tx: Transaction) => R | Promise<R>, options?: { timeout?: number; fence?: number }): Promise<R>;
+   *  `Conflict` after 30 seconds of conflicts. A `timeout` replaces that limit, and bounds the whole call. With a `Fence`,
+   *  it commits only while that lock is held. A numeric `fence` applies to every key that is written. */
+  transact<R>(run: (tx: Transaction) => R | Promise<R>, options?: { timeout?: number; fence?: Fence | number }): Promise<R>;
   /** Applies all writes atomically if all conditions hold, and resolves with whether they did. */
   commit(changes: Commit): Promise<boolean>;
   /** Sends a message to all subscribers; resolves with their number. */
@@ -195,8 +230,9 @@ export class Grid {
   /** Any operation of the protocol, with its reply as it is. */
   request(op: string, record?: { map?: string; key?: Key; value?: any; [option: string]: any }): Promise<{
     status: number; value: any; version: number; meta: Record<string, any>; }>;
-  /** Gives pending requests up to the client's timeout, releases renewing locks and leaderships, and disconnects. Calls that
-   *  wait for a lock or a job reject with `Closed`; subscriptions and watches end. */
+  /** Gives the bodies of queue loops, and then pending requests, up to the client's timeout each. It then releases renewing
+   *  locks, leaderships, and the jobs that are renewed or still in a loop, and disconnects. Calls that wait for a lock or a job
+   *  reject with `Closed`; queue loops, subscriptions and watches end. */
   close(): Promise<void>;
 }
 
@@ -205,7 +241,7 @@ export class GridMap<V = any> {
   private constructor();
   readonly name: string;
   /** undefined: there is no entry. */
-  get(key: Key, options?: ReadOptions | CallbackIndex): Promise<V | undefined>;
+  get(key: Key, options?: WithFence<ReadOptions> | CallbackIndex): Promise<V | undefined>;
   /** The same map with another timeout for each call, in seconds. */
   withTimeout(seconds: number): GridMap<V>;
   /** If the key is missing, one caller in the cluster runs its loader and stores the result, while the others wait for up
@@ -216,21 +252,21 @@ export class GridMap<V = any> {
   /** Follows the changes of a key, a prefix or the whole map. Every change after it resolves is delivered. */
   watch(options?: WatchOptions): Promise<Watch<V>>;
   /** false: the condition does not hold, and nothing has changed. */
-  set(key: Key, value: V, options?: WriteOptions & { ifAbsent?: boolean; ifPresent?: boolean; keepTtl?: boolean }):
+  set(key: Key, value: V, options?: WithFence<WriteOptions> & { ifAbsent?: boolean; ifPresent?: boolean; keepTtl?: boolean }):
     Promise<boolean>;
-  has(key: Key, options?: ReadOptions | CallbackIndex): Promise<boolean>;
+  has(key: Key, options?: WithFence<ReadOptions> | CallbackIndex): Promise<boolean>;
   /** false: there was none. */
-  delete(key: Key, options?: { version?: number; fence?: number }): Promise<boolean>;
+  delete(key: Key, options?: { version?: number; fence?: Fence | number }): Promise<boolean>;
   clear(): Promise<void>;
   size(): Promise<number>;
   /** Those that exist. */
-  getMany<K extends Key>(keys: Iterable<K>, options?: ReadOptions | CallbackIndex): Promise<Map<K, V>>;
+  getMany<K extends Key>(keys: Iterable<K>, options?: WithFence<ReadOptions> | CallbackIndex): Promise<Map<K, V>>;
   /** Stores all, each on its own. */
-  setMany(entries: Iterable<readonly [Key, V]> | Record<string, V>, options?: WriteOptions): Promise<void>;
+  setMany(entries: Iterable<readonly [Key, V]> | Record<string, V>, options?: WithFence<WriteOptions>): Promise<void>;
   /** Resolves with how many there were. */
-  deleteMany(keys: Iterable<Key>, options?: { fence?: number }): Promise<number>;
+  deleteMany(keys: Iterable<Key>, options?: { fence?: Fence | number }): Promise<number>;
   /** Value and version; undefined and 0 if there is none. */
-  entry(key: Key, options?: ReadOptions | CallbackIndex): Promise<{ value: V | undefined; version: number }>;
+  entry(key: Key, options?: WithFence<ReadOptions> | CallbackIndex): Promise<{ value: V | undefined; version: number }>;
   /** Stores a value if the entry still has this version (0: is absent), or equals this. Resolves with the new version;
    *  else rejects with `Conflict`. */
   replace(key: Key, value: V, options?: WriteOptions & { version?: number; equals?: V; keepTtl?: boolean }):
@@ -241,7 +277,7 @@ export class GridMap<V = any> {
   exchange(key: Key, value: V, options?: WriteOptions): Promise<V | undefined>;
   /** Adds to a number, which may be absent, and resolves with the sum. Counts once, whatever fails. Unlike `ttl`,
    *  `initialTtl` applies only if this call creates the entry. */
-  add(key: Key, amount?: number | bigint, options?: WriteOptions & { initial?: number; initialTtl?: number }): Promise<number>;
+  add(key: Key, amount?: number | bigint, options?: WithFence<WriteOptions> & { initial?: number; initialTtl?: number }): Promise<number>;
   /** Adds bytes to the end, without the codec; resolves with the new length. */
   append(key: Key, data: Key, options?: { ttl?: number; fence?: number }): Promise<number>;
   /** Seconds left; Infinity: it stays; undefined: there is no entry. */
@@ -323,7 +359,7 @@ export class GridList<V = any> extends Collection<V> {
   trim(first: number, last: number): Promise<void>;
 }
 
-/** Members are equal if their encoded bytes are. */
+/** Members are equal if their encoded bytes are, so the order of a JSON object's keys matters. */
 export class GridSet<V = any> extends Collection<V> {
   /** Resolves with the number of new members. */
   add(...members: V[]): Promise<number>;
@@ -368,6 +404,8 @@ export class Queue<V = any> implements AsyncIterable<Job<V>> {
   pushAfter(seconds: number, ...values: V[]): Promise<void>;
   /** The queue of the jobs that have used up `maxAttempts`. It has no limit of its own. */
   readonly dead: Queue<V>;
+  /** Moves the oldest dead letters, by default all, to the back of this queue with their attempts reset. Resolves with their number. */
+  requeueDead(count?: number): Promise<number>;
   stats(): Promise<QueueStats>;
   /** The number of jobs that are waiting, without those that are leased or delayed. */
   size(): Promise<number>;
@@ -380,7 +418,7 @@ export class Queue<V = any> implements AsyncIterable<Job<V>> {
   /** Like `job.extend`, for a program that has only the receipt. */
   extend(receipt: string, lease?: number): Promise<boolean>;
   /** Like `job.release`, for a program that has only the receipt. */
-  release(receipt: string, options?: ReleaseOptions): Promise<boolean>;
+  release(receipt: string, options?: ReleaseOptions | Error): Promise<boolean>;
   release(receipt: string): Promise<boolean>;
   /** Stops taking jobs through this object: iteration ends, and `take` rejects with `Closed`. Jobs can still be pushed and
    *  acknowledged. */
@@ -391,18 +429,23 @@ export class Queue<V = any> implements AsyncIterable<Job<V>> {
 /** A job that was taken from a queue. It returns to the queue unless it is acknowledged before its lease ends. */
 export class Job<V = any> {
   private constructor();
-  /** Reading it throws `CodecError` if the job cannot be decoded. The job can still be acknowledged. */
+  /** Reading it throws `CodecError` if the job cannot be decoded. The job can still be acknowledged. With `maxAttempts`, such a
+   *  job is released instead of delivered. */
   readonly value: V;
   /** Identifies this delivery. Any client can pass it to the queue's `ack`, `extend` or `release`. */
   readonly receipt: string;
   /** How often the job has been delivered, including this time. */
   readonly attempts: number;
+  /** Why the job failed, if it was taken from a dead-letter queue. */
+  readonly reason: string | undefined;
+  /** With `renew`, it is aborted with `LeaseLost` when the lease is gone or has run out unconfirmed. Otherwise reading it throws. */
+  readonly lost: AbortSignal;
   /** Removes the job permanently. Resolves with false if its lease had already ended. */
   ack(): Promise<boolean>;
   /** Restarts the lease, by default with its original length. Resolves with false if it had already ended. */
   extend(lease?: number): Promise<boolean>;
   /** Puts the job back at the front of the queue, or delays it. Resolves with false if its lease had already ended. */
-  release(options?: ReleaseOptions): Promise<boolean>;
+  release(options?: ReleaseOptions | Error): Promise<boolean>;
   release(): Promise<boolean>;
 }
 
@@ -410,6 +453,8 @@ export class Lock {
   private constructor();
   /** Larger than every earlier one. After the release it is undefined, or with `renew`, reading it throws `LockLost`. */
   readonly token: number;
+  /** The condition that this lock is still held. Reading it throws `LockLost` after the release. */
+  readonly fence: Fence;
   /** Whether it is not released yet. Its lease may have ended. */
   readonly held: boolean;
   /** With `renew`, it is aborted when the lock is lost, before its lease can have ended. Otherwise reading it throws. */
@@ -424,6 +469,8 @@ export class Election {
   private constructor();
   /** The fencing token. Reading it throws `LockLost` after resigning. */
   readonly token: number;
+  /** The condition that this leadership still lasts. Reading it throws `LockLost` after resigning. */
+  readonly fence: Fence;
   readonly identity: string;
   /** It is aborted when the leadership is lost, before its lease can have ended. */
   readonly lost: AbortSignal;
@@ -474,9 +521,11 @@ export class Maybe extends ZgridError {}
 export class Timeout extends ZgridError {}
 /** No member of the cluster could do it in time. Nothing was changed. */
 export class Unavailable extends ZgridError {}
+/** Only a cluster with another name is reachable. Nothing was changed. */
+export class ClusterMismatch extends Unavailable {}
 /** The condition of a write does not hold. Nothing was changed. */
 export class Conflict extends ZgridError {}
-/** A later holder of the lock has already used the key. */
+/** The lock of a `Fence` is no longer held, or a later token has been used on the key. */
 export class Fenced extends Conflict {}
 /** Somebody else holds the lock. */
 export class Locked extends ZgridError {}

@@ -2,10 +2,12 @@
 //  SPDX-License-Identifier: MPL-2.0
 export { GridHash, GridList, GridSet, GridSortedSet } from './lib/collections.js';
 export { Election, Observer } from './lib/elections.js';
+export { Fence } from './lib/fence.js';
 export { Grid, GridMap, connect } from './lib/grid.js';
+export { Job } from './lib/jobs.js';
 export { Lock } from './lib/locks.js';
-export { Job, Queue } from './lib/queues.js';
+export { Queue } from './lib/queues.js';
 export { Subscription } from './lib/topics.js';
 export { Watch } from './lib/watch.js';
-export { Closed, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor, LeaseLost, LockLost, Locked, Maybe, Refused,
-  ServerTooOld, Timeout, Unavailable, ZgridError } from './lib/errors.js';
+export { Closed, ClusterMismatch, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor, LeaseLost, LockLost, Locked,
+  Maybe, Refused, ServerTooOld, Timeout, Unavailable, ZgridError } from './lib/errors.js';

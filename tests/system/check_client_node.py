@@ -24,7 +24,8 @@ TESTS = os.path.join(os.path.abspath(SOURCE), "clients", "node", "test")
 def scenario():
     run([NODE, os.path.join(TESTS, "settings.js")])
     run([NODE, os.path.join(TESTS, "ordering.js")])
-    run([NODE, os.path.join(TESTS, "lifecycle.js"), os.path.join(BUILD, "zgridd")])
+    for name in "lifecycle.js", "transactions.js", "jobs.js", "identity.js":
+        run([NODE, "--expose-gc", os.path.join(TESTS, name), os.path.join(BUILD, "zgridd")])
     with sealed() as server:
         run([NODE, os.path.join(TESTS, "quiet-watch.js"), server.url])
     return play(*([NODE, os.path.join(TESTS, name)] for name in ("cases.js", "server.js", "kill.js", "history.js")))

@@ -4,11 +4,12 @@
 
 const { Buffer, isUtf8 } = require('node:buffer');
 const { utf8 } = require('./codecs.js');
-const { InvalidCursor, LeaseLost, Maybe, S, ServerTooOld, errorOf } = require('./errors.js');
+const { ClusterMismatch, InvalidCursor, LeaseLost, Maybe, S, ServerTooOld, errorOf } = require('./errors.js');
 const { writeAscii } = require('./msgpack.js');
 
 //  With this option, an older server rejects a request instead of ignoring the parts that it does not know.
 const NEEDS_0_4 = Object.freeze({ must: ['delay'] });
+const LEVEL_0_5 = 5; // The format level of a cluster that has the features of release 0.5
 
 function distinct(keys) {
   if (typeof keys === 'string' || !keys) throw new TypeError('expected an array of keys');
@@ -39,9 +40,22 @@ function isTooOld([op, , , , options], status, meta) {
   return isNew && (status === S.BADOP || (status === S.MALFORMED && /required option/.test(meta?.error)));
 }
 
-function failure({ record, status, meta, writes }) {
+//  Whether release 0.4 rejects this record in a transaction.
+const recordNeeds05 = ([op, , , , options]) => !['GET', 'PUT', 'DEL', 'ACK'].includes(op) && !options?.queue;
+
+function requestNeeds05([op, , , value]) {
+  if (op === 'TRANSACT') return value?.[1].some((record) => recordNeeds05(record.slice(1)));
+  return op === 'PREVIEW' || op === 'REQUEUE' || (op === 'ACK' && Array.isArray(value));
+}
+
+function failure({ record, status, meta, writes, level, wrongCluster }) {
   const names = record.slice(1, 3).filter((one) => one !== null && one !== undefined);
   const fault = errorOf(status, [record[0], ...names.map((one) => JSON.stringify(one.toString()))].join(' '), meta);
+  if (wrongCluster) return new ClusterMismatch(fault.message, status);
+  if ((status === S.MALFORMED || status === S.BADOP) && level < LEVEL_0_5 && requestNeeds05(record)) {
+    const needs = 'zgrid release 0.5 or later on all members, followed by `zgrid upgrade finish`';
+    return new ServerTooOld(`this call needs ${needs}; ${fault.message}`, status);
+  }
   if (isTooOld(record, status, meta))
     return new ServerTooOld(`this call needs zgrid release 0.4 or later on all members; ${fault.message}`, status);
   if (record[0] === 'TRANSACT' && status === S.NOTFOUND)
@@ -58,4 +72,4 @@ function check(request, ...allowed) {
   throw failure(request);
 }
 
-module.exports = { NEEDS_0_4, bytesOf, check, distinct, failure, milliseconds, pxOf, textOf };
+module.exports = { LEVEL_0_5, NEEDS_0_4, bytesOf, check, distinct, failure, milliseconds, pxOf, recordNeeds05, textOf };

@@ -4,8 +4,9 @@
 
 const { NEEDS_0_4, bytesOf, check, distinct, textOf } = require('./calls.js');
 const { copyOf, encodeWith, wordOf } = require('./codecs.js');
-const { Request } = require('./core.js');
+const { rejectFence } = require('./fence.js');
 const { only } = require('./options.js');
+const { Request } = require('./request.js');
 const { slotOf } = require('./wire.js');
 
 const PAGE = 256; // Elements that an iterator reads at a time
@@ -28,6 +29,11 @@ function argumentOf(word) {
   throw new TypeError(`the arguments of a command must be strings, numbers or bytes, not ${typeof word}`);
 }
 
+function commandName(name) {
+  if (typeof name !== 'string') throw new TypeError(`the command must be a string, not ${typeof name}`);
+  return name.toUpperCase();
+}
+
 class Collection {
   #map;
   #key;
@@ -36,6 +42,7 @@ class Collection {
 
   constructor(map, key, options) {
     const { px, fence } = map.times(map.grid.checkFence(only(options, 'ttl', 'fence'))) ?? {};
+    rejectFence(fence);
     this.#map = map;
     this.#key = copyOf(bytesOf(key));
     this.#fence = fence === undefined ? undefined : { fence };
@@ -43,8 +50,7 @@ class Collection {
   }
 
   async command(name, ...words) {
-    if (typeof name !== 'string') throw new TypeError(`the command must be a string, not ${typeof name}`);
-    return this.send(name.toUpperCase(), words);
+    return this.send(commandName(name), words);
   }
 
   clear() {
@@ -103,8 +109,12 @@ class GridHash extends Collection {
 
   async setMany(entries, options) {
     only(options);
+    return this.change('HSET', this.encodeEntries(entries));
+  }
+
+  encodeEntries(entries) {
     const pairs = [...(Symbol.iterator in entries ? entries : Object.entries(entries))];
-    return this.change('HSET', pairs.flatMap(([field, value]) => [bytesOf(field), this.encode(value)]));
+    return pairs.flatMap(([field, value]) => [bytesOf(field), this.encode(value)]);
   }
 
   async has(field) {
@@ -153,11 +163,11 @@ class GridList extends Collection {
   }
 
   async pop() {
-    return this.decode(await this.command('RPOP'));
+    return this.decode(await this.send('RPOP', []));
   }
 
   async shift() {
-    return this.decode(await this.command('LPOP'));
+    return this.decode(await this.send('LPOP', []));
   }
 
   async at(index) {
@@ -221,7 +231,7 @@ class GridSet extends Collection {
   }
 
   async pop() {
-    return this.decode(await this.command('SPOP'));
+    return this.decode(await this.send('SPOP', []));
   }
 
   async sample(count = 1) {
@@ -245,7 +255,11 @@ class GridSortedSet extends Collection {
 
   async addMany(entries, options) {
     only(options);
-    return this.change('ZADD', [...entries].flatMap(([member, score]) => [score, this.encode(member)]));
+    return this.change('ZADD', this.encodeEntries(entries));
+  }
+
+  encodeEntries(entries) {
+    return [...entries].flatMap(([member, score]) => [score, this.encode(member)]);
   }
 
   async increment(member, amount = 1) {
@@ -283,11 +297,11 @@ class GridSortedSet extends Collection {
   }
 
   async popMin() {
-    return this.#entries(await this.command('ZPOPMIN'))[0];
+    return this.#entries(await this.send('ZPOPMIN', []))[0];
   }
 
   async popMax() {
-    return this.#entries(await this.command('ZPOPMAX'))[0];
+    return this.#entries(await this.send('ZPOPMAX', []))[0];
   }
 
   size() {
@@ -303,4 +317,4 @@ class GridSortedSet extends Collection {
   }
 }
 
-module.exports = { GridHash, GridList, GridSet, GridSortedSet };
+module.exports = { GridHash, GridList, GridSet, GridSortedSet, QUERIES, argumentOf, commandName };

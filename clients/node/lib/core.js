@@ -7,22 +7,22 @@
 //
 //  A request is QUEUED at a link, FLYING once it is sent, and LATER while it waits for another attempt. Requests of one
 //  slot wait together, so that none overtakes an earlier one for its key. A new request is HELD while it waits for its turn
-//  before or after a transaction.
+//  before or after a transaction, or for an earlier read of its key.
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
-const { S } = require('./errors.js');
+const { NAMES, S } = require('./errors.js');
+const { Identity } = require('./identity.js');
 const { Decoder, encode, encodeRecord } = require('./msgpack.js');
 const { Ordering } = require('./ordering.js');
+const { PendingReads } = require('./reads.js');
+const { DONE, FLYING, HELD, LATER, POLL_SLOT, QUEUED, READ, Request, UNGUARDED, WAITS, WRITE } = require('./request.js');
 const { Runs } = require('./runs.js');
 const { Search } = require('./search.js');
 const { SessionUse } = require('./sessions.js');
 const { Broken, Frames, SIGNATURE, frame } = require('./wire.js');
 
-const [QUEUED, FLYING, LATER, DONE, HELD] = [0, 1, 2, 3, 4];
 const [IDLE, CONNECTING, OPEN] = [0, 1, 2];
-const [READ, WRITE, UNGUARDED, WAITS, POLLS] = [0, 1, 2, 3, 4]; // UNGUARDED: no session; WAITS: LOCK; POLLS: CHANGES, WAIT
-const POLL_SLOT = -2; // CHANGES goes to the router, but its retries must not delay the other requests without a slot.
 
 const SILENCE = 500; // Without a reply for so long, a request is lost; then twice as long, up to eight times
 const CONNECT_MIN = 5000; // A connection attempt gets the timeout, but at least this long
@@ -39,63 +39,6 @@ const NOTHING = Buffer.alloc(0);
 
 const isBody = (data, at) => data[at] === 0x5a && data[at + 1] === 0x47 && data[at + 2] === 1;
 
-//  One record and its state.
-class Request {
-  constructor(record, slot = -1, kind = READ) {
-    this.record = record; // Without the id
-    this.slot = slot;
-    this.kind = kind;
-    this.id = 0;
-    this.rank = 0; // Its first id, which keeps its place in the order when a new session gives it another
-    this.data = null;
-    this.state = QUEUED;
-    this.link = null;
-    this.guard = null; // The session that it was sent under
-    this.timeout = 0; // Milliseconds, or 0 for the client's timeout
-    this.deadline = Infinity;
-    this.sentAt = 0;
-    this.losses = this.moves = this.refusals = 0;
-    this.doubt = false; // An attempt without an answer may have been executed
-    this.forsaken = false; // A LOCK or TAKE that nobody waits for any more
-    this.givesBack = false; // It releases a lock or a job, so it is accepted even while the client closes
-    this.renew = false; // It needs another id, under another session
-    this.refused = 0; // The last refusal,
-    this.cause = ''; // and its text
-    this.stamp = -1; // Of the copy that is made of its reply; -1: none
-    this.then = null; // Of the client's own questions
-    this.done = null; // The front end's
-    this.status = -1;
-    this.value = null;
-    this.version = 0;
-    this.meta = null;
-    this.optimistic = false; // It is a read or a conditional commit of transact(), which retries after a conflict
-    this.written = null; // The maps and keys that a TRANSACT writes, if they are known
-  }
-
-  //  Replaces the client's timeout, and tells the server.
-  setTimeout(milliseconds) {
-    const [op, map, key, value, options] = this.record;
-    this.record = [op, map, key, value, { ...options, deadline: milliseconds }];
-    this.timeout = milliseconds;
-  }
-
-  //  The request that gives back what this LOCK or TAKE was granted.
-  undo() {
-    const [op, map, key] = this.record;
-    const record = op === 'TAKE' ? ['ACK', map, key, this.value?.[0], { release: true, unseen: true }] : ['UNLOCK', map, key, this.value];
-    return Object.assign(new Request(record, this.slot, WRITE), { givesBack: true });
-  }
-
-  get writes() {
-    return this.kind > READ && this.kind < POLLS;
-  }
-
-  //  Until then, a missing reply is expected.
-  get silentUntil() {
-    return this.sentAt + (this.kind === POLLS ? this.record[4].wait ?? 0 : 0);
-  }
-}
-
 //  A connection to an endpoint, open or not.
 class Link {
   constructor(endpoint) {
@@ -109,6 +52,7 @@ class Link {
     this.dirty = false; // It is in Machine.busy
     this.out = [];
     this.since = 0; // When it began to connect
+    this.checkId = 0; // The id of the HELLO that checks which cluster a new connection has reached
     this.heardAt = 0;
     this.shunnedUntil = 0;
     this.shuns = 0;
@@ -125,7 +69,9 @@ class Link {
 }
 
 class Machine {
-  constructor(endpoints, timeout = 5000, user = undefined) {
+  constructor(endpoints, timeout = 5000, user = undefined, cluster = undefined) {
+    this.identity = new Identity(cluster);
+    this.level = 0; // The cluster's format level, or 0 before release 0.5
     this.user = user;
     this.timeout = timeout;
     this.links = new Map();
@@ -143,7 +89,8 @@ class Machine {
     this.now = 0; // As the front end said last
     this.lastId = 1; // 1 is the id of WITH
     this.open = new Map(); // In the order of their ids
-    this.ordering = new Ordering(this.open, (request) => this.place(request));
+    this.reads = new PendingReads((request) => this.place(request));
+    this.ordering = new Ordering(this.open, (request) => this.reads.admit(request));
     this.locks = new Map(); // Those that wait for a lock
     this.polls = new Map(); // Those that wait for changes or jobs; they hold back no ack
     this.questions = new Map(); // The client's own
@@ -175,7 +122,8 @@ class Machine {
     request.data = encodeRecord(this.lastId + 1, request.record); // Throws for a value that the protocol does not have
     request.id = request.rank = ++this.lastId;
     this.table(request).set(request.id, request);
-    if (request.kind >= WAITS || this.ordering.admit(request)) this.place(request);
+    if (request.kind >= WAITS || request.unordered) this.place(request);
+    else if (this.ordering.admit(request)) this.reads.admit(request);
     else request.state = HELD;
     if (now - this.learnedAt > LEARN_AGAIN && this.router) this.learnSoon();
   }
@@ -219,7 +167,7 @@ class Machine {
       if (link.state === OPEN) this.write(link);
       else if (link.state === IDLE && link.queue.length) {
         const frames = new Frames('DEALER', this.user);
-        Object.assign(link, { state: CONNECTING, since: now, frames, out: [frames.begin()] });
+        Object.assign(link, { state: CONNECTING, since: now, checkId: 0, frames, out: [frames.begin()] });
         this.connects.push(link);
         this.lookAt = Math.min(this.lookAt, now + SILENCE);
       }
@@ -241,11 +189,7 @@ class Machine {
         frames.answer = frames.answer.subarray(0, 0);
         this.sends.push(link);
       }
-      if (link.state === CONNECTING && frames.open) {
-        link.state = OPEN;
-        link.shuns = 0;
-        this.stir(link);
-      }
+      if (link.state === CONNECTING && frames.open && !link.checkId) this.checkCluster(link);
       for (const message of messages) {
         const body = message[message.length - 1];
         if (isBody(body, 0)) this.replies(link, body, 3);
@@ -311,7 +255,7 @@ class Machine {
 
   //  Queues it, or lets it wait behind others of its slot.
   place(request) {
-    if (this.later.size && this.later.has(request.slot)) {
+    if (this.later.size && this.later.has(request.lane)) {
       this.postpone(request);
       return;
     }
@@ -361,7 +305,7 @@ class Machine {
     for (; at < link.queue.length && at - first < this.batch && !waits; at++) {
       const request = link.queue[at];
       if (request.state !== QUEUED || request.link !== link) continue; // It was given up
-      if (this.later.size && request.slot >= 0 && request.kind < WAITS && this.later.has(request.slot)) {
+      if (this.later.size && request.lane >= 0 && request.kind < WAITS && this.later.has(request.lane)) {
         this.postpone(request); // An earlier request was rejected while this one waited for the window.
         continue;
       }
@@ -375,7 +319,7 @@ class Machine {
       if (parts.length > 2 && (another || size + cost > BODY || request.kind >= WAITS)) break;
       waits = request.kind >= WAITS;
       guard ??= request.guard;
-      const inRun = this.hasRuns && link !== this.router && request.slot >= 0 && !waits; // A router forms its own runs.
+      const inRun = this.hasRuns && link !== this.router && request.lane >= 0 && !waits; // A router forms its own runs.
       parts.push(inRun ? link.runs.send(request, this.open) : request.data);
       request.state = FLYING;
       request.sentAt = this.now;
@@ -438,7 +382,9 @@ class Machine {
     request.value = value;
     request.version = version;
     request.meta = meta;
+    request.level = this.level;
     this.onDone(request);
+    this.reads.finish(request);
     this.ordering.finish(request);
     if (!request.forsaken) this.finished.push(request);
     else if (status === S.OK) this.ask(request.undo(), this.now);
@@ -446,7 +392,8 @@ class Machine {
 
   //  An answer to the client's own question, a push, or a late reply.
   other(link, number, status, value, version, meta) {
-    if (number) {
+    if (link.state === CONNECTING && number === link.checkId) this.checked(link, status, value);
+    else if (number) {
       const question = this.questions.get(number);
       if (!question) return;
       this.questions.delete(number);
@@ -513,7 +460,7 @@ class Machine {
   //  Other attempts
 
   //  Everything that a link was to do is done by others.
-  drop(link, why) {
+  drop(link, why, wrongCluster = false) {
     const wasOpen = link.state === OPEN;
     const queued = link.queue;
     const flying = this.flyingAt(link);
@@ -525,7 +472,7 @@ class Machine {
       this.onConnected(false);
       this.search.begin(true);
     } else if (queued.length || flying.length || !wasOpen) this.shun(link);
-    this.search.failed(link, why);
+    this.search.failed(link, why, wrongCluster);
     //  Some may have found another way by now, or have been given up
     for (const request of flying) if (request.state === FLYING && request.link === link) this.lost(request);
     for (const request of queued) {
@@ -546,7 +493,7 @@ class Machine {
       request.link.flying--;
       if (request.guard) request.link.runs.land(request);
       request.link.bytes -= request.data.length + CHARGE;
-      const lane = this.later.size ? this.later.get(request.slot) : undefined;
+      const lane = this.later.size ? this.later.get(request.lane) : undefined;
       if (lane?.flying?.delete(request) && !lane.flying.size) this.laterAt = Math.min(this.laterAt, lane.due);
     }
     request.state = LATER;
@@ -555,8 +502,8 @@ class Machine {
   //  It is sent when this time has come, as are the others of its slot.
   postpone(request, due = 0) {
     this.land(request);
-    let lane = this.later.get(request.slot);
-    if (!lane) this.later.set(request.slot, lane = { due: 0, requests: [], flying: null });
+    let lane = this.later.get(request.lane);
+    if (!lane) this.later.set(request.lane, lane = { due: 0, requests: [], flying: null });
     lane.requests.push(request);
     lane.due = Math.max(lane.due, due);
     this.laterAt = Math.min(this.laterAt, lane.due);
@@ -570,8 +517,8 @@ class Machine {
     if (!lanes.size) return;
     for (const lane of lanes.values()) lane.flying = new Set();
     for (const request of this.open.values()) {
-      if (request.state === FLYING) lanes.get(request.slot)?.flying.add(request);
-      else if (request.state === QUEUED && lanes.has(request.slot)) this.postpone(request);
+      if (request.state === FLYING) lanes.get(request.lane)?.flying.add(request);
+      else if (request.state === QUEUED && lanes.has(request.lane)) this.postpone(request);
     }
     for (const link of this.links.values()) link.queue = link.queue.filter((request) => request.link === link);
   }
@@ -719,7 +666,10 @@ class Machine {
       return;
     }
     if (request.writes && (flying || request.doubt)) status = S.MAYBE;
-    else if ([S.UNAVAILABLE, S.BUSY, S.TRYAGAIN].includes(request.refused)) status = request.refused;
+    else if (!this.router && this.search.mismatches.size) {
+      status = S.CLUSTER_MISMATCH;
+      Object.assign(request, { wrongCluster: true, cause: this.search.cause() });
+    } else if ([S.UNAVAILABLE, S.BUSY, S.TRYAGAIN].includes(request.refused)) status = request.refused;
     else if (!this.router) {
       status = S.UNAVAILABLE;
       request.cause = this.search.cause();
@@ -750,6 +700,32 @@ class Machine {
     let found = this.links.get(endpoint);
     if (!found) this.links.set(endpoint, found = new Link(endpoint));
     return found;
+  }
+
+  //  A connection counts as open only after its server has shown that it belongs to this client's cluster.
+  checkCluster(link) {
+    if (!this.identity.isKnown) {
+      this.opened(link);
+      return;
+    }
+    link.checkId = ++this.lastId;
+    link.out.push(frame([SIGNATURE, encode([link.checkId, 'HELLO'])]));
+    this.sends.push(link);
+  }
+
+  checked(link, status, hello) {
+    const why = status === S.OK ? this.identity.mismatch(hello) : `not ready (${NAMES[status]})`;
+    if (why) {
+      this.closes.push(link);
+      this.drop(link, why, status === S.OK);
+    } else this.opened(link);
+  }
+
+  opened(link) {
+    link.state = OPEN;
+    link.shuns = 0;
+    this.search.mismatches.delete(link.endpoint);
+    this.stir(link);
   }
 
   //  Something that the client itself wants to know.
@@ -784,6 +760,8 @@ class Machine {
 
   //  Takes limits and session from the router's HELLO: each has another one. The second is for locks.
   takeHello(hello) {
+    this.identity.learn(hello);
+    this.level = hello.level ?? 0;
     this.onConnected(!hello.isolated);
     if (hello.isolated) {
       this.search.begin(false);
@@ -877,4 +855,4 @@ class Machine {
   }
 }
 
-module.exports = { Machine, POLLS, POLL_SLOT, READ, Request, UNGUARDED, WAITS, WRITE };
+module.exports = { Machine };

@@ -4,9 +4,9 @@
 
 const { hostname } = require('node:os');
 const { check } = require('./calls.js');
-const { WRITE } = require('./core.js');
 const { Closed, CursorExpired, LockLost, Maybe, S } = require('./errors.js');
 const { Lock } = require('./locks.js');
+const { WRITE } = require('./request.js');
 const { RETRY_PAUSE, isTransient, sleep } = require('./timing.js');
 const { Stream } = require('./watch.js');
 
@@ -50,8 +50,10 @@ class Election extends Lock {
 
   async unlock(token) {
     const reply = await this.ask('DEL', WRITE, null, { fence: token }, { timeout: this.briefTimeout, givesBack: true });
+    const unlocked = super.unlock(token);
+    unlocked.catch(() => {}); // If the DEL has failed, the lock is still released, but in the background.
     check(reply, S.NOTFOUND, S.FENCED);
-    await super.unlock(token);
+    await unlocked;
   }
 
   async resign() {

@@ -14,8 +14,9 @@ class ZgridError extends Error {
 class Maybe extends ZgridError {} // A write that may have been executed, or in part: an answer was lost
 class Timeout extends ZgridError {} // No answer in time. Nothing was changed
 class Unavailable extends ZgridError {} // No member could do it in time. Nothing was changed
+class ClusterMismatch extends Unavailable {} // Only a cluster with another name is reachable. Nothing was changed
 class Conflict extends ZgridError {} // The condition of a write does not hold. Nothing was changed
-class Fenced extends Conflict {} // A later holder of the lock has already used the key
+class Fenced extends Conflict {} // The lock of a Fence is no longer held, or a later token has been used on the key
 class Locked extends ZgridError {} // Somebody else holds the lock
 class LockLost extends ZgridError {} // The lock is not held any more: its lease had ended
 class Full extends ZgridError {} // The servers have no memory left for it. The old value stays
@@ -51,7 +52,7 @@ const TEXTS = new Map([[S.MAYBE, 'no reply; the request may have been executed']
   [S.PARTIAL, 'some partitions did not reply'],
   [S.BUSY, 'the cluster is busy'], [S.MISMATCH, 'the entry has changed'], [S.EXISTS, 'the key exists'],
   [S.NOTFOUND, 'no such key'], [S.LOCKED, 'the lock is already held'],
-  [S.NOSUCHLOCK, 'the lock is no longer held'], [S.FENCED, 'a later holder of the lock has already used the key'],
+  [S.NOSUCHLOCK, 'the lock is no longer held'], [S.FENCED, 'the lock was lost, or a later holder has already used the key'],
   [S.WRONGTYPE, 'the value has the wrong type for this operation'], [S.OVERFLOW, 'the result is out of range'],
   [S.CURSOR_EXPIRED, 'the changes after this cursor are no longer kept; open a new watch with a snapshot']]);
 
@@ -62,5 +63,5 @@ function errorOf(status, what, meta) {
   return new Kind(`${what}: ${text} (${NAMES[status] ?? `status ${status}`})`, status);
 }
 
-module.exports = { Closed, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor, LeaseLost, LockLost, Locked,
-  Maybe, NAMES, Refused, S, ServerTooOld, Timeout, Unavailable, ZgridError, errorOf };
+module.exports = { Closed, ClusterMismatch, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor, LeaseLost,
+  LockLost, Locked, Maybe, NAMES, Refused, S, ServerTooOld, Timeout, Unavailable, ZgridError, errorOf };

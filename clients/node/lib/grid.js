@@ -6,20 +6,24 @@ const { inspect } = require('node:util');
 const { bytesOf, check, distinct, milliseconds, pxOf, textOf } = require('./calls.js');
 const { codecOf, decodeWith, encodeWith } = require('./codecs.js');
 const { GridHash, GridList, GridSet, GridSortedSet } = require('./collections.js');
-const { POLLS, POLL_SLOT, READ, Request, UNGUARDED, WAITS, WRITE } = require('./core.js');
+const { commit } = require('./commits.js');
 const { Election, Observer, leadersOf } = require('./elections.js');
 const { Conflict, LockLost, S } = require('./errors.js');
+const { Fence, rejectFence } = require('./fence.js');
+const { fencedRead, fencedWrite } = require('./fenced.js');
+const { Loops } = require('./leases.js');
 const { getOrLoad } = require('./loading.js');
 const { Lock } = require('./locks.js');
 const { Near } = require('./near.js');
 const { UNUSED_BY_READ, UNUSED_BY_REMOVE, UNUSED_BY_STORE, checkOptions, only, unlessCallback,
   unlessIndex } = require('./options.js');
 const { QUEUE_WAIT, Queue } = require('./queues.js');
+const { POLLS, POLL_SLOT, READ, Request, UNGUARDED, WAITS, WRITE } = require('./request.js');
 const { safetyOf } = require('./safety.js');
 const { settingsOf } = require('./settings.js');
 const { Sockets } = require('./sockets.js');
-const { Subscription } = require('./topics.js');
-const { commit, transact } = require('./transactions.js');
+const { Subscription, subscriberEndpoints } = require('./topics.js');
+const { transact } = require('./transactions.js');
 const { Watch } = require('./watch.js');
 const { slotOf } = require('./wire.js');
 
@@ -29,7 +33,7 @@ const DEFAULT_MAP = 'default'; // Database 0 for Redis clients
 const WHOLE = new Set(('SCAN SIZE DESTROY HELLO ROUTES PING STATS CLUSTER ADMIN PUBLISH CHANNELS NUMSUB '
   + 'NUMPAT').split(' '));
 const READS = new Set(('GET QUERY JOBS EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB '
-  + 'NUMPAT').split(' '));
+  + 'NUMPAT HELD PREVIEW').split(' '));
 const WAITING = new Map([['LOCK', WAITS], ['CHANGES', POLLS], ['WAIT', POLLS]]);
 const DEFAULTS = new Map([['LOCK', { wait: 0 }], ['WAIT', { wait: QUEUE_WAIT }]]);
 
@@ -45,7 +49,9 @@ class Grid {
   #closing;
 
   constructor(url, given = undefined) {
-    const { codec, timeout, onState, ...files } = only(given, 'codec', 'timeout', 'onState', 'key', 'ca', 'cert', 'certKey');
+    const { codec, timeout, onState, cluster, ...files } = only(given,
+      'codec', 'timeout', 'onState', 'cluster', 'key', 'ca', 'cert', 'certKey');
+    if (cluster !== undefined && (typeof cluster !== 'string' || !cluster)) throw new TypeError('cluster must be the name of a cluster');
     if (onState !== undefined && typeof onState !== 'function') throw new TypeError('onState must be a function');
     this.#onState = onState;
     const { endpoints, options } = settingsOf(url, files);
@@ -54,14 +60,20 @@ class Grid {
     this.near = new Near();
     this.subscriptions = new Set();
     this.renewals = new Set();
+    this.leases = new Map();
+    this.loops = new Loops();
     this.loads = new Map(); // The keys that getOrLoad is loading in this process
     this.gaveEmptyToken = false; // The program has read the token of a lock that it no longer held.
     this.safety = safetyOf(options);
     this.configured = endpoints;
-    this.sockets = new Sockets(endpoints, this.timeout, this.safety);
+    this.sockets = new Sockets(endpoints, this.timeout, this.safety, cluster ?? options.cluster);
     this.sockets.machine.onInvalidate = (what) => this.near.invalidated(what);
     this.sockets.machine.onDone = (request) => this.near.done(request);
     this.sockets.machine.onConnected = (connected) => this.#setState(connected ? 'connected' : 'disconnected');
+  }
+
+  get level() {
+    return this.sockets.machine.level;
   }
 
   //  The callback runs later, because the state machine is running now.
@@ -95,8 +107,8 @@ class Grid {
   }
 
   queue(name, options) {
-    const { codec, lease, maxAttempts } = only(options, 'codec', 'lease', 'maxAttempts');
-    return this.map(DEFAULT_MAP, { codec }).queue(name, { lease, maxAttempts });
+    const { codec, lease, maxAttempts, renew } = only(options, 'codec', 'lease', 'maxAttempts', 'renew');
+    return this.map(DEFAULT_MAP, { codec }).queue(name, { lease, maxAttempts, renew });
   }
 
   transact(run, options) {
@@ -157,14 +169,10 @@ class Grid {
 
   //  Resolves when all members know of it.
   async subscribe(...channels) {
-    const ports = this.safety.sealed ? 'routers' : 'pubsub'; // Only those for all clients speak TLS
-    const where = async () => {
-      const ends = check(await this.run(new Request(['ROUTES']))).value[ports].filter((end) => end.startsWith('tcp://'));
-      //  A single server may be behind NAT, where only the port that this client was given is reachable.
-      return ends.length === 1 && this.configured.length === 1 ? [...new Set([...ends, ...this.configured])] : ends;
-    };
+    const where = async () => (
+      subscriberEndpoints(check(await this.run(new Request(['ROUTES']))).value, this.configured, this.safety.sealed));
     const decode = (data) => decodeWith(this.codec, data);
-    const made = new Subscription(channels, decode, where, this.timeout, this.safety);
+    const made = new Subscription(channels, decode, where, this.timeout, this.safety, this.sockets.machine.identity);
     for (const one of this.subscriptions) if (one.closed) this.subscriptions.delete(one);
     this.subscriptions.add(made);
     return made.confirmed;
@@ -172,6 +180,7 @@ class Grid {
 
   //  Any operation of the protocol, with its reply as it is.
   async request(op, { map = null, key = null, value = null, ...options } = {}) {
+    rejectFence(options.fence);
     const data = key === null ? null : bytesOf(key);
     const kind = READS.has(op) ? READ : WHOLE.has(op) ? UNGUARDED : WAITING.get(op) ?? WRITE;
     this.near.clear();
@@ -182,21 +191,31 @@ class Grid {
   }
 
   close() {
-    this.#closing ??= this.#close();
-    for (const renewal of this.renewals) renewal.abort('the client was closed'); // Its listeners may call close again.
+    if (!this.#closing) {
+      let resolve;
+      this.#closing = new Promise((settle) => {
+        resolve = settle;
+      });
+      resolve(this.#close()); // The promise must exist first, because a listener of `lost` may call close again.
+    }
     return this.#closing;
   }
 
-  //  Locks are released last, so that the writes which they protect arrive before the next holder's.
+  //  Locks and jobs are released last, so that the writes which they protect arrive before the next holder's.
   async #close() {
+    this.loops.stopping = true;
+    if (this.loops.working.size) await this.loops.finish(this.timeout);
     const end = performance.now() + this.timeout;
     const renewals = [...this.renewals];
+    const leases = new Set([...this.leases.values(), ...this.loops.working]);
     const subscriptions = [...this.subscriptions].map((one) => one.close());
     this.sockets.beginClose();
     this.#setState('closed');
+    for (const lease of leases) lease.surrender();
+    for (const renewal of this.renewals) renewal.abort('the client was closed');
     await this.sockets.drain(end);
-    for (const renewal of renewals) renewal.giveBack();
-    if (renewals.length) await this.sockets.drain(Math.max(end, performance.now() + RELEASE_TIME));
+    for (const held of [...leases, ...renewals]) held.giveBack();
+    if (renewals.length || leases.size) await this.sockets.drain(Math.max(end, performance.now() + RELEASE_TIME));
     await Promise.all([this.sockets.close(), ...subscriptions]);
   }
 
@@ -240,11 +259,19 @@ class GridMap {
 
   read(op, key, fence) {
     const data = bytesOf(key);
+    if (fence instanceof Fence && op !== 'TTL') return fencedRead(this, op, data, fence);
+    rejectFence(fence);
     const record = fence === undefined ? [op, this.name, data] : [op, this.name, data, null, { fence }];
     return this.run(new Request(record, slotOf(data)));
   }
 
+  //  For the writes that also accept a Fence.
+  change(op, key, value, options) {
+    return options?.fence instanceof Fence ? fencedWrite(this, op, bytesOf(key), value, options) : this.write(op, key, value, options);
+  }
+
   write(op, key, value, options) {
+    rejectFence(options?.fence);
     const data = bytesOf(key);
     this.grid.near.forget(this.name, data);
     const record = options ? [op, this.name, data, value, options] : [op, this.name, data, value];
@@ -293,7 +320,7 @@ class GridMap {
   }
 
   queue(key, options) {
-    return new Queue(this, key, only(options, 'lease', 'maxAttempts'));
+    return new Queue(this, key, only(options, 'lease', 'maxAttempts', 'renew'));
   }
 
   hash(key, options) {
@@ -327,7 +354,7 @@ class GridMap {
     if (ifAbsent && ifPresent) throw new TypeError('ifAbsent and ifPresent cannot be combined');
     let given = this.times(known);
     if (ifAbsent || ifPresent) given = { ...given, [ifAbsent ? 'nx' : 'xx']: true };
-    const reply = await this.write('PUT', key, encodeWith(this.codec, value), given);
+    const reply = await this.change('PUT', key, encodeWith(this.codec, value), given);
     return check(reply, S.NOTFOUND, S.EXISTS).status === S.OK;
   }
 
@@ -338,7 +365,7 @@ class GridMap {
 
   async delete(key, options, source) {
     const { version, fence } = this.check(unlessCallback(options, source), UNUSED_BY_REMOVE, 'version', 'fence');
-    const reply = await this.write('DEL', key, null, { ifversion: version, fence });
+    const reply = await this.change('DEL', key, null, { ifversion: version, fence });
     return check(reply, S.NOTFOUND).status === S.OK;
   }
 
@@ -354,7 +381,7 @@ class GridMap {
     const given = this.times(this.check(unlessCallback(options, source), UNUSED_BY_STORE, 'ttl', 'keepTtl', 'fence'));
     const pairs = [...(Symbol.iterator in entries ? entries : Object.entries(entries))]
       .map(([key, value]) => [bytesOf(key), encodeWith(this.codec, value)]);
-    const replies = await Promise.all(pairs.map(([key, value]) => this.write('PUT', key, value, given)));
+    const replies = await Promise.all(pairs.map(([key, value]) => this.change('PUT', key, value, given)));
     for (const reply of replies) check(reply);
   }
 
@@ -395,13 +422,19 @@ class GridMap {
 
   async add(key, amount = 1, options = undefined) {
     if (typeof amount === 'object') throw new TypeError('the amount must be a number; options come third');
-    const { initial = 0, initialTtl, ...times } = this.check(options, UNUSED_BY_STORE, 'initial', 'initialTtl', 'ttl', 'keepTtl', 'fence');
+    const [op, given] = this.incrementOf(amount, this.check(options, UNUSED_BY_STORE, 'initial', 'initialTtl', 'ttl', 'keepTtl', 'fence'));
+    if (given.newttl && !(given.fence instanceof Fence)) given.must = ['newttl']; // A transaction never ignores an option.
+    const { value } = check(await this.change(op, key, amount, given));
+    return op === 'INCR' ? value : Number(value);
+  }
+
+  //  The operation and the options of an increment.
+  incrementOf(amount, { initial = 0, initialTtl, ...times }) {
     if (initialTtl !== undefined && times.ttl !== undefined) throw new TypeError('ttl and initialTtl cannot be combined');
     const whole = [amount, initial].every((one) => typeof one === 'bigint' || Number.isInteger(one));
     const given = { ...this.timesOfUpdate(times), initial: initial || undefined };
-    if (initialTtl !== undefined) Object.assign(given, { px: milliseconds(initialTtl, 'initialTtl'), newttl: true, must: ['newttl'] });
-    const { value } = check(await this.write(whole ? 'INCR' : 'INCRBYFLOAT', key, amount, given));
-    return whole ? value : Number(value);
+    if (initialTtl !== undefined) Object.assign(given, { px: milliseconds(initialTtl, 'initialTtl'), newttl: true });
+    return [whole ? 'INCR' : 'INCRBYFLOAT', given];
   }
 
   async append(key, data, options) {

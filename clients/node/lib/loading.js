@@ -6,9 +6,9 @@
 
 const { bytesOf, check, milliseconds } = require('./calls.js');
 const { copyOf, encodeWith } = require('./codecs.js');
-const { Request } = require('./core.js');
 const { LockLost, Locked, S, Timeout } = require('./errors.js');
 const { only } = require('./options.js');
+const { Request } = require('./request.js');
 const { fulfilledBy } = require('./timing.js');
 const { nameOf, slotOf } = require('./wire.js');
 

@@ -3,14 +3,14 @@
 'use strict';
 
 const { check, milliseconds } = require('./calls.js');
-const { Request, WAITS, WRITE } = require('./core.js');
 const { Fenced, LockLost, Locked, Maybe, S } = require('./errors.js');
-const { INTERVAL, Renewal, TRUSTED } = require('./renewal.js');
-const { RETRY_PAUSE, isTransient, sleep } = require('./timing.js');
+const { Fence } = require('./fence.js');
+const { INTERVAL, Renewal, TRUSTED, checkRenewable } = require('./renewal.js');
+const { Request, WAITS, WRITE } = require('./request.js');
+const { RETRY_PAUSE, isTransient, sleep, unlessAborted } = require('./timing.js');
 const { slotOf } = require('./wire.js');
 
 const WAIT_MAX = 60000; // Milliseconds of one LOCK
-const LEASE_MIN = 0.1; // Seconds, for a lock that renews itself
 
 class Lock {
   #token;
@@ -18,8 +18,7 @@ class Lock {
 
   constructor(grid, map, key, { lease = 30, wait = Infinity, renew = false }) {
     if (Number.isNaN(Number(wait))) throw new RangeError(`wait must be a number of seconds, not ${wait}`);
-    if (renew && !(lease >= LEASE_MIN))
-      throw new RangeError(`a lease that renews itself must be at least ${LEASE_MIN} seconds, not ${lease}`);
+    if (renew) checkRenewable(lease);
     Object.assign(this, { grid, map, key, lease, wait, renews: renew });
   }
 
@@ -32,6 +31,10 @@ class Lock {
     if (this.held || this.renews) return this.#heldToken();
     this.grid.gaveEmptyToken = true;
     return undefined;
+  }
+
+  get fence() {
+    return new Fence(this.map, this.key, this.#heldToken());
   }
 
   #heldToken() {
@@ -63,7 +66,7 @@ class Lock {
         await this.#attempt(end, signal);
       } catch (fault) {
         if (signal?.aborted || !this.retries(fault) || performance.now() >= end) throw fault;
-        await sleep(RETRY_PAUSE);
+        await unlessAborted(sleep(RETRY_PAUSE), signal);
       }
     }
   }
@@ -82,7 +85,7 @@ class Lock {
       return;
     }
     try {
-      const leasedAt = this.renews && await this.#confirm(token, sentAt);
+      const leasedAt = this.renews && await this.#confirm(token, sentAt, signal);
       this.grid.sockets.throwIfCancelled(signal);
       if (this.renews) this.#renewal = new Renewal(this, token, leasedAt);
       this.#token = token;
@@ -93,16 +96,16 @@ class Lock {
   }
 
   //  Prepares a renewing lock for use, and resolves with the time from which its lease counts.
-  async #confirm(token, lockSentAt) {
+  async #confirm(token, lockSentAt, signal) {
     let sentAt = lockSentAt;
     if (performance.now() - sentAt > INTERVAL * this.lease * 1000) { // The lease began at some unknown time during the wait.
       sentAt = performance.now();
-      await this.extend(token, this.briefTimeout).catch((fault) => {
+      await unlessAborted(this.extend(token, this.briefTimeout), signal).catch((fault) => {
         if (!isTransient(fault) && !(fault instanceof Maybe)) throw fault;
         throw new LockLost(`the lock "${this.key}" was granted, but could not be renewed: ${fault.message}`);
       });
     }
-    await this.acquired(token);
+    await unlessAborted(this.acquired(token), signal);
     return sentAt;
   }
 

@@ -7,8 +7,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
-const { POLLS, READ } = require('./core.js');
 const { S } = require('./errors.js');
+const { POLLS, READ } = require('./request.js');
 const { slotOf } = require('./wire.js');
 
 const ROOM = 10000; // Copies; the oldest makes room

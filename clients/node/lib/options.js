@@ -5,6 +5,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
+const { Fence } = require('./fence.js');
+
 const NO_OPTIONS = Object.freeze({});
 const FLAGS = ['ifAbsent', 'ifPresent', 'keepTtl'];
 const INDEX_LIMIT = 2 ** 32; // Array indexes are smaller, and fencing tokens are larger.
@@ -33,8 +35,8 @@ function checkOptions(options, names, isHarmless) {
   for (const name of Object.keys(options))
     if (!names.includes(name) && !isUnset(name, options[name]) && !isHarmless?.(name, options[name]))
       throw new TypeError(`unknown option "${name}"; ${valid()}`);
-  if (!['undefined', 'number', 'bigint'].includes(typeof (options.fence ?? undefined)))
-    throw new TypeError('fence must be a number; pass lock.token');
+  if (!['undefined', 'number', 'bigint'].includes(typeof (options.fence ?? undefined)) && !(options.fence instanceof Fence))
+    throw new TypeError('fence must be a Fence or a number; pass lock.fence or lock.token');
   return options;
 }
 

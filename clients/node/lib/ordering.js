@@ -21,8 +21,10 @@ const arraysIn = (list) => (Array.isArray(list) ? list.filter(Array.isArray) : [
 function namesOf([op, map, key, value, options]) {
   if (op === 'LEASE') return []; // A slow transaction must not cost a lock its lease.
   let pairs = [[map, key]];
-  if (op === 'TRANSACT' || op === 'EXEC') pairs = [...arraysIn(value?.[0]), ...arraysIn(value?.[1]).map((record) => record.slice(2))];
-  else if (op === 'RENAME' || op === 'COPY') pairs.push([options?.into ?? map, value]);
+  if (op === 'TRANSACT' || op === 'EXEC') {
+    const records = arraysIn(value?.[1]).filter((record) => record[1] !== 'HELD'); // HELD names a lock, not an entry.
+    pairs = [...arraysIn(value?.[0]), ...records.map((record) => record.slice(2))];
+  } else if (op === 'RENAME' || op === 'COPY') pairs.push([options?.into ?? map, value]);
   return new Set(pairs.filter((pair) => isBytes(pair[0]) && isBytes(pair[1]))
     .map((pair) => nameOf(String(pair[0]), Buffer.from(pair[1]))));
 }
@@ -50,7 +52,8 @@ class Ordering {
   //  Returns whether a new request may be sent now.
   admit(request) {
     if (isTransaction(request)) {
-      if (!this.#places.size) for (const earlier of this.#open.values()) if (earlier !== request) this.#join(earlier);
+      if (!this.#places.size)
+        for (const earlier of this.#open.values()) if (earlier !== request && !earlier.unordered) this.#join(earlier);
       this.#transactions++;
       this.#sinceTransaction = 0;
     } else if (!this.#places.size) return true;

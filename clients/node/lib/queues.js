@@ -3,18 +3,23 @@
 'use strict';
 
 const { Buffer } = require('node:buffer');
-const { NEEDS_0_4, bytesOf, check, milliseconds } = require('./calls.js');
+const { StringDecoder } = require('node:string_decoder');
+const { LEVEL_0_5, NEEDS_0_4, bytesOf, check, milliseconds } = require('./calls.js');
 const { copyOf, encodeWith, wordOf } = require('./codecs.js');
-const { POLLS, READ, Request, WRITE } = require('./core.js');
 const { Closed, Maybe, S } = require('./errors.js');
+const { Job } = require('./jobs.js');
+const { Lease, acknowledging } = require('./leases.js');
 const { only, unlessCallback } = require('./options.js');
-const { RETRY_PAUSE, isTransient, sleep } = require('./timing.js');
-const { slotOf } = require('./wire.js');
+const { INTERVAL, checkRenewable } = require('./renewal.js');
+const { POLLS, READ, Request, WRITE } = require('./request.js');
+const { RETRY_PAUSE, isTransient, sleep, unlessAborted } = require('./timing.js');
+const { nameOf, slotOf } = require('./wire.js');
 
 const QUEUE_WAIT = 2000; // The longest time in milliseconds for which a server holds a WAIT
 const OVERRUN = 1000; // Milliseconds by which a WAIT may exceed the timeout of `take` while it waits for the reply
 const ACK_TIMEOUT = 30000; // An ACK that fails makes its job run again, so it is retried through a slow failover.
 const ATTEMPTS_MAX = 65535;
+const REASON_MAX = 1024; // Bytes
 
 //  The options that keep a job from workers for this many seconds.
 function delayOf(seconds) {
@@ -31,47 +36,12 @@ function deadKeyOf(key) {
   return Buffer.from(hasTag ? `${name}:dead` : `{${name}}.dead`, 'latin1');
 }
 
-class Job {
-  #queue;
-  #lease;
-  #decode;
-  #decoded;
-  #committed = false; // A transaction has acknowledged it.
-
-  constructor(queue, lease, receipt, attempts, decode) {
-    this.#queue = queue;
-    this.#lease = lease;
-    this.#decode = decode;
-    this.receipt = receipt;
-    this.attempts = attempts;
-  }
-
-  static queueOf(job) {
-    return job.#queue;
-  }
-
-  static markCommitted(job) {
-    job.#committed = true;
-  }
-
-  //  Decoding waits until here, so that the program can still acknowledge a job that cannot be decoded.
-  get value() {
-    this.#decoded ??= { value: this.#decode() };
-    return this.#decoded.value;
-  }
-
-  async ack() {
-    return this.#committed || this.#queue.ack(this.receipt);
-  }
-
-  async extend(lease = this.#lease) {
-    return !this.#committed && this.#queue.extend(this.receipt, lease);
-  }
-
-  //  As the handler of a rejected promise, this method gets the error in place of options.
-  async release(options) {
-    return !this.#committed && this.#queue.release(this.receipt, options instanceof Error ? undefined : options);
-  }
+//  The value of an ACK that releases a job. The decoder drops a character that the limit has cut in two.
+function withReason(receipt, reason) {
+  if (reason === undefined) return receipt;
+  if (typeof reason !== 'string' && !(reason instanceof Error))
+    throw new TypeError(`the reason must be a string or an Error, not ${typeof reason}`);
+  return [receipt, new StringDecoder().write(Buffer.from(String(reason)).subarray(0, REASON_MAX))];
 }
 
 class Queue {
@@ -79,17 +49,21 @@ class Queue {
   #key;
   #lease;
   #limit;
+  #renews;
   #dead;
   #waits = new Set();
   #closed = false;
 
-  constructor(map, key, { lease = 30, maxAttempts }) {
+  constructor(map, key, { lease = 30, maxAttempts, renew = false }) {
     milliseconds(lease, 'lease');
+    if (typeof renew !== 'boolean') throw new TypeError(`renew must be true or false, not ${typeof renew}`);
+    if (renew) checkRenewable(lease);
     if (maxAttempts !== undefined && !(Number.isInteger(maxAttempts) && maxAttempts >= 1 && maxAttempts <= ATTEMPTS_MAX))
       throw new RangeError(`maxAttempts must be an integer from 1 to ${ATTEMPTS_MAX}, not ${maxAttempts}`);
     this.#map = map;
     this.#key = copyOf(bytesOf(key));
     this.#lease = lease;
+    this.#renews = renew;
     this.#limit = maxAttempts && { attempts: maxAttempts, ...NEEDS_0_4 };
   }
 
@@ -98,7 +72,7 @@ class Queue {
   }
 
   get dead() {
-    return this.#dead ??= new Queue(this.#map, deadKeyOf(this.#key), { lease: this.#lease });
+    return this.#dead ??= new Queue(this.#map, deadKeyOf(this.#key), { lease: this.#lease, renew: this.#renews });
   }
 
   #request(op, kind, value, options) {
@@ -131,34 +105,109 @@ class Queue {
     return check(await this.#map.run(this.#request('QUERY', READ, ['LLEN']))).value;
   }
 
-  async take(options) {
+  //  Jobs that fail again meanwhile must not keep this going, so it moves at most as many as were dead at the start.
+  async requeueDead(count = Infinity) {
+    if (count !== Infinity && !(Number.isSafeInteger(count) && count >= 0))
+      throw new RangeError(`count must be an integer of 0 or more, not ${count}`);
+    let total = 0;
+    for (let limit = count; total < limit;) {
+      const options = limit === Infinity ? undefined : { count: limit - total };
+      const [moved, stillDead] = check(await this.#map.write('REQUEUE', this.#key, null, options)).value;
+      if (!moved) break;
+      total += moved;
+      limit = Math.min(limit, total + stillDead);
+    }
+    return total;
+  }
+
+  take(options) {
+    return this.#take(options, false);
+  }
+
+  async #take(options, inLoop) {
     const { lease = this.#lease, timeout = Infinity, signal } = only(options, 'lease', 'timeout', 'signal');
     if (!(timeout >= 0)) throw new RangeError(`timeout must be 0 or more seconds, not ${timeout}`);
     const px = milliseconds(lease, 'lease');
+    if (this.#renews) checkRenewable(lease);
     const end = performance.now() + timeout * 1000;
     for (;;) {
       try {
         const request = this.#request('TAKE', WRITE, null, { px, ...this.#limit });
         if (this.#map.timeout) request.setTimeout(this.#map.timeout);
-        if ((await this.#ask(request, signal)).status === S.OK) return this.#deliver(request, lease, signal);
-        if (!await this.#wait(end, signal)) return undefined;
+        const sentAt = performance.now();
+        if ((await this.#ask(request, signal)).status === S.OK) {
+          const job = await this.#deliver(request, { seconds: lease, sentAt, signal, inLoop });
+          if (job) return job;
+        } else if (!await this.#wait(end, signal)) return undefined;
       } catch (fault) {
         //  If a TAKE was executed after all, its job returns to the queue.
         if (!(isTransient(fault) || fault instanceof Maybe) || performance.now() >= end) throw fault;
-        await sleep(RETRY_PAUSE);
+        await unlessAborted(sleep(RETRY_PAUSE), signal);
       }
     }
   }
 
-  //  The program may have cancelled the call just after the reply arrived.
-  #deliver(request, lease, signal) {
-    const { sockets } = this.#map.grid;
-    if (sockets.closing || signal?.aborted) {
-      sockets.run(request.undo()).catch(() => {}); // The lease will expire anyway.
-      sockets.throwIfCancelled(signal);
-    }
+  //  Resolves with the job that a TAKE has leased, or with undefined if the program should get another one instead.
+  async #deliver(request, { seconds, sentAt, signal, inLoop }) {
+    const { grid } = this.#map;
     const [receipt, data] = request.value;
-    return new Job(this, lease, receipt, request.meta?.attempts ?? 1, () => this.#map.decode(data));
+    const { px } = request.record[4];
+    let decode = () => this.#map.decode(data);
+    if (this.#limit) {
+      try {
+        const value = decode();
+        decode = () => value;
+      } catch (fault) {
+        check(await unlessAborted(this.#giveBack(receipt, fault), signal), S.NOTFOUND);
+        return undefined;
+      }
+    }
+    let leasedAt = sentAt;
+    try {
+      if (this.#renews && performance.now() - sentAt > INTERVAL * px) { // The lease began at some unknown time since then.
+        leasedAt = performance.now();
+        if (check(await unlessAborted(this.#renew(receipt, px), signal), S.NOTFOUND).status !== S.OK) return undefined;
+      }
+      this.#throwIfCancelled(signal); // That may have happened just after the reply arrived.
+    } catch (fault) {
+      grid.run(request.undo()).catch(() => {}); // The lease will expire anyway.
+      throw fault;
+    }
+    const lease = this.#renews || inLoop ? this.#track(receipt) : undefined;
+    const job = new Job(this, seconds, receipt, { attempts: request.meta?.attempts, reason: request.meta?.reason, decode, lease });
+    if (this.#renews) lease.startRenewing(job, px, leasedAt);
+    if (inLoop) grid.loops.working.add(lease);
+    return job;
+  }
+
+  #throwIfCancelled(signal) {
+    signal?.throwIfAborted();
+    if (this.#map.grid.loops.stopping) throw new Closed('the client is closed');
+  }
+
+  #leaseName(receipt) {
+    if (typeof receipt !== 'string') throw new TypeError(`expected the string in job.receipt, not ${typeof receipt}`);
+    return receipt + nameOf(this.#map.name, this.#key);
+  }
+
+  #track(receipt) {
+    return new Lease(this.#map.grid.leases, this.#leaseName(receipt),
+      { extend: (px) => this.#renew(receipt, px), release: (reason) => this.#giveBack(receipt, reason) });
+  }
+
+  //  A slow transaction on the queue must not cost a job its lease.
+  #renew(receipt, px) {
+    return this.#map.run(this.#request('ACK', WRITE, receipt, { px }).skipOrdering());
+  }
+
+  //  A reason that the program has not asked for must not make a release fail on an older server.
+  #ifSupported(reason) {
+    return this.#map.grid.level >= LEVEL_0_5 ? reason : undefined;
+  }
+
+  #giveBack(receipt, reason) {
+    const request = this.#request('ACK', WRITE, withReason(receipt, this.#ifSupported(reason)), { release: true });
+    return this.#map.run(Object.assign(request, { givesBack: true }));
   }
 
   //  Resolves with true as soon as another TAKE is worth trying, and with false if the queue stays empty until `end`.
@@ -182,28 +231,44 @@ class Queue {
 
   async #ask(request, signal) {
     if (this.#closed) throw new Closed('this queue was closed');
+    this.#throwIfCancelled(signal);
     return check(await this.#map.grid.sockets.abortable(request, signal), S.NOTFOUND);
   }
 
-  async #ack(receipt, options) {
-    if (typeof receipt !== 'string') throw new TypeError(`expected the string in job.receipt, not ${typeof receipt}`);
-    const request = this.#request('ACK', WRITE, receipt, options);
+  #sendAck(value, options) {
+    const request = this.#request('ACK', WRITE, value, options);
     //  A map's own timeout replaces this one.
     if (!options?.release) request.setTimeout(Math.max(this.#map.grid.timeout, ACK_TIMEOUT));
-    return check(await this.#map.run(request), S.NOTFOUND).status === S.OK;
+    return this.#map.run(request);
+  }
+
+  async #settle(receipt, options, reason) {
+    const lease = this.#map.grid.leases.get(this.#leaseName(receipt));
+    const reply = await acknowledging([lease], this.#sendAck(withReason(receipt, reason), options));
+    lease?.stopRenewing(); // The program is done with the job, even if the request has failed.
+    return check(reply, S.NOTFOUND).status === S.OK;
   }
 
   ack(receipt) {
-    return this.#ack(receipt);
+    return this.#settle(receipt);
   }
 
-  async extend(receipt, lease = this.#lease) {
-    return this.#ack(receipt, { px: milliseconds(lease, 'lease') });
+  async extend(receipt, seconds = this.#lease) {
+    const [px, sentAt] = [milliseconds(seconds, 'lease'), performance.now()];
+    const lease = this.#map.grid.leases.get(this.#leaseName(receipt));
+    if (lease?.renews) checkRenewable(seconds);
+    const found = check(await this.#sendAck(receipt, { px }), S.NOTFOUND).status === S.OK;
+    if (found) lease?.extended(px, sentAt);
+    else lease?.lose();
+    return found;
   }
 
+  //  As the handler of a rejected promise, `job.release` gets the error in place of options.
   async release(receipt, options, source) {
-    const delay = delayOf(only(unlessCallback(options, source), 'delay').delay ?? 0);
-    return this.#ack(receipt, delay ? { release: true, ...delay, ...NEEDS_0_4 } : { release: true });
+    const given = options instanceof Error ? { reason: this.#ifSupported(options) }
+      : only(unlessCallback(options, source), 'delay', 'reason');
+    const delay = delayOf(given.delay ?? 0);
+    return this.#settle(receipt, delay ? { release: true, ...delay, ...NEEDS_0_4 } : { release: true }, given.reason);
   }
 
   async close() {
@@ -211,13 +276,25 @@ class Queue {
     for (const request of this.#waits) this.#map.grid.sockets.abandon(request);
   }
 
+  //  Yields one job. As a separate generator, it keeps no reference to that job while the loop waits for the next one.
+  async* #iteration() {
+    const job = await this.#take(undefined, true);
+    let continues = false;
+    try {
+      yield job;
+      continues = true;
+    } finally {
+      this.#map.grid.loops.endIteration(Job.leaseOf(job), continues);
+    }
+  }
+
   async* [Symbol.asyncIterator]() {
     try {
-      for (;;) yield await this.take();
+      for (;;) yield* this.#iteration();
     } catch (fault) {
       if (!(fault instanceof Closed)) throw fault;
     }
   }
 }
 
-module.exports = { Job, QUEUE_WAIT, Queue, delayOf };
+module.exports = { QUEUE_WAIT, Queue, delayOf };

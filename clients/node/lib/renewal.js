@@ -8,6 +8,11 @@ const { RETRY_PAUSE } = require('./timing.js');
 const INTERVAL = 1 / 3; // The share of the lease after which it is renewed
 const TRUSTED = 0.9; // The share of the lease that the holder relies on, counted from when it sent the request
 const LATE = 'its lease could not be renewed in time';
+const LEASE_MIN = 0.1; // Seconds
+
+function checkRenewable(lease) {
+  if (!(lease >= LEASE_MIN)) throw new RangeError(`a lease that renews itself must be at least ${LEASE_MIN} seconds, not ${lease}`);
+}
 
 class Renewal {
   #controller = new AbortController();
@@ -95,4 +100,4 @@ class Renewal {
   }
 }
 
-module.exports = { INTERVAL, Renewal, TRUSTED };
+module.exports = { INTERVAL, Renewal, TRUSTED, checkRenewable };

@@ -2,7 +2,7 @@
 //
 //  Three candidates at a time are asked for HELLO, one of them from the program's own list: a learned one may be
 //  outdated. A member of the same cluster is taken; another cluster only at an address that the program has named, and
-//  only if nobody of its own answers.
+//  only if nobody of its own answers. A cluster with another name never gets this far; see identity.js.
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
@@ -27,6 +27,7 @@ class Search {
     this.spare = null; // A member to take if there is no better one
     this.foreign = null; // Another cluster at a configured address
     this.causes = new Map();
+    this.mismatches = new Set(); // The endpoints at which a cluster with another name has answered
   }
 
   //  silent: the router does not answer, or there is none. Else it answers, but serves nothing.
@@ -108,6 +109,7 @@ class Search {
     this.end();
     this.cluster = hello.cluster;
     this.causes.clear();
+    this.mismatches.clear();
     this.machine.settle(link, hello, anew);
   }
 
@@ -128,7 +130,9 @@ class Search {
   }
 
   //  A connection could not be made, or has ended.
-  failed(link, why) {
+  failed(link, why, wrongCluster) {
+    if (wrongCluster) this.mismatches.add(link.endpoint);
+    else this.mismatches.delete(link.endpoint);
     this.causes.set(link.endpoint, why);
     this.asked.delete(link);
     if (this.spare?.link === link) this.spare = null;
@@ -139,17 +143,20 @@ class Search {
 
   //  Drops the last error of an endpoint that is no longer used, unless error messages still need it.
   forget(endpoint) {
-    if (!this.configured.includes(endpoint)) this.causes.delete(endpoint);
+    if (this.configured.includes(endpoint)) return;
+    this.causes.delete(endpoint);
+    this.mismatches.delete(endpoint);
   }
 
-  //  No server knows the user: waiting is of no use.
+  //  Waiting is useless if no server knows the user, or if the URL has pointed to the wrong cluster from the start.
   denied() {
-    return !this.machine.router && this.configured.every((end) => this.causes.get(end) === REFUSED);
+    return !this.machine.router
+      && this.configured.every((end) => this.causes.get(end) === REFUSED || (!this.cluster && this.mismatches.has(end)));
   }
 
   //  Why there is no router.
   cause() {
-    const known = this.configured.map((end) => `${end}: ${this.causes.get(end) ?? 'no answer'}`);
+    const known = [...new Set([...this.configured, ...this.mismatches])].map((end) => `${end}: ${this.causes.get(end) ?? 'no answer'}`);
     return `cannot reach a zgrid server (${known.join('; ')})`;
   }
 }

@@ -6,10 +6,11 @@
 const { performance } = require('node:perf_hooks');
 const process = require('node:process');
 const { setImmediate: nextTurn } = require('node:timers/promises');
-const { Machine, WAITS } = require('./core.js');
+const { Machine } = require('./core.js');
 const { dial } = require('./dial.js');
 const { Closed, S } = require('./errors.js');
 const { copyOf } = require('./msgpack.js');
+const { WAITS } = require('./request.js');
 const { TIMER_MAX, fulfilledBy } = require('./timing.js');
 const { PING } = require('./wire.js');
 
@@ -36,8 +37,8 @@ function watchForSilence(link, socket) {
 }
 
 class Sockets {
-  constructor(endpoints, timeout, safety) {
-    this.machine = new Machine(endpoints, timeout, safety.user);
+  constructor(endpoints, timeout, safety, cluster) {
+    this.machine = new Machine(endpoints, timeout, safety.user, cluster);
     this.safety = safety;
     this.closing = false; // Only requests that give back a lock or a job are still accepted.
     this.closed = false;

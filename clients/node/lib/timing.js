@@ -35,4 +35,15 @@ async function fulfilledBy(promise, end) {
   }
 }
 
-module.exports = { RETRY_PAUSE, TIMER_MAX, fulfilledBy, isTransient, sleep, startTimer };
+//  Settles like the promise, unless the signal is aborted first.
+function unlessAborted(promise, signal) {
+  if (!signal) return promise;
+  return new Promise((resolve, reject) => {
+    const abort = () => reject(signal.reason);
+    if (signal.aborted) abort();
+    signal.addEventListener('abort', abort);
+    promise.finally(() => signal.removeEventListener('abort', abort)).then(resolve, reject);
+  });
+}
+
+module.exports = { RETRY_PAUSE, TIMER_MAX, fulfilledBy, isTransient, sleep, startTimer, unlessAborted };

@@ -6,8 +6,9 @@
 const { randomBytes } = require('node:crypto');
 const { inspect } = require('node:util');
 const { dial } = require('./dial.js');
-const { Closed, S, Unavailable, errorOf } = require('./errors.js');
+const { Closed, ClusterMismatch, S, Unavailable, errorOf } = require('./errors.js');
 const { Decoder } = require('./msgpack.js');
+const { probe } = require('./probe.js');
 const { startTimer } = require('./timing.js');
 const { Denied, Frames, SIGNATURE, frame } = require('./wire.js');
 
@@ -27,12 +28,24 @@ function topicOf(channel) {
   return Buffer.concat([Buffer.from(/[*?[\\]/.test(name.toString('latin1')) ? 'p' : 'c'), name, Buffer.alloc(1)]);
 }
 
+//  The endpoints that take subscribers, each with the public endpoint of its member.
+function subscriberEndpoints(routes, configured, sealed) {
+  const [routers, pubsub] = [routes.routers, routes.pubsub].map((ends) => (ends ?? []).filter((end) => end.startsWith('tcp://')));
+  //  Only public endpoints support TLS. The two lists correspond only if every member is in both.
+  const usePublic = sealed || (pubsub.length > 0 && pubsub.length !== routers.length);
+  const ends = (usePublic ? routers : pubsub).map((endpoint, at) => ({ endpoint, router: routers[at] }));
+  //  A single server may be behind NAT, where only the port that this client was given is reachable.
+  if (ends.length === 1 && configured.length === 1 && ends[0].endpoint !== configured[0])
+    ends.push({ endpoint: configured[0], router: configured[0] });
+  return ends;
+}
+
 class Subscription {
-  //  where: resolves with the endpoints that take subscribers
-  constructor(channels, decode, where, timeout, safety) {
+  //  where: resolves with the result of subscriberEndpoints
+  constructor(channels, decode, where, timeout, safety, identity) {
     if (!channels.length) throw new TypeError('at least one channel or pattern is required');
     this.topics = new Map(channels.map(topicOf).map((topic) => [topic.toString('latin1'), topic]));
-    Object.assign(this, { decode, where, timeout, safety, lost: 0, messages: [], waiting: [], closed: false, socket: null });
+    Object.assign(this, { decode, where, timeout, safety, identity, lost: 0, messages: [], waiting: [], closed: false, socket: null });
     this.confirmed = new Promise((resolve, reject) => Object.assign(this, { confirm: resolve, fail: reject }));
     this.confirmed.catch(() => {}); // Whoever waits for it is told
     this.isConfirmed = false;
@@ -47,7 +60,7 @@ class Subscription {
   //  The first confirmation must come within the timeout. Later, the subscription keeps trying.
   expire() {
     if (this.isConfirmed) return;
-    this.fail(new Unavailable(this.why?.message ?? 'the server is not responding'));
+    this.fail(this.why instanceof ClusterMismatch ? this.why : new Unavailable(this.why?.message ?? 'the server is not responding'));
     this.close();
   }
 
@@ -68,8 +81,27 @@ class Subscription {
     this.heardAt = this.askedAt = performance.now();
     //  Timers run before the sockets are read. After a busy spell, what has arrived must count first.
     this.timer = setInterval(() => setImmediate((now) => this.look(now), performance.now()), QUIET / 4);
-    this.cancelDial = dial(ends[(this.first + this.attempts++) % ends.length], this.safety, undefined,
-      (fault, socket) => (socket ? this.adopt(socket) : this.again(fault)));
+    const { endpoint, router } = ends[(this.first + this.attempts++) % ends.length];
+    this.router = router;
+    this.cancelDial = dial(endpoint, this.safety, undefined, (fault, socket) => (socket ? this.adopt(socket) : this.again(fault)));
+  }
+
+  //  The routes may still list a member whose address has passed to another cluster.
+  checkCluster() {
+    const onProgress = () => {
+      this.heardAt = performance.now();
+    };
+    this.cancelProbe = probe(this.router, this.safety, onProgress, (fault, hello) => {
+      const mismatch = !fault && this.identity.mismatch(hello);
+      if (fault || mismatch) this.again(fault ?? new ClusterMismatch(`${this.router}: ${mismatch}`, S.CLUSTER_MISMATCH));
+      else this.subscribe();
+    });
+  }
+
+  subscribe() {
+    this.subscribed = true;
+    for (const topic of this.topics.values()) this.socket.write(frame([Buffer.from([1]), topic]));
+    this.ask();
   }
 
   adopt(socket) {
@@ -92,6 +124,7 @@ class Subscription {
   hangUp() {
     clearInterval(this.timer);
     this.cancelDial?.();
+    this.cancelProbe?.();
     this.socket?.destroy();
     this.socket = this.timer = null;
   }
@@ -134,13 +167,13 @@ class Subscription {
   receive(data) {
     this.heardAt = performance.now();
     this.unansweredSince = Infinity;
+    const wasOpen = this.frames.open;
     const messages = this.frames.feed(data);
     if (this.frames.answer.length) this.socket.write(this.frames.answer);
     this.frames.answer = Buffer.alloc(0);
-    if (this.frames.open && !this.subscribed) {
-      this.subscribed = true;
-      for (const topic of this.topics.values()) this.socket.write(frame([Buffer.from([1]), topic]));
-      this.ask();
+    if (this.frames.open && !wasOpen) {
+      if (this.identity.isKnown) this.checkCluster();
+      else this.subscribe();
     }
     for (const parts of messages) this.take(parts[0], parts[parts.length - 1]);
   }
@@ -219,4 +252,4 @@ class Subscription {
   }
 }
 
-module.exports = { Subscription };
+module.exports = { Subscription, subscriberEndpoints };

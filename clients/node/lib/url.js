@@ -8,7 +8,7 @@
 const { unescape } = require('node:querystring');
 
 const PORT = 3320;
-const OPTIONS = { codec: String, timeout: Number, ca: String, key: String, cert: String, cert_key: String };
+const OPTIONS = { codec: String, timeout: Number, ca: String, key: String, cert: String, cert_key: String, cluster: String };
 
 //  Turns a comma-separated list into endpoints of the form tcp://host:port. source names the list in errors.
 function parseHosts(hosts, source) {

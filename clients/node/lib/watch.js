@@ -3,9 +3,9 @@
 'use strict';
 
 const { bytesOf, check, textOf } = require('./calls.js');
-const { POLLS, POLL_SLOT, Request } = require('./core.js');
 const { Closed } = require('./errors.js');
 const { only } = require('./options.js');
+const { POLLS, POLL_SLOT, Request } = require('./request.js');
 const { RETRY_PAUSE, fulfilledBy, isTransient, sleep } = require('./timing.js');
 
 const WAIT = 5000; // Milliseconds that the server holds a request while nothing changes

@@ -3,13 +3,14 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { failure } from '../lib/calls.js';
-import { Machine, POLLS, POLL_SLOT, READ, Request, UNGUARDED, WAITS, WRITE } from '../lib/core.js';
+import { Machine } from '../lib/core.js';
 import { leadersOf } from '../lib/elections.js';
 import { S } from '../lib/errors.js';
 import { Grid } from '../lib/grid.js';
+import { Job } from '../lib/jobs.js';
 import { Decoder, encode } from '../lib/msgpack.js';
 import { Near } from '../lib/near.js';
-import { Job } from '../lib/queues.js';
+import { POLLS, POLL_SLOT, READ, Request, UNGUARDED, WAITS, WRITE } from '../lib/request.js';
 import { TIMER_MAX, fulfilledBy } from '../lib/timing.js';
 import { Subscription } from '../lib/topics.js';
 import { parse } from '../lib/url.js';

@@ -1,26 +1,9 @@
 //  lifecycle: what a service needs from start to shutdown: queues in transactions, collections, ordering and a clean close.
-//  Usage: lifecycle.js ZGRIDD. It starts its own server, because it pauses and restarts it.
+//  Usage: lifecycle.js ZGRIDD [CHECK...]
 //  SPDX-License-Identifier: MPL-2.0
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { setTimeout as sleep } from 'node:timers/promises';
 import * as zgrid from '../index.js';
-
-const same = assert.deepEqual;
-const rejects = (promise, name) => assert.rejects(promise, { name });
-const times = (count, start) => Promise.all(Array.from({ length: count }, (_, at) => start(at)));
-const sent = () => new Promise(process.nextTick);
-const EMPTY = { ready: 0, leased: 0, delayed: 0, dead: 0 };
-
-let server;
-let endpoint = 'tcp://127.0.0.1:0';
-const connect = (timeout = 30) => zgrid.connect(endpoint, { codec: 'json', timeout });
-
-async function startServer() {
-  server = spawn(process.argv[2], ['--client', endpoint], { stdio: ['ignore', 'pipe', 'ignore'] });
-  [, endpoint] = /client=(\S+)/.exec(await once(server.stdout, 'data'));
-}
+import { EMPTY, connect, rejects, runChecks, same, sent, server, times } from './harness.js';
 
 async function collect(iterable) {
   const items = [];
@@ -143,6 +126,19 @@ const checks = {
     });
   },
 
+  //  The first reply to each read is lost.
+  async retriedReadKeepsItsPlace(grid) {
+    const map = grid.map('retried');
+    const { machine } = grid.sockets;
+    const finish = machine.finish.bind(machine);
+    machine.finish = (request, ...reply) => (
+      request.record[0] === 'GET' && !request.losses ? machine.lost(request) : finish(request, ...reply));
+    await map.set('{a}k', 0);
+    const calls = [map.get('{a}k'), map.add('{a}k'), map.get('{a}k'), map.get('{a}k'), map.add('{a}k'), map.add('{a}other')];
+    assert.ok(machine.unfinished.at(-1).link, 'a write to another key must not wait');
+    same(await Promise.all(calls), [0, 1, 1, 1, 2, 1]);
+  },
+
   async close(grid, other) {
     const jobs = grid.queue('closing', { lease: 600 });
     const [leader] = await Promise.all([grid.election('closing', { lease: 600 }), grid.lock('plain', { lease: 600 }),
@@ -231,25 +227,19 @@ const checks = {
   async outage(grid) {
     const brief = await connect(2);
     await brief.election('outage');
-    server.kill('SIGSTOP');
-    try {
-      await sleep(200);
+    await server.whileFrozen(async () => {
       const start = performance.now();
       const calls = [grid.transact((tx) => tx.map('m').get('k'), { timeout: 0.3 }), brief.map('m').set('k', 1),
         grid.transact(() => new Promise(() => {}), { timeout: 0.3 }), grid.map('m').getOrLoad('k', () => 1, { timeout: 0.3 })];
       await Promise.all([...calls.map((call) => assert.rejects(call, zgrid.ZgridError)), brief.close()]);
       assert.ok(performance.now() - start < 15000);
-    } finally {
-      server.kill('SIGCONT');
-    }
+    });
   },
 
   async restart(grid, other) {
     const [changes, leaders] = [await grid.map('m').watch(), await grid.observe('restart')];
     await leaders.next();
-    server.kill('SIGKILL');
-    await once(server, 'exit');
-    await startServer();
+    await server.start();
     await assert.rejects(changes.next(), (fault) => fault instanceof zgrid.CursorExpired && fault instanceof zgrid.InvalidCursor);
     await assert.rejects(grid.map('m').watch({ cursor: 'garbled' }), (fault) => !(fault instanceof zgrid.CursorExpired));
     await other.election('restart', { identity: 'new' });
@@ -257,18 +247,4 @@ const checks = {
   },
 };
 
-process.on('exit', () => server.kill('SIGKILL'));
-await startServer();
-let failed = 0;
-for (const check of Object.values(checks)) {
-  const clients = await times(2, () => connect());
-  try {
-    await Promise.race([check(...clients), sleep(30000).then(() => assert.fail('the check hangs'))]);
-  } catch (fault) {
-    failed++;
-    console.log(`FAILED: ${check.name}\n${fault.stack}`);
-  }
-  await Promise.all(clients.map((client) => client.close()));
-}
-console.log(`lifecycle: ${Object.keys(checks).length - failed} passed, ${failed} failed`);
-process.exit(failed ? 1 : 0);
+await runChecks('lifecycle', checks);

@@ -1,6 +1,6 @@
 //  types: a program that index.d.ts must allow, and mistakes that it must find. It is compiled, not run.
 //  SPDX-License-Identifier: MPL-2.0
-import { Codec, Conflict, Grid, connect } from '../index.js';
+import { Codec, Conflict, Fence, Grid, connect } from '../index.js';
 import { KeyvZgrid } from '../keyv.js';
 
 interface User { age: number }
@@ -59,6 +59,18 @@ export async function program(): Promise<number> {
   await users.list('recent').push(...await users.setOf('admins').values());
   await Promise.all(['ann', 'bob'].map(users.get, users));
   await Promise.all([job.receipt].map(jobs.release, jobs));
+  const fence: Fence = (await grid.election('shop')).fence;
+  await users.set('ann', { age: await users.add('n', 1, { fence }) }, { fence: new Fence(fence.map, fence.key, fence.token) });
+  //  @ts-expect-error: this call needs a transaction
+  await users.exchange('ann', { age: 1 }, { fence });
+  await grid.transact(async (tx) => {
+    const scores = tx.map('game').sortedSet<string>('scores');
+    scores.increment('ann', (await tx.map(users).list('recent').pop())?.age);
+    //  @ts-expect-error: a write in a transaction has no result
+    tx.map('game').add('played', await scores.increment('ann'));
+    for await (const [name, score] of scores) tx.map(users).hash('team').set(name, { age: score });
+  }, { fence });
+  await job.release(job.lost.aborted ? new Error(job.reason) : { reason: `${await grid.queue('q', { renew: true }).requeueDead()}` });
   await new KeyvZgrid(grid, { map: 'cache' }).disconnect();
   await grid.close();
   return held;

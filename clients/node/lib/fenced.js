@@ -1,0 +1,36 @@
+//  fenced: runs a single-key call that has a Fence as a small transaction. Each function resolves with the reply that the
+//  plain request would have had.
+//  SPDX-License-Identifier: MPL-2.0
+'use strict';
+
+const { check } = require('./calls.js');
+const { copyOf } = require('./codecs.js');
+const { commitRequest, readRequest, repliesOf } = require('./commits.js');
+const { S } = require('./errors.js');
+const { Fence } = require('./fence.js');
+const { runAttempts } = require('./transactions.js');
+
+async function fencedRead(map, op, key, fence) {
+  const records = [[op, map.name, key], Fence.recordOf(fence)];
+  return repliesOf(check(await map.run(readRequest(records))), records)[0];
+}
+
+function statusOf({ nx, ifversion }, { status, version }) {
+  if (nx) return status === S.OK ? S.EXISTS : S.OK;
+  return status === S.OK && BigInt(ifversion ?? version) !== BigInt(version) ? S.MISMATCH : status;
+}
+
+//  A transaction's writes return nothing, so a write whose result depends on the entry reads the entry first.
+function fencedWrite(map, op, key, value, { fence, nx, xx, ifversion, ...options }) {
+  const record = [op, map.name, copyOf(key), op === 'PUT' ? copyOf(value) : value, options];
+  map.grid.near.forget(map.name, key);
+  if (op === 'PUT' && !nx && !xx) return map.run(commitRequest([], [record], fence));
+  return runAttempts(map.grid, async (attempt) => {
+    if (op !== 'PUT' && op !== 'DEL') return attempt.writeWithResult(record);
+    const status = statusOf({ nx, ifversion }, await attempt.read(['EXISTS', map.name, record[2]]));
+    if (status === S.OK) attempt.write(record);
+    return { record, status };
+  }, { fence, timeout: (map.timeout || map.grid.timeout) / 1000 });
+}
+
+module.exports = { fencedRead, fencedWrite };

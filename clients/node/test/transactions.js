@@ -1,0 +1,160 @@
+//  transactions: fences, increments, collections and fairness. Usage: transactions.js ZGRIDD [CHECK...]
+//  SPDX-License-Identifier: MPL-2.0
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Closed, Fence } from '../index.js';
+import { S } from '../lib/errors.js';
+import { rejects, runChecks, same, times } from './harness.js';
+
+const checks = {
+  async twoLeadersShareAQueue(grid, other) {
+    const [first, second] = await times(2, (at) => grid.election(`leader ${at}`, { lease: 600 }));
+    const { map, key, token } = JSON.parse(JSON.stringify(first.fence));
+    const rebuilt = new Fence(map, key, token);
+    const push = (fence) => other.transact((tx) => tx.queue('shared').push(1), { fence });
+    for (const fence of [first.fence, second.fence, rebuilt]) await push(fence);
+    await first.resign();
+    assert.throws(() => first.fence, { name: 'LockLost' });
+    await rejects(push(rebuilt), 'Fenced');
+    await rejects(grid.transact(() => {}, { fence: rebuilt }), 'Fenced');
+    await rejects(grid.commit({ delete: [{ map: 'default', key: 'shared' }], fence: rebuilt }), 'Fenced');
+    same([await grid.commit({ fence: second.fence }), await grid.queue('shared').size()], [true, 3]);
+  },
+
+  async singleKeyCallsWithAFence(grid) {
+    const lock = await grid.lock('single', { lease: 600 });
+    const { fence } = lock;
+    const [plain, fenced] = [grid.map('plain'), grid.map('fenced', { near: 60 })];
+    const outcome = (call) => call.catch((fault) => fault.name);
+    const calls = [['get', ['k']], ['has', ['k']], ['set', ['k', 1], { ifPresent: true }], ['set', ['k', 2], { ifAbsent: true }],
+      ['set', ['k', 3], { ifAbsent: true }], ['set', ['k', 4], { ifPresent: true, ttl: 600 }], ['add', ['k', 2]], ['add', ['k', 0.5]],
+      ['get', ['k']], ['has', ['k']], ['delete', ['k'], { version: 0 }], ['delete', ['k']], ['delete', ['k']],
+      ['delete', ['k'], { version: 7 }], ['delete', ['k'], { version: 0 }], ['add', ['k', 1], { initial: 9, initialTtl: 600 }],
+      ['set', ['k', 'text'], { keepTtl: true }], ['add', ['k', 1]], ['setMany', [{ k: 1, l: 2 }]], ['getMany', [['k', 'z']]]];
+    for (const [method, values, options] of calls) {
+      const run = async (map, more) => [method, options, await outcome(map[method](...values, { ...options, ...more })),
+        await map.get('k'), await map.ttl('k') < Infinity];
+      same(await run(fenced, { fence }), await run(plain));
+    }
+    same(new Set(await times(10, () => fenced.add('hot', 1, { fence }))).size, 10);
+    for (const call of [() => fenced.pop('k', { fence }), () => fenced.replace('k', 5, { fence }), () => fenced.ttl('k', { fence }),
+      async () => fenced.list('k', { fence }), () => grid.request('DEL', { map: 'fenced', key: 'k', fence })])
+      await rejects(call, 'TypeError', /use a transaction/);
+    await lock.release();
+    for (const [method, values, options] of calls) await rejects(fenced[method](...values, { ...options, fence }), 'Fenced');
+    same(await fenced.get('k'), 1);
+    for (const parts of [['', 'k', 1], ['m', 5, 1], ['m', 'k', '1'], ['m', 'k']]) assert.throws(() => new Fence(...parts), TypeError);
+    assert.throws(() => new Fence('m', 'k', 0), RangeError);
+  },
+
+  async blindWritesNeverConflict(grid, other) {
+    let runs = 0;
+    await times(40, (at) => (at % 2 ? grid : other).transact((tx) => {
+      runs++;
+      tx.map('game').sortedSet('scores').increment('ann', 2);
+      tx.map('game').add('played');
+    }));
+    same([runs, await grid.map('game').get('played'), await grid.map('game').sortedSet('scores').score('ann')], [40, 40, 80]);
+  },
+
+  async readsSeeOwnWrites(grid) {
+    const stored = grid.map('own');
+    const contents = (map) => Promise.all([map.hash('h').getAll(), map.list('l').range(), map.setOf('s').values(),
+      map.sortedSet('z').range(), map.get('n'), map.has('h'), map.has('gone')]);
+    const expected = [new Map([['a', 2.5]]), ['x', 4], [2], [['b', 5]], 7.5, true, false];
+    await Promise.all([stored.list('l').push(3), stored.list('gone').push(1)]);
+    const ended = await grid.transact(async (tx) => {
+      const map = tx.map(stored);
+      const [hash, list, set, sorted] = [map.hash('h', { ttl: 600 }), map.list('l'), map.setOf('s'), map.sortedSet('z')];
+      const results = [hash.setMany({ a: 1, b: 2 }), hash.set('a', 9, { ifAbsent: true }), hash.increment('a'), hash.increment('a', 0.5),
+        hash.delete('b'), list.unshift(1, 2), list.push(9, 4, 5), list.remove(9), list.trim(0, 3), list.set(2, 'x'), list.push(),
+        set.add(1, 2), set.delete(1), sorted.addMany([['a', 1], ['b', 2], ['c', 9]]), sorted.add('d', 0), sorted.increment('b', 3),
+        sorted.delete('a'), sorted.deleteByScore(9, 9), map.add('n'), map.set('n', 5), map.add('n', 2.5), map.list('gone').clear()];
+      same(new Set(results), new Set([undefined]));
+      same(await Promise.all([list.shift(), list.shift(), sorted.popMin(), map.list('none').pop()]), [1, 2, ['d', 0], undefined]);
+      await rejects(map.list('h').pop(), 'Refused', /WRONGTYPE/);
+      same([await contents(map), await stored.has('h')], [expected, false]);
+      return list;
+    });
+    same([await contents(stored), await grid.transact((tx) => contents(tx.map(stored)))], [expected, expected]);
+    assert.ok(await stored.ttl('h') <= 600);
+    assert.throws(() => ended.push(1), Closed);
+  },
+
+  async collectionReadsAreConditions(grid, other) {
+    const map = grid.map('seats');
+    await times(10, (at) => (at % 2 ? grid : other).transact(async (tx) => {
+      const taken = tx.map('seats').setOf('taken');
+      if (await taken.size() < 3) taken.add(at);
+    }));
+    let runs = 0;
+    const sizes = await grid.transact(async (tx) => {
+      const before = await tx.map(map).setOf('taken').size();
+      if (!runs++) await map.setOf('taken').add('late');
+      return [before, await tx.map(map).setOf('taken').size().catch(() => 'ignored')];
+    });
+    same([sizes, runs], [[4, 4], 2]);
+  },
+
+  async badWritesChangeNothing(grid) {
+    const stored = grid.map('bad');
+    await stored.setMany({ text: 'x', one: 1 });
+    const cases = [['Refused', (map) => map.add('text')], ['Refused', (map) => map.add('one', 2n ** 63n - 1n)],
+      ['Refused', (map) => map.list('text').push(1)], ['Refused', (map) => map.list('none').set(3, 1)],
+      ['Refused', (map) => map.sortedSet('z').add('a', NaN)], ['TypeError', (map) => map.add('one', '1')],
+      ['TypeError', (map) => map.hash('h', { fence: 1 })], ['TypeError', (map) => map.setOf('s').command('spop')],
+      ['CodecError', (map) => map.setOf('s').add(undefined)]];
+    for (const [error, write] of cases) {
+      await rejects(grid.transact((tx) => {
+        tx.map(stored).add('other');
+        write(tx.map(stored));
+      }), error);
+    }
+    same([await stored.size(), await stored.get('one')], [2, 1]);
+  },
+
+  //  The fast writers stop only after the slow transaction has committed, so without a claim it never would.
+  async slowTransactionGetsItsTurn(grid, other) {
+    for (const [name, rival] of [['one client', grid], ['two clients', other]]) {
+      let [done, total] = [false, 1];
+      const increment = (pause) => async (tx) => {
+        const count = await tx.map(name).get('n') ?? 0;
+        if (pause) await sleep(pause);
+        tx.map(name).list('log').push(0);
+        await tx.map(name).list('log').size();
+        tx.map(name).set('n', count + 1);
+      };
+      const writers = [() => rival.transact(increment(0)), () => rival.transact(increment(0)),
+        () => rival.transact((tx) => tx.map(name).add('n')), () => rival.map(name).add('n'),
+        () => Promise.all([rival.map(name).add('n'), rival.map(name).list('log').push(0)])];
+      await Promise.all([...writers.map(async (write) => {
+        for (; !done; total++) await write();
+      }), grid.transact(increment(200)).finally(() => {
+        done = true;
+      })]);
+      same(await grid.map(name).get('n'), total);
+    }
+  },
+
+  async claimsAreReleased(grid, other) {
+    const run = grid.run.bind(grid);
+    for (const [denied, conflicts] of [[false, 2], [true, 4]]) {
+      const claims = [];
+      let runs = 0;
+      grid.run = async (request) => {
+        const record = request.record[3]?.[1][0];
+        if (record?.[1] !== 'CLAIM') return run(request);
+        claims.push(record[5].release ? 'release' : 'claim');
+        return denied ? Object.assign(request, { status: S.DENIED }) : run(request);
+      };
+      await rejects(grid.transact(async (tx) => {
+        tx.map('claims').set('copy', await tx.map('claims').get('n') ?? 0);
+        if (++runs > conflicts) throw new EvalError('from the program');
+        await Promise.all([other.map('claims').add('n'), sleep(130)]);
+      }), 'EvalError');
+      same(claims, ['claim', 'release']);
+    }
+  },
+};
+
+await runChecks('transactions', checks);
