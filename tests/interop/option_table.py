@@ -11,7 +11,7 @@ EXPIRY = TTLS | {"keepttl", "newttl"}
 CRITICAL = EXPIRY | set("nx xx gt lt ifversion ifeq load fence match regex type prefix delay attempts offset into".split())
 KEY_READS = set("GET EXISTS TTL TOUCH IDLE QUERY WAIT JOBS".split())
 READS = KEY_READS | set("SCAN SIZE HELLO ROUTES PING CHANNELS NUMSUB NUMPAT CHANGES".split())
-UNFENCED = READS - KEY_READS | set("DESTROY BYE WITH LOCK TRYLOCK UNLOCK LEASE PUBLISH".split())
+UNFENCED = READS - KEY_READS | set("DESTROY BYE WITH LOCK TRYLOCK UNLOCK LEASE PUBLISH HELD PREVIEW CLAIM".split())
 #  The critical options that cannot change the result of these writes
 HARMLESS = {
     "DEL": EXPIRY | {"xx"},

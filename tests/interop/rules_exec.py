@@ -185,7 +185,7 @@ def reads(server):
 @rule(84, "what is no TRANSACT")
 def no_transaction(server):
     peer, put = server.peer(), ["PUT", b"{t}a", b"1"]
-    for bad in (["GET", b"b"], ["INCR", b"b"], ["PUT", b"b"], ["PUT", b"b", b"1", {"nx": True}], ["DEL"]):
+    for bad in (["GET", b"b"], ["GETDEL", b"b"], ["PUT", b"b"], ["PUT", b"b", b"1", {"nx": True}], ["DEL"]):
         status(transact(peer, server, [put, bad]), MALFORMED, "TRANSACT of %r" % (bad,))
     for tree in (None, b"x", [], [[]], [[], [5]], [[[server.map, b"{t}"]], []], [[["zgrid.intents", b"k", 0]], []]):
         status(peer.ask("TRANSACT", None, None, tree), MALFORMED, "TRANSACT of %r" % (tree,))
@@ -193,8 +193,8 @@ def no_transaction(server):
     receipt = peer.ask("TAKE", server.map, b"q").value[0]
     peer.ask("ACK", server.map, b"q", receipt)
     for bad, wanted in (
-        (["UPDATE", b"q", ["RPUSH", "job"]], MALFORMED),
-        (["UPDATE", b"q", ["LPOP"], {"queue": True}], MALFORMED),
+        (["UPDATE", b"q", ["LLEN"]], MALFORMED),
+        (["UPDATE", b"q", ["SPOP"]], MALFORMED),
         (["UPDATE", b"q", ["LPUSH", "job"], {"queue": True, "delay": 5}], MALFORMED),
         (["ACK", b"q", receipt, {"release": True}], MALFORMED),
         (["ACK", b"q", receipt], NOTFOUND),

@@ -2,8 +2,8 @@
 //  and repeat it again long afterwards. Only its owner writes a client's keys, so every outcome and every
 //  read can be predicted. All clients sometimes write one further key, so that they conflict.
 //  In every third schedule the map has min_sync 2, and acknowledged values must have reached a second member.
-//  With --shared, more clients start at the same moments, mostly at one member. Each write is fenced and counts
-//  itself in a hash that all share, and some fail on purpose.
+//  With --shared, more clients start at the same moments, mostly at one member. Each write is fenced and
+//  counts itself in a hash that all share, and some fail on purpose.
 //  SPDX-License-Identifier: MPL-2.0
 #include <assert.h>
 #include <inttypes.h>

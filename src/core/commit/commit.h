@@ -82,7 +82,7 @@ typedef struct {
     //  content, and the outcome then has no value, as with `brief`. May be NULL.
     struct commit_parts *parts;
     const view_t *view; // Only read by commit_new. May be NULL if no map has a min_sync above 1
-    //  By partition, the time until which it expects conflicts there. It updates this array, which may be NULL.
+    //  By partition, until when it expects conflicts there. It updates this array, which may be NULL.
     uint64_t *contended_until;
 } commit_request_t;
 

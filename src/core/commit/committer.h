@@ -112,11 +112,9 @@ committer_name_reservation (committer_t *self);
 //  ------------------------------------------------------------------------------------------------
 //  Locked keys. On a standalone node a gateway has to know them in order to keep pipelines in order.
 
-static inline uint16_t
-committer_hash (bytes_t key)
-{
-    return (uint16_t) hash_bytes (key);
-}
+//  The hash by which a key is queued and announced.
+uint16_t
+committer_hash (bytes_t key);
 
 //  Tells the node's other committers that a key is about to be locked.
 void

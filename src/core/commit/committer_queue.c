@@ -13,6 +13,12 @@
 //  ------------------------------------------------------------------------------------------------
 //  Queues
 
+uint16_t
+committer_hash (bytes_t key)
+{
+    return (uint16_t) hash_bytes (key);
+}
+
 static void
 s_enqueue_hash (run_t *run, uint16_t hash, uint8_t uses)
 {

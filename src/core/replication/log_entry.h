@@ -37,7 +37,7 @@ typedef enum {
     CHANGE_STRING_PATCH, // value: as in base/string_patch.h
     CHANGE_NOTE, // Changes nothing, but describes the previous change for the history (storage/watch_notes.h)
     CHANGE_PUBLICATION, // key: a hash of a map and a key; value: an ID for storage/last_publications.h
-    CHANGE_OUTCOME      // value: the session, ID and ack of a transaction that has committed (commit/outcome.h)
+    CHANGE_OUTCOME      // value: the session, ID and ack of a committed transaction (commit/outcome.h)
 } change_kind_t;
 
 #define LOG_ENTRY_WATCHED 0x80u
