@@ -27,7 +27,7 @@ NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.
     lib/collections.js lib/options.js lib/ordering.js lib/runs.js test/ordering.js test/lifecycle.js test/old-server.js test/quiet-watch.js \
     lib/attempt.js lib/claims.js lib/commits.js lib/fence.js lib/fenced.js lib/identity.js lib/jobs.js lib/leases.js \
     lib/probe.js lib/reads.js lib/request.js lib/transaction-collections.js test/harness.js test/identity.js test/jobs.js \
-    test/service.js test/transactions.js
+    test/service.js test/transactions.js lib/batches.js
 EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
 JAVA_CLIENT = AsyncMap Call Callbacks Change Codec ConnectOptions Connection ConnectionState ElectionOptions Feed \
     Grid GridCollection GridHash GridList GridLock GridMap GridQueue GridSet GridSortedSet Holdings Job Json KeyOrder \

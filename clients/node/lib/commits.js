@@ -9,6 +9,7 @@ const { Fence } = require('./fence.js');
 const { only } = require('./options.js');
 const { READ, Request, WRITE } = require('./request.js');
 
+const keyOf = (key) => copyOf(bytesOf(key)); // A batch encodes the records again later.
 const numbered = (records) => records.map((record, at) => [at + 1, ...record]);
 
 function putRecord(map, key, value, options) {
@@ -26,6 +27,7 @@ function repliesOf(reply, records) {
 function commitRequest(conditions, writes, fence) {
   const [held, token] = fence instanceof Fence ? [[Fence.recordOf(fence)], null] : [[], fence ?? null];
   const request = requestOf(conditions, [...writes, ...held], writes.length ? WRITE : READ);
+  request.combinable = writes.length > 0;
   request.written = writes.map(([, map, key]) => [map, key]);
   if (writes.length && token !== null) request.addOptions({ fence: token, ...NEEDS_0_4 });
   else if (writes.some(([op]) => op === 'UPDATE' || op === 'ACK')) request.addOptions(NEEDS_0_4);
@@ -41,14 +43,14 @@ async function commit(grid, changes) {
     const { map, key, version } = only(condition, 'map', 'key', 'version');
     if (!(Number.isInteger(version) || typeof version === 'bigint') || version < 0)
       throw new TypeError(`a condition needs a version from entry(), or 0 for a missing key, not ${version}`);
-    return [grid.mapOf(map).name, bytesOf(key), version];
+    return [grid.mapOf(map).name, keyOf(key), version];
   });
   const puts = [...put].map((write) => {
     const { map, key, value, ...times } = only(write, 'map', 'key', 'value', 'ttl', 'keepTtl');
     const target = grid.mapOf(map);
-    return putRecord(target, bytesOf(key), value, target.times(times));
+    return putRecord(target, keyOf(key), value, target.times(times));
   });
-  const removals = [...remove].map((write) => ['DEL', grid.mapOf(only(write, 'map', 'key').map).name, bytesOf(write.key)]);
+  const removals = [...remove].map((write) => ['DEL', grid.mapOf(only(write, 'map', 'key').map).name, keyOf(write.key)]);
   const request = commitRequest(conditions, [...puts, ...removals], fence);
   if (timeout !== undefined) request.setTimeout(milliseconds(timeout, 'timeout'));
   return conditionsHeld(await grid.run(request));

@@ -11,6 +11,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
+const { Batch } = require('./batches.js');
 const { NAMES, S } = require('./errors.js');
 const { Identity } = require('./identity.js');
 const { Decoder, encode, encodeRecord } = require('./msgpack.js');
@@ -90,7 +91,9 @@ class Machine {
     this.lastId = 1; // 1 is the id of WITH
     this.open = new Map(); // In the order of their ids
     this.reads = new PendingReads((request) => this.place(request));
-    this.ordering = new Ordering(this.open, (request) => this.reads.admit(request));
+    this.ordering = new Ordering(this.open, (request) => {
+      if (!Batch.absorb(this, request)) this.reads.admit(request);
+    });
     this.locks = new Map(); // Those that wait for a lock
     this.polls = new Map(); // Those that wait for changes or jobs; they hold back no ack
     this.questions = new Map(); // The client's own
@@ -386,6 +389,7 @@ class Machine {
     this.onDone(request);
     this.reads.finish(request);
     this.ordering.finish(request);
+    request.batch?.finished(request);
     if (!request.forsaken) this.finished.push(request);
     else if (status === S.OK) this.ask(request.undo(), this.now);
   }
@@ -659,6 +663,7 @@ class Machine {
 
   //  Its deadline has come, or nobody waits for it.
   giveUp(request) {
+    request.batch?.withdraw(request);
     const flying = request.state === FLYING;
     let status = S.TIMEOUT;
     if (request.kind === WAITS && (flying || request.doubt) && !request.forsaken) {

@@ -20,11 +20,10 @@ class Identity {
     return this.#name !== undefined;
   }
 
-  //  The same cluster can report a name later, for example after an upgrade.
+  //  A running cluster can be renamed, so its ID identifies it too.
   learn(hello) {
-    if (this.#stated) return;
     this.#id = hello.cluster;
-    this.#name = hello.cluster_name ?? this.#name;
+    if (!this.#stated) this.#name = hello.cluster_name ?? this.#name;
   }
 
   /** @returns {string | undefined} Why the server that sent this HELLO must not be used. */

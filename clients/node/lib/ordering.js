@@ -86,6 +86,23 @@ class Ordering {
     return !place.waits;
   }
 
+  //  Offers `accept` each held request that waits only for `first` and for the requests that it has accepted so far.
+  offerFollowers(first, accept) {
+    const accepted = [first];
+    const unaccepted = new Map(); // By turn
+    const waits = new Map(); // By request
+    for (const request of accepted) {
+      for (const turn of this.#places.get(request).turns) {
+        unaccepted.set(turn, (unaccepted.get(turn) ?? turn.requests.size) - 1);
+        if (unaccepted.get(turn)) continue;
+        for (const next of turn.next?.requests ?? []) {
+          waits.set(next, (waits.get(next) ?? this.#places.get(next).waits) - 1);
+          if (!waits.get(next) && accept(next)) accepted.push(next);
+        }
+      }
+    }
+  }
+
   finish(request) {
     const place = this.#places.size && this.#places.get(request);
     if (!place) return;

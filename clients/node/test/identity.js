@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 import assert from 'node:assert/strict';
 import { ClusterMismatch, Grid, connect } from '../index.js';
+import { Identity } from '../lib/identity.js';
 import { Subscription } from '../lib/topics.js';
 import { Server, rejects, runChecks, same, server, waitFor } from './harness.js';
 
@@ -16,6 +17,14 @@ const checks = {
     await rejects(open(server, { cluster: 'orders' }), 'ClusterMismatch');
     await (await open(staging, { cluster: 'staging' })).close();
     for (const cluster of ['', 5]) assert.throws(() => new Grid(server.endpoint, { cluster }), TypeError);
+  },
+
+  async renamedCluster() {
+    for (const identity of [new Identity(), new Identity('orders')]) {
+      identity.learn({ cluster: 'c1', cluster_name: 'orders' });
+      same(identity.mismatch({ cluster: 'c1', cluster_name: 'staging' }), undefined);
+      assert.match(identity.mismatch({ cluster: 'c2', cluster_name: 'staging' }), BOTH_NAMES);
+    }
   },
 
   async reusedAddress() {

@@ -57,6 +57,50 @@ const checks = {
     same([runs, await grid.map('game').get('played'), await grid.map('game').sortedSet('scores').score('ann')], [40, 40, 80]);
   },
 
+  async heldCommitsAreCombined(grid) {
+    const { machine } = grid.sockets;
+    const { fence } = await grid.lock('combined', { lease: 600 });
+    const { onDone } = machine;
+    let requests = 0;
+    machine.onDone = (request) => {
+      if (request.record[0] === 'TRANSACT' && request.sentAt) requests++;
+      onDone(request);
+    };
+    for (const [count, failing, expectedRequests] of [[300, -1, 3], [9, 4, 10]]) {
+      const map = grid.map(`combined ${count}`, { near: 600 });
+      same(await map.get('order 7'), undefined);
+      requests = 0;
+      const results = await times(count, (at) => grid.transact((tx) => {
+        tx.map(map).set(`order ${at}`, at);
+        tx.map(map).queue('jobs').push(at);
+        return at;
+      }, { fence: at === failing ? new Fence('locks', 'free', 1) : fence }).catch((fault) => fault.name));
+      same(results, await times(count, (at) => (at === failing ? 'Fenced' : at)));
+      same([await map.get('order 7'), await map.list('jobs').range(), requests], [7, results.filter(Number.isInteger), expectedRequests]);
+    }
+    const [map, key] = ['combined', 'seat'];
+    same(await times(3, (at) => grid.commit(at ? { expect: [{ map, key, version: 0 }], put: [{ map, key, value: at }] }
+      : { delete: [{ map, key }] })), [true, true, false]);
+  },
+
+  //  One member is given up, as at its deadline, either before or after its batch is sent.
+  async batchMemberIsGivenUp(grid) {
+    const { machine } = grid.sockets;
+    const ask = machine.ask.bind(machine);
+    const flush = machine.flush.bind(machine);
+    for (const [error, stored] of [['Timeout', [0, 1, 3]], ['Maybe', [0, 1, 2, 3]]]) {
+      const commits = [];
+      machine.ask = (request, now) => ask(commits[commits.length] = request, now);
+      machine.flush = (now) => {
+        if (error === 'Maybe') flush(now);
+        if (commits[2]?.batch) machine.abandon(commits[2], now);
+        flush(now);
+      };
+      const push = (at) => grid.transact((tx) => tx.map('given up').list(error).push(at)).catch((fault) => fault.name);
+      same([await times(4, push), await grid.map('given up').list(error).range()], [[undefined, undefined, error, undefined], stored]);
+    }
+  },
+
   async readsSeeOwnWrites(grid) {
     const stored = grid.map('own');
     const contents = (map) => Promise.all([map.hash('h').getAll(), map.list('l').range(), map.setOf('s').values(),
