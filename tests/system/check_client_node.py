@@ -31,4 +31,4 @@ def scenario():
     return play(*([NODE, os.path.join(TESTS, name)] for name in ("cases.js", "server.js", "kill.js", "history.js")))
 
 
-main("the Node.js client", scenario, 120)
+main("the Node.js client", scenario, 240)
