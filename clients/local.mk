@@ -46,5 +46,6 @@ GO_CLIENT = README.md bank_test.go cases_test.go codec.go commit.go contracts_te
     socket_unix.go sockets.go state.go subscriber.go timeout_linux.go timeout_other.go topics.go transaction.go url.go \
     watch.go wire.go worker_test.go \
     collection.go collection_test.go hash.go jobs_test.go list.go loader_test.go order.go set.go shutdown.go \
-    order_test.go shutdown_test.go sorted_set.go watch_test.go quiet_watch_test.go sessions.go closer_test.go
+    order_test.go shutdown_test.go sorted_set.go watch_test.go quiet_watch_test.go sessions.go closer_test.go \
+    cluster.go cluster_test.go
 EXTRA_DIST += $(GO_CLIENT:%=clients/go/%)

@@ -62,44 +62,45 @@ const (
 
 // request is one record and its state.
 type request struct {
-	op         string
-	table      string // "": none
-	key        string
-	body       []byte // The elements behind the id
-	count      int    // How many those are
-	slot       int    // -1: no key
-	kind       kind
-	wait       int64     // Milliseconds that a LOCK, CHANGES or WAIT may take
-	poll       bool      // It is a CHANGES or a WAIT
-	keys       []nearKey // Those of a TRANSACT's records
-	options    int       // Where the options start in body, or 0 if there are none
-	minTimeout int64     // It replaces a shorter client timeout, but not the deadline of a context
-	id         uint64
-	state      state
-	link       *link
-	guard      string // The session that it was sent under
-	deadline   int64
-	sentAt     int64
-	losses     int
-	moves      int
-	refusals   int
-	doubt      bool                              // An attempt without an answer may have been executed
-	forsaken   bool                              // A LOCK or TAKE that nobody waits for any more
-	renew      bool                              // It needs another id, under another session
-	refused    Status                            // The last refusal,
-	cause      string                            // and its text
-	then       func(from *link, answer *request) // Of the client's own questions
-	done       chan struct{}                     // The front end's: told once
-	status     Status
-	value      any
-	version    uint64
-	meta       map[string]any
-	ended      error  // Of the context that ended it
-	tells      bool   // Its server says when the key changes
-	source     *link  // The link that answered it
-	stamp      uint64 // Of the copy that is made of its reply; 0: none
-	before     *request
-	behind     *request
+	op          string
+	table       string // "": none
+	key         string
+	body        []byte // The elements behind the id
+	count       int    // How many those are
+	slot        int    // -1: no key
+	kind        kind
+	wait        int64     // Milliseconds that a LOCK, CHANGES or WAIT may take
+	poll        bool      // It is a CHANGES or a WAIT
+	keys        []nearKey // Those of a TRANSACT's records
+	options     int       // Where the options start in body, or 0 if there are none
+	minTimeout  int64     // It replaces a shorter client timeout, but not the deadline of a context
+	id          uint64
+	state       state
+	link        *link
+	guard       string // The session that it was sent under
+	deadline    int64
+	sentAt      int64
+	losses      int
+	moves       int
+	refusals    int
+	doubt       bool                              // An attempt without an answer may have been executed
+	forsaken    bool                              // A LOCK or TAKE that nobody waits for any more
+	renew       bool                              // It needs another id, under another session
+	refused     Status                            // The last refusal,
+	cause       string                            // and its text
+	then        func(from *link, answer *request) // Of the client's own questions
+	done        chan struct{}                     // The front end's: told once
+	status      Status
+	value       any
+	version     uint64
+	meta        map[string]any
+	ended       error  // Of the context that ended it
+	misdirected bool   // It failed because another cluster has the configured address
+	tells       bool   // Its server says when the key changes
+	source      *link  // The link that answered it
+	stamp       uint64 // Of the copy that is made of its reply; 0: none
+	before      *request
+	behind      *request
 
 	named       []nearKey // The distinct keys of a TRANSACT's conditions and records
 	optimistic  bool      // It is a read or a conditional commit of Transact, which retries after a conflict
@@ -241,6 +242,8 @@ type link struct {
 	pushes       uint64 // Number of the last push INVALIDATE
 	tells        bool   // It owns partitions, and says when keys change
 	confirmedAt  int64  // When the latest tracked read that it has answered was sent; guarded by near.mutex
+	verified     bool   // This connection leads to the client's cluster; see cluster.go
+	verifying    bool
 	transport    *transport
 }
 
@@ -293,6 +296,7 @@ type machine struct {
 	onInvalidate func(what []any) // nil: anything may have changed
 	onDone       func(r *request) // Before anybody is told
 	search       search
+	cluster      clusterIdentity
 }
 
 func newMachine(endpoints []string, timeout int64) *machine {
@@ -301,7 +305,7 @@ func newMachine(endpoints []string, timeout int64) *machine {
 		learnAt: never, learnedAt: -never, askedAt: never, refusedFrom: never, refusedFor: 1000,
 		onInvalidate: func([]any) {}, onDone: func(*request) {}, chains: map[nearKey][]*request{}}
 	m.search = search{machine: m, configured: endpoints, due: never, asked: map[*link]bool{},
-		causes: map[string]string{}}
+		causes: map[string]string{}, mismatched: map[string]bool{}}
 	return m
 }
 
@@ -322,6 +326,8 @@ func (m *machine) ask(r *request, now int64) {
 	}
 	if now-m.learnedAt > learnAgain && m.router != nil {
 		m.learnSoon()
+	} else if m.search.displaced() {
+		m.lookAt = now
 	}
 }
 
@@ -366,8 +372,7 @@ func (m *machine) receive(link *link, data []byte, now int64) {
 		return nil
 	})
 	if err != nil {
-		m.closes = append(m.closes, link)
-		m.drop(link, err.Error())
+		m.disconnect(link, err.Error())
 		return
 	}
 	m.opened(link)
@@ -492,6 +497,9 @@ func (m *machine) place(r *request) {
 
 // write sends as many messages as the window has room for.
 func (m *machine) write(link *link) {
+	if !m.isTrusted(link) {
+		m.verify(link)
+	}
 	at := 0
 	for before := -1; at < len(link.queue) && at != before; {
 		before = at
@@ -517,6 +525,9 @@ func (m *machine) writeSome(link *link, at int) int {
 		r := link.queue[at]
 		if r.state != queued || r.link != link {
 			continue // It was given up
+		}
+		if r.then == nil && !m.isTrusted(link) {
+			break
 		}
 		if len(m.later) > 0 && r.slot >= 0 && m.later[r.slot] != nil {
 			m.postpone(r, 0) // It must not overtake a request that was rejected while it waited for the window

@@ -40,6 +40,10 @@ var ErrLeaseLost = errors.New("the job's lease has ended; nothing was changed")
 // ErrServerTooOld means that a call needs a newer server, and changed nothing. It is also an ErrRefused.
 var ErrServerTooOld = errors.New("this call needs zgrid release 0.4 or later; upgrade all members, then run `zgrid upgrade finish`")
 
+// ErrClusterMismatch means that the server's cluster has another name than the one that the client expects. Nothing was
+// changed, and the client recovers when its own cluster returns. It is also an ErrUnavailable.
+var ErrClusterMismatch = errors.New("the server belongs to another cluster")
+
 // Status is how the protocol says what has happened.
 type Status int
 
@@ -92,7 +96,7 @@ var statusErrors = map[Status]error{StatusNotFound: ErrNotFound, StatusExists: E
 	StatusMismatch: ErrConflict, StatusNoSuchLock: ErrLockLost, StatusFenced: ErrFenced, StatusPartial: ErrUnavailable,
 	StatusMaybe: ErrMaybe, StatusMoved: ErrUnavailable, StatusTryAgain: ErrUnavailable, StatusBusy: ErrUnavailable,
 	StatusUnavailable: ErrUnavailable, StatusTimeout: ErrTimeout, StatusSessionExpired: ErrUnavailable,
-	StatusClusterMismatch: ErrUnavailable, StatusNoMem: ErrFull, StatusLocked: ErrLocked,
+	StatusClusterMismatch: ErrClusterMismatch, StatusNoMem: ErrFull, StatusLocked: ErrLocked,
 	StatusCursorExpired: ErrCursorExpired}
 
 // Error is what a call returns. errors.Is tells its kind, and whether a context has ended the call.
@@ -129,6 +133,9 @@ func (e *Error) Unwrap() []error {
 	if e.kind == ErrFenced {
 		kinds = append(kinds, ErrConflict)
 	}
+	if e.kind == ErrClusterMismatch {
+		kinds = append(kinds, ErrUnavailable)
+	}
 	if e.kind == ErrInvalidCursor || e.kind == ErrCursorExpired || e.kind == ErrServerTooOld {
 		kinds = append(kinds, ErrRefused)
 	}
@@ -150,7 +157,7 @@ func check(r *request, op, table, key string, allowed ...Status) error {
 	if kind == nil {
 		kind = ErrRefused
 	}
-	if op == "CHANGES" && (r.status == StatusMalformed || r.status == StatusClusterMismatch) {
+	if op == "CHANGES" && (r.status == StatusMalformed || r.status == StatusClusterMismatch && !r.misdirected) {
 		kind = ErrInvalidCursor
 	}
 	if op == "TRANSACT" && r.status == StatusNotFound {

@@ -38,7 +38,7 @@ func Connect(ctx context.Context, url string) (*Grid, error) {
 	return ConnectWith(ctx, url, ConnectOptions{})
 }
 
-// ConnectWith is like Connect, with files that override those in the URL.
+// ConnectWith is like Connect, with options that override those in the URL.
 func ConnectWith(ctx context.Context, url string, files ConnectOptions) (*Grid, error) {
 	endpoints, options, err := settingsOf(url, files)
 	if err != nil {
@@ -60,6 +60,9 @@ func ConnectWith(ctx context.Context, url string, files ConnectOptions) (*Grid, 
 	}
 	g.sockets = newSockets(endpoints, g.timeout, safety)
 	g.sockets.machine.onInvalidate, g.sockets.machine.onDone = g.near.invalidated, g.near.done
+	if name := options["cluster"]; name != "" {
+		g.sockets.machine.cluster = clusterIdentity{name: name, named: true, stated: true}
+	}
 	if _, err := g.call(ctx, read, "PING"); err != nil {
 		g.Close()
 		return nil, err

@@ -12,6 +12,9 @@ const retryPause = 50 * time.Millisecond // Between the attempts of watches, ren
 
 // isTransient reports whether a call has failed only because the cluster did not answer in time.
 func isTransient(err error) bool {
+	if errors.Is(err, ErrClusterMismatch) {
+		return false
+	}
 	return errors.Is(err, ErrTimeout) || errors.Is(err, ErrUnavailable) || errors.Is(err, ErrMaybe)
 }
 

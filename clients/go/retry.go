@@ -145,11 +145,18 @@ func (m *machine) expired(r *request) {
 	m.postpone(r, 0)
 }
 
+// disconnect closes a link, and sends its requests elsewhere.
+func (m *machine) disconnect(link *link, why string) {
+	m.closes = append(m.closes, link)
+	m.drop(link, why)
+}
+
 // drop: everything that a link was to do is done by others.
 func (m *machine) drop(link *link, why string) {
 	wasOpen := link.state == open
 	waiting, sent := link.queue, m.flyingAt(link)
 	link.state, link.out, link.queue, link.pushes = idle, nil, nil, 0
+	link.verified, link.verifying = false, false
 	m.onInvalidate(nil)
 	if m.router == link {
 		m.router, m.askedAt = nil, never
@@ -330,7 +337,7 @@ func (m *machine) shun(link *link) {
 // look looks for what is overdue.
 func (m *machine) look() {
 	m.lookAt = never
-	denied := m.search.denied()
+	hopeless := m.search.denied() || m.search.displaced()
 	for _, link := range m.links {
 		m.lookAtLink(link)
 	}
@@ -338,7 +345,7 @@ func (m *machine) look() {
 		if r.state == done {
 			continue
 		}
-		if r.deadline <= m.now || denied {
+		if r.deadline <= m.now || hopeless {
 			m.giveUp(r)
 			continue
 		}
@@ -370,7 +377,7 @@ func (m *machine) checkRouter() int64 {
 }
 
 func (m *machine) lookAtLink(link *link) {
-	if link.state == connecting {
+	if link.state == connecting || link.verifying {
 		m.lookAtAttempt(link)
 	}
 	if link.shunnedUntil == 0 {
@@ -388,8 +395,7 @@ func (m *machine) lookAtLink(link *link) {
 func (m *machine) lookAtAttempt(link *link) {
 	limit := max(link.since+max(m.timeout, connectMin), m.connectUntil)
 	if limit <= m.now {
-		m.closes = append(m.closes, link)
-		m.drop(link, "not responding")
+		m.disconnect(link, "not responding")
 	} else if link.since+silence > m.now {
 		m.lookAt = min(m.lookAt, link.since+silence)
 	} else {
@@ -435,6 +441,8 @@ func (m *machine) giveUp(r *request) {
 	if r.kind != read && (sent || r.doubt) {
 		status = StatusMaybe
 		m.useOf(r).written = nil // See endSessions
+	} else if m.search.foundMismatch() {
+		status, r.cause, r.misdirected = StatusClusterMismatch, m.search.cause(), true
 	} else if r.refused == StatusUnavailable || r.refused == StatusBusy || r.refused == StatusTryAgain {
 		status = r.refused
 	} else if m.router == nil {

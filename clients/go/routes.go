@@ -13,6 +13,8 @@ import (
 // hello is what a server says of itself.
 type hello struct {
 	cluster     string
+	name        string
+	named       bool // The server reports cluster_name
 	epoch       uint64
 	era         int64
 	session     string
@@ -36,6 +38,7 @@ func helloOf(answer *request) *hello {
 		era: numberOf(value["era"]), session: textOf(value["session"]), window: int(numberOf(window[0])),
 		windowBytes: int(numberOf(window[1])), batch: max(1, int(numberOf(value["batch"]))),
 		frame: int(numberOf(value["frame"])), isolated: numberOf(value["isolated"]) != 0,
+		name: textOf(value["cluster_name"]), named: value["cluster_name"] != nil,
 		partitions: int(numberOf(value["partitions"])), bye: numberOf(value["bye"]) != 0}
 }
 
@@ -83,15 +86,22 @@ func (m *machine) learn() {
 			return
 		}
 		m.askedAt = never
-		if hello := helloOf(answer); hello != nil {
-			m.search.heard()
-			m.takeHello(hello)
+		hello := helloOf(answer)
+		if hello == nil {
+			return
 		}
+		if err := m.cluster.check(hello); err != nil { // A proxy can switch servers without closing the connection
+			m.disconnect(from, err.Error())
+			return
+		}
+		m.search.heard()
+		m.takeHello(hello)
 	}, "HELLO", nil, nil, nil, []pair{{"views", true}})
 }
 
 // takeHello takes limits and session from the router's HELLO: each has another one. The second is for locks.
 func (m *machine) takeHello(hello *hello) {
+	m.cluster.learnName(hello)
 	if m.isolated = hello.isolated; m.isolated {
 		m.search.begin(false)
 		m.learnAt = min(m.learnAt, m.now+learnIsolated)
@@ -202,7 +212,7 @@ func (m *machine) settle(router *link, hello *hello, anew bool) {
 	if anew {
 		m.beginAnew(router)
 	}
-	router.shunnedUntil = 0
+	router.shunnedUntil, router.verified, router.verifying = 0, true, false
 	if former != nil && former != router {
 		for _, r := range m.flyingAt(former) {
 			m.lost(r)
@@ -232,8 +242,7 @@ func (m *machine) beginAnew(router *link) {
 	}
 	for _, link := range m.links {
 		if link != router && link.state != idle {
-			m.closes = append(m.closes, link)
-			m.drop(link, "belongs to another cluster")
+			m.disconnect(link, "belongs to another cluster")
 		}
 	}
 }

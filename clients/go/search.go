@@ -12,7 +12,7 @@ import (
 //
 // Three candidates at a time are asked for HELLO, one of them from the program's own list: a learned one may be
 // outdated. A member of the same cluster is taken; another cluster only at an address that the program has named, and
-// only if nobody of its own answers.
+// only if nobody of its own answers. A cluster with another name is never taken.
 
 const (
 	searchPause = 250 // For an answer; doubled with each cycle, up to eight times
@@ -31,7 +31,6 @@ type search struct {
 	active     bool
 	silent     bool // The router does not answer, or there is none. Else it answers, but serves nothing
 	due        int64
-	cluster    string
 	asked      map[*link]bool
 	left       []string // Of this cycle
 	cycle      int
@@ -40,6 +39,7 @@ type search struct {
 	spare      *found // A member to take if there is no better one
 	foreign    *found // Another cluster at a configured address
 	causes     map[string]string
+	mismatched map[string]bool // The endpoints at which a cluster with another name is answering
 }
 
 func (s *search) begin(silent bool) {
@@ -88,7 +88,7 @@ func (s *search) tick() {
 		}
 	}
 	group := len(s.left) // At the start all at once
-	if s.cluster != "" {
+	if s.machine.cluster.id != "" {
 		group = min(searchGroup, group)
 	}
 	for _, endpoint := range s.left[:group] {
@@ -137,10 +137,18 @@ func (s *search) answer(from *link, answer *request) {
 		return
 	}
 	s.asked[from] = true // An earlier search may have asked it
+	if err := s.machine.cluster.check(hello); err != nil {
+		s.causes[from.endpoint], s.mismatched[from.endpoint] = err.Error(), true
+		if s.displaced() {
+			s.machine.lookAt = s.machine.now
+		}
+		return
+	}
+	delete(s.mismatched, from.endpoint)
 	one := &found{from, hello}
-	if s.cluster == "" {
+	if s.machine.cluster.id == "" {
 		s.take(one, false)
-	} else if hello.cluster == s.cluster {
+	} else if hello.cluster == s.machine.cluster.id {
 		s.ours = true
 		if hello.isolated && !s.silent {
 			return // A member without a quorum is no better than the present one
@@ -160,8 +168,9 @@ func (s *search) answer(from *link, answer *request) {
 
 func (s *search) take(one *found, anew bool) {
 	s.end()
-	s.cluster = one.hello.cluster
+	s.machine.cluster.id = one.hello.cluster
 	clear(s.causes)
+	clear(s.mismatched)
 	s.machine.settle(one.link, one.hello, anew)
 }
 
@@ -188,6 +197,7 @@ func (s *search) refused() {
 func (s *search) failed(link *link, why string) {
 	s.causes[link.endpoint] = why
 	delete(s.asked, link)
+	delete(s.mismatched, link.endpoint)
 	if s.spare != nil && s.spare.link == link {
 		s.spare = nil
 	}
@@ -204,6 +214,7 @@ func (s *search) failed(link *link, why string) {
 
 // forget drops the last error of an endpoint that is no longer used, unless error messages still need it.
 func (s *search) forget(endpoint string) {
+	delete(s.mismatched, endpoint)
 	if !slices.Contains(s.configured, endpoint) {
 		delete(s.causes, endpoint)
 	}
@@ -212,6 +223,16 @@ func (s *search) forget(endpoint string) {
 // denied: no server knows the user, so that waiting is of no use.
 func (s *search) denied() bool {
 	return s.machine.router == nil && !slices.ContainsFunc(s.configured, func(end string) bool { return s.causes[end] != refusedUser })
+}
+
+// foundMismatch reports whether the client has no router, and a cluster with another name has a configured address.
+func (s *search) foundMismatch() bool {
+	return s.machine.router == nil && slices.ContainsFunc(s.configured, func(end string) bool { return s.mismatched[end] })
+}
+
+// displaced reports whether other clusters have all known addresses, so that requests need not wait for their deadlines.
+func (s *search) displaced() bool {
+	return s.foundMismatch() && !slices.ContainsFunc(s.candidates(), func(end string) bool { return !s.mismatched[end] })
 }
 
 // cause says why there is no router.
@@ -223,6 +244,9 @@ func (s *search) cause() string {
 			why = "no answer"
 		}
 		known = append(known, fmt.Sprintf("%s: %s", end, why))
+	}
+	if s.foundMismatch() {
+		return fmt.Sprintf("cannot reach the expected cluster (%s); check the addresses in the URL", strings.Join(known, "; "))
 	}
 	return fmt.Sprintf("cannot reach a zgrid server (%s)", strings.Join(known, "; "))
 }

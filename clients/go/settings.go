@@ -21,12 +21,13 @@ var (
 	secretPattern = regexp.MustCompile(`^[0-9a-fA-F]{64}$`)
 )
 
-// ConnectOptions names files for ConnectWith. Those that are not empty override the URL options key, ca, cert and cert_key.
+// ConnectOptions are for ConnectWith. Those that are not empty override the URL options key, ca, cert, cert_key and cluster.
 type ConnectOptions struct {
 	KeyFile     string // A zgrid key file. It turns TLS on, and supplies the user, the secret and the default servers
 	CAFile      string // The PEM certificates to trust
 	CertFile    string // A PEM client certificate, and its private key unless CertKeyFile is given
 	CertKeyFile string // The unencrypted PEM private key of the client certificate
+	Cluster     string // The cluster.name that the servers must have
 }
 
 // settingsOf combines the URL, the program's options, the environment and the key file.
@@ -39,7 +40,7 @@ func settingsOf(url string, files ConnectOptions) (endpoints []string, options m
 		}
 	}
 	overrides := map[string]string{"key": files.KeyFile, "ca": files.CAFile, "cert": files.CertFile,
-		"cert_key": files.CertKeyFile}
+		"cert_key": files.CertKeyFile, "cluster": files.Cluster}
 	maps.DeleteFunc(overrides, func(_, file string) bool { return file == "" })
 	if endpoints, options, err = parseURL(named, overrides); err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", ErrURL, err)

@@ -74,6 +74,15 @@ func (s *Subscription) connect(timeout time.Duration) (*subscriber, error) {
 		ports = "routers" // Only the client ports speak TLS
 	}
 	untried := endpointsOf(table[ports])
+	// The member that has just answered is in the right cluster, but another one may have died and lost its address.
+	unchecked := map[string]string{}
+	if routers := endpointsOf(table["routers"]); len(routers) > 1 && len(routers) == len(untried) {
+		for at, router := range routers {
+			if r.source == nil || router != r.source.endpoint {
+				unchecked[untried[at]] = router
+			}
+		}
+	}
 	rand.Shuffle(len(untried), func(one, other int) { untried[one], untried[other] = untried[other], untried[one] })
 	// A single server may be behind NAT, where only the port that this client was given is reachable.
 	if configured := s.grid.configured; len(untried) == 1 && len(configured) == 1 && untried[0] != configured[0] {
@@ -88,7 +97,14 @@ func (s *Subscription) connect(timeout time.Duration) (*subscriber, error) {
 		return func(ctx context.Context) (*subscriber, error) {
 			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
-			return s.handshake(ctx, endpoint)
+			t, err := s.handshake(ctx, endpoint)
+			if router := unchecked[endpoint]; err == nil && router != "" {
+				if err := s.grid.sockets.checkMember(ctx, router); err != nil {
+					t.Close()
+					return nil, err
+				}
+			}
+			return t, err
 		}
 	})
 }

@@ -108,6 +108,9 @@ func (g *Grid) Subscribe(ctx context.Context, channels ...string) (*Subscription
 		return s, nil
 	case <-limit.Done():
 		s.Close()
+		if errors.Is(s.failure, ErrClusterMismatch) {
+			return nil, s.failure
+		}
 		return nil, &Error{Op: "subscribe", Status: StatusUnavailable, kind: ErrUnavailable, ended: ctx.Err(),
 			Detail: s.failure.Error()}
 	case <-s.life.Done():

@@ -17,7 +17,7 @@ import (
 const defaultPort = "3320"
 
 var (
-	urlOptions    = []string{"codec", "timeout", "ca", "key", "cert", "cert_key"}
+	urlOptions    = []string{"codec", "timeout", "ca", "key", "cert", "cert_key", "cluster"}
 	schemePattern = regexp.MustCompile(`^\w+://`)
 	hostPattern   = regexp.MustCompile(`^(?:tcp://)?(\[[0-9a-fA-F:.%\w]+\]|[\w.-]+)(?::(\d+))?$`)
 	escapePattern = regexp.MustCompile(`%[0-9a-fA-F]{2}`)
@@ -100,6 +100,8 @@ func checkOptions(options map[string]string) error {
 		return errors.New("the timeout option in the URL is not a positive number of seconds")
 	case max(len(options["user"]), len(options["password"])) > 255:
 		return errors.New("user name and password are limited to 255 bytes each")
+	case len(options["cluster"]) > 64:
+		return errors.New("a cluster name is limited to 64 bytes")
 	case hasUser && options["key"] != "":
 		return errors.New("give either a key file or a user and password, not both")
 	case plain && hasUser:

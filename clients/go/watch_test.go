@@ -14,11 +14,11 @@ import (
 )
 
 // startServer runs a standalone server without persistence until stop is called or the test ends.
-func startServer(t *testing.T, program, endpoint string) (url string, stop func()) {
+func startServer(t *testing.T, program, endpoint string, flags ...string) (url string, stop func()) {
 	if server(t); program == "" {
 		t.Skip("no server program is named")
 	}
-	command := exec.Command(program, "--client", endpoint, "--set", "storage.actors=1")
+	command := exec.Command(program, append(flags, "--client", endpoint, "--set", "storage.actors=1")...)
 	output := must(command.StdoutPipe())
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
