@@ -21,6 +21,7 @@ var queryCommands = strings.Fields(`HGET HMGET HEXISTS HSTRLEN HLEN HGETALL HKEY
 type collection[V any] struct {
 	source *Map[V]
 	key    string
+	tx     *Tx // If it is set, commands run in this transaction; see tx_collection.go
 }
 
 // element marks an argument that goes through the map's codec.
@@ -40,14 +41,13 @@ func asField(name string) any      { return name }
 // Do runs any Redis command for this collection, given without its key, such as Do(ctx, "HSTRLEN", "name"). Arguments
 // are strings, byte slices or numbers. The result is nil, int64, float64, string, []byte or []any. The codec is not used.
 func (c collection[V]) Do(ctx context.Context, command string, arguments ...any) (any, error) {
+	if c.tx != nil {
+		return c.tx.query(c.step(command, arguments))
+	}
 	m, command := c.source, strings.ToUpper(command)
-	words := append(make([]any, 0, 1+len(arguments)), command)
-	for _, argument := range arguments {
-		word, err := c.wordOf(argument)
-		if err != nil {
-			return nil, err
-		}
-		words = append(words, word)
+	words, err := c.wordsOf(command, arguments)
+	if err != nil {
+		return nil, err
 	}
 	op, kind, options := "UPDATE", write, m.options.fencing()
 	if slices.Contains(queryCommands, command) {
@@ -60,6 +60,18 @@ func (c collection[V]) Do(ctx context.Context, command string, arguments ...any)
 		return nil, explainOldServer(err, options)
 	}
 	return r.value, nil
+}
+
+func (c collection[V]) wordsOf(command string, arguments []any) ([]any, error) {
+	words := append(make([]any, 0, 1+len(arguments)), command)
+	for _, argument := range arguments {
+		word, err := c.wordOf(argument)
+		if err != nil {
+			return nil, err
+		}
+		words = append(words, word)
+	}
+	return words, nil
 }
 
 func (c collection[V]) wordOf(argument any) (any, error) {

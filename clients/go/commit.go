@@ -6,22 +6,37 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"sync/atomic"
+	"slices"
 	"time"
 )
 
 // Step is a condition or a write for Grid.Commit. The calls whose names start with If or Then create them.
 type Step struct {
-	op        string // PUT, DEL, UPDATE, ACK, or empty for a condition
-	name      nearKey
-	version   uint64
-	data      []byte
-	options   []pair
-	err       error
-	fence     Fence
-	words     []any        // The command of an UPDATE
-	receipt   string       // The lease of an ACK
-	committed *atomic.Bool // Set when an ACK has been committed
+	op      string // The operation of a record, or empty for a version or a numeric fence
+	name    nearKey
+	version uint64
+	value   any
+	options []pair
+	err     error
+	fence   Fence
+	job     *jobState // The job of an ACK
+}
+
+func (s Step) record(id int) []any {
+	return []any{id, s.op, s.name.table, bin(s.name.key), s.value, s.options}
+}
+
+// overwrites reports whether the key's new value is independent of its old one.
+func (s Step) overwrites() bool { return s.op == "PUT" || s.op == "DEL" }
+
+func (s Step) usesQueue() bool { return s.op == "ACK" || optionOf(s.options, "queue") != nil }
+
+func (s Step) needsRelease05() bool { return s.op != "" && !s.overwrites() && !s.usesQueue() }
+
+// isEmptyPush reports whether the step is a push without values, which the server would reject.
+func (s Step) isEmptyPush() bool {
+	words, _ := s.value.([]any)
+	return len(words) == 1 && s.usesQueue()
 }
 
 // IfVersion is the condition that an entry has the version that Entry returned. Version 0 means that there is no entry.
@@ -33,13 +48,30 @@ func (m *Map[V]) IfVersion(key string, version uint64) Step {
 func (m *Map[V]) ThenSet(key string, value V, options ...WriteOption) Step {
 	pairs, optionErr := writingOf("a transaction", m.options, options, "px", "keepttl")
 	data, codecErr := encodeWith(m.options.codec, value)
-	return Step{op: "PUT", name: nearKey{m.name, key}, data: bytes.Clone(data), options: pairs,
+	return Step{op: "PUT", name: nearKey{m.name, key}, value: bytes.Clone(data), options: pairs,
 		err: cmp.Or(m.checkTransactional(), optionErr, codecErr)}
 }
 
 // ThenDelete removes an entry, if there is one and the conditions hold.
 func (m *Map[V]) ThenDelete(key string) Step {
 	return Step{op: "DEL", name: nearKey{m.name, key}, err: m.checkTransactional()}
+}
+
+// ThenAdd adds to an integer, which may be absent, if the conditions hold. It takes the options TTL, Initial and InitialTTL.
+func (m *Map[V]) ThenAdd(key string, amount int64, options ...WriteOption) Step {
+	return m.thenIncrement("INCR", key, amount, options)
+}
+
+// ThenAddFloat is ThenAdd for decimal numbers.
+func (m *Map[V]) ThenAddFloat(key string, amount float64, options ...WriteOption) Step {
+	return m.thenIncrement("INCRBYFLOAT", key, amount, options)
+}
+
+func (m *Map[V]) thenIncrement(op, key string, amount any, options []WriteOption) Step {
+	pairs, err := writingOf("an increment in a transaction", m.options, options, "px", "initial", "newttl")
+	// Every server that accepts this record knows all of its options.
+	pairs = slices.DeleteFunc(pairs, func(option pair) bool { return option.name == "must" })
+	return Step{op: op, name: nearKey{m.name, key}, value: amount, options: pairs, err: cmp.Or(m.checkTransactional(), err)}
 }
 
 // IfFence makes the commit fail with ErrFenced if a later holder of the lock has used a key that the commit writes.
@@ -58,7 +90,7 @@ func (q *Queue[V]) ThenPushAfter(delay time.Duration, values ...V) Step {
 	for at := 1; at < len(words); at++ {
 		words[at] = bytes.Clone(words[at].([]byte)) // The program may reuse its buffer before the commit
 	}
-	return Step{op: "UPDATE", name: nearKey{q.source.name, q.key}, words: words,
+	return Step{op: "UPDATE", name: nearKey{q.source.name, q.key}, value: words,
 		options: withDelay(pair{"queue", true}, delay), err: cmp.Or(q.source.checkTransactional(), q.err, err)}
 }
 
@@ -68,13 +100,13 @@ func (j *Job[V]) ThenAck() Step {
 		return Step{err: invalid("TRANSACT", "", "", "the job to acknowledge must come from Queue.Take or Queue.Job")}
 	}
 	q := j.queue
-	return Step{op: "ACK", name: nearKey{q.source.name, q.key}, receipt: j.Receipt, committed: &j.committed,
+	return Step{op: "ACK", name: nearKey{q.source.name, q.key}, value: j.Receipt, job: j.state,
 		err: cmp.Or(q.source.checkTransactional(), q.err)}
 }
 
 func (m *Map[V]) checkTransactional() error {
 	if m.err == nil && m.options.fence != 0 {
-		return invalid("TRANSACT", m.name, "", "a transaction cannot use a map from WithFence; use TransactWithFence or IfFence")
+		return invalid("TRANSACT", m.name, "", "a transaction cannot use a map from WithFence; use TransactIfHeld or IfHeld")
 	}
 	return m.err
 }
@@ -82,15 +114,19 @@ func (m *Map[V]) checkTransactional() error {
 // Commit applies all of the writes, atomically and exactly once, if all of the conditions hold. It reports whether they
 // held. The keys may be in any maps.
 func (g *Grid) Commit(ctx context.Context, steps ...Step) (bool, error) {
-	return g.commit(ctx, steps, false)
+	return g.commit(ctx, steps, txMode{})
 }
 
-func (g *Grid) commit(ctx context.Context, steps []Step, optimistic bool) (bool, error) {
+// txMode says how a TRANSACT is ordered with the client's other requests.
+type txMode struct {
+	optimistic bool   // Transact retries it after a conflict
+	ticket     uint64 // The ticket under which its keys were claimed, or 0
+}
+
+func (g *Grid) commit(ctx context.Context, steps []Step, mode txMode) (committed bool, err error) {
 	var conditions, records []any
 	var options []pair
-	usesQueue := false
 	for _, step := range steps {
-		table, key := step.name.table, bin(step.name.key)
 		switch {
 		case step.err != nil:
 			return false, step.err
@@ -99,39 +135,33 @@ func (g *Grid) commit(ctx context.Context, steps []Step, optimistic bool) (bool,
 		case step.fence != 0:
 			options = []pair{{"fence", uint64(step.fence)}}
 		case step.op == "":
-			conditions = append(conditions, []any{table, key, step.version})
-		case step.op == "DEL":
-			records = append(records, []any{len(records) + 1, step.op, table, key})
-		case step.op == "ACK":
-			records, usesQueue = append(records, []any{len(records) + 1, step.op, table, key, step.receipt}), true
-		case step.op == "UPDATE":
-			if len(step.words) > 1 { // The server rejects a push without values
-				records, usesQueue = append(records, []any{len(records) + 1, step.op, table, key, step.words, step.options}), true
-			}
-		default:
-			records = append(records, []any{len(records) + 1, step.op, table, key, step.data, step.options})
+			conditions = append(conditions, []any{step.name.table, bin(step.name.key), step.version})
+		case !step.isEmptyPush():
+			records = append(records, step.record(len(records)+1))
 		}
 	}
-	if usesQueue || options != nil {
+	if options != nil || slices.ContainsFunc(steps, func(step Step) bool { return step.usesQueue() && !step.isEmptyPush() }) {
 		options = append(options, needsRelease04)
 	}
-	r, err := g.sendTransaction(ctx, conditions, records, optimistic, StatusMismatch, options...)
-	if err != nil || r.status != StatusOK {
-		return false, explainOldServer(err, options)
+	if mode.ticket != 0 {
+		options = append(options, pair{"ticket", mode.ticket})
 	}
-	for _, step := range steps {
-		if step.committed != nil {
-			step.committed.Store(true)
-		}
+	jobs := beginAcks(steps)
+	r, err := g.sendTransaction(ctx, conditions, records, mode, StatusMismatch, options...)
+	committed = err == nil && r.status == StatusOK
+	endAcks(jobs, committed, err)
+	if slices.ContainsFunc(steps, Step.needsRelease05) {
+		return committed, g.explainRelease05(err)
 	}
-	return true, nil
+	return committed, explainOldServer(err, options)
 }
 
-func (g *Grid) sendTransaction(ctx context.Context, conditions, records []any, optimistic bool, allowed Status,
+func (g *Grid) sendTransaction(ctx context.Context, conditions, records []any, mode txMode, allowed Status,
 	options ...pair) (*request, error) {
 	r, err := newRequest(read, -1, "TRANSACT", nil, nil, []any{conditions, records}, options)
 	if err == nil {
-		r.optimistic = optimistic
+		// Concurrent calls have no order, and from release 0.5 transactions that are in flight together share disk syncs.
+		r.optimistic, r.urgent = mode.optimistic || g.hasRelease05(), mode.ticket != 0
 		err = g.sockets.run(ctx, r)
 	}
 	if err != nil {
@@ -163,11 +193,16 @@ func (r *request) inspectTransaction(value any) {
 	}
 	records, _ := parts[1].([]any)
 	for _, record := range records {
-		if fields, _ := record.([]any); len(fields) >= 4 {
+		fields, _ := record.([]any)
+		if len(fields) < 4 {
+			continue
+		}
+		switch textOf(fields[1]) {
+		case "HELD", "CLAIM": // They neither read nor write the entry
+		case "GET", "EXISTS", "QUERY":
 			r.keys = append(r.keys, note(fields[2], fields[3]))
-			if textOf(fields[1]) != "GET" {
-				r.kind = write
-			}
+		default:
+			r.keys, r.kind = append(r.keys, note(fields[2], fields[3])), write
 		}
 	}
 }

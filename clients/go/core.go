@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"math"
 	"slices"
+	"sync/atomic"
 )
 
 // The state machine of a client, without sockets and clocks. doc/reference/protocol.md, section 14, has its rules, and
@@ -70,7 +71,7 @@ type request struct {
 	slot        int    // -1: no key
 	kind        kind
 	wait        int64     // Milliseconds that a LOCK, CHANGES or WAIT may take
-	poll        bool      // It is a CHANGES or a WAIT
+	poll        bool      // It is a CHANGES, a WAIT or a claim
 	keys        []nearKey // Those of a TRANSACT's records
 	options     int       // Where the options start in body, or 0 if there are none
 	minTimeout  int64     // It replaces a shorter client timeout, but not the deadline of a context
@@ -103,7 +104,8 @@ type request struct {
 	behind      *request
 
 	named       []nearKey // The distinct keys of a TRANSACT's conditions and records
-	optimistic  bool      // It is a read or a conditional commit of Transact, which retries after a conflict
+	optimistic  bool      // It may be in flight together with other such requests on its keys
+	urgent      bool      // It never waits for the client's other requests, because those may be waiting for a claim
 	chained     bool      // It is in the chains of its keys
 	blockedKeys int       // The number of chains in which it still has to wait
 }
@@ -151,6 +153,14 @@ func newRequest(kind kind, slot int, elements ...any) (*request, error) {
 // parks reports whether the server may hold the request. Such a request travels alone, and is outside the window.
 func (r *request) parks() bool {
 	return r.kind == waits || r.poll
+}
+
+// lane identifies the requests that wait together for a retry. An urgent request has a lane to itself.
+func (r *request) lane() int {
+	if r.urgent {
+		return changesSlot - 1 - int(r.id%(1<<30))
+	}
+	return r.slot
 }
 
 // addDeadline tells the server for how many milliseconds the reply is useful, unless the program has done so itself.
@@ -297,6 +307,7 @@ type machine struct {
 	onDone       func(r *request) // Before anybody is told
 	search       search
 	cluster      clusterIdentity
+	level        atomic.Int64 // The cluster's format level. Callers read it without the mutex
 }
 
 func newMachine(endpoints []string, timeout int64) *machine {
@@ -465,7 +476,7 @@ func (m *machine) stir(link *link) {
 
 // place queues a request, or lets it wait behind others of its slot.
 func (m *machine) place(r *request) {
-	if len(m.later) > 0 && m.later[r.slot] != nil {
+	if len(m.later) > 0 && m.later[r.lane()] != nil {
 		m.postpone(r, 0)
 		return
 	}
@@ -529,7 +540,7 @@ func (m *machine) writeSome(link *link, at int) int {
 		if r.then == nil && !m.isTrusted(link) {
 			break
 		}
-		if len(m.later) > 0 && r.slot >= 0 && m.later[r.slot] != nil {
+		if len(m.later) > 0 && r.slot >= 0 && m.later[r.lane()] != nil {
 			m.postpone(r, 0) // It must not overtake a request that was rejected while it waited for the window
 			continue
 		}

@@ -38,7 +38,7 @@ var (
 var ErrLeaseLost = errors.New("the job's lease has ended; nothing was changed")
 
 // ErrServerTooOld means that a call needs a newer server, and changed nothing. It is also an ErrRefused.
-var ErrServerTooOld = errors.New("this call needs zgrid release 0.4 or later; upgrade all members, then run `zgrid upgrade finish`")
+var ErrServerTooOld = errors.New("this call needs a later release of zgrid; upgrade all members, then run `zgrid upgrade finish`")
 
 // ErrClusterMismatch means that the server's cluster has another name than the one that the client expects. Nothing was
 // changed, and the client recovers when its own cluster returns. It is also an ErrUnavailable.
@@ -176,19 +176,4 @@ func check(r *request, op, table, key string, allowed ...Status) error {
 // invalid returns the error for a call or a reply that the client itself rejects.
 func invalid(op, table, key, detail string) error {
 	return &Error{Op: op, Map: table, Key: key, Status: StatusMalformed, kind: ErrRefused, Detail: detail}
-}
-
-// needsRelease04 makes an older server reject a request whose options it would otherwise ignore.
-var needsRelease04 = pair{"must", []any{"delay"}}
-
-// explainOldServer turns an old server's rejection of a request with these options into ErrServerTooOld.
-func explainOldServer(err error, options []pair) error {
-	failure, ok := err.(*Error)
-	if !ok || failure.Op != "JOBS" && optionOf(options, "must") == nil {
-		return err
-	}
-	if failure.Status == StatusBadOp || failure.Status == StatusMalformed && strings.Contains(failure.Detail, "required option") {
-		failure.kind, failure.Detail = ErrServerTooOld, ""
-	}
-	return failure
 }

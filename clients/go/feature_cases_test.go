@@ -3,6 +3,7 @@
 package zgrid
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"runtime"
@@ -92,7 +93,7 @@ func trimmed(value any) any {
 func answer(s *sockets, reply []any) (record []any) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	if r := s.machine.open.first; r != nil {
+	if r := cmp.Or(s.machine.open.first, s.machine.polls.first); r != nil {
 		for d := (&decoder{data: r.body}); d.more(); {
 			record = append(record, plain(d.next(0)))
 		}

@@ -70,9 +70,9 @@ func ConnectWith(ctx context.Context, url string, files ConnectOptions) (*Grid, 
 	return g, nil
 }
 
-// Close gives the requests in progress up to the client's timeout to finish. It then releases locks with AutoRenew,
-// resigns leaderships and closes the connections. New calls, and calls that wait for a job, a lock or a change, return
-// ErrClosed. Other locks, and jobs that Take has returned, stay held until their leases end.
+// Close gives the requests in progress up to the client's timeout to finish. It then releases locks and jobs with
+// AutoRenew, resigns leaderships and closes the connections. New calls, and calls that wait for a job, a lock or a
+// change, return ErrClosed. Other locks and jobs stay held until their leases end.
 func (g *Grid) Close() error {
 	g.sockets.close()
 	return nil
@@ -113,7 +113,7 @@ type Reply struct {
 var (
 	wholeOps = strings.Fields(`SCAN SIZE DESTROY HELLO ROUTES PING STATS CLUSTER ADMIN PUBLISH CHANNELS NUMSUB NUMPAT TRANSACT`)
 	readOps  = strings.Fields(`GET EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB NUMPAT
-		QUERY WAIT JOBS`)
+		QUERY WAIT JOBS PREVIEW`)
 )
 
 // Request executes any operation of the protocol, and returns the reply as it is. It also returns an error if the

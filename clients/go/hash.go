@@ -9,7 +9,7 @@ type Hash[V any] struct{ collection[V] }
 
 // Hash returns the hash with this key. It uses the map's codec, TTL and fence.
 func (m *Map[V]) Hash(key string) *Hash[V] {
-	return &Hash[V]{collection[V]{m, key}}
+	return &Hash[V]{collection[V]{source: m, key: key}}
 }
 
 // Get returns the value of a field, or ErrNotFound.
@@ -47,11 +47,14 @@ func (h *Hash[V]) SetIfAbsent(ctx context.Context, field string, value V) (bool,
 
 // SetMany stores values atomically, and returns the number of new fields.
 func (h *Hash[V]) SetMany(ctx context.Context, values map[string]V) (int64, error) {
-	var arguments []any
+	return toInt(h.doEach(ctx, "HSET", fieldArguments(values)))
+}
+
+func fieldArguments[V any](values map[string]V) (arguments []any) {
 	for field, value := range values {
 		arguments = append(arguments, field, element{value})
 	}
-	return toInt(h.doEach(ctx, "HSET", arguments))
+	return arguments
 }
 
 // Delete removes fields, and returns how many existed.

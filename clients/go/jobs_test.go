@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -60,6 +61,28 @@ func TestDeadLetters(t *testing.T) {
 	want(t, ErrRefused, nil, errorOf(queues.Queue("plain").WithMaxAttempts(0).Take(ctx)))
 	err := queues.Queue("bad}").PushAfter(ctx, time.Hour, 1)
 	want(t, true, errors.Is(err, ErrRefused) && !errors.Is(err, ErrServerTooOld), nil)
+}
+
+func TestDeadLettersHaveReasons(t *testing.T) {
+	ctx, grid := patiently(t), connect(t, "")
+	texts, jobs := QueueOf[string](grid, "go reasons"), QueueOf[int](grid, "go reasons").WithMaxAttempts(2)
+	must(texts.Push(ctx, "not a number", "1"))
+	for job, err := range jobs.All(ctx, Wait(0)) {
+		want(t, []any{1, ""}, []any{job.Value, job.Reason}, err)
+		must(job.ReleaseWithReason(ctx, 0, "\xff"+strings.Repeat("é", 600)))
+	}
+	want(t, true, strings.Contains(must(texts.Dead().Take(ctx)).Reason, "cannot decode"), nil)
+	want(t, "\uFFFD"+strings.Repeat("é", 510), must(texts.Dead().Take(ctx)).Reason, nil)
+}
+
+func TestRequeueDead(t *testing.T) {
+	ctx, jobs := patiently(t), queueWithJob(t).WithMaxAttempts(1)
+	must(must(jobs.Take(ctx)).Release(ctx))
+	must(jobs.Dead().Push(ctx, make([]int, 5000)...))
+	want(t, []int64{0, 2, 4999, 0}, []int64{must(jobs.RequeueDead(ctx, 0)), must(jobs.RequeueDead(ctx, 2)),
+		must(jobs.RequeueDead(ctx, -1)), must(jobs.RequeueDead(ctx, -1))}, nil)
+	job := must(jobs.Take(ctx))
+	want(t, []any{1, 1, "", QueueStats{Ready: 5000, Leased: 1}}, []any{job.Value, job.Attempts, job.Reason, must(jobs.Stats(ctx))}, nil)
 }
 
 func TestJobsCountOnce(t *testing.T) {

@@ -9,7 +9,7 @@ type List[V any] struct{ collection[V] }
 
 // List returns the list with this key. It uses the map's codec, TTL and fence.
 func (m *Map[V]) List(key string) *List[V] {
-	return &List[V]{collection[V]{m, key}}
+	return &List[V]{collection[V]{source: m, key: key}}
 }
 
 // PushBack appends values, and returns the new length.

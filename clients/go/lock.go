@@ -29,6 +29,7 @@ type Lock struct {
 	owed   uint64   // The token, until the cluster has answered an UNLOCK
 	unlock *request // The UNLOCK whose result no caller has seen yet
 
+	granted  uint64        // The token, even after the lock has been released
 	renewing bool          // AutoRenew was given
 	renewal  *renewal      // nil without AutoRenew
 	record   *leaderRecord // nil unless this is the lock of an election
@@ -57,6 +58,7 @@ func (g *Grid) lock(ctx context.Context, table, key string, options []LockOption
 		r, err := l.run(ctx, waits, wait, "LOCK", nil, pair{"px", l.lease}, pair{"wait", wait})
 		if err == nil {
 			l.owed = uint64(numberOf(r.value))
+			l.granted = l.owed
 			l.token.Store(l.owed)
 			if l.renewing {
 				if err := l.startRenewal(ctx, sent); err != nil {

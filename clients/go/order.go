@@ -34,7 +34,9 @@ func firstTurn(chain []*request) int {
 
 // hold adds a new request to the chains of its keys, and reports whether it has to wait.
 func (m *machine) hold(r *request) bool {
-	if isTransaction(r) {
+	if r.urgent {
+		return false
+	} else if isTransaction(r) {
 		m.startChains(r.named)
 	} else if len(m.chains) == 0 {
 		return false
@@ -65,7 +67,7 @@ func (m *machine) startChains(names []nearKey) {
 	}
 	for r := m.open.first; r != nil; r = r.behind {
 		name := nearKey{r.table, r.key}
-		if chain, ok := m.chains[name]; ok && r.slot >= 0 && !r.chained {
+		if chain, ok := m.chains[name]; ok && r.slot >= 0 && !r.chained && !r.urgent {
 			m.chains[name], r.chained = append(chain, r), true
 		}
 	}

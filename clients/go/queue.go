@@ -9,7 +9,6 @@ import (
 	"iter"
 	"math"
 	"strings"
-	"sync/atomic"
 	"time"
 )
 
@@ -20,13 +19,17 @@ const (
 	queueWaitMax = 2 * time.Second  // Servers hold a WAIT no longer than this
 )
 
-// TakeOption is Lease or Wait.
+// TakeOption is Lease, Wait or AutoRenew.
 type TakeOption interface{ takeOption(*takeOptions) }
 
-type takeOptions struct{ lease, wait time.Duration }
+type takeOptions struct {
+	lease, wait time.Duration
+	renew       bool
+}
 
-func (o Lease) takeOption(t *takeOptions) { t.lease = time.Duration(o) }
-func (o Wait) takeOption(t *takeOptions)  { t.wait = time.Duration(o) }
+func (o Lease) takeOption(t *takeOptions)         { t.lease = time.Duration(o) }
+func (o Wait) takeOption(t *takeOptions)          { t.wait = time.Duration(o) }
+func (autoRenewOption) takeOption(t *takeOptions) { t.renew = true }
 
 // Queue is a reliable first-in, first-out queue. A job that is taken returns to the queue unless it is acknowledged
 // before its lease ends, so every job is delivered at least once. The queue is a list, and Redis clients can push to it.
@@ -35,15 +38,6 @@ type Queue[V any] struct {
 	key         string
 	maxAttempts int   // 0 means no limit
 	err         error // Every call returns it
-}
-
-// Job is one delivery of a queue's element. Goroutines may share it.
-type Job[V any] struct {
-	Value     V
-	Receipt   string // It identifies the lease at any member and in any client; see Queue.Job
-	Attempts  int    // The number of deliveries, including this one. It is 0 for the result of Queue.Job
-	queue     *Queue[V]
-	committed atomic.Bool // A transaction has acknowledged the job
 }
 
 // QueueOf returns the queue with this key in the map "default", which Redis clients see as database 0. Of the options,
@@ -81,6 +75,34 @@ func (q *Queue[V]) Dead() *Queue[V] {
 		dead.err = invalid("Queue", q.source.name, q.key, "a name that is empty, or contains } but no hash tag, has no dead-letter queue")
 	}
 	return dead
+}
+
+// RequeueDead moves up to count dead letters, oldest first, to the back of the queue and resets their attempts. If count
+// is negative, it moves as many as were dead when it began. It returns how many it has moved, even after an error.
+func (q *Queue[V]) RequeueDead(ctx context.Context, count int64) (moved int64, err error) {
+	if err := cmp.Or(q.err, q.source.err); err != nil {
+		return 0, err
+	}
+	if count < 0 {
+		count = math.MaxInt64
+	}
+	for moved < count {
+		r, err := q.call(ctx, write, "REQUEUE", nil, pair{"count", min(count-moved, math.MaxInt32)})
+		if err != nil {
+			return moved, q.source.grid.explainRelease05(err)
+		}
+		counts, _ := r.value.([]any)
+		if len(counts) < 2 {
+			return moved, invalid("REQUEUE", q.source.name, q.key, "malformed reply")
+		}
+		batch, stillDead := numberOf(counts[0]), numberOf(counts[1])
+		if batch <= 0 {
+			break
+		}
+		moved += batch
+		count = min(count, moved+stillDead) // Jobs that fail again meanwhile must not keep the call going
+	}
+	return moved, nil
 }
 
 // QueueStats counts a queue's jobs by state. A delayed job that is due counts as ready.
@@ -181,7 +203,8 @@ func (q *Queue[V]) Len(ctx context.Context) (int64, error) {
 // first, it returns ErrEmpty, or the last failure if the cluster is still unreachable. That failure comes up to two client
 // timeouts later, or at the context's deadline if it has one, because a deadline replaces the timeout.
 //
-// With ErrCodec it also returns the job, without a value, so that the caller can remove it with Ack.
+// With WithMaxAttempts, a job that cannot be decoded is released until it becomes a dead letter, and Take continues.
+// Otherwise Take returns ErrCodec and the job, without a value or renewal, so that the caller can remove it with Ack.
 func (q *Queue[V]) Take(ctx context.Context, options ...TakeOption) (*Job[V], error) {
 	chosen := takeOptions{lease: jobLease, wait: math.MaxInt64}
 	for _, option := range options {
@@ -198,9 +221,9 @@ func (q *Queue[V]) Take(ctx context.Context, options ...TakeOption) (*Job[V], er
 	begin := time.Now()
 	left := func() time.Duration { return max(0, chosen.wait) - time.Since(begin) }
 	for {
-		r, err := q.call(ctx, write, "TAKE", nil, pairs...)
-		if err == nil {
-			return q.jobOf(r)
+		job, err := q.takeOnce(ctx, chosen, pairs)
+		if job != nil {
+			return job, err
 		}
 		if errors.Is(err, ErrNotFound) {
 			err = q.await(ctx, left)
@@ -212,6 +235,30 @@ func (q *Queue[V]) Take(ctx context.Context, options ...TakeOption) (*Job[V], er
 			return nil, err
 		}
 	}
+}
+
+// takeOnce sends one TAKE. It returns neither a job nor an error if it has released a job that it could not decode.
+func (q *Queue[V]) takeOnce(ctx context.Context, chosen takeOptions, options []pair) (*Job[V], error) {
+	grid := q.source.grid
+	if chosen.renew {
+		grid.sockets.addHolders(1)
+		defer grid.sockets.addHolders(-1)
+	}
+	sent := time.Now()
+	r, err := q.call(ctx, write, "TAKE", nil, options...)
+	if err != nil {
+		return nil, err
+	}
+	job, err := q.jobOf(r)
+	if errors.Is(err, ErrCodec) && q.maxAttempts > 0 {
+		_, err = q.call(ctx, write, "ACK", withReason(job.Receipt, grid.automaticReason(err.Error())), pair{"release", true})
+		_, err = existed(err)
+		return nil, err
+	}
+	if err == nil && chosen.renew {
+		job.startRenewal(ctx, sent, chosen.lease)
+	}
+	return job, err
 }
 
 // await returns nil as soon as another TAKE is worth trying, and ErrEmpty if the queue stays empty until no time is left.
@@ -235,86 +282,29 @@ func (q *Queue[V]) jobOf(r *request) (job *Job[V], err error) {
 	}
 	job = q.Job(textOf(parts[0]))
 	job.Attempts = max(1, int(numberOf(r.meta["attempts"])))
+	job.Reason = textOf(r.meta["reason"])
 	job.Value, err = q.source.decode(parts[1])
 	return job, err
 }
 
 // All yields what Take returns. It ends after it has yielded an error other than ErrCodec, or without an error once the
-// queue has been empty for the time of the option Wait.
+// queue has been empty for the time of the option Wait. If the program leaves the loop, by break, return or panic, the
+// current job is no longer renewed.
 func (q *Queue[V]) All(ctx context.Context, options ...TakeOption) iter.Seq2[*Job[V], error] {
 	return func(yield func(*Job[V], error) bool) {
+		var job *Job[V]
+		defer func() {
+			if job != nil {
+				job.state.abandon()
+			}
+		}()
 		for {
-			job, err := q.Take(ctx, options...)
+			var err error
+			job, err = q.Take(ctx, options...)
 			if errors.Is(err, ErrEmpty) || !yield(job, err) || job == nil {
 				return
 			}
+			job = nil // If the program has dropped it, it must be collectable while Take waits
 		}
 	}
-}
-
-// Job returns the job with this receipt, without its value, so that another process can finish it.
-func (q *Queue[V]) Job(receipt string) *Job[V] {
-	return &Job[V]{Receipt: receipt, queue: q}
-}
-
-// Ack removes the job permanently. It returns false if the lease is gone: either it has expired and the job will be
-// delivered again, or the job was already acknowledged or released.
-//
-// During an outage it keeps trying until the context's deadline, and without one for at least 30 seconds.
-// If the context is cancelled, as it is when a worker shuts down, the request still gets the client's timeout.
-func (j *Job[V]) Ack(ctx context.Context) (bool, error) {
-	return j.finish(ctx)
-}
-
-// Release returns the job to the front of the queue. Its result and its use of the context are those of Ack.
-func (j *Job[V]) Release(ctx context.Context) (bool, error) {
-	return j.finish(ctx, pair{"release", true})
-}
-
-// ReleaseAfter is like Release, but with a positive delay the job waits that long and then joins the back of the queue.
-func (j *Job[V]) ReleaseAfter(ctx context.Context, delay time.Duration) (bool, error) {
-	return j.finish(ctx, withDelay(pair{"release", true}, delay)...)
-}
-
-func (j *Job[V]) finish(ctx context.Context, options ...pair) (bool, error) {
-	if j.committed.Load() {
-		return false, nil
-	}
-	ctx, cancel := lingering(ctx, j.queue.source.grid.timeout)
-	defer cancel()
-	_, err := j.queue.call(ctx, write, "ACK", j.Receipt, options...)
-	return existed(err)
-}
-
-// lingering returns a context that outlasts the cancellation of ctx by grace, but keeps its deadline unless that has passed.
-func lingering(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
-	if ctx.Done() == nil {
-		return ctx, func() {}
-	}
-	detached := context.WithoutCancel(ctx)
-	var cancel context.CancelFunc
-	if deadline, ok := ctx.Deadline(); !ok {
-		detached, cancel = context.WithCancel(detached)
-	} else if time.Now().Before(deadline) {
-		detached, cancel = context.WithDeadline(detached, deadline)
-	} else {
-		return context.WithTimeout(detached, releaseGrace)
-	}
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(grace, cancel) })
-	return detached, func() {
-		stop()
-		cancel()
-	}
-}
-
-// Extend makes the lease end this long from now. It returns false if the lease is gone.
-func (j *Job[V]) Extend(ctx context.Context, lease time.Duration) (bool, error) {
-	if j.committed.Load() {
-		return false, nil
-	}
-	px, err := milliseconds(lease, "the lease")
-	if err == nil {
-		_, err = j.queue.call(ctx, write, "ACK", j.Receipt, pair{"px", px})
-	}
-	return existed(err)
 }

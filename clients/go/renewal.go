@@ -12,6 +12,9 @@ import (
 type autoRenewOption int
 
 // AutoRenew makes a lock renew its lease until it is released. Lock.Lost tells the holder if that fails.
+//
+// For Queue.Take and Queue.All, it renews each job's lease until the job is acknowledged, released or garbage collected.
+// Job.Lost tells the worker if that fails.
 const AutoRenew autoRenewOption = 0
 
 func (autoRenewOption) lockOption(l *Lock) error {

@@ -211,10 +211,10 @@ func (m *machine) land(r *request) {
 // postpone: it is sent when this time has come, as are the others of its slot.
 func (m *machine) postpone(r *request, due int64) {
 	m.land(r)
-	waiting := m.later[r.slot]
+	waiting := m.later[r.lane()]
 	if waiting == nil {
 		waiting = &lane{}
-		m.later[r.slot] = waiting
+		m.later[r.lane()] = waiting
 	}
 	waiting.requests = append(waiting.requests, r)
 	waiting.due = max(waiting.due, due)
@@ -228,7 +228,7 @@ func (m *machine) prepareRetries() {
 	const recheck = 5 // Milliseconds
 	writing, changed := map[nearKey]bool{}, map[*link]bool{}
 	for r := m.open.first; r != nil; r = r.behind {
-		if waiting := m.later[r.slot]; r.slot < 0 || waiting == nil || waiting.due > m.now {
+		if waiting := m.later[r.slot]; r.slot < 0 || r.urgent || waiting == nil || waiting.due > m.now {
 			continue
 		}
 		if r.state == queued {
@@ -359,7 +359,7 @@ func (m *machine) look() {
 				late = m.overdue(r)
 			}
 			due = min(due, late)
-			if r.kind == waits {
+			if r.kind == waits || r.poll && r.op == "TRANSACT" {
 				due = min(due, m.checkRouter())
 			}
 		}

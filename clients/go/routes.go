@@ -23,8 +23,9 @@ type hello struct {
 	batch       int
 	frame       int
 	partitions  int
-	bye         bool // The session can be ended with BYE
-	isolated    bool // The member has had no quorum for a while
+	level       int64 // The format level, or 0 before release 0.5
+	bye         bool  // The session can be ended with BYE
+	isolated    bool  // The member has had no quorum for a while
 }
 
 // helloOf reads the answer to a HELLO. nil: it was refused, or makes no sense.
@@ -38,7 +39,7 @@ func helloOf(answer *request) *hello {
 		era: numberOf(value["era"]), session: textOf(value["session"]), window: int(numberOf(window[0])),
 		windowBytes: int(numberOf(window[1])), batch: max(1, int(numberOf(value["batch"]))),
 		frame: int(numberOf(value["frame"])), isolated: numberOf(value["isolated"]) != 0,
-		name: textOf(value["cluster_name"]), named: value["cluster_name"] != nil,
+		name: textOf(value["cluster_name"]), named: value["cluster_name"] != nil, level: numberOf(value["level"]),
 		partitions: int(numberOf(value["partitions"])), bye: numberOf(value["bye"]) != 0}
 }
 
@@ -102,6 +103,7 @@ func (m *machine) learn() {
 // takeHello takes limits and session from the router's HELLO: each has another one. The second is for locks.
 func (m *machine) takeHello(hello *hello) {
 	m.cluster.learnName(hello)
+	m.level.Store(hello.level)
 	if m.isolated = hello.isolated; m.isolated {
 		m.search.begin(false)
 		m.learnAt = min(m.learnAt, m.now+learnIsolated)

@@ -9,7 +9,7 @@ type Set[V any] struct{ collection[V] }
 
 // SetOf returns the set with this key. It uses the map's codec, TTL and fence.
 func (m *Map[V]) SetOf(key string) *Set[V] {
-	return &Set[V]{collection[V]{m, key}}
+	return &Set[V]{collection[V]{source: m, key: key}}
 }
 
 // Add adds members, and returns how many were new.

@@ -7,7 +7,7 @@ import "time"
 // linger limits the wait for the last message to leave. With TLS, another goroutine writes it.
 const linger = 250 * time.Millisecond
 
-// close lets open requests finish, releases the renewing locks, and returns when the connections are gone.
+// close lets open requests finish, releases the renewing locks and jobs, and returns when the connections are gone.
 func (s *sockets) close() {
 	s.closeOnce.Do(func() {
 		s.mutex.Lock()
@@ -58,7 +58,7 @@ func (s *sockets) waitFor(limit time.Duration, condition func() bool) {
 	}
 }
 
-// addHolders counts the goroutines that may still have to send an UNLOCK, so that close can wait for them.
+// addHolders counts the locks and jobs that may still have to be released, so that close can wait for them.
 func (s *sockets) addHolders(count int) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()

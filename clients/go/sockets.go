@@ -44,10 +44,10 @@ type sockets struct {
 	states   stateFeed
 
 	closeOnce   sync.Once
-	closing     bool            // Only the release of a lock may still start
+	closing     bool            // Only the release of a lock, a job or a claim may still start
 	progress    chan struct{}   // Wakes close
 	holders     int             // See addHolders
-	renewals    context.Context // Ends when close releases the renewing locks
+	renewals    context.Context // Ends when close releases the renewing locks and jobs
 	endRenewals context.CancelFunc
 }
 

@@ -10,7 +10,7 @@ type SortedSet[V any] struct{ collection[V] }
 
 // SortedSet returns the sorted set with this key. It uses the map's codec, TTL and fence.
 func (m *Map[V]) SortedSet(key string) *SortedSet[V] {
-	return &SortedSet[V]{collection[V]{m, key}}
+	return &SortedSet[V]{collection[V]{source: m, key: key}}
 }
 
 // Add sets a member's score, and reports whether the member is new.
@@ -20,11 +20,14 @@ func (s *SortedSet[V]) Add(ctx context.Context, member V, score float64) (bool, 
 
 // AddMany sets scores atomically, and returns the number of new members.
 func (s *SortedSet[V]) AddMany(ctx context.Context, members ...Scored[V]) (int64, error) {
-	var arguments []any
+	return toInt(s.doEach(ctx, "ZADD", scoreArguments(members)))
+}
+
+func scoreArguments[V any](members []Scored[V]) (arguments []any) {
 	for _, one := range members {
 		arguments = append(arguments, one.Score, element{one.Member})
 	}
-	return toInt(s.doEach(ctx, "ZADD", arguments))
+	return arguments
 }
 
 // Increment adds to the score of a member, which may be absent, and returns the sum.

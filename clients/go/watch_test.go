@@ -15,6 +15,11 @@ import (
 
 // startServer runs a standalone server without persistence until stop is called or the test ends.
 func startServer(t *testing.T, program, endpoint string, flags ...string) (url string, stop func()) {
+	url, stop, _ = startProcess(t, program, endpoint, flags...)
+	return url, stop
+}
+
+func startProcess(t *testing.T, program, endpoint string, flags ...string) (url string, stop func(), process *os.Process) {
 	if server(t); program == "" {
 		t.Skip("no server program is named")
 	}
@@ -28,7 +33,7 @@ func startServer(t *testing.T, program, endpoint string, flags ...string) (url s
 		command.Wait()
 	}
 	t.Cleanup(stop)
-	return regexp.MustCompile(`client=(\S+)`).FindStringSubmatch(must(bufio.NewReader(output).ReadString('\n')))[1], stop
+	return regexp.MustCompile(`client=(\S+)`).FindStringSubmatch(must(bufio.NewReader(output).ReadString('\n')))[1], stop, command.Process
 }
 
 func TestSnapshotLoopEnds(t *testing.T) {

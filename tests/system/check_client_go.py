@@ -20,8 +20,9 @@ def scenario():
             print("Go 1.23 or later is not installed")
             sys.exit(77)
         environment = dict(os.environ, ZGRID_CASES=os.path.join(CLIENTS, "cases.json"), ZGRIDD=os.path.abspath(BUILD + "/zgridd"))
-        if os.path.exists(old := os.path.join(BUILD, "release-0.3", "zgridd")):
-            environment["ZGRIDD_0_3"] = old
+        for minor in "34":
+            if os.path.exists(old := os.path.join(BUILD, "release-0." + minor, "zgridd")):
+                environment["ZGRIDD_0_" + minor] = old
         return play(go, [*go, "-test.skip", "^Test(Kill|History)$"], [*go, "-test.run", "^TestKill$"],
                     [*go, "-test.run", "^TestHistory$"], environment)
 
