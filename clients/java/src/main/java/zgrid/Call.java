@@ -97,7 +97,7 @@ final class Call<T> {
             return new ZgridException.LeaseLost(what + ": the job's lease has ended, so nothing was changed (NOTFOUND)",
                 request.status);
         ZgridException fault = ZgridException.of(request.status, what.toString(), request.cause);
-        if ("CHANGES".equals(request.record[0])
+        if ("CHANGES".equals(request.record[0]) && !ClusterName.isMismatch(request.cause)
             && (request.status == Status.MALFORMED || request.status == Status.CLUSTER_MISMATCH))
             return new ZgridException.InvalidCursor(fault.getMessage(), request.status);
         //  A read has changed nothing; DESTROY has, where partitions have answered

@@ -5,9 +5,9 @@ import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.Map;
 
-/** Files for {@link Grid#connect(String, ConnectOptions)}. They override the URL options of the same names. */
+/** Options for {@link Grid#connect(String, ConnectOptions)}. They override the URL options of the same names. */
 public final class ConnectOptions {
-    final Map<String, String> files = new HashMap<>();
+    final Map<String, String> overrides = new HashMap<>();
 
     /** A zgrid key file. It turns TLS on, and supplies the user, the secret and, if the URL has none, the servers. */
     public ConnectOptions key(Path file) {
@@ -29,8 +29,15 @@ public final class ConnectOptions {
         return with("cert_key", file);
     }
 
+    /** The cluster.name to expect. Any other cluster causes {@link ZgridException.ClusterMismatch}. */
+    public ConnectOptions cluster(String name) {
+        if (name.isEmpty()) throw new IllegalArgumentException("the cluster name must not be empty");
+        overrides.put("cluster", name);
+        return this;
+    }
+
     private ConnectOptions with(String name, Path file) {
-        files.put(name, file.toString());
+        overrides.put(name, file.toString());
         return this;
     }
 }

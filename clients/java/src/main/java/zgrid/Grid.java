@@ -3,7 +3,6 @@ package zgrid;
 
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -33,6 +32,7 @@ public final class Grid implements AutoCloseable {
         this.settings = settings;
         codec = settings.codec();
         sockets = new Sockets(settings.endpoints(), settings.timeout(), settings.safety(), near);
+        sockets.machine.clusterName.require(settings.cluster());
     }
 
     /** Connects to the servers in the variable ZGRID_SERVER, in the key file ZGRID_KEY, or on this machine. */
@@ -50,9 +50,9 @@ public final class Grid implements AutoCloseable {
         return connect(url, new ConnectOptions());
     }
 
-    /** Like {@link #connect(String)}, with files that override those in the URL. The URL may be null. */
+    /** Like {@link #connect(String)}, with options that override those in the URL. The URL may be null. */
     public static Grid connect(String url, ConnectOptions options) {
-        Grid grid = new Grid(Settings.of(url, options.files, System.getenv()));
+        Grid grid = new Grid(Settings.of(url, options.overrides, System.getenv()));
         try {
             new Call<>(new Request(Kind.READ, -1, "PING"), Call::check).get(grid.sockets);
             return grid;
@@ -233,19 +233,16 @@ public final class Grid implements AutoCloseable {
 
     /** Returns when all members know of it. Names with * ? or [ are patterns. */
     public <V> Subscription<V> subscribe(Codec<V> with, String... channels) {
-        Subscription<V> subscription = new Subscription<>(with, this::publishers, settings, sockets.resolver, channels);
+        Subscription<V> subscription = new Subscription<>(with, new Publishers(sockets, settings), settings,
+            sockets.resolver, channels);
         subscriptions.removeIf(Subscription::isClosed);
         subscriptions.add(subscription);
-        return subscription.start(settings.timeout());
-    }
-
-    private List<String> publishers() {
-        Request reply = new Call<>(new Request(Kind.READ, -1, "ROUTES"), Call::check).get(sockets);
-        List<String> found = new ArrayList<>();
-        String ports = settings.safety().context() == null ? "pubsub" : "routers"; // Only the client ports speak TLS
-        for (Object end : (Object[]) ((Map<?, ?>) reply.value).get(ports))
-            if (((String) end).startsWith("tcp://")) found.add((String) end);
-        return found;
+        try {
+            return subscription.start(settings.timeout());
+        } catch (ZgridException.Unavailable fault) {
+            String mismatch = sockets.mismatch();
+            throw mismatch == null ? fault : ZgridException.of(Status.CLUSTER_MISMATCH, "SUBSCRIBE", mismatch);
+        }
     }
 
     /**

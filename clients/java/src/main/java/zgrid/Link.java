@@ -15,6 +15,7 @@ final class Link {
     List<Request> queue = new ArrayList<>();
     int flying; // Requests in flight, except for LOCK
     long bytes; // Theirs
+    boolean unverified; // No HELLO has shown yet that this connection leads to the right cluster
     boolean dirty; // It is in Machine.busy
     List<byte[]> out = new ArrayList<>();
     long since; // When it began to connect

@@ -67,6 +67,7 @@ final class Machine {
     private boolean isolated; // The router has no quorum
     private final Safety safety;
     final Search search;
+    final ClusterName clusterName = new ClusterName();
     private final Map<Long, Request> questions = new LinkedHashMap<>(); // The client's own
     private final Map<Integer, Lane> later = new HashMap<>(); // By slot
     private final KeyOrder order = new KeyOrder(this::place);
@@ -175,6 +176,8 @@ final class Machine {
                 link.since = now;
                 link.frames = new Wire.Frames("DEALER", safety);
                 link.out = new ArrayList<>(List.of(link.frames.begin()));
+                link.unverified = clusterName.isKnown();
+                if (link.unverified && link.queue.get(0).then == null) question(link, (from, reply) -> { }, "HELLO");
                 connects.add(link);
                 lookAt = Math.min(lookAt, now + SILENCE);
             }
@@ -196,6 +199,7 @@ final class Machine {
                 }
                 if (link.state == Link.State.CONNECTING && frames.open) {
                     link.state = Link.State.OPEN;
+                    link.since = now;
                     link.shuns = 0;
                     stir(link);
                 }
@@ -321,6 +325,7 @@ final class Machine {
         for (; at < link.queue.size() && at - first < batch && !waits; at++) {
             Request request = link.queue.get(at);
             if (request.state != State.QUEUED || request.link != link) continue; // It was given up
+            if (link.unverified && request.then == null) break;
             if (!later.isEmpty() && request.slot >= 0 && later.containsKey(request.slot)) {
                 postpone(request, 0); // An earlier request was refused while this one waited for the window
                 continue;
@@ -408,6 +413,10 @@ final class Machine {
             question.status = Math.toIntExact((Long) status);
             question.value = value;
             question.meta = meta;
+            if (question.status == Status.OK && "HELLO".equals(question.record[0])) {
+                clusterName.check((Map<?, ?>) value);
+                link.unverified = false;
+            }
             question.then.accept(link, question);
         } else if ("VIEW".equals(status) && version > epoch) learnSoon();
         else if ("INVALIDATE".equals(status)) {
@@ -643,7 +652,8 @@ final class Machine {
     }
 
     private void lookAtLink(Link link) {
-        if (link.state == Link.State.CONNECTING) lookAtAttempt(link);
+        if (link.state == Link.State.CONNECTING || link.state == Link.State.OPEN && link.unverified)
+            lookAtAttempt(link);
         if (link.shunnedUntil == 0) return;
         if (link.shunnedUntil <= now) {
             link.shunnedUntil = 0;
@@ -687,7 +697,10 @@ final class Machine {
             return;
         }
         if (request.kind != Kind.READ && (flying || request.doubt)) status = Status.MAYBE;
-        else if (request.refused == Status.UNAVAILABLE || request.refused == Status.BUSY
+        else if (search.mismatch() != null) {
+            status = Status.CLUSTER_MISMATCH;
+            request.cause = search.mismatch();
+        } else if (request.refused == Status.UNAVAILABLE || request.refused == Status.BUSY
             || request.refused == Status.TRYAGAIN) status = request.refused;
         else if (router == null) {
             status = Status.UNAVAILABLE;
@@ -767,6 +780,7 @@ final class Machine {
 
     /** Takes limits and session from the router's HELLO: each has another one. The second is for locks. */
     private void takeHello(Map<?, ?> hello) {
+        clusterName.adopt(hello);
         isolated = hello.containsKey("isolated");
         if (isolated) {
             search.begin(false);

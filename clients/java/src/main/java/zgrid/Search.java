@@ -15,7 +15,7 @@ import java.util.Set;
  *
  * <p>Three candidates at a time are asked for HELLO, one of them from the program's own list: a learned one may be
  * outdated. A member of the same cluster is taken; another cluster only at an address that the program has named, and
- * only if nobody of its own answers.
+ * only if nobody of its own answers. {@link ClusterName} rejects clusters with another name before they get here.
  */
 final class Search {
     private static final int PAUSE = 250; // For an answer; doubled with each cycle, up to eight times
@@ -180,9 +180,16 @@ final class Search {
         if (!configured.contains(endpoint)) causes.remove(endpoint);
     }
 
-    /** No server knows the user: waiting is of no use. */
+    /** Whether waiting is pointless, because no server knows the user or a new client has found the wrong cluster. */
     boolean denied() {
-        return machine.router == null && configured.stream().allMatch(end -> Wire.REFUSED.equals(causes.get(end)));
+        return machine.router == null && configured.stream().map(causes::get)
+            .allMatch(cause -> Wire.REFUSED.equals(cause) || cluster == null && ClusterName.isMismatch(cause));
+    }
+
+    /** Describes the other cluster that the client has found in place of its own, or returns null. */
+    String mismatch() {
+        if (machine.router != null) return null;
+        return causes.values().stream().filter(ClusterName::isMismatch).findFirst().orElse(null);
     }
 
     /** Why there is no router. */

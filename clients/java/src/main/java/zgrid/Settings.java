@@ -13,14 +13,14 @@ import java.util.Objects;
 import java.util.stream.Collectors;
 
 /** The URL, the program's options, the environment and the key file, combined. The timeout is in milliseconds. */
-record Settings(List<String> endpoints, Codec<?> codec, long timeout, Safety safety) {
+record Settings(List<String> endpoints, Codec<?> codec, long timeout, Safety safety, String cluster) {
     private static final int KEY_FILE_MAX = 65536;
 
-    static Settings of(String given, Map<String, String> files, Map<String, String> environment) {
+    static Settings of(String given, Map<String, String> explicit, Map<String, String> environment) {
         String url = Objects.requireNonNullElse(given, "").strip();
         String named = url.isEmpty() ? environment.getOrDefault("ZGRID_SERVER", "").strip() : url;
         String defaultKey = environment.getOrDefault("ZGRID_KEY", "");
-        Map<String, String> overrides = new HashMap<>(files);
+        Map<String, String> overrides = new HashMap<>(explicit);
         if (named.isEmpty() && !defaultKey.isEmpty()) overrides.putIfAbsent("key", defaultKey);
         Url parsed = Url.parse(named.isEmpty() && !overrides.containsKey("key") ? "127.0.0.1" : named, overrides);
         List<String> endpoints = parsed.endpoints();
@@ -41,7 +41,7 @@ record Settings(List<String> endpoints, Codec<?> codec, long timeout, Safety saf
         if (!(seconds > 0 && seconds <= 1e9))
             throw new IllegalArgumentException("timeout must be more than 0 seconds, not " + seconds);
         return new Settings(endpoints, Codec.named((String) options.getOrDefault("codec", "bytes")),
-            Math.max(1, Math.round(seconds * 1000)), Safety.of(options));
+            Math.max(1, Math.round(seconds * 1000)), Safety.of(options), (String) options.get("cluster"));
     }
 
     private static Map<String, String> readKeyFile(String file) {

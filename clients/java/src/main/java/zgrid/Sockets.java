@@ -163,6 +163,17 @@ final class Sockets {
         request.park(nanoseconds);
     }
 
+    /** Describes the other cluster that the client has found in place of its own, or returns null. */
+    String mismatch() {
+        lock.lock();
+        try {
+            return machine.search.mismatch();
+        } finally {
+            lock.unlock();
+            drive(); // Sends what was submitted while the lock was held
+        }
+    }
+
     /** Whether the client has stopped accepting calls. */
     boolean isClosed() {
         return closing || closed;

@@ -14,7 +14,6 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.locks.LockSupport;
-import java.util.function.Supplier;
 
 /**
  * The thread of a {@link Subscription}. It keeps a connection to any one member, which delivers the messages of the
@@ -32,13 +31,24 @@ final class Subscriber implements Runnable {
     private static final int PAUSE = 1000; // Milliseconds without running that count as a pause of the program
     private static final int BACKLOG = 256 << 10; // With fewer bytes waiting, the server's queue cannot have been full
 
+    /** The members that a subscriber can connect to. */
+    interface Members {
+        List<String> endpoints();
+
+        /** Throws if the server that has just accepted a connection must not be used. */
+        default void verify(String endpoint) throws IOException {
+        }
+    }
+
     /** A connection to one member. */
     private final class Peer {
+        final String endpoint;
         final Connection connection;
         final Wire.Frames frames = new Wire.Frames("SUB", settings.safety());
         final long deadline = Sockets.now() + Math.max(settings.timeout(), Machine.CONNECT_MIN);
 
         Peer(String endpoint) {
+            this.endpoint = endpoint;
             connection = new Connection(endpoint, settings.safety(), resolver, selector, this);
             connection.add(frames.begin());
         }
@@ -57,7 +67,7 @@ final class Subscriber implements Runnable {
 
     private final Subscription<?> subscription;
     private final Set<String> topics;
-    private final Supplier<List<String>> members;
+    private final Members members;
     private final Settings settings;
     private final Resolver resolver;
     private final Selector selector = Sockets.openSelector();
@@ -68,7 +78,7 @@ final class Subscriber implements Runnable {
     private boolean confirmed; // On the present connection
     private long backlog = -1; // Bytes read since a pause, until the next confirmation; otherwise -1
 
-    Subscriber(Subscription<?> subscription, Set<String> topics, Supplier<List<String>> members, Settings settings,
+    Subscriber(Subscription<?> subscription, Set<String> topics, Members members, Settings settings,
                Resolver resolver) {
         this.subscription = subscription;
         this.topics = topics;
@@ -123,7 +133,7 @@ final class Subscriber implements Runnable {
 
     /** Returns the first member that finishes the handshake, or null. A dead member delays the others only briefly. */
     private Peer connect(List<Peer> peers) throws IOException {
-        List<String> shuffled = new ArrayList<>(members.get());
+        List<String> shuffled = new ArrayList<>(members.endpoints());
         Collections.shuffle(shuffled);
         Deque<String> untried = new ArrayDeque<>(shuffled);
         // A single server may be behind NAT, where only the port that this client was given is reachable.
@@ -139,7 +149,9 @@ final class Subscriber implements Runnable {
                 try {
                     if (peer.read() == 0 && peer.deadline <= Sockets.now()) throw new IOException("not responding");
                     peer.connection.flush();
-                    if (peer.frames.open) return peer;
+                    if (!peer.frames.open) continue;
+                    members.verify(peer.endpoint);
+                    return peer;
                 } catch (IOException | Wire.Broken fault) {
                     failure = String.valueOf(fault.getMessage());
                     peer.connection.close();

@@ -5,7 +5,6 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.Iterator;
-import java.util.List;
 import java.util.NoSuchElementException;
 import java.util.Set;
 import java.util.concurrent.BlockingQueue;
@@ -14,7 +13,6 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.function.Supplier;
 
 /**
  * Messages of channels, in a loop: {@code for (Message<String> message : subscription)}. It ends when another thread
@@ -38,7 +36,7 @@ public final class Subscription<V> implements Iterable<Message<V>>, AutoCloseabl
     private final AtomicLong lost = new AtomicLong();
     private volatile ZgridException fault;
 
-    Subscription(Codec<V> codec, Supplier<List<String>> members, Settings settings, Resolver resolver,
+    Subscription(Codec<V> codec, Subscriber.Members members, Settings settings, Resolver resolver,
                  String... channels) {
         if (channels.length == 0) throw new IllegalArgumentException("at least one channel or pattern is required");
         this.codec = codec;

@@ -19,7 +19,7 @@ import java.util.regex.Pattern;
 record Url(List<String> endpoints, Map<String, Object> options) {
     private static final int PORT = 3320;
     private static final Pattern HOST = Pattern.compile("(?:tcp://)?(\\[[0-9a-fA-F:.%\\w]+]|[\\w.-]+)(?::(\\d{1,5}))?");
-    private static final List<String> OPTIONS = List.of("codec", "timeout", "ca", "key", "cert", "cert_key");
+    private static final List<String> OPTIONS = List.of("codec", "timeout", "ca", "key", "cert", "cert_key", "cluster");
 
     /** Reads no files and no environment variables. The result may have no endpoints. */
     static Url parse(String url, Map<String, String> overrides) {

@@ -40,6 +40,15 @@ public class ZgridException extends RuntimeException {
         }
     }
 
+    /** The client can reach only a cluster with another name, which it does not use. Nothing was changed. */
+    public static class ClusterMismatch extends Unavailable {
+        private static final long serialVersionUID = 1;
+
+        ClusterMismatch(String text, int status) {
+            super(text, status);
+        }
+    }
+
     /** The condition of a write does not hold. Nothing was changed. */
     public static class Conflict extends ZgridException {
         private static final long serialVersionUID = 1;
@@ -172,7 +181,8 @@ public class ZgridException extends RuntimeException {
             case Status.FENCED -> new Fenced(text, status);
             case Status.MAYBE -> new Maybe(text, status);
             case Status.PARTIAL, Status.MOVED, Status.TRYAGAIN, Status.BUSY, Status.UNAVAILABLE,
-                Status.SESSION_EXPIRED, Status.CLUSTER_MISMATCH -> new Unavailable(text, status);
+                Status.SESSION_EXPIRED -> new Unavailable(text, status);
+            case Status.CLUSTER_MISMATCH -> new ClusterMismatch(text, status);
             case Status.TIMEOUT -> new Timeout(text, status);
             case Status.NOMEM -> new Full(text, status);
             case Status.LOCKED -> new Locked(text, status);

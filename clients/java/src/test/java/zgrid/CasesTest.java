@@ -132,7 +132,7 @@ public final class CasesTest {
             check(!found.toString().contains(SECRET), "toString shows the secret");
         });
         try {
-            Settings.of(null, new ConnectOptions().key(Path.of(SECRET)).files, Map.of());
+            Settings.of(null, new ConnectOptions().key(Path.of(SECRET)).overrides, Map.of());
             check(false, "a missing key file is accepted");
         } catch (IllegalArgumentException fault) {
             check(!fault.getMessage().contains(SECRET) && fault.getCause() == null, fault.getMessage());
