@@ -90,9 +90,11 @@ final class Call<T> {
             String text = name instanceof byte[] data ? new String(data, StandardCharsets.UTF_8) : name.toString();
             what.append(' ').append(Json.write(text.length() > 100 ? text.substring(0, 100) + "..." : text));
         }
-        if (Release.isTooOldFor(request))
-            return new ZgridException.ServerTooOld(what + ": this call needs zgrid release 0.4 or later; upgrade all "
-                + "members, then run `zgrid upgrade finish` (" + Status.name(request.status) + ")", request.status);
+        String release = Release.missingFor(request);
+        if (release != null)
+            return new ZgridException.ServerTooOld(what + ": this call needs zgrid release " + release + " or later; "
+                + "upgrade all members, then run `zgrid upgrade finish` (" + Status.name(request.status) + ")",
+                request.status);
         if (request.status == Status.NOTFOUND && request.isTransaction())
             return new ZgridException.LeaseLost(what + ": the job's lease has ended, so nothing was changed (NOTFOUND)",
                 request.status);

@@ -17,7 +17,8 @@ public final class Grid implements AutoCloseable {
     private static final Set<String> WHOLE = Set.of("SCAN", "SIZE", "DESTROY", "HELLO", "ROUTES", "PING", "STATS",
         "CLUSTER", "ADMIN", "PUBLISH", "CHANNELS", "NUMSUB", "NUMPAT", "TRANSACT");
     private static final Set<String> READS = Set.of("GET", "EXISTS", "TTL", "TOUCH", "IDLE", "SCAN", "SIZE", "HELLO",
-        "ROUTES", "PING", "STATS", "CLUSTER", "CHANNELS", "NUMSUB", "NUMPAT", "QUERY", "WAIT", "JOBS");
+        "ROUTES", "PING", "STATS", "CLUSTER", "CHANNELS", "NUMSUB", "NUMPAT", "QUERY", "WAIT", "JOBS",
+        "HELD", "PREVIEW");
 
     final Sockets sockets;
     final Near near = new Near();
@@ -157,7 +158,7 @@ public final class Grid implements AutoCloseable {
 
     /** Like {@link #transact(Function)}, with a fence or a timeout. */
     public <T> T transact(TransactionOptions options, Function<Transaction, T> function) {
-        return Transaction.run(this, sockets::ask, options.timeout, options.fence, function);
+        return Transaction.run(this, sockets::ask, options.copy(), function);
     }
 
     /** Like {@link #transact(Function)}. The function runs on one of the client's threads. */
@@ -167,9 +168,8 @@ public final class Grid implements AutoCloseable {
 
     /** Like {@link #transactAsync(Function)}, with options. The timeout starts when a thread is free. */
     public <T> CompletableFuture<T> transactAsync(TransactionOptions options, Function<Transaction, T> function) {
-        Long timeout = options.timeout;
-        Long fence = options.fence;
-        return workers.start(() -> Transaction.run(this, sockets::ask, timeout, fence, function));
+        TransactionOptions copy = options.copy();
+        return workers.start(() -> Transaction.run(this, sockets::ask, copy, function));
     }
 
     /** Applies all writes, atomically and exactly once, if all conditions hold. Returns whether they held. */
@@ -184,7 +184,9 @@ public final class Grid implements AutoCloseable {
 
     /** Like {@link #commit(Step...)}, with a fence or a timeout. */
     public boolean commit(TransactionOptions options, Step... steps) {
-        return Step.commit(options, List.of(steps)).get(sockets);
+        Call<Boolean> call = Step.commit(options, List.of(steps));
+        call.request.optimistic = true;
+        return call.get(sockets);
     }
 
     /** Like {@link #commit(Step...)}, with a future. */
@@ -271,9 +273,9 @@ public final class Grid implements AutoCloseable {
     }
 
     /**
-     * Gives pending requests up to the client's timeout to finish, and disconnects. Renewing locks, leaderships and
-     * jobs that the program has not seen are released; other locks and jobs keep their leases. New calls, and those
-     * that wait for a lock, a job or a change, fail with {@link ZgridException.Closed}.
+     * Gives pending requests up to the client's timeout to finish, and disconnects. Renewing locks and jobs,
+     * leaderships, and jobs that the program has not seen are released; other locks and jobs keep their leases. New
+     * calls, and those that wait for a lock, a job or a change, fail with {@link ZgridException.Closed}.
      */
     @Override
     public void close() {

@@ -26,6 +26,7 @@ public abstract class GridCollection<V> {
 
     private final Operations<?, V> map;
     private final byte[] key;
+    private Transaction transaction; // null unless this object serves a TransactionCollection
 
     GridCollection(Operations<?, V> map, byte[] key) {
         this.map = map;
@@ -45,7 +46,9 @@ public abstract class GridCollection<V> {
      * Arguments are strings, numbers or byte arrays. The result is null, a Long, Double, String, byte[] or Object[].
      */
     public Object call(String command, Object... arguments) {
-        return prepare(command, arguments).get(map.grid().sockets);
+        if (transaction == null) return prepare(command, arguments).get(map.grid().sockets);
+        if (!isQuery(command)) return transaction.evaluateAndWrite(map, thenCall(command, arguments));
+        return transaction.evaluate(map, Step.query(Step.encodedNameOf(map, key), wordsOf(command, arguments)));
     }
 
     /** Like {@link #call}, with a future. */
@@ -53,10 +56,30 @@ public abstract class GridCollection<V> {
         return prepare(command, arguments).start(map.grid().sockets);
     }
 
-    private Call<Object> prepare(String command, Object[] arguments) {
+    /** For {@link Grid#commit(Step...)}: runs a command that writes, as in {@link #call}, if the conditions hold. */
+    public Step thenCall(String command, Object... arguments) {
+        if (isQuery(command)) throw new IllegalArgumentException(command + " only reads, but a write is needed here");
+        return Step.update(Step.encodedNameOf(map, key), wordsOf(command, arguments), map.px());
+    }
+
+    /** Makes all further calls part of a transaction. */
+    void join(Transaction attempt) {
+        transaction = attempt;
+    }
+
+    static boolean isQuery(String command) {
+        return QUERIES.contains(command.toUpperCase(Locale.ROOT));
+    }
+
+    private static Object[] wordsOf(String command, Object[] arguments) {
         Object[] words = new Object[arguments.length + 1];
         words[0] = command.toUpperCase(Locale.ROOT);
         for (int at = 0; at < arguments.length; at++) words[at + 1] = wordOf(arguments[at]);
+        return words;
+    }
+
+    private Call<Object> prepare(String command, Object[] arguments) {
+        Object[] words = wordsOf(command, arguments);
         boolean reads = QUERIES.contains(words[0]);
         Long ttl = reads ? null : map.px();
         Map<String, Object> options = Pack.options("px", ttl, "fence", map.fence(),

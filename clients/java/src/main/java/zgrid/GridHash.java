@@ -57,9 +57,17 @@ public final class GridHash<K, V> extends GridCollection<V> {
 
     /** Stores several values, and returns the number of new fields. */
     public long putAll(Map<? extends K, ? extends V> entries) {
+        return entries.isEmpty() ? 0 : number("HSET", encodeEntries(entries));
+    }
+
+    byte[] encodeField(K field) {
+        return map.key(field);
+    }
+
+    Object[] encodeEntries(Map<? extends K, ? extends V> entries) {
         List<Object> words = new ArrayList<>();
         entries.forEach((field, value) -> Collections.addAll(words, map.key(field), encode(value)));
-        return words.isEmpty() ? 0 : number("HSET", words.toArray());
+        return words.toArray();
     }
 
     /** Removes a field, and returns whether it existed. */

@@ -126,6 +126,11 @@ public final class GridLock implements AutoCloseable {
         return grantedToken();
     }
 
+    /** Lets a transaction commit only while this acquisition lasts. It can also be called after that has ended. */
+    public Fence fence() {
+        return new Fence(map, key, grantedToken());
+    }
+
     /** Begins the lease anew. */
     public void renew() {
         checkHeld();

@@ -329,7 +329,7 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
 
     /** The queue with this key. It uses the map's codec and timeout, but not its TTL or near cache. */
     public GridQueue<V> queue(K key) {
-        return new GridQueue<>(operations, operations.key(key).clone(), GridQueue.DEFAULT_LEASE, null);
+        return new GridQueue<>(operations, operations.key(key).clone());
     }
 
     /** The hash with this key. Its fields are encoded like the map's keys. */
@@ -360,6 +360,16 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
     /** For {@link Grid#commit(Step...)}: stores a value if the conditions hold. */
     public Step thenSet(K key, V value) {
         return Step.put(operations, key, value);
+    }
+
+    /** For {@link Grid#commit(Step...)}: adds to a counter if the conditions hold. */
+    public Step thenAdd(K key, long amount) {
+        return Step.add(operations, key, amount, null);
+    }
+
+    /** Like {@link #thenAdd(Object, long)}, for fractions. */
+    public Step thenAdd(K key, double amount) {
+        return Step.add(operations, key, amount, null);
     }
 
     /** For {@link Grid#commit(Step...)}: removes an entry, if there is one and the conditions hold. */

@@ -8,8 +8,10 @@ import java.util.Collections;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import zgrid.Request.Kind;
 
 /**
@@ -21,14 +23,19 @@ import zgrid.Request.Kind;
  */
 public final class GridQueue<V> implements Iterable<Job<V>> {
     static final String DEFAULT_MAP = "default"; // It holds Redis database 0
-    static final long DEFAULT_LEASE = 30_000; // Milliseconds
+    private static final long DEFAULT_LEASE = 30_000; // Milliseconds
 
     final Operations<?, V> operations;
+    final long lease;
+    final Integer maxAttempts; // null if there is no limit
+    final boolean renews;
     private final byte[] key;
-    private final long lease;
-    private final Integer maxAttempts; // null if there is no limit
 
-    GridQueue(Operations<?, V> operations, byte[] key, long lease, Integer maxAttempts) {
+    GridQueue(Operations<?, V> operations, byte[] key) {
+        this(operations, key, DEFAULT_LEASE, null, false);
+    }
+
+    private GridQueue(Operations<?, V> operations, byte[] key, long lease, Integer maxAttempts, boolean renews) {
         if (operations.fence() != null)
             throw ZgridException.of(Status.MALFORMED, "queue",
                 "a fenced map has no queues; use the map without withFence, in a transaction with a fence");
@@ -36,6 +43,7 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
         this.key = key;
         this.lease = lease;
         this.maxAttempts = maxAttempts;
+        this.renews = renews;
     }
 
     Sockets sockets() {
@@ -44,13 +52,25 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
 
     /** The same queue, whose jobs are leased for this long instead of 30 seconds. */
     public GridQueue<V> withLease(Duration time) {
-        return new GridQueue<>(operations, key, Operations.milliseconds(time, "lease"), maxAttempts);
+        return new GridQueue<>(operations, key, Operations.milliseconds(time, "lease"), maxAttempts, renews);
     }
 
-    /** The same queue, but a job taken through it moves to {@link #dead} after this many failed deliveries. */
+    /**
+     * The same queue, but a job taken through it moves to {@link #dead} after this many failed deliveries. A job that
+     * cannot be decoded fails without reaching the program.
+     */
     public GridQueue<V> withMaxAttempts(int limit) {
         if (limit < 1) throw new IllegalArgumentException("the attempt limit must be at least 1, not " + limit);
-        return new GridQueue<>(operations, key, lease, limit);
+        return new GridQueue<>(operations, key, lease, limit, renews);
+    }
+
+    /**
+     * The same queue, but each job's lease is renewed in the background until the job is acknowledged, released or
+     * closed. Closing the client releases such jobs. Use try-with-resources, because a job that is simply dropped is
+     * renewed until it is garbage collected. See {@link Job#lost}.
+     */
+    public GridQueue<V> withRenewal() {
+        return new GridQueue<>(operations, key, lease, maxAttempts, true);
     }
 
     /** The dead-letter queue. It is an ordinary queue with the same codec and lease, and no attempt limit. */
@@ -61,7 +81,29 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
         if (!tagged && (name.isEmpty() || name.contains("}")))
             throw ZgridException.of(Status.MALFORMED, "queue",
                 "there is no dead-letter queue for a name that is empty, or contains } but no hash tag");
-        return new GridQueue<>(operations, Wire.latin(tagged ? name + ":dead" : "{" + name + "}.dead"), lease, null);
+        return new GridQueue<>(operations, Wire.latin(tagged ? name + ":dead" : "{" + name + "}.dead"), lease, null,
+            renews);
+    }
+
+    /** Moves the jobs that are dead now to the back of this queue, resets their attempts, and returns their number. */
+    public long requeueDead() {
+        return requeueDead(Long.MAX_VALUE);
+    }
+
+    /** Like {@link #requeueDead()}, for at most this many of the oldest. Large numbers are moved in several steps. */
+    public long requeueDead(long count) {
+        if (count < 0) throw new IllegalArgumentException("the count must be 0 or more, not " + count);
+        long total = 0;
+        for (long wanted = count; total < wanted;) {
+            Request request = request(Kind.WRITE, "REQUEUE", null,
+                Map.of("count", Math.min(wanted - total, Integer.MAX_VALUE)));
+            request.needsLevel5 = true;
+            Object[] counts = (Object[]) Call.check(sockets().ask(request)).value;
+            if ((Long) counts[0] == 0) break;
+            total += (Long) counts[0];
+            wanted = Math.min(wanted, total + (Long) counts[1]); // Jobs that fail again must not prolong the call
+        }
+        return total;
     }
 
     Near.Name name() {
@@ -201,10 +243,27 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
 
     /** The job with this receipt, without its value, so that another process can finish it. */
     public Job<V> job(String receipt) {
-        return new Job<>(this, receipt, null, 0);
+        return new Job<>(this, receipt, null, 0, null);
     }
 
-    /** Takes jobs until the thread is interrupted. Closing the client makes it throw {@link ZgridException.Closed}. */
+    /** Like a loop over the queue. With {@link #withRenewal}, an exception also releases its job, as the reason. */
+    @Override
+    public void forEach(Consumer<? super Job<V>> action) {
+        Objects.requireNonNull(action, "the action must not be null");
+        for (Job<V> job : this) {
+            try {
+                action.accept(job);
+            } catch (RuntimeException | Error failure) {
+                if (renews) job.releaseAfter(failure);
+                throw failure;
+            }
+        }
+    }
+
+    /**
+     * Takes jobs until the thread is interrupted. Closing the client also ends the loop if the queue renews its jobs,
+     * and otherwise makes it throw {@link ZgridException.Closed}.
+     */
     @Override
     public Iterator<Job<V>> iterator() {
         Set<Job<?>> unseen = operations.grid().holdings.unseen;
@@ -216,13 +275,18 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
         return new Iterator<>() {
             @Override
             public boolean hasNext() {
-                return jobs.hasNext();
+                try {
+                    return jobs.hasNext();
+                } catch (ZgridException.Closed closed) {
+                    if (renews) return false;
+                    throw closed;
+                }
             }
 
             @Override
             public Job<V> next() {
                 Job<V> job = jobs.next();
-                if (unseen.remove(job)) return job;
+                if (unseen.remove(job) || renews) return job; // A renewing job reports its loss itself
                 throw ZgridException.of(Status.CLOSED, "TAKE", null); // Closing the client has released the job
             }
         };

@@ -9,6 +9,7 @@ import java.util.Set;
 
 /**
  * An unordered set under one key, from {@link GridMap#setAt}.
+ * Members are compared as bytes, so equal JSON objects whose keys are in a different order are different members.
  *
  * @param <V> the members
  */

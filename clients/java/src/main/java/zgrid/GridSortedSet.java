@@ -9,6 +9,7 @@ import java.util.Map;
 
 /**
  * A set that is ordered by score, and whose ranges include both ends, from {@link GridMap#sortedSet}.
+ * Members are compared as bytes, so equal JSON objects whose keys are in a different order are different members.
  *
  * @param <V> the members
  */
@@ -29,9 +30,13 @@ public final class GridSortedSet<V> extends GridCollection<V> {
 
     /** Sets several scores, and returns the number of new members. */
     public long addAll(Map<? extends V, ? extends Number> scores) {
+        return scores.isEmpty() ? 0 : number("ZADD", encodeScores(scores));
+    }
+
+    Object[] encodeScores(Map<? extends V, ? extends Number> scores) {
         List<Object> words = new ArrayList<>();
         scores.forEach((member, score) -> Collections.addAll(words, score, encode(member)));
-        return words.isEmpty() ? 0 : number("ZADD", words.toArray());
+        return words.toArray();
     }
 
     /** Adds to a member's score, which starts at 0, and returns the sum. */

@@ -14,6 +14,7 @@ final class Holdings {
     private static final long LAST_CHANCE = 200; // Milliseconds for the releases if other requests used up the timeout
 
     final Set<Renewal> renewals = ConcurrentHashMap.newKeySet();
+    final JobRenewer jobs = new JobRenewer();
     final AtomicInteger acquiring = new AtomicInteger(); // Renewing locks that have no renewal yet
     final Set<Take<?>> takes = ConcurrentHashMap.newKeySet(); // Their TAKE may still bring a job
     final Set<Job<?>> unseen = ConcurrentHashMap.newKeySet(); // Iterators have fetched them, but not returned them
@@ -24,11 +25,14 @@ final class Holdings {
         for (Job<?> job : unseen) if (unseen.remove(job)) job.releaseUnseen();
         await(deadline, () -> acquiring.get() == 0 && takes.stream().allMatch(Take::isDelivered)
             && sockets.isDrained());
+        List<JobLease> leases = List.copyOf(jobs.leases);
+        leases.forEach(JobLease::giveBack);
         List<Renewal> held = List.copyOf(renewals);
         held.forEach(renewal -> renewal.finish(true));
         await(Sockets.now() + NOTICE, renewals::isEmpty);
         held.forEach(renewal -> renewal.lock.startUnlock());
-        await(held.isEmpty() ? deadline : Math.max(deadline, Sockets.now() + LAST_CHANCE), sockets::isDrained);
+        await(held.isEmpty() && leases.isEmpty() ? deadline : Math.max(deadline, Sockets.now() + LAST_CHANCE),
+            sockets::isDrained);
     }
 
     /** Waits even on an interrupted thread, since an interrupt is often what starts a shutdown. */

@@ -1,10 +1,12 @@
 //  SPDX-License-Identifier: MPL-2.0
 package zgrid;
 
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicReference;
 import zgrid.Request.Kind;
 
 /**
@@ -19,18 +21,33 @@ import zgrid.Request.Kind;
 public final class Job<V> implements AutoCloseable {
     //  An ACK that fails makes its job run again, so it is retried through a slow failover
     private static final long ACK_TIMEOUT = 30_000;
+    private static final int REASON_MAX = 1024; // Bytes
 
     private final GridQueue<V> queue;
     private final String receipt;
     private final byte[] data;
     private final long attempts;
+    private final String reason;
+    private final AtomicReference<V> decoded = new AtomicReference<>(); // Saves the first call of value a decoding
+    private volatile JobLease renewal; // null unless the lease is renewed in the background
     private volatile boolean finished; // The program has asked to acknowledge or release it
 
-    Job(GridQueue<V> queue, String receipt, byte[] data, long attempts) {
+    Job(GridQueue<V> queue, String receipt, byte[] data, long attempts, String reason) {
         this.queue = queue;
         this.receipt = Objects.requireNonNull(receipt, "the receipt must not be null");
         this.data = data;
         this.attempts = attempts;
+        this.reason = reason;
+    }
+
+    void startRenewing(Request take) {
+        renewal = new JobLease(this, queue);
+        renewal.start(take);
+    }
+
+    /** Throws {@link ZgridException.CodecError} if the value cannot be decoded. */
+    void decodeEarly() {
+        decoded.set(value());
     }
 
     /**
@@ -38,7 +55,8 @@ public final class Job<V> implements AutoCloseable {
      * the job can still be acknowledged.
      */
     public V value() {
-        return Operations.decode(queue.operations.values(), data);
+        V early = decoded.getAndSet(null);
+        return early != null ? early : Operations.decode(queue.operations.values(), data);
     }
 
     /** Identifies the lease at any member and in any client. */
@@ -51,40 +69,101 @@ public final class Job<V> implements AutoCloseable {
         return attempts;
     }
 
+    /** Why a job from {@link GridQueue#dead} failed, or null for other jobs and before release 0.5. */
+    public String reason() {
+        return reason;
+    }
+
+    /**
+     * Completes if the lease is lost, so that another worker may get the job. Closing the client counts as a loss, but
+     * acknowledging or releasing the job does not. Without {@link GridQueue#withRenewal}, it throws
+     * IllegalStateException.
+     */
+    public CompletableFuture<Void> lost() {
+        if (renewal == null)
+            throw new IllegalStateException("only a job that is renewed can report its loss; use withRenewal");
+        return renewal.reported.copy();
+    }
+
+    /** Whether this is a renewing job whose lease has been lost. */
+    public boolean isLost() {
+        return renewal != null && renewal.isLost();
+    }
+
     /** For {@link Grid#commit(Step...)}: acknowledges the job if the conditions hold. See {@link Transaction#ack}. */
     public Step thenAck() {
         return Step.ack(queue.name(), this);
     }
 
-    void markFinished() {
-        finished = true;
+    /** Announces a transaction that acknowledges this job. */
+    void beginCommit() {
+        if (renewal != null) renewal.beginFinish();
+    }
+
+    /** Takes that transaction's status. If it has several jobs, NOTFOUND does not say whose lease has ended. */
+    void endCommit(int status, boolean onlyJob) {
+        if (status == Status.OK) finished = true;
+        if (renewal != null) renewal.endFinish(status == Status.NOTFOUND && !onlyJob ? Status.MISMATCH : status, true);
     }
 
     /** Returns a job that never reached the program, without using up one of its attempts. */
     void releaseUnseen() {
-        queue.sockets().run(call(Request.UNSEEN).request);
+        if (renewal != null) renewal.end(true);
+        queue.sockets().run(call(null, Request.UNSEEN).request);
     }
 
-    private Call<Boolean> call(Map<String, Object> options) {
-        Request request = queue.request(Kind.WRITE, "ACK", receipt, options).asUpkeep();
+    /** Releases the job after the program has thrown, unless it is finished. */
+    void releaseAfter(Throwable failure) {
+        try {
+            if (!finished) uninterruptibly(failing(failure.toString()));
+        } catch (ZgridException fault) {
+            failure.addSuppressed(fault);
+        }
+    }
+
+    /** A release on the client's own initiative, which omits the reason if the cluster cannot store it. */
+    Call<Boolean> failing(String why) {
+        return releasing(Duration.ZERO, queue.sockets().machine.level >= Release.LEVEL_5 ? why : null);
+    }
+
+    private Call<Boolean> call(String why, Map<String, Object> options) {
+        Object value = why == null ? receipt : new Object[] {receipt, truncate(why)};
+        Request request = queue.request(Kind.WRITE, "ACK", value, options).asUpkeep();
+        request.needsLevel5 = why != null;
         if (request.timeout == 0 && !options.containsKey("release"))
             request.timeout = Math.max(queue.sockets().machine.timeout, ACK_TIMEOUT);
-        return new Call<>(request, reply -> Call.check(reply, Status.NOTFOUND).status == Status.OK);
+        return new Call<>(request, reply -> {
+            if (reply.status == Status.CLOSED && isLost()) return false; // Closing the client has released the job
+            return Call.check(reply, Status.NOTFOUND).status == Status.OK;
+        });
     }
 
-    private Call<Boolean> finishing(boolean release) {
+    private static String truncate(String text) {
+        byte[] bytes = text.getBytes(StandardCharsets.UTF_8);
+        int size = Math.min(bytes.length, REASON_MAX);
+        while (size < bytes.length && (bytes[size] & 0xc0) == 0x80) size--; // Keeps the last character whole
+        return new String(bytes, 0, size, StandardCharsets.UTF_8);
+    }
+
+    private Call<Boolean> finishing(String why, Map<String, Object> options) {
+        Call<Boolean> call = call(why, options);
         finished = true;
-        return call(release ? Map.of("release", true) : Map.of());
+        if (renewal != null) renewal.beginFinish();
+        call.request.observer = reply -> {
+            boolean rejected = reply.status == Status.MALFORMED || reply.status == Status.BADOP;
+            if (rejected) finished = false;
+            if (renewal != null) renewal.endFinish(reply.status, rejected);
+        };
+        return call;
     }
 
-    private Call<Boolean> delaying(Duration delay) {
+    private Call<Boolean> releasing(Duration delay, String why) {
         Long time = GridQueue.delayOf(delay);
-        finished = true;
-        return call(Pack.options("release", true, "delay", time, "must", Release.requiredIf(time != null)));
+        return finishing(why, Pack.options("release", true, "delay", time, "must", Release.requiredIf(time != null)));
     }
 
     private Call<Boolean> extending(Duration lease) {
-        return call(Map.of("px", Operations.milliseconds(lease, "lease")));
+        return call(null, Map.of("px", Operations.milliseconds(lease, "lease")));
     }
 
     /** A worker that is interrupted for a shutdown must still be able to finish its last job. */
@@ -96,37 +175,50 @@ public final class Job<V> implements AutoCloseable {
 
     /** Removes the job permanently, even on an interrupted thread. */
     public boolean ack() {
-        return uninterruptibly(finishing(false));
+        return uninterruptibly(finishing(null, Map.of()));
     }
 
     /** Returns the job to the front of the queue, even on an interrupted thread. */
     public boolean release() {
-        return uninterruptibly(finishing(true));
+        return release(Duration.ZERO);
     }
 
     /** Like {@link #release()}, but the job joins the back of the queue after a delay, unless that is zero. */
     public boolean release(Duration delay) {
-        return uninterruptibly(delaying(delay));
+        return release(delay, null);
     }
 
-    /** Makes the lease end this long from now. */
+    /**
+     * Like {@link #release(Duration)}. If this was the job's last attempt, its dead letter keeps the first 1,024 bytes
+     * of the reason, which may be null.
+     */
+    public boolean release(Duration delay, String why) {
+        return uninterruptibly(releasing(delay, why));
+    }
+
+    /** Makes the lease end this long from now. The next background renewal, if any, restores the queue's lease. */
     public boolean extend(Duration lease) {
         return extending(lease).get(queue.sockets());
     }
 
     /** Like {@link #ack}, with a future. */
     public CompletableFuture<Boolean> ackAsync() {
-        return finishing(false).start(queue.sockets());
+        return finishing(null, Map.of()).start(queue.sockets());
     }
 
     /** Like {@link #release()}, with a future. */
     public CompletableFuture<Boolean> releaseAsync() {
-        return finishing(true).start(queue.sockets());
+        return releaseAsync(Duration.ZERO);
     }
 
     /** Like {@link #release(Duration)}, with a future. */
     public CompletableFuture<Boolean> releaseAsync(Duration delay) {
-        return delaying(delay).start(queue.sockets());
+        return releaseAsync(delay, null);
+    }
+
+    /** Like {@link #release(Duration, String)}, with a future. */
+    public CompletableFuture<Boolean> releaseAsync(Duration delay, String why) {
+        return releasing(delay, why).start(queue.sockets());
     }
 
     /** Like {@link #extend}, with a future. */

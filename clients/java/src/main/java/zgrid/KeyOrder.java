@@ -46,10 +46,11 @@ final class KeyOrder {
 
     /** Returns whether a new request may be sent now, given the earlier ones that are still unanswered. */
     boolean admit(Request request, Collection<Request> earlier) {
+        if (request.unordered || request.parks()) return true;
         if (request.isTransaction()) {
             if (turns.isEmpty()) earlier.forEach(this::track);
             transactions++;
-        } else if (turns.isEmpty() || request.parks()) return true;
+        } else if (turns.isEmpty()) return true;
         track(request);
         return !held.containsKey(request);
     }
@@ -62,6 +63,7 @@ final class KeyOrder {
     }
 
     private void track(Request request) {
+        if (request.unordered) return;
         int groups = (request.isTransaction() ? 0 : ORDINARY) | (request.optimistic ? OPTIMISTIC : 0);
         List<Turn> joined = new ArrayList<>();
         for (Near.Name key : keysOf(request)) {

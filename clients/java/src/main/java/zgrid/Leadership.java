@@ -52,6 +52,11 @@ public final class Leadership implements AutoCloseable {
         return lock.token();
     }
 
+    /** Lets a transaction commit only while this term lasts. It can also be called after the term has ended. */
+    public Fence fence() {
+        return lock.fence();
+    }
+
     /** Completes if the leadership is lost, which happens before another leader can be elected. */
     public CompletableFuture<Void> lost() {
         return lock.lost();

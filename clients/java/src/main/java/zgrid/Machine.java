@@ -59,6 +59,7 @@ final class Machine {
     Consumer<Request> onDone = request -> { }; // Before anybody is told
     Link router;
     long epoch;
+    volatile long level; // The cluster's format level, or 0 before release 0.5
     long now; // As the front end said last
     long refusedFrom = NEVER; // Since when the router only refuses
     long refusedFor = 1000;
@@ -69,7 +70,7 @@ final class Machine {
     final Search search;
     final ClusterName clusterName = new ClusterName();
     private final Map<Long, Request> questions = new LinkedHashMap<>(); // The client's own
-    private final Map<Integer, Lane> later = new HashMap<>(); // By slot
+    private final Map<Integer, Lane> later = new HashMap<>(); // By Request.lane
     private final KeyOrder order = new KeyOrder(this::place);
     private final int[] inFlight = new int[1 << 14]; // Requests by slot, except those that the server parks
     private boolean closing;
@@ -275,7 +276,7 @@ final class Machine {
 
     /** Queues it, or lets it wait behind others of its slot. */
     private void place(Request request) {
-        if (!later.isEmpty() && later.containsKey(request.slot)) {
+        if (!later.isEmpty() && later.containsKey(request.lane())) {
             postpone(request, 0);
             return;
         }
@@ -320,13 +321,14 @@ final class Machine {
         parts.add(Wire.SIGNATURE);
         Session guard = null;
         boolean waits = false;
+        boolean unordered = false;
         long size = 0;
         int at = first;
         for (; at < link.queue.size() && at - first < batch && !waits; at++) {
             Request request = link.queue.get(at);
             if (request.state != State.QUEUED || request.link != link) continue; // It was given up
             if (link.unverified && request.then == null) break;
-            if (!later.isEmpty() && request.slot >= 0 && later.containsKey(request.slot)) {
+            if (!later.isEmpty() && request.lane() >= 0 && later.containsKey(request.slot)) {
                 postpone(request, 0); // An earlier request was refused while this one waited for the window
                 continue;
             }
@@ -338,16 +340,19 @@ final class Machine {
             }
             if (link.flying > 0 && (link.flying >= window || link.bytes + cost > windowBytes)) break;
             boolean another = guard != null && request.guard != null && !request.guard.is(guard);
+            //  A router may reply to a message as a whole, so an unordered request must not share one with others.
+            another |= request.unordered != unordered;
             if (parts.size() > 1 && (another || size + cost > BODY || request.parks())) break;
+            unordered = request.unordered;
             waits = request.parks();
             if (guard == null) guard = request.guard;
-            boolean inRun = hasRuns && link != router && request.slot >= 0 && !waits; // A router forms its own runs
+            boolean inRun = hasRuns && link != router && request.lane() >= 0 && !waits; // A router forms its own runs
             parts.add(inRun ? link.runs.send(request, open) : request.data);
             request.state = State.FLYING;
             request.sentAt = now;
             if (waits) continue; // A LOCK, CHANGES or WAIT is alone: its reply may take a minute
             size += cost;
-            if (request.slot >= 0) inFlight[request.slot]++;
+            if (request.lane() >= 0) inFlight[request.slot]++;
             link.flying++;
             link.bytes += cost;
         }
@@ -398,6 +403,7 @@ final class Machine {
         request.state = State.DONE;
         known(request).remove(request.id);
         request.status = status;
+        request.level = level;
         onDone.accept(request);
         order.remove(request);
         if (!request.forsaken) finished.add(request);
@@ -524,7 +530,7 @@ final class Machine {
             request.link.flying--;
             request.link.runs.land(request);
             request.link.bytes -= request.data.length + CHARGE;
-            if (request.slot >= 0 && --inFlight[request.slot] == 0 && !later.isEmpty()
+            if (request.lane() >= 0 && --inFlight[request.slot] == 0 && !later.isEmpty()
                 && later.containsKey(request.slot)) laterAt = Math.min(laterAt, later.get(request.slot).due);
         }
         request.state = State.LATER;
@@ -533,7 +539,7 @@ final class Machine {
     /** It is sent when this time has come, as are the others of its slot. */
     private void postpone(Request request, long due) {
         land(request);
-        Lane lane = later.computeIfAbsent(request.slot, slot -> new Lane());
+        Lane lane = later.computeIfAbsent(request.lane(), slot -> new Lane());
         lane.requests.add(request);
         lane.due = Math.max(lane.due, due);
         laterAt = Math.min(laterAt, lane.due);
@@ -562,7 +568,7 @@ final class Machine {
 
     /** Makes a queued request wait with the retries of its slot, and returns whether there are any. */
     private boolean joinLane(Link link, Request request) {
-        if (request.slot < 0 || !later.containsKey(request.slot)) return false;
+        if (request.lane() < 0 || !later.containsKey(request.slot)) return false;
         if (request.state == State.QUEUED && request.link == link) postpone(request, 0);
         return true;
     }
@@ -781,6 +787,7 @@ final class Machine {
     /** Takes limits and session from the router's HELLO: each has another one. The second is for locks. */
     private void takeHello(Map<?, ?> hello) {
         clusterName.adopt(hello);
+        level = hello.get("level") instanceof Long reported ? reported : 0;
         isolated = hello.containsKey("isolated");
         if (isolated) {
             search.begin(false);

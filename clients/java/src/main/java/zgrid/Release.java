@@ -4,8 +4,9 @@ package zgrid;
 import java.util.Arrays;
 import java.util.Map;
 
-/** Keeps a server older than release 0.4 from ignoring newer options, and recognizes its refusal. */
+/** Keeps an older server from ignoring newer options, and recognizes its refusal. */
 final class Release {
+    static final int LEVEL_5 = 5; // The format level of release 0.5
     private static final Object[] MARKER = {"delay"}; // No earlier release knows this option
 
     private Release() {
@@ -16,7 +17,14 @@ final class Release {
         return needed ? MARKER : null;
     }
 
-    static boolean isTooOldFor(Request reply) {
+    /** The release that a request needs if the server has rejected it for being older, or else null. */
+    static String missingFor(Request reply) {
+        if (reply.needsLevel5 && reply.level < LEVEL_5
+            && (reply.status == Status.MALFORMED || reply.status == Status.BADOP)) return "0.5";
+        return lacksLevel4(reply) ? "0.4" : null;
+    }
+
+    private static boolean lacksLevel4(Request reply) {
         boolean marked = reply.record.length > 4 && reply.record[4] instanceof Map<?, ?> options
             && options.get("must") instanceof Object[] names && Arrays.equals(names, MARKER);
         if (reply.status == Status.BADOP) return marked || "JOBS".equals(reply.record[0]);

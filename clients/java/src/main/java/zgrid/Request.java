@@ -24,11 +24,14 @@ final class Request {
     final byte[] data;
     final int slot;
     final Kind kind;
-    final boolean poll; // It is a CHANGES or a WAIT
+    final boolean poll; // It is a CHANGES, a WAIT or a claim
     long timeout; // In milliseconds, or 0 for the client's
     long notAfter = Machine.NEVER; // The deadline of the call that it is part of
     boolean upkeep; // It renews or releases something, so a client that is closing still sends it
-    boolean optimistic; // It is a read or a conditional commit of transact, which retries after a conflict
+    boolean optimistic; // It belongs to a transaction that needs no order with those of other threads
+    boolean unordered; // It never waits for the client's other requests, and they never wait for it
+    boolean needsLevel5; // It uses a feature of release 0.5
+    long level; // The cluster's format level when it finished, or 0 before release 0.5
     long id;
     long sequence; // Its first ID, which keeps its place in the order when a new session changes the ID
     State state = State.QUEUED;
@@ -52,13 +55,14 @@ final class Request {
     Map<?, ?> meta;
 
     Consumer<Request> listener; // Is told when it is done
+    Consumer<Request> observer; // Sees the outcome before the program does, and must not block
     Thread asker; // The thread that set the listener
     private volatile Thread waiter;
     private volatile boolean told;
 
     Request(Kind kind, int slot, Object... record) {
         boolean changes = "CHANGES".equals(record[0]);
-        poll = changes || "WAIT".equals(record[0]);
+        poll = changes || "WAIT".equals(record[0]) || "TRANSACT".equals(record[0]) && Step.isClaim(record);
         this.kind = poll ? Kind.READ : "TRANSACT".equals(record[0]) ? Step.kindOf(record) : kind;
         this.slot = changes ? POLL_SLOT : slot;
         this.record = record;
@@ -80,6 +84,11 @@ final class Request {
     Request asUpkeep() {
         upkeep = true;
         return this;
+    }
+
+    /** Requests with the same lane wait for each other's retries. Ordered ones use their slot. */
+    int lane() {
+        return unordered ? Integer.MIN_VALUE / 2 + slot : slot;
     }
 
     boolean isTransaction() {
@@ -118,6 +127,7 @@ final class Request {
     /** How long the server may take to answer, in milliseconds. */
     long patience() {
         if (!parks()) return 0;
+        if (isTransaction()) return Claim.PATIENCE;
         if (record[4] instanceof Map<?, ?> options && options.get("wait") instanceof Number wait)
             return wait.longValue();
         return "WAIT".equals(record[0]) ? WAIT_MAX : 0;
@@ -134,6 +144,7 @@ final class Request {
 
     /** Wakes the thread that waits for it. The caller must run the listener, if there is one. */
     void tell() {
+        if (observer != null) observer.accept(this);
         told = true;
         Thread thread = waiter;
         if (thread != null) LockSupport.unpark(thread);

@@ -2,7 +2,9 @@
 package zgrid;
 
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
@@ -13,11 +15,14 @@ import zgrid.Request.Kind;
 
 /**
  * A condition or a write for {@link Grid#commit(Step...)}. {@link GridMap#ifVersion}, {@link GridMap#thenSet},
- * {@link GridMap#thenDelete}, {@link GridQueue#thenPush} and {@link Job#thenAck} create them.
+ * {@link GridMap#thenDelete}, {@link GridMap#thenAdd}, {@link GridCollection#thenCall}, {@link GridQueue#thenPush} and
+ * {@link Job#thenAck} create them.
  */
 public final class Step {
+    private static final Set<String> READS = Set.of("GET", "EXISTS", "QUERY", "HELD", "CLAIM");
+
     final Near.Name name;
-    final Object data; // The bytes of a PUT, the words of an UPDATE, or the Job of an ACK
+    final Object data; // The bytes of a PUT, the words of a command, the Job of an ACK, or a number
     private final String op; // null for a condition
     private final long version;
     private final Map<String, Object> options;
@@ -31,10 +36,14 @@ public final class Step {
     }
 
     static <K> Near.Name nameOf(Operations<K, ?> map, K key) {
+        return encodedNameOf(map, map.key(key));
+    }
+
+    static Near.Name encodedNameOf(Operations<?, ?> map, byte[] key) {
         if (map.fence() != null)
             throw ZgridException.of(Status.MALFORMED, "TRANSACT",
                 "a fence covers the whole transaction; use TransactionOptions.fence instead of withFence");
-        return new Near.Name(map.name(), map.key(key).clone());
+        return new Near.Name(map.name(), key.clone());
     }
 
     static Step condition(Near.Name name, long version) {
@@ -62,12 +71,88 @@ public final class Step {
         return new Step("ACK", queue, 0, job, null);
     }
 
-    boolean usesQueue() {
-        return "UPDATE".equals(op) || "ACK".equals(op);
+    /** The amount is a Long or a Double. initialTtl applies only to a new entry, and may be null. */
+    static <K> Step add(Operations<K, ?> map, K key, Number amount, Duration initialTtl) {
+        if (!Double.isFinite(amount.doubleValue()))
+            throw new IllegalArgumentException("the amount must be a finite number, not " + amount);
+        return new Step(amount instanceof Double ? "INCRBYFLOAT" : "INCR", nameOf(map, key), 0, amount,
+            initialTtl == null ? Pack.options("px", map.px())
+                : Pack.options("px", Operations.milliseconds(initialTtl, "ttl"), "newttl", true));
     }
 
-    /** The TRANSACT for some steps. The timeout is in milliseconds, or null for the client's. The fence may be null. */
-    static Request request(Long timeout, Long fence, Collection<Step> steps) {
+    static Step query(Near.Name name, Object[] words) {
+        return new Step("QUERY", name, 0, words, null);
+    }
+
+    static Step update(Near.Name name, Object[] words, Long ttl) {
+        Object[] copy = Arrays.stream(words).map(word -> word instanceof byte[] bytes ? bytes.clone() : word).toArray();
+        return new Step("UPDATE", name, 0, copy, Pack.options("px", ttl));
+    }
+
+    static Step held(Fence fence) {
+        return new Step("HELD", new Near.Name(fence.map(), fence.key()), 0, fence.token(), null);
+    }
+
+    static Step claim(Near.Name name, long age, long hold) {
+        return new Step("CLAIM", name, 0, age, Map.of("px", hold));
+    }
+
+    static Step releaseClaim(Near.Name name) {
+        return new Step("CLAIM", name, 0, null, Map.of("release", true));
+    }
+
+    boolean isAck() {
+        return "ACK".equals(op);
+    }
+
+    boolean isGet() {
+        return "GET".equals(op);
+    }
+
+    boolean usesQueue() {
+        return isAck() || options != null && options.containsKey("queue");
+    }
+
+    /** Whether it determines the key's contents, whatever they were before. */
+    boolean overwrites() {
+        return "PUT".equals(op) || "DEL".equals(op);
+    }
+
+    private boolean needsLevel5() {
+        return op != null && !isGet() && !overwrites() && !usesQueue();
+    }
+
+    /** The request that returns this step's result after some earlier writes to its key, and changes nothing. */
+    Request readAfter(List<Step> earlier, Operations<?, ?> map) {
+        int slot = Wire.slotOf(name.key());
+        if (earlier.isEmpty() && READS.contains(op))
+            return map.request(Kind.READ, slot, op, name.map(), name.key(), data, options);
+        List<Step> steps = new ArrayList<>(earlier);
+        steps.add(isGet() ? new Step(op, name, 0, null, null) : this);
+        Request request = map.request(Kind.READ, slot, "PREVIEW", name.map(), name.key(), encode(steps));
+        request.needsLevel5 = true;
+        return request;
+    }
+
+    /**
+     * The TRANSACT for some steps, which the caller must send. The timeout is in milliseconds, or null for the
+     * client's. The fencing token and the ticket of a {@link Claim} may be null.
+     */
+    static Request request(Long timeout, Long token, Long ticket, Collection<Step> steps) {
+        Map<String, Object> options = Pack.options("fence", token, "ticket", ticket,
+            "must", Release.requiredIf(token != null || steps.stream().anyMatch(Step::usesQueue)));
+        Object[] value = encode(steps);
+        Request request = options == null ? Request.within(timeout, Kind.READ, -1, "TRANSACT", null, null, value)
+            : Request.within(timeout, Kind.READ, -1, "TRANSACT", null, null, value, options);
+        request.needsLevel5 = steps.stream().anyMatch(Step::needsLevel5);
+        Set<Job<?>> jobs = new HashSet<>();
+        for (Step step : steps) if (step.data instanceof Job<?> job && jobs.add(job)) job.beginCommit();
+        if (!jobs.isEmpty())
+            request.observer = reply -> jobs.forEach(job -> job.endCommit(reply.status, jobs.size() == 1));
+        return request;
+    }
+
+    private static Object[] encode(Collection<Step> steps) {
         Set<List<Object>> receipts = new HashSet<>();
         List<Object> conditions = new ArrayList<>();
         List<Object> records = new ArrayList<>();
@@ -79,23 +164,18 @@ public final class Step {
                 step.data instanceof Job<?> job ? job.receipt() : step.data,
                 step.options == null ? Map.of() : step.options});
         }
-        Object[] value = {conditions.toArray(), records.toArray()};
-        if (fence == null && steps.stream().noneMatch(Step::usesQueue))
-            return Request.within(timeout, Kind.READ, -1, "TRANSACT", null, null, value);
-        return Request.within(timeout, Kind.READ, -1, "TRANSACT", null, null, value,
-            Pack.options("fence", fence, "must", Release.requiredIf(true)));
+        return new Object[] {conditions.toArray(), records.toArray()};
     }
 
     /** Gives whether the conditions held. */
     static Call<Boolean> commit(TransactionOptions options, Collection<Step> steps) {
-        return new Call<>(request(options.timeout, options.fence, steps), reply -> conclude(reply, steps));
+        List<Step> all = new ArrayList<>(steps);
+        if (options.fence != null) all.add(held(options.fence));
+        return new Call<>(request(options.timeout, options.token, null, all), Step::hasCommitted);
     }
 
-    /** Returns whether a commit succeeded, and if so marks the jobs that it acknowledged as finished. */
-    static boolean conclude(Request reply, Collection<Step> steps) {
-        if (Call.check(reply, Status.MISMATCH).status != Status.OK) return false;
-        for (Step step : steps) if (step.data instanceof Job<?> job) job.markFinished();
-        return true;
+    static boolean hasCommitted(Request reply) {
+        return Call.check(reply, Status.MISMATCH).status == Status.OK;
     }
 
     /** The well-formed rows in one part of a TRANSACT, which may also come from {@link Grid#request}. */
@@ -107,8 +187,16 @@ public final class Step {
         return found;
     }
 
+    /** Omits HELD, which concerns a lock and not the entry of the same name. */
     private static List<Object[]> recordsOf(Object[] request) {
-        return rowsOf(request, 1, 4);
+        List<Object[]> records = rowsOf(request, 1, 4);
+        records.removeIf(fields -> "HELD".equals(fields[1]));
+        return records;
+    }
+
+    /** Whether a TRANSACT waits to claim keys. */
+    static boolean isClaim(Object[] request) {
+        return rowsOf(request, 1, 5).stream().anyMatch(fields -> "CLAIM".equals(fields[1]) && fields[4] != null);
     }
 
     private static Near.Name nameAt(Object[] fields, int at) {
@@ -128,7 +216,7 @@ public final class Step {
 
     /** A TRANSACT needs a session only if it writes. */
     static Kind kindOf(Object[] request) {
-        for (Object[] fields : recordsOf(request)) if (!"GET".equals(fields[1])) return Kind.WRITE;
+        for (Object[] fields : recordsOf(request)) if (!READS.contains(String.valueOf(fields[1]))) return Kind.WRITE;
         return Kind.READ;
     }
 

@@ -85,11 +85,30 @@ final class Take<V> {
     private void deliver(Request reply) {
         Object[] parts = (Object[]) reply.value;
         long attempts = reply.meta != null && reply.meta.get("attempts") instanceof Long count ? count : 1;
-        Job<V> job = new Job<>(queue, (String) parts[0], (byte[]) parts[1], attempts);
+        String reason = reply.meta != null && reply.meta.get("reason") instanceof String text ? text : null;
+        Job<V> job = new Job<>(queue, (String) parts[0], (byte[]) parts[1], attempts, reason);
         boolean closed = queue.sockets().isClosed();
+        try {
+            if (queue.maxAttempts != null && !closed) job.decodeEarly();
+        } catch (ZgridException.CodecError | Error fault) { // Not even a stack overflow may end the reader thread
+            skip(job, fault);
+            return;
+        }
+        if (queue.renews) job.startRenewing(reply);
         if (closed || !result.complete(job)) job.releaseUnseen();
         outstanding.remove(this);
         if (closed) throw ZgridException.of(Status.CLOSED, "TAKE", null);
+    }
+
+    /** Fails a job that cannot be decoded. A good job may be behind it, so even a poll without a wait continues. */
+    private void skip(Job<V> job, Throwable fault) {
+        Call<Boolean> release = job.failing(fault.getClass().getSimpleName() + ": " + fault.getMessage());
+        CompletableFuture<Boolean> released = release.start(queue.sockets());
+        outstanding.remove(this);
+        released.whenComplete((done, failure) -> {
+            if (Sockets.now() < end + queue.sockets().machine.timeout) take();
+            else result.complete(null);
+        });
     }
 
     /** Whether the program has the job. Its callback may still be running, and may be closing the client. */

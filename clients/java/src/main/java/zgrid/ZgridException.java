@@ -58,7 +58,7 @@ public class ZgridException extends RuntimeException {
         }
     }
 
-    /** The lock has passed on to a later holder. Nothing was changed. */
+    /** The lock of a fence is no longer held, or has passed on to a later holder. Nothing was changed. */
     public static class Fenced extends Conflict {
         private static final long serialVersionUID = 1;
 
@@ -198,7 +198,7 @@ public class ZgridException extends RuntimeException {
             case Status.EXISTS -> "the key exists";
             case Status.MISMATCH -> "the entry has changed";
             case Status.NOSUCHLOCK -> "the lock is no longer held";
-            case Status.FENCED -> "the lock has passed on to a later holder";
+            case Status.FENCED -> "the lock has expired, was released, or has passed on to a later holder";
             case Status.MAYBE -> "no reply; the request may have been executed";
             case Status.BUSY -> "the cluster is busy";
             case Status.UNAVAILABLE -> "no member can serve the request";

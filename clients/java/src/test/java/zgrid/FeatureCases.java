@@ -32,10 +32,12 @@ final class FeatureCases {
     static void transaction(Map<?, ?> one) {
         String name = (String) one.get("name");
         Iterator<?> exchanges = list(one.get("exchanges")).iterator();
+        TransactionOptions options = new TransactionOptions();
+        if (one.get("fence") instanceof Long token) options.fence(token);
         Object result;
         try {
             result = Transaction.run(null, request -> answer(request, list(exchanges.next()), name),
-                null, (Long) one.get("fence"), tx -> play(tx, list(one.get("function"))));
+                options, tx -> play(tx, list(one.get("function"))));
         } catch (ArithmeticException fault) {
             result = "thrown";
         } catch (ZgridException.LeaseLost fault) {
@@ -59,7 +61,7 @@ final class FeatureCases {
                 case "set" -> map.set(words[2], words[3]);
                 case "delete" -> map.delete(words[2]);
                 case "push" -> map.queue(words[2]).push(words[3], Duration.ofMillis(Long.parseLong(words[4])));
-                case "ack" -> tx.ack(new GridQueue<>(operations, Wire.latin(words[2]), 1, null).job(words[3]));
+                case "ack" -> tx.ack(new GridQueue<>(operations, Wire.latin(words[2])).job(words[3]));
                 default -> values.add(map.get(words[2]));
             }
         }

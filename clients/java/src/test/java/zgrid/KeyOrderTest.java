@@ -24,7 +24,7 @@ final class KeyOrderTest {
         List<Request> requests = new ArrayList<>();
         for (String letter : letters.split("")) {
             Request request = "tc".contains(letter)
-                ? Step.request(null, null, List.of(Step.condition(new Near.Name("m", KEY), 1)))
+                ? Step.request(null, null, null, List.of(Step.condition(new Near.Name("m", KEY), 1)))
                 : new Request(Request.Kind.READ, 0, "g".equals(letter) ? "GET" : "PUT", "m", KEY);
             request.optimistic = "gc".contains(letter);
             if (order.admit(request, List.of())) sent.add(request);
