@@ -10,6 +10,7 @@ public final class ElectionOptions {
     String map = "elections";
     Duration lease = Duration.ofSeconds(10);
     Duration limit = GridMap.FOREVER;
+    Duration timeout = GridMap.FOREVER;
 
     /** The name under which observers see this leader. The default is "host:pid". */
     public ElectionOptions identity(String name) {
@@ -26,6 +27,12 @@ public final class ElectionOptions {
     /** How long it takes to replace a leader that has died. The default is 10 seconds. */
     public ElectionOptions lease(Duration time) {
         lease = Duration.ofMillis(Operations.milliseconds(time, "lease"));
+        return this;
+    }
+
+    /** Limits the whole call, as in {@link Grid#lock(String, Duration, Duration, Duration)}. There is no default. */
+    public ElectionOptions timeout(Duration time) {
+        timeout = Objects.requireNonNull(time, "the timeout must not be null");
         return this;
     }
 

@@ -100,6 +100,15 @@ public final class Grid implements AutoCloseable {
         return new GridLock(this, "locks", name.getBytes(StandardCharsets.UTF_8), lease).acquire(wait);
     }
 
+    /**
+     * Like {@link #lock(String, Duration, Duration)}, but the whole call ends after the timeout even if the server is
+     * frozen. It then throws {@link ZgridException.Timeout}, or Unavailable if it knows the cause. A lock that is
+     * granted later is released in the background.
+     */
+    public GridLock lock(String name, Duration lease, Duration wait, Duration timeout) {
+        return map("locks").lock(name, lease, wait, timeout);
+    }
+
     /** Waits for a lock that renews its lease of 30 seconds until it is closed. See {@link GridLock#lost}. */
     public GridLock renewingLock(String name) {
         return renewingLock(name, GridLock.LEASE, GridMap.FOREVER);
@@ -108,6 +117,11 @@ public final class Grid implements AutoCloseable {
     /** Like {@link #lock(String, Duration, Duration)}, but the lock renews its lease until it is closed. */
     public GridLock renewingLock(String name, Duration lease, Duration wait) {
         return map("locks").renewingLock(name, lease, wait);
+    }
+
+    /** Like {@link #lock(String, Duration, Duration, Duration)}, but the lock renews its lease until it is closed. */
+    public GridLock renewingLock(String name, Duration lease, Duration wait, Duration timeout) {
+        return map("locks").renewingLock(name, lease, wait, timeout);
     }
 
     /** Returns when this program is the leader. It keeps waiting while the cluster is unreachable. */

@@ -22,6 +22,7 @@ public final class GridLock implements AutoCloseable {
     private final byte[] key;
     private final AtomicBoolean unlocking = new AtomicBoolean(); // An UNLOCK is in progress, or has had its answer
     private long timeout; // Milliseconds for each request, or 0 for the client's timeout
+    private long deadline = Machine.NEVER; // For the whole acquisition
     private volatile Object token;
     private volatile boolean released;
     private volatile Renewal renewal; // null unless it renews itself
@@ -40,6 +41,22 @@ public final class GridLock implements AutoCloseable {
         return this;
     }
 
+    GridLock withDeadline(long time) {
+        deadline = time;
+        return this;
+    }
+
+    /** Sends a request that is part of the acquisition. A late grant is released, so a timeout leaves no doubt. */
+    Request askInTime(Request request) {
+        request.notAfter = deadline;
+        grid.sockets.ask(request);
+        if (request.status == Status.MAYBE && Sockets.now() >= deadline) {
+            request.status = Status.TIMEOUT;
+            request.cause = "the lock was not acquired within the timeout";
+        }
+        return request;
+    }
+
     private Request request(Kind kind, Object... fields) {
         Request request = new Request(kind, Wire.slotOf(key), fields);
         request.timeout = timeout;
@@ -52,7 +69,7 @@ public final class GridLock implements AutoCloseable {
         for (;;) {
             long left = Math.max(0, Math.min(WAIT_MAX, begin + most - Sockets.now()));
             sentAt = System.nanoTime();
-            Request reply = grid.sockets.ask(
+            Request reply = askInTime(
                 request(Kind.WAITS, "LOCK", map, key, null, Pack.options("px", lease, "wait", left)));
             if (reply.status != Status.OK && Thread.currentThread().isInterrupted())
                 reply.cause = "the thread was interrupted while it waited for the lock";
@@ -78,7 +95,7 @@ public final class GridLock implements AutoCloseable {
     private GridLock startRenewing(LeaderRecord leader) {
         if (System.nanoTime() - sentAt > lease * 100_000) { // It has waited, so the start of the lease is unknown
             sentAt = System.nanoTime();
-            Request reply = grid.sockets.ask(leaseRequest());
+            Request reply = askInTime(leaseRequest());
             if (reply.status != Status.OK) {
                 startUnlock();
                 throw Call.failure(reply);

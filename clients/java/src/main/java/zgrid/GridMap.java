@@ -462,11 +462,23 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
 
     /** The lock of one key of this map, as {@link Grid#lock(String, Duration, Duration)}. */
     public GridLock lock(K key, Duration lease, Duration wait) {
-        return new GridLock(operations.grid(), name(), operations.key(key), lease).acquire(wait);
+        return lock(key, lease, wait, FOREVER);
+    }
+
+    /** The lock of one key of this map, as {@link Grid#lock(String, Duration, Duration, Duration)}. */
+    public GridLock lock(K key, Duration lease, Duration wait, Duration timeout) {
+        return new GridLock(operations.grid(), name(), operations.key(key), lease)
+            .withDeadline(Operations.deadlineAfter(timeout)).acquire(wait);
     }
 
     /** The lock of one key of this map, as {@link Grid#renewingLock(String, Duration, Duration)}. */
     public GridLock renewingLock(K key, Duration lease, Duration wait) {
-        return new GridLock(operations.grid(), name(), operations.key(key), lease).acquireRenewing(wait, null);
+        return renewingLock(key, lease, wait, FOREVER);
+    }
+
+    /** The lock of one key of this map, as {@link Grid#renewingLock(String, Duration, Duration, Duration)}. */
+    public GridLock renewingLock(K key, Duration lease, Duration wait, Duration timeout) {
+        return new GridLock(operations.grid(), name(), operations.key(key), lease)
+            .withDeadline(Operations.deadlineAfter(timeout)).acquireRenewing(wait, null);
     }
 }

@@ -232,13 +232,26 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
      * failure if that is still so when the time is up, which can take two client timeouts longer.
      */
     public Job<V> poll(Duration wait) throws InterruptedException {
+        return poll(wait, GridMap.FOREVER);
+    }
+
+    /**
+     * Like {@link #poll(Duration)}, but it throws {@link ZgridException.Timeout} after the timeout even if the server
+     * is frozen. A job that arrives later is released in the background.
+     */
+    public Job<V> poll(Duration wait, Duration timeout) throws InterruptedException {
         if (Thread.interrupted()) throw new InterruptedException();
-        return new Take<>(this, wait).await();
+        return new Take<>(this, wait, timeout).await();
     }
 
     /** Like {@link #poll}, with a future. It occupies no thread, and cancelling the future ends the wait. */
     public CompletableFuture<Job<V>> pollAsync(Duration wait) {
-        return new Take<>(this, wait).start();
+        return pollAsync(wait, GridMap.FOREVER);
+    }
+
+    /** Like {@link #poll(Duration, Duration)}, with a future. */
+    public CompletableFuture<Job<V>> pollAsync(Duration wait, Duration timeout) {
+        return new Take<>(this, wait, timeout).start();
     }
 
     /** The job with this receipt, without its value, so that another process can finish it. */

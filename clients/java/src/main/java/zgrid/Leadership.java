@@ -16,6 +16,7 @@ public final class Leadership implements AutoCloseable {
     }
 
     static Leadership win(Grid grid, String name, ElectionOptions options) {
+        long deadline = Operations.deadlineAfter(options.timeout);
         byte[] key = grid.map(options.map, Codec.TEXT).operations.key(name);
         LeaderRecord record = new LeaderRecord(options.map, key,
             options.identity == null ? defaultIdentity() : options.identity, options.lease.toMillis());
@@ -23,14 +24,15 @@ public final class Leadership implements AutoCloseable {
         for (;;) {
             Duration left = options.limit.minusMillis(Sockets.now() - begin);
             try {
-                GridLock lock = new GridLock(grid, options.map, key, options.lease).acquireRenewing(left, record);
-                Request reply = grid.sockets.ask(record.publish(lock.grantedToken()));
+                GridLock lock = new GridLock(grid, options.map, key, options.lease).withDeadline(deadline)
+                    .acquireRenewing(left, record);
+                Request reply = lock.askInTime(record.publish(lock.grantedToken()));
                 if (reply.status == Status.OK) return new Leadership(lock);
                 lock.startUnlock();
                 throw lock.isLost() ? lock.notHeld() : Call.failure(reply); // A pause may have outlasted the lease
             } catch (ZgridException fault) {
                 boolean again = fault.isTransient() || fault instanceof ZgridException.LockLost;
-                if (!again || Thread.currentThread().isInterrupted()
+                if (!again || Thread.currentThread().isInterrupted() || Sockets.now() >= deadline
                     || Duration.ofMillis(Sockets.now() - begin).compareTo(options.limit) >= 0) throw fault;
             }
             LockSupport.parkNanos(Call.RETRY_PAUSE * 1_000_000);

@@ -20,6 +20,11 @@ record Operations<K, V>(Grid grid, String name, Codec<K> keys, Codec<V> values, 
         return Math.max(1, time.toMillis());
     }
 
+    /** The time at which a call with this timeout must end. */
+    static long deadlineAfter(Duration timeout) {
+        return FOREVER.equals(timeout) ? Machine.NEVER : Sockets.now() + milliseconds(timeout, "timeout");
+    }
+
     static <T> byte[] encode(Codec<T> codec, T value) {
         Objects.requireNonNull(value, "the value must not be null");
         try {

@@ -12,13 +12,15 @@ import zgrid.Request.Kind;
 /** One wait for a job. It alternates between TAKE and WAIT, and each reply triggers the next request. */
 final class Take<V> {
     private final GridQueue<V> queue;
-    private final long end;
+    private final long end; // Of the wait for a job
+    private final long deadline; // Of the whole call
     private final Thread caller = Thread.currentThread();
     private final CompletableFuture<Job<V>> result = new CompletableFuture<>();
     private final Set<Take<?>> outstanding;
     private volatile Request pending;
 
-    Take(GridQueue<V> queue, Duration wait) {
+    Take(GridQueue<V> queue, Duration wait, Duration timeout) {
+        deadline = Operations.deadlineAfter(timeout);
         this.queue = queue;
         outstanding = queue.operations.grid().holdings.takes;
         end = Sockets.now() + Math.max(0, Math.min(Machine.NEVER, TimeUnit.MILLISECONDS.convert(wait)));
@@ -30,7 +32,16 @@ final class Take<V> {
             Request request = pending;
             if (!request.isTold()) queue.sockets().abandon(request);
         });
+        if (deadline != Machine.NEVER) failAtDeadline();
         return result;
+    }
+
+    private void failAtDeadline() {
+        CompletableFuture<Void> timer = new CompletableFuture<>();
+        timer.completeOnTimeout(null, deadline - Sockets.now(), TimeUnit.MILLISECONDS).thenRunAsync(
+            () -> result.completeExceptionally(ZgridException.of(Status.TIMEOUT, "TAKE", null)),
+            queue.operations.grid().workers);
+        result.whenComplete((job, fault) -> timer.cancel(false));
     }
 
     Job<V> await() throws InterruptedException {
@@ -47,7 +58,10 @@ final class Take<V> {
     }
 
     private void take() {
-        send(queue.takeRequest());
+        Request request = queue.takeRequest();
+        //  The request must outlast the call, because only then is a late job noticed and released.
+        if (deadline != Machine.NEVER) request.timeout = deadline - Sockets.now() + queue.sockets().machine.timeout;
+        send(request);
     }
 
     private void send(Request request) {
