@@ -37,7 +37,8 @@ JAVA_CLIENT = AsyncMap Call Callbacks Change Claim ClusterName Codec ConnectOpti
     Subscription Take Transaction TransactionCollection TransactionHash TransactionList TransactionMap \
     TransactionOptions TransactionQueue TransactionSet TransactionSortedSet Url Versioned Views Watch WatchBuilder \
     Wire Workers WriteBuffer ZgridException
-JAVA_CLIENT_TESTS = Bank CasesTest Closer FeatureCases Features History KeyOrderTest Kill Server Service Worker
+JAVA_CLIENT_TESTS = Bank CasesTest Closer ConnectionChecks FeatureCases Features History JobChecks KeyOrderTest Kill \
+    Lifecycle Server Service TransactionChecks Worker
 EXTRA_DIST += clients/java/README.md clients/java/checkstyle.xml clients/java/pom.xml \
     $(JAVA_CLIENT:%=clients/java/src/main/java/zgrid/%.java) \
     $(JAVA_CLIENT_TESTS:%=clients/java/src/test/java/zgrid/%.java)

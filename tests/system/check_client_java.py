@@ -16,11 +16,17 @@ from cluster import BUILD, check, main, stand_still
 
 
 def run_service(java: list[str], folder: str, build: str = BUILD, *flags: str) -> None:
-    """Runs zgrid.Service against a standalone server, which it pauses, resumes and restarts on request."""
-    server = Sealed([os.path.join(build, "zgridd")], folder)
+    """Runs zgrid.Lifecycle against a standalone server, which it pauses, resumes, restarts and replaces on request."""
+    server = Sealed([os.path.join(build, "zgridd"), "--set", "cluster.name=orders"], folder)
+
+    def replace(name: str) -> None:
+        server.command[-1] = "cluster.name=" + name
+        server.restart()
+
     actions = {"pause": lambda: stand_still(server.process.pid), "restart": server.restart,
-               "resume": lambda: server.process.send_signal(signal.SIGCONT)}
-    with subprocess.Popen([*java, "zgrid.Service", server.endpoint, *flags], text=True, stdin=subprocess.PIPE,
+               "resume": lambda: server.process.send_signal(signal.SIGCONT),
+               "become staging": lambda: replace("staging"), "become orders": lambda: replace("orders")}
+    with subprocess.Popen([*java, "zgrid.Lifecycle", server.endpoint, *flags], text=True, stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE) as program:
         try:
             for line in program.stdout:
@@ -29,7 +35,7 @@ def run_service(java: list[str], folder: str, build: str = BUILD, *flags: str) -
                     print(file=program.stdin, flush=True)
                 else:
                     print(line, end="", flush=True)
-            check(program.wait() == 0, "zgrid.Service failed")
+            check(program.wait() == 0, "zgrid.Lifecycle failed")
         finally:
             program.kill()
             server.kill()
@@ -43,9 +49,10 @@ def scenario():
             sys.exit(77)
         run([*java, "zgrid.KeyOrderTest"])
         run_service(java, folder)
-        old = os.path.join(BUILD, "release-0.3")
-        if os.path.exists(os.path.join(old, "done")):  # The release tests build it, which takes too long for this one
-            run_service(java, folder, old, "old")
+        for release in ("0.3", "0.4"):
+            old = os.path.join(BUILD, "release-" + release)
+            if os.path.exists(os.path.join(old, "done")):  # The release tests build it, which takes too long for this one
+                run_service(java, folder, old, release)
         return play([*java, "zgrid.CasesTest", os.path.join(CLIENTS, "cases.json")], [*java, "zgrid.Server"],
                     [*java, "zgrid.Kill"], [*java, "zgrid.History"])
 

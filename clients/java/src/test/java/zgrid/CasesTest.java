@@ -23,7 +23,7 @@ import zgrid.Request.Kind;
 
 /** The state machine does what clients/cases.json says, without a server. Usage: CasesTest [FILE] */
 public final class CasesTest {
-    private static final byte[] READY = Wire.latin(
+    static final byte[] READY = Wire.latin(
         Wire.latin(new Wire.Frames("DEALER", Safety.NONE).begin(), 0, 64) + "\4\6\5READY");
 
     private static final String SECRET = "5e".repeat(32);

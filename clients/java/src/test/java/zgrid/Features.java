@@ -55,7 +55,8 @@ final class Features {
         List<Check> checks = List.of(Features::watch, Features::badWatches, Features::transactions,
             Features::badTransactions, Features::election, Features::cutOff, Features::loader,
             Features::failingLoaders, Features::countersAndDeadlines, Features::queue, Features::waitingTakes,
-            Features::collections, Features::loneCaller, Features::pipelines, Features::closedWatch);
+            Features::collections, Features::loneCaller, Features::pipelines, Features::closedWatch,
+            Features::subscriberChecksCluster);
         for (Future<?> one : checks.stream().map(Features::start).toList()) result(one);
         result(start(Features::failover));
         System.out.printf("Java: %d checks passed%n", checks.size() + 1);
@@ -84,6 +85,23 @@ final class Features {
             Future<byte[]> other = round % 2 == 0 ? entries.async().get("key") : POOL.submit(() -> entries.get("key"));
             if (round % 3 == 0) while (!other.isDone()) entries.get("key");
             same(result(other)[0], value[0]);
+        }
+    }
+
+    /** A member's address may belong to another cluster by the time that a subscriber connects to it. */
+    private static void subscriberChecksCluster(Grid grid) throws Exception {
+        Publishers members = new Publishers(grid.sockets, Settings.of(url, Map.of(), Map.of()));
+        String endpoint = members.endpoints().get(0);
+        members.verify(endpoint);
+        Lock frozen = freeze(grid);
+        try {
+            grid.sockets.machine.clusterName.adopt(Map.of("cluster", "0", "cluster_name", "another"));
+            fails(Wire.Broken.class, () -> {
+                members.verify(endpoint);
+                return null;
+            });
+        } finally {
+            frozen.unlock();
         }
     }
 
