@@ -30,6 +30,8 @@ final class Request {
     boolean upkeep; // It renews or releases something, so a client that is closing still sends it
     boolean optimistic; // It belongs to a transaction that needs no order with those of other threads
     boolean unordered; // It never waits for the client's other requests, and they never wait for it
+    boolean blocking; // Its thread waits for it, and so makes no later request that it could be reordered with
+    Integer readHash; // The hash of its map and key while KeyOrder counts it as an unanswered read
     boolean needsLevel5; // It uses a feature of release 0.5
     long level; // The cluster's format level when it finished, or 0 before release 0.5
     long id;

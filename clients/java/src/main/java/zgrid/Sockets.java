@@ -105,6 +105,7 @@ final class Sockets {
 
     /** Sends a request and waits for its reply. */
     Request ask(Request request) {
+        request.blocking = true;
         if (Thread.currentThread().isInterrupted()) interrupt(request);
         else {
             inbox.add(request);
@@ -132,6 +133,7 @@ final class Sockets {
 
     /** Sends requests together and waits for all replies. */
     void askAll(List<Request> requests) {
+        for (Request request : requests) request.blocking = true;
         if (Thread.currentThread().isInterrupted()) requests.forEach(Sockets::interrupt);
         else run(requests);
         //  The last one is the one that wakes this thread

@@ -2,6 +2,7 @@
 package zgrid;
 
 import static zgrid.CasesTest.check;
+import static zgrid.Features.result;
 import static zgrid.Lifecycle.BRIEFLY;
 import static zgrid.Lifecycle.HOUR;
 import static zgrid.Lifecycle.PATIENCE;
@@ -12,17 +13,39 @@ import static zgrid.Server.fails;
 import static zgrid.Server.same;
 
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.concurrent.locks.Lock;
 import zgrid.Request.Kind;
 
-/** The checks that {@link Lifecycle} runs with a server that is frozen, or replaced by one of another cluster. */
+/** The checks that {@link Lifecycle} runs with a server that is overloaded, frozen, or replaced. */
 final class ConnectionChecks {
     static final List<Lifecycle.Check> ALL = List.of(ConnectionChecks::frozenServer, ConnectionChecks::expectedName,
-        ConnectionChecks::otherCluster, grid -> newConnectionIsChecked());
+        ConnectionChecks::otherCluster, ConnectionChecks::retriedReads, grid -> newConnectionIsChecked());
 
     private ConnectionChecks() {
+    }
+
+    /** The replies exceed the window, so the server rejects some of the reads and the client sends them again. */
+    private static void retriedReads(Grid grid) throws Exception {
+        GridMap<String, byte[]> map = grid.map("retried", Codec.BYTES);
+        int keys = 40;
+        for (int key = 0; key < keys; key++) map.set("k" + key, new byte[1 << 20]);
+        List<Future<byte[]>> reads = new ArrayList<>();
+        server("pause");
+        Lock frozen = Features.freeze(grid); // Collects the reads into one message
+        result(CompletableFuture.runAsync(() -> {
+            for (int key = 0; key < keys; key++) reads.add(map.async().get("k" + key));
+        }));
+        frozen.unlock();
+        for (int key = 0; key < keys; key++) map.async().set("k" + key, new byte[1]);
+        server("resume");
+        for (Future<byte[]> read : reads) same(1 << 20, result(read).length);
+        for (int key = 0; key < keys; key++) same(1, map.get("k" + key).length);
     }
 
     private static void frozenServer(Grid grid) throws Exception {

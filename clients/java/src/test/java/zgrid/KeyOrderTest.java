@@ -19,13 +19,15 @@ final class KeyOrderTest {
         System.out.println("ordering: passed");
     }
 
-    /** p is a PUT, t is a transaction, and g and c are a GET and a commit that are optimistic. */
+    /** p is a PUT, r is an asynchronous GET, t is a transaction, and g and c are an optimistic GET and commit. */
     private List<Request> ask(String letters) {
         List<Request> requests = new ArrayList<>();
         for (String letter : letters.split("")) {
             Request request = "tc".contains(letter)
                 ? Step.request(null, null, null, List.of(Step.condition(new Near.Name("m", KEY), 1)))
-                : new Request(Request.Kind.READ, 0, "g".equals(letter) ? "GET" : "PUT", "m", KEY);
+                : "p".equals(letter) ? new Request(Request.Kind.WRITE, 0, "PUT", "m", KEY)
+                : new Request(Request.Kind.READ, 0, "GET", "m", KEY);
+            request.blocking = "g".equals(letter);
             request.optimistic = "gc".contains(letter);
             if (order.admit(request, List.of())) sent.add(request);
             else request.state = Request.State.HELD;
@@ -36,7 +38,7 @@ final class KeyOrderTest {
 
     private void eachTurnWaitsForThePreviousOne() {
         List<Request> expected = new ArrayList<>();
-        for (List<Request> turn : Stream.of("cgc pg c t t cg p".split(" ")).map(this::ask).toList()) {
+        for (List<Request> turn : Stream.of("cgc pg c t t cg prr ppr pgp".split(" ")).map(this::ask).toList()) {
             expected.addAll(turn);
             for (int at = turn.size() - 1; at >= 0; at--) {
                 check(sent.equals(expected), "expected the first " + expected.size() + " requests, got " + sent.size());
