@@ -29,12 +29,12 @@ NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.
     lib/probe.js lib/reads.js lib/request.js lib/transaction-collections.js test/harness.js test/identity.js test/jobs.js \
     test/service.js test/transactions.js lib/batches.js
 EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
-JAVA_CLIENT = AsyncMap Call Callbacks Change Claim ClusterName Codec ConnectOptions Connection ConnectionState \
-    ElectionOptions Feed Fence Grid GridCollection GridHash GridList GridLock GridMap GridQueue GridSet GridSortedSet \
-    Holdings Job JobLease JobRenewer Json KeyOrder Leader LeaderObserver LeaderRecord Leadership Link Load Loader \
-    Machine Message Near Operations Pack Pem PollingIterator Publishers QueueStats ReadTurn Release Renewal Request \
-    Resolver Runs Safety Scan Scored Sealed Search Session Settings Sockets StateFeed Status Step Subscriber \
-    Subscription Take Transaction TransactionCollection TransactionHash TransactionList TransactionMap \
+JAVA_CLIENT = AsyncMap Call Callbacks Change Claim ClusterName Codec CommitBatch ConnectOptions Connection \
+    ConnectionState ElectionOptions Feed Fence Grid GridCollection GridHash GridList GridLock GridMap GridQueue \
+    GridSet GridSortedSet Holdings Job JobLease JobRenewer Json KeyOrder Leader LeaderObserver LeaderRecord Leadership \
+    Link Load Loader Machine Message Near Operations Pack Pem PollingIterator Publishers QueueStats ReadTurn Release \
+    Renewal Request Resolver Runs Safety Scan Scored Sealed Search Session Settings Sockets StateFeed Status Step \
+    Subscriber Subscription Take Transaction TransactionCollection TransactionHash TransactionList TransactionMap \
     TransactionOptions TransactionQueue TransactionSet TransactionSortedSet Url Versioned Views Watch WatchBuilder \
     Wire Workers WriteBuffer ZgridException
 JAVA_CLIENT_TESTS = Bank CasesTest Closer ConnectionChecks FeatureCases Features History JobChecks KeyOrderTest Kill \

@@ -198,9 +198,7 @@ public final class Grid implements AutoCloseable {
 
     /** Like {@link #commit(Step...)}, with a fence or a timeout. */
     public boolean commit(TransactionOptions options, Step... steps) {
-        Call<Boolean> call = Step.commit(options, List.of(steps));
-        call.request.optimistic = true;
-        return call.get(sockets);
+        return Step.commit(options, List.of(steps), false).get(sockets);
     }
 
     /** Like {@link #commit(Step...)}, with a future. */
@@ -210,7 +208,7 @@ public final class Grid implements AutoCloseable {
 
     /** Like {@link #commit(TransactionOptions, Step...)}, with a future. */
     public CompletableFuture<Boolean> commitAsync(TransactionOptions options, Step... steps) {
-        return Step.commit(options, List.of(steps)).start(sockets);
+        return Step.commit(options, List.of(steps), true).start(sockets);
     }
 
     /** The current state of the connection. */

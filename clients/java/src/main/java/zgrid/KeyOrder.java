@@ -7,12 +7,14 @@ import java.util.Arrays;
 import java.util.Collection;
 import java.util.Deque;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 
 /**
  * Orders transactions with the client's other requests for the same keys, because the server does not. Each key has a
@@ -32,9 +34,13 @@ final class KeyOrder {
         final Set<Request> requests = new LinkedHashSet<>();
         int groups = ORDINARY | OPTIMISTIC;
         int reads; // The asynchronous reads among them
+        Turn previous;
+        Turn next;
 
-        Turn(Near.Name key) {
+        Turn(Near.Name key, Turn previous) {
             this.key = key;
+            this.previous = previous;
+            if (previous != null) previous.next = this;
         }
     }
 
@@ -91,7 +97,7 @@ final class KeyOrder {
         for (Near.Name key : keysOf(request)) {
             Deque<Turn> line = lines.computeIfAbsent(key, absent -> new ArrayDeque<>());
             if (line.isEmpty() || (line.getLast().groups & groups) == 0
-                || line.getLast().reads > 0 && changesEntry(request)) line.add(new Turn(key));
+                || line.getLast().reads > 0 && changesEntry(request)) line.add(new Turn(key, line.peekLast()));
             Turn turn = line.getLast();
             turn.groups &= groups;
             if (request.readHash != null) turn.reads++;
@@ -100,6 +106,24 @@ final class KeyOrder {
             if (line.size() > 1) held.merge(request, 1, Integer::sum);
         }
         turns.put(request, joined);
+    }
+
+    /** Offers, in order, the held requests that wait only for the first one and for those accepted before them. */
+    void offerFollowers(Request first, Predicate<Request> accept) {
+        Set<Turn> taken = new HashSet<>(turns.get(first));
+        Set<Request> offered = new HashSet<>();
+        for (Deque<Turn> ends = new ArrayDeque<>(turns.get(first)); !ends.isEmpty();) {
+            Turn next = ends.remove().next;
+            if (next == null || next.requests.size() != 1 || taken.contains(next)) continue;
+            Request follower = next.requests.iterator().next();
+            List<Turn> own = turns.get(follower);
+            if (!offered.contains(follower)
+                && own.stream().allMatch(turn -> turn.previous == null || taken.contains(turn.previous))
+                && offered.add(follower) && accept.test(follower)) {
+                taken.addAll(own);
+                ends.addAll(own);
+            }
+        }
     }
 
     /** Removes a request that was answered or given up, and sends those that waited only for it. */
@@ -128,6 +152,7 @@ final class KeyOrder {
                 lines.remove(key);
                 return;
             }
+            line.getFirst().previous = null;
             for (Request next : line.getFirst().requests) {
                 if (held.merge(next, -1, Integer::sum) > 0) continue;
                 held.remove(next);

@@ -71,7 +71,7 @@ final class Machine {
     final ClusterName clusterName = new ClusterName();
     private final Map<Long, Request> questions = new LinkedHashMap<>(); // The client's own
     private final Map<Integer, Lane> later = new HashMap<>(); // By Request.lane
-    private final KeyOrder order = new KeyOrder(this::place);
+    private final KeyOrder order = new KeyOrder(this::takeTurn);
     private final int[] inFlight = new int[1 << 14]; // Requests by slot, except those that the server parks
     private boolean closing;
     private boolean hasRuns;
@@ -274,6 +274,14 @@ final class Machine {
         busy.add(link);
     }
 
+    /** Sends a request that was held, together with the commits behind it if they can be combined. */
+    private void takeTurn(Request request) {
+        if (request.batch != null) return;
+        Request next = level >= Release.LEVEL_5 ? CommitBatch.startingWith(request, order) : request;
+        if (next != request) number(next);
+        place(next);
+    }
+
     /** Queues it, or lets it wait behind others of its slot. */
     private void place(Request request) {
         if (!later.isEmpty() && later.containsKey(request.lane())) {
@@ -405,9 +413,32 @@ final class Machine {
         request.status = status;
         request.level = level;
         onDone.accept(request);
-        order.remove(request);
+        if (request.members != null) {
+            finishBatch(request);
+            return;
+        }
+        //  A commit that is given up keeps its place while its batch may still be retried.
+        if (request.batch == null) order.remove(request);
         if (!request.forsaken) finished.add(request);
         else if (status == Status.OK) ask(request.undo().asUpkeep(), now);
+    }
+
+    /** Answers the members of a batch, or sends them one by one if it was not executed. */
+    private void finishBatch(Request combined) {
+        //  Other errors do not rule out that an unanswered attempt commits, so the members could run twice.
+        if (combined.doubt && !Set.of(Status.OK, Status.MISMATCH, Status.FENCED, Status.NOTFOUND)
+            .contains(combined.status)) combined.status = Status.MAYBE;
+        boolean answered = combined.status == Status.OK || combined.status == Status.MAYBE;
+        for (Request member : combined.members) {
+            if (answered && member.state != State.DONE) {
+                member.cause = combined.cause;
+                finish(member, combined.status);
+            }
+            member.batch = null;
+        }
+        Request first = combined.members.get(0);
+        if (first.state == State.HELD) place(first);
+        for (Request member : combined.members) if (member.state == State.DONE) order.remove(member);
     }
 
     /** An answer to the client's own question, a push, or a late reply. */
@@ -696,6 +727,11 @@ final class Machine {
 
     /** Its deadline has come, or nobody waits for it. */
     private void giveUp(Request request) {
+        if (request.batch != null) {
+            request.doubt = request.batch.state == State.FLYING || request.batch.doubt;
+            request.refused = request.batch.refused;
+            if (!request.doubt) finish(request.batch, Status.TIMEOUT); // The others continue without this commit
+        }
         boolean flying = request.state == State.FLYING;
         int status = Status.TIMEOUT;
         if (request.kind == Kind.WAITS && (flying || request.doubt) && !request.forsaken) {

@@ -3,6 +3,7 @@ package zgrid;
 
 import java.util.Arrays;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BiConsumer;
@@ -34,6 +35,9 @@ final class Request {
     Integer readHash; // The hash of its map and key while KeyOrder counts it as an unanswered read
     boolean needsLevel5; // It uses a feature of release 0.5
     long level; // The cluster's format level when it finished, or 0 before release 0.5
+    CommitBatch.Contents combinable; // null unless it is a commit that may join a batch
+    Request batch; // The unanswered request that carries this commit, or null
+    List<Request> members; // The commits that this batch carries, or null
     long id;
     long sequence; // Its first ID, which keeps its place in the order when a new session changes the ID
     State state = State.QUEUED;

@@ -101,6 +101,14 @@ public final class Step {
         return new Step("CLAIM", name, 0, null, Map.of("release", true));
     }
 
+    boolean isCondition() {
+        return op == null;
+    }
+
+    boolean writes() {
+        return op != null && !READS.contains(op);
+    }
+
     boolean isAck() {
         return "ACK".equals(op);
     }
@@ -139,16 +147,22 @@ public final class Step {
      * client's. The fencing token and the ticket of a {@link Claim} may be null.
      */
     static Request request(Long timeout, Long token, Long ticket, Collection<Step> steps) {
+        Request request = transact(timeout, token, ticket, steps);
+        Set<Job<?>> jobs = new HashSet<>();
+        for (Step step : steps) if (step.data instanceof Job<?> job && jobs.add(job)) job.beginCommit();
+        if (!jobs.isEmpty())
+            request.observer = reply -> jobs.forEach(job -> job.endCommit(reply.status, jobs.size() == 1));
+        return request;
+    }
+
+    /** Like {@link #request}, but the jobs that it acknowledges are not informed. */
+    static Request transact(Long timeout, Long token, Long ticket, Collection<Step> steps) {
         Map<String, Object> options = Pack.options("fence", token, "ticket", ticket,
             "must", Release.requiredIf(token != null || steps.stream().anyMatch(Step::usesQueue)));
         Object[] value = encode(steps);
         Request request = options == null ? Request.within(timeout, Kind.READ, -1, "TRANSACT", null, null, value)
             : Request.within(timeout, Kind.READ, -1, "TRANSACT", null, null, value, options);
         request.needsLevel5 = steps.stream().anyMatch(Step::needsLevel5);
-        Set<Job<?>> jobs = new HashSet<>();
-        for (Step step : steps) if (step.data instanceof Job<?> job && jobs.add(job)) job.beginCommit();
-        if (!jobs.isEmpty())
-            request.observer = reply -> jobs.forEach(job -> job.endCommit(reply.status, jobs.size() == 1));
         return request;
     }
 
@@ -167,11 +181,14 @@ public final class Step {
         return new Object[] {conditions.toArray(), records.toArray()};
     }
 
-    /** Gives whether the conditions held. */
-    static Call<Boolean> commit(TransactionOptions options, Collection<Step> steps) {
+    /** Gives whether the conditions held. Only asynchronous commits need an order among themselves. */
+    static Call<Boolean> commit(TransactionOptions options, Collection<Step> steps, boolean async) {
         List<Step> all = new ArrayList<>(steps);
         if (options.fence != null) all.add(held(options.fence));
-        return new Call<>(request(options.timeout, options.token, null, all), Step::hasCommitted);
+        Request request = request(options.timeout, options.token, null, all);
+        if (async) request.combinable = new CommitBatch.Contents(all, options.token);
+        else request.optimistic = true;
+        return new Call<>(request, Step::hasCommitted);
     }
 
     static boolean hasCommitted(Request reply) {

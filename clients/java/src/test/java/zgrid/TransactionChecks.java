@@ -5,6 +5,7 @@ import static zgrid.CasesTest.check;
 import static zgrid.Features.result;
 import static zgrid.Lifecycle.HOUR;
 import static zgrid.Lifecycle.PATIENCE;
+import static zgrid.Lifecycle.server;
 import static zgrid.Server.fails;
 import static zgrid.Server.same;
 
@@ -25,7 +26,8 @@ import java.util.function.Consumer;
 final class TransactionChecks {
     static final List<Lifecycle.Check> ALL = List.of(TransactionChecks::fences, TransactionChecks::counters,
         TransactionChecks::hashesAndLists, TransactionChecks::sets, TransactionChecks::allOrNothing,
-        TransactionChecks::collectionConflicts, TransactionChecks::fairness);
+        TransactionChecks::collectionConflicts, TransactionChecks::fairness, TransactionChecks::combinedCommits,
+        TransactionChecks::timeoutInBatch);
 
     private TransactionChecks() {
     }
@@ -183,6 +185,55 @@ final class TransactionChecks {
         same("" + commits, grid.map("tx").get("hot"));
         check(attempts.get() <= 20, "the slow transaction needed " + attempts + " attempts");
         System.out.println("a slow transaction committed in attempt " + attempts);
+    }
+
+    private static void combinedCommits(Grid grid) throws Exception {
+        GridMap<String, String> map = grid.map("combined");
+        List<Future<Boolean>> commits = new ArrayList<>();
+        List<String> expected = new ArrayList<>();
+        server("pause");
+        for (int at = 0; at < 600; at++) {
+            String key = at == 100 ? "k99" : "k" + at; // Commit 100 must see what the one before it wrote
+            commits.add(grid.commitAsync(map.ifVersion(key, at == 50 ? 1 : 0), map.thenSet(key, "v"),
+                map.queue("log").thenPush("" + at)));
+            if (at != 50 && at != 100) expected.add("" + at);
+        }
+        Future<Long> size = map.queue("log").sizeAsync();
+        server("resume");
+        for (int at = 0; at < 600; at++) same(at != 50 && at != 100, result(commits.get(at)));
+        same(List.of(598L, expected), List.of(result(size), map.list("log").range(0, -1)));
+    }
+
+    /** Drives the state machine by hand, to give up one member before and after its batch is sent. */
+    private static void timeoutInBatch(Grid grid) {
+        for (boolean sent : new boolean[] {false, true}) {
+            Machine machine = new Machine(List.of(), 5000, Safety.NONE);
+            Link link = machine.link("tcp://a:3320");
+            link.state = Link.State.OPEN;
+            link.frames.greeted = link.frames.open = true;
+            machine.settle(link, (Map<?, ?>) grid.request("HELLO", null, null, null, null).value(), false);
+            List<Request> commits = new ArrayList<>();
+            for (int at = 0; at < 4; at++)
+                commits.add(Step.commit(new TransactionOptions(), List.of(grid.map("m").thenAdd("n", 1)), true).request);
+            commits.forEach(commit -> machine.ask(commit, 0));
+            answer(machine, commits.get(0));
+            Request batch = commits.get(1).batch;
+            same(commits.subList(1, 4), batch.members);
+            if (sent) machine.flush(0);
+            machine.abandon(commits.get(2), 0);
+            for (Request next : sent ? List.of(batch) : List.of(commits.get(1), commits.get(3))) answer(machine, next);
+            same(List.of(Status.OK, Status.OK, sent ? Status.MAYBE : Status.TIMEOUT, Status.OK),
+                commits.stream().map(commit -> commit.status).toList());
+            same(List.of(4, 0), List.of(machine.finished.size(), machine.open.size()));
+        }
+    }
+
+    private static void answer(Machine machine, Request request) {
+        machine.flush(0);
+        same(List.of(request), machine.open.values().stream().filter(one -> one.state == Request.State.FLYING).toList());
+        byte[] reply = Pack.record(Status.OK);
+        Pack.setId(reply, request.id);
+        machine.receive(machine.router, Wire.frame(Wire.SIGNATURE, reply), 0);
     }
 
     static void oldServer(Grid grid) throws Exception {
