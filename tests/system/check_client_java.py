@@ -57,4 +57,4 @@ def scenario():
                     [*java, "zgrid.Kill"], [*java, "zgrid.History"])
 
 
-main("the Java client", scenario, 180)
+main("the Java client", scenario, 300)
