@@ -22,11 +22,12 @@ TESTS = os.path.join(os.path.abspath(SOURCE), "clients", "python", "tests")
 def scenario():
     run([sys.executable, "-B", os.path.join(TESTS, "check_settings.py")])
     run([sys.executable, "-B", os.path.join(TESTS, "check_ordering.py")])
-    old = os.path.join(BUILD, "release-0.3")
-    builds = [BUILD, old] if os.path.exists(os.path.join(old, "done")) else [BUILD]
-    run([sys.executable, "-B", os.path.join(TESTS, "check_service.py"), *(os.path.join(one, "zgridd") for one in builds)])
+    for suite, release in ("check_service.py", "release-0.3"), ("check_workers.py", "release-0.4"):
+        old = os.path.join(BUILD, release)
+        builds = [BUILD, old] if os.path.exists(os.path.join(old, "done")) else [BUILD]
+        run([sys.executable, "-B", os.path.join(TESTS, suite), *(os.path.join(one, "zgridd") for one in builds)], seconds=180)
     return play(*([sys.executable, "-B", os.path.join(TESTS, "check_%s.py" % name)]
                   for name in ("cases", "server", "kill", "history")))
 
 
-main("the Python client", scenario, 180)
+main("the Python client", scenario, 300)

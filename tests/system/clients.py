@@ -142,8 +142,8 @@ class History:
         self.process.wait()
 
 
-def run(command, env=None):
-    done = subprocess.run(command, text=True, stdout=subprocess.PIPE, stdin=subprocess.DEVNULL, timeout=60 * PATIENCE,
+def run(command, env=None, seconds=60):
+    done = subprocess.run(command, text=True, stdout=subprocess.PIPE, stdin=subprocess.DEVNULL, timeout=seconds * PATIENCE,
                           check=False, env=env)
     print(done.stdout, end="", flush=True)
     check(done.returncode == 0, "%s: exit code %d" % (" ".join(command), done.returncode))

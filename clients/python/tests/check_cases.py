@@ -6,12 +6,14 @@ import json
 import os
 import random
 import sys
+import unittest
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, ".."))
 import msgpack  # noqa: E402
 import zgrid  # noqa: E402
 from zgrid import _core, _near, _ordering, _plans, _queues, _runtime, _transactions, _url, _watches, _wire, codecs  # noqa: E402
+from zgrid._identity import Identity  # noqa: E402
 from zgrid._topics import Topics  # noqa: E402
 
 READY = (b"\xff" + bytes(7) + b"\x01\x7f\x03\x00NULL").ljust(64, b"\0") + b"\x04\x06\x05READY"
@@ -113,6 +115,7 @@ class Player:
             return
         if self.machine is None:
             self.machine = _core.Machine(self.servers)
+            self.machine.read_gate = _ordering.ReadGate()
             self.machine.last_id += self.start
             self.near.watch(self.machine)
             self.machine.on_connected = lambda connected: setattr(self, "connected", connected)
@@ -196,6 +199,28 @@ def departed_members():
     assert (len(topics.messages), topics.lost) == (1500, 1) and len(topics.numbers) < 1024
 
 
+def reused_storage_address(start):
+    """A read goes to the router instead of a storage endpoint that another cluster has taken over."""
+    player, storage = Player(), "tcp://a:4000"
+    for step in start["steps"]:
+        player.step(step, start["name"])
+    player.machine.identity.name = "orders"
+    with unittest.TestCase().assertLogs("zgrid"):
+        for step in ({"close": storage}, {"ask": "a", "record": ["GET", "m", "k"]}, {"expect": {"connect": [storage]}},
+                     {"open": storage}, {"expect": {"send": [[storage, ["$probe", "HELLO"]]]}},
+                     {"reply": storage, "records": [["$probe", 0, {"cluster": "c2", "cluster_name": "staging"}, 0, None]]},
+                     {"expect": {"close": [storage], "send": [["tcp://a:3320", ["$a", "GET", "m", "k"]]]}}):
+            player.step(step, "a reused storage address")
+
+
+def renamed_cluster():
+    identity = Identity()
+    for cluster, name in ("c1", "orders"), ("c1", "sales"), ("c2", "sales"):
+        identity.verify({"cluster": cluster, "cluster_name": name})
+        identity.learn({"cluster": cluster, "cluster_name": name})
+    assert identity.name == "sales"
+
+
 def streams(case):
     frames, messages, out = _wire.Frames(user=tuple(case["user"]) if "user" in case else None), [], b""
     out = frames.begin() if "user" in case else b""
@@ -241,7 +266,7 @@ def cursors(case):
 class Script:
     """A runtime that expects the records of a case, and answers with its replies."""
 
-    timeout = 5.0
+    timeout, identity = 5.0, Identity()
 
     def __init__(self, case):
         self.name, self.exchanges = case["name"], list(case["exchanges"])
@@ -354,6 +379,7 @@ def main():
     tests += [(lambda case=case: cursors(case)) for case in cases["cursors"] + cases["collection_cursors"]]
     tests += [(lambda case=case: transactions(case)) for case in cases["transactions"] + cases["queue_transactions"]]
     tests += [near, departed_members] + [(lambda seed=seed: random_rejections(cases["scenarios"][0], seed)) for seed in range(30)]
+    tests += [renamed_cluster, lambda: reused_storage_address(cases["scenarios"][0])]
     failed = 0
     for test in tests:
         try:

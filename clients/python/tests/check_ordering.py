@@ -10,8 +10,11 @@ from unittest import mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import zgrid  # noqa: E402
+from zgrid import errors  # noqa: E402
+from zgrid._commits import commit_plan  # noqa: E402
 from zgrid._core import Machine  # noqa: E402
-from zgrid._requests import Call, Request  # noqa: E402
+from zgrid._ordering import ReadGate  # noqa: E402
+from zgrid._requests import FLYING, READ, WRITE, Call, Request  # noqa: E402
 
 
 class Turns(unittest.TestCase):
@@ -21,9 +24,9 @@ class Turns(unittest.TestCase):
         self.machine._place = self.sent.append
 
     def ask(self, letter: str) -> Request:
-        """p is a PUT, t is a transaction, and g and c are a GET and a commit that are optimistic."""
+        """p is a PUT, r is a GET, t is a transaction, and g and c are a GET and a commit that are optimistic."""
         request = Request(("TRANSACT", None, None, ([("m", b"k", 1)], []))) if letter in "tc" \
-            else Request(("GET" if letter == "g" else "PUT", "m", b"k"), 0)
+            else Request(("GET" if letter in "gr" else "PUT", "m", b"k"), 0, WRITE if letter == "p" else READ)
         request.optimistic = letter in "gc"
         self.machine.ask(Call([request]), 0)
         return request
@@ -44,6 +47,15 @@ class Turns(unittest.TestCase):
         self.machine._finish(requests[1], 0)
         self.assertEqual(self.sent, requests)
 
+    def test_a_write_waits_for_earlier_reads(self) -> None:
+        self.machine.read_gate = ReadGate()
+        first, second, cancelled, write, read, last = map(self.ask, "rrpprp")
+        for answered, released in (second, [first, second]), (cancelled, []), (first, [write, read]), (write, []), (read, [last]):
+            self.machine._finish(answered, 0)
+            self.assertEqual(self.sent, released)
+            self.sent.clear()
+        self.assertFalse(self.machine.read_gate.reads or self.machine.read_gate.held)
+
     def test_only_transactions_that_read_are_optimistic(self) -> None:
         async def run(plan: Any) -> Any:
             request, = plan[0]
@@ -54,6 +66,57 @@ class Turns(unittest.TestCase):
             grid.transact(lambda tx: tx.map("m").set("k", tx.map("m")["k"]))
             grid.transact(lambda tx: tx.map("m").set("k", 1))
         self.assertEqual([request.optimistic for request in self.sent], [True, True, False])
+
+
+class Batches(unittest.TestCase):
+    def setUp(self) -> None:
+        self.sent: List[Request] = []
+        self.machine = Machine([])
+        self.machine._place, self.machine.identity.level = self.sent.append, 5
+        self.commit()
+
+    def commit(self, *writes: Any, conditions: Any = (), fence: Any = None) -> Request:
+        requests, _ = commit_plan(self.machine.identity, conditions, [("INCR", "m", b"n", 1), *writes], fence)
+        self.machine.ask(Call(requests), 0)
+        return requests[0]
+
+    def answer(self, status: int = errors.OK) -> Request:
+        """Answers the only request in flight, and returns the next one."""
+        self.machine._finish(self.sent.pop(), status)
+        request, = self.sent
+        return request
+
+    def test_what_cannot_join(self) -> None:
+        put, ack, other = ("PUT", "m", b"k", b""), ("ACK", "m", b"q", "1"), ("ACK", "m", b"q", "2")
+        for writes, options in (([other, put], {}), ([other, ("INCR", "m", b"k", 1)], {}), ([ack], {}), ([], {}),
+                                ([other], {"fence": 1}), ([other], {"conditions": [("m", b"k", 0)]}),
+                                ([other, ("PUT", "m", b"large", bytes(256 << 10))], {})):
+            members = [self.commit(put, ack), self.commit(("ACK", "m", b"q", "3"), fence=zgrid.Fence("locks", "l", 1))]
+            outsider = self.commit(*writes, **options)
+            self.assertEqual((self.answer().members, self.answer()), (members, outsider))
+            self.assertEqual([member.status for member in members], [errors.OK] * 2)
+
+    def test_a_member_that_is_given_up_before_sending_is_never_sent(self) -> None:
+        first, second, third = self.commit(), self.commit(), self.commit()
+        self.answer()
+        batch = self.sent.pop()
+        self.machine.abandon(first.call, 0)
+        self.assertNotIn(batch.id, self.machine.open)
+        self.assertEqual((first.status, self.sent[0], self.answer()), (errors.UNAVAILABLE, second, third))
+
+    def test_members_are_in_doubt_with_their_batch(self) -> None:
+        for is_answered in True, False:
+            first, second, later = self.commit(), self.commit(), self.commit(fence=1)
+            batch = self.answer()
+            batch.state = FLYING
+            self.machine.abandon(first.call, 0)
+            self.assertEqual(self.sent.pop(), batch)
+            if is_answered:
+                self.machine._finish(batch, errors.MAYBE)
+            else:
+                self.machine.abandon(second.call, 0)
+            self.assertEqual((first.status, second.status), (errors.MAYBE,) * 2)
+            self.assertEqual((self.sent, self.machine.unfinished()), ([later], [later]))
 
 
 if __name__ == "__main__":

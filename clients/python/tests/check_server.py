@@ -391,10 +391,11 @@ def check_messages(endpoint):
             same("by iteration", ("weather", "sun"), next(iter(messages)))
 
 
-def check_no_subscribers(_):
+def check_no_subscribers(endpoint):
     """Members that take none are not asked without a pause."""
     class Members:
         timeout, asked, _safety, _configured = 0.3, 0, safety_of({}), []
+        _runtime = zgrid.aio.Grid(endpoint)._runtime
 
         def _run(self, plan):
             self.asked += 1

@@ -14,7 +14,7 @@ import threading
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Callable, Iterator
+from typing import Any, Callable, Iterator, Sequence
 from unittest import mock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -28,6 +28,7 @@ PATIENCE = 20
 
 class ServerCase(unittest.TestCase):
     program = sys.argv[1]
+    settings: Sequence[str] = ()
 
     def setUp(self) -> None:
         self.url = "tcp://127.0.0.1:%d" % free_ports("127.0.0.1", 1)[0]
@@ -37,7 +38,7 @@ class ServerCase(unittest.TestCase):
 
     def start(self) -> None:
         self.server = subprocess.Popen([self.program, "--client", self.url, "--set", "storage.actors=1", "--set",
-                                        "log.level=error"], stdout=subprocess.PIPE)
+                                        "log.level=error", *self.settings], stdout=subprocess.PIPE)
         self.assertIn(b"client=", self.server.stdout.readline())
 
     def kill(self) -> None:

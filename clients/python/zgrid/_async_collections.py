@@ -1,5 +1,7 @@
 """async_collections: the hashes, lists, sets and sorted sets of the asyncio client.
 
+Each base class has the methods that return the same result inside a transaction.
+
 SPDX-License-Identifier: MPL-2.0
 """
 from typing import Any, AsyncIterator, Callable, Dict, Iterable, Mapping, Optional, Tuple, TypeVar, Union
@@ -10,9 +12,7 @@ from ._plans import PAGE, Key, Plans, bytes_of, distinct, text_of
 T = TypeVar("T")
 
 
-class Collection(Commands):
-    """A missing key is an empty collection. If the map has a `ttl`, every write restarts it."""
-
+class CollectionBase(Commands):
     _SIZE: str
 
     def __init__(self, run: AsyncRun, plans: Plans, key: Key) -> None:
@@ -36,13 +36,15 @@ class Collection(Commands):
     async def size(self) -> int:
         return await self._call(int, self._SIZE)
 
+
+class Collection(CollectionBase):
+    """A missing key is an empty collection. If the map has a `ttl`, every write restarts it."""
+
     async def clear(self) -> None:
         await self._run(self._plans.delete(self._key, None, None))
 
 
-class Hash(Collection):
-    """Fields are str or bytes, and are returned as str. Iteration yields the fields."""
-
+class HashBase(CollectionBase):
     _SIZE = "HLEN"
 
     async def get(self, field: Key, default: Any = None) -> Any:
@@ -58,27 +60,8 @@ class Hash(Collection):
         """Reads the whole hash at one moment. Use `items` if it is too large for one reply."""
         return await self._call(self._fields, "HGETALL")
 
-    async def set(self, field: Key, value: Any, *, if_absent: bool = False) -> bool:
-        """Returns whether the field is new."""
-        return await self._call(bool, "HSETNX" if if_absent else "HSET", bytes_of(field), self._encode(value))
-
-    async def set_many(self, values: Mapping[Any, Any]) -> int:
-        """Stores the fields atomically, and returns how many are new."""
-        words = [word for field, value in values.items() for word in (bytes_of(field), self._encode(value))]
-        return await self._call(int, "HSET", *words) if words else 0
-
-    async def delete(self, *fields: Key) -> int:
-        """Returns how many existed."""
-        return await self._call(int, "HDEL", *map(bytes_of, fields)) if fields else 0
-
     async def exists(self, field: Key) -> bool:
         return await self._call(bool, "HEXISTS", bytes_of(field))
-
-    async def add(self, field: Key, amount: Union[int, float] = 1) -> Union[int, float]:
-        """Adds to a number that is stored as decimal text, and returns the sum."""
-        if isinstance(amount, int):
-            return await self._call(int, "HINCRBY", bytes_of(field), amount)
-        return await self._call(float, "HINCRBYFLOAT", bytes_of(field), amount)
 
     async def items(self) -> AsyncIterator[Tuple[str, Any]]:
         async for page in self._pages("HSCAN"):
@@ -98,18 +81,31 @@ class Hash(Collection):
         return self.keys()
 
 
-class List(Collection):
-    """Negative indexes count from the end. As in Redis, a range includes `stop`."""
+class Hash(HashBase, Collection):
+    """Fields are str or bytes, and are returned as str. Iteration yields the fields."""
 
+    async def set(self, field: Key, value: Any, *, if_absent: bool = False) -> bool:
+        """Returns whether the field is new."""
+        return await self._call(bool, "HSETNX" if if_absent else "HSET", bytes_of(field), self._encode(value))
+
+    async def set_many(self, values: Mapping[Any, Any]) -> int:
+        """Stores the fields atomically, and returns how many are new."""
+        words = [word for field, value in values.items() for word in (bytes_of(field), self._encode(value))]
+        return await self._call(int, "HSET", *words) if words else 0
+
+    async def delete(self, *fields: Key) -> int:
+        """Returns how many existed."""
+        return await self._call(int, "HDEL", *map(bytes_of, fields)) if fields else 0
+
+    async def add(self, field: Key, amount: Union[int, float] = 1) -> Union[int, float]:
+        """Adds to a number that is stored as decimal text, and returns the sum."""
+        if isinstance(amount, int):
+            return await self._call(int, "HINCRBY", bytes_of(field), amount)
+        return await self._call(float, "HINCRBYFLOAT", bytes_of(field), amount)
+
+
+class ListBase(CollectionBase):
     _SIZE = "LLEN"
-
-    async def append(self, *values: Any) -> int:
-        """Returns the new length."""
-        return await self._call(int, "RPUSH" if values else "LLEN", *map(self._encode, values))
-
-    async def append_left(self, *values: Any) -> int:
-        """Puts each value at the front in turn, and returns the new length."""
-        return await self._call(int, "LPUSH" if values else "LLEN", *map(self._encode, values))
 
     async def pop(self, *, default: Any = None) -> Any:
         return self._value(await self.command("RPOP"), default)
@@ -120,24 +116,12 @@ class List(Collection):
     async def get(self, index: int, default: Any = None) -> Any:
         return self._value(await self.command("LINDEX", index), default)
 
-    async def set(self, index: int, value: Any) -> None:
-        """Raises Refused if the index is out of range."""
-        await self.command("LSET", index, self._encode(value))
-
     async def range(self, start: int = 0, stop: int = -1) -> Values:
         return await self._call(self._values, "LRANGE", start, stop)
 
     async def find(self, value: Any) -> Optional[int]:
         """The index of the first equal element, or None."""
         return await self._call(optional(int), "LPOS", self._encode(value))
-
-    async def remove(self, value: Any, count: int = 1) -> int:
-        """Removes up to `count` equal elements (0 for all, negative from the end), and returns how many it removed."""
-        return await self._call(int, "LREM", count, self._encode(value))
-
-    async def trim(self, start: int, stop: int) -> None:
-        """Keeps only this range."""
-        await self.command("LTRIM", start, stop)
 
     async def __aiter__(self) -> AsyncIterator[Any]:
         start = 0
@@ -147,18 +131,32 @@ class List(Collection):
                 yield value
 
 
-class Set(Collection):
-    """Two members are equal if the codec encodes them to the same bytes."""
+class List(ListBase, Collection):
+    """Negative indexes count from the end. As in Redis, a range includes `stop`."""
 
+    async def append(self, *values: Any) -> int:
+        """Returns the new length."""
+        return await self._call(int, "RPUSH" if values else "LLEN", *map(self._encode, values))
+
+    async def append_left(self, *values: Any) -> int:
+        """Puts each value at the front in turn, and returns the new length."""
+        return await self._call(int, "LPUSH" if values else "LLEN", *map(self._encode, values))
+
+    async def set(self, index: int, value: Any) -> None:
+        """Raises Refused if the index is out of range."""
+        await self.command("LSET", index, self._encode(value))
+
+    async def remove(self, value: Any, count: int = 1) -> int:
+        """Removes up to `count` equal elements (0 for all, negative from the end), and returns how many it removed."""
+        return await self._call(int, "LREM", count, self._encode(value))
+
+    async def trim(self, start: int, stop: int) -> None:
+        """Keeps only this range."""
+        await self.command("LTRIM", start, stop)
+
+
+class SetBase(CollectionBase):
     _SIZE = "SCARD"
-
-    async def add(self, *members: Any) -> int:
-        """Returns how many are new."""
-        return await self._call(int, "SADD", *map(self._encode, members)) if members else 0
-
-    async def remove(self, *members: Any) -> int:
-        """Returns how many existed."""
-        return await self._call(int, "SREM", *map(self._encode, members)) if members else 0
 
     async def contains(self, member: Any) -> bool:
         return await self._call(bool, "SISMEMBER", self._encode(member))
@@ -166,10 +164,6 @@ class Set(Collection):
     async def members(self) -> Values:
         """Returns a list, because decoded members may not be hashable. Iterate if the set is too large for one reply."""
         return await self._call(self._values, "SMEMBERS")
-
-    async def pop(self, *, default: Any = None) -> Any:
-        """Removes and returns a random member."""
-        return self._value(await self.command("SPOP"), default)
 
     async def sample(self, count: int = 1) -> Values:
         """Up to `count` distinct random members."""
@@ -181,22 +175,25 @@ class Set(Collection):
                 yield self._value(data)
 
 
-class SortedSet(Collection):
-    """Ranges include both ends. They return (member, score) pairs, as does iteration."""
+class Set(SetBase, Collection):
+    """Two members are equal if the codec encodes them to the same bytes. JSON objects whose keys are in
+    another order are therefore different members."""
 
-    _SIZE = "ZCARD"
-
-    async def add(self, member: Any, score: float) -> bool:
-        """Sets the score, and returns whether the member is new."""
-        return await self._call(bool, "ZADD", score, self._encode(member))
-
-    async def increment(self, member: Any, amount: float = 1) -> float:
-        """Returns the new score."""
-        return await self._call(float, "ZINCRBY", amount, self._encode(member))
+    async def add(self, *members: Any) -> int:
+        """Returns how many are new."""
+        return await self._call(int, "SADD", *map(self._encode, members)) if members else 0
 
     async def remove(self, *members: Any) -> int:
         """Returns how many existed."""
-        return await self._call(int, "ZREM", *map(self._encode, members)) if members else 0
+        return await self._call(int, "SREM", *map(self._encode, members)) if members else 0
+
+    async def pop(self, *, default: Any = None) -> Any:
+        """Removes and returns a random member."""
+        return self._value(await self.command("SPOP"), default)
+
+
+class SortedSetBase(CollectionBase):
+    _SIZE = "ZCARD"
 
     async def score(self, member: Any) -> Optional[float]:
         return await self._call(optional(float), "ZSCORE", self._encode(member))
@@ -215,9 +212,6 @@ class SortedSet(Collection):
         words = ("ZREVRANGEBYSCORE", high, low) if reverse else ("ZRANGEBYSCORE", low, high)
         return await self._call(self._scored, *words, "WITHSCORES", "LIMIT", 0, -1 if limit is None else limit)
 
-    async def remove_by_score(self, low: float, high: float) -> int:
-        return await self._call(int, "ZREMRANGEBYSCORE", low, high)
-
     async def pop_min(self, count: int = 1) -> Scored:
         return await self._call(self._scored, "ZPOPMIN", count)
 
@@ -230,3 +224,22 @@ class SortedSet(Collection):
             start += len(page)
             for pair in page:
                 yield pair
+
+
+class SortedSet(SortedSetBase, Collection):
+    """Ranges include both ends. They return (member, score) pairs, as does iteration."""
+
+    async def add(self, member: Any, score: float) -> bool:
+        """Sets the score, and returns whether the member is new."""
+        return await self._call(bool, "ZADD", score, self._encode(member))
+
+    async def increment(self, member: Any, amount: float = 1) -> float:
+        """Returns the new score."""
+        return await self._call(float, "ZINCRBY", amount, self._encode(member))
+
+    async def remove(self, *members: Any) -> int:
+        """Returns how many existed."""
+        return await self._call(int, "ZREM", *map(self._encode, members)) if members else 0
+
+    async def remove_by_score(self, low: float, high: float) -> int:
+        return await self._call(int, "ZREMRANGEBYSCORE", low, high)

@@ -1,5 +1,7 @@
 """blocking_collections: the hashes, lists, sets and sorted sets of the blocking client.
 
+Each base class has the methods that return the same result inside a transaction.
+
 SPDX-License-Identifier: MPL-2.0
 """
 from typing import Any, Callable, Dict, Iterable, Iterator, Mapping, Optional, Tuple, TypeVar, Union
@@ -10,9 +12,7 @@ from ._plans import MISSING, PAGE, Key, Plans, bytes_of, distinct, text_of
 T = TypeVar("T")
 
 
-class Collection(Commands):
-    """A missing key is an empty collection. If the map has a `ttl`, every write restarts it."""
-
+class CollectionBase(Commands):
     _SIZE: str
 
     def __init__(self, run: Run, plans: Plans, key: Key) -> None:
@@ -36,16 +36,18 @@ class Collection(Commands):
     def size(self) -> int:
         return self._call(int, self._SIZE)
 
-    def clear(self) -> None:
-        self._run(self._plans.delete(self._key, None, None))
-
     def __len__(self) -> int:
         return self.size()
 
 
-class Hash(Collection):
-    """Fields are str or bytes, and are returned as str. Iteration yields the fields."""
+class Collection(CollectionBase):
+    """A missing key is an empty collection. If the map has a `ttl`, every write restarts it."""
 
+    def clear(self) -> None:
+        self._run(self._plans.delete(self._key, None, None))
+
+
+class HashBase(CollectionBase):
     _SIZE = "HLEN"
 
     def get(self, field: Key, default: Any = None) -> Any:
@@ -61,27 +63,8 @@ class Hash(Collection):
         """Reads the whole hash at one moment. Use `items` if it is too large for one reply."""
         return self._call(self._fields, "HGETALL")
 
-    def set(self, field: Key, value: Any, *, if_absent: bool = False) -> bool:
-        """Returns whether the field is new."""
-        return self._call(bool, "HSETNX" if if_absent else "HSET", bytes_of(field), self._encode(value))
-
-    def set_many(self, values: Mapping[Any, Any]) -> int:
-        """Stores the fields atomically, and returns how many are new."""
-        words = [word for field, value in values.items() for word in (bytes_of(field), self._encode(value))]
-        return self._call(int, "HSET", *words) if words else 0
-
-    def delete(self, *fields: Key) -> int:
-        """Returns how many existed."""
-        return self._call(int, "HDEL", *map(bytes_of, fields)) if fields else 0
-
     def exists(self, field: Key) -> bool:
         return self._call(bool, "HEXISTS", bytes_of(field))
-
-    def add(self, field: Key, amount: Union[int, float] = 1) -> Union[int, float]:
-        """Adds to a number that is stored as decimal text, and returns the sum."""
-        if isinstance(amount, int):
-            return self._call(int, "HINCRBY", bytes_of(field), amount)
-        return self._call(float, "HINCRBYFLOAT", bytes_of(field), amount)
 
     def items(self) -> Iterator[Tuple[str, Any]]:
         for page in self._pages("HSCAN"):
@@ -105,6 +88,32 @@ class Hash(Collection):
             raise KeyError(field)
         return value
 
+    def __contains__(self, field: object) -> bool:
+        return isinstance(field, (str, bytes)) and self.exists(field)
+
+
+class Hash(HashBase, Collection):
+    """Fields are str or bytes, and are returned as str. Iteration yields the fields."""
+
+    def set(self, field: Key, value: Any, *, if_absent: bool = False) -> bool:
+        """Returns whether the field is new."""
+        return self._call(bool, "HSETNX" if if_absent else "HSET", bytes_of(field), self._encode(value))
+
+    def set_many(self, values: Mapping[Any, Any]) -> int:
+        """Stores the fields atomically, and returns how many are new."""
+        words = [word for field, value in values.items() for word in (bytes_of(field), self._encode(value))]
+        return self._call(int, "HSET", *words) if words else 0
+
+    def delete(self, *fields: Key) -> int:
+        """Returns how many existed."""
+        return self._call(int, "HDEL", *map(bytes_of, fields)) if fields else 0
+
+    def add(self, field: Key, amount: Union[int, float] = 1) -> Union[int, float]:
+        """Adds to a number that is stored as decimal text, and returns the sum."""
+        if isinstance(amount, int):
+            return self._call(int, "HINCRBY", bytes_of(field), amount)
+        return self._call(float, "HINCRBYFLOAT", bytes_of(field), amount)
+
     def __setitem__(self, field: Key, value: Any) -> None:
         self.set(field, value)
 
@@ -112,22 +121,9 @@ class Hash(Collection):
         if not self.delete(field):
             raise KeyError(field)
 
-    def __contains__(self, field: object) -> bool:
-        return isinstance(field, (str, bytes)) and self.exists(field)
 
-
-class List(Collection):
-    """Negative indexes count from the end. As in Redis, a range includes `stop`."""
-
+class ListBase(CollectionBase):
     _SIZE = "LLEN"
-
-    def append(self, *values: Any) -> int:
-        """Returns the new length."""
-        return self._call(int, "RPUSH" if values else "LLEN", *map(self._encode, values))
-
-    def append_left(self, *values: Any) -> int:
-        """Puts each value at the front in turn, and returns the new length."""
-        return self._call(int, "LPUSH" if values else "LLEN", *map(self._encode, values))
 
     def pop(self, *, default: Any = None) -> Any:
         return self._value(self.command("RPOP"), default)
@@ -138,24 +134,12 @@ class List(Collection):
     def get(self, index: int, default: Any = None) -> Any:
         return self._value(self.command("LINDEX", index), default)
 
-    def set(self, index: int, value: Any) -> None:
-        """Raises Refused if the index is out of range."""
-        self.command("LSET", index, self._encode(value))
-
     def range(self, start: int = 0, stop: int = -1) -> Values:
         return self._call(self._values, "LRANGE", start, stop)
 
     def find(self, value: Any) -> Optional[int]:
         """The index of the first equal element, or None."""
         return self._call(optional(int), "LPOS", self._encode(value))
-
-    def remove(self, value: Any, count: int = 1) -> int:
-        """Removes up to `count` equal elements (0 for all, negative from the end), and returns how many it removed."""
-        return self._call(int, "LREM", count, self._encode(value))
-
-    def trim(self, start: int, stop: int) -> None:
-        """Keeps only this range."""
-        self.command("LTRIM", start, stop)
 
     def __iter__(self) -> Iterator[Any]:
         start = 0
@@ -169,25 +153,39 @@ class List(Collection):
             raise IndexError("list index out of range")
         return value
 
-    def __setitem__(self, index: int, value: Any) -> None:
-        self.set(index, value)
-
     def __contains__(self, value: object) -> bool:
         return self.find(value) is not None
 
 
-class Set(Collection):
-    """Two members are equal if the codec encodes them to the same bytes."""
+class List(ListBase, Collection):
+    """Negative indexes count from the end. As in Redis, a range includes `stop`."""
 
+    def append(self, *values: Any) -> int:
+        """Returns the new length."""
+        return self._call(int, "RPUSH" if values else "LLEN", *map(self._encode, values))
+
+    def append_left(self, *values: Any) -> int:
+        """Puts each value at the front in turn, and returns the new length."""
+        return self._call(int, "LPUSH" if values else "LLEN", *map(self._encode, values))
+
+    def set(self, index: int, value: Any) -> None:
+        """Raises Refused if the index is out of range."""
+        self.command("LSET", index, self._encode(value))
+
+    def remove(self, value: Any, count: int = 1) -> int:
+        """Removes up to `count` equal elements (0 for all, negative from the end), and returns how many it removed."""
+        return self._call(int, "LREM", count, self._encode(value))
+
+    def trim(self, start: int, stop: int) -> None:
+        """Keeps only this range."""
+        self.command("LTRIM", start, stop)
+
+    def __setitem__(self, index: int, value: Any) -> None:
+        self.set(index, value)
+
+
+class SetBase(CollectionBase):
     _SIZE = "SCARD"
-
-    def add(self, *members: Any) -> int:
-        """Returns how many are new."""
-        return self._call(int, "SADD", *map(self._encode, members)) if members else 0
-
-    def remove(self, *members: Any) -> int:
-        """Returns how many existed."""
-        return self._call(int, "SREM", *map(self._encode, members)) if members else 0
 
     def contains(self, member: Any) -> bool:
         return self._call(bool, "SISMEMBER", self._encode(member))
@@ -195,10 +193,6 @@ class Set(Collection):
     def members(self) -> Values:
         """Returns a list, because decoded members may not be hashable. Iterate if the set is too large for one reply."""
         return self._call(self._values, "SMEMBERS")
-
-    def pop(self, *, default: Any = None) -> Any:
-        """Removes and returns a random member."""
-        return self._value(self.command("SPOP"), default)
 
     def sample(self, count: int = 1) -> Values:
         """Up to `count` distinct random members."""
@@ -213,22 +207,25 @@ class Set(Collection):
         return self.contains(member)
 
 
-class SortedSet(Collection):
-    """Ranges include both ends. They return (member, score) pairs, as does iteration."""
+class Set(SetBase, Collection):
+    """Two members are equal if the codec encodes them to the same bytes. JSON objects whose keys are in
+    another order are therefore different members."""
 
-    _SIZE = "ZCARD"
-
-    def add(self, member: Any, score: float) -> bool:
-        """Sets the score, and returns whether the member is new."""
-        return self._call(bool, "ZADD", score, self._encode(member))
-
-    def increment(self, member: Any, amount: float = 1) -> float:
-        """Returns the new score."""
-        return self._call(float, "ZINCRBY", amount, self._encode(member))
+    def add(self, *members: Any) -> int:
+        """Returns how many are new."""
+        return self._call(int, "SADD", *map(self._encode, members)) if members else 0
 
     def remove(self, *members: Any) -> int:
         """Returns how many existed."""
-        return self._call(int, "ZREM", *map(self._encode, members)) if members else 0
+        return self._call(int, "SREM", *map(self._encode, members)) if members else 0
+
+    def pop(self, *, default: Any = None) -> Any:
+        """Removes and returns a random member."""
+        return self._value(self.command("SPOP"), default)
+
+
+class SortedSetBase(CollectionBase):
+    _SIZE = "ZCARD"
 
     def score(self, member: Any) -> Optional[float]:
         return self._call(optional(float), "ZSCORE", self._encode(member))
@@ -247,9 +244,6 @@ class SortedSet(Collection):
         words = ("ZREVRANGEBYSCORE", high, low) if reverse else ("ZRANGEBYSCORE", low, high)
         return self._call(self._scored, *words, "WITHSCORES", "LIMIT", 0, -1 if limit is None else limit)
 
-    def remove_by_score(self, low: float, high: float) -> int:
-        return self._call(int, "ZREMRANGEBYSCORE", low, high)
-
     def pop_min(self, count: int = 1) -> Scored:
         return self._call(self._scored, "ZPOPMIN", count)
 
@@ -264,3 +258,22 @@ class SortedSet(Collection):
 
     def __contains__(self, member: object) -> bool:
         return self.score(member) is not None
+
+
+class SortedSet(SortedSetBase, Collection):
+    """Ranges include both ends. They return (member, score) pairs, as does iteration."""
+
+    def add(self, member: Any, score: float) -> bool:
+        """Sets the score, and returns whether the member is new."""
+        return self._call(bool, "ZADD", score, self._encode(member))
+
+    def increment(self, member: Any, amount: float = 1) -> float:
+        """Returns the new score."""
+        return self._call(float, "ZINCRBY", amount, self._encode(member))
+
+    def remove(self, *members: Any) -> int:
+        """Returns how many existed."""
+        return self._call(int, "ZREM", *map(self._encode, members)) if members else 0
+
+    def remove_by_score(self, low: float, high: float) -> int:
+        return self._call(int, "ZREMRANGEBYSCORE", low, high)

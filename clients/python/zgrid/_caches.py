@@ -10,7 +10,7 @@ from typing import Any
 from ._grid import Grid, Map
 from ._url import Url
 
-OPTIONS = ("timeout", "key", "ca", "cert", "cert_key")  # Passed on to Grid
+OPTIONS = ("timeout", "key", "ca", "cert", "cert_key", "cluster")  # Passed on to Grid
 _grid_of = lru_cache(maxsize=None)(Grid)  # Frameworks make a cache for each thread; a handle serves them all
 
 

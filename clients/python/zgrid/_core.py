@@ -12,8 +12,10 @@ SPDX-License-Identifier: MPL-2.0
 import copy
 from typing import Any, Callable, Dict, List, Optional, Sequence
 
+from . import _batches
 from . import errors as E
-from ._ordering import Lane, Runs, TransactionGate
+from ._identity import Identity
+from ._ordering import Lane, ReadGate, Runs, TransactionGate
 from ._requests import (CONNECTING, DONE, FLYING, IDLE, LATER, NEVER, OPEN, POLL_SLOT, POLLS, QUEUED, READ, UNGUARDED, WAITS,
                         WRITE, Call, Link, Request)
 from ._search import Search
@@ -61,6 +63,8 @@ class Machine:
         self.later: Dict[int, Lane] = {}
         self.gate: Optional[TransactionGate] = None    # Exists only while a TRANSACT is unanswered or a request is held
         self.runs: Optional[Runs] = None  # Set by a front end whose calls do not wait for each other
+        self.read_gate: Optional[ReadGate] = None  # Likewise
+        self.identity = Identity()  # A front end replaces it with the client's.
         self.later_at = self.look_at = self.learn_at = NEVER
         self.learned_at = -NEVER
         self.asked_at = NEVER       # When the router was asked for routes, until it answers
@@ -83,9 +87,8 @@ class Machine:
         """Takes new requests. flush sends them."""
         self.now = now
         call.deadline = now + (call.requests[0].timeout or self.timeout)
-        if call.deadline < self.look_at:
-            self.look_at = call.deadline
-        number, pack, opened = self.last_id, self.pack, self.open
+        self.look_at = min(self.look_at, call.deadline, call.requests[0].limit)
+        number, pack, opened, read_gate = self.last_id, self.pack, self.open, self.read_gate
         owners, count = self.owners, len(self.owners)
         if self.gate is None and call.requests[0].record[0] == "TRANSACT":
             self.gate = TransactionGate(opened.values())
@@ -99,6 +102,8 @@ class Machine:
                 if calm and request.slot >= 0:
                     link = owners[request.slot * count >> 14]
                     if link is not None and not link.shunned_until:  # The usual case, without calls
+                        if read_gate and not read_gate.admit(request):
+                            continue
                         if request.kind:
                             request.guard = self.session
                             self.use.slots[request.slot] = 1
@@ -114,7 +119,7 @@ class Machine:
             else:
                 opened[number] = request
             if self.gate is None or self.gate.admit(request):
-                self._place(request)
+                self._start(request)
         self.last_id = number
         if now - self.learned_at > LEARN_AGAIN and self.router:
             self.learn_soon()
@@ -124,7 +129,7 @@ class Machine:
         If there is no final reply, it needs a Call (adopt)."""
         owners = self.owners
         if not owners or self.later or self.busy or request.kind > WRITE or request.slot < 0 or not self.session \
-                or now - self.learned_at > LEARN_AGAIN or request.timeout or self.gate:
+                or now - self.learned_at > LEARN_AGAIN or request.timeout or self.gate or request.limit != NEVER:
             return None
         link = owners[request.slot * len(owners) >> 14]
         if link is None or link.state != OPEN or link.shunned_until or link.flying or link.queue or link.out:
@@ -238,18 +243,19 @@ class Machine:
                 if link.queue:
                     self._stir(link)
                 return
+            was_open = frames.open
             messages = frames.feed(data)
             if frames.answer:
                 link.out.append(frames.answer)
                 frames.answer = b""
                 self.sends.append(link)
-            if link.state == CONNECTING and frames.open:
-                link.state, link.shuns = OPEN, 0
-                self._stir(link)
+            if link.state == CONNECTING and frames.open and not was_open:
+                self._verify(link)
             for message in messages:
                 if message[-1][:3] == SIGNATURE:
                     self._replies(link, message[-1], 3)
         except Broken as fault:
+            self.unpacker, self.fed = unpacker(), 0
             self.closes.append(link)
             self._drop(link, str(fault))
         except (ValueError, TypeError, LookupError, OverflowError) as fault:
@@ -307,21 +313,33 @@ class Machine:
 
     def _is_behind_lane(self, request: Request) -> bool:
         lane = self.later.get(request.slot)
-        return lane is not None and lane.precedes(request)
+        return lane is not None and lane.precedes(request) and not request.unordered
 
     def _might_overtake(self, request: Request) -> bool:
         """Whether an earlier request for its key was rejected after this one was queued, or may still be rejected."""
-        if request.slot < 0 or request.kind >= WAITS:
+        if request.slot < 0 or request.kind >= WAITS or request.unordered:
             return False
         return self._is_behind_lane(request) or (self.runs is not None and self.runs.blocks(request))
 
     def _open_gate(self, answered: Request) -> None:
         """Sends the requests that were held only for this one."""
-        assert self.gate
-        for request in self.gate.finish(answered):
-            self._place(request)
-        if not self.gate.is_needed():
+        gate = self.gate
+        assert gate
+        for request in gate.finish(answered):
+            if request.batch is None:
+                self._start(_batches.combine(self, gate, request))
+        _batches.finished(self, gate, answered)
+        if not gate.is_needed():
             self.gate = None
+
+    def _start(self, request: Request) -> None:
+        if self.read_gate is None or self.read_gate.admit(request):
+            self._place(request)
+
+    def _open_read_gate(self, answered: Request) -> None:
+        assert self.read_gate
+        for request in self.read_gate.finish(answered):
+            self._place(request)
 
     def _place(self, request: Request) -> None:
         """Queues it, or lets it wait behind others of its slot."""
@@ -462,6 +480,8 @@ class Machine:
                 size += len(request.data)
                 if on_done is not None:
                     on_done(request)
+                if request.blocks_writes:
+                    self._open_read_gate(request)
                 if self.gate:
                     self._open_gate(request)
                 call = request.call
@@ -492,6 +512,8 @@ class Machine:
         request.reply = request.id, status, value, version, meta
         if self.on_done:
             self.on_done(request)
+        if request.blocks_writes:
+            self._open_read_gate(request)
         if self.gate:
             self._open_gate(request)
         call = request.call
@@ -623,9 +645,9 @@ class Machine:
     def _postpone(self, request: Request, due: float = 0.0) -> None:
         """It is sent when this time has come, as are the others of its slot."""
         self._land(request)
-        lane = self.later.get(request.slot)
+        lane = self.later.get(request.lane)
         if lane is None:
-            lane = self.later[request.slot] = Lane()
+            lane = self.later[request.lane] = Lane()
         lane.add(request)
         lane.due = max(lane.due, due)
         self.later_at = min(self.later_at, lane.due)
@@ -708,7 +730,7 @@ class Machine:
         for request in self.unfinished():
             if request.state == DONE:
                 continue
-            due = request.call.deadline if request.call else request.forsaken or NEVER
+            due = min(request.call.deadline, request.limit) if request.call else request.forsaken or NEVER
             if due <= self.now or denied:
                 self._give_up(request)
                 continue
@@ -771,6 +793,8 @@ class Machine:
     def _give_up(self, request: Request) -> None:
         """Its deadline has come, or nobody waits for it."""
         flying = request.state == FLYING
+        if request.batch:
+            _batches.inherit_state(request, request.batch)
         if request.acquires and (flying or request.doubt) and not request.forsaken:
             self._forsake(request)
             return
@@ -779,6 +803,8 @@ class Machine:
         if request.writes and (flying or request.doubt):
             status = E.MAYBE
             self._use_of(request).can_end = False  # See end_sessions.
+        elif self.router is None and (mismatch := self.search.mismatch()):
+            status, request.cause = E.CLUSTER_MISMATCH, mismatch
         elif request.refused in (E.UNAVAILABLE, E.BUSY, E.TRYAGAIN):
             status = request.refused
         elif self.router is None:
@@ -827,6 +853,23 @@ class Machine:
         link.queue.insert(at, request)  # In front of the program's
         self._stir(link)
 
+    def _verify(self, link: Link) -> None:
+        """Another cluster may have taken over the address, so a new connection carries only HELLO until that is answered."""
+        if self.identity.name is None:
+            self._opened(link, None)
+            return
+        queued, link.queue = link.queue, []
+        self.question(link, "HELLO", None, self._opened)
+        self._write_some(link, link.queue, 0)
+        link.queue = queued
+        self.sends.append(link)
+
+    def _opened(self, link: Link, hello: Optional[Request]) -> None:
+        if hello:
+            self.identity.verify_reply(hello.reply)
+        link.state, link.shuns = OPEN, 0
+        self._stir(link)
+
     def learn_soon(self) -> None:
         self.learn_at = min(self.learn_at, max(self.now, self.learned_at + LEARN_PAUSE))
 
@@ -843,11 +886,13 @@ class Machine:
         if link is self.router:
             self.asked_at = NEVER
             if reply.status == E.OK:
+                self.identity.verify(reply.value)  # A proxy keeps the connection when its server is replaced.
                 self.search.heard(link, reply.value)
                 self.greeted(reply.value)
 
     def greeted(self, hello: Dict[str, Any]) -> None:
         """Takes limits and session from the router's HELLO: each has another one. The second is for locks."""
+        self.identity.learn(hello)
         self.on_connected(not hello.get("isolated"))
         if hello.get("isolated"):
             self.search.begin(False)

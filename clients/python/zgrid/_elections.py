@@ -8,10 +8,11 @@ import socket
 from typing import List, NamedTuple, Optional
 
 from . import errors as E
+from ._durations import Duration
 from ._locks import Hold, LockState
 from ._near import Near
 from ._plans import MISSING, Key, Plan, Plans
-from ._requests import Request
+from ._requests import NEVER, Request
 from ._runtime import RETRY_PAUSE, TRANSIENT, Runtime
 from ._watches import WatchState
 from .codecs import Codec
@@ -39,14 +40,14 @@ class Candidate(LockState):
 
     retried = LockState.retried + TRANSIENT + (E.Maybe,)
 
-    def __init__(self, runtime: Runtime, near: Near, name: str, key: Key, lease: float, wait: Optional[float],
-                 identity: Optional[str]) -> None:
-        super().__init__(runtime, name, key, lease, wait, True)
+    def __init__(self, runtime: Runtime, near: Near, name: str, key: Key, lease: Duration, wait: Optional[Duration],
+                 identity: Optional[str], deadline: Optional[Duration]) -> None:
+        super().__init__(runtime, name, key, lease, wait, True, deadline)
         self.identity = "%s:%d" % (socket.gethostname(), os.getpid()) if identity is None else identity
         self.plans = Plans(name, CODEC, lease, near)
 
-    async def acquired(self, token: int) -> None:
-        await self.run_briefly(self.plans.set(self.key, Leader(token, self.identity), None, False, False, False, token))
+    async def acquired(self, token: int, limit: float = NEVER) -> None:
+        await self.run_briefly(self.plans.set(self.key, Leader(token, self.identity), None, False, False, False, token), limit)
 
     async def renewed(self, hold: Hold, token: int) -> None:
         """The entry may have expired during an outage that the lock has survived."""

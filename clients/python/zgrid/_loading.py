@@ -11,6 +11,7 @@ from typing import Any, Callable, Dict, Optional, Tuple
 
 from . import _plans as P
 from . import errors as E
+from ._durations import Duration, seconds_of
 from ._locks import LockState, Waiter
 from ._plans import GONE, Key, Plan, Plans
 from ._runtime import REQUEST_MIN, TRANSIENT, Deadline, Load, Runtime
@@ -49,15 +50,15 @@ class _LoadLock(LockState):
         await self.deadline.run(P.unlock(self.name, self.key, token))
 
 
-def load_deadline(runtime: Runtime, timeout: Optional[float], map_timeout: Optional[float]) -> Deadline:
-    return Deadline(runtime, map_timeout or TIMEOUT if timeout is None else timeout, map_timeout)
+def load_deadline(runtime: Runtime, timeout: Optional[Duration], map_timeout: Optional[float]) -> Deadline:
+    return Deadline(runtime, map_timeout or TIMEOUT if timeout is None else seconds_of(timeout), map_timeout)
 
 
 def _late(deadline: Deadline, key: Key) -> E.Timeout:
     return E.Timeout("another caller was still loading %r after %g s" % (key, deadline.seconds), E.TIMEOUT)
 
 
-async def load(deadline: Deadline, plans: Plans, key: Key, loader: Callable[..., Any], ttl: Optional[float]) -> Any:
+async def load(deadline: Deadline, plans: Plans, key: Key, loader: Callable[..., Any], ttl: Optional[Duration]) -> Any:
     """Called after a miss."""
     if not callable(loader):
         raise TypeError("the loader must be a function, not %s" % type(loader).__name__)

@@ -15,8 +15,10 @@ from typing import Any, Iterator, List, Optional, Set, Tuple, Type, TypeVar
 
 from . import _plans as P
 from . import errors as E
+from ._durations import Duration, WaitLimits, positive, seconds_of
+from ._fences import Fence
 from ._plans import Key, Plan
-from ._renewal import INTERVAL, LEASE_MIN, TRUSTED, Renewal
+from ._renewal import INTERVAL, TRUSTED, Renewal, check_renewable
 from ._requests import NEVER, Request
 from ._runtime import RETRY_PAUSE, TRANSIENT, Runtime
 
@@ -33,11 +35,11 @@ class Hold:
         self.renewal: Optional[Renewal] = None
 
 
-class Waiter:
+class Waiter(WaitLimits):
     """One call of `acquire`."""
 
-    def __init__(self, wait: Optional[float]) -> None:
-        self.end = NEVER if wait is None else monotonic() + wait
+    def __init__(self, wait: Optional[Duration], deadline: Optional[float]) -> None:
+        super().__init__(wait, deadline)
         self.request: Optional[Request] = None
         self.cancelled = False
 
@@ -46,9 +48,12 @@ class LockState:
     #  `acquire` tries again after these errors, which mean that a renewing lock was lost right after its grant.
     retried: Tuple[Type[E.Error], ...] = (E.LockLost, E.Fenced)
 
-    def __init__(self, runtime: Runtime, name: str, key: Key, lease: float, wait: Optional[float], renews: bool) -> None:
-        if renews and not lease >= LEASE_MIN:
-            raise ValueError("a lease that renews itself must be at least %g seconds, not %r" % (LEASE_MIN, lease))
+    def __init__(self, runtime: Runtime, name: str, key: Key, lease: Duration, wait: Optional[Duration], renews: bool,
+                 deadline: Optional[Duration] = None) -> None:
+        lease = seconds_of(lease)
+        if renews:
+            check_renewable(lease)
+        self.time_limit = None if deadline is None else positive(deadline, "deadline")
         self.runtime, self.name, self.key, self.lease, self.wait, self.renews = runtime, name, key, lease, wait, renews
         self.caller, self.has_ended = runtime.caller, runtime.has_ended
         self.holds: "weakref.WeakKeyDictionary[Any, Hold]" = weakref.WeakKeyDictionary()
@@ -77,6 +82,9 @@ class LockState:
         except IndexError:
             raise self._not_held() from None
 
+    def fence(self) -> Fence:
+        return Fence(self.name, self.key, self.token())
+
     def optional_token(self) -> Optional[int]:
         """A plain lock's token is None while it is not held."""
         try:
@@ -101,18 +109,21 @@ class LockState:
             while True:
                 try:
                     sent_at = monotonic()
-                    token = await self.runtime.run(self.attempt(waiter))
+                    token = await self.runtime.run(P.with_limit(self.attempt(waiter), waiter.limit))
                     if token is None:
                         continue
                     if self.renews:
-                        await self._start_renewal(self._hold(), token, sent_at)
+                        await self._start_renewal(self._hold(), token, sent_at, waiter.limit)
                     return token
-                except self.retried:
-                    if monotonic() >= waiter.end:
+                except E.Error as fault:
+                    if monotonic() >= waiter.limit and isinstance(fault, (E.Maybe, E.Timeout, E.LockLost)):
+                        raise E.Timeout("the lock %r was not acquired within the deadline of %g s, because the server did "
+                                        "not reply" % (self.key, waiter.deadline), E.TIMEOUT) from fault
+                    if monotonic() >= waiter.end or not isinstance(fault, self.retried):
                         raise
-                    await self.runtime.sleep(RETRY_PAUSE)
+                    await self.runtime.sleep(min(RETRY_PAUSE, waiter.end - monotonic()))
 
-    async def _start_renewal(self, hold: Hold, token: int, sent_at: float) -> None:
+    async def _start_renewal(self, hold: Hold, token: int, sent_at: float, limit: float) -> None:
         async def renew() -> None:
             #  A slow reply still extends the lease, so the request is given up only when its lease could no longer be trusted.
             timeout = min(self.runtime.timeout, TRUSTED * self.lease)
@@ -124,10 +135,10 @@ class LockState:
             if monotonic() - sent_at > INTERVAL * self.lease:  # The lease began at some unknown time during the wait.
                 sent_at = monotonic()
                 try:
-                    await self.run_briefly(P.renew(self.name, self.key, token, self.lease))
+                    await self.run_briefly(P.renew(self.name, self.key, token, self.lease), limit)
                 except (E.Maybe, *TRANSIENT) as fault:
                     raise E.LockLost("the lock %r was granted, but could not be renewed" % (self.key,)) from fault
-            await self.acquired(token)
+            await self.acquired(token, limit)
         except BaseException:
             hold.tokens.clear()
             self.runtime.spawn(clean_up())
@@ -149,11 +160,11 @@ class LockState:
     def release_requests(self, token: int) -> List[Request]:
         return P.unlock(self.name, self.key, token)[0]
 
-    async def run_briefly(self, plan: Plan[T]) -> T:
+    async def run_briefly(self, plan: Plan[T], limit: float = NEVER) -> T:
         """Gives a request up in time for the next renewal."""
-        return await self.runtime.run(P.with_timeout(plan, min(self.runtime.timeout, INTERVAL * self.lease)))
+        return await self.runtime.run(P.with_timeout(P.with_limit(plan, limit), min(self.runtime.timeout, INTERVAL * self.lease)))
 
-    async def acquired(self, token: int) -> None:
+    async def acquired(self, token: int, limit: float = NEVER) -> None:
         """A subclass may do more after a renewing lock is granted."""
 
     async def renewed(self, hold: Hold, token: int) -> None:
@@ -164,7 +175,7 @@ class LockState:
 
     @contextlib.contextmanager
     def waiter(self) -> Iterator[Waiter]:
-        waiter, caller = Waiter(self.wait), self.caller()
+        waiter, caller = Waiter(self.wait, self.time_limit), self.caller()
         if caller:
             self.holds.setdefault(caller, Hold([], caller))  # If it fails, its `release` must not free another's lock.
         self.waiters.add(waiter)
@@ -226,7 +237,8 @@ class LockState:
             raise
         self._forget(hold)
 
-    def renew(self, lease: Optional[float]) -> Plan[None]:
+    def renew(self, lease: Optional[Duration]) -> Plan[None]:
+        lease = seconds_of(lease)
         if self._hold().process != os.getpid():
             raise self._not_held()
         if self.renews and lease not in (None, self.lease):

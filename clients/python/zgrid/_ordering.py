@@ -9,7 +9,7 @@ import re
 from collections import deque
 from typing import Any, Deque, Dict, Iterable, List, Optional, Set, Tuple
 
-from ._requests import FLYING, LATER, WAITS, WRITE, Request
+from ._requests import DONE, FLYING, LATER, READ, WAITS, WRITE, Request
 from ._wire import packer
 
 Name = Tuple[Any, Any]  # A map and a key
@@ -37,7 +37,7 @@ class Lane:
                 lane.ahead = ahead[slot] = []
         if ahead:
             for request in unanswered:
-                if request.slot in ahead and _is_under_way(request):
+                if request.slot in ahead and _is_under_way(request) and not request.unordered:
                     ahead[request.slot].append(request)
 
     def add(self, request: Request) -> None:
@@ -90,7 +90,8 @@ class Runs:
         last = self.last
         for request in requests:
             op, data = request.record[0], request.data
-            if request.slot >= 0 and request.kind <= WRITE and op not in ("ACK", "LEASE"):  # These two only concern a lease.
+            #  ACK and LEASE only concern a lease.
+            if request.slot >= 0 and request.kind <= WRITE and op not in ("ACK", "LEASE") and not request.unordered:
                 name = request.record[1:3]
                 before = last.get(name, 0)
                 if ack <= before < request.id:
@@ -120,12 +121,54 @@ class Runs:
         return b"".join((b"\x96", data[1:end], b"\xc0" * (4 - len(record)), self.pack(options)))
 
 
+class ReadGate:
+    """Holds a write back until the earlier reads of its key are answered. Otherwise a read that has to be retried would see
+    the write. Later requests for the key wait behind the write."""
+
+    def __init__(self) -> None:
+        self.reads: Dict[Tuple[Any, ...], int] = {}  # The number of unanswered reads, by map and key
+        self.held: Dict[Tuple[Any, ...], Deque[Request]] = {}
+
+    def admit(self, request: Request) -> bool:
+        """Returns whether the request may be sent now. Otherwise `finish` returns it later."""
+        if request.slot < 0 or request.kind > WRITE or request.unordered:
+            return True
+        name = request.record[1:3]
+        if name in self.reads and (request.kind == WRITE or name in self.held):
+            self.held.setdefault(name, deque()).append(request)
+            return False
+        self._count(name, request)
+        return True
+
+    def _count(self, name: Tuple[Any, ...], request: Request) -> None:
+        if request.kind == READ and not request.optimistic:
+            request.blocks_writes = True
+            self.reads[name] = self.reads.get(name, 0) + 1
+
+    def finish(self, read: Request) -> List[Request]:
+        """Removes a read that was answered or given up, and returns the requests that may be sent now."""
+        name, read.blocks_writes = read.record[1:3], False
+        if others := self.reads.pop(name) - 1:
+            self.reads[name] = others
+            return []
+        ready, line = [], self.held.pop(name, None)
+        while line and (line[0].kind == READ or name not in self.reads):
+            request = line.popleft()
+            if request.state != DONE:
+                self._count(name, request)
+                ready.append(request)
+        if line:
+            self.held[name] = line
+        return ready
+
+
 def _names(request: Request) -> Set[Name]:
     record = request.record
     pairs = [record[1:3]] if request.slot >= 0 else []
     try:
         if record[0] in ("TRANSACT", "EXEC"):
-            pairs += [condition[:2] for condition in record[3][0]] + [inner[2:4] for inner in record[3][1]]
+            pairs += [condition[:2] for condition in record[3][0]]
+            pairs += [inner[2:4] for inner in record[3][1] if inner[1] != "HELD"]  # HELD names a lock, not an entry.
         return {(name, key.encode() if isinstance(key, str) else key) for name, key in pairs}
     except (TypeError, ValueError, LookupError):  # The server will reject this raw request.
         return set()
@@ -162,7 +205,7 @@ class TransactionGate:
 
     def admit(self, request: Request) -> bool:
         """Returns whether the request may be sent now. Otherwise `finish` returns it later."""
-        if request.kind >= WAITS:
+        if request.kind >= WAITS or request.unordered:
             return True
         is_transaction = request.record[0] == "TRANSACT"
         groups = (0 if is_transaction else ORDINARY) | (OPTIMISTIC if request.optimistic else 0)

@@ -7,6 +7,8 @@ from binascii import crc_hqx
 from typing import Any, Callable, Dict, Iterable, List, Mapping, NamedTuple, Optional, Tuple, TypeVar, Union
 
 from . import errors as E
+from ._durations import Duration, positive, seconds_of
+from ._identity import WRONG_CLUSTER
 from ._near import Near
 from ._requests import POLL_SLOT, POLLS, READ, UNGUARDED, WAITS, WRITE, Request
 from ._wire import BRACE, slot_of
@@ -15,6 +17,7 @@ from .codecs import Codec, decode, encode
 Key = Union[str, bytes]
 T = TypeVar("T")
 Plan = Tuple[List[Request], Callable[[List[Request]], T]]
+Taken = Tuple[str, bytes, int, Optional[Key]]  # A job's receipt, data, number of deliveries, and failure reason
 MISSING: Any = object()  # No default was given
 GONE: Any = object()     # There is no entry any more
 PAGE = 1000          # Entries that a SCAN looks at
@@ -55,14 +58,12 @@ def text_of(key: bytes) -> str:
     return key.decode("utf-8", "surrogateescape")
 
 
-def milliseconds(seconds: float, what: str = "ttl") -> int:
-    if not seconds > 0:
-        raise ValueError("%s must be more than 0 seconds, not %r" % (what, seconds))
-    return round(seconds * 1000) or 1
+def milliseconds(duration: Duration, what: str = "ttl") -> int:
+    return round(positive(duration, what) * 1000) or 1
 
 
-def delay_options(delay: Optional[float]) -> Dict[str, Any]:
-    if delay is not None and not 0 <= delay < float("inf"):
+def delay_options(delay: Optional[Duration]) -> Dict[str, Any]:
+    if delay is not None and not 0 <= seconds_of(delay) < float("inf"):
         raise ValueError("delay must be 0 or more seconds, not %r" % (delay,))
     return {"delay": milliseconds(delay)} if delay else {}
 
@@ -72,12 +73,19 @@ def required(options: Dict[str, Any]) -> Dict[str, Any]:
     return {**options, **NEEDS_0_4} if options else options
 
 
-def with_timeout(plan: Plan[T], seconds: Optional[float]) -> Plan[T]:
+def with_timeout(plan: Plan[T], seconds: Optional[Duration]) -> Plan[T]:
     """Gives a plan its own timeout. None keeps the client's."""
     if seconds is not None:
         milliseconds(seconds, "timeout")
         for request in plan[0]:
-            request.set_timeout(seconds)
+            request.set_timeout(seconds_of(seconds))
+    return plan
+
+
+def with_limit(plan: Plan[T], limit: float) -> Plan[T]:
+    """Gives a plan up at this time, even if its timeout or wait would last longer."""
+    for request in plan[0]:
+        request.limit = limit
     return plan
 
 
@@ -89,7 +97,13 @@ def first(requests: List[Request]) -> Any:
     return reply[2]
 
 
-def _needs_newer_server(request: Request) -> bool:
+def _missing_release(request: Request) -> Optional[str]:
+    if request.new_in_0_5 and request.new_in_0_5.level < 5 and request.status in (E.MALFORMED, E.BADOP):
+        return "0.5"
+    return "0.4" if _needs_0_4(request) else None
+
+
+def _needs_0_4(request: Request) -> bool:
     op, _, _, _, options = (request.record + (None,) * 4)[:5]
     if op != "JOBS" and (options or {}).get("must") != NEEDS_0_4["must"]:
         return False
@@ -102,11 +116,13 @@ def failure(request: Request) -> E.Error:
     what = " ".join([record[0]] + [repr(text_of(one) if isinstance(one, bytes) else one)
                                    for one in record[1:3] if one is not None])
     fault = E.error_of(request.status, what, request.meta)
+    if fault.status == E.CLUSTER_MISMATCH and request.cause.startswith(WRONG_CLUSTER):
+        return fault
     if record[0] == "CHANGES" and fault.status in (E.MALFORMED, E.CLUSTER_MISMATCH):
         return (E.InvalidCursor if fault.status == E.MALFORMED else E.ForeignCursor)(str(fault), fault.status)
-    if _needs_newer_server(request):
-        return E.ServerTooOld("%s: this call needs release 0.4; upgrade all members and run `zgrid upgrade finish`" % what,
-                              fault.status)
+    if release := _missing_release(request):
+        return E.ServerTooOld("%s: this call needs release %s; upgrade all members and run `zgrid upgrade finish`"
+                              % (what, release), fault.status)
     #  A read has changed nothing; DESTROY has, where partitions have answered
     return E.Maybe(str(fault), E.PARTIAL) if fault.status == E.PARTIAL and request.writes else fault
 
@@ -119,11 +135,11 @@ def found(requests: List[Request]) -> bool:
     return status == E.OK
 
 
-def _taken(requests: List[Request]) -> Optional[Tuple[str, bytes, int]]:
+def _taken(requests: List[Request]) -> Optional[Taken]:
     _, status, value, _, meta = requests[0].reply
     if status != E.OK and not found(requests):
         return None
-    return value[0], value[1], meta.get("attempts", 1) if meta else 1
+    return value[0], value[1], meta.get("attempts", 1) if meta else 1, meta.get("reason") if meta else None
 
 
 def distinct(keys: Iterable[Key]) -> List[Key]:
@@ -155,7 +171,7 @@ def held(requests: List[Request]) -> bool:
 class Plans:
     """Those of one map."""
 
-    def __init__(self, name: str, codec: Codec, ttl: Optional[float], near: Near) -> None:
+    def __init__(self, name: str, codec: Codec, ttl: Optional[Duration], near: Near) -> None:
         if not name:
             raise ValueError("the map name must not be empty")
         self.name, self.codec, self.near = name, codec, near
@@ -175,7 +191,7 @@ class Plans:
         record = (op, self.name, data) if fence is None else (op, self.name, data, None, {"fence": fence})
         return Request(record, crc_hqx(data, 0) & 16383 if BRACE not in data else slot_of(data))
 
-    def times(self, ttl: Optional[float] = None, keep_ttl: bool = False) -> Dict[str, Any]:
+    def times(self, ttl: Optional[Duration] = None, keep_ttl: bool = False) -> Dict[str, Any]:
         if keep_ttl:
             if ttl is not None:
                 raise ValueError("ttl and keep_ttl cannot be combined")
@@ -248,7 +264,7 @@ class Plans:
                 else Entry(None, 0)
         return [self._read("GET", key, fence)], result
 
-    def set(self, key: Key, value: Any, ttl: Optional[float], keep_ttl: bool, if_absent: bool, if_present: bool,
+    def set(self, key: Key, value: Any, ttl: Optional[Duration], keep_ttl: bool, if_absent: bool, if_present: bool,
             fence: Optional[int]) -> Plan[bool]:
         if not (keep_ttl or if_absent or if_present or self.px) and ttl is None and fence is None:
             data = bytes_of(key)
@@ -277,7 +293,7 @@ class Plans:
         return [self._write("PUT", key, data, None, **condition, **options)], \
             lambda requests: requests[0].status != E.MISMATCH and held(requests)
 
-    def set_many(self, values: Mapping[Key, Any], ttl: Optional[float], fence: Optional[int]) -> Plan[None]:
+    def set_many(self, values: Mapping[Key, Any], ttl: Optional[Duration], fence: Optional[int]) -> Plan[None]:
         options = self.times(ttl)
         if fence is not None:
             options["fence"] = fence
@@ -298,7 +314,7 @@ class Plans:
             return False
         return True
 
-    def replace(self, key: Key, value: Any, version: Optional[int], equals: Any, ttl: Optional[float],
+    def replace(self, key: Key, value: Any, version: Optional[int], equals: Any, ttl: Optional[Duration],
                 keep_ttl: bool, fence: Optional[int]) -> Plan[int]:
         options = self.times(ttl, keep_ttl)
         if version is not None:
@@ -328,14 +344,14 @@ class Plans:
     def pop(self, key: Key, default: Any, fence: Optional[int]) -> Plan[Any]:
         return [self._write("GETDEL", key, None, fence)], self.get(key, default)[1]
 
-    def exchange(self, key: Key, value: Any, ttl: Optional[float], fence: Optional[int]) -> Plan[Any]:
+    def exchange(self, key: Key, value: Any, ttl: Optional[Duration], fence: Optional[int]) -> Plan[Any]:
         def result(requests: List[Request]) -> Any:
             old = first(requests)
             return None if old is None else decode(self.codec, old)
         return [self._write("GETPUT", key, encode(self.codec, value), fence, **self.times(ttl))], result
 
-    def add(self, key: Key, amount: Union[int, float], initial: Union[int, float], ttl: Optional[float],
-            initial_ttl: Optional[float], fence: Optional[int]) -> Plan[Union[int, float]]:
+    def add(self, key: Key, amount: Union[int, float], initial: Union[int, float], ttl: Optional[Duration],
+            initial_ttl: Optional[Duration], fence: Optional[int]) -> Plan[Union[int, float]]:
         whole = isinstance(amount, int) and isinstance(initial, int)
         options = self.times(ttl)
         if initial_ttl is not None:
@@ -361,7 +377,7 @@ class Plans:
             return None if left < 0 else left / 1000
         return [self._read("TTL", key, fence)], result
 
-    def expire(self, key: Key, ttl: Optional[float], fence: Optional[int]) -> Plan[bool]:
+    def expire(self, key: Key, ttl: Optional[Duration], fence: Optional[int]) -> Plan[bool]:
         if ttl is None:
             return [self._write("PERSIST", key, None, fence)], found
         return [self._write("PEXPIRE", key, milliseconds(ttl), fence)], found
@@ -408,17 +424,21 @@ class Plans:
     def jobs(self, key: bytes) -> Plan[Dict[str, int]]:
         return [self._read("JOBS", key, None)], first
 
-    def take(self, key: bytes, lease: float, max_attempts: Optional[int]) -> Plan[Optional[Tuple[str, bytes, int]]]:
-        """The result is the receipt, the element and the number of its deliveries, or None if the queue is empty."""
+    def take(self, key: bytes, lease: Duration, max_attempts: Optional[int]) -> Plan[Optional[Taken]]:
+        """The result is None if the queue is empty."""
         options: Dict[str, Any] = {"px": milliseconds(lease, "lease")}
         if max_attempts:
             options.update(required({"attempts": max_attempts}))
         return self._change_collection("TAKE", key, None, options), _taken
 
-    def ack(self, key: bytes, receipt: str, options: Dict[str, Any]) -> Plan[bool]:
+    def ack(self, key: bytes, receipt: str, options: Dict[str, Any], reason: Optional[str] = None) -> Plan[bool]:
         if not isinstance(receipt, str):
             raise TypeError("expected the str in job.receipt, not %s" % type(receipt).__name__)
-        return self._change_collection("ACK", key, receipt, options), found
+        return self._change_collection("ACK", key, receipt if reason is None else (receipt, reason), options), found
+
+    def requeue(self, key: bytes, count: Optional[int]) -> Plan[List[int]]:
+        """The result is the number of dead letters that were moved, and the number that remain."""
+        return self._change_collection("REQUEUE", key, None, {} if count is None else {"count": count}), first
 
     def wait(self, key: bytes, wait_ms: int) -> Plan[bool]:
         """The result is whether the key came to exist in time."""
@@ -431,7 +451,7 @@ def all_done(requests: List[Request]) -> None:
             raise failure(request)
 
 
-def lock(name: str, key: Key, lease: float, wait_ms: int) -> Plan[Optional[int]]:
+def lock(name: str, key: Key, lease: Duration, wait_ms: int) -> Plan[Optional[int]]:
     """The token; None: somebody else has it."""
     data = bytes_of(key)
 
@@ -447,9 +467,11 @@ def unlock(name: str, key: Key, token: int) -> Plan[None]:
     return [Request(("UNLOCK", name, data, token), slot_of(data), WRITE)], first
 
 
-def renew(name: str, key: Key, token: int, lease: float) -> Plan[None]:
+def renew(name: str, key: Key, token: int, lease: Duration) -> Plan[None]:
     data = bytes_of(key)
-    return [Request(("LEASE", name, data, token, {"px": milliseconds(lease, "lease")}), slot_of(data), WRITE)], first
+    request = Request(("LEASE", name, data, token, {"px": milliseconds(lease, "lease")}), slot_of(data), WRITE)
+    request.unordered = True  # Requests for the entry with the lock's name must not delay a renewal.
+    return [request], first
 
 
 def publish(channel: Key, message: Union[str, bytes]) -> Plan[int]:
@@ -460,7 +482,8 @@ def ping() -> Plan[None]:
     return [Request(("PING",))], first
 
 
-READS = frozenset("GET QUERY JOBS EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB NUMPAT".split())
+READS = frozenset("GET QUERY PREVIEW JOBS EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB "
+                  "NUMPAT".split())
 WHOLE = frozenset("SCAN SIZE DESTROY HELLO ROUTES PING STATS CLUSTER ADMIN PUBLISH CHANNELS NUMSUB NUMPAT".split())
 
 

@@ -6,12 +6,18 @@ from time import monotonic
 from typing import Awaitable, Callable
 
 from . import errors as E
+from ._forks import lost_in_child
 from ._runtime import RETRY_PAUSE, Runtime
 
 INTERVAL = 1 / 3  # The share of the lease after which it is renewed
 TRUSTED = 0.9     # The share of the lease that the holder relies on, counted from when it sent the request
 LEASE_MIN = 0.1   # Seconds
 Step = Callable[[], Awaitable[None]]
+
+
+def check_renewable(lease: float) -> None:
+    if not lease >= LEASE_MIN:
+        raise ValueError("a lease that renews itself must be at least %g seconds, not %r" % (LEASE_MIN, lease))
 
 
 class Renewal:
@@ -22,6 +28,7 @@ class Renewal:
 
     def start(self, renew: Step, renewed: Step, clean_up: Step) -> None:
         """A separate timer reports the loss, so that a request that hangs cannot delay it."""
+        lost_in_child.add(self.lost)
         self.runtime.on_close.add(self._close)
         self.runtime.spawn(self._guard())
         self.runtime.spawn(self._keep_renewing(renew, renewed, clean_up))
@@ -33,6 +40,7 @@ class Renewal:
 
     def stop(self) -> bool:
         """Returns False if the lock was lost before."""
+        lost_in_child.discard(self.lost)
         self.runtime.on_close.discard(self._close)
         self.unwanted.set()
         self.ended.set()

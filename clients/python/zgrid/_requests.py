@@ -4,6 +4,7 @@ SPDX-License-Identifier: MPL-2.0
 """
 from typing import Any, Callable, List, Optional, Sequence, Tuple
 
+from ._identity import Identity
 from ._wire import Frames
 
 NEVER = float("inf")
@@ -11,6 +12,7 @@ QUEUED, FLYING, LATER, DONE = range(4)
 IDLE, CONNECTING, OPEN = range(3)
 READ, WRITE, UNGUARDED, WAITS, POLLS = range(5)  # UNGUARDED: a write without a session; WAITS: LOCK; POLLS: CHANGES, WAIT
 POLL_SLOT = -2  # CHANGES goes to the router, but its retries must not delay the other requests without a slot.
+UNORDERED_LANE = -3  # Unordered requests wait here for their retries, so that they delay no others.
 
 
 class Call:
@@ -44,6 +46,13 @@ class Request:
     refused = 0
     stamp = -1         # Of the copy that is made of its reply; -1: none
     optimistic = False  # It is a read or a conditional commit of `transact`, which retries after a conflict
+    unordered = False   # It neither waits for the client's other requests nor holds them back
+    blocks_writes = False  # It is a read that the ReadGate has counted
+    limit = NEVER       # The time at which it is given up, whatever its timeout and wait are
+    new_in_0_5: Optional[Identity] = None  # Set if it needs release 0.5; the level then explains a rejection
+    combinable = False  # It is a commit that may join a batch
+    batch: Optional["Request"] = None  # The batch that is sent in its place
+    members: Sequence["Request"] = ()  # The commits that this batch contains
     written: Sequence[Tuple[str, bytes]] = ()  # The maps and keys that a TRANSACT writes, if they are known
     reply: Sequence[Any] = (0, -1, None, 0, None)  # id, status, value, version, meta
 
@@ -61,6 +70,10 @@ class Request:
         self.timeout = seconds
 
     @property
+    def lane(self) -> int:
+        return UNORDERED_LANE if self.unordered else self.slot
+
+    @property
     def writes(self) -> bool:
         return READ < self.kind < POLLS
 
@@ -75,6 +88,8 @@ class Request:
     @property
     def silent_until(self) -> float:
         """Until then, a missing reply is expected."""
+        if self.kind == POLLS and self.record[0] == "TRANSACT":  # A claim is answered only when its turn has come.
+            return self.sent_at + self.timeout
         wait: float = self.record[4].get("wait", 0) if self.kind == POLLS else 0
         return self.sent_at + wait / 1000
 

@@ -7,12 +7,17 @@ SPDX-License-Identifier: MPL-2.0
 """
 from abc import ABC, abstractmethod
 from time import monotonic
-from typing import Any, Callable, Coroutine, Dict, List, Optional, Protocol, Set, Tuple, TypeVar
+from typing import TYPE_CHECKING, Any, Callable, Coroutine, Dict, List, Optional, Protocol, Set, Tuple, TypeVar
 
 from . import errors as E
 from ._core import Machine
+from ._fences import AnyFence, Fence
+from ._identity import Identity
 from ._plans import Plan, with_timeout
 from ._requests import Request
+
+if TYPE_CHECKING:
+    from ._leases import Renewer
 
 T = TypeVar("T")
 TRANSIENT = (E.Timeout, E.Unavailable)  # The request was not executed, and a later attempt may succeed.
@@ -40,12 +45,14 @@ class Load:
 
 
 class Runtime(ABC):
-    def __init__(self, timeout: float) -> None:
-        self.timeout = timeout
+    renewer: "Renewer"  # A subclass creates it in `attach`.
+
+    def __init__(self, timeout: float, cluster: Optional[str]) -> None:
+        self.timeout, self.identity = timeout, Identity(cluster)
         self.state = "disconnected"
         self.on_close: Set[Callable[[], None]] = set()
         self.loads: Dict[Tuple[str, bytes], Load] = {}  # The keys that get_or_load is loading in this process
-        self.holds: Dict[object, Callable[[], List[Request]]] = {}  # How to release each renewing lock
+        self.holds: Dict[object, Callable[[], List[Request]]] = {}  # How to release each renewing lock or job
         self.closing = False
         self.gave_empty_token = False
 
@@ -53,19 +60,31 @@ class Runtime(ABC):
         """Called for each new state machine: at first use, after a fork, and in a new event loop."""
         self.on_close, self.loads, self.holds = set(), {}, {}
         self._set_state("disconnected")
+        machine.identity = self.identity
         machine.on_connected = lambda connected: self._set_state("connected" if connected else "disconnected")
 
-    def fence(self, token: Optional[int]) -> Optional[int]:
+    def token(self, fence: Optional[int]) -> Optional[int]:
+        """Checks the `fence` argument of a call that accepts only a token."""
+        if fence is NO_FENCE:
+            return None
+        checked = self.fence(fence)
+        if isinstance(checked, Fence):
+            raise TypeError("this call does not accept a Fence; use a transaction, as in grid.transact(function, fence=fence)")
+        return checked
+
+    def fence(self, token: AnyFence) -> AnyFence:
         """Checks a `fence` argument. None means no fence, unless it may have come from a lock that is not held."""
         if token is NO_FENCE:
             return None
+        if not isinstance(token, (Fence, int, type(None))):
+            raise TypeError("fence must be a Fence or a token, not %s" % type(token).__name__)
         if token is None and self.gave_empty_token:
             raise E.LockLost("the fence is None, which is the token of a lock that is not held; acquire the lock, or omit "
                              "the argument if no fence is meant")
         return token
 
     def releases(self) -> List[Request]:
-        """The requests that release all renewing locks and leaderships."""
+        """The requests that release all renewing locks, leaderships and the jobs being worked on."""
         return [request for release in list(self.holds.values()) for request in release()]
 
     def close(self) -> None:

@@ -2,13 +2,14 @@
 
 Three candidates at a time are asked for HELLO, one of them from the program's own list: a learned one may be outdated.
 A member of the same cluster is taken; another cluster only at an address that the program has named, and only if nobody
-of its own answers.
+of its own answers. A cluster with another name is never taken.
 
 SPDX-License-Identifier: MPL-2.0
 """
 from typing import TYPE_CHECKING, Any, Dict, List, Optional, Set, Tuple
 
 from . import errors as E
+from ._identity import WRONG_CLUSTER
 from ._wire import REFUSED
 
 if TYPE_CHECKING:
@@ -96,6 +97,7 @@ class Search:
         hello = reply.value
         if not self.active:
             return
+        self.machine.identity.verify(hello)
         self.asked.add(link)  # An earlier search may have asked it
         if self.cluster is None:
             self._take((link, hello), False)
@@ -152,8 +154,18 @@ class Search:
             self.causes.pop(endpoint, None)
 
     def denied(self) -> bool:
-        """No server knows the user: waiting is of no use."""
+        """Whether waiting is useless, because no server knows the user, or a new client was given the wrong servers."""
+        if self.machine.identity.id is None and all(map(self._is_foreign, self.configured)):
+            return True
         return self.machine.router is None and all(self.causes.get(end) == REFUSED for end in self.configured)
+
+    def _is_foreign(self, endpoint: str) -> bool:
+        return self.causes.get(endpoint, "").startswith(WRONG_CLUSTER)
+
+    def mismatch(self) -> str:
+        """The error message if a cluster with another name has answered, or else an empty string."""
+        endpoint = next(filter(self._is_foreign, self._candidates()), None)
+        return "%s; check the address %s" % (self.causes[endpoint], endpoint) if endpoint else ""
 
     def cause(self) -> str:
         """Why there is no router."""

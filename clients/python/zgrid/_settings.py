@@ -6,6 +6,7 @@ import os
 import re
 from typing import Dict, List, NamedTuple, Optional, Union
 
+from ._durations import Duration, seconds_of
 from ._plans import milliseconds
 from ._safety import Safety, read_file, safety_of
 from ._url import Url, parse, parse_hosts
@@ -20,10 +21,16 @@ class Settings(NamedTuple):
     codec: Codec
     timeout: float
     safety: Safety
+    cluster: Optional[str]
 
 
-def settings_of(url: Url, codec: Union[str, Codec, None], timeout: Optional[float], **files: File) -> Settings:
+def settings_of(url: Url, codec: Union[str, Codec, None], timeout: Optional[Duration], cluster: Optional[str] = None,
+                **files: File) -> Settings:
     """The constructor's options override those in the URL."""
+    if not isinstance(cluster, (str, type(None))):
+        raise TypeError("cluster must be a str, not %s" % type(cluster).__name__)
+    if cluster == "":
+        raise ValueError("the cluster name must not be empty")
     overrides = {name: os.fspath(path) for name, path in files.items() if path is not None}
     named = url or os.environ.get("ZGRID_SERVER")
     default_key = os.environ.get("ZGRID_KEY")
@@ -41,9 +48,10 @@ def settings_of(url: Url, codec: Union[str, Codec, None], timeout: Optional[floa
             options.setdefault("ca", beside)
     if not endpoints:
         raise ValueError("the URL names no server; add a host, or a key file with ?key=FILE")
-    seconds = options.get("timeout", 5.0) if timeout is None else timeout
+    seconds = options.get("timeout", 5.0) if timeout is None else seconds_of(timeout)
     milliseconds(seconds, "timeout")
-    return Settings(endpoints, codec_of(codec or str(options.get("codec", "bytes"))), seconds, safety_of(options))
+    return Settings(endpoints, codec_of(codec or str(options.get("codec", "bytes"))), seconds, safety_of(options),
+                    cluster or options.get("cluster"))
 
 
 def _read_key_file(path: str) -> Dict[str, str]:

@@ -253,6 +253,7 @@ class Sockets:
         if not self.spare:
             endpoints = list(dict.fromkeys([*self.endpoints, *self.machine.search.routers]))
             self.spare = Sockets(endpoints, self.timeout, lambda _: None, self.safety)
+            self.spare.machine.identity = self.machine.identity
         return self.spare
 
     def _execute_nested(self, requests: List[Request]) -> None:

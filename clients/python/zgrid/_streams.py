@@ -10,7 +10,7 @@ from typing import Any, Awaitable, Callable, List, Optional, Sequence, Set, Type
 from . import errors as E
 from ._core import CONNECT_MIN, RELEASE_TIME, Machine
 from ._network import Resolver, dial, discard
-from ._ordering import Runs
+from ._ordering import ReadGate, Runs
 from ._plans import Plan
 from ._requests import NEVER, Call, Link, Request
 from ._safety import Safety
@@ -83,7 +83,7 @@ class Streams:
             raise RuntimeError("the client is in use by another event loop")
         self.loop, self.process = loop, os.getpid()
         self.machine = Machine(self.endpoints, self.timeout, self.safety.user)
-        self.machine.runs = Runs(self.machine.open)
+        self.machine.runs, self.machine.read_gate = Runs(self.machine.open), ReadGate()
         self.greet(self.machine)
         self.resolver = Resolver()
         self.fresh: List[Call] = []  # Asked since the last flush

@@ -9,6 +9,7 @@ import os
 from typing import Any, Callable, Coroutine, Optional, Set, TypeVar
 
 from ._core import Machine
+from ._leases import Renewer
 from ._near import Near
 from ._plans import Plan
 from ._requests import NEVER, Request
@@ -29,16 +30,18 @@ def _start(tasks: Tasks, coroutine: Coroutine[Any, Any, None]) -> None:
 
 class TaskRuntime(Runtime):
     def __init__(self, settings: Settings, near: Near, on_state: StateCallback) -> None:
-        super().__init__(settings.timeout)
+        super().__init__(settings.timeout, settings.cluster)
         self.near, self.on_state = near, on_state
         self.tasks: Tasks = set()
         self.callbacks: Tasks = set()  # Closing does not wait for these, because one of them may be the caller.
+        self.renewer = Renewer(self)
         self.streams = Streams(settings.endpoints, settings.timeout, self.attach, settings.safety)
 
     def attach(self, machine: Machine) -> None:
         self.near.watch(machine)
         self.tasks = set()
         super().attach(machine)
+        self.renewer = Renewer(self)
 
     async def shut_down(self) -> None:
         if self.streams.process in (0, os.getpid()):  # A forked child must not wake its parent's tasks.

@@ -12,6 +12,7 @@ from typing import Any, Callable, Coroutine, TypeVar
 from . import _plans as P
 from . import errors as E
 from ._core import Machine
+from ._leases import Renewer
 from ._near import Near
 from ._plans import Plan
 from ._requests import Request
@@ -25,7 +26,7 @@ IDLE_CHECK = 0.1  # Seconds between two looks at the connections of a client tha
 
 class ThreadRuntime(Runtime):
     def __init__(self, settings: Settings, near: Near, on_state: StateCallback) -> None:
-        super().__init__(settings.timeout)
+        super().__init__(settings.timeout, settings.cluster)
         self.near, self.on_state = near, on_state
         self.states: "queue.SimpleQueue[str]" = queue.SimpleQueue()
         self.sockets = Sockets(settings.endpoints, settings.timeout, self.attach, settings.safety)
@@ -34,6 +35,7 @@ class ThreadRuntime(Runtime):
         self.near.watch(machine)
         self.states = queue.SimpleQueue()
         super().attach(machine)
+        self.renewer = Renewer(self)
         if self.on_state:
             threading.Thread(target=self._monitor, args=(self.on_state,), name="zgrid state", daemon=True).start()
 
@@ -85,7 +87,7 @@ class ThreadRuntime(Runtime):
         return event.wait(min(max(seconds, 0.0), threading.TIMEOUT_MAX))
 
     def spawn(self, coroutine: Coroutine[Any, Any, None]) -> None:
-        threading.Thread(target=complete, args=(coroutine,), name="zgrid lock", daemon=True).start()
+        threading.Thread(target=complete, args=(coroutine,), name="zgrid lease", daemon=True).start()
 
     def caller(self) -> threading.Thread:
         return threading.current_thread()

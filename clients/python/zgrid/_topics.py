@@ -11,6 +11,7 @@ from time import monotonic
 from typing import Deque, Dict, List, Optional, Sequence, Tuple
 
 from . import errors as E
+from ._identity import WRONG_CLUSTER, Identity
 from ._plans import Key, Plan, bytes_of, first, text_of
 from ._requests import NEVER, Request
 from ._wire import SIGNATURE, Broken, Denied, Frames, User, frame, unpacker
@@ -117,10 +118,9 @@ class Topics:
 class Attempts:
     """Chooses the members that a subscriber tries, until one confirms the subscription or the timeout has passed."""
 
-    def __init__(self, timeout: float, sealed: bool, configured: List[str]) -> None:
-        self.configured = configured
+    def __init__(self, timeout: float, sealed: bool, configured: List[str], identity: Identity) -> None:
+        self.sealed, self.configured, self.identity = sealed, configured, identity
         self.end = monotonic() + timeout
-        self.ports = "routers" if sealed else "pubsub"  # Only the ports for all clients speak TLS.
         self.rounds = 0
         self.why = "no server accepts subscriptions"
 
@@ -128,7 +128,7 @@ class Attempts:
         """The seconds that remain. Raises Unavailable if there are none."""
         seconds = self.end - monotonic()
         if seconds <= 0:
-            raise E.Unavailable(self.why)
+            raise E.ClusterMismatch(self.why, E.CLUSTER_MISMATCH) if WRONG_CLUSTER in self.why else E.Unavailable(self.why)
         return seconds
 
     def next_round(self) -> Plan[List[Tuple[str, float]]]:
@@ -136,7 +136,8 @@ class Attempts:
         def result(requests: List[Request]) -> List[Tuple[str, float]]:
             if requests[0].status == E.TIMEOUT and self.rounds:
                 return []
-            ends = [end for end in first(requests).get(self.ports) or [] if end.startswith("tcp://")]
+            ports = "routers" if self.sealed or self.identity.name else "pubsub"  # Only those speak TLS and answer HELLO.
+            ends = [end for end in first(requests).get(ports) or [] if end.startswith("tcp://")]
             start = os.urandom(1)[0] % len(ends) if ends else 0
             ends = ends[start:] + ends[:start]
             #  A single server may be behind NAT, where only the port that this client was given is reachable.

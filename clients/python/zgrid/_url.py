@@ -11,7 +11,7 @@ from urllib.parse import unquote, unquote_plus
 
 Url = Union[str, Sequence[str], None]
 PORT = 3320
-OPTIONS = {"codec": str, "timeout": float, "ca": str, "key": str, "cert": str, "cert_key": str}
+OPTIONS = {"codec": str, "timeout": float, "ca": str, "key": str, "cert": str, "cert_key": str, "cluster": str}
 
 
 def parse(url: Union[str, Sequence[str]], overrides: Optional[Dict[str, Any]] = None) -> Tuple[List[str], Dict[str, Any]]:

@@ -9,8 +9,9 @@ from typing import Any, Deque, Dict, List, NamedTuple, Optional
 
 from . import _plans as P
 from . import errors as E
+from ._durations import Duration, time_after
 from ._plans import Key
-from ._requests import NEVER, POLL_SLOT, POLLS, Request
+from ._requests import POLL_SLOT, POLLS, Request
 from ._runtime import OVERRUN, RETRY_PAUSE, TRANSIENT, Runtime
 from .codecs import Codec, decode
 
@@ -80,8 +81,8 @@ class WatchState:
             value = decode(self.codec, value) if kind == "put" else None
         return Change(kind, P.text_of(key), value, version, ttl / 1000 if ttl > 0 else None)
 
-    async def poll(self, timeout: Optional[float]) -> Optional[Change]:
-        end = NEVER if timeout is None else monotonic() + timeout
+    async def poll(self, timeout: Optional[Duration]) -> Optional[Change]:
+        end = time_after(timeout)
         await self.open()
         was_in_snapshot = self.in_snapshot
         while not self.pending:

@@ -15,20 +15,27 @@ from typing import (Any, AsyncIterator, Awaitable, Callable, Dict, Generator, It
 
 from . import _plans as P
 from . import errors as E
-from ._async import Job, Observer, Queue, Transaction, TransactionMap, TransactionQueue, Watch
+from ._async import Job, Observer, Queue, Watch
 from ._async_collections import Hash, List as List, Set as Set, SortedSet
+from ._async_transactions import (Transaction, TransactionHash, TransactionList, TransactionMap, TransactionQueue,
+                                  TransactionSet, TransactionSortedSet)
+from ._attempts import Attempt
+from ._commits import Record, commit
+from ._durations import Duration, seconds_of, time_after
 from ._elections import Candidate, Leader, ObserverState, leader
+from ._fenced_calls import FencedCalls
+from ._fences import AnyFence, Fence
+from ._identity import Identity, Probe
 from ._loading import load, load_deadline
 from ._locks import LockState
 from ._near import Near
 from ._plans import MISSING, Entry, Key, Plan, Reply
 from ._queues import QueueState
-from ._requests import NEVER
 from ._runtime import NO_FENCE, StateCallback
 from ._settings import File, settings_of
 from ._tasks import TaskRuntime
 from ._topics import AGAIN, Attempts, Failure, Topics
-from ._transactions import Attempt, Record, commit, transact
+from ._transactions import transact
 from ._url import Url
 from ._watches import WatchState
 from ._wire import Broken
@@ -44,10 +51,10 @@ class Run(Protocol):
 class Grid:
     """A cluster. Tasks of one event loop share it."""
 
-    def __init__(self, url: Url = None, *, codec: Union[str, Codec, None] = None, timeout: Optional[float] = None,
+    def __init__(self, url: Url = None, *, codec: Union[str, Codec, None] = None, timeout: Optional[Duration] = None,
                  key: File = None, ca: File = None, cert: File = None, cert_key: File = None,
-                 on_state: StateCallback = None) -> None:
-        settings = settings_of(url, codec, timeout, key=key, ca=ca, cert=cert, cert_key=cert_key)
+                 cluster: Optional[str] = None, on_state: StateCallback = None) -> None:
+        settings = settings_of(url, codec, timeout, cluster, key=key, ca=ca, cert=cert, cert_key=cert_key)
         self.codec = settings.codec
         self.timeout = settings.timeout
         self._near = Near()
@@ -56,30 +63,32 @@ class Grid:
         self._runtime = TaskRuntime(settings, self._near, on_state)
         self._streams = self._runtime.streams
 
-    def map(self, name: str, *, codec: Union[str, Codec, None] = None, ttl: Optional[float] = None,
-            near: Optional[float] = None) -> "Map":
+    def map(self, name: str, *, codec: Union[str, Codec, None] = None, ttl: Optional[Duration] = None,
+            near: Optional[Duration] = None) -> "Map":
         """A map by its name. ttl: seconds that its entries live unless a call says otherwise. near: keeps copies of
         what is read in this process, for so many seconds at most."""
         return Map(self, name, codec_of(codec) if codec else self.codec, ttl, near)
 
-    def lock(self, name: Key, *, lease: float = 30.0, wait: Optional[float] = None, map: str = "locks",
-             renew: bool = False) -> "Lock":
+    def lock(self, name: Key, *, lease: Duration = 30.0, wait: Optional[Duration] = None, map: str = "locks",
+             renew: bool = False, deadline: Optional[Duration] = None) -> "Lock":
         """A lock for `async with`. lease: seconds until it is free again if this program fails. wait: seconds, then
         Locked is raised; None: as long as it takes. With renew, the client renews the lease until the lock is
-        released, and sets `lost` if it cannot."""
-        return Lock(self, map, name, lease, wait, renew)
+        released, and sets `lost` if it cannot. `deadline` limits each acquisition to that many seconds, even if the
+        server does not reply."""
+        return Lock(self, map, name, lease, wait, renew, deadline)
 
-    def queue(self, name: Key, *, codec: Union[str, Codec, None] = None, lease: float = 30.0,
-              max_attempts: Optional[int] = None) -> Queue:
+    def queue(self, name: Key, *, codec: Union[str, Codec, None] = None, lease: Duration = 30.0,
+              max_attempts: Optional[int] = None, renew: bool = False) -> Queue:
         """A reliable queue in the map "default". lease: seconds until a job that was taken returns to the queue.
-        A job that has been delivered `max_attempts` times moves to the queue's `dead` queue instead."""
-        return self.map(P.DEFAULT_MAP, codec=codec).queue(name, lease=lease, max_attempts=max_attempts)
+        A job that has been delivered `max_attempts` times moves to the queue's `dead` queue instead. With renew, the
+        client renews each job's lease while the program works on it, and sets `job.lost` if it cannot."""
+        return self.map(P.DEFAULT_MAP, codec=codec).queue(name, lease=lease, max_attempts=max_attempts, renew=renew)
 
-    def election(self, name: Key, *, identity: Optional[str] = None, lease: float = 10.0, wait: Optional[float] = None,
-                 map: str = "elections") -> "Election":
+    def election(self, name: Key, *, identity: Optional[str] = None, lease: Duration = 10.0, wait: Optional[Duration] = None,
+                 map: str = "elections", deadline: Optional[Duration] = None) -> "Election":
         """A candidacy for `async with`, which waits until this candidate is the leader, or raises Locked after `wait`
-        seconds. Observers see the identity, which defaults to "host:pid"."""
-        return Election(Candidate(self._runtime, self._near, map, name, lease, wait, identity))
+        seconds. Observers see the identity, which defaults to "host:pid". For `deadline`, see Grid.lock."""
+        return Election(Candidate(self._runtime, self._near, map, name, lease, wait, identity, deadline))
 
     async def leader(self, name: Key, *, map: str = "elections") -> Optional[Leader]:
         """The token and identity of an election's leader, or None."""
@@ -89,27 +98,28 @@ class Grid:
         """Iterates over the current leader of an election and every later one, with None while there is no leader."""
         return Observer(ObserverState(self._runtime, map, name))
 
-    async def transact(self, function: Callable[[Transaction], Awaitable[T]], *, timeout: float = 30.0,
-                       fence: Optional[int] = NO_FENCE) -> T:
+    async def transact(self, function: Callable[[Transaction], Awaitable[T]], *, timeout: Duration = 30.0,
+                       fence: AnyFence = NO_FENCE) -> T:
         """Runs a function as one transaction over any keys and maps, and returns its result. The function runs again
         if a key that it read has changed, so it should have no other effects. If it raises, nothing is written.
-        `timeout` limits the whole call, which raises Conflict if conflicts have used it up. The fence applies to every
-        key that is written."""
+        `timeout` limits the whole call, which raises Conflict if conflicts have used it up. With a Fence, it commits only
+        while that lock is held. A numeric token applies to every key that is written."""
         async def run(attempt: Attempt) -> T:
             result: T = await self._runtime.call(function, Transaction(self, attempt))
             return result
         return await transact(self._runtime, run, timeout, self._runtime.fence(fence))
 
     async def commit(self, *, expect: Iterable[Record] = (), put: Iterable[Record] = (), delete: Iterable[Record] = (),
-                     timeout: Optional[float] = None, fence: Optional[int] = NO_FENCE) -> bool:
+                     timeout: Optional[Duration] = None, fence: AnyFence = NO_FENCE) -> bool:
         """Applies all writes atomically if all conditions hold, and returns whether they did.
 
         expect has (map, key, version), where version 0 means that the key must not exist. put has (map, key, value) or
         (map, key, value, ttl), and delete has (map, key). A map is a Map or a name."""
-        return await self._run(P.with_timeout(commit(self._plans_of, expect, put, delete, self._runtime.fence(fence)), timeout))
+        plan = commit(self._runtime.identity, self._plans_of, expect, put, delete, self._runtime.fence(fence))
+        return await self._run(P.with_timeout(plan, timeout))
 
     def _plans_of(self, target: Union[str, "Map"], codec: Union[str, Codec, None] = None,
-                  ttl: Optional[float] = None) -> P.Plans:
+                  ttl: Optional[Duration] = None) -> P.Plans:
         if isinstance(target, str):
             return P.Plans(target, codec_of(codec or self.codec), ttl, self._near)
         if codec or ttl is not None:
@@ -131,8 +141,8 @@ class Grid:
         return await self._run(P.request(op, map, key, value, options))
 
     async def close(self) -> None:
-        """Gives pending requests up to the timeout to finish, releases renewing locks and leaderships, and disconnects.
-        New calls, and those that wait for a lock, job or change, raise Closed."""
+        """Gives pending requests up to the timeout to finish, releases renewing locks, leaderships and the jobs being
+        worked on, and disconnects. Loops over queues end. New calls and other waiting calls raise Closed."""
         await self._runtime.shut_down()
 
     async def __aenter__(self) -> "Grid":
@@ -169,29 +179,29 @@ class _Connecting:
         await self._grid.close()
 
 
-def connect(url: Url = None, *, codec: Union[str, Codec, None] = None, timeout: Optional[float] = None,
+def connect(url: Url = None, *, codec: Union[str, Codec, None] = None, timeout: Optional[Duration] = None,
             key: File = None, ca: File = None, cert: File = None, cert_key: File = None,
-            on_state: StateCallback = None) -> _Connecting:
+            cluster: Optional[str] = None, on_state: StateCallback = None) -> _Connecting:
     """Connects to zgrid://host,host:port/?codec=json&timeout=5, by default to ZGRID_SERVER or this machine, and with
     encryption to zgrids://user:password@host/?ca=tls.crt. Raises Unavailable with the reason if no server answers.
 
     key is a zgrid key file, ca holds the certificates to trust, and cert and cert_key are a PEM client certificate and
-    its private key. Arguments override the options in the URL.
+    its private key. cluster is the `cluster.name` that the servers must have. Arguments override the options in the URL.
 
     on_state is called with "connected", "disconnected" or "closed" whenever the state changes. It may be async."""
     return _Connecting(Grid(url, codec=codec, timeout=timeout, key=key, ca=ca, cert=cert, cert_key=cert_key,
-                            on_state=on_state))
+                            cluster=cluster, on_state=on_state))
 
 
 class Map:
     """A map in the cluster. Keys are str or bytes, and str when they come back."""
 
-    def __init__(self, grid: Grid, name: str, codec: Codec, ttl: Optional[float], near: Optional[float]) -> None:
+    def __init__(self, grid: Grid, name: str, codec: Codec, ttl: Optional[Duration], near: Optional[Duration]) -> None:
         self.name = name
-        self._grid, self._near = grid, near
+        self._grid, self._near = grid, seconds_of(near)
         self._run: Run = grid._streams.run
         self._timeout: Optional[float] = None
-        self._fence = grid._runtime.fence
+        self._fence = grid._runtime.token
         self._plans = P.Plans(name, codec, ttl, grid._near)
         if near is not None:
             grid._near.use()
@@ -199,18 +209,24 @@ class Map:
     def __repr__(self) -> str:
         return "<zgrid.aio.Map %r>" % self.name
 
-    def with_timeout(self, seconds: float) -> "Map":
+    def with_timeout(self, seconds: Duration) -> "Map":
         """The same map with another timeout for each call, as in users.with_timeout(0.2).get("ann")."""
         P.milliseconds(seconds, "timeout")
         other = copy.copy(self)
 
         async def run(plan: Plan[T]) -> T:
             return await self._grid._run(P.with_timeout(plan, seconds))
-        other._run, other._timeout = run, seconds
+        other._run, other._timeout = run, seconds_of(seconds)
         return other
 
-    async def get(self, key: Key, default: Any = None, *, fence: Optional[int] = NO_FENCE) -> Any:
-        """With a fence, earlier holders of the lock can no longer write the key, and the near cache is not used."""
+    def _fenced(self, fence: Fence) -> FencedCalls:
+        return FencedCalls(self._grid._runtime, self._plans, self._timeout, fence)
+
+    async def get(self, key: Key, default: Any = None, *, fence: AnyFence = NO_FENCE) -> Any:
+        """With a Fence, the read succeeds only while that lock is held. With a token, earlier holders of the lock can no
+        longer write the key. Neither uses the near cache."""
+        if isinstance(fence, Fence):
+            return await self._fenced(fence).get(key, default)
         fence = self._fence(fence)
         if self._near is None or fence is not None:
             return await self._run(self._plans.get(key, default, fence))
@@ -235,20 +251,22 @@ class Map:
     async def set(self, key: Key) -> Set: ...
 
     @overload
-    async def set(self, key: Key, value: Any, *, ttl: Optional[float] = ..., keep_ttl: bool = ..., if_absent: bool = ...,
-                  if_present: bool = ..., fence: Optional[int] = ...) -> bool: ...
+    async def set(self, key: Key, value: Any, *, ttl: Optional[Duration] = ..., keep_ttl: bool = ..., if_absent: bool = ...,
+                  if_present: bool = ..., fence: AnyFence = ...) -> bool: ...
 
-    async def set(self, key: Key, value: Any = MISSING, *, ttl: Optional[float] = None, keep_ttl: bool = False,
-                  if_absent: bool = False, if_present: bool = False, fence: Optional[int] = NO_FENCE) -> Any:
+    async def set(self, key: Key, value: Any = MISSING, *, ttl: Optional[Duration] = None, keep_ttl: bool = False,
+                  if_absent: bool = False, if_present: bool = False, fence: AnyFence = NO_FENCE) -> Any:
         """Stores a value, or returns False if the condition does not hold. With only a key, returns the Set under it."""
         if value is MISSING:
             if ttl is not None or keep_ttl or if_absent or if_present or fence is not NO_FENCE:
                 raise TypeError("set() needs a value if it is given options")
             return Set(self._run, self._plans, key)
+        if isinstance(fence, Fence):
+            return await self._fenced(fence).set(key, value, ttl, keep_ttl, if_absent, if_present)
         return await self._run(self._plans.set(key, value, ttl, keep_ttl, if_absent, if_present, self._fence(fence)))
 
-    async def get_or_load(self, key: Key, loader: Callable[..., Any], *, ttl: Optional[float] = None,
-                          timeout: Optional[float] = None) -> Any:
+    async def get_or_load(self, key: Key, loader: Callable[..., Any], *, ttl: Optional[Duration] = None,
+                          timeout: Optional[Duration] = None) -> Any:
         """Returns the value of a key. If it is missing, one caller in the cluster runs its loader and stores the result,
         unless the key was written or deleted meanwhile. Callers in this process share the loader's error. `timeout` limits
         everything but the caller's own loader, and defaults to 60 seconds or the time given to with_timeout.
@@ -264,7 +282,7 @@ class Map:
         """Those that exist, in one message for each server."""
         return await self._run(self._plans.get_many(keys, self._fence(fence)))
 
-    async def set_many(self, values: Mapping[Key, Any], *, ttl: Optional[float] = None,
+    async def set_many(self, values: Mapping[Key, Any], *, ttl: Optional[Duration] = None,
                        fence: Optional[int] = NO_FENCE) -> None:
         """Stores all, each on its own, in one message for each server."""
         await self._run(self._plans.set_many(values, ttl, self._fence(fence)))
@@ -281,7 +299,7 @@ class Map:
         return await self._run(self._plans.entry(key, self._fence(fence)))
 
     async def replace(self, key: Key, value: Any, *, version: Optional[int] = None, equals: Any = MISSING,
-                      ttl: Optional[float] = None, keep_ttl: bool = False, fence: Optional[int] = NO_FENCE) -> int:
+                      ttl: Optional[Duration] = None, keep_ttl: bool = False, fence: Optional[int] = NO_FENCE) -> int:
         """Stores a value if the entry still has this version (0: is absent), or equals this. Returns the new version;
         else raises Conflict. equals=None matches a stored None as well as an absent entry."""
         if equals is None and self._plans.stores_none():
@@ -290,8 +308,10 @@ class Map:
         equals = P.GONE if equals is None else equals
         return await self._run(self._plans.replace(key, value, version, equals, ttl, keep_ttl, self._fence(fence)))
 
-    async def delete(self, key: Key, *, version: Optional[int] = None, fence: Optional[int] = NO_FENCE) -> bool:
+    async def delete(self, key: Key, *, version: Optional[int] = None, fence: AnyFence = NO_FENCE) -> bool:
         """False: there was none."""
+        if isinstance(fence, Fence):
+            return await self._fenced(fence).delete(key, version)
         return await self._run(self._plans.delete(key, version, self._fence(fence)))
 
     async def pop(self, key: Key, default: Any = MISSING, *, fence: Optional[int] = NO_FENCE) -> Any:
@@ -311,15 +331,17 @@ class Map:
                 return value
         return default
 
-    async def exchange(self, key: Key, value: Any, *, ttl: Optional[float] = None, fence: Optional[int] = NO_FENCE) -> Any:
+    async def exchange(self, key: Key, value: Any, *, ttl: Optional[Duration] = None, fence: Optional[int] = NO_FENCE) -> Any:
         """Stores a value and returns the one before, or None."""
         return await self._run(self._plans.exchange(key, value, ttl, self._fence(fence)))
 
     async def add(self, key: Key, amount: Union[int, float] = 1, *, initial: Union[int, float] = 0,
-                  ttl: Optional[float] = None, initial_ttl: Optional[float] = None,
-                  fence: Optional[int] = NO_FENCE) -> Union[int, float]:
+                  ttl: Optional[Duration] = None, initial_ttl: Optional[Duration] = None,
+                  fence: AnyFence = NO_FENCE) -> Union[int, float]:
         """Adds to a number, which may be absent, and returns the sum. Counts once, whatever fails. Unlike ttl,
         initial_ttl applies only if this call creates the entry."""
+        if isinstance(fence, Fence):
+            return await self._fenced(fence).add(key, amount, initial, ttl, initial_ttl)
         return await self._run(self._plans.add(key, amount, initial, ttl, initial_ttl, self._fence(fence)))
 
     async def append(self, key: Key, data: Union[str, bytes], *, fence: Optional[int] = NO_FENCE) -> int:
@@ -330,7 +352,7 @@ class Map:
         """Seconds that the entry has left; None: it stays."""
         return await self._run(self._plans.ttl(key, self._fence(fence)))
 
-    async def expire(self, key: Key, ttl: Optional[float], *, fence: Optional[int] = NO_FENCE) -> bool:
+    async def expire(self, key: Key, ttl: Optional[Duration], *, fence: Optional[int] = NO_FENCE) -> bool:
         """Sets the seconds left; None: it stays. False: there is no entry."""
         return await self._run(self._plans.expire(key, ttl, self._fence(fence)))
 
@@ -364,9 +386,9 @@ class Map:
         entries come first. With the cursor of an earlier watch, it resumes that watch instead."""
         return Watch(WatchState(self._grid._runtime, self.name, self._plans.codec, key, prefix, snapshot, cursor))
 
-    def queue(self, key: Key, *, lease: float = 30.0, max_attempts: Optional[int] = None) -> Queue:
+    def queue(self, key: Key, *, lease: Duration = 30.0, max_attempts: Optional[int] = None, renew: bool = False) -> Queue:
         """A reliable queue under one key of this map; see Grid.queue. The map's `ttl` does not apply to it."""
-        return Queue(QueueState(self._grid._runtime, self._run, self._plans, key, lease, max_attempts))
+        return Queue(QueueState(self._grid._runtime, self._run, self._plans, key, lease, max_attempts, renew))
 
     def hash(self, key: Key) -> Hash:
         """The hash under this key."""
@@ -380,19 +402,26 @@ class Map:
         """The sorted set under this key."""
         return SortedSet(self._run, self._plans, key)
 
-    def lock(self, key: Key, *, lease: float = 30.0, wait: Optional[float] = None, renew: bool = False) -> "Lock":
+    def lock(self, key: Key, *, lease: Duration = 30.0, wait: Optional[Duration] = None, renew: bool = False,
+             deadline: Optional[Duration] = None) -> "Lock":
         """A lock for one key of this map; see Grid.lock."""
-        return Lock(self._grid, self.name, key, lease, wait, renew)
+        return Lock(self._grid, self.name, key, lease, wait, renew, deadline)
 
 
 class Lock:
-    """async with grid.lock("job") as lock: await users.set("ann", {}, fence=lock.token)
+    """async with grid.lock("job") as lock: await users.set("ann", {}, fence=lock.fence)
 
     Tasks may share a lock: they take turns, and each sees its own token. It is not reentrant."""
 
-    def __init__(self, grid: Grid, name: str, key: Key, lease: float, wait: Optional[float], renew: bool = False) -> None:
+    def __init__(self, grid: Grid, name: str, key: Key, lease: Duration, wait: Optional[Duration], renew: bool = False,
+                 deadline: Optional[Duration] = None) -> None:
         self._grid = grid
-        self._state = LockState(grid._runtime, name, key, lease, wait, renew)
+        self._state = LockState(grid._runtime, name, key, lease, wait, renew, deadline)
+
+    @property
+    def fence(self) -> Fence:
+        """The condition that this acquisition still lasts, for the `fence` argument. Raises LockLost if there is none."""
+        return self._state.fence()
 
     @property
     def token(self) -> Optional[int]:
@@ -422,7 +451,7 @@ class Lock:
         """Raises LockLost if its lease had ended, or if it is not held."""
         await self._state.release()
 
-    async def renew(self, lease: Optional[float] = None) -> None:
+    async def renew(self, lease: Optional[Duration] = None) -> None:
         """Begins the lease anew."""
         await self._grid._run(self._state.renew(lease))
 
@@ -439,11 +468,16 @@ class Lock:
 
 
 class Election:
-    """async with grid.election("scheduler") as leader: await jobs.set("next", job, fence=leader.token)"""
+    """async with grid.election("scheduler") as leader: await jobs.set("next", job, fence=leader.fence)"""
 
     def __init__(self, state: Candidate) -> None:
         self._state = state
         self.identity = state.identity
+
+    @property
+    def fence(self) -> Fence:
+        """The condition that this acquisition still lasts, for the `fence` argument. Raises LockLost if there is none."""
+        return self._state.fence()
 
     @property
     def token(self) -> int:
@@ -496,7 +530,8 @@ class Subscription:
 
     async def _connect(self) -> None:
         """To any member that confirms the subscription."""
-        attempts = Attempts(self._grid.timeout, self._grid._safety.context is not None, self._grid._configured)
+        attempts = Attempts(self._grid.timeout, self._grid._safety.context is not None, self._grid._configured,
+                            self._grid._runtime.identity)
         while not self._closed:
             for endpoint, patience in await self._grid._run(attempts.next_round()):
                 attempts.left()
@@ -516,9 +551,22 @@ class Subscription:
         seconds = min(patience, attempts.left())
         reader, writer = await asyncio.wait_for(self._grid._streams.connect(endpoint, asyncio.open_connection), seconds)
         self._reader, self._writer = reader, writer
+        if attempts.identity.name:
+            seconds = min(2 * patience, attempts.left())
+            await asyncio.wait_for(self._verify(endpoint, attempts.identity), seconds)
         writer.write(self._topics.connect(monotonic(), patience))
         while not self._topics.confirmed:
             await self._read(min(0.1, attempts.left()))
+
+    async def _verify(self, endpoint: str, identity: Identity) -> None:
+        probe = Probe(identity, self._grid._safety.user)
+        reader, writer = await self._grid._streams.connect(endpoint, asyncio.open_connection)
+        try:
+            while not probe.verified:
+                writer.write(probe.output)
+                probe.receive(await reader.read(65536))
+        finally:
+            writer.transport.abort()
 
     async def _connect_in_background(self) -> Optional[Failure]:
         """Runs as a task, so that it neither holds up `get` beyond its timeout nor waits for the next call."""
@@ -580,9 +628,9 @@ class Subscription:
                 self._connecting = asyncio.create_task(self._connect_in_background())
             return False
 
-    async def get(self, timeout: Optional[float] = None) -> Optional[Tuple[str, Any]]:
+    async def get(self, timeout: Optional[Duration] = None) -> Optional[Tuple[str, Any]]:
         """The next message, or None after `timeout` seconds. With 0, it returns a message that has already arrived."""
-        end = NEVER if timeout is None else monotonic() + timeout
+        end = time_after(timeout)
         while not self._topics.messages:
             if self._closed:
                 raise E.Closed("this subscription was closed")
@@ -619,4 +667,5 @@ class Subscription:
 
 
 __all__ = ["Election", "Grid", "Hash", "Job", "Lock", "Map", "Observer", "Queue", "SortedSet", "Subscription",
-           "Transaction", "TransactionMap", "TransactionQueue", "Watch", "connect"]
+           "Transaction", "TransactionHash", "TransactionList", "TransactionMap", "TransactionQueue", "TransactionSet",
+           "TransactionSortedSet", "Watch", "connect"]

@@ -25,12 +25,16 @@ class Unavailable(Error, ConnectionError):
     """No member of the cluster could do it within the timeout. Nothing was changed."""
 
 
+class ClusterMismatch(Unavailable):
+    """The server belongs to a cluster with another name than the expected one. Nothing was changed."""
+
+
 class Conflict(Error):
     """The condition of a write does not hold: another client was there first. Nothing was changed."""
 
 
 class Fenced(Conflict):
-    """A later holder of the lock has already used the key."""
+    """The lock of a Fence is no longer held, or a later holder has already used the key with its token."""
 
 
 class Locked(Error):
@@ -92,13 +96,13 @@ NAMES = ("OK NOTFOUND EXISTS MISMATCH WRONGTYPE OVERFLOW NOSUCHLOCK FENCED PARTI
 _TYPES: Dict[int, Type[Error]] = {
     EXISTS: Conflict, MISMATCH: Conflict, NOSUCHLOCK: LockLost, FENCED: Fenced, PARTIAL: Unavailable, MAYBE: Maybe,
     MOVED: Unavailable, TRYAGAIN: Unavailable, BUSY: Unavailable, UNAVAILABLE: Unavailable, TIMEOUT: Timeout,
-    SESSION_EXPIRED: Unavailable, CLUSTER_MISMATCH: Unavailable, NOMEM: Full, LOCKED: Locked, CURSOR_EXPIRED: CursorExpired}
+    SESSION_EXPIRED: Unavailable, CLUSTER_MISMATCH: ClusterMismatch, NOMEM: Full, LOCKED: Locked, CURSOR_EXPIRED: CursorExpired}
 
 _TEXTS = {MAYBE: "no reply; the request may have been executed", TIMEOUT: "timed out; nothing was changed",
           PARTIAL: "some partitions did not reply",
           UNAVAILABLE: "no member can serve the request", BUSY: "the cluster is busy",
           MISMATCH: "the entry has changed", EXISTS: "the key exists", LOCKED: "the lock is already held",
-          NOSUCHLOCK: "the lock is no longer held", FENCED: "a later holder of the lock has already used the key",
+          NOSUCHLOCK: "the lock is no longer held", FENCED: "the lock of this fence has ended or passed to another holder",
           WRONGTYPE: "the value has the wrong type for this operation", OVERFLOW: "the result is out of range",
           CURSOR_EXPIRED: "the changes after this cursor are no longer kept; open a new watch with a snapshot"}
 
