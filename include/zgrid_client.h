@@ -24,6 +24,7 @@
     the handle, even if a server rejects one and it is retried. The exceptions are stale reads, writes that
     end with ZGRID_MAYBE, and retries in AP maps or on servers older than release 0.4. A later write can also
     overtake a rejected TAKE, ACK or write without a session that was sent in the same message.
+    zgrid_transaction.h describes two more exceptions: unordered commits, and a transaction that keeps losing.
 
     After a fork the child may use the handles that it has inherited, unless another thread was using them at
     that moment. Each connects anew with its first call, under a session of its own and with an empty near
@@ -79,7 +80,7 @@ typedef struct {
     int64_t integer;     // For operations that return a number (TTL, INCR, SIZE…), otherwise 0
     uint64_t version;    // The entry's version; 0: none
     int64_t ttl_ms;      // Milliseconds left; -1: no TTL; -2: not requested
-    const char *error;   // Error message, or NULL; valid as long as value
+    const char *error;   // Error message, a dead letter's reason (TAKE), or NULL; valid as long as value
 } zgrid_entry_t;
 
 //  ----------------------------------------------------------------------------------------------

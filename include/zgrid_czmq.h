@@ -125,22 +125,31 @@ zgrid_czmq_topic_new (zgrid_topic_t **self_p, const zgrid_topic_options_t *optio
 //    "PUSH", tag, map, key, job, options...                      The length of the queue
 //    "JOB", tag, map, key, "", options...                        The job that was taken, receipt, attempts
 //    "JOBS", tag, map, key                                       Ready, leased, delayed and dead jobs
+//    "REQUEUE", tag, map, key, "", options...                    Dead letters that were moved, and the rest
 //    "GET", tag, map, key, "", "withttl"                         Value, TTL in milliseconds or -1
 //    "SCAN", tag, map, cursor, options...                        Next cursor, keys...
 //    "COMMAND", tag, map, key, options..., name, arguments...    Result, or shape and elements...
+//
+//  For a dead letter, JOB has one more frame with the reason. To give one, end the options of an ACK that has
+//  "release" with "reason" and a text. REQUEUE moves a limited batch, so repeat it for the rest.
 //
 //  A scan starts and ends with the cursor 0. With "withvalues", each key is followed by its value. COMMAND
 //  works like zgrid_client_command, but reports a nil result as "NOTFOUND". The shape of an array has a
 //  letter for each frame: s for bytes, i for an integer, f for a score and z for nil, as in "[[sf][sf]]".
 //
-//  TRANSACT is followed by its tag, optionally by "fence" and "deadline" with their values, and then by any
-//  number of these steps. It replies as zgrid_transaction_commit does:
+//  TRANSACT is followed by its tag, optionally by "unordered" (see zgrid_transaction_set_unordered), then
+//  optionally by "fence" and "deadline" with their values, and then by any number of these steps.
+//  It replies as zgrid_transaction_commit does:
 //
 //    "IF", map, key, version           A condition. The version 0 means that the key is absent
 //    "PUT", map, key, value            Can be followed by the option ex, px, exat, pxat or keepttl
 //    "DEL", map, key
 //    "PUSH", map, key, job             Can be followed by the option delay
 //    "ACK", map, key, receipt
+//    "HELD", map, key, token           The status is "FENCED" unless this lock is held with this token
+//    "INCR", map, key, delta           Can be followed by the options initial, ex, px and newttl
+//    "INCRBYFLOAT", map, key, delta    The same
+//    "COMMAND", map, key, n, words...  A write to a collection in n words. Can be followed by ex or px
 //
 //  STATE with a tag subscribes to the connection state. The present state and each change are sent as
 //  replies with that tag, the status "OK" and the value "connected" or "disconnected".
@@ -148,7 +157,7 @@ zgrid_czmq_topic_new (zgrid_topic_t **self_p, const zgrid_topic_options_t *optio
 //  Every other request gets one reply, even if it is invalid. Replies for different keys can arrive in any
 //  order, so each carries the tag of its request, which can be any bytes. The status is a name such as "OK"
 //  or "NOTFOUND". Do not send more than 1,048,576 requests without reading replies.
-//  Requests for one key, including transactions, take effect in the order in which you sent them.
+//  Requests for one key, including ordered transactions, take effect in the order in which you sent them.
 //
 //  zactor_destroy cancels LOCK, WAIT, TAKE and JOB, and waits for the other requests. If zsys_interrupted is
 //  set, it waits no longer than the client's timeout. A job whose reply is already in the pipe keeps its
@@ -176,11 +185,13 @@ typedef struct {
     uint32_t lease_ms;     // The lease of each job (0: 30,000)
     uint32_t max_attempts; // As for zgrid_take_counted (0: no limit)
     uint32_t max_jobs;     // How many unfinished jobs you can have at a time (0: 1; at most 1,000)
+    uint32_t reserved;     // Ignored. Programs built for release 0.4 have padding here
+    bool renew;            // Renew each job's lease, after each third of it, until you finish the job
 } zgrid_worker_options_t;
 
 #define ZGRID_WORKER_OPTIONS_INIT                                                                            \
     {                                                                                                        \
-        sizeof (zgrid_worker_options_t), 0, 0, 0                                                             \
+        sizeof (zgrid_worker_options_t), 0, 0, 0, 0, false                                                   \
     }
 
 //  Creates an actor that delivers the jobs of a queue, and keeps trying through outages. It owns the client,
@@ -190,11 +201,13 @@ typedef struct {
 //    "ACK", receipt                    Removes the job
 //    "ACK", receipt, steps...          Does that in one transaction with the options and steps of TRANSACT
 //    "RELEASE", receipt, delay         Returns the job, after a delay in milliseconds if you give one
+//    "RELEASE", receipt, delay, why    Also gives the reason that the job keeps as a dead letter
 //    "EXTEND", receipt, lease          Renews the lease, by default for lease_ms
 //
 //  You receive:
 //
-//    "JOB", receipt, value, attempts
+//    "JOB", receipt, value, attempts              For a dead letter, its reason follows
+//    "LOST", receipt, status, error message       With `renew`; see zgrid_delivery_status. Still finish it
 //    command, receipt, status, error message      The status is "NOTFOUND" if the lease has ended
 //    "ERROR", status, error message               The actor takes no more jobs
 //

@@ -5,7 +5,7 @@
     A zgrid_lock_t is one of the locks described in zgrid_client.h, but its lease is renewed in the
     background, every third of the lease. If no renewal succeeds, the lock is reported as lost while a tenth
     of the lease is still left, which is before another client can get it. A lost lock stays lost. A process
-    that is paused cannot react in time, so always pass the token as the `fence` of protected requests.
+    that is paused cannot react in time, so make protected writes in a transaction that requires its fence.
 
     A client's first renewing lock starts one thread with its own connections, which serves up to 4,096 locks
     and ends with the client. The lock is therefore renewed whatever the program is doing. Any thread may call
@@ -27,16 +27,25 @@ extern "C" {
 typedef struct zgrid_lock zgrid_lock_t;
 typedef struct zgrid_observer zgrid_observer_t;
 
+//  Names one holding of a lock, for zgrid_transaction_require_lock. Any process can build it from its fields.
+typedef struct {
+    const char *map;
+    zgrid_bytes_t key;
+    uint64_t token;
+} zgrid_fence_t;
+
 typedef struct {
     size_t size;          // sizeof (zgrid_lock_options_t)
     uint32_t lease_ms;    // At most an hour (0: 30,000 for a lock, and 10,000 for an election)
     int wait_ms;          // How long to wait while another client has the lock. The default, -1, is forever
     const char *identity; // Elections: what observers see, at most 1,024 bytes (NULL: "host:pid")
+    uint32_t timeout_ms;  // Acquiring ends with ZGRID_TIMEOUT after this long, even if no server replies, and
+                          // a late grant is released (0: up to the client's timeout after wait_ms)
 } zgrid_lock_options_t;
 
 #define ZGRID_LOCK_OPTIONS_INIT                                                                              \
     {                                                                                                        \
-        sizeof (zgrid_lock_options_t), 0, -1, NULL                                                           \
+        sizeof (zgrid_lock_options_t), 0, -1, NULL, 0                                                        \
     }
 
 //  ----------------------------------------------------------------------------------------------
@@ -74,6 +83,10 @@ zgrid_lock_fd (zgrid_lock_t *self);
 //  Returns the fencing token, or 0 if the lock has never been held.
 ZGRID_EXPORT uint64_t
 zgrid_lock_token (zgrid_lock_t *self);
+
+//  Returns the lock's map, key and token. The names are valid until the lock is destroyed.
+ZGRID_EXPORT zgrid_fence_t
+zgrid_lock_fence (zgrid_lock_t *self);
 
 //  Returns the milliseconds left of the lease that was last confirmed. After a loss by ZGRID_TIMEOUT, this is
 //  how long the program has to stop before another client can get the lock.

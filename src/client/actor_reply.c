@@ -5,7 +5,7 @@
 const char *
 actor_reply_error (const zgrid_entry_t *entry)
 {
-    return entry->error ? entry->error : entry->status ? zgrid_status_text (entry->status) : "";
+    return entry->status == ZGRID_OK ? "" : entry->error ? entry->error : zgrid_status_text (entry->status);
 }
 
 //  Adds a frame and a letter for each value. The protocol's decoder has already limited the depth.
@@ -33,16 +33,16 @@ s_flatten (zmsg_t *frames, const zgrid_reply_t *reply, buf_t *shape) // NOLINT(m
 }
 
 static int
-s_add_result (zmsg_t *frames, const zgrid_entry_t *entry, bool is_encoded, bool is_page)
+s_add_result (zmsg_t *frames, const zgrid_entry_t *entry, bool is_encoded, actor_frames_t form)
 {
     buf_t memory = BUF_INIT, shape = BUF_INIT;
     zgrid_reply_t reply;
     int status = command_decode (entry, is_encoded, &memory, &reply);
     if (status == ZGRID_OK) {
         s_flatten (frames, &reply, &shape);
-        if (is_page)
+        if (form == FRAMES_PAGE)
             zmsg_pushstrf (frames, "%" PRIu64, (uint64_t) entry->integer);
-        else if (reply.type == ZGRID_REPLY_ARRAY)
+        else if (form == FRAMES_RESULT && reply.type == ZGRID_REPLY_ARRAY)
             zmsg_pushmem (frames, shape.data, shape.size);
         status = shape.failed ? ZGRID_NOMEM : reply.type == ZGRID_REPLY_NIL ? ZGRID_NOTFOUND : ZGRID_OK;
     }
@@ -66,6 +66,8 @@ s_add_frames (zmsg_t *frames, actor_form_t form, const zgrid_entry_t *entry, boo
         zmsg_addmem (frames, job.value.data, job.value.size);
         zmsg_addstr (frames, job.receipt);
         zmsg_addstrf (frames, "%" PRIu32, reply_attempts (entry));
+        if (entry->error)
+            zmsg_addstr (frames, entry->error);
     } else if (form.frames == FRAMES_STATS) {
         if (!queue_parse_stats (entry, &stats))
             return ZGRID_WRONGTYPE;
@@ -73,7 +75,7 @@ s_add_frames (zmsg_t *frames, actor_form_t form, const zgrid_entry_t *entry, boo
         for (size_t at = 0; at < sizeof counts / sizeof counts[0]; at++)
             zmsg_addstrf (frames, "%" PRIu64, counts[at]);
     } else
-        return s_add_result (frames, entry, is_encoded, form.frames == FRAMES_PAGE);
+        return s_add_result (frames, entry, is_encoded, form.frames);
     return ZGRID_OK;
 }
 

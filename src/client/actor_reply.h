@@ -5,10 +5,20 @@
 
 #include "client_impl.h"
 
+//  What follows the five frames that every reply has.
+typedef enum {
+    FRAMES_PLAIN,
+    FRAMES_TTL,
+    FRAMES_JOB,
+    FRAMES_STATS,
+    FRAMES_PAGE,
+    FRAMES_RESULT,
+    FRAMES_LIST
+} actor_frames_t;
+
 typedef struct {
     op_t op;
-    //  What follows the five frames that every reply has
-    enum { FRAMES_PLAIN, FRAMES_TTL, FRAMES_JOB, FRAMES_STATS, FRAMES_PAGE, FRAMES_RESULT } frames;
+    actor_frames_t frames;
 } actor_form_t;
 
 //  `is_encoded` says whether the entry's value is MessagePack.

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "base/args.h"
+#include "transaction.h"
 
 //  The other options belong to watches, or to sessions, routing and caches, which the client manages itself.
 #define S_OPTIONS                                                                                            \
@@ -16,7 +17,9 @@
 
 #define S_BAD_STEP                                                                                           \
     "each step must be IF map key version, PUT map key value [TTL option], DEL map key, "                    \
-    "PUSH map key value [delay milliseconds], or ACK map key receipt; fence and deadline go before the steps"
+    "INCR or INCRBYFLOAT map key delta, COMMAND map key count words, HELD map key token, "                   \
+    "PUSH map key value [delay milliseconds], or ACK map key receipt; "                                      \
+    "unordered, fence and deadline go before the steps"
 
 typedef enum { S_FLAG, S_UINT, S_BYTES, S_VALUE, S_NUMBER, S_LIST } option_type_t;
 
@@ -118,6 +121,32 @@ s_parse_options (parser_t *self, uint64_t allowed)
     return options;
 }
 
+static value_t
+s_words (parser_t *self)
+{
+    s_require (self, !self->words.failed, "out of memory");
+    return (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&self->words) };
+}
+
+//  Reads a command of `wanted` words, or all remaining frames if that is 0.
+static value_t
+s_parse_command (parser_t *self, uint64_t wanted, op_t *op)
+{
+    *op = command_operation (czmq_bytes (self->next));
+    s_require (self, *op != OP_NONE, "expected options and then a collection command, such as HGET");
+    buf_t words = BUF_INIT;
+    uint32_t count = 0;
+    for (; self->next && (!wanted || count < wanted); count++)
+        wire_add_bytes (&words, czmq_bytes (s_take (self)));
+    s_require (self, !words.failed, "out of memory");
+    s_require (self, count >= wanted, "the command has fewer words than its count says");
+    buf_reset (&self->words);
+    wire_add_array (&self->words, count);
+    buf_add (&self->words, words.data, words.size);
+    buf_clear (&words);
+    return s_words (self);
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Transactions
 
@@ -143,6 +172,18 @@ s_copy_text (parser_t *self, zframe_t *frame)
     return text;
 }
 
+static void
+s_add_command (parser_t *self, zgrid_transaction_t *transaction, const char *map, zgrid_bytes_t key,
+               uint64_t count)
+{
+    op_t op;
+    value_t words = s_parse_command (self, count, &op);
+    s_require (self, count && op == OP_UPDATE, "a COMMAND step needs a count and a command that writes");
+    options_t options = s_parse_options (self, OPT_ex | OPT_px);
+    if (!self->error)
+        (void) transaction_add_record (transaction, map, key, op, words, options);
+}
+
 //  The commit reports the errors of the transaction's functions.
 static void
 s_add_step (parser_t *self, zgrid_transaction_t *transaction)
@@ -155,7 +196,8 @@ s_add_step (parser_t *self, zgrid_transaction_t *transaction)
     char *map = s_copy_text (self, map_frame);
     zgrid_bytes_t key = { zframe_data (key_frame), zframe_size (key_frame) };
     zgrid_bytes_t value = { zframe_data (last), zframe_size (last) };
-    uint64_t version;
+    uint64_t number;
+    bool is_number = actor_request_number (last, &number);
     if (zframe_streq (step, "DEL"))
         (void) zgrid_transaction_del (transaction, map, key);
     else if (zframe_streq (step, "PUT")) {
@@ -167,8 +209,17 @@ s_add_step (parser_t *self, zgrid_transaction_t *transaction)
         char *receipt = s_copy_text (self, last);
         (void) zgrid_transaction_ack (transaction, map, key, receipt);
         zstr_free (&receipt);
-    } else if (zframe_streq (step, "IF") && actor_request_number (last, &version))
-        (void) zgrid_transaction_require (transaction, map, key, version);
+    } else if (zframe_streq (step, "INCR") || zframe_streq (step, "INCRBYFLOAT")) {
+        options_t options = s_parse_options (self, OPT_initial | OPT_ex | OPT_px | OPT_newttl);
+        if (!self->error)
+            (void) transaction_add_record (transaction, map, key, op_find (czmq_bytes (step)),
+                                           value_bytes (czmq_bytes (last)), options);
+    } else if (zframe_streq (step, "COMMAND") && is_number)
+        s_add_command (self, transaction, map, key, number);
+    else if (zframe_streq (step, "HELD") && is_number)
+        (void) zgrid_transaction_require_lock (transaction, (zgrid_fence_t) { map, key, number });
+    else if (zframe_streq (step, "IF") && is_number)
+        (void) zgrid_transaction_require (transaction, map, key, number);
     else
         s_require (self, false, S_BAD_STEP);
     zstr_free (&map);
@@ -178,6 +229,10 @@ zgrid_future_t *
 actor_request_commit (zgrid_transaction_t *transaction, zmsg_t *message, zgrid_entry_t *failure)
 {
     parser_t parser = { .message = message, .next = zmsg_first (message) };
+    if (transaction && parser.next && zframe_streq (parser.next, "unordered")) {
+        (void) s_take (&parser);
+        zgrid_transaction_set_unordered (transaction);
+    }
     options_t options = s_parse_options (&parser, OPT_fence | OPT_deadline);
     if (transaction && (options.given & OPT_fence))
         s_require (&parser, zgrid_transaction_fence (transaction, options.fence) == ZGRID_OK,
@@ -194,29 +249,6 @@ actor_request_commit (zgrid_transaction_t *transaction, zmsg_t *message, zgrid_e
 
 //  ------------------------------------------------------------------------------------------------
 //  Other requests
-
-static value_t
-s_words (parser_t *self)
-{
-    s_require (self, !self->words.failed, "out of memory");
-    return (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&self->words) };
-}
-
-static value_t
-s_parse_command (parser_t *self, op_t *op)
-{
-    *op = command_operation (czmq_bytes (self->next));
-    s_require (self, *op != OP_NONE, "expected options and then a collection command, such as HGET");
-    buf_t words = BUF_INIT;
-    uint32_t count = 0;
-    for (; self->next; count++)
-        wire_add_bytes (&words, czmq_bytes (s_take (self)));
-    s_require (self, !words.failed, "out of memory");
-    wire_add_array (&self->words, count);
-    buf_add (&self->words, words.data, words.size);
-    buf_clear (&words);
-    return s_words (self);
-}
 
 //  The server parses numbers.
 static value_t
@@ -237,14 +269,27 @@ s_parse_value (parser_t *self, op_t op, bool pushes)
     return value;
 }
 
+//  Adds the reason, which may follow the options of a release, to its receipt.
+static void
+s_parse_reason (parser_t *self, value_t *value)
+{
+    if (!self->next || !zframe_streq (self->next, "reason"))
+        return;
+    (void) s_take (self);
+    s_require (self, self->next, "the last option needs a value");
+    int status = queue_encode_release (&self->words, value->bytes, czmq_bytes (s_take (self)), value);
+    s_require (self, status == ZGRID_OK, status == ZGRID_NOMEM ? "out of memory" : QUEUE_BAD_REASON);
+}
+
 static actor_form_t
 s_form_of (zframe_t *name)
 {
     op_t op = op_find (czmq_bytes (name));
     if (op != OP_NONE)
-        return (actor_form_t) { op, op == OP_SCAN   ? FRAMES_PAGE
-                                    : op == OP_JOBS ? FRAMES_STATS
-                                                    : FRAMES_PLAIN };
+        return (actor_form_t) { op, op == OP_SCAN      ? FRAMES_PAGE
+                                    : op == OP_JOBS    ? FRAMES_STATS
+                                    : op == OP_REQUEUE ? FRAMES_LIST
+                                                       : FRAMES_PLAIN };
     if (zframe_streq (name, "COMMAND"))
         return (actor_form_t) { OP_QUERY, FRAMES_RESULT };
     if (zframe_streq (name, "JOB"))
@@ -273,7 +318,9 @@ actor_request_start (zgrid_client_t *client, zframe_t *name, zmsg_t *message, ac
     value_t value = is_command || op == OP_SCAN ? value_nil () : s_parse_value (&parser, op, pushes);
     options_t options = s_parse_options (&parser, S_OPTIONS);
     if (is_command)
-        value = s_parse_command (&parser, &op);
+        value = s_parse_command (&parser, 0, &op);
+    if (op == OP_ACK && (options.given & OPT_release))
+        s_parse_reason (&parser, &value);
     s_require (&parser, !parser.next, "unknown option; options are in lowercase, and follow the value frame");
     if (op == OP_SCAN) {
         s_require (&parser, word_uint (key, &options.cursor), "the cursor must be a decimal number");

@@ -289,6 +289,13 @@ zgrid_client_call (zgrid_client_t *self, const char *op, const char *map, const 
 int
 call_wire (zgrid_client_t *self, const record_t *record, uint32_t timeout_ms, zgrid_entry_t *entry)
 {
+    return call_wire_as (self, record, ORDER_SHARED, timeout_ms, entry);
+}
+
+int
+call_wire_as (zgrid_client_t *self, const record_t *record, order_mode_t order, uint32_t timeout_ms,
+              zgrid_entry_t *entry)
+{
     batch_t *one = &self->one;
     zgrid_entry_t unseen;
     one->entries = entry ? entry : &unseen;
@@ -296,8 +303,10 @@ call_wire (zgrid_client_t *self, const record_t *record, uint32_t timeout_ms, zg
     batch_reset (one);
     bool added = batch_reserve (one, 1) && batch_add (one, self, 0, record);
     client_forget (self);
-    if (added)
+    if (added) {
+        item_set_order (one->items, order);
         batch_run (one, self, timeout_ms);
+    }
     return client_result (self, op_info (record->op)->name, record->map, one->entries);
 }
 

@@ -72,6 +72,7 @@
 #define CLIENT_COPY_MAX (16u << 20)  // A larger buffer for local reads is freed at the next call
 #define CLIENT_BLOCKED_MS 5u         // How long a request that waits for another may hold up other keys
 #define CLIENT_RUN_BUCKETS 1024u     // Size of the hash table in runs_t
+#define CLIENT_LEVEL_0_5 5u          // The format level of release 0.5
 #define CLIENT_GUARDS 8u             // Sessions remembered for requests in flight
 
 //  Overhead of a record in the window, as if it were alone in its body
@@ -642,6 +643,10 @@ request_bytes (zgrid_bytes_t bytes)
 uint32_t
 request_open_transaction (bytes_t value, mp_reader_t *reader);
 
+//  Returns true if servers before release 0.5 reject this request.
+bool
+request_needs_release_5 (const client_request_t *item);
+
 //  Reads the result of a TAKE, which the job's value then points into. Returns false if it has no job.
 bool
 reply_parse_job (const zgrid_entry_t *entry, zgrid_job_t *job);
@@ -798,6 +803,11 @@ call_run (zgrid_client_t *self, record_t record, const zgrid_options_t *given, z
 int
 call_wire (zgrid_client_t *self, const record_t *record, uint32_t timeout_ms, zgrid_entry_t *entry);
 
+//  Like call_wire, with item_set_order.
+int
+call_wire_as (zgrid_client_t *self, const record_t *record, order_mode_t order, uint32_t timeout_ms,
+              zgrid_entry_t *entry);
+
 //  Prints the shortest decimal text that converts back to the same number, with a point in any locale.
 #define CLIENT_REAL_SIZE 64
 void
@@ -821,7 +831,16 @@ zgrid_future_t *
 future_start (zgrid_client_t *client, record_t record, const options_t *options, uint32_t timeout_ms,
               int status);
 
-//  The same with the caller's options.
+//  Like future_start, with the record's own options and with item_set_order.
+zgrid_future_t *
+future_start_as (zgrid_client_t *client, record_t record, order_mode_t order, uint32_t timeout_ms,
+                 int status);
+
+//  Returns true if one of the client's first `count` futures is unfinished and keeps its order with others.
+bool
+future_any_earlier (const zgrid_client_t *client, uint64_t count);
+
+//  Like future_start, with the caller's options.
 zgrid_future_t *
 future_make (zgrid_client_t *client, record_t record, const zgrid_options_t *given);
 
@@ -929,38 +948,9 @@ lock_acquire_until (zgrid_lock_t **self_p, zgrid_client_t *client, const char *m
 int
 lock_release_until (zgrid_lock_t *self, uint64_t until, bool interruptible);
 
-//  ------------------------------------------------------------------------------------------------
-//  command.c, queue.c
-
-#define QUEUE_LEASE_ENDED "the job's lease has ended, or the job was already finished"
-
-//  Returns OP_QUERY or OP_UPDATE for the name of a collection command, and otherwise OP_NONE.
-op_t
-command_operation (bytes_t name);
-
-//  Decodes a result. The reply points into the entry and into `memory`. Returns a status.
-int
-command_decode (const zgrid_entry_t *entry, bool is_encoded, buf_t *memory, zgrid_reply_t *reply);
-
-void
-queue_encode_command (buf_t *out, const char *command, const zgrid_bytes_t *values, uint32_t count);
-
-//  These leave out a limit or a delay of 0, so that release 0.3 accepts the request.
-options_t
-queue_lease_options (uint64_t lease_ms, uint32_t max_attempts);
-options_t
-queue_delay_options (uint64_t flag, uint64_t delay_ms);
-
-//  Adds the timeout of a queue request to its options, and returns it.
-uint32_t
-queue_set_timeout (const zgrid_client_t *client, op_t op, options_t *options);
-
-//  Reads the result of JOBS. Returns false if it is malformed.
-bool
-queue_parse_stats (const zgrid_entry_t *entry, zgrid_queue_stats_t *stats);
-
 #include "client_batch.h"
 #include "client_near_cache.h"
+#include "client_queue.h"
 #include "client_retry.h"
 
 #endif

@@ -12,6 +12,21 @@ command_operation (bytes_t name)
     return !command ? OP_NONE : command->access == ACCESS_READS ? OP_QUERY : OP_UPDATE;
 }
 
+op_t
+command_encode (buf_t *out, const zgrid_bytes_t *words, size_t count)
+{
+    bool valid = words && count && count <= UINT32_MAX;
+    for (size_t at = 0; valid && at < count; at++)
+        valid = words[at].data || words[at].size == 0;
+    op_t op = valid ? command_operation (request_bytes (words[0])) : OP_NONE;
+    if (op == OP_NONE)
+        return op;
+    wire_add_array (out, (uint32_t) count);
+    for (size_t at = 0; at < count; at++)
+        wire_add_bytes (out, request_bytes (words[at]));
+    return op;
+}
+
 //  Takes the elements of arrays from *unused. The protocol's decoder has already limited the depth.
 static bool
 s_decode (mp_reader_t *reader, zgrid_reply_t *reply, zgrid_reply_t **unused) // NOLINT(misc-no-recursion)
@@ -65,19 +80,12 @@ int
 zgrid_client_command (zgrid_client_t *self, const char *map, zgrid_bytes_t key, const zgrid_bytes_t *words,
                       size_t count, const zgrid_options_t *options, zgrid_reply_t *reply)
 {
-    bool valid = words && count && count <= UINT32_MAX;
-    for (size_t at = 0; valid && at < count; at++)
-        valid = words[at].data || words[at].size == 0;
-    op_t op = valid ? command_operation (request_bytes (words[0])) : OP_NONE;
+    buf_t encoded = BUF_INIT;
+    op_t op = command_encode (&encoded, words, count);
     if (reply)
         *reply = (zgrid_reply_t) { .type = ZGRID_REPLY_NIL };
     if (op == OP_NONE)
-        return client_fail (self, ZGRID_MALFORMED, "command", bytes_str (map),
-                            "the first word must be a collection command, and no word may be NULL");
-    buf_t encoded = BUF_INIT;
-    wire_add_array (&encoded, (uint32_t) count);
-    for (size_t at = 0; at < count; at++)
-        wire_add_bytes (&encoded, request_bytes (words[at]));
+        return client_fail (self, ZGRID_MALFORMED, "command", bytes_str (map), COMMAND_INVALID);
     bytes_t name = request_bytes (key);
     value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (&encoded) };
     record_t record = { op, bytes_str (map), &name, &value, NULL };

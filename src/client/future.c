@@ -11,6 +11,7 @@ struct zgrid_future {
     zgrid_client_t *client;          // Valid until it is finished
     LIST_ENTRY (zgrid_future) place; // In the client's list of open or ready futures
     uint64_t until;
+    uint64_t number; // How many futures the client had started before it
     zgrid_entry_t entry;
     zgrid_future_fn *fn;
     void *arg;
@@ -124,7 +125,7 @@ s_overdue (zgrid_client_t *client, zgrid_future_t *self)
     self->entry = entry_of (reply_overdue (item));
     if (item->state == ITEM_SENT)
         connection_silent (client, item->connection);
-    if (self->orphan)
+    if (self->abandoned)
         connection_end (client, item);
     else {
         future_give_up (client, item);
@@ -203,6 +204,16 @@ future_any_worth_waiting (const zgrid_client_t *client, bool with_abandoned)
         } else if (item->op != OP_NONE && !item->waits && (item->writes || !self->orphan))
             return true;
     }
+    return false;
+}
+
+bool
+future_any_earlier (const zgrid_client_t *client, uint64_t count)
+{
+    const zgrid_future_t *self;
+    LIST_FOREACH (self, &client->open, place)
+        if (self->number < count && !self->abandoned && (self->item.in_run || self->item.op == OP_TRANSACT))
+            return true;
     return false;
 }
 
@@ -314,6 +325,12 @@ future_start (zgrid_client_t *client, record_t record, const options_t *options,
               int status)
 {
     record.options = options;
+    return future_start_as (client, record, ORDER_SHARED, timeout_ms, status);
+}
+
+zgrid_future_t *
+future_start_as (zgrid_client_t *client, record_t record, order_mode_t order, uint32_t timeout_ms, int status)
+{
     if (status == ZGRID_OK)
         status = record.op == OP_NONE ? ZGRID_BADOP : request_check (client, &record);
     buf_reset (&client->scratch);
@@ -336,6 +353,8 @@ future_start (zgrid_client_t *client, record_t record, const options_t *options,
         return self;
     }
     request_item (client, &record, bytes_of (self->data, self->room), &self->item);
+    item_set_order (&self->item, order);
+    self->number = client->futures_started++;
     self->item.stamp = stamp;
     self->until = session_begin_call (client) + timeout_ms;
     s_start (client, self);

@@ -14,5 +14,8 @@ libzgrid_inner_la_SOURCES += src/client/adopt.c src/client/api.c src/client/batc
     src/client/transaction.c src/client/loader.c src/client/lock.c src/client/lock_steps.c src/client/observer.c \
     src/client/lock_steps.h src/client/queue.c src/client/renewer.c src/client/renewer.h \
     src/client/actor_reply.c src/client/actor_reply.h src/client/actor_request.c src/client/actor_request.h \
+    src/client/client_queue.h src/client/delivery.c src/client/delivery_steps.c src/client/delivery_steps.h \
+    src/client/job_renewal.c src/client/job_renewal.h \
+    src/client/transaction.h src/client/transaction_read.c src/client/transaction_retry.c \
     src/client/command.c src/client/order.c src/client/order.h src/client/shared_load.c src/client/shared_load.h \
     src/client/client_runs.h src/client/runs.c src/client/worker_actor.c

@@ -28,27 +28,12 @@ s_leave (zgrid_lock_t *self)
     pthread_mutex_unlock (&self->renewer->mutex);
 }
 
-static bool
-s_is_over (const renewer_t *renewer, uint64_t until)
-{
-    return wait_clock () >= until || (renewer->interruptible && czmq_interrupted ());
-}
-
-//  Waits for a change, or until it is time to look at zsys_interrupted.
-static void
-s_sleep (renewer_t *renewer, uint64_t until)
-{
-    uint64_t end = MIN (until, wait_clock () + (renewer->interruptible ? CZMQ_INTERRUPT_MS : 1000));
-    struct timespec time = { (time_t) (end / 1000), (long) (end % 1000) * 1000000 };
-    (void) pthread_cond_timedwait (&renewer->changed, &renewer->mutex, &time);
-}
-
 //  Waits while the lock has this status, and returns its status to the program.
 static int
 s_wait_while (zgrid_lock_t *self, int status, uint64_t until)
 {
-    while (self->status == status && !s_is_over (self->renewer, until)) {
-        s_sleep (self->renewer, until);
+    while (self->status == status && !renewer_is_over (self->renewer, until)) {
+        renewer_sleep (self->renewer, until);
         lock_steps_check_lease (self);
     }
     eventfd_t ignored;
@@ -100,6 +85,12 @@ zgrid_lock_token (zgrid_lock_t *self)
     return token;
 }
 
+zgrid_fence_t
+zgrid_lock_fence (zgrid_lock_t *self)
+{
+    return (zgrid_fence_t) { self->map, { self->key.data, self->key.size }, zgrid_lock_token (self) };
+}
+
 uint32_t
 zgrid_lock_remaining (zgrid_lock_t *self)
 {
@@ -139,8 +130,8 @@ lock_release_until (zgrid_lock_t *self, uint64_t until, bool interruptible)
     s_give_up (self);
     if (status == ZGRID_OK || status == ZGRID_TRYAGAIN) {
         while (self->step != LOCK_STEP_FINISHED
-               && !(interruptible ? s_is_over (self->renewer, until) : wait_clock () >= until))
-            s_sleep (self->renewer, until);
+               && !(interruptible ? renewer_is_over (self->renewer, until) : wait_clock () >= until))
+            renewer_sleep (self->renewer, until);
         status = self->step == LOCK_STEP_FINISHED ? self->release_status : ZGRID_MAYBE;
     }
     s_leave (self);
@@ -195,6 +186,7 @@ s_new (const char *map, zgrid_bytes_t key, const zgrid_lock_options_t *options, 
         self->identity = options->identity ? mem_text (options->identity) : s_default_identity ();
     self->lease_ms = options->lease_ms ? options->lease_ms : election ? S_ELECTION_LEASE_MS : S_LOCK_LEASE_MS;
     self->wait_until = options->wait_ms < 0 ? TIME_NEVER : lock_steps_clock () + (uint64_t) options->wait_ms;
+    self->give_up_at = options->timeout_ms ? lock_steps_clock () + options->timeout_ms : TIME_NEVER;
     if (self->map && !self->key.failed && (self->identity || !election))
         return self;
     lock_steps_free (self);

@@ -54,6 +54,8 @@ lock_steps_check_lease (zgrid_lock_t *self)
 {
     if (self->status == ZGRID_OK && lock_steps_clock () >= s_lost_at (self))
         lock_steps_end (self, ZGRID_TIMEOUT, "could not renew the lease in time");
+    if (self->status == ZGRID_TRYAGAIN && lock_steps_clock () >= self->give_up_at)
+        lock_steps_end (self, ZGRID_TIMEOUT, "could not acquire the lock before the timeout");
 }
 
 void
@@ -241,5 +243,7 @@ lock_steps_advance (zgrid_lock_t *self, zgrid_client_t *client)
         }
     }
     uint64_t next = !self->request ? self->due_at : zgrid_future_done (self->request) ? now : TIME_NEVER;
+    if (self->status == ZGRID_TRYAGAIN)
+        return MIN (next, self->give_up_at);
     return self->status == ZGRID_OK ? MIN (next, s_lost_at (self)) : next;
 }

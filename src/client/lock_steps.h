@@ -35,6 +35,7 @@ struct zgrid_lock {
     char *identity; // NULL unless this is an election
     uint32_t lease_ms, timeout_ms;
     uint64_t wait_until;
+    uint64_t give_up_at; // Acquiring ends then, even without a reply
 
     int status;         // As zgrid_lock_status returns it
     int seen_status;    // The status that the program was told last
@@ -61,7 +62,7 @@ lock_steps_clock (void)
     return clocks_ms (CLOCK_BOOTTIME);
 }
 
-//  Marks a held lock as lost if its lease is about to end.
+//  Marks a held lock as lost if its lease is about to end, and stops acquiring at the timeout.
 void
 lock_steps_check_lease (zgrid_lock_t *self);
 

@@ -3,7 +3,8 @@
 //  Servers do not order a request for several keys, such as TRANSACT, with other requests, so it runs alone
 //  on each of its keys. Each key admits requests in the order in which they were started, which rules out
 //  deadlocks. Nothing is tracked until such a request starts, and tracking ends when the client is idle
-//  again. runs.c orders the requests for a single key among themselves.
+//  again. runs.c orders the requests for a single key among themselves. Transactions that the program has
+//  marked as unordered are admitted together, so that the servers can share their commits.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ORDER_H_INCLUDED
 #define ORDER_H_INCLUDED

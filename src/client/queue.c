@@ -3,12 +3,14 @@
 #include <sys/param.h>
 #include <zgrid_queue.h>
 
+#include "base/utf8.h"
 #include "client_impl.h"
 #include "wire/queue_keys.h"
 
 #define S_LEASE_MS 30000u
 #define S_ACK_MS 30000u // An ACK that fails makes its job run again, so it is retried through a slow failover
 #define S_PUSH_MAX 100000u
+#define S_REASON_MAX 1024u
 
 static int
 s_enter (zgrid_client_t *client, op_t op, bytes_t map)
@@ -30,9 +32,10 @@ queue_set_timeout (const zgrid_client_t *client, op_t op, options_t *options)
     return timeout_ms;
 }
 
-//  Sends a record, and waits for the reply.
+//  Sends a record, and waits for the reply, but not beyond the deadline.
 static int
-s_call (zgrid_client_t *client, record_t record, options_t options, zgrid_entry_t *entry)
+s_call_until (zgrid_client_t *client, record_t record, options_t options, uint64_t deadline,
+              zgrid_entry_t *entry)
 {
     int status = s_enter (client, record.op, record.map);
     if (status != ZGRID_OK) {
@@ -40,8 +43,15 @@ s_call (zgrid_client_t *client, record_t record, options_t options, zgrid_entry_
         return status;
     }
     uint32_t timeout_ms = queue_set_timeout (client, record.op, &options);
+    uint64_t now = wait_clock (), left = deadline > now ? deadline - now : 1;
     record.options = &options;
-    return call_wire (client, &record, timeout_ms, entry);
+    return call_wire (client, &record, (uint32_t) MIN (timeout_ms, left), entry);
+}
+
+static int
+s_call (zgrid_client_t *client, record_t record, options_t options, zgrid_entry_t *entry)
+{
+    return s_call_until (client, record, options, TIME_NEVER, entry);
 }
 
 options_t
@@ -164,15 +174,58 @@ zgrid_queue_dead (zgrid_bytes_t key, char *buffer, size_t size)
     return (zgrid_bytes_t) { buffer, out.size };
 }
 
+//  New dead letters are left alone, or a job that keeps failing could prolong the call forever.
+static int
+s_requeue (zgrid_client_t *client, bytes_t map, bytes_t key, uint64_t limit, uint64_t *total)
+{
+    for (uint64_t moved = 1, dead; moved && *total < limit;) {
+        zgrid_entry_t entry;
+        options_t options = { .given = OPT_count, .count = MIN (limit - *total, INT32_MAX) };
+        int status = s_call (client, (record_t) { OP_REQUEUE, map, &key, NULL, NULL }, options, &entry);
+        if (status != ZGRID_OK)
+            return status;
+        mp_reader_t reader = mp_of (request_bytes (entry.value));
+        uint32_t fields;
+        if (!mp_array (&reader, &fields) || !mp_uint (&reader, &moved) || !mp_uint (&reader, &dead))
+            return client_fail (client, ZGRID_WRONGTYPE, "REQUEUE", map, "the server's reply is invalid");
+        *total += moved;
+        limit = MIN (limit, *total + dead);
+    }
+    return ZGRID_OK;
+}
+
+//  The key may be the result of an earlier call, which does not outlive the requests that follow.
+static int
+s_copy_key (zgrid_client_t *client, const char *op, const char *map, zgrid_bytes_t key, buf_t *copy)
+{
+    if (key.size && !key.data)
+        return client_fail (client, ZGRID_MALFORMED, op, bytes_str (map), "the key must not be NULL");
+    buf_add (copy, key.data, key.size);
+    return copy->failed ? client_fail (client, ZGRID_NOMEM, op, bytes_str (map), NULL) : ZGRID_OK;
+}
+
+int
+zgrid_queue_requeue_dead (zgrid_client_t *client, const char *map, zgrid_bytes_t key, uint64_t count,
+                          uint64_t *moved)
+{
+    buf_t name = BUF_INIT;
+    uint64_t total = 0;
+    int status = s_copy_key (client, "REQUEUE", map, key, &name);
+    if (status == ZGRID_OK)
+        status = s_requeue (client, bytes_str (map), buf_bytes (&name), count ? count : UINT64_MAX, &total);
+    buf_clear (&name);
+    if (moved)
+        *moved = total;
+    return status;
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Taking
 
 //  Copies the value, because a worker makes other calls, such as zgrid_extend, while it uses the job.
 static int
-s_read_job (zgrid_client_t *client, bytes_t map, const zgrid_entry_t *entry, zgrid_job_t *job)
+s_keep_value (zgrid_client_t *client, bytes_t map, zgrid_job_t *job)
 {
-    if (!reply_parse_job (entry, job))
-        return client_fail (client, ZGRID_WRONGTYPE, "TAKE", map, "the server's reply is not a job");
     zgrid_bytes_t value = job->value;
     buf_add (&client->job, value.data, value.size);
     if (client->job.failed)
@@ -181,15 +234,15 @@ s_read_job (zgrid_client_t *client, bytes_t map, const zgrid_entry_t *entry, zgr
     return ZGRID_OK;
 }
 
-//  Returns ZGRID_OK when the queue may have a job, ZGRID_NOTFOUND at the deadline, or an error.
+//  Returns ZGRID_OK when the queue may have a job, ZGRID_NOTFOUND at `until`, or an error.
 static int
-s_await_job (zgrid_client_t *client, bytes_t map, bytes_t key, uint64_t until)
+s_await_job (zgrid_client_t *client, bytes_t map, bytes_t key, uint64_t until, uint64_t deadline)
 {
     int status = ZGRID_NOTFOUND;
     for (uint64_t now = wait_clock (); status == ZGRID_NOTFOUND && now < until; now = wait_clock ()) {
         zgrid_entry_t entry;
-        status = s_call (client, (record_t) { OP_WAIT, map, &key, NULL, NULL },
-                         (options_t) { .given = OPT_wait, .wait = until - now }, &entry);
+        status = s_call_until (client, (record_t) { OP_WAIT, map, &key, NULL, NULL },
+                               (options_t) { .given = OPT_wait, .wait = until - now }, deadline, &entry);
     }
     return status;
 }
@@ -206,22 +259,34 @@ s_pause (zgrid_client_t *client, uint64_t until)
     }
 }
 
-static int
-s_take (zgrid_client_t *client, bytes_t map, bytes_t key, options_t options, uint64_t until, zgrid_job_t *job,
-        uint32_t *attempts)
+int
+queue_take (zgrid_client_t *client, bytes_t map, bytes_t key, const zgrid_delivery_options_t *options,
+            queue_taken_t *taken)
 {
+    //  A handle that cannot be used after a fork must fail here, or the loop would treat it as an outage.
+    int status = s_enter (client, OP_TAKE, map);
+    if (status != ZGRID_OK)
+        return status;
+    options_t lease = queue_lease_options (options->lease_ms, options->max_attempts);
+    uint64_t deadline = options->timeout_ms ? wait_clock () + options->timeout_ms : TIME_NEVER;
+    //  The wait ends a little before the deadline, so that an empty queue does not look like an outage.
+    uint64_t until = wait_deadline (options->wait_ms),
+             margin = MIN (options->timeout_ms / 10, CLIENT_REPEAT_MS);
+    until = MIN (until, deadline - margin);
     for (;;) {
         //  An interrupted call would not wait for the reply, so the job would only be released again.
         if (wait_is_over (client, TIME_NEVER))
             return client_fail (client, ZGRID_TIMEOUT, "TAKE", map, "the call was interrupted");
-        zgrid_entry_t entry;
-        int status = s_call (client, (record_t) { OP_TAKE, map, &key, NULL, NULL }, options, &entry);
-        if (status == ZGRID_OK && attempts)
-            *attempts = reply_attempts (&entry);
+        taken->asked_at = wait_clock ();
+        status = s_call_until (client, (record_t) { OP_TAKE, map, &key, NULL, NULL }, lease, deadline,
+                               &taken->entry);
         if (status == ZGRID_OK)
-            return s_read_job (client, map, &entry, job);
+            return reply_parse_job (&taken->entry, &taken->job)
+                       ? status
+                       : client_fail (client, ZGRID_WRONGTYPE, "TAKE", map,
+                                      "the server's reply is not a job");
         if (status == ZGRID_NOTFOUND)
-            status = s_await_job (client, map, key, until);
+            status = s_await_job (client, map, key, until, deadline);
         //  The server wakes only one worker for each job, so this one tries again even at its deadline.
         if (status == ZGRID_OK)
             continue;
@@ -247,22 +312,22 @@ zgrid_take_counted (zgrid_client_t *client, const char *map, zgrid_bytes_t key, 
     if (attempts)
         *attempts = 0;
     *job = (zgrid_job_t) { .lease_ms = 0 };
-    //  A handle that cannot be used after a fork must fail here, or the loop would treat it as an outage.
-    int status = s_enter (client, OP_TAKE, bytes_str (map));
+    zgrid_delivery_options_t options = { .lease_ms = lease_ms,
+                                         .wait_ms = wait_ms,
+                                         .max_attempts = max_attempts };
+    queue_taken_t taken = { .asked_at = 0 };
+    buf_t name = BUF_INIT;
+    int status = s_copy_key (client, "TAKE", map, key, &name);
+    if (status == ZGRID_OK)
+        status = queue_take (client, bytes_str (map), buf_bytes (&name), &options, &taken);
+    buf_clear (&name);
     if (status != ZGRID_OK)
         return status;
-    if (key.size && !key.data)
-        return client_fail (client, ZGRID_MALFORMED, "TAKE", bytes_str (map), "the key must not be NULL");
-    //  The key may be the result of an earlier call, which does not outlive the requests that follow.
-    buf_t name = BUF_INIT;
-    buf_add (&name, key.data, key.size);
+    if (attempts)
+        *attempts = reply_attempts (&taken.entry);
+    *job = taken.job;
     buf_clear (&client->job);
-    status = name.failed ? client_fail (client, ZGRID_NOMEM, "TAKE", bytes_str (map), NULL)
-                         : s_take (client, bytes_str (map), buf_bytes (&name),
-                                   queue_lease_options (lease_ms, max_attempts), wait_deadline (wait_ms), job,
-                                   attempts);
-    buf_clear (&name);
-    return status;
+    return s_keep_value (client, bytes_str (map), job);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -302,4 +367,40 @@ zgrid_release_delayed (zgrid_client_t *client, const char *map, zgrid_bytes_t ke
                        uint64_t delay_ms)
 {
     return s_send_ack (client, map, key, receipt, queue_delay_options (OPT_release, delay_ms));
+}
+
+int
+queue_encode_release (buf_t *memory, bytes_t receipt, bytes_t reason, value_t *value)
+{
+    *value = value_bytes (receipt);
+    if (reason.size == 0)
+        return ZGRID_OK;
+    if (!utf8_is_valid (reason))
+        return ZGRID_MALFORMED;
+    reason.size = MIN (reason.size, S_REASON_MAX);
+    while (!utf8_is_valid (reason))
+        reason.size--;
+    wire_add_array (memory, 2);
+    wire_add_bytes (memory, receipt);
+    wire_add_str (memory, reason);
+    *value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (memory) };
+    return memory->failed ? ZGRID_NOMEM : ZGRID_OK;
+}
+
+int
+zgrid_release_failed (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const char *receipt,
+                      uint64_t delay_ms, const char *reason)
+{
+    bytes_t name = request_bytes (key);
+    buf_t memory = BUF_INIT;
+    value_t value;
+    zgrid_entry_t entry;
+    record_t record = { OP_ACK, bytes_str (map), &name, &value, NULL };
+    int status = queue_encode_release (&memory, bytes_str (receipt), bytes_str (reason), &value);
+    if (status == ZGRID_OK)
+        status = s_call (client, record, queue_delay_options (OPT_release, delay_ms), &entry);
+    else
+        (void) client_fail (client, status, "ACK", record.map, memory.failed ? NULL : QUEUE_BAD_REASON);
+    buf_clear (&memory);
+    return status;
 }

@@ -4,17 +4,39 @@
 
 #include <poll.h>
 #include <sys/eventfd.h>
+#include <sys/param.h>
 
 #include "base/mem.h"
 #include "host/threads.h"
 
 #define S_SLEEP_MAX_MS 1000 // poll does not count the time during which the machine is suspended
 
-//  Advances every lock, and returns the milliseconds until one of them needs attention, or -1.
+//  Returns when the next delivery needs attention.
+static uint64_t
+s_advance_deliveries (renewer_t *self)
+{
+    uint64_t next = TIME_NEVER;
+    for (zgrid_delivery_t *delivery = LIST_FIRST (&self->deliveries), *following; delivery;
+         delivery = following) {
+        following = LIST_NEXT (delivery, place);
+        uint64_t due = delivery_steps_advance (delivery, self->client);
+        next = MIN (next, due);
+        if (!delivery->retired)
+            continue;
+        LIST_REMOVE (delivery, place);
+        self->delivery_count--;
+        if (delivery->destroyed)
+            delivery_steps_free (delivery);
+        pthread_cond_broadcast (&self->changed);
+    }
+    return next;
+}
+
+//  Advances every lock and delivery, and returns the milliseconds until one of them needs attention, or -1.
 static int
 s_advance (renewer_t *self)
 {
-    uint64_t next = TIME_NEVER;
+    uint64_t next = s_advance_deliveries (self);
     for (zgrid_lock_t *lock = LIST_FIRST (&self->locks), *following; lock; lock = following) {
         following = LIST_NEXT (lock, place);
         uint64_t due = lock_steps_advance (lock, self->client);
@@ -44,7 +66,7 @@ s_run (void *arg)
         (void) zgrid_client_process (self->client);
         pthread_mutex_lock (&self->mutex);
         int wait_ms = s_advance (self);
-        bool done = self->stopping && self->lock_count == 0;
+        bool done = self->stopping && self->lock_count == 0 && self->delivery_count == 0;
         pthread_mutex_unlock (&self->mutex);
         if (done)
             return NULL;
@@ -72,6 +94,20 @@ renewer_wake (renewer_t *self)
         (void) eventfd_write (self->wake.number, 1);
 }
 
+bool
+renewer_is_over (const renewer_t *self, uint64_t until)
+{
+    return wait_clock () >= until || (self->interruptible && czmq_interrupted ());
+}
+
+void
+renewer_sleep (renewer_t *self, uint64_t until)
+{
+    uint64_t end = MIN (until, wait_clock () + (self->interruptible ? CZMQ_INTERRUPT_MS : 1000));
+    struct timespec time = { (time_t) (end / 1000), (long) (end % 1000) * 1000000 };
+    (void) pthread_cond_timedwait (&self->changed, &self->mutex, &time);
+}
+
 void
 renewer_unlock_and_release (renewer_t *self)
 {
@@ -81,8 +117,8 @@ renewer_unlock_and_release (renewer_t *self)
         s_free (self);
 }
 
-//  Releases all locks and ends the thread. A forked child has no such thread and may find the mutex locked
-//  forever, so it leaves the parent's renewer alone.
+//  Releases all locks and jobs, and ends the thread. A forked child has no such thread and may find the mutex
+//  locked forever, so it leaves the parent's renewer alone.
 static void
 s_stop (renewer_t *self)
 {
@@ -95,6 +131,9 @@ s_stop (renewer_t *self)
         lock->unwanted = true;
         lock_steps_end (lock, ZGRID_UNAVAILABLE, "the client was destroyed");
     }
+    zgrid_delivery_t *delivery;
+    LIST_FOREACH (delivery, &self->deliveries, place)
+        delivery->unwanted = true;
     renewer_wake (self);
     self->stopping = true;
     pthread_mutex_unlock (&self->mutex);

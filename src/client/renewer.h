@@ -1,22 +1,24 @@
-//  renewer: the thread that acquires, renews and releases the renewing locks of one client. It has a
+//  renewer: the thread that renews and releases one client's renewing locks and deliveries. It has a
 //  separate client, because the program's client makes progress only while the program calls it.
 //
-//  The renewer's mutex protects the renewer and all of its locks. It is never held while waiting for a reply.
+//  The renewer's mutex protects all of these. It is never held while waiting for a reply.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef RENEWER_H_INCLUDED
 #define RENEWER_H_INCLUDED
 
+#include "delivery_steps.h"
 #include "lock_steps.h"
 
 struct renewer {
     pthread_mutex_t mutex;
-    pthread_cond_t changed; // A lock has changed its status or has finished
+    pthread_cond_t changed; // A lock or a delivery has changed its status or has finished
     pthread_t thread;
     descriptor_t wake;              // An eventfd that tells the thread to look at the locks
     zgrid_client_t *client;         // Used only by the thread
     LIST_HEAD (, zgrid_lock) locks; // Those that have not finished
-    size_t lock_count;
-    size_t references; // The program's client, and each lock that the program has not destroyed
+    LIST_HEAD (, zgrid_delivery) deliveries;
+    size_t lock_count, delivery_count;
+    size_t references; // The program's client, and each lock or delivery that the program has not destroyed
     unsigned forks;    // Identifies the process in which the thread runs
     bool interruptible, stopping;
 };
@@ -28,6 +30,14 @@ renewer_of (zgrid_client_t *client);
 //  Tells the thread to look at the locks. The caller holds the mutex.
 void
 renewer_wake (renewer_t *self);
+
+//  Returns true if a wait with this deadline must end now.
+bool
+renewer_is_over (const renewer_t *self, uint64_t until);
+
+//  Waits for a change, or until it is time to look at zsys_interrupted. The caller holds the mutex.
+void
+renewer_sleep (renewer_t *self, uint64_t until);
 
 //  Drops a reference and unlocks the mutex.
 void

@@ -6,6 +6,8 @@
 #include "base/tsan_annotate.h"
 
 #define S_REAL_SIZE 9 // Bytes of an encoded float 64
+#define S_NEEDS_RELEASE_5                                                                                    \
+    "this request needs release 0.5 or later; upgrade the servers and run `zgrid upgrade finish`"
 
 typedef struct {
     zgrid_entry_t entry;
@@ -74,6 +76,10 @@ s_fill_meta (answer_t *answer, unsigned op, const reply_t *reply)
         entry->integer = (int64_t) answer->meta.cursor;
     if (op == OP_TAKE && (answer->meta.given & META_attempts))
         entry->integer = (int64_t) answer->meta.attempts;
+    if (op == OP_TAKE && (answer->meta.given & META_reason)) {
+        answer->meta.given |= META_error;
+        answer->meta.error = answer->meta.reason;
+    }
     if (s_is_too_old (op, entry->status, &answer->meta)) {
         entry->status = ZGRID_BADOP;
         answer->meta.given |= META_error;
@@ -242,6 +248,11 @@ s_receive_reply (zgrid_client_t *client, connection_t *connection, const reply_t
     }
     answer_t answer;
     s_fill (&answer, item->op, reply);
+    if ((reply->status == ZGRID_MALFORMED || reply->status == ZGRID_BADOP) && client->level < CLIENT_LEVEL_0_5
+        && request_needs_release_5 (item)) {
+        reply_fail (client, item, ZGRID_BADOP, S_NEEDS_RELEASE_5);
+        return false;
+    }
     return s_finish (client, item, &answer);
 }
 

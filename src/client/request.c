@@ -143,7 +143,7 @@ request_parse_value (op_t op, const zgrid_bytes_t *given, value_t *value)
 {
     *value = given ? value_bytes (request_bytes (*given)) : value_nil ();
     bool takes_array = op == OP_ADMIN || op == OP_EXEC || op == OP_TRANSACT || op == OP_NUMSUB
-                       || op == OP_QUERY || op == OP_UPDATE;
+                       || op == OP_QUERY || op == OP_UPDATE || op == OP_PREVIEW;
     if (!given || !takes_array)
         return ZGRID_OK;
     if (!given->data)
@@ -219,19 +219,50 @@ request_open_transaction (bytes_t value, mp_reader_t *reader)
                : 0;
 }
 
-//  A transaction is either all reads or all writes, so its first record tells which. That record's key gives
-//  it a lane for its retries, apart from those of HELLO and ROUTES.
+static bool
+s_is_transaction_record_of_release_4 (const request_t *record)
+{
+    options_t options;
+    const char *why;
+    if (record->op == OP_UPDATE)
+        return options_decode (record->options, &options, &why) && (options.given & OPT_queue);
+    return record->op == OP_GET || record->op == OP_PUT || record->op == OP_DEL || record->op == OP_ACK;
+}
+
+bool
+request_needs_release_5 (const client_request_t *item)
+{
+    mp_reader_t reader = mp_of (bytes_of (item->data, item->size));
+    request_t request;
+    if (item->op == OP_REQUEUE || item->op == OP_PREVIEW || item->op == OP_HELD)
+        return true;
+    if (wire_next_request (&reader, &request) != WIRE_RECORD || request.value.kind != VALUE_TREE)
+        return false;
+    uint32_t count = item->op == OP_TRANSACT ? request_open_transaction (request.value.bytes, &reader) : 0;
+    while (count-- && wire_next_request (&reader, &request) == WIRE_RECORD)
+        if (!s_is_transaction_record_of_release_4 (&request))
+            return true;
+    return item->op == OP_ACK; // Its value is an array only if it has a reason
+}
+
+//  Apart from its fences, a transaction is all reads, all writes or all claims, so the first other record
+//  tells which. That record's key gives it a lane for its retries, apart from those of HELLO and ROUTES.
 static void
 s_classify_transaction (const record_t *record, client_request_t *item)
 {
     mp_reader_t reader;
-    request_t first;
-    bool has_records = record->value && record->value->kind == VALUE_TREE
-                       && request_open_transaction (record->value->bytes, &reader)
-                       && wire_next_request (&reader, &first) == WIRE_RECORD && !first.faulty;
-    item->slot = has_records ? (uint16_t) slot_of_key (first.key) : 0;
-    item->writes = item->guarded = has_records && first.op != OP_GET;
+    request_t first = { .op = OP_HELD };
+    bool is_tree = record->value && record->value->kind == VALUE_TREE;
+    uint32_t count = is_tree ? request_open_transaction (record->value->bytes, &reader) : 0;
+    item->slot = 0;
     item->routed = true;
+    while (first.op == OP_HELD && count-- && wire_next_request (&reader, &first) == WIRE_RECORD
+           && !first.faulty) {
+        item->slot = (uint16_t) slot_of_key (first.key);
+        item->guarded = op_info (first.op)->writes;
+        item->waits = first.op == OP_CLAIM;
+    }
+    item->writes = item->guarded;
 }
 
 static __attribute__ ((noinline)) void

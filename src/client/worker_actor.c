@@ -7,9 +7,11 @@
 #include "actor_request.h"
 #include "base/mem.h"
 #include "host/threads.h"
+#include "job_renewal.h"
 
 #define S_TURN_COMMANDS 256 // Commands that are read before the actor looks for replies again
 #define S_JOBS_MAX 1000u
+#define S_SLEEP_MAX_MS 1000u // poll does not count the time during which the machine is suspended
 
 typedef struct {
     zsock_t *pipe; // NULL after $TERM
@@ -18,16 +20,18 @@ typedef struct {
     buf_t key;
     zgrid_worker_options_t options;
     zgrid_future_t *request;
-    op_t step;   // What `request` is: OP_TAKE, OP_WAIT, or OP_NONE for a pause
-    bool failed; // The program was sent ERROR
+    uint64_t asked_at; // When it began
+    op_t step;         // What `request` is: OP_TAKE, OP_WAIT, or OP_NONE for a pause
+    bool failed;       // The program was sent ERROR
     size_t count;
-    zgrid_job_t jobs[]; // The unfinished jobs, without their values
+    job_renewal_t jobs[]; // The unfinished jobs, without their values
 } job_worker_t;
 
 typedef struct {
     job_worker_t *worker;
     zframe_t *name, *receipt;
     bool is_transaction;
+    bool settles; // It is counted in its job's `settling`
 } worker_command_t;
 
 static zgrid_future_t *
@@ -55,10 +59,10 @@ s_handle_result (job_worker_t *self, const zgrid_entry_t *entry)
 {
     zgrid_job_t job;
     if (self->step == OP_TAKE && reply_parse_job (entry, &job)) {
-        zsock_send (self->pipe, "ssb4", "JOB", job.receipt, job.value.data, job.value.size,
-                    reply_attempts (entry));
+        zsock_send (self->pipe, entry->error ? "ssb4s" : "ssb4", "JOB", job.receipt, job.value.data,
+                    job.value.size, reply_attempts (entry), entry->error);
         job.value = zgrid_str ("");
-        self->jobs[self->count++] = job;
+        self->jobs[self->count++] = job_renewal_begin (job, self->options.lease_ms, self->asked_at);
     }
     if (self->step == OP_NONE || entry->status == ZGRID_OK)
         return OP_TAKE;
@@ -84,6 +88,7 @@ s_take_jobs (job_worker_t *self)
         options_t options = { .given = OPT_wait, .wait = CLIENT_KEY_WAIT_MS };
         if (self->step == OP_TAKE)
             options = queue_lease_options (self->options.lease_ms, self->options.max_attempts);
+        self->asked_at = wait_clock ();
         self->request = self->step == OP_NONE ? future_timer (self->client, CLIENT_REPEAT_MS)
                                               : s_send (self, self->step, value_nil (), options);
         if (!self->request)
@@ -91,8 +96,40 @@ s_take_jobs (job_worker_t *self)
     }
 }
 
+//  Renews the leases that are due. Returns how many milliseconds the actor may sleep, or -1.
+static int
+s_renew_leases (job_worker_t *self)
+{
+    uint64_t next = TIME_NEVER;
+    for (job_renewal_t *lease = self->jobs; self->options.renew && lease < self->jobs + self->count;
+         lease++) {
+        int before = lease->status;
+        uint64_t due = job_renewal_advance (lease, self->client, self->map, buf_bytes (&self->key));
+        next = MIN (next, due);
+        if (lease->status != before)
+            zsock_send (self->pipe, "ssss", "LOST", lease->job.receipt, zgrid_status_name (lease->status),
+                        lease->status == ZGRID_TIMEOUT ? "could not renew the lease in time"
+                                                       : QUEUE_LEASE_ENDED);
+    }
+    int client_ms = zgrid_client_timeout (self->client);
+    if (next == TIME_NEVER)
+        return client_ms;
+    uint64_t now = lock_steps_clock ();
+    int lease_ms = next > now ? (int) MIN (next - now, S_SLEEP_MAX_MS) : 0;
+    return client_ms < 0 ? lease_ms : MIN (client_ms, lease_ms);
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Commands
+
+static job_renewal_t *
+s_find_job (job_worker_t *self, zframe_t *receipt)
+{
+    for (size_t at = 0; at < self->count; at++)
+        if (bytes_equal (czmq_bytes (receipt), bytes_str (self->jobs[at].job.receipt)))
+            return &self->jobs[at];
+    return NULL;
+}
 
 //  The program can correct a transaction or a malformed command, so their jobs stay unfinished.
 static bool
@@ -110,11 +147,12 @@ s_reply (worker_command_t *command, zgrid_entry_t entry)
 {
     job_worker_t *self = command->worker;
     bytes_t receipt = czmq_bytes (command->receipt);
-    size_t at = 0;
-    while (at < self->count && !bytes_equal (receipt, bytes_str (self->jobs[at].receipt)))
-        at++;
-    if (at < self->count && s_finishes_job (command, entry.status))
-        self->jobs[at] = self->jobs[--self->count];
+    job_renewal_t *lease = s_find_job (self, command->receipt);
+    if (lease && s_finishes_job (command, entry.status)) {
+        zgrid_future_destroy (&lease->request);
+        *lease = self->jobs[--self->count];
+    } else if (lease && command->settles)
+        job_renewal_settle (lease, entry.status);
     if (self->pipe)
         zsock_send (self->pipe, "fbss", command->name, receipt.data, receipt.size,
                     zgrid_status_name (entry.status),
@@ -143,6 +181,21 @@ s_commit (const job_worker_t *self, zframe_t *receipt, zmsg_t *steps, zgrid_entr
     return actor_request_commit (transaction, steps, failure);
 }
 
+static zgrid_future_t *
+s_release (const worker_command_t *command, uint64_t delay_ms, zframe_t *reason, zgrid_entry_t *failure)
+{
+    buf_t memory = BUF_INIT;
+    value_t value;
+    zgrid_future_t *future = NULL;
+    int status = queue_encode_release (&memory, czmq_bytes (command->receipt), czmq_bytes (reason), &value);
+    if (status == ZGRID_OK)
+        future = s_send (command->worker, OP_ACK, value, queue_delay_options (OPT_release, delay_ms));
+    else if (status == ZGRID_MALFORMED)
+        *failure = (zgrid_entry_t) { .status = status, .error = QUEUE_BAD_REASON };
+    buf_clear (&memory);
+    return future;
+}
+
 //  Returns NULL after a failure, and sets `failure` unless that was a lack of memory.
 static zgrid_future_t *
 s_start (worker_command_t *command, zmsg_t *rest, zgrid_entry_t *failure)
@@ -157,15 +210,16 @@ s_start (worker_command_t *command, zmsg_t *rest, zgrid_entry_t *failure)
     if (command->is_transaction)
         return s_commit (self, command->receipt, rest, failure);
     uint64_t time = 0;
-    if (zmsg_size (rest) > 1 || (zmsg_size (rest) && !actor_request_number (zmsg_first (rest), &time))) {
+    if (zmsg_size (rest) > 1u + releases
+        || (zmsg_size (rest) && !actor_request_number (zmsg_first (rest), &time))) {
         *failure = (zgrid_entry_t) { .status = ZGRID_MALFORMED,
-                                     .error = "only a number of milliseconds can follow the receipt" };
+                                     .error = "only milliseconds and, for RELEASE, a reason can follow" };
         return NULL;
     }
-    options_t options = { .given = 0 };
     if (releases)
-        options = queue_delay_options (OPT_release, time);
-    else if (extends)
+        return s_release (command, time, zmsg_size (rest) == 2 ? zmsg_last (rest) : NULL, failure);
+    options_t options = { .given = 0 };
+    if (extends)
         options = queue_lease_options (time ? time : self->options.lease_ms, 0);
     return s_send (self, OP_ACK, value_bytes (czmq_bytes (command->receipt)), options);
 }
@@ -179,6 +233,10 @@ s_handle_command (job_worker_t *self, zmsg_t *message)
     zgrid_entry_t failure = entry_of (ZGRID_NOMEM);
     zgrid_future_t *future = copy ? s_start (&command, message, &failure) : NULL;
     if (future) {
+        job_renewal_t *lease = s_find_job (self, command.receipt);
+        command.settles = lease && !zframe_streq (command.name, "EXTEND");
+        if (command.settles)
+            lease->settling++;
         *copy = command;
         zgrid_future_then (future, s_complete, copy);
     } else {
@@ -216,8 +274,9 @@ s_give_back_jobs (job_worker_t *self)
     uint64_t now = wait_clock ();
     (void) zgrid_client_set_timeout (self->client, until > now ? (uint32_t) (until - now) : 1);
     for (size_t at = 0; at < self->count; at++) {
-        zgrid_future_t *future = s_send (self, OP_ACK, value_bytes (bytes_str (self->jobs[at].receipt)),
+        zgrid_future_t *future = s_send (self, OP_ACK, value_bytes (bytes_str (self->jobs[at].job.receipt)),
                                          (options_t) { .given = OPT_release | OPT_unseen });
+        zgrid_future_destroy (&self->jobs[at].request);
         zgrid_future_destroy (&future);
     }
 }
@@ -242,7 +301,7 @@ s_run (zsock_t *pipe, void *arg)
     do {
         zgrid_client_process (self->client);
         s_take_jobs (self);
-    } while (czmq_actor_wait (pipe, zgrid_client_fd (self->client), zgrid_client_timeout (self->client))
+    } while (czmq_actor_wait (pipe, zgrid_client_fd (self->client), s_renew_leases (self))
              && s_read_commands (self));
     self->pipe = NULL;
     czmq_actor_stopping ();

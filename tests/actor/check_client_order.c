@@ -46,6 +46,26 @@ TEST_LOOP (transactions_and_increments_alternate, 0, 2)
     ck_assert (!client->order.active && client->order.keys.count == 0 && client->order.held_bytes == 0);
 }
 
+TEST_LOOP (only_unordered_commits_to_one_queue_are_in_flight_together, 0, 2)
+{
+    zgrid_client_t *client = one_node_clients[1];
+    zgrid_transaction_t *transaction = zgrid_transaction_new (client);
+    zgrid_future_t *commits[50];
+    for (int at = 0; at < 50; at++) {
+        if (_i)
+            zgrid_transaction_set_unordered (transaction);
+        zgrid_transaction_put (transaction, "m", (zgrid_bytes_t) { &at, sizeof at }, S_KEY, NULL);
+        zgrid_transaction_push (transaction, "m", S_KEY, S_KEY, 0);
+        commits[at] = zgrid_transaction_commit_future (transaction, 0);
+    }
+    zgrid_transaction_destroy (&transaction);
+    ck_assert_uint_eq (client->order.held, _i ? 0 : 49);
+    uint64_t length;
+    ck_assert (zgrid_queue_length (client, "m", S_KEY, &length) == ZGRID_OK && length == 50);
+    for (int at = 0; at < 50; at++)
+        s_await (commits[at], ZGRID_OK);
+}
+
 TEST (conditions_wait_but_other_keys_and_long_polls_do_not)
 {
     zgrid_client_t *client = one_node_clients[1];

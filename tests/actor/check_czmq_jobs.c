@@ -116,6 +116,78 @@ TEST_LOOP (the_client_actor_needs_no_messagepack, 0, 2)
     zactor_destroy (&client);
 }
 
+//  A slow machine can miss a renewal, so the lease grows until one has been outlasted.
+TEST (a_worker_renews_a_lease_and_reports_its_loss)
+{
+    zgrid_worker_options_t options = ZGRID_WORKER_OPTIONS_INIT;
+    options.renew = true;
+    zgrid_bytes_t queue = zgrid_str ("q");
+    ck_assert_int_eq (zgrid_push (one_node_clients[0], "m", queue, &queue, 1, NULL), ZGRID_OK);
+    int status = ZGRID_NOTFOUND;
+    for (options.lease_ms = 300; status != ZGRID_OK; options.lease_ms *= 2) {
+        zactor_t *worker = zgrid_czmq_worker_actor (one_node_connect (), "m", queue, &options);
+        char *receipt;
+        ck_assert_int_eq (zsock_recv (worker, "ss", NULL, &receipt), 0);
+        zpoller_t *poller = zpoller_new (worker, NULL);
+        (void) zpoller_wait (poller, 2 * (int) options.lease_ms); // Ends early if the lease is lost
+        zpoller_destroy (&poller);
+        status = zgrid_ack (one_node_clients[0], "m", queue, receipt);
+        one_node_expect_message (worker, "LOST|*|*|*lease*");
+        EXPECT (worker, "ACK|*|NOTFOUND|*", "ACK", receipt);
+        zstr_free (&receipt);
+        zactor_destroy (&worker);
+    }
+}
+
+TEST_LOOP (dead_letters_have_reasons_and_return, 0, 2)
+{
+    zactor_t *worker = s_worker (s_hand_over (_i), 0),
+             *client = zgrid_czmq_client_actor (s_hand_over (1 - _i));
+    EXPECT (client, "t|OK|*", "PUSH", "t", "m", "q", "bad");
+    for (int round = 0; round < 2; round++) {
+        EXPECT (client, round ? "t|OK|1|*||0" : "t|OK|0|*||0", "REQUEUE", "t", "m", "q");
+        const char *receipt = s_expect_job (worker, "bad", 1);
+        EXPECT (worker, "RELEASE|*|MALFORMED|*UTF-8*", "RELEASE", receipt, "0", "\xff");
+        EXPECT (worker, "RELEASE|*|OK|", "RELEASE", receipt, "0", "first");
+        EXPECT (worker, "RELEASE|*|OK|", "RELEASE", s_expect_job (worker, "bad", 2), "0", "second");
+    }
+    EXPECT (client, "t|OK|bad|*||*|*|second", "JOB", "t", "m", "{q}.dead", "", "ex", "3600");
+    EXPECT (client, "t|OK|*", "PUSH", "t", "m", "q", "worse");
+    EXPECT (worker, "RELEASE|*|OK|", "RELEASE", s_expect_job (worker, "worse", 1));
+    EXPECT (client, "t|OK|*", "ACK", "t", "m", "q", s_expect_job (worker, "worse", 2), "release", "reason",
+            "third");
+    zactor_destroy (&worker);
+    worker = zgrid_czmq_worker_actor (one_node_connect (), "m", zgrid_str ("{q}.dead"), NULL);
+    one_node_expect_message (worker, "JOB|*|worse|*|third");
+    zactor_destroy (&worker);
+    zactor_destroy (&client);
+}
+
+TEST_LOOP (steps_increment_change_collections_and_require_locks, 0, 2)
+{
+    zactor_t *client = zgrid_czmq_client_actor (s_hand_over (_i));
+    char *token;
+    zstr_sendx (client, "TRYLOCK", "t", "m", "lock", "", "ex", "3600", NULL);
+    ck_assert_int_eq (zsock_recv (client, "sss", NULL, NULL, &token), 0);
+    for (int held = 1; held >= 0; held--) {
+        EXPECT (client, held ? "t|OK|*" : "t|FENCED|*", "TRANSACT", "t", "unordered", "HELD", "m", "lock",
+                token, "COMMAND", "m", "z", "3", "ZINCRBY", "7", "ex", "ex", "2000", "COMMAND", "m", "z", "3",
+                "ZINCRBY", "1", "ex", "INCR", "m", "n", "-2", "initial", "10", "INCRBYFLOAT", "m", "n",
+                "1.0");
+        EXPECT (client, "t|*", "UNLOCK", "t", "m", "lock", token);
+    }
+    zstr_free (&token);
+    EXPECT (client, "t|MALFORMED|*", "TRANSACT", "t", "COMMAND", "m", "z", "3", "ZREM", "ex");
+    EXPECT (client, "t|MALFORMED|*", "TRANSACT", "t", "COMMAND", "m", "z", "0", "ZREM", "ex");
+    EXPECT (client, "t|MALFORMED|*", "TRANSACT", "t", "COMMAND", "m", "z", "1", "ZCARD");
+    EXPECT (client, "t|MALFORMED|*", "TRANSACT", "t", "HELD", "m", "lock", "0", "DEL", "m", "n");
+    EXPECT (client, "t|WRONGTYPE|*", "TRANSACT", "t", "DEL", "m", "n", "INCR", "m", "z", "1");
+    EXPECT (client, "t|OK|8|*", "COMMAND", "t", "m", "z", "ZSCORE", "ex");
+    EXPECT (client, "t|OK|[12]??????|*", "TTL", "t", "m", "z");
+    EXPECT (client, "t|OK|9|*", "GET", "t", "m", "n");
+    zactor_destroy (&client);
+}
+
 TEST_LOOP (a_scan_returns_every_key_in_pages, 0, 2)
 {
     zactor_t *client = zgrid_czmq_client_actor (s_hand_over (_i));

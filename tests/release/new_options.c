@@ -1,14 +1,15 @@
-//  new_options: sends the options of release 0.4 to a server of release 0.3. Usage: new_options ENDPOINT
+//  new_options: sends the options of later releases to a server of release 0.3. Usage: new_options ENDPOINT
 //  SPDX-License-Identifier: MPL-2.0
 #include <zgrid_czmq.h>
 
 static bool s_failed;
+static const char *s_release; // What the errors must name
 
 static void
 s_expect (const char *call, const char *status, const char *error)
 {
-    if (!streq (status, "BADOP") || !strstr (error, "release 0.4")) {
-        printf ("%s: expected an error that names release 0.4, but got %s: %s\n", call, status, error);
+    if (!streq (status, "BADOP") || !strstr (error, s_release)) {
+        printf ("%s: expected an error that names %s, but got %s: %s\n", call, s_release, status, error);
         s_failed = true;
     }
 }
@@ -40,6 +41,26 @@ s_check_client (zgrid_client_t *client)
 }
 
 static void
+s_check_release_5 (zgrid_client_t *client)
+{
+    zgrid_bytes_t key = zgrid_str ("k"), words[] = { zgrid_str ("SADD"), key };
+    zgrid_reply_t reply;
+    zgrid_transaction_t *transaction = zgrid_transaction_new (client);
+    zgrid_transaction_put (transaction, "m", key, key, NULL);
+    zgrid_transaction_require_lock (transaction, (zgrid_fence_t) { "m", key, 1 });
+    s_expect_status (client, "lock", zgrid_transaction_commit (transaction, 0));
+    zgrid_transaction_add (transaction, "m", key, 1, NULL);
+    s_expect_status (client, "add", zgrid_transaction_commit (transaction, 0));
+    zgrid_transaction_command (transaction, "m", key, words, 2, NULL, NULL);
+    s_expect_status (client, "command", zgrid_transaction_commit (transaction, 0));
+    zgrid_transaction_command (transaction, "m", key, words, 2, NULL, &reply);
+    s_expect_status (client, "preview", zgrid_transaction_commit (transaction, 0));
+    zgrid_transaction_destroy (&transaction);
+    s_expect_status (client, "requeue", zgrid_queue_requeue_dead (client, "m", key, 0, NULL));
+    s_expect_status (client, "reason", zgrid_release_failed (client, "m", key, "0000000000000001", 0, "why"));
+}
+
+static void
 s_check_actor (zactor_t *actor)
 {
     zstr_sendx (actor, "PUSH", "actor delay", "m", "q", "job", "delay", "1000", NULL);
@@ -67,6 +88,9 @@ main (int argc, char **argv)
     options.timeout_ms = 30000;
     if (argc != 2 || zgrid_client_new (&client, &options) != ZGRID_OK)
         return 2;
+    s_release = "release 0.5";
+    s_check_release_5 (client);
+    s_release = "release 0.4";
     s_check_client (client);
     s_check_actor (zgrid_czmq_client_actor (client));
     return s_failed;
