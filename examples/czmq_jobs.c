@@ -10,7 +10,8 @@ s_on_election (zloop_t *loop, zsock_t *candidate, void *client)
     bool elected = zstr_recvx (candidate, &event, &token, NULL) == 2 && streq (event, "HELD");
     //  The condition skips an order that an earlier leader has placed.
     for (char order[] = "1"; elected && order[0] <= '3'; order[0]++)
-        zstr_sendx (client, "TRANSACT", order, "fence", token, "IF", "orders", order, "0",    // If it is new,
+        zstr_sendx (client, "TRANSACT", order, "HELD", "elections", "shop", token, // While leading,
+                    "IF", "orders", order, "0",                                    // if it is new,
                     "PUT", "orders", order, "placed", "PUSH", "jobs", "emails", order, NULL); // do both
     zstr_free (&event), zstr_free (&token);
     return elected ? 0 : -1;
@@ -37,7 +38,7 @@ s_on_job (zloop_t *loop, zsock_t *worker, void *unused)
     else
         printf ("%s: %s\n", event, text);
     if (streq (event, "ACK") && strneq (text, "OK"))
-        zstr_sendx (worker, "RELEASE", receipt, "30000", NULL); // Try again in 30 s
+        zstr_sendx (worker, "RELEASE", receipt, "30000", text, NULL); // Try again in 30 s
     zstr_free (&event), zstr_free (&receipt), zstr_free (&text);
     return fflush (stdout);
 }
@@ -55,6 +56,7 @@ main (int argc, char *argv[])
         fprintf (stderr, "cannot start: %s\n", zgrid_client_error (producer));
     zgrid_worker_options_t limits = ZGRID_WORKER_OPTIONS_INIT;
     limits.max_attempts = 5;
+    limits.renew = true;
     zactor_t *worker = zgrid_czmq_worker_actor (consumer, "jobs", zgrid_str ("emails"), &limits);
     zactor_t *candidate = zgrid_czmq_lock_actor (lock), *client = zgrid_czmq_client_actor (producer);
     zloop_t *loop = zloop_new ();

@@ -1,4 +1,4 @@
-//  election: waits to become the leader, schedules three jobs with its fencing token, and resigns.
+//  election: waits to become the leader, schedules three jobs while it leads, and resigns.
 //  SPDX-License-Identifier: MPL-2.0
 //
 //      election ENDPOINT
@@ -10,14 +10,16 @@ static int
 s_lead (zgrid_client_t *client, zgrid_lock_t *leader)
 {
     static const char *const jobs[] = { "backup", "report", "cleanup" };
-    zgrid_options_t fenced = ZGRID_OPTIONS_INIT;
-    fenced.fence = zgrid_lock_token (leader);
-    int status = ZGRID_OK;
+    zgrid_transaction_t *transaction = zgrid_transaction_new (client);
+    int status = transaction ? ZGRID_OK : ZGRID_NOMEM;
     //  The lease renews itself. zgrid_lock_wait paces the loop, and returns early if the leadership is lost
     for (int at = 0; at < 3 && status == ZGRID_OK && zgrid_lock_wait (leader, 10) == ZGRID_OK; at++) {
-        status = zgrid_client_put (client, "jobs", zgrid_str ("next"), zgrid_str (jobs[at]), &fenced, NULL);
+        zgrid_transaction_require_lock (transaction, zgrid_lock_fence (leader));
+        zgrid_transaction_put (transaction, "jobs", zgrid_str ("next"), zgrid_str (jobs[at]), NULL);
+        status = zgrid_transaction_commit (transaction, 0);
         printf ("%s: %s\n", jobs[at], zgrid_status_name (status));
     }
+    zgrid_transaction_destroy (&transaction);
     return status;
 }
 

@@ -1,10 +1,10 @@
 #  SPDX-License-Identifier: MPL-2.0
-#  Examples see what users see: the public headers and the library. tests/system/check_example*.sh and
-#  check_c_features.py run them.
+#  Examples see what users see: the public headers and the library. tests/system/check_example*.sh,
+#  check_c_features.py and check_client_service.py run them.
 EXAMPLES = examples/hello_embedded examples/pipeline examples/event_loop examples/lock \
     examples/bare_zsock examples/publisher examples/subscriber examples/czmq_cert examples/czmq_worker \
     examples/czmq_zloop examples/watch examples/transfer examples/election examples/get_or_load \
-    examples/czmq_jobs
+    examples/czmq_jobs examples/czmq_scores
 check_PROGRAMS += $(EXAMPLES)
 
 examples_hello_embedded_CPPFLAGS = $(USER_CPPFLAGS)
@@ -46,6 +46,10 @@ examples_czmq_cert_LDADD = libzgrid.la $(CZMQ_LIBS) $(ZMQ_LIBS)
 examples_czmq_jobs_CPPFLAGS = $(USER_CPPFLAGS) $(CZMQ_CFLAGS) $(ZMQ_CFLAGS)
 examples_czmq_jobs_SOURCES = examples/czmq_jobs.c
 examples_czmq_jobs_LDADD = libzgrid.la $(CZMQ_LIBS) $(ZMQ_LIBS)
+
+examples_czmq_scores_CPPFLAGS = $(USER_CPPFLAGS) $(CZMQ_CFLAGS) $(ZMQ_CFLAGS)
+examples_czmq_scores_SOURCES = examples/czmq_scores.c
+examples_czmq_scores_LDADD = libzgrid.la $(CZMQ_LIBS) $(ZMQ_LIBS)
 
 examples_czmq_worker_CPPFLAGS = $(USER_CPPFLAGS) $(CZMQ_CFLAGS) $(ZMQ_CFLAGS)
 examples_czmq_worker_SOURCES = examples/czmq_worker.c

@@ -85,7 +85,9 @@ is "czmq_zloop has fewer than 40 lines" yes \
     "$([ "$(wc -l < "$ZGRID_SOURCE/examples/czmq_zloop.c")" -lt 40 ] && echo yes)"
 
 for file in "$ZGRID_SOURCE"/examples/*.c "$ZGRID_SOURCE"/examples/*/client.*; do
-    is "$file has fewer than 80 lines" yes "$([ "$(wc -l < "$file")" -lt 80 ] && echo yes)"
+    limit=80
+    [ "${file##*/}" != czmq_scores.c ] || limit=120 # It is a whole service, not one feature
+    is "$file has fewer than $limit lines" yes "$([ "$(wc -l < "$file")" -lt $limit ] && echo yes)"
 done
 stop
 is "zgridd ends in the ordinary way" 0 "$code"

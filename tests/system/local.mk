@@ -101,6 +101,10 @@ check_PROGRAMS += tests/system/closer
 tests_system_closer_SOURCES = tests/system/closer.c
 tests_system_closer_CPPFLAGS = $(USER_CPPFLAGS)
 tests_system_closer_LDADD = libzgrid.la
+check_PROGRAMS += tests/system/service_worker
+tests_system_service_worker_SOURCES = tests/system/service_worker.c
+tests_system_service_worker_CPPFLAGS = $(USER_CPPFLAGS)
+tests_system_service_worker_LDADD = libzgrid.la
 NETWORK_TESTS = tests/system/check_network_clients.py tests/system/check_network_members.py \
     tests/system/check_network_names.py tests/system/check_addresses.py
 dist_check_SCRIPTS += $(NETWORK_TESTS)
