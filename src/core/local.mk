@@ -105,6 +105,7 @@ libzgrid_core_la_SOURCES += src/core/storage/alarm.c src/core/storage/alarm.h sr
     src/core/storage/load_ticket.c src/core/storage/load_ticket.h \
     src/core/storage/missing_keys.h src/core/storage/op_context.c src/core/storage/op_copy.c \
     src/core/storage/exec_jobs.c src/core/storage/exec_jobs.h src/core/storage/exec_room.c src/core/storage/exec_room.h \
+    src/core/wire/proxy_route.c src/core/wire/proxy_route.h \
     src/core/storage/dead_letter.c src/core/storage/dead_letter.h src/core/storage/job_move.c src/core/storage/job_move.h \
     src/core/storage/job_schedule.c src/core/storage/job_schedule.h src/core/wire/queue_keys.c src/core/wire/queue_keys.h \
     src/core/collection/job_list.c src/core/collection/job_list.h src/core/storage/op_jobs.c \

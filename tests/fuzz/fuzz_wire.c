@@ -157,7 +157,8 @@ s_frames (bytes_t input)
     assert (body >= -2 && body < (int) count && body <= WIRE_ENVELOPE_MAX);
     if (body >= 0) {
         assert (frames[body].size > 4 && memcmp (frames[body].data, "ZG", 2) == 0);
-        assert (body == 0 || frames[body - 1].size == 0);
+        for (int hop = 0; hop < body; hop++)
+            assert (frames[hop].size || frames[body - 1].size == 0);
     }
     assert (body != -2 || count > WIRE_ENVELOPE_MAX);
 }

@@ -141,6 +141,9 @@ class Fake:
                 return "envelopes"
             if len(frame) > 4 and frame[:2] == b"ZG" and (at == 0 or not frames[at - 1]):
                 return at
+        for at, frame in enumerate(frames):
+            if len(frame) > 4 and frame[:2] == b"ZG" and all(frames[:at]):
+                return at
         return "envelopes" if len(frames) > 9 else "foreign"
 
     def message(self, index, socket, route, frames):

@@ -57,6 +57,8 @@ def envelopes(server):
     for envelope in (
         [b""],
         [b"1234", b""],
+        [b"\0abcd"],
+        [b"\0abcd", b"worker"],
         [b"", b""],
         [b"x", b"ZG\x01 no body", b""],
         [b"\0abcd", b"", b"y", b""],
@@ -112,7 +114,7 @@ def foreign(server):
             [b"ZG"],
             [b"ZG\x01"],
             [b"ZG\x01\xc0"],
-            [b"x", ping],
+            [b"", b"x", ping],
             [ping[1:]],
             [b"zg" + ping[2:]],
             [b"GET / HTTP/1.1\r\n\r\n"],

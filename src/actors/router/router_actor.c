@@ -122,6 +122,7 @@ s_listen (router_t *self, const router_actor_args_t *given, buf_t *why)
     clients.door = "router";
     clients.closed = s_forget_client;
     clients.closed_arg = self;
+    clients.logger = given->logger;
     self->connections = clients.table;
     self->clients = client_socket_new (&clients, endpoints, 2, &self->counters, why);
     if (self->clients && given->gateway)

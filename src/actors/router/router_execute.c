@@ -109,7 +109,7 @@ s_add_single (router_t *self, const client_msg_t *message, bool executes, bool *
     options_t options;
     const char *why;
     if (message->busy || message->envelope_count || message->attachment_count
-        || message->body.size > S_SINGLE_MAX)
+        || message->body.size > S_SINGLE_MAX || proxy_route_has_hops (message->route))
         return false;
     size_t start = self->series.size;
     buf_add (&self->series, message->records.at, (size_t) (message->records.end - message->records.at));
@@ -256,7 +256,7 @@ router_handle_series (router_t *self, client_msg_t *message)
     uint8_t route[CONN_ID_SIZE];
     buf_reset (&self->series);
     //  The records point into this buffer, so it must not move
-    if (!client_socket_has_more (self->clients)
+    if (!client_socket_has_more (self->clients) || proxy_route_has_hops (message->route)
         || !buf_reserve (&self->series, S_SERIES_MAX * S_SINGLE_MAX)) {
         router_handle (self, message);
         return;

@@ -33,7 +33,8 @@ static void
 s_encode (const router_t *self, const client_msg_t *arrival, const request_t *request, uint64_t id,
           buf_t *body)
 {
-    bool is_proxy = arrival->route.size != CONN_ID_SIZE; // The dashboard shows the reply to its own users
+    //  The dashboard shows the reply to its own users
+    bool is_proxy = proxy_route_connection (arrival->route).size != CONN_ID_SIZE;
     bool is_user = arrival->user && arrival->user != &user_member;
     bool names_user = is_user && forward_view (self->forward)->level >= FEATURE_RELAYED_USERS;
     wire_begin (body);

@@ -174,7 +174,8 @@ s_ask_storages (router_t *self, group_t *group, const client_msg_t *arrival, con
     if (ticket) {
         bool is_named;
         const user_t *user = router_acting_user (self, arrival, request, &is_named);
-        bool is_proxy = (report->is_relayed && !is_named) || arrival->route.size != CONN_ID_SIZE;
+        bool is_proxy = (report->is_relayed && !is_named)
+                        || proxy_route_connection (arrival->route).size != CONN_ID_SIZE;
         s_add_own_rows (self, (slow_log_viewer_t) { user, is_proxy }, fan_in_table (ticket));
         for (uint32_t actor = 0; actor < self->actors; actor++) // One whose queue is full is reported missing
             router_send_to_storage (self, actor, REQUESTER_STATS, number, buf_bytes (&body));

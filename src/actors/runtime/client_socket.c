@@ -14,6 +14,9 @@
 #define S_DRAIN_MS 2000 // After an oversized frame, how long a connection stays open for outstanding replies
 #define S_DRAINING_MAX 16 // Such connections at a time; further ones are closed immediately
 #define S_REVOKED_MS 250  // How long the connections of a removed user stay open to receive DENIED
+#define S_WARN_MS 10000   // The shortest interval between two warnings about discarded messages
+
+_Static_assert(ZMTP_SERVER_ROUTE < PROXY_ROUTE_MIN, "a connection's ID must not look like a proxy route");
 
 typedef struct {
     uint8_t route[ZMTP_SERVER_ROUTE];
@@ -33,6 +36,9 @@ struct client_socket {
     client_stat_t *sender;        // Of the last message; NULL: unknown
     stats_t *counters;
     multipart_t frames;
+    uint8_t proxy_route[PROXY_ROUTE_MAX]; // Of the last message, if it has one
+    log_fn_t logger;
+    uint64_t warn_at;
     keyring_t *keyring;           // NULL: no keys
     const keyring_state_t *users; // Of it, and its version
     uint64_t users_version;
@@ -201,6 +207,7 @@ client_socket_new (const client_socket_config_t *config, const char *const *endp
     }
     self->counters = counters;
     self->door = config->door;
+    self->logger = config->logger;
     self->closed = config->closed;
     self->closed_arg = config->closed_arg;
     self->linger = config->linger;
@@ -317,18 +324,50 @@ s_meet (client_socket_t *self, bytes_t route, uint64_t bytes, uint64_t now)
     return remote;
 }
 
+//  The sender gets no reply, so the log is the only place that can explain why. Returns false.
+static bool
+s_discard (client_socket_t *self, uint64_t *counter, const char *reason, uint64_t now)
+{
+    ++*counter;
+    if (!self->logger.line || now < self->warn_at)
+        return false;
+    const char *address = multipart_address (&self->frames);
+    const char *const pairs[] = { "reason", reason, "address", address && *address ? address : "local",
+                                  NULL };
+    self->logger.line (self->logger.arg, LOG_FN_WARNING, "discarded a client's message", pairs);
+    self->warn_at = now + S_WARN_MS;
+    return false;
+}
+
+//  Moves the routing IDs of a DEALER behind proxies from the envelope into the route. Returns false if the
+//  message was discarded.
+static bool
+s_join_route (client_socket_t *self, client_msg_t *arrival, uint64_t now)
+{
+    size_t count = arrival->envelope_count;
+    if (count == 0 || arrival->envelope[count - 1].size == 0)
+        return true;
+    size_t size = proxy_route_join (arrival->route, arrival->envelope, count, self->proxy_route);
+    arrival->route = bytes_of (self->proxy_route, size);
+    arrival->envelope_count = 0;
+    return size
+           || s_discard (self, &self->counters->envelopes,
+                         "its routing IDs are too long; keep them within 230 bytes in total", now);
+}
+
 //  Splits the frames. False: malformed, and counted.
 static bool
 s_parse (client_socket_t *self, client_msg_t *arrival, uint64_t now)
 {
     multipart_t *frames = &self->frames;
     int body = frames->count > 1 ? wire_find_body (frames->frames + 1, frames->count - 1) : -1;
-    if (frames->overflow && body >= 0)
-        body = -1; // Too many attachments
-    if (body < 0) {
-        ++*(body == -2 ? &self->counters->envelopes : &self->counters->foreign);
-        return false;
-    }
+    if (body == -2)
+        return s_discard (self, &self->counters->envelopes, "its envelope has more than 8 frames", now);
+    if (body < 0)
+        return s_discard (self, &self->counters->foreign,
+                          "it has no zgrid request; the frame after the envelope must begin with ZG", now);
+    if (frames->overflow)
+        return s_discard (self, &self->counters->foreign, "it has too many attachments", now);
     size_t at = (size_t) body + 1;
     *arrival = (client_msg_t) { .route = frames->frames[0],
                                 .envelope = frames->frames + 1,
@@ -380,6 +419,7 @@ client_socket_users_version (client_socket_t *self)
 bool
 client_socket_may (client_socket_t *self, bytes_t route, uint32_t rights, bytes_t name)
 {
+    route = proxy_route_connection (route);
     if (!self->keyring || route.size != ZMTP_SERVER_ROUTE) // Clients within the process may do everything
         return true;
     s_look_up_users (self);
@@ -398,6 +438,7 @@ bool
 client_socket_permits (void *arg, bytes_t route, uint32_t rights, bytes_t name, denial_t *denial)
 {
     client_socket_t *self = arg;
+    route = proxy_route_connection (route);
     if (!self->keyring || route.size != ZMTP_SERVER_ROUTE || !zmtp_server_is_connected (self->server, route)
         || permission_has (s_sender (self, route), rights, name, denial))
         return true;
@@ -449,7 +490,7 @@ client_socket_receive (client_socket_t *self, bool plain, client_msg_t *arrival,
         return CLIENT_SOCKET_JUNK;
     if (self->keyring)
         s_admit (self, arrival, now);
-    return CLIENT_SOCKET_TAKEN;
+    return s_join_route (self, arrival, now) ? CLIENT_SOCKET_TAKEN : CLIENT_SOCKET_JUNK;
 }
 
 void
@@ -498,11 +539,19 @@ s_send (void *arg, bytes_t route, const bytes_t *frames, size_t count)
     return sent;
 }
 
+static backpressure_sent_t
+s_try_send (client_socket_t *self, bytes_t route, const bytes_t *frames, size_t count)
+{
+    return backpressure_is_slow (self->flow, route) ? BACKPRESSURE_FULL : s_send (self, route, frames, count);
+}
+
 backpressure_sent_t
 client_socket_push (void *arg, bytes_t route, const bytes_t *frames, size_t count)
 {
-    client_socket_t *self = arg;
-    return backpressure_is_slow (self->flow, route) ? BACKPRESSURE_FULL : s_send (self, route, frames, count);
+    bytes_t all[MULTIPART_MAX];
+    size_t hops = proxy_route_hops (route, all);
+    memcpy (all + hops, frames, count * sizeof *frames);
+    return s_try_send (arg, proxy_route_connection (route), all, hops + count);
 }
 
 void
@@ -510,12 +559,13 @@ client_socket_reply (client_socket_t *self, bytes_t route, const bytes_t *envelo
                      const bytes_t *frames, size_t count, uint64_t records, uint64_t now)
 {
     bytes_t all[MULTIPART_MAX];
-    size_t all_count = 0;
+    size_t all_count = proxy_route_has_hops (route) ? proxy_route_hops (route, all) : 0;
+    route = proxy_route_connection (route);
     for (size_t at = 0; at < envelope_count; at++)
         all[all_count++] = envelope[at];
     for (size_t at = 0; at < count; at++)
         all[all_count++] = frames[at];
-    backpressure_sent_t sent = client_socket_push (self, route, all, all_count);
+    backpressure_sent_t sent = s_try_send (self, route, all, all_count);
     if (sent == BACKPRESSURE_FULL)
         backpressure_keep (self->flow, route, all, all_count, records, now);
     else if (sent == BACKPRESSURE_GONE)
@@ -525,6 +575,7 @@ client_socket_reply (client_socket_t *self, bytes_t route, const bytes_t *envelo
 const client_stat_t *
 client_socket_find (client_socket_t *self, bytes_t route)
 {
+    route = proxy_route_connection (route);
     return self->client_stats ? client_stats_find (self->client_stats, route) : NULL;
 }
 
@@ -538,6 +589,7 @@ client_socket_records (client_socket_t *self, uint64_t records)
 void
 client_socket_flight (client_socket_t *self, bytes_t route, int64_t change)
 {
+    route = proxy_route_connection (route);
     client_stat_t *client = self->client_stats ? client_stats_find (self->client_stats, route) : NULL;
     if (!client)
         return;
@@ -606,6 +658,7 @@ bool
 client_socket_is_connected (void *arg, bytes_t route)
 {
     const client_socket_t *self = arg;
+    route = proxy_route_connection (route);
     return route.size != ZMTP_SERVER_ROUTE || zmtp_server_is_connected (self->server, route);
 }
 

@@ -19,6 +19,7 @@
 #include "host/keyring.h"
 #include "host/tls.h"
 #include "wire/curve.h"
+#include "wire/proxy_route.h"
 
 typedef struct {
     backpressure_config_t flow;
@@ -36,6 +37,7 @@ typedef struct {
     keyring_t *keyring;                      // Keys and rights of users; NULL: there are no keys. Not owned
     denial_log_t *denials;                   // Then. Not owned
     audit_log_t *audit;                      // NULL: actions are not logged. Not owned
+    log_fn_t logger;                         // For discarded messages; its function may be NULL
     //  Called when a TCP or IPC connection has ended, but not during client_socket_destroy. May be NULL.
     void (*closed) (void *arg, bytes_t route);
     void *closed_arg;
@@ -77,7 +79,7 @@ client_socket_find (client_socket_t *self, bytes_t route);
 
 //  A received message.
 typedef struct {
-    bytes_t route;           // Routing id
+    bytes_t route;           // Routing ID, including those of proxies (wire/proxy_route.h)
     const client_stat_t *sender; // NULL: unknown
     const bytes_t *envelope; // Frames to be returned before a reply
     size_t envelope_count;

@@ -77,16 +77,18 @@ s_list_protected (const view_t *view, const user_t *user, buf_t *names)
 
 void
 node_info_hello (const node_info_t *info, const request_t *request, const uint8_t *session,
-                 const user_t *user, const view_t *view, buf_t *out)
+                 const user_t *user, const view_t *view, bool is_proxied, buf_t *out)
 {
     buf_t tree = BUF_INIT, rights = BUF_INIT, names = BUF_INIT;
     uint32_t protected_count = s_list_protected (view, user, &names);
-    wire_add_map (&tree, info->pairs + 1 + (session ? 1 : 0) + (user ? 2 : 0) + info->is_isolated
+    wire_add_map (&tree, info->pairs + 1 + (session ? 1 : 0) + (user ? 2 : 0) + info->is_isolated + is_proxied
                              + (protected_count > 0));
     buf_add (&tree, info->hello.data, info->hello.size);
     wire_add_named_uint (&tree, "era", info->era);
     if (info->is_isolated)
         wire_add_named_uint (&tree, "isolated", 1);
+    if (is_proxied)
+        wire_add_named_uint (&tree, "proxied", 1);
     if (session) {
         wire_add_text (&tree, "session");
         wire_add_bytes (&tree, bytes_of (session, SESSION_SIZE));
@@ -118,7 +120,7 @@ node_info_reply (const node_info_t *info, const request_t *request, buf_t *out)
     value_t value = { .kind = VALUE_TREE };
     switch (request->op) {
         case OP_HELLO:
-            node_info_hello (info, request, NULL, NULL, NULL, out);
+            node_info_hello (info, request, NULL, NULL, NULL, false, out);
             return;
         case OP_ROUTES:
             value.bytes = info->routes;

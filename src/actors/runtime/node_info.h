@@ -43,7 +43,7 @@ bool
 //  With a view, the reply also lists the protected maps that the user may write.
 void
     node_info_hello (const node_info_t *info, const request_t *request, const uint8_t *session,
-                     const user_t *user, const view_t *view, buf_t *out);
+                     const user_t *user, const view_t *view, bool is_proxied, buf_t *out);
 
 //  Replies to HELLO (without session and user), ROUTES and PING. STATS is handled by actors with statistics.
 void

@@ -164,6 +164,7 @@ s_create (const void *args, buf_t *why)
     clients.door = self->name;
     clients.closed = s_forget_client;
     clients.closed_arg = self;
+    clients.logger = given->logger;
     self->clients = client_socket_new (&clients, endpoints, 3, self->counters, why);
     self->limits = given->limits;
     if (given->limits)

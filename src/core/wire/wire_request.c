@@ -195,17 +195,26 @@ wire_next_request (mp_reader_t *reader, request_t *request)
     return WIRE_RECORD;
 }
 
+//  A DEALER behind a proxy has only routing IDs before its body. Those that libzmq generates begin with a zero
+//  byte. Other frames could belong to an envelope that ends with an empty frame, so that takes precedence.
 int
 wire_find_body (const bytes_t *frames, size_t count)
 {
-    for (size_t at = 0; at < count; at++) {
-        if (at > WIRE_ENVELOPE_MAX)
-            return -2;
-        bool placed = at == 0 || frames[at - 1].size == 0;
-        if (placed && frames[at].size > 4 && frames[at].data[0] == 'Z' && frames[at].data[1] == 'G')
+    int proxied = 0;
+    bool has_delimiter = false;
+    for (size_t at = 0; at < count && at <= WIRE_ENVELOPE_MAX; at++) {
+        has_delimiter = has_delimiter || frames[at].size == 0;
+        if (frames[at].size <= 4 || frames[at].data[0] != 'Z' || frames[at].data[1] != 'G')
+            continue;
+        if (at == 0 || frames[at - 1].size == 0)
             return (int) at;
+        if (has_delimiter || proxied)
+            continue;
+        proxied = (int) at;
+        if (frames[at - 1].data[0] == 0)
+            break;
     }
-    return count > WIRE_ENVELOPE_MAX + 1 ? -2 : -1;
+    return proxied ? proxied : count > WIRE_ENVELOPE_MAX + 1 ? -2 : -1;
 }
 
 void

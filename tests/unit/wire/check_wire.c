@@ -5,6 +5,7 @@
 
 #include "lib/block.h"
 #include "lib/test.h"
+#include "wire/proxy_route.h"
 #include "base/mem.h"
 #include "wire/status.h"
 #include "wire/wire.h"
@@ -510,7 +511,8 @@ TEST (encoding_without_memory_fails_the_buffer_and_nothing_else)
 //  ------------------------------------------------------------------------------------------------
 //  Envelopes
 
-//  Frames as text: one word each; "-" is an empty frame, "B" a body, "S" a short "ZG" of four bytes.
+//  Frames as text: one word each; "-" is an empty frame, "B" a body, "S" a short "ZG" of four bytes,
+//  and "R" a routing ID from libzmq.
 static int
 s_find (const char *text)
 {
@@ -522,6 +524,7 @@ s_find (const char *text)
         assert (count < 32);
         frames[count++] = *text == '-'   ? bytes_of (NULL, 0)
                           : *text == 'B' ? bytes_of ("ZG\1\x90\x90", 5)
+                          : *text == 'R' ? bytes_of ("\0abcd", 5)
                           : *text == 'S' ? bytes_of ("ZG\1\x90", 4)
                                          : bytes_str ("envelope");
     }
@@ -541,6 +544,31 @@ TEST (the_body_is_found_behind_every_envelope)
     ck_assert_int_eq (s_find ("B x x x x x x x x x x x x"), 0);
 }
 
+TEST (a_dealer_behind_proxies_needs_no_empty_frame)
+{
+    ck_assert_int_eq (s_find ("R B"), 1);
+    ck_assert_int_eq (s_find ("R x B B"), 2);
+    ck_assert_int_eq (s_find ("R B - B"), 1);
+    ck_assert_int_eq (s_find ("x B - B"), 3);
+    ck_assert_int_eq (s_find ("x B x x x x x x x x x x"), 1);
+    ck_assert_int_eq (s_find ("R R R R R R R R R B"), -2);
+}
+
+TEST (a_proxy_route_returns_its_parts)
+{
+    static const uint8_t large[PROXY_ROUTE_MAX];
+    const bytes_t given[] = { bytes_str ("x"), bytes_str (PROXY_ROUTE_MARK), bytes_of (large, sizeof large) };
+    uint8_t room[PROXY_ROUTE_MAX];
+    bytes_t hops[WIRE_ENVELOPE_MAX];
+    ck_assert_uint_eq (proxy_route_join (bytes_str ("c"), given, 1, room), PROXY_ROUTE_MIN);
+    ck_assert_uint_eq (proxy_route_join (bytes_str ("c"), given, 3, room), 0);
+    bytes_t route = bytes_of (room, proxy_route_join (bytes_str ("connection"), given, 2, room));
+    ck_assert (bytes_is (proxy_route_connection (route), "connection"));
+    ck_assert_uint_eq (proxy_route_hops (route, hops), 2);
+    ck_assert (bytes_equal (hops[0], given[0]) && bytes_equal (hops[1], given[1]));
+    ck_assert_uint_eq (proxy_route_hops (bytes_str ("a direct client"), hops), 0);
+}
+
 TEST (what_is_not_this_protocol_is_told_from_too_long_an_envelope)
 {
     ck_assert_int_eq (s_find (""), -1);
@@ -548,7 +576,7 @@ TEST (what_is_not_this_protocol_is_told_from_too_long_an_envelope)
     ck_assert_int_eq (s_find ("-"), -1);
     ck_assert_int_eq (s_find ("S"), -1); // A correlation id may look like this
     ck_assert_int_eq (s_find ("S - B"), 2);
-    ck_assert_int_eq (s_find ("x B"), -1); // No empty frame before it
+    ck_assert_int_eq (s_find ("- x B"), -1);
     ck_assert_int_eq (s_find ("x x x x x x x x x"), -1);
     ck_assert_int_eq (s_find ("x x x x x x x x - B"), -2);
     ck_assert_int_eq (s_find ("x x x x x x x x x x"), -2);
