@@ -98,11 +98,12 @@ typedef struct {
     bool indirect;           // Connect only to the given endpoints, never directly to owners or other members
     const char *key;         // File with the user's key, for servers with node.keys (NULL: none). It also
                              // has endpoints, which are used if those above are NULL
+    const char *cluster;     // The cluster.name that the servers must have (NULL: the URL's, or else any)
 } zgrid_client_options_t;
 
 #define ZGRID_CLIENT_OPTIONS_INIT                                                                            \
     {                                                                                                        \
-        sizeof (zgrid_client_options_t), NULL, 0, 0, 0, 0, false, NULL                                       \
+        sizeof (zgrid_client_options_t), NULL, 0, 0, 0, 0, false, NULL, NULL                                 \
     }
 
 //  Creates a client for the servers at the endpoints, and waits until one of them has answered HELLO; the

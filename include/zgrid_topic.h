@@ -74,9 +74,11 @@ typedef struct {
     uint32_t timeout_ms;   // For connecting, and for calls that subscribe (0: 5,000)
     uint32_t queue;        // Maximum number of unread messages (0: 10,000)
     const char *key;       // As in zgrid_client_options_t
+    const char *cluster;   // As in zgrid_client_options_t
+    const char *pubsub;    // The endpoint of an XPUB/XSUB proxy to subscribe through (NULL: none)
 } zgrid_topic_options_t;
 
-#define ZGRID_TOPIC_OPTIONS_INIT { sizeof (zgrid_topic_options_t), NULL, 0, 0, NULL }
+#define ZGRID_TOPIC_OPTIONS_INIT { sizeof (zgrid_topic_options_t), NULL, 0, 0, NULL, NULL, NULL }
 
 //  A received message.
 typedef struct {

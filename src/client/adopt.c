@@ -1,5 +1,6 @@
 //  adopt: the cluster is gone, and another one answers at an endpoint that the caller gave, for example after
-//  a server was restarted without data. The handle continues with that cluster like a new one.
+//  a server was restarted without data. The handle continues with that cluster like a new one, provided
+//  that it has the same name.
 //  SPDX-License-Identifier: MPL-2.0
 #include "client_impl.h"
 
@@ -60,10 +61,32 @@ s_adopt_settle (zgrid_client_t *client)
     wait_sweep (client);
 }
 
+//  The next request starts a new search, so the client recovers wherever its own cluster returns.
+static void
+s_refuse (zgrid_client_t *client, connection_t *router)
+{
+    char why[CLUSTER_MISMATCH_SIZE];
+    cluster_identity_explain (&client->cluster, connection_rejected (router), router->endpoint, why);
+    client->scouting.stranger = NULL;
+    client->scouting.barren = client->scouting.cycles = 0;
+    retry_recall (client, router, false);
+    for (size_t at = 0; at < client->pending.size; at++) {
+        client_request_t *item = client->pending.slots[at];
+        if (item && (item->kind == ITEM_OF_BATCH || item->kind == ITEM_OF_FUTURE) && item->state != ITEM_SENT
+            && item->refused == ZGRID_CLUSTER_MISMATCH)
+            reply_fail (client, item, s_doubtful (item) ? ZGRID_MAYBE : ZGRID_CLUSTER_MISMATCH, why);
+    }
+    wait_sweep (client);
+}
+
 void
 adopt (zgrid_client_t *client, connection_t *connection)
 {
-    client->cluster = connection->cluster;
+    if (connection_rejected (connection)) {
+        s_refuse (client, connection);
+        return;
+    }
+    cluster_identity_follow (&client->cluster, &connection->cluster);
     client->counters.adopted++;
     client->scouting.barren = 0;
     client->scouting.best = client->scouting.stranger = NULL;

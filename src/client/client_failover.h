@@ -5,12 +5,14 @@
 
 //  The content of HELLO. Points into the reply.
 typedef struct {
-    bytes_t session, cluster; // Empty: none
+    cluster_id_t cluster;
+    bytes_t session;          // Empty: none
     bytes_t node, pubsub;     // The same; pubsub: endpoint for subscribers
     uint64_t era, epoch, partitions;
     uint64_t level;    // The format level, or 0 before release 0.5
     uint64_t bye;      // 1 if the session can be ended with BYE
     uint64_t isolated; // 1 if the member has had no quorum for a while
+    uint64_t proxied;  // 1 if the request came through a ZeroMQ proxy
 } hello_t;
 
 //  The search for another router. It proceeds in rounds of a few candidates; a cycle has asked all of them.
@@ -60,7 +62,8 @@ void
     scout_turn (zgrid_client_t *client, uint64_t now);
 
 //  adopt.c: the cluster is gone, and another one answers at an endpoint that the caller gave: switches to
-//  that one. Unanswered writes that were sent end with MAYBE and are not repeated.
+//  that one. Unanswered writes that were sent end with MAYBE and are not repeated. If it has another name,
+//  the client stays with its own cluster, and the waiting requests fail.
 void
     adopt (zgrid_client_t *client, connection_t *connection);
 

@@ -31,6 +31,7 @@
 #include "host/czmq_actor.h"
 #include "local.h"
 #include "order.h"
+#include "cluster_identity.h"
 #include "stream.h"
 #include "wire/slot.h"
 #include "wire/status.h"
@@ -151,12 +152,6 @@ typedef struct arena_block arena_block_t;
 typedef struct {
     arena_block_t *first, *last, *current;
 } arena_t;
-
-//  The cluster's identity in HELLO.
-typedef struct {
-    uint8_t data[32];
-    size_t size; // 0: none
-} cluster_id_t;
 
 typedef enum {
     CONNECTION_USED,

@@ -187,6 +187,18 @@ void
 void
     retry_look (zgrid_client_t *client, uint64_t now);
 
+//  Returns the cluster with another name that the connection has found, or NULL.
+static inline const cluster_id_t *
+connection_rejected (const connection_t *self)
+{
+    return self->stream ? stream_rejected (self->stream) : NULL;
+}
+
+//  Takes back the requests that wait for such a connection, and lets them wait for a retry. `is_new` means that
+//  the other cluster has just answered, so they are marked as refused with CLUSTER_MISMATCH.
+void
+    retry_recall (zgrid_client_t *client, connection_t *connection, bool is_new);
+
 //  True if it may be sent again although it may have been executed.
 bool
     retry_safe (const zgrid_client_t *client, const client_request_t *item);

@@ -127,6 +127,8 @@ connection_to (zgrid_client_t *client, const char *endpoint)
         return NULL;
     }
     client->connections = connections;
+    if (connection->stream)
+        stream_expect (connection->stream, &client->cluster);
     connection->number = s_next_number (client);
     connections[client->connection_count++] = connection;
     connection_watch (client, connection);

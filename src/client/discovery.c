@@ -15,6 +15,7 @@ typedef struct {
     bool again;    // It is not ready yet
     bool full;     // It accepts no more clients
     bool isolated; // It has answered, but has no quorum
+    bool misnamed; // Its cluster does not have the expected name
 } s_probe_t;
 
 //  What a starting server is waiting for, from this thread's last hello_find; empty if none has said so.
@@ -96,7 +97,7 @@ hello_read (bytes_t tree, hello_t *hello)
 {
     mp_reader_t reader = mp_of (tree);
     uint32_t count;
-    *hello = (hello_t) { .era = 0 };
+    *hello = (hello_t) { .cluster = cluster_identity_read (tree) };
     if (!mp_map (&reader, &count))
         return false;
     for (uint32_t at = 0; at < count; at++) {
@@ -104,7 +105,7 @@ hello_read (bytes_t tree, hello_t *hello)
         if (!mp_bytes (&reader, &name))
             return false;
         bool taken = bytes_equal (name, bytes_str ("session"))   ? s_accept_session (&reader, &hello->session)
-                     : bytes_equal (name, bytes_str ("cluster")) ? mp_bytes (&reader, &hello->cluster)
+                     : bytes_equal (name, bytes_str ("proxied")) ? mp_uint (&reader, &hello->proxied)
                      : bytes_equal (name, bytes_str ("node"))    ? mp_bytes (&reader, &hello->node)
                      : bytes_equal (name, bytes_str ("pubsub"))  ? mp_bytes (&reader, &hello->pubsub)
                      : bytes_equal (name, bytes_str ("epoch"))   ? mp_uint (&reader, &hello->epoch)
@@ -124,18 +125,29 @@ hello_read (bytes_t tree, hello_t *hello)
 static bool
 hello_ours (zgrid_client_t *self, const hello_t *hello, connection_t *connection)
 {
-    cluster_id_t *named = &connection->cluster;
     connection_trust (connection);
-    if (hello->cluster.size == 0 || hello->cluster.size > sizeof named->data)
+    if (hello->cluster.size == 0)
         return true;
-    memcpy (named->data, hello->cluster.data, hello->cluster.size);
-    named->size = hello->cluster.size;
-    if (self->cluster.size == 0)
-        self->cluster = *named;
-    bool ours = bytes_equal (bytes_of (self->cluster.data, self->cluster.size), hello->cluster);
-    if (!ours)
+    connection->cluster = hello->cluster;
+    bool is_accepted = cluster_identity_accepts (&self->cluster, &hello->cluster);
+    if (is_accepted
+        && (!self->cluster.size || cluster_identity_has_same_id (&self->cluster, &hello->cluster))) {
+        cluster_identity_follow (&self->cluster, &hello->cluster);
+        return true;
+    }
+    if (!is_accepted && connection->stream) // A proxy has reconnected, which the stream cannot see
+        stream_reject (connection->stream, &hello->cluster);
+    else
         connection_set_state (connection, CONNECTION_FOREIGN);
-    return ours;
+    return false;
+}
+
+static bool
+s_check_name (const zgrid_client_t *self, s_probe_t *probe, bytes_t tree)
+{
+    probe->connection->cluster = cluster_identity_read (tree);
+    probe->misnamed = !cluster_identity_accepts (&self->cluster, &probe->connection->cluster);
+    return !probe->misnamed;
 }
 
 //  Handles the first reply: cluster, session and view.
@@ -148,6 +160,8 @@ s_accept_first (zgrid_client_t *self, s_probe_t *probe, bytes_t tree)
     probe->isolated = hello.isolated;
     session_accept (self, &hello);
     self->router_epoch = hello.epoch;
+    //  The members may be unreachable from here, or need a key that only the proxy has.
+    self->indirect = self->indirect || hello.proxied;
     return true;
 }
 
@@ -197,7 +211,7 @@ s_answered (zgrid_client_t *self, s_probe_t *probe)
         && wire_open (bytes_of (zmq_msg_data (&message), zmq_msg_size (&message)), &reader)
         && wire_next_reply (&reader, &reply) == WIRE_RECORD && reply.id == 1) {
         if (reply.status == ZGRID_OK && reply.value.kind == VALUE_TREE)
-            found = s_receive_hello (self, reply.value.bytes)
+            found = s_check_name (self, probe, reply.value.bytes) && s_receive_hello (self, reply.value.bytes)
                     && s_accept_first (self, probe, reply.value.bytes);
         probe->again = reply.status == ZGRID_TRYAGAIN;
         probe->full = reply.status == ZGRID_BUSY;
@@ -222,7 +236,8 @@ static bool
 s_may_improve (const s_probe_t *probes, size_t count)
 {
     for (size_t at = 0; at < count; at++)
-        if (!probes[at].full && !probes[at].isolated && !connection_denial (probes[at].connection))
+        if (!probes[at].full && !probes[at].isolated && !probes[at].misnamed
+            && !connection_denial (probes[at].connection))
             return true;
     return false;
 }
@@ -289,6 +304,20 @@ s_make (zgrid_client_t *self, const char *endpoints, s_probe_t *probes)
     return count ? count : -ZGRID_MALFORMED;
 }
 
+//  Returns an error message if a server's cluster has another name, and otherwise NULL.
+static const char *
+s_explain_mismatch (const zgrid_client_t *self, const s_probe_t *probes, int count)
+{
+    static _Thread_local char s_text[CLUSTER_MISMATCH_SIZE];
+    for (int at = 0; at < count; at++)
+        if (probes[at].misnamed) {
+            const connection_t *connection = probes[at].connection;
+            cluster_identity_explain (&self->cluster, &connection->cluster, connection->endpoint, s_text);
+            return s_text;
+        }
+    return NULL;
+}
+
 int
 hello_find (zgrid_client_t *self, const char *endpoints, char **endpoint, const char **why)
 {
@@ -305,6 +334,8 @@ hello_find (zgrid_client_t *self, const char *endpoints, char **endpoint, const 
         status = ZGRID_OK;
     } else if (count > 0 && s_full (probes, (size_t) count))
         status = ZGRID_BUSY;
+    else if ((*why = s_explain_mismatch (self, probes, count)))
+        status = ZGRID_CLUSTER_MISMATCH;
     for (int at = 0; at < count && status == ZGRID_TIMEOUT; at++)
         if ((*why = connection_denial (probes[at].connection)))
             status = ZGRID_DENIED;
@@ -556,7 +587,7 @@ s_stranger (const zgrid_client_t *client)
             connection_t *connection = client->connections[at];
             bool now = at == 0 || connection->heard_at >= client->scouting.cycle_begun;
             if (now && connection->state == CONNECTION_FOREIGN && strcmp (connection->endpoint, name) == 0
-                && (at == 0 || !found))
+                && (at == 0 || !found) && cluster_identity_accepts (&client->cluster, &connection->cluster))
                 found = connection;
         }
     return found;
@@ -607,7 +638,8 @@ static bool
 s_has_answered (const zgrid_client_t *client)
 {
     const connection_t *router = client->connections[0];
-    return router->state != CONNECTION_FOREIGN && router->heard_at > client->scouting.begun;
+    return router->state != CONNECTION_FOREIGN && !connection_rejected (router)
+           && router->heard_at > client->scouting.begun;
 }
 
 //  No other router was found. If the present one is merely silent, the timeout of HELLO decides instead.
@@ -638,6 +670,8 @@ s_begin (zgrid_client_t *client)
     if (!s_round (client, now) && client->connections[0]->state != CONNECTION_FOREIGN) {
         self->until = 0;
         s_check_connected (client);
+        if (connection_rejected (client->connections[0]))
+            self->stranger = client->connections[0];
     }
 }
 
@@ -698,6 +732,12 @@ s_adopted (zgrid_client_t *client)
     if (!self->whole || self->ours)
         return false;
     self->barren += self->barren < UINT8_MAX;
+    if (connection_rejected (client->connections[0])) {
+        //  A restored cluster gets the usual grace period. Without one, adopt fails the waiting requests.
+        connection_t *restored = s_stranger (client);
+        self->stranger = !restored ? client->connections[0] : self->barren >= S_BARREN ? restored : NULL;
+        return self->stranger;
+    }
     uint8_t enough = client->connections[0]->state != CONNECTION_FOREIGN ? S_BARREN_SILENT
                      : self->alone                                       ? 1
                                                                          : S_BARREN;

@@ -213,6 +213,9 @@ client_use_address (zgrid_client_t *self, const zgrid_client_options_t *options,
         endpoints = *url->endpoints ? url->endpoints : NULL;
     if (!options->timeout_ms && url->timeout_ms)
         self->timeout_ms = url->timeout_ms;
+    const char *cluster = options->cluster ? options->cluster : *url->cluster ? url->cluster : NULL;
+    if (!error && cluster && !cluster_identity_require (&self->cluster, cluster))
+        error = URL_BAD_CLUSTER;
     int status = ZGRID_MALFORMED;
     if (error)
         *why = error;

@@ -1,5 +1,6 @@
 #  SPDX-License-Identifier: MPL-2.0
-libzgrid_inner_la_SOURCES += src/client/adopt.c src/client/api.c src/client/batch.c src/client/client.c \
+libzgrid_inner_la_SOURCES += src/client/cluster_identity.c src/client/cluster_identity.h \
+    src/client/adopt.c src/client/api.c src/client/batch.c src/client/client.c \
     src/client/client_actor.c src/client/client_batch.h src/client/client_failover.h src/client/client_impl.h \
     src/client/client_inner.h src/client/client_near_cache.h src/client/client_retry.h \
     src/client/connection.c src/client/descriptor.c src/client/descriptor.h src/client/discovery.c \

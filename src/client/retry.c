@@ -330,12 +330,57 @@ s_resend (zgrid_client_t *client, uint64_t now)
 }
 
 void
+retry_recall (zgrid_client_t *client, connection_t *connection, bool is_new)
+{
+    uint64_t last_open = stream_recall (connection->stream);
+    if (connection->has_unsent)
+        zmq_msg_close (&connection->unsent);
+    connection->has_unsent = false;
+    for (size_t at = 0; at < client->pending.size; at++) {
+        client_request_t *item = s_pending (client, at);
+        if (!item || item->state != ITEM_SENT || item->connection != connection
+            || item->kind == ITEM_OF_SCOUT)
+            continue;
+        bool has_left = item->sent_on <= last_open;
+        if (has_left && !retry_safe (client, item))
+            continue;
+        connection_land (client, item);
+        item->doubt = item->doubt || (has_left && item->writes);
+        item->sends = 0;
+        if (is_new)
+            item->refused = ZGRID_CLUSTER_MISMATCH;
+        retry_later (client, item, connection == client->connections[0] ? CLIENT_LEARN_MS : 0);
+    }
+}
+
+//  Avoids the endpoints at which a cluster with another name has answered.
+static void
+s_handle_rejections (zgrid_client_t *client)
+{
+    for (size_t at = 0; at < client->connection_count; at++) {
+        connection_t *connection = client->connections[at];
+        if (!connection->stream || !stream_take_rejection (connection->stream))
+            continue;
+        char text[CLUSTER_MISMATCH_SIZE];
+        cluster_identity_explain (&client->cluster, connection_rejected (connection), connection->endpoint,
+                                  text);
+        snprintf (client->cause, sizeof client->cause, "%.*s", (int) sizeof client->cause - 1, text);
+        client->cause_status = ZGRID_CLUSTER_MISMATCH;
+        retry_recall (client, connection, true);
+        connection_silent (client, connection);
+        if (at == 0)
+            scout_begin (client, true);
+    }
+}
+
+void
 retry_look (zgrid_client_t *client, uint64_t now)
 {
     client->look_at = TIME_NEVER;
     if (client->pending.used == 0)
         return;
     pending_low (&client->pending, false);
+    s_handle_rejections (client);
     if (s_find_silent (client, now))
         scout_begin (client, true);
     s_resend (client, now);

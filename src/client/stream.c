@@ -41,7 +41,12 @@ struct stream {
     const char *lookup_error;   // See stream_lookup_error
     const char *denial;         // See stream_denial
     unsigned unwelcome;         // Handshakes in a row that the server has ended instead of sending WELCOME
-    enum { S_WAITS, S_CONNECTS, S_GREETS, S_OPEN } state;
+    enum { S_WAITS, S_CONNECTS, S_GREETS, S_VERIFIES, S_OPEN } state;
+    const cluster_id_t *expected; // May be NULL
+    cluster_id_t rejected;
+    bool has_rejected, is_rejection_new;
+    bool was_busy;      // This connection's HELLO was answered with BUSY
+    uint64_t last_open; // The stream_number of the last connection that was open
     descriptor_t socket;
     uint64_t again;               // In S_WAITS: when to connect. In S_CONNECTS: when to give up
     uint64_t attempt;             // Counts descriptors
@@ -221,7 +226,7 @@ s_fail (stream_t *self)
 static void
 s_flush (stream_t *self)
 {
-    while (self->state == S_OPEN && zmtp_conn_unsent (&self->conn)) {
+    while (self->state >= S_VERIFIES && zmtp_conn_unsent (&self->conn)) {
         ssize_t size = send (self->socket.number, self->conn.out.data + self->conn.written,
                              zmtp_conn_unsent (&self->conn), MSG_NOSIGNAL | MSG_DONTWAIT);
         if (size >= 0)
@@ -261,7 +266,7 @@ static bool
 s_parse (stream_t *self)
 {
     zmtp_conn_t *conn = &self->conn;
-    while (self->state == S_OPEN && !self->partial && !self->complete) {
+    while (self->state >= S_VERIFIES && !self->partial && !self->complete) {
         zmtp_frame_t frame;
         zmtp_conn_step_t step = zmtp_conn_take_frame (conn, &self->limits, &frame);
         bool direct = step == ZMTP_CONN_INCOMPLETE && conn->missing >= S_DIRECT && !conn->peer.sealed;
@@ -303,6 +308,55 @@ s_denial_of (const stream_t *self, const char *fault)
 }
 
 static void
+s_open (stream_t *self)
+{
+    self->state = S_OPEN;
+    self->last_open = stream_number (self);
+    self->has_rejected = self->is_rejection_new = false;
+    resolver_prefer (&self->endpoint, &self->address);
+    s_send_queued (self);
+}
+
+static void
+s_send_hello (stream_t *self)
+{
+    uint8_t room[64];
+    buf_t out = { room, 0, sizeof room, false };
+    wire_begin (&out);
+    wire_request (&out, 1, OP_HELLO, bytes_of (NULL, 0), NULL, NULL, NULL);
+    const bytes_t message = buf_bytes (&out);
+    s_drop_frames (self); // A message from the previous connection must not pass for the reply
+    self->state = S_VERIFIES;
+    if (zmtp_conn_send (&self->conn, &message, 1))
+        s_send_handshake (self);
+    else
+        s_lose (self);
+}
+
+//  Handles the reply to that HELLO. A server that does not know its cluster yet counts as unreachable.
+static void
+s_verify (stream_t *self)
+{
+    mp_reader_t reader;
+    reply_t reply = { .status = ZGRID_MALFORMED };
+    cluster_id_t found = { .size = 0 };
+    if (wire_open (bytes_of (zmq_msg_data (self->frames), zmq_msg_size (self->frames)), &reader)
+        && wire_next_reply (&reader, &reply) == WIRE_RECORD && reply.value.kind == VALUE_TREE)
+        found = cluster_identity_read (reply.value.bytes);
+    s_drop_frames (self);
+    //  A server that is short of descriptors turns away new clients at their first HELLO, but this one is not new.
+    if (reply.status == ZGRID_BUSY && !self->was_busy) {
+        self->was_busy = true;
+        s_send_hello (self);
+    } else if (found.size == 0)
+        s_lose (self);
+    else if (cluster_identity_accepts (self->expected, &found))
+        s_open (self);
+    else
+        stream_reject (self, &found);
+}
+
+static void
 s_shake_hands (stream_t *self)
 {
     self->fault = zmtp_conn_handshake (&self->conn);
@@ -313,9 +367,11 @@ s_shake_hands (stream_t *self)
     if (self->fault)
         s_lose (self);
     else if (s_send_handshake (self) && self->conn.peer.state == ZMTP_OPEN) {
-        self->state = S_OPEN;
-        resolver_prefer (&self->endpoint, &self->address);
-        s_send_queued (self);
+        self->was_busy = false;
+        if (self->expected && self->expected->has_name)
+            s_send_hello (self);
+        else
+            s_open (self);
     }
 }
 
@@ -341,6 +397,8 @@ s_advance (stream_t *self, int wait_ms)
     }
     if (self->state == S_GREETS && s_read (self, wait_ms))
         s_shake_hands (self);
+    else if (self->state == S_VERIFIES && s_read (self, wait_ms) && s_parse (self))
+        s_verify (self);
     return self->state == S_OPEN;
 }
 
@@ -390,6 +448,41 @@ stream_destroy (stream_t **self_p)
     mem_free (self->frames);
     mem_free (self);
     *self_p = NULL;
+}
+
+void
+stream_expect (stream_t *self, const cluster_id_t *cluster)
+{
+    self->expected = cluster;
+}
+
+void
+stream_reject (stream_t *self, const cluster_id_t *found)
+{
+    self->rejected = *found;
+    self->has_rejected = self->is_rejection_new = true;
+    s_lose (self);
+}
+
+const cluster_id_t *
+stream_rejected (const stream_t *self)
+{
+    return self->has_rejected ? &self->rejected : NULL;
+}
+
+bool
+stream_take_rejection (stream_t *self)
+{
+    bool is_new = self->is_rejection_new;
+    self->is_rejection_new = false;
+    return is_new;
+}
+
+uint64_t
+stream_recall (stream_t *self)
+{
+    buf_clear (&self->queued);
+    return self->last_open;
 }
 
 void

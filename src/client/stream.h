@@ -8,6 +8,7 @@
 #include <zmq.h>
 
 #include "base/bytes.h"
+#include "cluster_identity.h"
 #include "wire/curve.h"
 
 typedef struct stream stream_t;
@@ -21,6 +22,28 @@ stream_t *
 //  Accepts NULL.
 void
     stream_destroy (stream_t **self_p);
+
+//  Once this cluster has a name, each new connection begins with a HELLO, and sends nothing else until the
+//  reply shows an acceptable cluster. The cluster is not owned.
+void
+    stream_expect (stream_t *self, const cluster_id_t *cluster);
+
+//  Closes the connection because it leads to this unacceptable cluster, and connects again later.
+void
+    stream_reject (stream_t *self, const cluster_id_t *found);
+
+//  Returns the cluster that was last rejected, or NULL if an acceptable one has answered since.
+const cluster_id_t *
+    stream_rejected (const stream_t *self);
+
+//  Returns true once after each rejection.
+bool
+    stream_take_rejection (stream_t *self);
+
+//  Discards the messages that wait for a connection. Returns the stream_number of the last connection that was
+//  open, so no message that was sent under a higher number has reached a server.
+uint64_t
+    stream_recall (stream_t *self);
 
 //  Drops the connection, and all that is queued or received. The next call connects anew.
 void

@@ -374,6 +374,8 @@ s_follow (zgrid_topic_t *self, bytes_t tree)
     //  A firewall or a port mapping may expose only the client port, which also accepts subscribers (ADR 38)
     if (self->failures % 2)
         snprintf (endpoint, sizeof endpoint, "%s", self->control->connections[0]->endpoint);
+    if (*self->proxy)
+        snprintf (endpoint, sizeof endpoint, "%s", self->proxy);
     snprintf (node, sizeof node, "%.*s", (int) hello.node.size, (const char *) hello.node.data);
     if (self->sub && strcmp (endpoint, self->endpoint) == 0 && strcmp (node, self->node) == 0)
         return;
@@ -389,7 +391,11 @@ s_request_router (zgrid_topic_t *self, uint64_t now)
 {
     if (self->hello && zgrid_future_done (self->hello)) {
         const zgrid_entry_t *entry = zgrid_future_entry (self->hello);
-        if (entry->status == ZGRID_OK)
+        //  If the server has gone since it replied, another cluster may have taken over its address.
+        const stream_t *router = self->control->connections[0]->stream;
+        if (entry->status == ZGRID_CLUSTER_MISMATCH)
+            topic_disconnect (self);
+        else if (entry->status == ZGRID_OK && (!router || stream_is_open (router)))
             s_follow (self, request_bytes (entry->value));
         zgrid_future_destroy (&self->hello);
         self->ask_at = now + (self->sub ? TOPIC_ASK_MS : TOPIC_AGAIN_MS);
@@ -491,6 +497,8 @@ s_connect (zgrid_topic_t **self_p, const zgrid_topic_options_t *options, zcert_t
         return ZGRID_MALFORMED;
     if (options)
         memcpy (&given, options, options->size < sizeof given ? options->size : sizeof given);
+    if (given.pubsub && !routes_usable (bytes_str (given.pubsub)))
+        return ZGRID_MALFORMED;
     bool named = given.endpoints || given.key || cert;
     context_t *context = named ? context_shared () : NULL;
     zgrid_topic_t *self = context ? s_new (given.timeout_ms, given.queue, context) : NULL;
@@ -500,8 +508,10 @@ s_connect (zgrid_topic_t **self_p, const zgrid_topic_options_t *options, zcert_t
     zgrid_client_options_t control = ZGRID_CLIENT_OPTIONS_INIT;
     control.endpoints = given.endpoints;
     control.key = given.key;
+    control.cluster = given.cluster;
     control.timeout_ms = given.timeout_ms;
     self->interruptible = interruptible;
+    snprintf (self->proxy, sizeof self->proxy, "%s", given.pubsub ? given.pubsub : "");
     int status = client_connect (&self->control, &control, cert, interruptible);
     if (status == ZGRID_OK)
         self->timeout_ms = self->control->timeout_ms; // A URL may have set it
@@ -676,6 +686,17 @@ zgrid_topic_receive (zgrid_topic_t *self, zgrid_message_t *message, int timeout_
 //  ------------------------------------------------------------------------------------------------
 //  Subscribing
 
+static int
+s_fail_unconfirmed (zgrid_topic_t *self)
+{
+    const connection_t *router = self->control ? self->control->connections[0] : NULL;
+    if (!router || !connection_rejected (router))
+        return s_fail (self, ZGRID_TIMEOUT, "no server has confirmed the subscription");
+    cluster_identity_explain (&self->control->cluster, connection_rejected (router), router->endpoint,
+                              self->error);
+    return ZGRID_CLUSTER_MISMATCH;
+}
+
 //  Waits until all members know the subscriptions; stores messages that arrive meanwhile.
 static int
 s_confirm (zgrid_topic_t *self)
@@ -688,7 +709,7 @@ s_confirm (zgrid_topic_t *self)
         if (self->answered)
             return ZGRID_OK;
         if (s_wait_is_over (self, until))
-            return s_fail (self, ZGRID_TIMEOUT, "no server has confirmed the subscription");
+            return s_fail_unconfirmed (self);
         topic_chores (self);
         if (wait_clock () >= again) {
             topic_request (self);

@@ -56,6 +56,7 @@ struct zgrid_topic {
     uint64_t link; // Number of that connection
     char endpoint[TOPIC_ENDPOINT_MAX], node[TOPIC_ENDPOINT_MAX]; // Of `sub`
     char server[TOPIC_ENDPOINT_MAX];
+    char proxy[TOPIC_ENDPOINT_MAX]; // The endpoint of an XPUB/XSUB proxy, or empty
     uint64_t join_until;
     uint32_t failures; // Failed connection attempts; selects the port and the address to try next
     zgrid_future_t *hello; // In flight

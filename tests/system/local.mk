@@ -20,6 +20,8 @@ EXTRA_DIST += tests/system/switchboard.py
 #  Subscriptions and connections that come and go
 dist_check_SCRIPTS += tests/system/check_churn.py
 TESTS += tests/system/check_churn.py
+dist_check_SCRIPTS += tests/system/check_proxies.py
+TESTS += tests/system/check_proxies.py
 #  Queue marks and map settings in dumps, mirrors and restores
 dist_check_SCRIPTS += tests/system/check_copied_maps.py
 TESTS += tests/system/check_copied_maps.py

@@ -59,6 +59,7 @@ s_connect (bench_t *self, zgrid_client_t **client_p, uint64_t batch)
 {
     const bench_plan_t *plan = &self->plan;
     zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
+    options.cluster = server_cluster ();
     options.endpoints = server_is_in_key_file (plan->server) ? NULL : server_address (plan->server);
     options.key = server_key (NULL);
     options.timeout_ms = (uint32_t) plan->timeout_ms;

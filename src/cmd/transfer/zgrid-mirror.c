@@ -249,6 +249,7 @@ s_configure (mirror_t *self)
     self->config = (mirror_config_t) { tool, options, options };
     self->config.source.endpoints = server_is_in_key_file (tool->endpoint) ? NULL
                                                                            : server_address (tool->endpoint);
+    self->config.source.cluster = server_cluster ();
     self->config.source.key = server_key (NULL);
     self->config.target.endpoints = tool->operands[0];
     //  Each map has its own connections to the members of both clusters

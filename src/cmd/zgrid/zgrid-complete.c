@@ -57,6 +57,7 @@ s_cluster (s_line_t *self)
     if (invalid)
         return NULL;
     zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
+    options.cluster = server_cluster ();
     options.endpoints = server_is_in_key_file (endpoint) ? NULL : server_address (endpoint);
     options.key = key;
     options.timeout_ms = PATIENCE_MS;

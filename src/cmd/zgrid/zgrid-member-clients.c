@@ -31,6 +31,7 @@ static bool
 s_connect (const member_clients_t *self, member_clients_ship_t *ship, const char *cluster)
 {
     zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
+    options.cluster = server_cluster ();
     options.endpoints = server_address (ship->endpoint);
     options.key = server_key (NULL);
     options.timeout_ms = s_timeout (self);

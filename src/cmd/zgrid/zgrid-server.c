@@ -64,6 +64,12 @@ server_address (const char *endpoints)
     return url;
 }
 
+const char *
+server_cluster (void)
+{
+    return *s_url.cluster ? s_url.cluster : NULL;
+}
+
 uint32_t
 server_timeout_ms (void)
 {

@@ -29,6 +29,10 @@ server_name (const char *endpoints);
 const char *
 server_address (const char *endpoints);
 
+//  Returns the cluster name that the URL expects, or NULL.
+const char *
+server_cluster (void);
+
 //  The URL's timeout; 0: none.
 uint32_t
 server_timeout_ms (void);

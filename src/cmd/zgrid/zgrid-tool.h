@@ -84,6 +84,7 @@ typedef struct {
     bool follow, replace;           // import, mirror
     const char *metrics;            // mirror; NULL: not given
     bool pattern;                   // subscribe: operands are patterns
+    const char *pubsub;             // subscribe; NULL: not given
     const char *members;            // keys: hosts of a new cluster's members; NULL: not given
     const char *key;                // A key file; NULL: not given
     const char *folder;             // keys: of the cluster's keys

@@ -168,10 +168,14 @@ tool_receive (const tool_t *self, const char *const *names, int count, tool_mess
 {
     zgrid_topic_options_t options = ZGRID_TOPIC_OPTIONS_INIT;
     options.key = server_key (NULL);
+    options.cluster = server_cluster ();
     options.endpoints = server_is_in_key_file (self->endpoint) ? NULL : server_address (self->endpoint);
     options.timeout_ms = self->timeout_ms;
+    options.pubsub = self->pubsub;
     zgrid_topic_t *topic;
     int status = zgrid_topic_new (&topic, &options);
+    if (status == ZGRID_MALFORMED && self->pubsub)
+        return tool_complain (self, "invalid --pubsub: expected tcp://HOST:PORT or ipc://PATH");
     if (server_no_client (status))
         return tool_report (self, status, server_no_client (status));
     if (status != ZGRID_OK)

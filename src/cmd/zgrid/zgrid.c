@@ -307,6 +307,7 @@ s_run (tool_plan_t *plan)
     if (probe != PROBE_GOOD)
         return tool_report (tool, probe == PROBE_MALFORMED ? ZGRID_MALFORMED : ZGRID_TIMEOUT, why);
     zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
+    options.cluster = server_cluster ();
     options.endpoints = named ? server_address (tool->endpoint) : NULL;
     options.key = key;
     options.timeout_ms = tool->timeout_ms || !s_long (plan->command) ? tool->timeout_ms : LONG_TIMEOUT_MS;

@@ -112,13 +112,15 @@ s_parse_option (url_t *self, bytes_t value)
         return "an option in the URL has no value";
     if (bytes_equal (name, bytes_str ("timeout")))
         return s_parse_timeout (self, value);
+    if (bytes_is (name, "cluster"))
+        return s_decode (value, true, self->cluster, sizeof self->cluster) ? NULL : URL_BAD_CLUSTER;
     if (bytes_equal (name, bytes_str ("codec"))) // The other clients need it; in C all values are bytes
         return NULL;
     for (size_t at = 0; at < sizeof paths / sizeof paths[0]; at++)
         if (bytes_equal (name, bytes_str (paths[at].name)))
             return s_decode (value, true, paths[at].path, URL_TEXT_MAX) ? NULL
                                                                         : "a path in the URL is too long";
-    return "the URL has an unknown option; valid options: codec, timeout, key, ca, cert, cert_key";
+    return "the URL has an unknown option; valid options: codec, timeout, key, ca, cert, cert_key, cluster";
 }
 
 static const char *
@@ -210,7 +212,7 @@ url_parse_source (const char *text, url_source_t *self)
     if (!error)
         error = s_parse_source_path (self, path);
     while (query.size && !error)
-        if (s_parse_option (url, bytes_cut (&query, '&')) || *url->key)
+        if (s_parse_option (url, bytes_cut (&query, '&')) || *url->key || *url->cluster)
             error = "the URL has an invalid option; valid options: timeout, ca, cert, cert_key";
     if (!error && !url->tls && (*url->ca || *url->cert || *url->cert_key))
         error = "the ca, cert and cert_key options require rediss://";

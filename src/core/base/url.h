@@ -12,6 +12,8 @@
 #define URL_PORT 3320
 #define URL_TEXT_MAX 4096 // Of the endpoints and of each path, with the terminating zero
 #define URL_WORD_MAX 256  // Of the user name and of the secret, likewise
+#define URL_CLUSTER_MAX 65 // Of a cluster's name, likewise
+#define URL_BAD_CLUSTER "the name of a cluster must be 1 to 64 bytes long"
 
 //  Absent parts are empty.
 typedef struct {
@@ -19,6 +21,7 @@ typedef struct {
     bool tls;                     // zgrids://
     char user[URL_WORD_MAX], secret[URL_WORD_MAX];
     char key[URL_TEXT_MAX], ca[URL_TEXT_MAX], cert[URL_TEXT_MAX], cert_key[URL_TEXT_MAX];
+    char cluster[URL_CLUSTER_MAX]; // The expected cluster.name
     uint32_t timeout_ms;
 } url_t;
 
