@@ -6,6 +6,7 @@ SPDX-License-Identifier: MPL-2.0
 """
 import os
 import subprocess
+import tempfile
 
 from cluster import BUILD, PATIENCE, Cluster, check, main, wait, zgp, zmq
 from zmq.devices import ThreadProxy
@@ -70,7 +71,7 @@ def check_tool(proxy, messages):
     tool("-s", proxy, "lock", "k", "--", "true")
     tool("-s", proxy, "queue", "push", "q", "job", "--delay", "200ms")
     tool("-s", proxy, "queue", "ack", "q", tool("-s", proxy, "queue", "take", "q", "--wait", "30s").split()[0])
-    check("n1" in tool("-s", proxy, "stats", "--all"), "statistics are missing")
+    check("n1" in tool("-s", proxy, "--json", "stats", "--all"), "statistics are missing")
     words = "-s", proxy, "subscribe", "news", "--pubsub", messages, "--count", "1", "--wait", "60s"
     with connect(messages, zmq.SUB) as sub, subprocess.Popen(command(*words), stdout=subprocess.PIPE, text=True) as process:
         sub.socket.subscribe(b"cnews\0")
@@ -104,6 +105,8 @@ def check_log(node, proxy):
         stats = peer.stats()
         check((stats["foreign"], stats["envelopes"]) == (1, 1), "discarded messages are not counted")
         wait("the server logs the message", lambda: "it has no zgrid request" in log.read(), 30)
+        with connect(node.endpoint, zmq.XPUB):
+            wait("the server logs a reversed proxy", lambda: "the socket type is not" in log.read(), 30)
 
 
 def curve_options(key):
@@ -131,15 +134,15 @@ def secured(folder):
 
 def scenario():
     with Cluster(partitions=8, sets={"node.peer": "", "storage.actors": 1}) as cluster:
-        os.environ["XDG_CONFIG_HOME"] = cluster.folder
         cluster.add("n1")
         node = cluster.nodes["n1"]
         node.start().ready()
         proxy = check_all(node)
         check_tracking(proxy)
         check_log(node, proxy)
-        node.kill()
-        secured(cluster.folder)
+    with tempfile.TemporaryDirectory() as folder:
+        os.environ["XDG_CONFIG_HOME"] = folder
+        secured(folder)
 
 
 main("ZeroMQ proxies", scenario)

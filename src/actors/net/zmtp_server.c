@@ -452,8 +452,9 @@ s_shake_hands (zmtp_server_t *self, conn_t *conn)
     bool open = conn->zmtp.peer.state == ZMTP_OPEN;
     if (fault) {
         ++*(self->config.curve ? &self->counters->handshakes_refused : &self->counters->foreign);
-        denial_log_handshake (self->config.denials, "ZeroMQ", fault, conn->base.entry.address,
-                              self->base.now);
+        bool is_mistake = !self->config.denials && strcmp (fault, ZMTP_WRONG_SOCKET) == 0;
+        denial_log_handshake (is_mistake ? self->config.mistakes : self->config.denials, "ZeroMQ", fault,
+                              conn->base.entry.address, self->base.now);
         s_refuse (self, conn);
         return false;
     }

@@ -32,6 +32,7 @@ typedef struct {
     conn_queue_t *redis, *http;
     const curve_config_t *curve; // Keys of the server; NULL: no encryption. Not owned
     denial_log_t *denials;       // For failed handshakes. NULL: they are not logged. Not owned
+    denial_log_t *mistakes;      // The same only for wrong socket types, if `denials` is NULL
     conn_queue_t *subs;    // Where the connections of SUB sockets go; NULL: they are refused. Not owned
     const conn_queue_t *from;    // Where connections come from; NULL: none do. Not owned
     //  Accepted connections are dealt out through this queue, and the server takes those in `lane`.

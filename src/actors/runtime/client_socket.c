@@ -46,6 +46,7 @@ struct client_socket {
     bool has_reloaded;         // Connections with revoked keys have yet to be closed,
     uint64_t close_revoked_at; // at this time; 0 until the next turn
     denial_log_t *denials;
+    denial_log_t *mistakes; // Logs wrong socket types on a node without authentication; may be NULL
     audit_log_t *audit;
     //  The sender of the last message; "": unauthenticated. It is a copy, because a reload frees the users
     char user[KEYS_USER_MAX + 1];
@@ -191,6 +192,7 @@ s_make_server (client_socket_t *self, const client_socket_config_t *config, stat
                                     .gone = s_note_closed,
                                     .gone_arg = self,
                                     .denials = config->denials,
+                                    .mistakes = self->mistakes,
                                     .defers_close = s_defers_close,
                                     .defers_close_arg = self };
     return zmtp_server_new (&server, counters);
@@ -213,6 +215,7 @@ client_socket_new (const client_socket_config_t *config, const char *const *endp
     self->linger = config->linger;
     self->keyring = config->keyring;
     self->denials = config->denials;
+    self->mistakes = !config->denials && config->logger.line ? denial_log_new (&config->logger) : NULL;
     self->audit = config->audit;
     self->flow = backpressure_new (&config->flow, counters);
     self->large = inflight_replies_new (config->large_max);
@@ -257,6 +260,7 @@ client_socket_destroy (client_socket_t **self_p)
     sock_close (&self->socket);
     self->closed = NULL; // The owner may have freed its tables already
     zmtp_server_destroy (&self->server);
+    denial_log_destroy (&self->mistakes);
     backpressure_destroy (&self->flow);
     inflight_replies_destroy (&self->large);
     client_stats_destroy (&self->client_stats);

@@ -202,7 +202,7 @@ s_suits (zmtp_t *self, bytes_t properties)
             return bytes_equal (value, bytes_str ("SUB")) || bytes_equal (value, bytes_str ("XSUB"));
         if (!is_type)
             continue;
-        self->is_sub = self->takes_sub && bytes_equal (value, bytes_str ("SUB"));
+        self->is_sub = self->takes_sub && (bytes_is (value, "SUB") || bytes_is (value, "XSUB"));
         return self->is_sub || bytes_equal (value, bytes_str ("DEALER"))
                || bytes_equal (value, bytes_str ("REQ")) || bytes_equal (value, bytes_str ("ROUTER"));
     }
@@ -249,7 +249,7 @@ s_serve_plain (zmtp_t *self, bytes_t command, buf_t *out)
     if (!bytes_has_prefix (command, "\10INITIATE"))
         return "invalid PLAIN handshake";
     if (!s_suits (self, bytes_of (command.data + 9, command.size - 9)))
-        return "the socket type is not REQ, DEALER or ROUTER";
+        return ZMTP_WRONG_SOCKET;
     if (bytes_equal (command, bytes_of (s_initiate_for_key, sizeof s_initiate_for_key - 1))) {
         s_write_header (out, ZMTP_COMMAND, sizeof s_ready_with_key - 1 + CURVE_KEY);
         buf_add (out, s_ready_with_key, sizeof s_ready_with_key - 1);
@@ -319,7 +319,7 @@ s_serve_curve (zmtp_t *self, bytes_t command, buf_t *out)
     if (!curve_meet (curve, command, properties, &theirs))
         return "forged handshake";
     if (!s_suits (self, theirs))
-        return "the socket type is not REQ, DEALER or ROUTER";
+        return ZMTP_WRONG_SOCKET;
     if (self->is_sub)
         ours = bytes_of (s_xpub + S_READY, sizeof s_xpub - 1 - S_READY);
     if (!curve->config->knows (curve->config->arg, curve->peer)) {
@@ -348,7 +348,7 @@ s_begin_curve (zmtp_t *self, bytes_t command, buf_t *out)
     if (!curve_finish (curve, command, properties, &theirs))
         return "the server does not hold the expected server key";
     self->state = ZMTP_OPEN;
-    return s_suits (self, theirs) ? NULL : "the socket type is not REQ, DEALER or ROUTER";
+    return s_suits (self, theirs) ? NULL : ZMTP_WRONG_SOCKET;
 }
 
 static size_t
@@ -365,7 +365,7 @@ s_read_ready (zmtp_t *self, bytes_t input, buf_t *out, const char **fault)
     else if (!bytes_has_prefix (command, "\5READY"))
         *fault = "rejected by the peer";
     else if (!s_suits (self, bytes_of (command.data + S_READY, command.size - S_READY)))
-        *fault = "the socket type is not REQ, DEALER or ROUTER";
+        *fault = ZMTP_WRONG_SOCKET;
     else {
         if (self->server && self->takes_sub)
             s_write_ready (self, out);
@@ -393,7 +393,7 @@ zmtp_handshake (zmtp_t *self, bytes_t input, buf_t *out, const char **fault)
             if (self->only_sub ? input.data[0] != S_OLD_SUB
                                : input.data[0] != S_OLD_REQ && input.data[0] != S_OLD_DEALER
                                      && input.data[0] != S_OLD_ROUTER)
-                *fault = "the socket type is not REQ, DEALER or ROUTER";
+                *fault = ZMTP_WRONG_SOCKET;
             self->state = ZMTP_OLD_IDENTITY;
             return *fault ? 0 : 1;
         case ZMTP_OLD_IDENTITY:

@@ -15,6 +15,7 @@
 //  Errors that a client reports to its user
 #define ZMTP_WANTS_KEY "the server requires authentication with a key"
 #define ZMTP_REFUSED_KEY "the server does not recognize this key"
+#define ZMTP_WRONG_SOCKET "the socket type is not REQ, DEALER or ROUTER"
 
 typedef struct {
     bool server;
