@@ -194,8 +194,8 @@ connection_rejected (const connection_t *self)
     return self->stream ? stream_rejected (self->stream) : NULL;
 }
 
-//  Takes back the requests that wait for such a connection, and lets them wait for a retry. `is_new` means that
-//  the other cluster has just answered, so they are marked as refused with CLUSTER_MISMATCH.
+//  Takes back the requests that wait for such a connection, and lets them wait for a retry. `is_new` means
+//  that the other cluster has just answered, so they are marked as refused with CLUSTER_MISMATCH.
 void
     retry_recall (zgrid_client_t *client, connection_t *connection, bool is_new);
 

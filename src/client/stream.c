@@ -344,7 +344,7 @@ s_verify (stream_t *self)
         && wire_next_reply (&reader, &reply) == WIRE_RECORD && reply.value.kind == VALUE_TREE)
         found = cluster_identity_read (reply.value.bytes);
     s_drop_frames (self);
-    //  A server that is short of descriptors turns away new clients at their first HELLO, but this one is not new.
+    //  A server that is short of descriptors rejects a first HELLO, which is meant to stop only new clients.
     if (reply.status == ZGRID_BUSY && !self->was_busy) {
         self->was_busy = true;
         s_send_hello (self);

@@ -40,8 +40,8 @@ const cluster_id_t *
 bool
     stream_take_rejection (stream_t *self);
 
-//  Discards the messages that wait for a connection. Returns the stream_number of the last connection that was
-//  open, so no message that was sent under a higher number has reached a server.
+//  Discards the messages that wait for a connection. Returns the stream_number of the last connection that
+//  was open, so no message that was sent under a higher number has reached a server.
 uint64_t
     stream_recall (stream_t *self);
 

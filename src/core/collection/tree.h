@@ -166,7 +166,7 @@ tree_count_part (pages_t *pages, bytes_t part, bool is_leaf);
 
 bool
 tree_insert (tree_cursor_t *self, uint64_t key, const bytes_t *parts, size_t count);
-//  The same for a list, with at most two parts and a note, which may be empty. The caller sets TREE_HAS_NOTES.
+//  The same for a list, with at most two parts and a possibly empty note. The caller sets TREE_HAS_NOTES.
 bool
 tree_insert_with_note (tree_cursor_t *self, uint64_t tag, const bytes_t *parts, size_t count, bytes_t note);
 //  Gives the item at the cursor another payload, and drops its note.

@@ -9,15 +9,6 @@
 #include "op_collection.h"
 #include "storage_limits.h"
 
-bool
-dead_letter_check_level (op_context_t *call)
-{
-    return storage_level (call->storage) >= FEATURE_DEAD_REASONS
-           || call_refuse (call, ZGRID_BADOP,
-                           "failure reasons and requeueing need release 0.5 on all members; "
-                           "then run `zgrid upgrade finish`");
-}
-
 //  ------------------------------------------------------------------------------------------------
 //  Reasons
 
@@ -49,7 +40,7 @@ dead_letter_parse_release (op_context_t *call, value_t *value, bytes_t *reason)
         return call_malformed (call,
                                "the value must be a receipt, or an array of a receipt and a UTF-8 reason");
     *value = value_bytes (receipt);
-    return dead_letter_check_level (call);
+    return call_has_dead_reasons (call);
 }
 
 bytes_t
@@ -158,7 +149,7 @@ op_requeue (op_context_t *call)
         call_malformed (call, "REQUEUE takes no value, and cannot be part of a transaction");
         return;
     }
-    if (!dead_letter_check_level (call) || !s_check_type (call) || !call_has_collections (call)
+    if (!call_has_dead_reasons (call) || !s_check_type (call) || !call_has_collections (call)
         || !job_related_request (call, queue, QUEUE_DEAD, &dead) || !intents_admit (call, dead.key))
         return;
     call->saw = call->partition->sequence;

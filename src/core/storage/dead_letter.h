@@ -9,10 +9,6 @@
 #include "collection/job_list.h"
 #include "job_lease.h"
 
-//  Checks that the cluster has FEATURE_DEAD_REASONS.
-bool
-dead_letter_check_level (op_context_t *call);
-
 //  Replaces the value [receipt, reason] of an ACK by the receipt. A long reason is truncated.
 bool
 dead_letter_parse_release (op_context_t *call, value_t *value, bytes_t *reason);

@@ -15,6 +15,15 @@ call_has_jobs (op_context_t *call)
 }
 
 bool
+call_has_dead_reasons (op_context_t *call)
+{
+    return storage_level (call->storage) >= FEATURE_DEAD_REASONS
+           || call_refuse (call, ZGRID_BADOP,
+                           "failure reasons and requeueing need release 0.5 on all members; "
+                           "then run `zgrid upgrade finish`");
+}
+
+bool
 job_related_request (op_context_t *call, const request_t *queue, const char *suffix, request_t *related)
 {
     buf_t *key = &call->storage->related_key;

@@ -14,6 +14,10 @@
 bool
 call_has_jobs (op_context_t *call);
 
+//  Checks that the cluster has FEATURE_DEAD_REASONS.
+bool
+call_has_dead_reasons (op_context_t *call);
+
 //  Makes a request for the key with that suffix (wire/queue_keys.h). It is valid until the next one is made.
 bool
 job_related_request (op_context_t *call, const request_t *queue, const char *suffix, request_t *related);

@@ -7,7 +7,6 @@
 #include "cluster/feature.h"
 #include "collection/job_list.h"
 #include "collection/string_commands.h"
-#include "dead_letter.h"
 #include "job_schedule.h"
 #include "string_write.h"
 #include "watch_notes.h"
@@ -155,7 +154,7 @@ s_begin (op_context_t *call, collection_op_t *op, bool writes)
         && storage_level (call->storage) < FEATURE_ELEMENT_CHANGES)
         return call_malformed (call, "LINSERTAT needs format level 4; run `zgrid upgrade finish`");
     if (op->command == &collection_commands[COLLECTION_UNPACK]
-        && head_list_flags (op->args[0]) & TREE_HAS_NOTES && !dead_letter_check_level (call))
+        && head_list_flags (op->args[0]) & TREE_HAS_NOTES && !call_has_dead_reasons (call))
         return false;
     if (call->options.given & OPT_queue && (!writes || op->command->type != COLLECTION_LIST))
         return call_malformed (call, "the option queue needs a command that changes a list, such as RPUSH");

@@ -1,8 +1,8 @@
-//  proxy_route: identifies a DEALER behind ROUTER/DEALER proxies. All clients of a proxy share one connection,
+//  proxy_route: identifies a DEALER behind ROUTER/DEALER proxies. A proxy's clients share one connection,
 //  but each needs its own request order, window and pushes. The routing IDs that the proxies have added
 //  therefore become a part of the client's route, and only the client socket takes it apart again.
 //
-//      route = the connection's routing ID, (size u8, a proxy's routing ID)…, size of the first part u8, a mark
+//      route = the connection's ID, (size u8, a proxy's routing ID)…, size of the first part u8, a mark
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef PROXY_ROUTE_H_INCLUDED
 #define PROXY_ROUTE_H_INCLUDED

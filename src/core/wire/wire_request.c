@@ -195,7 +195,7 @@ wire_next_request (mp_reader_t *reader, request_t *request)
     return WIRE_RECORD;
 }
 
-//  A DEALER behind a proxy has only routing IDs before its body. Those that libzmq generates begin with a zero
+//  A DEALER behind a proxy has only routing IDs before its body. Those from libzmq begin with a zero
 //  byte. Other frames could belong to an envelope that ends with an empty frame, so that takes precedence.
 int
 wire_find_body (const bytes_t *frames, size_t count)
