@@ -52,7 +52,7 @@ zgrid_SOURCES += src/cmd/zgrid/command.def src/cmd/zgrid/option.def src/cmd/zgri
     src/cmd/zgrid/zgrid-storage.c src/cmd/zgrid/zgrid-terminal.c src/cmd/zgrid/zgrid-terminal.h \
     src/cmd/zgrid/zgrid-tool.c src/cmd/zgrid/zgrid-tool.h src/cmd/zgrid/zgrid-top.c src/cmd/zgrid/zgrid-topics.c \
     src/cmd/zgrid/zgrid-unused-options.c src/cmd/zgrid/zgrid-upgrade.c src/cmd/zgrid/zgrid-users.c \
-    src/cmd/zgrid/zgrid-verify.c \
+    src/cmd/zgrid/zgrid-verify.c src/cmd/zgrid/zgrid-dead-letters.c src/cmd/zgrid/zgrid-dead-letters.h \
     src/cmd/zgrid/zgrid-watch.c src/cmd/zgrid/zgrid-words.c src/cmd/zgrid/zgrid-words.h src/cmd/zgrid/zgrid.c
 zgrid_SOURCES += src/cmd/transfer/zgrid-import-audit.c src/cmd/transfer/zgrid-import-signals.c \
     src/cmd/transfer/zgrid-source-field-ttls.c src/cmd/transfer/zgrid-source-rdb.c src/cmd/transfer/zgrid-source-rdb.h \

@@ -27,6 +27,8 @@ dist_check_SCRIPTS += tests/system/check_copied_maps.py
 TESTS += tests/system/check_copied_maps.py
 dist_check_SCRIPTS += tests/system/check_removal_warnings.py
 TESTS += tests/system/check_removal_warnings.py
+dist_check_SCRIPTS += tests/system/check_dead_letters.py
+TESTS += tests/system/check_dead_letters.py
 #  Members at their memory limits
 dist_check_SCRIPTS += tests/system/check_cluster_memory.py
 TESTS += tests/system/check_cluster_memory.py

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "cmd/transfer/zgrid-input-lines.h"
-#include "zgrid-tool.h"
+#include "zgrid-dead-letters.h"
 
 #define BATCH_JOBS 1000
 #define BATCH_BYTES 32768
@@ -199,8 +199,8 @@ s_ack (const tool_t *self)
 static int
 s_release (const tool_t *self)
 {
-    return s_report (self, zgrid_release_delayed (self->client, self->map, s_key (self), self->operands[2],
-                                                  self->delay_ms));
+    return s_report (self, zgrid_release_failed (self->client, self->map, s_key (self), self->operands[2],
+                                                 self->delay_ms, self->reason));
 }
 
 static int
@@ -249,9 +249,10 @@ command_queue (tool_t *self)
         const char *name;
         int operands; // Including the name. The subcommand push accepts more
         int (*run) (const tool_t *self);
-    } subcommands[] = { { "push", 2, s_push },     { "take", 2, s_take },       { "ack", 3, s_ack },
-                        { "extend", 4, s_extend }, { "release", 3, s_release }, { "length", 2, s_length },
-                        { "stats", 2, s_stats } };
+    } subcommands[] = { { "push", 2, s_push },       { "take", 2, s_take },
+                        { "ack", 3, s_ack },         { "extend", 4, s_extend },
+                        { "release", 3, s_release }, { "length", 2, s_length },
+                        { "stats", 2, s_stats },     { "dead", 2, dead_letters_print } };
     for (size_t at = 0; at < sizeof subcommands / sizeof subcommands[0]; at++) {
         if (strcmp (self->operands[0], subcommands[at].name) != 0)
             continue;
@@ -264,9 +265,13 @@ command_queue (tool_t *self)
             return tool_complain (self, "only queue take accepts --lease, --wait, --max-attempts and --raw");
         if (subcommands[at].run != s_push && subcommands[at].run != s_release && self->delay_ms)
             return tool_complain (self, "only queue push and queue release accept --delay");
+        if (subcommands[at].run != s_release && self->reason)
+            return tool_complain (self, "only queue release accepts --reason");
+        if (subcommands[at].run != dead_letters_print && self->count)
+            return tool_complain (self, "only queue dead accepts --count");
         return subcommands[at].run (self);
     }
-    return tool_complain (self,
-                          "expected push, take, ack, extend, release, length or stats after queue, not %s",
-                          self->operands[0]);
+    return tool_complain (
+        self, "expected push, take, ack, extend, release, length, stats or dead after queue, not %s",
+        self->operands[0]);
 }

@@ -61,6 +61,7 @@ typedef struct {
     uint32_t lease_ms;              // lock, trylock; 0: not given
     uint64_t delay_ms;              // queue push, queue release
     uint64_t max_attempts;          // queue take
+    const char *reason;             // queue release; NULL: not given
     const char *mode, *min_sync;    // map create; NULL: not given
     bool no_wait;                   // drain, rebalance: return at once
     bool cancel;                    // drain: cancel it
