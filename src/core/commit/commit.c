@@ -48,7 +48,7 @@ struct commit {
     uint32_t next_contended; // The contended parts before this one have been asked to prepare
     uint32_t attempts;       // That have ended
     uint32_t rereads;
-    bool committed, answered, troubled;
+    bool committed, answered, troubled, was_screened;
     bool brief, has_session, is_native; // As in commit_request_t
     request_key_t request_key;
     uint64_t options, fence, ticket;
@@ -198,7 +198,8 @@ s_screen (commit_t *self)
 {
     s_name (self);
     self->phase = S_SCREENING;
-    for (uint32_t at = 0; at < self->parts.count && !self->status; at++)
+    self->was_screened = true;
+    for (uint32_t at = 0; at < self->parts.count; at++)
         s_send_part (self, &self->parts.items[at], NULL);
 }
 
@@ -636,11 +637,22 @@ s_after_decision (commit_t *self)
         s_release (self);
 }
 
+//  A record may have failed only because the transaction read outdated data. After a conflict, some parts have
+//  not checked their conditions, and a MISMATCH there would let the client try again.
+static bool
+s_may_hide_mismatch (const commit_t *self)
+{
+    return self->is_native && (self->status == ZGRID_WRONGTYPE || self->status == ZGRID_OVERFLOW)
+           && (self->attempts || self->taken) && !self->was_screened && !self->troubled && !self->recorded;
+}
+
 static void
 s_after_release (commit_t *self, uint64_t now)
 {
     if (self->duplicate)
         s_await (self);
+    else if (s_may_hide_mismatch (self))
+        s_screen (self);
     else if (!self->status && now < self->until && ++self->attempts < COMMIT_ATTEMPTS)
         s_begin (self);
     else {

@@ -89,6 +89,21 @@ TEST_LOOP (a_record_that_fails_prevents_all, 0, 3)
     }
 }
 
+TEST (a_failed_condition_is_reported_before_a_failed_record)
+{
+    s_put_all ("new");
+    s_submit (s_two, 1);
+    s_run (1);
+    s_two->stalled = true;
+    s_clear ();
+    s_if ("a", 0);
+    s_command ("LSET z 0 x", "");
+    s_ask (s_one, 2);
+    s_two->stalled = false;
+    s_pass (100);
+    ck_assert_uint_eq (s_one->statuses[2], ZGRID_MISMATCH);
+}
+
 TEST (stream_ids_do_not_depend_on_when_the_commit_happens)
 {
     s_command ("XADD b * f v", "");
