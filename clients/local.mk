@@ -13,7 +13,7 @@ PYTHON_CLIENT = __init__.py _caches.py _core.py _grid.py _locks.py _near.py _net
     flask.py py.typed _async.py _blocking.py _elections.py _loading.py _renewal.py _runtime.py _tasks.py _threads.py \
     _transactions.py _watches.py _queues.py _async_collections.py _blocking_collections.py _commands.py _ordering.py \
     _requests.py _sessions.py _async_transactions.py _attempts.py _blocking_transactions.py _buffered_writes.py _commits.py \
-    _durations.py _fenced_calls.py _fences.py _forks.py _identity.py _leases.py _batches.py
+    _durations.py _fenced_calls.py _fences.py _forks.py _identity.py _leases.py _batches.py _losers.py
 PYTHON_CLIENT_TESTS = cachelib cases django features frameworks history kill ordering server service settings workers
 EXTRA_DIST += clients/cases.json clients/packages.sh clients/python/README.md clients/python/pyproject.toml \
     clients/python/tests/bank.py clients/python/tests/worker.py clients/python/tests/counting_worker.py \
@@ -28,9 +28,9 @@ NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.
     lib/collections.js lib/options.js lib/ordering.js lib/runs.js test/ordering.js test/lifecycle.js test/old-server.js test/quiet-watch.js \
     lib/attempt.js lib/claims.js lib/commits.js lib/fence.js lib/fenced.js lib/identity.js lib/jobs.js lib/leases.js \
     lib/probe.js lib/reads.js lib/request.js lib/transaction-collections.js test/harness.js test/identity.js test/jobs.js \
-    test/service.js test/transactions.js lib/batches.js
+    test/service.js test/transactions.js lib/batches.js lib/losers.js
 EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
-JAVA_CLIENT = AsyncMap Call Callbacks Change Claim ClusterName Codec CommitBatch ConnectOptions Connection \
+JAVA_CLIENT = AsyncMap Call Callbacks Change Claim ClusterName Codec CommitBatch Losers ConnectOptions Connection \
     ConnectionState ElectionOptions Feed Fence Grid GridCollection GridHash GridList GridLock GridMap GridQueue \
     GridSet GridSortedSet Holdings Job JobLease JobRenewer Json KeyOrder Leader LeaderObserver LeaderRecord Leadership \
     Link Load Loader Machine Message Near Operations Pack Pem PollingIterator Publishers QueueStats ReadTurn Release \

@@ -14,6 +14,7 @@
 const { Batch } = require('./batches.js');
 const { NAMES, S } = require('./errors.js');
 const { Identity } = require('./identity.js');
+const { Losers } = require('./losers.js');
 const { Decoder, encode, encodeRecord } = require('./msgpack.js');
 const { Ordering } = require('./ordering.js');
 const { PendingReads } = require('./reads.js');
@@ -91,8 +92,9 @@ class Machine {
     this.lastId = 1; // 1 is the id of WITH
     this.open = new Map(); // In the order of their ids
     this.reads = new PendingReads((request) => this.place(request));
-    this.ordering = new Ordering(this.open, (request) => {
-      if (!Batch.absorb(this, request)) this.reads.admit(request);
+    this.losers = new Losers();
+    this.ordering = new Ordering(this.open, (request, previous) => {
+      if (!this.losers.absorb(request, previous, this.lastId) && !Batch.absorb(this, request)) this.reads.admit(request);
     });
     this.locks = new Map(); // Those that wait for a lock
     this.polls = new Map(); // Those that wait for changes or jobs; they hold back no ack
@@ -392,6 +394,7 @@ class Machine {
     request.batch?.finished(request);
     if (!request.forsaken) this.finished.push(request);
     else if (status === S.OK) this.ask(request.undo(), this.now);
+    this.losers.answer(this);
   }
 
   //  An answer to the client's own question, a push, or a late reply.

@@ -42,7 +42,7 @@ class Ordering {
 
   /**
    * @param {Map<number, object>} open The unanswered requests.
-   * @param {(request: object) => void} send Called when the turn of a held request has come.
+   * @param {(request: object, previous: object) => void} send Called when the turn of a held request has come.
    */
   constructor(open, send) {
     this.#open = open;
@@ -120,7 +120,7 @@ class Ordering {
       if (!line.first) this.#lines.delete(name);
     }
     this.#held -= ready.length;
-    for (const next of ready.sort((one, other) => one.rank - other.rank)) this.#send(next);
+    for (const next of ready.sort((one, other) => one.rank - other.rank)) this.#send(next, request);
   }
 }
 

@@ -39,6 +39,7 @@ class Request {
     this.optimistic = false; // It is a read or a conditional commit of transact(), which retries after a conflict
     this.written = null; // The maps and keys that a TRANSACT writes, if they are known
     this.combinable = false; // It is a commit that may join a Batch.
+    this.sentAfter = 0; // The requests up to this rank had been made before this commit was sent.
     this.batch = null;
     this.pendingKey = null; // Where PendingReads counts this read
     this.silence = kind === POLLS ? record[4]?.wait ?? 0 : 0; // Milliseconds for which the server may hold it

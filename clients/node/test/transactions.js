@@ -83,6 +83,15 @@ const checks = {
       : { delete: [{ map, key }] })), [true, true, false]);
   },
 
+  async losersShareAReply(grid) {
+    const [map, key] = ['losers', 'seat'];
+    let requests = 0;
+    grid.sockets.machine.onDone = (request) => { if (request.sentAt) requests++; };
+    const book = (value) => grid.commit({ expect: [{ map, key, version: 0 }], put: [{ map, key, value }] });
+    const [first, , second] = await Promise.all([times(3000, book), grid.commit({ delete: [{ map, key }] }), times(3, book)]);
+    same([first, second, requests], [await times(3000, (at) => at === 0), [true, false, false], 5]);
+  },
+
   //  One member is given up, as at its deadline, either before or after its batch is sent.
   async batchMemberIsGivenUp(grid) {
     const { machine } = grid.sockets;

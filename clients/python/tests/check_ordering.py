@@ -118,6 +118,21 @@ class Batches(unittest.TestCase):
             self.assertEqual((first.status, second.status), (errors.MAYBE,) * 2)
             self.assertEqual((self.sent, self.machine.unfinished()), ([later], [later]))
 
+    def test_a_batch_in_doubt_is_not_split_after_a_refusal(self) -> None:
+        members = self.commit(), self.commit()
+        self.answer().doubt = True
+        self.machine._finish(self.sent.pop(), errors.DENIED)
+        self.assertEqual(([member.status for member in members], self.sent), ([errors.MAYBE] * 2, []))
+
+    def test_losers_share_a_reply_that_was_requested_after_them(self) -> None:
+        def book(version: int = 0) -> Request:
+            return self.commit(("PUT", "m", b"seat", b""), conditions=[("m", b"seat", version)])
+        losers = [book() for _ in range(3000)]
+        self.assertIs(self.answer(), losers[0])
+        late, other = book(), book(7)
+        self.assertEqual((self.answer(errors.MISMATCH), self.answer(errors.MISMATCH)), (late, other))
+        self.assertEqual({loser.status for loser in losers}, {errors.MISMATCH})
+
 
 if __name__ == "__main__":
     unittest.main()

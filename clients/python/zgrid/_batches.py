@@ -16,6 +16,8 @@ if TYPE_CHECKING:
     from ._core import Machine
 
 MEMBERS_MAX, ITEMS_MAX, BYTES_MAX = 256, 4096, 256 << 10
+#  These statuses come from the transaction itself, so they also settle an earlier attempt whose reply was lost.
+DECISIONS = E.MISMATCH, E.FENCED, E.NOTFOUND, E.WRONGTYPE, E.OVERFLOW, E.MALFORMED
 
 
 def _options(commit: Request) -> Dict[str, Any]:
@@ -127,6 +129,8 @@ def finished(machine: "Machine", gate: TransactionGate, request: Request) -> Non
             continue
         if request.status in (E.OK, E.MAYBE):
             machine._finish(member, *request.reply[1:])
+        elif request.doubt and request.status not in DECISIONS:
+            machine._finish(member, E.MAYBE, None, 0, request.meta)
         else:
             member.batch = None
             if member not in gate.held:

@@ -326,9 +326,10 @@ class Machine:
         gate = self.gate
         assert gate
         for request in gate.finish(answered):
-            if request.batch is None:
+            if request.batch is None and not gate.losers.absorb(request, answered, self.last_id):
                 self._start(_batches.combine(self, gate, request))
         _batches.finished(self, gate, answered)
+        gate.losers.answer(self._finish)
         if not gate.is_needed():
             self.gate = None
 

@@ -9,6 +9,7 @@ import re
 from collections import deque
 from typing import Any, Deque, Dict, Iterable, List, Optional, Set, Tuple
 
+from ._losers import Losers
 from ._requests import DONE, FLYING, LATER, READ, WAITS, WRITE, Request
 from ._wire import packer
 
@@ -194,6 +195,7 @@ class TransactionGate:
         self.turns: Dict[Request, List[_Turn]] = {}
         self.held: Dict[Request, int] = {}  # The number of lines in which each still has to wait
         self.transactions = 0
+        self.losers = Losers()
         for request in unanswered:
             self.admit(request)
 

@@ -13,7 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.function.Consumer;
+import java.util.function.BiConsumer;
 import java.util.function.Predicate;
 
 /**
@@ -44,15 +44,15 @@ final class KeyOrder {
         }
     }
 
-    private final Consumer<Request> send;
+    private final BiConsumer<Request, Request> send;
     private final Map<Request, Integer> held = new HashMap<>(); // The number of lines in which each still has to wait
     private Map<Near.Name, Deque<Turn>> lines = new HashMap<>();
     private Map<Request, List<Turn>> turns = new HashMap<>(); // Empty unless a transaction is open or a request is held
     private final Map<Integer, Integer> reads = new HashMap<>(); // Unanswered asynchronous reads, by hashOf
     private int transactions;
 
-    /** The consumer receives each held request when its turn has come. */
-    KeyOrder(Consumer<Request> send) {
+    /** The consumer receives each held request when its turn has come, and the last one that it waited for. */
+    KeyOrder(BiConsumer<Request, Request> send) {
         this.send = send;
     }
 
@@ -136,7 +136,7 @@ final class KeyOrder {
         for (Turn turn : turns.remove(request)) {
             turn.requests.remove(request);
             if (request.readHash != null) turn.reads--;
-            advance(turn.key);
+            advance(turn.key, request);
         }
         if (transactions == 0 && held.isEmpty()) {
             lines = new HashMap<>();
@@ -144,7 +144,7 @@ final class KeyOrder {
         }
     }
 
-    private void advance(Near.Name key) {
+    private void advance(Near.Name key, Request removed) {
         Deque<Turn> line = lines.get(key);
         while (line.getFirst().requests.isEmpty()) {
             line.removeFirst();
@@ -156,7 +156,7 @@ final class KeyOrder {
             for (Request next : line.getFirst().requests) {
                 if (held.merge(next, -1, Integer::sum) > 0) continue;
                 held.remove(next);
-                if (next.state == Request.State.HELD) send.accept(next);
+                if (next.state == Request.State.HELD) send.accept(next, removed);
             }
         }
     }

@@ -79,6 +79,7 @@ final class Machine {
     private int older; // Tables in a row that were older than this one
     private Session session;
     private Session lockSession; // LOCK waits, and would hold back the ack of the others
+    private final Losers losers = new Losers(loser -> finish(loser, Status.MISMATCH));
     private long era = -1;
     private long lockEra = -1;
     private long window = 1;
@@ -275,8 +276,8 @@ final class Machine {
     }
 
     /** Sends a request that was held, together with the commits behind it if they can be combined. */
-    private void takeTurn(Request request) {
-        if (request.batch != null) return;
+    private void takeTurn(Request request, Request previous) {
+        if (request.batch != null || losers.absorb(request, previous, lastId)) return;
         Request next = level >= Release.LEVEL_5 ? CommitBatch.startingWith(request, order) : request;
         if (next != request) number(next);
         place(next);
@@ -421,6 +422,7 @@ final class Machine {
         if (request.batch == null) order.remove(request);
         if (!request.forsaken) finished.add(request);
         else if (status == Status.OK) ask(request.undo().asUpkeep(), now);
+        losers.answer();
     }
 
     /** Answers the members of a batch, or sends them one by one if it was not executed. */

@@ -36,6 +36,7 @@ final class Request {
     boolean needsLevel5; // It uses a feature of release 0.5
     long level; // The cluster's format level when it finished, or 0 before release 0.5
     CommitBatch.Contents combinable; // null unless it is a commit that may join a batch
+    long sentAfter; // The requests up to this sequence number had been made before this commit was sent
     Request batch; // The unanswered request that carries this commit, or null
     List<Request> members; // The commits that this batch carries, or null
     long id;

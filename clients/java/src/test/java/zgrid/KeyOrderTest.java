@@ -11,7 +11,7 @@ import java.util.stream.Stream;
 final class KeyOrderTest {
     private static final byte[] KEY = {'k'};
     private final List<Request> sent = new ArrayList<>();
-    private final KeyOrder order = new KeyOrder(sent::add);
+    private final KeyOrder order = new KeyOrder((request, previous) -> sent.add(request));
 
     public static void main(String[] arguments) {
         new KeyOrderTest().eachTurnWaitsForThePreviousOne();

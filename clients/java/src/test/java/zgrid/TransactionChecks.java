@@ -27,7 +27,7 @@ final class TransactionChecks {
     static final List<Lifecycle.Check> ALL = List.of(TransactionChecks::fences, TransactionChecks::counters,
         TransactionChecks::hashesAndLists, TransactionChecks::sets, TransactionChecks::allOrNothing,
         TransactionChecks::collectionConflicts, TransactionChecks::fairness, TransactionChecks::combinedCommits,
-        TransactionChecks::timeoutInBatch);
+        TransactionChecks::timeoutInBatch, TransactionChecks::losersShareAReply);
 
     private TransactionChecks() {
     }
@@ -207,11 +207,7 @@ final class TransactionChecks {
     /** Drives the state machine by hand, to give up one member before and after its batch is sent. */
     private static void timeoutInBatch(Grid grid) {
         for (boolean sent : new boolean[] {false, true}) {
-            Machine machine = new Machine(List.of(), 5000, Safety.NONE);
-            Link link = machine.link("tcp://a:3320");
-            link.state = Link.State.OPEN;
-            link.frames.greeted = link.frames.open = true;
-            machine.settle(link, (Map<?, ?>) grid.request("HELLO", null, null, null, null).value(), false);
+            Machine machine = connectedMachine(grid);
             List<Request> commits = new ArrayList<>();
             for (int at = 0; at < 4; at++)
                 commits.add(Step.commit(new TransactionOptions(), List.of(grid.map("m").thenAdd("n", 1)), true).request);
@@ -228,10 +224,38 @@ final class TransactionChecks {
         }
     }
 
+    private static void losersShareAReply(Grid grid) {
+        Machine machine = connectedMachine(grid);
+        GridMap<String, String> map = grid.map("m");
+        List<Request> commits = new ArrayList<>();
+        for (int at = 0; at <= 3000; at++) {
+            if (at == 3000) answer(machine, commits.get(0)); // The last one is made after the second has been sent
+            List<Step> steps = List.of(map.ifVersion("seat", 0), map.thenSet("seat", "sold"));
+            commits.add(Step.commit(new TransactionOptions(), steps, true).request);
+            machine.ask(commits.get(at), 0);
+        }
+        answer(machine, commits.get(1), Status.MISMATCH);
+        answer(machine, commits.get(3000));
+        same(2999L, commits.stream().filter(commit -> commit.status == Status.MISMATCH).count());
+    }
+
+    private static Machine connectedMachine(Grid grid) {
+        Machine machine = new Machine(List.of(), 5000, Safety.NONE);
+        Link link = machine.link("tcp://a:3320");
+        link.state = Link.State.OPEN;
+        link.frames.greeted = link.frames.open = true;
+        machine.settle(link, (Map<?, ?>) grid.request("HELLO", null, null, null, null).value(), false);
+        return machine;
+    }
+
     private static void answer(Machine machine, Request request) {
+        answer(machine, request, Status.OK);
+    }
+
+    private static void answer(Machine machine, Request request, int status) {
         machine.flush(0);
         same(List.of(request), machine.open.values().stream().filter(one -> one.state == Request.State.FLYING).toList());
-        byte[] reply = Pack.record(Status.OK);
+        byte[] reply = Pack.record(status);
         Pack.setId(reply, request.id);
         machine.receive(machine.router, Wire.frame(Wire.SIGNATURE, reply), 0);
     }
