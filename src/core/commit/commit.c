@@ -637,8 +637,8 @@ s_after_decision (commit_t *self)
         s_release (self);
 }
 
-//  A record may have failed only because the transaction read outdated data. After a conflict, some parts have
-//  not checked their conditions, and a MISMATCH there would let the client try again.
+//  A record may have failed only because the transaction read outdated data. After a conflict, some parts
+//  have not checked their conditions, and a MISMATCH there would let the client try again.
 static bool
 s_may_hide_mismatch (const commit_t *self)
 {

@@ -121,7 +121,7 @@ typedef struct {
     run_t *leader, *last;
     uint64_t now, bytes;
     uint32_t runs, items;
-} group_t;
+} joined_runs_t;
 
 //  All conditions are checked before the first record runs, so none may depend on an earlier run's change.
 static bool
@@ -133,7 +133,7 @@ s_uses_collide (unsigned earlier, unsigned own)
 
 //  Runs that have just passed a screening stay among themselves, so that newcomers cannot fail them again.
 static bool
-s_suits_native_group (const group_t *group, const run_t *run)
+s_suits_native_group (const joined_runs_t *group, const run_t *run)
 {
     const commit_request_t *own = &run->job.request, *first = &group->leader->job.request;
     return group->runs < S_JOINED_NATIVE_MAX && group->now < own->until
@@ -144,7 +144,7 @@ s_suits_native_group (const group_t *group, const run_t *run)
 
 //  A run may join if it waits for nobody but the group.
 static bool
-s_join (group_t *group, run_t *run)
+s_join (joined_runs_t *group, run_t *run)
 {
     const commit_request_t *request = &run->job.request;
     uint64_t bytes = request->records.bytes.size + run->job.extra_bytes;
@@ -176,7 +176,7 @@ s_join (group_t *group, run_t *run)
 void
 run_gather (run_t *leader, uint64_t now)
 {
-    group_t group = { .leader = leader, .now = now };
+    joined_runs_t group = { .leader = leader, .now = now };
     if (!leader->lists.size || !s_join (&group, leader))
         return;
     for (const run_t *run = leader; run; run = run->next_joined)
