@@ -52,7 +52,8 @@ def check_sockets(proxy):
                 check(replies[-1].value == b"v", "a wrong reply: %r" % (replies[-1],))
     with connect(proxy) as one, connect(proxy) as two:
         #  Both use the same request IDs
-        ids = [[send(peer, ("INCR", "m", key, step))[0] for _ in range(100)] for peer, key, step in ((one, b"a", 1), (two, b"b", 2))]
+        ids = [[send(peer, ("INCR", "m", key, step))[0] for _ in range(100)]
+               for peer, key, step in ((one, b"a", 1), (two, b"b", 2))]
         for peer, step in (one, 1), (two, 2):
             check([reply.value for reply in peer.wait(ids[0])] == list(range(step, 101 * step, step)), "replies are mixed up")
         token = one.ask("TRYLOCK", "m", b"lock", None, {"ex": 600}).value

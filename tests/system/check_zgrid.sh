@@ -147,7 +147,7 @@ for wrong in "pop q" take "take q r" "ack q" "ack q x" "extend q $receipt 0" "le
     # shellcheck disable=SC2086
     does 2 "" --map jobs queue $wrong
 done
-is "completion of queue" "push take ack extend release length stats " \
+is "completion of queue" "push take ack extend release length stats dead " \
     "$("$ZGRID" complete 'zgrid queue ' | cut -f 1 | tr '\n' ' ')"
 tool --map jobs destroy --yes > /dev/null
 
