@@ -255,9 +255,10 @@ def check_operations(cluster, lacking):
         before = [reply[1:4] for reply in admin.batch(state)]
         for lacks, file in lacking.items():
             needing = [(name, scope) for name, scope, rights in operations() if lacks in rights]
-            requests = [(name, "default", "k", "1") for name, _ in needing]
+            values = {"PREVIEW": [[], [[1, "GET", "default", "k"]]]}
+            requests = [(name, "default", "k", values.get(name, "1")) for name, _ in needing]
             requests += [("EXEC", "own", "k", [[], [[1, "DEL", "own", "k"], [2, name, "default", "k", "1"]]])
-                         for name, scope in needing if scope == "KEY"]
+                         for name, scope in needing if scope == "KEY" and name not in values]
             requests += [(name, "own", "k", "{k}2", {"into": "default"}) for name in ("COPY", "RENAME") if lacks == "write"]
             with context_of(file) as context:
                 for end in ends if requests else []:

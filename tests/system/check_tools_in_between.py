@@ -26,7 +26,7 @@ COMMANDS = {
     "expire missing 1s": NEVER, "transact put a 1 put b 2": "",
     "lock door -- echo inside": "^inside$", "trylock gate --lease 1": r"^[1-9]", "unlock nothing 1": NEVER,
     "lease nothing 1 1s": NEVER, "elect chair -- echo leading": "^leading$", "leader nobody": NEVER,
-    "queue push jobs a": "", "queue take empty": NEVER, "queue length empty": "^0$",
+    "queue push jobs a": "", "queue take empty": NEVER, "queue length empty": "^0$", "requeue empty": "^0$",
     "--map data scan": r"\A(key\d+\n){%d}\Z" % ENTRIES, "--map data size": "^%d$" % ENTRIES,
     "--map data dump --json": r'\A(\{"key".*\n){%d}' % ENTRIES, "--map unused destroy --yes": "^0$",
     "--map loaded load {tmp}/../rows.tsv": "1 entr", "--map copy import redis://{other} --replace": "copied 1 key",

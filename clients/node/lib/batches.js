@@ -1,5 +1,5 @@
 //  batches: commits that share a key are sent in order, so each would cost a round trip and a disk sync. Those that have
-//  queued up are therefore combined into one transaction. If that fails, they are sent one by one to get their own results.
+//  queued up are therefore combined into one transaction. If that fails, they form smaller ones, until the culprit is alone.
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
@@ -10,6 +10,7 @@ const { DONE, FLYING, Request, WRITE } = require('./request.js');
 const { nameOf } = require('./wire.js');
 
 const [MEMBERS_MAX, ITEMS_MAX, BYTES_MAX] = [256, 4096, 256 * 1024];
+const SHRINKAGE = 4; // After a failure, the members form batches that are this many times smaller.
 //  These statuses come from the transaction itself, so they also settle an earlier attempt whose reply was lost.
 const DECISIONS = [S.OK, S.MISMATCH, S.FENCED, S.NOTFOUND, S.WRONGTYPE, S.OVERFLOW, S.MALFORMED];
 
@@ -33,7 +34,7 @@ class Batch {
 
   //  Called when a held request's turn has come. Returns whether a batch takes care of it.
   static absorb(machine, request) {
-    if (request.combinable && machine.level >= LEVEL_0_5) {
+    if (request.combinable && !request.batch && machine.level >= LEVEL_0_5) {
       const batch = new Batch(machine);
       if (batch.#add(request)) machine.ordering.offerFollowers(request, (next) => batch.#add(next));
       if (batch.#members.length > 1) batch.#send();
@@ -44,7 +45,8 @@ class Batch {
 
   //  Adds a commit, unless that could change its result.
   #add(request) {
-    if (!request.combinable || request.deadline <= this.#machine.now || this.#members.length >= MEMBERS_MAX) return false;
+    const isFull = this.#members.length >= (this.#members[0]?.batchMax || MEMBERS_MAX);
+    if (!request.combinable || request.deadline <= this.#machine.now || isFull) return false;
     const [, , , [conditions, records], options] = request.record;
     const [items, bytes] = [this.#items + conditions.length + records.length, this.#bytes + request.data.length];
     if (items > ITEMS_MAX || bytes > BYTES_MAX) return false;
@@ -71,7 +73,8 @@ class Batch {
     this.#request.written = []; // Each member invalidates its own keys in the near cache.
     const deadline = Math.max(...this.#members.map((member) => member.deadline));
     if (deadline < Infinity) this.#request.setTimeout(Math.ceil(deadline - now));
-    for (const request of [this.#request, ...this.#members]) Object.assign(request, { batch: this, combinable: false });
+    const batchMax = Math.max(1, Math.floor(this.#members.length / SHRINKAGE));
+    for (const request of [this.#request, ...this.#members]) Object.assign(request, { batch: this, batchMax });
     this.#machine.ask(this.#request, now);
   }
 

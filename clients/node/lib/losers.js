@@ -25,7 +25,7 @@ class Losers {
    * @param {number} lastId
    */
   absorb(commit, previous, lastId) {
-    if (!commit.combinable || commit.optimistic || !commit.record[3][0].length) return false;
+    if (!commit.combinable || commit.batch || commit.optimistic || !commit.record[3][0].length) return false;
     const hasLost = previous.status === S.MISMATCH && commit.rank <= previous.sentAfter
       && JSON.stringify(conditionsOf(commit)) === JSON.stringify(conditionsOf(previous));
     commit.sentAfter = hasLost ? previous.sentAfter : lastId;

@@ -40,6 +40,7 @@ class Request {
     this.written = null; // The maps and keys that a TRANSACT writes, if they are known
     this.combinable = false; // It is a commit that may join a Batch.
     this.sentAfter = 0; // The requests up to this rank had been made before this commit was sent.
+    this.batchMax = 0; // The size limit of a Batch that begins with it, or 0 for the default
     this.batch = null;
     this.pendingKey = null; // Where PendingReads counts this read
     this.silence = kind === POLLS ? record[4]?.wait ?? 0 : 0; // Milliseconds for which the server may hold it

@@ -66,7 +66,7 @@ const checks = {
       if (request.record[0] === 'TRANSACT' && request.sentAt) requests++;
       onDone(request);
     };
-    for (const [count, failing, expectedRequests] of [[300, -1, 3], [9, 4, 10]]) {
+    for (const [count, failing, expectedRequests] of [[300, -1, 3], [9, 4, 9]]) {
       const map = grid.map(`combined ${count}`, { near: 600 });
       same(await map.get('order 7'), undefined);
       requests = 0;
@@ -81,6 +81,14 @@ const checks = {
     const [map, key] = ['combined', 'seat'];
     same(await times(3, (at) => grid.commit(at ? { expect: [{ map, key, version: 0 }], put: [{ map, key, value: at }] }
       : { delete: [{ map, key }] })), [true, true, false]);
+  },
+
+  async fencedCallsKeepTheirOrder(grid) {
+    const map = grid.map('fenced order');
+    const options = { fence: (await grid.lock('fenced order', { lease: 600 })).fence };
+    const [, deleted, , sum, , last] = await Promise.all([map.set('k', 1, options), map.delete('k', options), map.set('k', 2, options),
+      map.add('k', 1, options), map.set('k', 10, options), map.get('k', options)]);
+    same([deleted, sum, last], [true, 3, 10]);
   },
 
   async losersShareAReply(grid) {

@@ -124,6 +124,19 @@ class Batches(unittest.TestCase):
         self.machine._finish(self.sent.pop(), errors.DENIED)
         self.assertEqual(([member.status for member in members], self.sent), ([errors.MAYBE] * 2, []))
 
+    def test_one_bad_commit_is_found_in_a_few_requests(self) -> None:
+        commits = [self.commit() for _ in range(256)]
+        bad, done, requests = commits[100], [], 0
+        self.answer()
+        while self.sent:
+            request = self.sent.pop()
+            members = request.members or [request]
+            done += [] if bad in members else members
+            self.machine._finish(request, errors.WRONGTYPE if bad in members else errors.OK)
+            requests += 1
+        self.assertEqual((done, bad.status), (commits[:100] + commits[101:], errors.WRONGTYPE))
+        self.assertLess(requests, 25)
+
     def test_losers_share_a_reply_that_was_requested_after_them(self) -> None:
         def book(version: int = 0) -> Request:
             return self.commit(("PUT", "m", b"seat", b""), conditions=[("m", b"seat", version)])

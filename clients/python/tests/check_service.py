@@ -317,6 +317,13 @@ class Asyncio(ServerCase, unittest.IsolatedAsyncioTestCase):
         await asyncio.gather(*map(push, range(3000)))
         self.assertEqual(self.grid.map("default").list("jobs").range(), list(range(3000)))
 
+    async def test_order_with_a_fence(self) -> None:
+        data = self.aio.map("fenced order")
+        async with self.aio.lock("fenced order") as lock:
+            calls = (data.set, 1), (data.delete,), (data.set, 2), (data.add, 1), (data.get,), (data.set, 10), (data.get,)
+            results = await asyncio.gather(*(call("k", *value, fence=lock.fence) for call, *value in calls))
+        self.assertEqual(results, [True, True, True, 3, 3, True, 10])
+
     async def test_set_is_mocked_as_async(self) -> None:
         data = self.aio.map("m")
         for fake in (mock.create_autospec(zgrid.aio.Map, instance=True), mock.Mock(spec=data)):

@@ -1,7 +1,8 @@
 """batches: combines commits that wait only for each other into one TRANSACT.
 
 The TransactionGate sends the commits for a key one at a time, which would cost each of them a round trip and a disk sync.
-The members of a batch keep their places in the gate and their unused ids, so they can be sent one by one if it fails.
+The members of a batch keep their places in the gate and their unused ids, so they can be sent again if it fails.
+The next batches are then smaller, until the commit that is to blame is alone.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -16,6 +17,7 @@ if TYPE_CHECKING:
     from ._core import Machine
 
 MEMBERS_MAX, ITEMS_MAX, BYTES_MAX = 256, 4096, 256 << 10
+SHRINKAGE = 4  # After a failure, the members form batches that are this many times smaller.
 #  These statuses come from the transaction itself, so they also settle an earlier attempt whose reply was lost.
 DECISIONS = E.MISMATCH, E.FENCED, E.NOTFOUND, E.WRONGTYPE, E.OVERFLOW, E.MALFORMED
 
@@ -35,7 +37,7 @@ class _Builder:
 
     def add(self, commit: Request) -> bool:
         """Adds a commit if it has the same effect in this batch as it would have after it."""
-        if not commit.combinable or len(self.members) == MEMBERS_MAX:
+        if not commit.combinable or self.members and len(self.members) >= (self.members[0].batch_max or MEMBERS_MAX):
             return False
         conditions, records = commit.record[3]
         items, size = self.items + len(conditions) + len(records), self.bytes + len(commit.data)
@@ -105,7 +107,7 @@ def combine(machine: "Machine", gate: TransactionGate, ready: Request) -> Reques
     batch.id = machine.last_id = machine.last_id + 1
     batch.data = machine.pack((batch.id,) + batch.record)
     for member in batch.members:
-        member.batch, member.combinable = batch, False
+        member.batch, member.batch_max = batch, max(1, len(batch.members) // SHRINKAGE)
     machine.open[batch.id] = batch
     return batch
 

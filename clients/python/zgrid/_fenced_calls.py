@@ -2,9 +2,12 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
-from typing import Any, Awaitable, Callable, List, Optional, TypeVar, Union
+from collections import deque
+from contextlib import asynccontextmanager
+from typing import Any, AsyncIterator, Awaitable, Callable, List, Optional, TypeVar, Union
 
 from . import _plans as P
+from . import errors as E
 from ._attempts import Attempt
 from ._commits import transact_request
 from ._durations import Duration
@@ -22,8 +25,29 @@ class FencedCalls:
     def __init__(self, runtime: Runtime, plans: Plans, timeout: Optional[float], fence: Fence) -> None:
         self.runtime, self.plans, self.timeout, self.fence = runtime, plans, timeout, fence
 
-    async def _transact(self, function: Callable[[Attempt], Awaitable[T]]) -> T:
-        return await transact(self.runtime, function, self.timeout or self.runtime.timeout, self.fence, self.timeout)
+    @asynccontextmanager
+    async def _turn(self, key: Key, reads_first: bool) -> AsyncIterator[None]:
+        """A write that reads first takes several requests, so later calls for its key have to wait here."""
+        lines, name = self.runtime.fenced_lines(), (self.plans.name, P.bytes_of(key))
+        if not reads_first and name not in lines:
+            yield
+            return
+        line, turn = lines.setdefault(name, deque()), self.runtime.event()
+        line.append(turn)
+        try:
+            if line[0] is not turn and not await self.runtime.wait(turn, self.timeout or self.runtime.timeout):
+                raise E.Timeout("earlier calls for this key took too long; nothing was changed", E.TIMEOUT)
+            yield
+        finally:
+            line.remove(turn)
+            if line:
+                line[0].set()
+            else:
+                del lines[name]
+
+    async def _transact(self, key: Key, function: Callable[[Attempt], Awaitable[T]], reads_first: bool = True) -> T:
+        async with self._turn(key, reads_first):
+            return await transact(self.runtime, function, self.timeout or self.runtime.timeout, self.fence, self.timeout)
 
     async def get(self, key: Key, default: Any) -> Any:
         (read,), value_of = self.plans.get(key, default)
@@ -33,7 +57,8 @@ class FencedCalls:
         def result(requests: List[Request]) -> Any:
             read.reply = (*P.first(requests)[0], None, 0, None)[:5]
             return value_of([read])
-        return await self.runtime.run(P.with_timeout(([request], result), self.timeout))
+        async with self._turn(key, False):
+            return await self.runtime.run(P.with_timeout(([request], result), self.timeout))
 
     async def set(self, key: Key, value: Any, ttl: Optional[Duration], keep_ttl: bool, if_absent: bool,
                   if_present: bool) -> bool:
@@ -45,7 +70,7 @@ class FencedCalls:
                 return False
             attempt.set(self.plans, key, value, ttl, keep_ttl)
             return True
-        return await self._transact(store)
+        return await self._transact(key, store, if_absent or if_present)
 
     async def delete(self, key: Key, version: Optional[int]) -> bool:
         if version is not None:
@@ -56,7 +81,7 @@ class FencedCalls:
             existed = await attempt.exists(self.plans, key)
             attempt.delete(self.plans, key)
             return existed
-        return await self._transact(remove)
+        return await self._transact(key, remove)
 
     async def add(self, key: Key, amount: Number, initial: Number, ttl: Optional[Duration],
                   initial_ttl: Optional[Duration]) -> Number:
@@ -64,4 +89,4 @@ class FencedCalls:
             attempt.add(self.plans, key, amount, initial, ttl, initial_ttl)
             total, = await attempt.stored([(self.plans.name, P.bytes_of(key))])
             return int(total or 0) if isinstance(amount, int) and isinstance(initial, int) else float(total or 0)
-        return await self._transact(increment)
+        return await self._transact(key, increment)

@@ -51,6 +51,7 @@ class Request:
     limit = NEVER       # The time at which it is given up, whatever its timeout and wait are
     new_in_0_5: Optional[Identity] = None  # Set if it needs release 0.5; the level then explains a rejection
     combinable = False  # It is a commit that may join a batch
+    batch_max = 0       # The size limit of a batch that begins with it, or 0 for the default
     sent_after = 0      # The requests up to this id had been made before this commit was sent
     batch: Optional["Request"] = None  # The batch that is sent in its place
     members: Sequence["Request"] = ()  # The commits that this batch contains

@@ -7,7 +7,7 @@ SPDX-License-Identifier: MPL-2.0
 """
 from abc import ABC, abstractmethod
 from time import monotonic
-from typing import TYPE_CHECKING, Any, Callable, Coroutine, Dict, List, Optional, Protocol, Set, Tuple, TypeVar
+from typing import TYPE_CHECKING, Any, Callable, Coroutine, Deque, Dict, List, Optional, Protocol, Set, Tuple, TypeVar
 
 from . import errors as E
 from ._core import Machine
@@ -82,6 +82,10 @@ class Runtime(ABC):
             raise E.LockLost("the fence is None, which is the token of a lock that is not held; acquire the lock, or omit "
                              "the argument if no fence is meant")
         return token
+
+    def fenced_lines(self) -> Dict[Tuple[str, bytes], Deque[Event]]:
+        """The calls with a Fence that wait for each other, by map and key. Those of different threads have no order."""
+        return {}
 
     def releases(self) -> List[Request]:
         """The requests that release all renewing locks, leaderships and the jobs being worked on."""

@@ -6,14 +6,14 @@ import asyncio
 import inspect
 import logging
 import os
-from typing import Any, Callable, Coroutine, Optional, Set, TypeVar
+from typing import Any, Callable, Coroutine, Deque, Dict, Optional, Set, Tuple, TypeVar
 
 from ._core import Machine
 from ._leases import Renewer
 from ._near import Near
 from ._plans import Plan
 from ._requests import NEVER, Request
-from ._runtime import Runtime, StateCallback
+from ._runtime import Event, Runtime, StateCallback
 from ._settings import Settings
 from ._streams import Streams
 
@@ -35,6 +35,8 @@ class TaskRuntime(Runtime):
         self.tasks: Tasks = set()
         self.callbacks: Tasks = set()  # Closing does not wait for these, because one of them may be the caller.
         self.renewer = Renewer(self)
+        self.lines: Dict[Tuple[str, bytes], Deque[Event]] = {}
+        self.lines_loop: Optional[asyncio.AbstractEventLoop] = None
         self.streams = Streams(settings.endpoints, settings.timeout, self.attach, settings.safety)
 
     def attach(self, machine: Machine) -> None:
@@ -42,6 +44,11 @@ class TaskRuntime(Runtime):
         self.tasks = set()
         super().attach(machine)
         self.renewer = Renewer(self)
+
+    def fenced_lines(self) -> Dict[Tuple[str, bytes], Deque[Event]]:
+        if self.lines_loop is not asyncio.get_running_loop():  # The calls of an earlier loop may never end.
+            self.lines, self.lines_loop = {}, asyncio.get_running_loop()
+        return self.lines
 
     async def shut_down(self) -> None:
         if self.streams.process in (0, os.getpid()):  # A forked child must not wake its parent's tasks.

@@ -15,7 +15,8 @@ import zgrid.Request.Kind;
  * need its own round trip and disk syncs. A commit joins only if the result is the same as that of sending it next.
  */
 final class CommitBatch {
-    private static final int MEMBERS_MAX = 256;
+    static final int MEMBERS_MAX = 256;
+    private static final int SHRINKAGE = 4; // After a failure, batches shrink until the culprit is alone
     private static final int STEPS_MAX = 4096;
     private static final int BYTES_MAX = 256 << 10;
 
@@ -48,14 +49,15 @@ final class CommitBatch {
         for (Request member : batch.members) {
             combined.deadline = Math.max(combined.deadline, member.deadline);
             member.batch = combined;
-            member.combinable = null; // If the batch fails, each member needs its own answer
+            member.batchMax = batch.members.size() / SHRINKAGE;
         }
         return combined;
     }
 
     private boolean add(Request request) {
         Contents contents = request.combinable;
-        if (contents == null || request.kind != Kind.WRITE || members.size() == MEMBERS_MAX
+        if (contents == null || request.kind != Kind.WRITE || request.state != Request.State.HELD
+            || !members.isEmpty() && members.size() >= members.get(0).batchMax
             || steps.size() + contents.steps().size() > STEPS_MAX || request.data.length > BYTES_MAX - bytes)
             return false;
         Contents first = members.isEmpty() ? contents : members.get(0).combinable;

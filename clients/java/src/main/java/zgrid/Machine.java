@@ -425,7 +425,7 @@ final class Machine {
         losers.answer();
     }
 
-    /** Answers the members of a batch, or sends them one by one if it was not executed. */
+    /** Answers the members of a batch, or sends them again if it was not executed. */
     private void finishBatch(Request combined) {
         //  Other errors do not rule out that an unanswered attempt commits, so the members could run twice.
         if (combined.doubt && !Set.of(Status.OK, Status.MISMATCH, Status.FENCED, Status.NOTFOUND)

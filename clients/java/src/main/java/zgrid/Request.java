@@ -37,6 +37,7 @@ final class Request {
     long level; // The cluster's format level when it finished, or 0 before release 0.5
     CommitBatch.Contents combinable; // null unless it is a commit that may join a batch
     long sentAfter; // The requests up to this sequence number had been made before this commit was sent
+    int batchMax = CommitBatch.MEMBERS_MAX; // The size limit of a batch that begins with it
     Request batch; // The unanswered request that carries this commit, or null
     List<Request> members; // The commits that this batch carries, or null
     long id;
