@@ -42,7 +42,7 @@ libzgrid_inner_la_SOURCES += src/actors/router/router_actor.c src/actors/router/
     src/actors/router/router_forward.c src/actors/router/router_impl.h src/actors/router/router_execute.c \
     src/actors/router/router_dispatch.c src/actors/router/router_slow.c \
     src/actors/router/router_stats.c src/actors/router/router_storage.c \
-    src/actors/router/router_relay.c \
+    src/actors/router/router_relay.c src/actors/router/router_handoff.c \
     src/actors/runtime/watchdog.c src/actors/runtime/watchdog.h \
     src/actors/router/router_reply.c src/actors/router/router_visit.c \
     src/actors/router/router_pubsub.c src/actors/router/router_reach.c

@@ -14,7 +14,7 @@ libzgrid_core_la_SOURCES += src/core/commit/committer_impl.h src/core/commit/com
     src/core/commit/outcome.c src/core/commit/outcome.h src/core/storage/op_outcome.c \
     src/core/storage/claims.c src/core/storage/claims.h \
     src/core/storage/exec_guards.c src/core/storage/exec_guards.h \
-    src/core/router/transact_check.c src/core/router/transact_check.h
+    src/core/router/transact_check.c src/core/router/transact_check.h src/core/router/handoff.c src/core/router/handoff.h
 libzgrid_core_la_SOURCES += src/core/commit/commit_probes.c src/core/commit/commit_probes.h
 libzgrid_core_la_SOURCES += src/core/commit/commit_parts.c src/core/commit/commit_parts.h
 libzgrid_core_la_SOURCES += src/core/eventual/ap.c src/core/eventual/ap.h src/core/eventual/ap_disk.c \

@@ -197,6 +197,7 @@ s_start_router (zgrid_node_t *self, uint32_t index)
         .client_socket = s_client_socket_config (self),
         .client_endpoint = first && node_listens (self) ? node_text (self, SETTING_node_client) : NULL,
         .client_inproc = first ? self->router_inproc : NULL,
+        .first_inproc = first ? NULL : self->router_inproc,
         .gateway = has_gateway ? &gateway : NULL,
         .storage_inprocs = (const char *const *) self->routers_inprocs,
         .actors = self->actors,

@@ -28,6 +28,7 @@ typedef struct {
     bool deaf;               // It gets no replies
     uint8_t statuses[S_IDS]; // By request ID
     buf_t last;              // The last body for the client
+    bool hands_off;          // It can reach the first router
 } s_router_t;
 
 typedef struct {
@@ -66,15 +67,42 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t count, bytes_
     s_router_t *self = arg;
     mp_reader_t reader;
     reply_t reply;
-    (void) route;
     (void) envelope;
     (void) count;
     (void) records;
+    uint64_t mark;
+    if (route.size == sizeof mark) {
+        memcpy (&mark, route.data, sizeof mark);
+        transact_receive (s_two->transact, mark, body, s_rig.moment.now);
+        return;
+    }
     buf_reset (&self->last);
     buf_add (&self->last, body.data, body.size);
     if (wire_open (body, &reader))
         while (wire_next_reply (&reader, &reply) == WIRE_RECORD)
             self->statuses[reply.id] = (uint8_t) reply.status;
+}
+
+static inline bool
+s_is_reachable (void *arg, node_id_t node)
+{
+    return node == 1 && ((s_router_t *) arg)->hands_off;
+}
+
+static inline bool
+s_hand_off (void *arg, node_id_t node, uint64_t mark, bytes_t body)
+{
+    mp_reader_t reader;
+    request_t request;
+    options_t options;
+    const char *why;
+    ck_assert (arg == s_two && node == 1 && wire_open (body, &reader));
+    ck_assert_int_eq (wire_next_request (&reader, &request), WIRE_RECORD);
+    ck_assert (options_decode (request.options, &options, &why));
+    group_t *group = forward_open (s_one->forward, bytes_of (&mark, sizeof mark), NULL, 0);
+    transact_record (s_one->transact, group, &request, &options, s_rig.moment.now, s_rig.moment.wall);
+    forward_close (s_one->forward, group, s_rig.moment.now);
+    return true;
 }
 
 static inline bool
@@ -114,7 +142,8 @@ s_open_router (s_router_t *self, uint8_t level)
     forward_port_t port = { .arg = self, .send = s_send, .reply = s_reply, .session = s_session };
     transact_config_t config = {
         .committer = { .node = node, .partitions = S_PARTITIONS, .start = &self->start, .random = 1 },
-        .value_max = S_VALUE_MAX
+        .value_max = S_VALUE_MAX,
+        .routers = { self, s_is_reachable, s_hand_off }
     };
     *self = (s_router_t) { .forward = forward_new (&(forward_config_t) { .self = node }, &port) };
     self->transact = transact_new (&config, self->forward);

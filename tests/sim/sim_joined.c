@@ -337,7 +337,8 @@ s_start (s_gateway_t *self)
                                   .index = 1 + self->index, // The router's committer has index 0
                                   .start = &process->commit_start };
     self->process = process;
-    self->committer = committer_new (&config, &(committer_port_t) { self, s_ask, s_answer, NULL });
+    self->committer = committer_new (&config,
+                                     &(committer_port_t) { .arg = self, .ask = s_ask, .answer = s_answer });
     assert (self->committer);
 }
 

@@ -124,6 +124,12 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
     (void) envelope;
     (void) envelope_count;
     (void) records;
+    if (route.size == sizeof (route_t)) { // A handoff from another router
+        route_t back;
+        memcpy (&back, route.data, sizeof back);
+        route_reply (self, &back, body);
+        return;
+    }
     uint32_t client;
     assert (route.size == sizeof client);
     memcpy (&client, route.data, sizeof client);
@@ -145,6 +151,32 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
     event->number = client;
     event->process = SIM_NOBODY;
     network_send (self->sim, self->slot, SIM_NOBODY, event);
+}
+
+//  A router that merely seems unreachable goes on with the transactions that are taken back from it.
+static bool
+s_is_reachable (void *arg, node_id_t node)
+{
+    process_t *self = arg;
+    return node != self->id && !(self->sim->faults_on && chance_of (&self->sim->chance, 0.2));
+}
+
+static bool
+s_hand_off (void *arg, node_id_t node, uint64_t mark, bytes_t body)
+{
+    process_t *self = arg;
+    const member_t *member = view_member (forward_view (self->forward), node);
+    uint32_t slot = (uint32_t) strtoul (member->host + 1, NULL, 10);
+    event_t *event = event_new (router_on_request, body);
+    event->kind = ITEM_CLIENT;
+    event->channel = CHANNEL_REQUESTS;
+    event->once = true;
+    event->process = SIM_NOBODY;
+    event->port = SIM_ROUTER_PORT;
+    event->route = (route_t) { .client = SIM_NOBODY, .via = self->index, .mark = mark };
+    s_trace_body (self, "asks", slot, mark, body);
+    network_send (self->sim, self->slot, slot, event);
+    return true;
 }
 
 static bool
@@ -227,8 +259,8 @@ router_learn (process_t *self, const view_t *view)
     s_turn (self);
 }
 
-void
-router_submit (process_t *self, uint32_t client, bytes_t body)
+static void
+s_submit (process_t *self, bytes_t route, bytes_t body)
 {
     mp_reader_t reader;
     if (!forward_view (self->forward) || !wire_open (body, &reader))
@@ -237,7 +269,7 @@ router_submit (process_t *self, uint32_t client, bytes_t body)
     request_t request;
     options_t options;
     const char *why;
-    group_t *group = forward_open (self->forward, bytes_of (&client, sizeof client), NULL, 0);
+    group_t *group = forward_open (self->forward, route, NULL, 0);
     assert (group);
     while (wire_next_request (&reader, &request) == WIRE_RECORD) {
         bool good = options_decode (request.options, &options, &why);
@@ -256,13 +288,21 @@ router_submit (process_t *self, uint32_t client, bytes_t body)
 }
 
 void
+router_submit (process_t *self, uint32_t client, bytes_t body)
+{
+    s_submit (self, bytes_of (&client, sizeof client), body);
+}
+
+void
 router_on_request (sim_t *sim, event_t *event)
 {
     process_t *self = process_at (sim, event->slot);
     if (self && process_defer (self, event))
         return;
     network_arrived (sim, event);
-    if (self)
+    if (self && handoff_is_mark (event->route.mark))
+        s_submit (self, bytes_of (&event->route, sizeof event->route), event_body (event));
+    else if (self)
         router_submit (self, event->route.client, event_body (event));
     event_free (event);
 }
@@ -291,7 +331,10 @@ router_on_reply (sim_t *sim, event_t *event)
         s_trace_body (self, "hears from", event->from, event->a, event_body (event));
         if (event->number != SIM_NOBODY)
             gateways_receive (self, event->number, event->a, event_body (event));
-        else {
+        else if (handoff_is_mark (event->a)) {
+            transact_receive (self->transact, event->a, event_body (event), process_local (self));
+            s_turn (self);
+        } else {
             forward_receive (self->forward, event->a, event_body (event), process_local (self));
             s_turn (self);
         }
@@ -338,7 +381,8 @@ router_start (process_t *self)
                                                   .partitions = self->sim->plan.partitions,
                                                   .start = &self->commit_start,
                                                   .random = (uint64_t) (self->index + 1) << 32 },
-                                   .value_max = 1U << 20 };
+                                   .value_max = 1U << 20,
+                                   .routers = { self, s_is_reachable, s_hand_off } };
     self->transact = transact_new (&transact, self->forward);
     assert (self->forward && self->transact);
 }

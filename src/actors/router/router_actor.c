@@ -8,7 +8,8 @@
 
 #define S_TICKETS_MAX 4096
 
-//  The sources of messages by priority. The gateway's sockets follow these, and then the plain connections.
+//  The sources of messages by priority. These are followed by the socket to the first router, the gateway's
+//  sockets, and the plain connections.
 enum { S_BEACON, S_STORAGES, S_CLIENTS, S_PUBSUB };
 
 //  ------------------------------------------------------------------------------------------------
@@ -86,6 +87,7 @@ s_destroy (void **self_p)
     self->directory->routers[self->index].running = false;
     multipart_close (&self->frames);
     sock_close (&self->storages);
+    sock_close (&self->first_router);
     router_pubsub_leave (self);
     router_leave (self);
     gateway_host_destroy (&self->gateway);
@@ -146,7 +148,9 @@ s_create (const void *args, buf_t *why)
     self->queue_max = given->queue_max;
     self->batch_max = given->batch_max;
     self->fan_in = fan_in_new (S_TICKETS_MAX, given->actors, given->partitions);
-    if (self->fan_in && router_connect_storages (self, given)
+    if (given->first_inproc)
+        self->first_router = sock_new_connected (ZMQ_DEALER, given->first_inproc, (int) self->queue_max, 0);
+    if (self->fan_in && (self->first_router || !given->first_inproc) && router_connect_storages (self, given)
         && router_pubsub_join (self, given->pubsub_inproc) && router_join (self, given, why)
         && s_listen (self, given, why))
         self->directory->routers[self->index].running = true;
@@ -158,7 +162,7 @@ s_create (const void *args, buf_t *why)
 static size_t
 s_own_sockets (const router_t *self)
 {
-    return S_PUBSUB + (self->pubsub != NULL);
+    return S_PUBSUB + (self->pubsub != NULL) + (self->first_router != NULL);
 }
 
 static size_t
@@ -169,6 +173,8 @@ s_sockets (void *arg, void **sockets)
     sockets[S_STORAGES] = self->storages;
     sockets[S_CLIENTS] = client_socket_socket (self->clients);
     sockets[S_PUBSUB] = self->pubsub;
+    if (self->first_router)
+        sockets[s_own_sockets (self) - 1] = self->first_router;
     if (self->gateway)
         self->gateway_sockets = gateway_host_sockets (self->gateway, sockets + s_own_sockets (self));
     return s_own_sockets (self) + self->gateway_sockets;
@@ -233,6 +239,8 @@ s_receive (void *arg, size_t which, const timestamps_t *moment)
         return router_receive_line (self);
     if (which >= s_own_sockets (self))
         return gateway_host_receive (self->gateway, which - s_own_sockets (self), self->now);
+    if (self->first_router && which == s_own_sockets (self) - 1)
+        return router_receive_handoff (self);
     return which == S_BEACON     ? router_receive_beacon (self)
            : which == S_STORAGES ? router_receive_storage (self)
                                  : router_receive_pubsub (self);
@@ -294,6 +302,7 @@ static bool
 s_drained (void *arg, const timestamps_t *moment)
 {
     router_t *self = arg;
+    self->is_stopping = true;
     forward_dismiss (self->forward, moment->now);
     return (!self->gateway || gateway_host_drain (self->gateway)) && self->held == 0
            && transact_is_drained (self->transact) && client_socket_is_idle (self->clients);

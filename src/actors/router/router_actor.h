@@ -19,6 +19,7 @@ typedef struct {
     actor_directory_t *directory; // Must outlive the actor
     client_socket_config_t client_socket;
     const char *client_endpoint, *client_inproc; // Either may be NULL
+    const char *first_inproc; // The first router's client_inproc; NULL in that router itself
     const gateway_host_args_t *gateway; // NULL: Redis clients are not served
     const char *const *storage_inprocs; // By storage actor: its socket for routers; may be bound later
     uint32_t actors;                    // 0: a witness

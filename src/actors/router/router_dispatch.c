@@ -204,7 +204,7 @@ s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const r
                 router_too_early (self, group, request->id);
             break;
         case OP_TRANSACT:
-            self->here_ops[request->op]++;
+            self->here_ops[request->op] += !(options.given & OPT_relayed);
             if (open)
                 transact_record (self->transact, group, request, &options, self->now, self->wall);
             else

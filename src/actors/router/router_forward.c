@@ -28,6 +28,8 @@ s_ready (void *arg, node_id_t node, uint32_t actor)
 {
     router_t *self = arg;
     forward_ready (self->forward, node, actor);
+    if (actor == FORWARD_ROUTER)
+        transact_note_reconnect (self->transact, node);
 }
 
 static bool
@@ -153,6 +155,8 @@ router_receive_line (router_t *self)
         return false;
     if (body.size && mark == ROUTER_RELAY_MARK)
         router_receive_relayed (self, body);
+    else if (body.size && handoff_is_mark (mark))
+        transact_receive (self->transact, mark, body, self->now);
     else if (body.size)
         forward_receive (self->forward, mark, body, self->now);
     else {
@@ -243,7 +247,7 @@ router_maintain (router_t *self)
 //  Creation and destruction
 
 static transact_t *
-s_make_transact (const router_t *self, const router_actor_args_t *given)
+s_make_transact (router_t *self, const router_actor_args_t *given)
 {
     gateway_group_t *gateways = given->gateway ? given->gateway->port.group : NULL;
     transact_config_t config = {
@@ -254,7 +258,8 @@ s_make_transact (const router_t *self, const router_actor_args_t *given)
                        .queued_ms = given->queued_ms,
                        .locks = gateways ? &gateways->locks : NULL,
                        .locks_linger = gateways ? given->gateway->config.deadline : 0 },
-        .value_max = given->value_max
+        .value_max = given->value_max,
+        .routers = router_handoff_port (self)
     };
     uint64_t *random = &config.committer.random;
     if (!self->forward || getrandom (random, sizeof *random, 0) != (ssize_t) sizeof *random)

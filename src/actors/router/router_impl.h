@@ -84,6 +84,8 @@ typedef struct router {
     buf_t info_copies;
     forward_t *forward;
     transact_t *transact;
+    void *first_router; // A socket for handoffs; NULL in the first router itself
+    bool is_stopping;
     mode_guard_t mode_guard;
     owner_connections_t *owners;
     buf_t relays; // Requests of router_relay.c that have not been sent
@@ -191,6 +193,14 @@ router_send_relays (router_t *self);
 //  Handles a body with that mark.
 void
 router_receive_relayed (router_t *self, bytes_t body);
+
+//  router_handoff.c
+
+handoff_port_t
+router_handoff_port (router_t *self);
+//  Handles a reply from the first router. Returns false if there is none.
+bool
+router_receive_handoff (router_t *self);
 
 //  router_pubsub.c
 //  Adds a record to the next message. Its options have been decoded.

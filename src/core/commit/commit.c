@@ -15,7 +15,7 @@
 #define S_REREADS 2          // A reader tries again this often before it takes locks, which hold up writers
 #define S_REREAD_SHARE 50    // And only within this fraction of its time
 #define S_SLICES_IN_FLIGHT 4 // More would make other requests wait behind them
-#define S_FEW 3              // With so few parts, or after so many conflicts, it waits for every part
+#define S_FEW 3              // With this few parts, or after this many conflicts, it waits for every part
 #define S_CONTENDED_MS 1000
 
 typedef enum {
@@ -48,7 +48,7 @@ struct commit {
     uint32_t next_contended; // The contended parts before this one have been asked to prepare
     uint32_t attempts;       // That have ended
     uint32_t rereads;
-    bool committed, answered, troubled, was_screened;
+    bool committed, answered, troubled, was_screened, yields;
     bool brief, has_session, is_native; // As in commit_request_t
     request_key_t request_key;
     uint64_t options, fence, ticket;
@@ -653,10 +653,10 @@ s_after_release (commit_t *self, uint64_t now)
         s_await (self);
     else if (s_may_hide_mismatch (self))
         s_screen (self);
-    else if (!self->status && now < self->until && ++self->attempts < COMMIT_ATTEMPTS)
+    else if (!self->status && !self->yields && now < self->until && ++self->attempts < COMMIT_ATTEMPTS)
         s_begin (self);
     else {
-        self->status = self->status ? self->status : ZGRID_TIMEOUT;
+        self->status = self->status ? self->status : self->yields ? ZGRID_LOCKED : ZGRID_TIMEOUT;
         if (s_must_record (self))
             s_record (self);
         else
@@ -914,6 +914,12 @@ commit_destroy (commit_t **self_p)
     buf_clear (&self->conditions);
     mem_free (self);
     *self_p = NULL;
+}
+
+void
+commit_yield (commit_t *self)
+{
+    self->yields = true;
 }
 
 bool

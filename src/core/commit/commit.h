@@ -98,6 +98,10 @@ commit_destroy (commit_t **self_p);
 void
 commit_reply (commit_t *self, const reply_t *reply, uint32_t mark, uint64_t now);
 
+//  Makes it fail with LOCKED, instead of trying again, if this attempt finds keys in use.
+void
+commit_yield (commit_t *self);
+
 //  True: the outcome is known.
 bool
 commit_is_answered (const commit_t *self);

@@ -15,7 +15,9 @@
 #define S_MARK_BITS 16       // A tag holds a run's number above the mark of its commit
 #define S_KEEP (1U << 16)    // Buffer size that is kept between outcomes
 #define S_STALE_SEARCHED 256 // Waiting transactions that are checked in vain after each outcome
-#define S_SUSPICIONS_MAX 2   // After so many screenings, a transaction commits alone
+#define S_SUSPICIONS_MAX 2   // After this many screenings, a transaction commits alone
+#define S_YIELDS_MAX 3       // This leaves time for the connection to the other router to open
+#define S_RETRIES_MAX 64     // Attempts that can wait for one run
 
 _Static_assert(COMMITTER_NUMBER_MAX == UINT64_MAX / S_INDEXES / COMMIT_ATTEMPTS, "serials must not overflow");
 
@@ -137,6 +139,41 @@ committer_may_lock (const committer_t *self, uint16_t hash, uint64_t now)
 }
 
 //  ------------------------------------------------------------------------------------------------
+//  Retries. A client resends a slow transaction. If the copy were queued, it would fail its shared commit, and
+//  so make more transactions slow.
+
+static uint64_t
+s_request_hash (const commit_request_t *request)
+{
+    return request->is_native && request->has_session ? outcome_hash (&request->request_key) | 1 : 0;
+}
+
+//  Returns true if the job will get the outcome of an earlier attempt.
+static bool
+s_add_retry (const committer_t *self, const committer_job_t *job)
+{
+    hash_link_t *link = hash_table_find (&self->requests, s_request_hash (&job->request));
+    if (!link)
+        return false;
+    run_t *run = (run_t *) (void *) ((uint8_t *) link - offsetof (run_t, in_requests));
+    const request_key_t *own = &job->request.request_key, *earlier = &run->job.request.request_key;
+    if (own->id != earlier->id || memcmp (own->session, earlier->session, SESSION_SIZE) != 0
+        || run->retries.size == S_RETRIES_MAX * sizeof job->caller)
+        return false;
+    run->job.may_move = run->job.may_move && job->may_move;
+    buf_add (&run->retries, &job->caller, sizeof job->caller);
+    return !run->retries.failed;
+}
+
+static void
+s_forget_request (run_t *run)
+{
+    if (run->in_requests.hash)
+        hash_table_remove (&run->committer->requests, &run->in_requests);
+    run->in_requests.hash = 0;
+}
+
+//  ------------------------------------------------------------------------------------------------
 //  Transactions
 
 static void
@@ -145,6 +182,7 @@ s_free (void *arg)
     run_t *run = arg;
     commit_destroy (&run->commit);
     buf_clear (&run->lists);
+    buf_clear (&run->retries);
     mem_free (run);
 }
 
@@ -152,6 +190,7 @@ static void
 s_remove (run_t *run)
 {
     run_dequeue (run);
+    s_forget_request (run);
     hash_table_remove (&run->committer->runs, &run->link);
     s_free (run);
 }
@@ -164,14 +203,16 @@ s_ask (void *arg, const commit_ask_t *ask, uint32_t mark)
     return port->ask (port->arg, ask, run->link.hash << S_MARK_BITS | mark);
 }
 
-//  The runs still have their places in the queues, so they will take their turns one by one.
+//  The runs still have their places in the queues. Unless the leader is yielding, they will take their turns
+//  one by one.
 static void
 s_disband (run_t *leader)
 {
     for (run_t *run = leader, *next; run; run = next) {
         next = run->next_joined;
         run->leader = run->next_joined = NULL;
-        run->job.join_bytes = 0;
+        if (!leader->is_yielding)
+            run->job.join_bytes = 0;
     }
 }
 
@@ -277,7 +318,12 @@ s_answer (run_t *run, const reply_t *outcome)
     if (run->job.request.is_native && run->committer->losers)
         contention_remember (run->committer->losers, &run->contention, outcome->status, &run->job.request);
     s_reject_stale (run, outcome->status);
-    port->answer (port->arg, run->job.caller, outcome);
+    s_forget_request (run);
+    committer_caller_t caller = run->job.caller;
+    bytes_t retries = buf_bytes (&run->retries);
+    do
+        port->answer (port->arg, caller, outcome);
+    while (bytes_take (&retries, &caller, sizeof caller));
     run_dequeue (run);
 }
 
@@ -315,6 +361,8 @@ s_restart (run_t *run)
 {
     committer_t *self = run->committer;
     commit_destroy (&run->commit);
+    run->yields += run->is_yielding;
+    run->is_yielding = false;
     hash_table_remove (&self->runs, &run->link);
     run->link.hash = s_next_number (self);
     hash_table_add (&self->runs, &run->link);
@@ -355,7 +403,9 @@ s_report (run_t *run, const reply_t *outcome, uint64_t now)
     if (run->job.request.mode == COMMIT_SCREEN && commit_has_passed (run->commit)) {
         run->job.request.mode = COMMIT_EXECUTE;
         run_enqueue (run);
-    } else if (s_needs_screening (run, outcome->status))
+    } else if (run->is_yielding && outcome->status == ZGRID_LOCKED)
+        s_disband (run);
+    else if (s_needs_screening (run, outcome->status))
         s_screen_all (run, outcome->status);
     else if (!run->leader)
         s_answer (run, outcome);
@@ -395,6 +445,27 @@ s_settle (run_t *run, uint64_t now)
         s_restart (run);
 }
 
+static bool
+s_may_move (const run_t *run)
+{
+    return run->job.may_move && run->job.request.mode == COMMIT_EXECUTE && !run->job.request.is_stale;
+}
+
+//  Offers the run's attempts to another router, the latest first. Returns true if none is left.
+static bool
+s_move (run_t *run)
+{
+    const committer_port_t *port = &run->committer->port;
+    committer_job_t retry = run->job;
+    for (; run->retries.size; run->retries.size -= sizeof retry.caller) {
+        memcpy (&retry.caller, run->retries.data + run->retries.size - sizeof retry.caller,
+                sizeof retry.caller);
+        if (!port->move (port->arg, &retry))
+            return false;
+    }
+    return port->move (port->arg, &run->job);
+}
+
 static void
 s_begin_ready (committer_t *self, uint64_t now)
 {
@@ -403,6 +474,10 @@ s_begin_ready (committer_t *self, uint64_t now)
         bool expired = run->job.expires && now >= run->job.request.until;
         TAILQ_REMOVE (&self->ready, run, in_ready);
         s_count_wait (run, now);
+        if (s_may_move (run) && s_move (run)) {
+            s_remove (run);
+            continue;
+        }
         if (!expired)
             s_begin (run, now);
         if (run->commit)
@@ -446,6 +521,8 @@ committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
 {
     size_t places = sooner (1 + job->request.conditions.count + (size_t) 2 * job->request.records.count,
                             RUN_PLACES_MAX + 1);
+    if (s_add_retry (self, job))
+        return true;
     if (!self->tails)
         self->tails = mem_alloc_zero (UINT16_MAX + 1, sizeof (place_t *));
     run_t *run = self->tails && committer_tags (self) && hash_table_reserve (&self->runs)
@@ -455,6 +532,11 @@ committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
         return false;
     *run = (run_t) { .link.hash = s_next_number (self), .committer = self, .job = *job, .queued_at = now };
     hash_table_add (&self->runs, &run->link);
+    uint64_t request_hash = s_request_hash (&job->request);
+    if (request_hash && hash_table_reserve (&self->requests)) {
+        run->in_requests.hash = request_hash;
+        hash_table_add (&self->requests, &run->in_requests);
+    }
     if (!s_is_likely_loser (self, &run->job.request))
         run_enqueue (run);
     bool waits = run->blocked && job->queues;
@@ -476,6 +558,11 @@ committer_reply (committer_t *self, uint64_t tag, const reply_t *reply, uint64_t
         return;
     }
     run_t *run = (run_t *) hash_table_find (&self->runs, tag >> S_MARK_BITS);
+    if (reply->status == ZGRID_LOCKED && s_may_move (run) && run->yields < S_YIELDS_MAX
+        && self->port.conflict (self->port.arg, &run->job)) {
+        run->is_yielding = true;
+        commit_yield (run->commit);
+    }
     commit_reply (run->commit, reply, (uint32_t) tag & ((1U << S_MARK_BITS) - 1), now);
     s_settle (run, now);
     s_begin_ready (self, now);
@@ -533,6 +620,7 @@ committer_destroy (committer_t **self_p)
     if (!self)
         return;
     resolver_destroy (&self->resolver);
+    hash_table_clear (&self->requests, NULL);
     hash_table_clear (&self->runs, s_free);
     mem_free (self->tags);
     mem_free (self->tails);

@@ -14,6 +14,7 @@
 #define COMMITTER_NUMBER_MAX ((UINT64_C (1) << 45) - 1) // Transactions are numbered from 1 to this
 
 typedef struct committer committer_t;
+typedef struct committer_job committer_job_t;
 
 //  The keys that the committers of a standalone node may have locked. Initialize it with zeros.
 typedef struct {
@@ -48,6 +49,10 @@ typedef struct {
     void (*answer) (void *arg, committer_caller_t caller, const reply_t *outcome);
     //  True if a name from committer_name_reservation is still in use. May be NULL.
     bool (*is_claimed) (void *arg, const intent_name_t *name);
+    //  These two are needed only for jobs with `may_move`. The first reports one that has found a key locked,
+    //  and returns true if it had better run elsewhere. The second returns true if it has taken the job over.
+    bool (*conflict) (void *arg, const committer_job_t *job);
+    bool (*move) (void *arg, const committer_job_t *job);
 } committer_port_t;
 
 //  Returns NULL if out of memory.
@@ -58,7 +63,7 @@ committer_new (const committer_config_t *config, const committer_port_t *port);
 void
 committer_destroy (committer_t **self_p);
 
-typedef struct {
+struct committer_job {
     commit_request_t request;
     committer_caller_t caller;
     bool queues;  // It waits for earlier transactions with the same keys
@@ -66,11 +71,12 @@ typedef struct {
     uint64_t join_bytes; // It may be joined with others, up to this size of all their records; 0: never
     uint64_t extra_bytes; // What it counts for beyond the size of its records
     uint32_t home;        // The lowest of its partitions. Only a native transaction with a session needs it
-} committer_job_t;
+    bool may_move;        // It is a native transaction that another router could run
+};
 
 //  Copies a transaction and starts it as soon as possible. It is never answered during this call. Returns
 //  false if out of memory, in which case nothing was done. `parts` is not copied, and must live until
-//  the answer.
+//  the answer. A native transaction that is already running here is not started again, but shares that answer.
 bool
 committer_submit (committer_t *self, const committer_job_t *job, uint64_t now);
 

@@ -35,6 +35,8 @@ typedef struct place {
 //  A transaction.
 struct run {
     hash_link_t link; // The hash is its number
+    hash_link_t in_requests; // The hash is that of its session and ID, or 0 if it is not in that table
+    buf_t retries;           // A committer_caller_t for each later attempt that waits for its outcome
     TAILQ_ENTRY (run) in_ready;
     committer_t *committer;
     committer_job_t job;
@@ -45,6 +47,8 @@ struct run {
     contention_t contention;
     uint64_t queued_at; // 0 once its wait has been counted
     bool answered;
+    bool is_yielding;   // Its commit gives up after a conflict, so that it can move to another router
+    uint8_t yields;     // How often that has happened
     uint8_t suspicions; // How often it was screened because a commit had failed
     uint32_t blocked; // The number of queues in which it is not the first
     uint32_t count;
@@ -63,6 +67,7 @@ struct committer {
     uint64_t *contended_until; // See commit_request_t. NULL before the first shared commit
     contention_losers_t *losers; // NULL before the first native transaction with a condition
     hash_table_t runs;
+    hash_table_t requests; // The unanswered native runs that have a session
     TAILQ_HEAD (, run) ready; // They have reached the front of all their queues
     uint64_t last_number;
     uint32_t large_runs; // Those that may lock keys by which they are not queued

@@ -10,12 +10,14 @@
 
 #define S_KEEP (1U << 16) // Buffer size that is kept between replies
 #define S_OUTCOME_BYTES 128
-#define S_JOIN_BYTES (4U << 20) // A larger shared commit would hold up its storage actors
+#define S_JOIN_BYTES (4U << 20)         // A larger shared commit would hold up its storage actors
+#define S_IN_DOUBT (UINT64_C (1) << 63) // In a caller's number: another router may be running it too
 
 struct transact {
     transact_config_t config;
     forward_t *forward;
     committer_t *committer;
+    handoff_t *handoff;
     uint32_t resolver_asks; // How many of the forwarded records are the resolver's
     uint64_t now;
     buf_t reply;
@@ -42,13 +44,40 @@ s_step_replied (void *arg, uint64_t tag, const reply_t *reply)
     committer_reply (self->committer, tag, reply, self->now);
 }
 
+static bool
+s_note_conflict (void *arg, const committer_job_t *job)
+{
+    transact_t *self = arg;
+    return handoff_note_conflict (self->handoff, job, forward_view (self->forward), self->now);
+}
+
+static bool
+s_move (void *arg, const committer_job_t *job)
+{
+    transact_t *self = arg;
+    return handoff_offer (self->handoff, job, forward_view (self->forward), self->now);
+}
+
+//  True for the outcomes that are always recorded under the session, so that all attempts have the same one.
+static bool
+s_is_decision (unsigned status)
+{
+    return status == ZGRID_OK || status == ZGRID_MISMATCH || status == ZGRID_FENCED
+           || status == ZGRID_NOTFOUND || status == ZGRID_WRONGTYPE || status == ZGRID_OVERFLOW
+           || status == ZGRID_MALFORMED;
+}
+
 static void
 s_answer (void *arg, committer_caller_t caller, const reply_t *outcome)
 {
     transact_t *self = arg;
     char why[WIRE_ERROR_MAX];
     buf_reset (&self->reply);
-    if (outcome->status != ZGRID_OK) {
+    bool is_in_doubt = caller.number & S_IN_DOUBT && !s_is_decision (outcome->status);
+    caller.number &= ~S_IN_DOUBT;
+    if (is_in_doubt)
+        wire_reply_error (&self->reply, caller.number, ZGRID_MAYBE, NULL);
+    else if (outcome->status != ZGRID_OK) {
         wire_reply_text (outcome, why);
         wire_reply_error (&self->reply, caller.number, outcome->status, why[0] ? why : NULL);
     } else if (outcome->value.bytes.size > self->config.value_max)
@@ -83,8 +112,19 @@ s_describe_job (const transact_check_t *check, const options_t *options, committ
     job->queues = check->spread && !request->ticket;
     job->home = check->partition - 1;
     job->extra_bytes = check->push_bytes + 2 * request->conditions.bytes.size + S_OUTCOME_BYTES;
+    job->may_move = request->is_native && !(options->given & OPT_relayed);
     if (request->is_native && job->queues)
         job->join_bytes = sooner (S_JOIN_BYTES, check->value_max / 2);
+}
+
+static void
+s_run_here (void *arg, const committer_job_t *given, bool is_in_doubt)
+{
+    transact_t *self = arg;
+    committer_job_t job = *given;
+    job.caller.number |= is_in_doubt ? S_IN_DOUBT : 0;
+    if (!committer_submit (self->committer, &job, self->now))
+        s_answer (self, job.caller, &(reply_t) { .status = ZGRID_BUSY });
 }
 
 void
@@ -111,8 +151,21 @@ transact_record (transact_t *self, group_t *group, const request_t *request, con
     }
     s_describe_job (&check, options, &job);
     job.caller.number = forward_transaction (self->forward, group, request, options, &job.request, now);
-    if (job.caller.number && !committer_submit (self->committer, &job, now))
-        s_answer (self, job.caller, &(reply_t) { .status = ZGRID_BUSY });
+    if (job.caller.number && !s_move (self, &job))
+        s_run_here (self, &job, false);
+}
+
+void
+transact_receive (transact_t *self, uint64_t mark, bytes_t body, uint64_t now)
+{
+    self->now = now;
+    handoff_receive (self->handoff, mark, body);
+}
+
+void
+transact_note_reconnect (transact_t *self, node_id_t node)
+{
+    handoff_note_reconnect (self->handoff, node);
 }
 
 void
@@ -136,11 +189,12 @@ transact_turn (transact_t *self, uint64_t now)
 {
     self->now = now;
     forward_take_step_replies (self->forward, s_step_replied, self, now);
+    uint64_t handoff = handoff_turn (self->handoff, forward_view (self->forward), now);
     uint64_t resolver = committer_turn (self->committer, now);
     uint64_t next = forward_turn (self->forward, now);
     if (forward_has_step_replies (self->forward))
         return 0;
-    return resolver < next ? resolver : next;
+    return sooner (next, sooner (resolver, handoff));
 }
 
 bool
@@ -162,8 +216,11 @@ transact_new (const transact_config_t *config, forward_t *forward)
     self->forward = forward;
     const uint64_t seed[HASH_SEED_SIZE / sizeof (uint64_t)] = { config->committer.random };
     hash_secret (&self->secret, (const uint8_t *) seed);
-    self->committer = committer_new (&config->committer, &(committer_port_t) { self, s_ask, s_answer, NULL });
-    if (!self->committer)
+    self->committer = committer_new (
+        &config->committer, &(committer_port_t) { self, s_ask, s_answer, NULL, s_note_conflict, s_move });
+    self->handoff = handoff_new (
+        &(handoff_config_t) { config->committer.node, config->routers, self, s_answer, s_run_here });
+    if (!self->committer || !self->handoff)
         transact_destroy (&self);
     return self;
 }
@@ -174,6 +231,7 @@ transact_destroy (transact_t **self_p)
     transact_t *self = *self_p;
     if (!self)
         return;
+    handoff_destroy (&self->handoff);
     committer_destroy (&self->committer);
     buf_clear (&self->reply);
     mem_free (self);

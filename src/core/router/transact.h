@@ -7,6 +7,7 @@
 #include "cluster/feature.h"
 #include "commit/committer.h"
 #include "forward.h"
+#include "handoff.h"
 
 #define TRANSACT_LEVEL FEATURE_TRANSACT
 
@@ -15,6 +16,7 @@ typedef struct transact transact_t;
 typedef struct {
     committer_config_t committer;
     uint64_t value_max; // limits.value_max
+    handoff_port_t routers; // Its functions are NULL if there are no other routers
 } transact_config_t;
 
 //  `forward` must outlive it. Returns NULL if out of memory.
@@ -38,6 +40,14 @@ transact_resolve (transact_t *self, bytes_t report);
 void
 transact_record (transact_t *self, group_t *group, const request_t *request, const options_t *options,
                  uint64_t now, uint64_t wall);
+
+//  Handles the reply to a transaction that was sent through `routers`.
+void
+transact_receive (transact_t *self, uint64_t mark, bytes_t body, uint64_t now);
+
+//  See handoff_note_reconnect.
+void
+transact_note_reconnect (transact_t *self, node_id_t node);
 
 //  Advances the transactions and then calls forward_turn. Returns the milliseconds until the next call;
 //  UINT64_MAX: after the next event.

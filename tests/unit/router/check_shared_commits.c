@@ -358,3 +358,89 @@ TEST (a_silent_claimant_expires_and_writers_go_before_the_next)
     s_pass (300);
     ck_assert_uint_eq (s_one->statuses[2], ZGRID_OK);
 }
+
+//  ------------------------------------------------------------------------------------------------
+//  Handoffs
+
+//  Lets two orders conflict, and then submits a third, which the second router hands to the first.
+static void
+s_hand_off_third_order (void)
+{
+    s_two->hands_off = true;
+    for (uint64_t id = 1; id <= 2; id++) {
+        s_order (id);
+        s_submit (&s_routers[id - 1], id);
+    }
+    s_pass (500);
+    ck_assert (transact_is_drained (s_one->transact));
+    s_order (3);
+    s_submit (s_two, 3);
+    ck_assert (!transact_is_drained (s_one->transact));
+}
+
+TEST (hot_transactions_run_at_the_primary_until_their_keys_cool_down)
+{
+    s_hand_off_third_order ();
+    s_command ("SADD b x", "");
+    s_submit (s_two, 4);
+    s_pass (11000);
+    ck_assert_uint_eq (s_two->statuses[3], ZGRID_OK);
+    ck_assert_uint_eq (s_two->statuses[4], ZGRID_WRONGTYPE);
+    s_expect_orders (3);
+    s_order (5);
+    s_submit (s_two, 5);
+    ck_assert (transact_is_drained (s_one->transact));
+    s_pass (100);
+}
+
+TEST_LOOP (a_transaction_that_is_taken_back_runs_once, 0, 8)
+{
+    s_hand_off_third_order ();
+    s_run ((uint32_t) _i / 2);
+    s_one->stalled = true;
+    if (_i % 2)
+        s_two->hands_off = false;
+    else
+        transact_note_reconnect (s_two->transact, 1);
+    s_pass (300);
+    ck_assert (_i >= 2 || s_two->statuses[3] == ZGRID_OK);
+    s_one->stalled = false;
+    s_pass (1000);
+    ck_assert_uint_eq (s_two->statuses[3], ZGRID_OK);
+    s_expect_orders (3);
+}
+
+TEST (a_timeout_after_taking_it_back_is_no_proof_of_failure)
+{
+    s_hand_off_third_order ();
+    s_run (2);
+    s_one->stalled = true;
+    s_two->hands_off = false;
+    s_pass (5100);
+    ck_assert_uint_eq (s_two->statuses[3], ZGRID_MAYBE);
+    s_one->stalled = false;
+    s_pass (1000);
+    s_expect_orders (3);
+}
+
+TEST (waiting_transactions_move_after_a_conflict)
+{
+    s_two->hands_off = true;
+    s_order (1);
+    s_submit (s_one, 1);
+    s_run (1);
+    s_one->stalled = true;
+    for (uint64_t id = 2; id <= S_MANY; id++) {
+        s_order (id);
+        s_submit (s_two, id);
+        s_submit (s_two, id);
+    }
+    s_run (S_ALL);
+    s_one->stalled = false;
+    s_two->stalled = true; // It has no steps left to send
+    s_executed = 0;
+    s_pass (100);
+    ck_assert (transact_is_drained (s_two->transact));
+    ck_assert_uint_lt (s_executed, (uint64_t) 4 * S_PARTITIONS);
+    s_expect_orders (S_MANY);
+}

@@ -304,7 +304,9 @@ commits_new (const gateway_config_t *config, const gateway_port_t *functions, up
                                   .locks = functions->visit ? &functions->group->locks : NULL,
                                   .locks_linger = config->deadline };
     memcpy (&wanted.random, config->seed, sizeof wanted.random);
-    self->committer = committer_new (&wanted, &(committer_port_t) { self, s_ask, s_answer, s_is_claimed });
+    self->committer = committer_new (
+        &wanted,
+        &(committer_port_t) { .arg = self, .ask = s_ask, .answer = s_answer, .is_claimed = s_is_claimed });
     if (!self->committer)
         commits_destroy (&self);
     return self;
