@@ -692,9 +692,9 @@ limits_is_node_refusal (const char *why)
 }
 
 static bool
-s_fits_reserve (const portion_t *portion, uint64_t used, uint64_t more, reserve_share_t share)
+s_fits_reserve (const portion_t *portion, uint64_t used, uint64_t more, unsigned halves)
 {
-    uint64_t reserve = portion_most (portion) / S_BORROW * share / RESERVE_WHOLE;
+    uint64_t reserve = portion_most (portion) / S_BORROW * halves / RESERVE_WHOLE;
     return s_left (portion, used) >= (int64_t) more - (int64_t) reserve;
 }
 
@@ -703,8 +703,10 @@ storage_fits_worker_reserve (const storage_t *self, const map_t *map, room_t roo
 {
     const eviction_t *own = map ? map->eviction : NULL;
     s_usage_t node = s_usage (self, NULL), usage = own ? s_usage (self, own) : node;
-    return s_fits_reserve (&self->entries, node.entries, room.entries, share)
-           && s_fits_reserve (&self->bytes, node.bytes, room.bytes, share)
+    //  A full member still accepts and rebuilds replicas, which would otherwise use up the workers' reserve.
+    unsigned halves = share == RESERVE_WHOLE && !self->cluster.alone ? 2 * share : share;
+    return s_fits_reserve (&self->entries, node.entries, room.entries, halves)
+           && s_fits_reserve (&self->bytes, node.bytes, room.bytes, halves)
            && (!own
                || (s_fits_reserve (&own->entries, usage.entries, room.entries, share)
                    && s_fits_reserve (&own->bytes, usage.bytes, room.bytes, share)));

@@ -34,7 +34,8 @@ bool
 storage_can_overdraw (const storage_t *self, const map_t *map, room_t room);
 //  How much of the workers' reserve a transaction may use, in halves.
 typedef enum { RESERVE_NONE, RESERVE_HALF, RESERVE_WHOLE } reserve_share_t;
-//  The same for workers, who may also exceed the limits on entries by a sixteenth.
+//  The same for workers, who may also exceed the limits on entries by a sixteenth. In a cluster, the whole
+//  reserve of the node is twice as large.
 bool
 storage_fits_worker_reserve (const storage_t *self, const map_t *map, room_t room, reserve_share_t share);
 //  The same for growth that adds no entries, whose limits may therefore be exceeded already.

@@ -1,6 +1,7 @@
 //  check_transact: TRANSACT is atomic and happens once, whichever of its steps are delayed or lost.
 //  SPDX-License-Identifier: MPL-2.0
 #include "lib/transact_rig.h"
+#include "storage/storage_limits.h"
 
 TEST_CASE ("one attempt", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
 
@@ -452,6 +453,19 @@ TEST (a_stale_fence_on_any_key_prevents_the_transaction)
         ck_assert (s_has ("a", fence == 7 ? NULL : "result"));
     }
     ck_assert_uint_eq (rig_do (&s_rig, OP_PUT, "a", "late", "fence=7").status, ZGRID_FENCED);
+}
+
+TEST (replicas_leave_a_reserve_for_workers)
+{
+    while (storage_stats (s_rig.storage[0])->used_bytes < (1U << 20))
+        ck_assert_uint_eq (rig_command (&s_rig, "RPUSH b x*1000").status, ZGRID_OK);
+    storage_set_limits (s_rig.storage[0], &(memory_limits_t) { .bytes = 950U << 10 });
+    for (int is_alone = 0; is_alone < 2; is_alone++) {
+        s_rig.storage[0]->cluster.alone = is_alone;
+        ck_assert (!storage_fits_worker_reserve (s_rig.storage[0], NULL, (room_t) { 1, 1 }, RESERVE_HALF));
+        ck_assert (storage_fits_worker_reserve (s_rig.storage[0], NULL, (room_t) { 1, 1 }, RESERVE_WHOLE)
+                   != is_alone);
+    }
 }
 
 TEST (workers_drain_a_backlog_that_fills_the_memory)
