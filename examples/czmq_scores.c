@@ -78,7 +78,7 @@ s_on_election (zloop_t *loop, zsock_t *candidate, void *arg)
 
 //  Campaigns, and works until the leadership ends. Returns the status of starting the campaign.
 static int
-s_serve_term (const zgrid_client_options_t *options)
+s_serve_term (zgrid_client_t *elector, const zgrid_client_options_t *options)
 {
     zgrid_lock_options_t election = ZGRID_LOCK_OPTIONS_INIT;
     election.lease_ms = 2000;
@@ -86,9 +86,7 @@ s_serve_term (const zgrid_client_options_t *options)
     zgrid_lock_t *lock = NULL;
     int status = zgrid_czmq_client_new (&term.client, options, NULL);
     if (status == ZGRID_OK)
-        status = zgrid_election_start (&lock, term.client, NULL, "shop", &election);
-    if (status != ZGRID_OK)
-        fprintf (stderr, "cannot campaign: %s\n", zgrid_client_error (term.client));
+        status = zgrid_election_start (&lock, elector, NULL, "shop", &election);
     zactor_t *candidate = zgrid_czmq_lock_actor (lock);
     zloop_t *loop = zloop_new ();
     if (candidate && zloop_reader (loop, (zsock_t *) candidate, s_on_election, &term) == 0)
@@ -106,11 +104,14 @@ main (int argc, char *argv[])
     zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
     options.endpoints = argc > 1 ? argv[1] : "tcp://127.0.0.1:3320";
     options.key = getenv ("ZGRID_KEY");
-    while (!zsys_interrupted) {
-        int status = s_serve_term (&options);
-        if (status == ZGRID_MALFORMED || status == ZGRID_DENIED)
-            return EXIT_FAILURE;
-        zclock_sleep (100);
+    zgrid_client_t *elector = NULL; // It outlives the terms, so the program stays with its cluster
+    int status = ZGRID_OK;
+    for (; !zsys_interrupted && status != ZGRID_MALFORMED && status != ZGRID_DENIED; zclock_sleep (100)) {
+        status = elector ? s_serve_term (elector, &options)
+                         : zgrid_czmq_client_new (&elector, &options, NULL);
+        if (status != ZGRID_OK)
+            fprintf (stderr, "cannot campaign: %s\n", zgrid_status_text (status));
     }
-    return EXIT_SUCCESS;
+    zgrid_client_destroy (&elector);
+    return zsys_interrupted ? EXIT_SUCCESS : EXIT_FAILURE;
 }
