@@ -92,11 +92,21 @@ def python_members(scope: str, body: List[ast.stmt]) -> Lines:
                 yield name + " attribute"
 
 
+def inherit_members(body: List[ast.stmt]) -> None:
+    """Adds to each class of a module the definitions that it inherits from the module's other classes."""
+    classes = {node.name: node for node in body if isinstance(node, ast.ClassDef)}
+    for node in classes.values():
+        for base in filter(None, (classes.get(ast.unparse(one)) for one in node.bases)):
+            defined = {getattr(member, "name", "") for member in node.body} | {""}
+            node.body += [member for member in base.body if getattr(member, "name", "") not in defined]
+
+
 def python_api(source: Path) -> Lines:
     """The public modules, and the names that the package exports from its private ones."""
     package = source / "clients/python/zgrid"
     modules = {path.stem: ast.parse(path.read_text(encoding="utf-8")).body for path in package.glob("*.py")}
     for name, body in modules.items():
+        inherit_members(body)
         if name[0] != "_":
             yield from python_members("PYTHON zgrid." + name, body)
     for node in modules["__init__"]:

@@ -115,8 +115,9 @@ class Job(JobBase):
         self._state.begin()
         return self
 
-    async def __aexit__(self, kind: Optional[Type[BaseException]], fault: Optional[BaseException], *_: Any) -> Optional[bool]:
-        return await self._state.finish(fault)
+    async def __aexit__(self, kind: Optional[Type[BaseException]], fault: Optional[BaseException] = None,
+                        *_: Any) -> Optional[bool]:
+        return await self._state.finish(Exception(kind.__name__) if kind and fault is None else fault)
 
 
 class _Loop(AsyncIterator[Job]):

@@ -109,8 +109,9 @@ class Job(JobBase):
         self._state.begin()
         return self
 
-    def __exit__(self, kind: Optional[Type[BaseException]], fault: Optional[BaseException], *_: Any) -> Optional[bool]:
-        return complete(self._state.finish(fault))
+    def __exit__(self, kind: Optional[Type[BaseException]], fault: Optional[BaseException] = None,
+                 *_: Any) -> Optional[bool]:
+        return complete(self._state.finish(Exception(kind.__name__) if kind and fault is None else fault))
 
 
 class _Loop(Iterator[Job]):
