@@ -6,6 +6,7 @@ CLIENT_TESTS = tests/system/check_client_python.py tests/system/check_client_nod
     tests/system/check_client_features.py tests/system/check_client_sources.sh tests/system/check_client_outage.py \
     tests/system/check_native_waits.py tests/system/check_exactly_once.py tests/system/check_client_close.py
 CLIENT_TESTS += tests/system/check_client_service.py tests/system/check_client_service_all.py
+CLIENT_TESTS += tests/system/check_hot_transactions.py
 dist_check_SCRIPTS += $(CLIENT_TESTS)
 TESTS += $(CLIENT_TESTS)
 PYTHON_CLIENT = __init__.py _caches.py _core.py _grid.py _locks.py _near.py _network.py _plans.py _safety.py _search.py \

@@ -139,8 +139,8 @@ committer_may_lock (const committer_t *self, uint16_t hash, uint64_t now)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  Retries. A client resends a slow transaction. If the copy were queued, it would fail its shared commit, and
-//  so make more transactions slow.
+//  Retries. A client resends a slow transaction. If the copy were queued, it would fail its shared commit,
+//  and so make more transactions slow.
 
 static uint64_t
 s_request_hash (const commit_request_t *request)

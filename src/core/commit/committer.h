@@ -76,7 +76,7 @@ struct committer_job {
 
 //  Copies a transaction and starts it as soon as possible. It is never answered during this call. Returns
 //  false if out of memory, in which case nothing was done. `parts` is not copied, and must live until
-//  the answer. A native transaction that is already running here is not started again, but shares that answer.
+//  the answer. A native transaction that is already running here gets that attempt's answer instead.
 bool
 committer_submit (committer_t *self, const committer_job_t *job, uint64_t now);
 

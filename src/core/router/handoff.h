@@ -62,7 +62,7 @@ handoff_receive (handoff_t *self, uint64_t mark, bytes_t body);
 void
 handoff_note_reconnect (handoff_t *self, node_id_t node);
 
-//  Takes back the jobs that may never be answered. Returns the milliseconds until the next call, or UINT64_MAX.
+//  Takes back the jobs that may never be answered. Returns the same as committer_turn.
 uint64_t
 handoff_turn (handoff_t *self, const view_t *view, uint64_t now);
 

@@ -441,6 +441,6 @@ TEST (waiting_transactions_move_after_a_conflict)
     s_executed = 0;
     s_pass (100);
     ck_assert (transact_is_drained (s_two->transact));
-    ck_assert_uint_lt (s_executed, (uint64_t) 4 * S_PARTITIONS);
+    ck_assert_uint_lt (s_executed, S_MANY / 2);
     s_expect_orders (S_MANY);
 }
