@@ -79,6 +79,9 @@ TEST (each_door_refuses_what_belongs_at_the_other)
     ck_assert_uint_eq (stage_stat (client, "foreign"), 0);
     ck_assert_int_eq (zsock_send (client, "s", PEER_SIGNATURE "not for clients"), 0);
     ck_assert_uint_eq (stage_stat (client, "foreign"), 1);
+    const char *line;
+    ck_assert_uint_eq (stage_log (&line), 1);
+    ck_assert_ptr_nonnull (strstr (line, "discarded a client's message"));
     stage_send (stage.data, OP_PUT, 1, "key", "value", NULL);
     ck_assert_int_eq (zsock_send (stage.data, "s", "GET / HTTP/1.1"), 0);
     ck_assert_int_eq (zsock_send (stage.data, "ss", "", PEER_SIGNATURE "with an envelope"), 0);
@@ -87,8 +90,7 @@ TEST (each_door_refuses_what_belongs_at_the_other)
         ;
     ck_assert_uint_eq (stage_stat (client, "foreign"), 5);
     ck_assert_uint_eq (stage_stat (client, "entries"), 0); // A turn has passed since
-    const char *line;
-    ck_assert_uint_eq (stage_log (&line), 1);
+    ck_assert_uint_eq (stage_log (&line), 2);
     ck_assert_ptr_nonnull (strstr (line, "rejected peer messages by=storage 0 count="));
     ck_assert_ptr_nonnull (strstr (line, " last=not a valid peer message from=127.0.0.1"));
     zsock_destroy (&client);

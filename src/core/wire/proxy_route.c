@@ -10,10 +10,12 @@ proxy_route_join (bytes_t connection, const bytes_t *hops, size_t count, uint8_t
         size += 1 + hops[at].size;
     if (size > PROXY_ROUTE_MAX)
         return 0;
-    uint8_t *to = mempcpy (route, connection.data, connection.size);
+    memcpy (route, connection.data, connection.size);
+    uint8_t *to = route + connection.size;
     for (size_t at = 0; at < count; at++) {
         *to++ = (uint8_t) hops[at].size;
-        to = mempcpy (to, hops[at].data, hops[at].size);
+        memcpy (to, hops[at].data, hops[at].size);
+        to += hops[at].size;
     }
     *to++ = (uint8_t) connection.size;
     memcpy (to, PROXY_ROUTE_MARK, PROXY_ROUTE_MARK_SIZE);
