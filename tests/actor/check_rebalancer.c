@@ -214,8 +214,12 @@ TEST (who_reads_nothing_takes_bounded_memory_and_holds_up_nobody)
     uint64_t held = carrier.status.bytes;
     ck_assert_uint_ge (held, 15 * MiB);
     ck_assert_uint_le (held, (16 + 16) * MiB);
-    s_stuff (200);
-    ck_assert_uint_le (carrier.status.bytes, held + 4 * MiB);
+    //  If the I/O thread is slow, the queue overflows before those buffers are full, and then accepts more.
+    do {
+        held = carrier.status.bytes;
+        s_stuff (carrier.status.dropped + 100);
+        ck_assert_uint_le (carrier.status.bytes, (16 + 16 + 4) * MiB);
+    } while (carrier.status.bytes > held);
     for (uint64_t number = 0; number < 10; number++) {
         migration_frame_head_t head;
         bytes_t body;
