@@ -73,8 +73,9 @@ TEST (every_operation_needs_its_rights)
         ck_assert_msg (!op_info (op)->writes || op_info (op)->rights & ~(uint32_t) RIGHT_READ || op == OP_EXEC
                            || op == OP_TRANSACT || op == OP_BYE,
                        "%s writes", op_info (op)->name);
+        const value_t empty_lists = { .kind = VALUE_TREE, .bytes = bytes_str ("\x92\x90\x90") };
         if (op != OP_EXEC && op != OP_TRANSACT)
-            s_needs (op_info (op)->rights, (op_t) op, NULL, NULL);
+            s_needs (op_info (op)->rights, (op_t) op, op == OP_PREVIEW ? &empty_lists : NULL, NULL);
     }
 }
 

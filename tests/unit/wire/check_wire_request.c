@@ -271,7 +271,8 @@ TEST (no_write_ignores_a_condition_on_the_stored_value)
             options_t options = { .given = bit };
             const char *why = NULL;
             if (!op_options_check (op, &options, &why)) {
-                ck_assert (op_info (op)->writes || op == OP_WITH);
+                bool guards_writes = op == OP_WITH || op == OP_HELD || op == OP_PREVIEW || op == OP_CLAIM;
+                ck_assert (op_info (op)->writes || guards_writes);
                 ck_assert (strstr (why, op_info (op)->name) && strstr (why, option_name (bit)));
                 continue;
             }
