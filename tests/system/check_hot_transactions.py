@@ -61,7 +61,7 @@ async def run(site):
             await asyncio.sleep(0.02)
             site.end(victim)
             placed += await orders
-            site.begin_all()
+            site.serve()  # Until it has caught up, the next victim would have the only replica of some partitions.
         found = int(await grids[0].map("shop").get("count")), (await grids[0].queue("emails").stats()).ready
         check(found == (placed, placed), "%d orders left the counts %s" % (placed, found))
         return "%d orders were counted once" % placed
