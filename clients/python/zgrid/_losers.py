@@ -21,7 +21,7 @@ class Losers:
         """Called when the reply to `previous` gives a request its turn. Returns whether `answer` takes care of it."""
         if not commit.combinable or commit.optimistic or not commit.record[3][0]:
             return False
-        has_lost = previous.status == E.MISMATCH and commit.id <= previous.sent_after \
+        has_lost: bool = previous.status == E.MISMATCH and commit.id <= previous.sent_after \
             and commit.record[3][0] == previous.record[3][0]
         commit.sent_after = previous.sent_after if has_lost else last_id
         if has_lost:
