@@ -153,7 +153,7 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
     network_send (self->sim, self->slot, SIM_NOBODY, event);
 }
 
-//  A router that merely seems unreachable goes on with the transactions that are taken back from it.
+//  A router that merely seems unreachable keeps running the transactions that are taken back from it.
 static bool
 s_is_reachable (void *arg, node_id_t node)
 {

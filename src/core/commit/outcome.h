@@ -3,7 +3,7 @@
 //  A transaction that commits alone sends its decision under the client's session, to the lowest of its
 //  partitions. In a shared commit, an OUTCOME in that same partition stands in for this. Preparing it checks
 //  that the session has no result yet, and locks a key that is derived from the request. Executing it stores
-//  the result. Other attempts must pass that key before they store a result of their own.
+//  the result. Other attempts must pass that key before they store another result.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef OUTCOME_H_INCLUDED
 #define OUTCOME_H_INCLUDED

@@ -51,7 +51,7 @@ bool
 handoff_note_conflict (handoff_t *self, const committer_job_t *job, const view_t *view, uint64_t now);
 
 //  Copies a job and sends it to another router. Returns false if it has to run here. A job without `may_move`
-//  has come from another router, and only goes on to the first one of this member.
+//  has come from another router, and may only be passed to the first one of this member.
 bool
 handoff_offer (handoff_t *self, const committer_job_t *job, const view_t *view, uint64_t now);
 

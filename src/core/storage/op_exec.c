@@ -1,6 +1,6 @@
 //  op_exec: EXEC: executes several records on keys of one partition atomically (replication 5, rule 8). All
 //  are checked before the first is executed. Their changes form one log entry with one version; expired and
-//  evicted entries are removed before, by log entries of their own. PREVIEW does the same, and then rolls
+//  evicted entries are removed before, by separate log entries. PREVIEW does the same, and then rolls
 //  the changes back.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"

@@ -34,7 +34,7 @@ s_text (uint64_t number)
     return text;
 }
 
-//  Stores a key of its own, counts it in b, and pushes to c.
+//  Stores a new key, counts it in b, and pushes to c.
 static void
 s_order (uint64_t number)
 {
