@@ -12,7 +12,7 @@ import (
 //
 // Three candidates at a time are asked for HELLO, one of them from the program's own list: a learned one may be
 // outdated. A member of the same cluster is taken; another cluster only at an address that the program has named, and
-// only if nobody of its own answers. A cluster with another name is never taken.
+// only if no member of the current cluster answers. A cluster with another name is never taken.
 
 const (
 	searchPause = 250 // For an answer; doubled with each cycle, up to eight times
@@ -34,7 +34,7 @@ type search struct {
 	asked      map[*link]bool
 	left       []string // Of this cycle
 	cycle      int
-	barren     int // Cycles without an answer of the own cluster
+	barren     int // Cycles without a reply from the current cluster
 	ours       bool
 	spare      *found // A member to take if there is no better one
 	foreign    *found // Another cluster at a configured address

@@ -2,7 +2,7 @@
 //
 //  Three candidates at a time are asked for HELLO, one of them from the program's own list: a learned one may be
 //  outdated. A member of the same cluster is taken; another cluster only at an address that the program has named, and
-//  only if nobody of its own answers. A cluster with another name never gets this far; see identity.js.
+//  only if no member of the current cluster answers. A cluster with another name never gets this far; see identity.js.
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
@@ -22,7 +22,7 @@ class Search {
     this.cluster = null;
     this.asked = new Set();
     this.left = []; // Of this cycle
-    this.cycle = this.barren = 0; // barren: cycles without an answer of the own cluster
+    this.cycle = this.barren = 0; // barren: cycles without a reply from the current cluster
     this.ours = false;
     this.spare = null; // A member to take if there is no better one
     this.foreign = null; // Another cluster at a configured address

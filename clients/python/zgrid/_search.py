@@ -1,8 +1,8 @@
 """search: looks for a public endpoint that answers, at the start and whenever the present one does not serve.
 
 Three candidates at a time are asked for HELLO, one of them from the program's own list: a learned one may be outdated.
-A member of the same cluster is taken; another cluster only at an address that the program has named, and only if nobody
-of its own answers. A cluster with another name is never taken.
+A member of the same cluster is taken; another cluster only at an address that the program has named, and only if no
+member of the current cluster answers. A cluster with another name is never taken.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -30,7 +30,7 @@ class Search:
         self.cluster: Optional[str] = None
         self.asked: Set[Optional["Link"]] = set()
         self.left: List[str] = []         # Of this cycle
-        self.cycle = self.barren = 0      # barren: cycles without an answer of the own cluster
+        self.cycle = self.barren = 0      # barren: cycles without a reply from the current cluster
         self.ours = False
         self.spare: Optional[Tuple["Link", Dict[str, Any]]] = None    # A member to take if there is no better one
         self.foreign: Optional[Tuple["Link", Dict[str, Any]]] = None  # Another cluster at a configured address

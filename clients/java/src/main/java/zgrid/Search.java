@@ -15,7 +15,8 @@ import java.util.Set;
  *
  * <p>Three candidates at a time are asked for HELLO, one of them from the program's own list: a learned one may be
  * outdated. A member of the same cluster is taken; another cluster only at an address that the program has named, and
- * only if nobody of its own answers. {@link ClusterName} rejects clusters with another name before they get here.
+ * only if no member of the current cluster answers. {@link ClusterName} rejects clusters with another name before
+ * they get here.
  */
 final class Search {
     private static final int PAUSE = 250; // For an answer; doubled with each cycle, up to eight times
@@ -39,7 +40,7 @@ final class Search {
     private Object cluster;
     private List<String> left = new ArrayList<>(); // Of this cycle
     private int cycle;
-    private int barren; // Cycles without an answer of the own cluster
+    private int barren; // Cycles without a reply from the current cluster
     private boolean ours;
     private Found spare; // A member to take if there is no better one
     private Found foreign; // Another cluster at a configured address
@@ -186,7 +187,7 @@ final class Search {
             .allMatch(cause -> Wire.REFUSED.equals(cause) || cluster == null && ClusterName.isMismatch(cause));
     }
 
-    /** Describes the other cluster that the client has found in place of its own, or returns null. */
+    /** Describes the other cluster that the client has found instead of the expected one, or returns null. */
     String mismatch() {
         if (machine.router != null) return null;
         return causes.values().stream().filter(ClusterName::isMismatch).findFirst().orElse(null);
