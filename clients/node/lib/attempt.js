@@ -34,8 +34,8 @@ class Attempt {
   #readFailed = false; // An error has no version, so it may come from a later state than the other reads.
   #ended = false;
 
-  constructor(grid, fence, deadline, claims) {
-    Object.assign(this, { grid, fence, deadline, claims });
+  constructor(grid, fence, deadline, claims, reserved) {
+    Object.assign(this, { grid, fence, deadline, claims, reserved });
   }
 
   //  Resolves like Promise.allSettled. A function that outlives the deadline can no longer use the transaction.
@@ -52,7 +52,8 @@ class Attempt {
 
   #send(request) {
     request.optimistic = !request.writes || this.reads.size > 0;
-    if (this.claims.active) request.skipOrdering(); // The requests ahead of it may be waiting for its claims.
+    //  The requests ahead of it may be waiting for this transaction's claims or reservation.
+    if (this.claims.active || this.reserved) request.skipOrdering();
     const left = Math.max(GRACE, Math.ceil(this.deadline - performance.now()));
     if (left < this.grid.timeout) request.setTimeout(left);
     return this.grid.run(request);

@@ -94,7 +94,7 @@ class Machine {
     this.reads = new PendingReads((request) => this.place(request));
     this.losers = new Losers();
     this.ordering = new Ordering(this.open, (request, previous) => {
-      if (!this.losers.absorb(request, previous, this.lastId) && !Batch.absorb(this, request)) this.reads.admit(request);
+      if (!this.losers.absorb(request, previous, this.lastId) && !Batch.absorb(this, request)) this.start(request);
     });
     this.locks = new Map(); // Those that wait for a lock
     this.polls = new Map(); // Those that wait for changes or jobs; they hold back no ack
@@ -128,7 +128,7 @@ class Machine {
     request.id = request.rank = ++this.lastId;
     this.table(request).set(request.id, request);
     if (request.kind >= WAITS || request.unordered) this.place(request);
-    else if (this.ordering.admit(request)) this.reads.admit(request);
+    else if (this.ordering.admit(request)) this.start(request);
     else request.state = HELD;
     if (now - this.learnedAt > LEARN_AGAIN && this.router) this.learnSoon();
   }
@@ -141,6 +141,12 @@ class Machine {
       //  It stays open, because only its reply has the receipt with which the job can be released.
       this.finished.push(Object.assign(request, { forsaken: true, status: S.MAYBE, deadline: now + 2 * this.timeout }));
     } else this.giveUp(request);
+  }
+
+  //  Starts the requests that have waited behind a reservation.
+  endReservation(reservation, now) {
+    this.now = now;
+    this.ordering.finish(reservation);
   }
 
   //  Tells the router that the sessions have ended. Nothing waits for a reply, because they expire anyway.
@@ -256,6 +262,14 @@ class Machine {
     if (link.dirty) return;
     link.dirty = true;
     this.busy.push(link);
+  }
+
+  //  Called when a request's turn has come. A reservation is granted, and keeps the turn until endReservation.
+  start(request) {
+    if (request.reserves) {
+      this.open.delete(request.id);
+      this.finished.push(Object.assign(request, { state: DONE, status: S.OK }));
+    } else this.reads.admit(request);
   }
 
   //  Queues it, or lets it wait behind others of its slot.

@@ -3,6 +3,9 @@
 //  Each key has a line of turns, and a request may be sent once its turn is first in all of its lines. Ordinary requests share
 //  a turn, because the server orders them. Optimistic ones do too, because a conflict can reorder them anyway, and commits that
 //  are bound to fail would delay all others. Any other transaction has its own turn. Nothing is tracked without transactions.
+//
+//  A call that takes several requests makes a reservation, which waits like a transaction but is never sent. It keeps its turn
+//  until the call ends, and the call's requests bypass the lines.
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 

@@ -37,6 +37,7 @@ class Request {
     this.version = 0;
     this.meta = null;
     this.optimistic = false; // It is a read or a conditional commit of transact(), which retries after a conflict
+    this.reserves = false; // It is never sent, and only reserves a turn; see ordering.js.
     this.written = null; // The maps and keys that a TRANSACT writes, if they are known
     this.combinable = false; // It is a commit that may join a Batch.
     this.sentAfter = 0; // The requests up to this rank had been made before this commit was sent.

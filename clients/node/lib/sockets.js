@@ -94,6 +94,12 @@ class Sockets {
     this.act();
   }
 
+  endReservation(reservation) {
+    if (this.closed) return;
+    this.machine.endReservation(reservation, performance.now());
+    this.act();
+  }
+
   //  Does what the machine wants.
   act() {
     const { machine } = this;

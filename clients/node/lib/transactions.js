@@ -131,14 +131,14 @@ function pauseAfter(conflicts, limit) {
 
 //  Calls `run` with one Attempt after another until one commits.
 async function runAttempts(grid, run, options) {
-  const { timeout = 30, fence } = options;
+  const { timeout = 30, fence, reserved = false } = options;
   const limit = milliseconds(timeout, 'timeout');
   const end = performance.now() + limit;
   const deadline = options.timeout ? end : Infinity; // The default limits only the retries, so a slow function can finish.
   const claims = new Claims(grid);
   try {
     for (let conflicts = 1, earlier; ; conflicts++) {
-      const attempt = new Attempt(grid, fence, deadline, claims);
+      const attempt = new Attempt(grid, fence, deadline, claims, reserved);
       if (earlier) await attempt.prefetch(earlier);
       const { status, value, reason } = await attempt.execute(run);
       if (status === 'fulfilled') {

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Closed, Fence } from '../index.js';
+import { Closed, Fence, connect } from '../index.js';
 import { S } from '../lib/errors.js';
 import { rejects, runChecks, same, times } from './harness.js';
 
@@ -45,6 +45,36 @@ const checks = {
     same(await fenced.get('k'), 1);
     for (const parts of [['', 'k', 1], ['m', 5, 1], ['m', 'k', '1'], ['m', 'k']]) assert.throws(() => new Fence(...parts), TypeError);
     assert.throws(() => new Fence('m', 'k', 0), RangeError);
+  },
+
+  async laterCallsWaitForAFencedWrite(grid) {
+    const { fence } = await grid.lock('order', { lease: 600 });
+    const map = grid.map('order', { near: 600 });
+    for (const [call, result, stored] of [[() => map.add('k', 2, { fence }), 3, 3], [() => map.delete('k', { fence }), true, undefined],
+      [() => map.set('k', 5, { fence, ifPresent: true }), true, 5]]) {
+      await map.set('k', 1);
+      await map.get('k'); // This fills the near cache.
+      same(await Promise.all([call(), map.get('k'), map.set('k', 9), grid.commit({ put: [{ map, key: 'k', value: 10 }] }), map.get('k')]),
+        [result, stored, true, true, 10]);
+    }
+    same(await times(60, (at) => map.add('n', 1, at % 3 ? { fence } : {})), await times(60, (at) => at + 1));
+  },
+
+  async callsBehindAFencedWriteEndOnTimeoutAndClose({ configured }) {
+    const grid = await connect(configured[0], { codec: 'json', timeout: 60 });
+    const [map, fence, run] = [grid.map('stalled'), new Fence('locks', 'stalled', 1), grid.run.bind(grid)];
+    let resume;
+    const stall = new Promise((resolve) => {
+      resume = resolve;
+    });
+    grid.run = (request) => (request.record[0] === 'PREVIEW' ? stall.then(() => run(request)) : run(request));
+    const calls = times(2, () => rejects(map.add('k', 1, { fence }), 'Closed'));
+    for (const options of [{}, { fence }]) await rejects(map.withTimeout(0.02).add('k', 1, options), 'Timeout');
+    same(await map.add('another key'), 1);
+    const [later, closing] = [map.add('k', 7), grid.close()];
+    resume();
+    await Promise.all([calls, closing]);
+    same(await later, 7);
   },
 
   async blindWritesNeverConflict(grid, other) {

@@ -324,6 +324,46 @@ class Asyncio(ServerCase, unittest.IsolatedAsyncioTestCase):
             results = await asyncio.gather(*(call("k", *value, fence=lock.fence) for call, *value in calls))
         self.assertEqual(results, [True, True, True, 3, 3, True, 10])
 
+    async def test_later_calls_wait_for_a_fenced_write(self) -> None:
+        data = self.aio.map("m", near=600)
+        async with self.aio.lock("l", lease=600) as lock:
+            for call, values, options, result, stored in ((data.add, [2], {}, 3, 3), (data.delete, [], {}, True, None),
+                                                          (data.set, [5], {"if_present": True}, True, 5),
+                                                          (data.set, [6], {}, True, 6)):
+                await data.set("k", 1)
+                await data.get("k")  # This fills the near cache.
+                results = await asyncio.gather(call("k", *values, **options, fence=lock.fence), data.get("k"), data.set("k", 9),
+                                               self.aio.commit(put=[("m", "k", 10)]), data.get("k"))
+                self.assertEqual(results, [result, stored, True, True, 10])
+            sums = await asyncio.gather(*(data.add("n", fence=lock.fence) if at % 3 else data.add("n") for at in range(60)))
+            self.assertEqual(sums, list(range(1, 61)))
+
+    async def test_a_cancelled_fenced_write_frees_its_key(self) -> None:
+        data = self.aio.map("m")
+        async with self.aio.lock("l", lease=600) as lock:
+            for step in range(20):
+                calls = [asyncio.ensure_future(data.add("k", fence=lock.fence)) for _ in range(2)]
+                later = asyncio.ensure_future(data.set("k", 0))
+                for _ in range(step // 2):
+                    await asyncio.sleep(0)
+                calls.pop(step % 2).cancel()
+                await asyncio.gather(*calls, later)
+                self.assertIsNone(self.aio._runtime.streams.machine.gate)
+
+    async def test_calls_behind_a_fenced_write_end_on_timeout_and_close(self) -> None:
+        data, fence = self.aio.map("m"), zgrid.Fence("locks", "l", 1)
+        await data.set("k", 0)  # This opens the connection, so that a write is sent unless it is held back.
+        with self.paused():
+            calls = asyncio.gather(data.add("k", fence=fence), data.add("k", fence=fence), return_exceptions=True)
+            await asyncio.sleep(0)
+            for options in {}, {"fence": fence}:
+                with self.assertRaises(zgrid.Timeout):
+                    await data.with_timeout(0.02).add("k", **options)
+            later, closing = asyncio.ensure_future(data.add("k", 7)), asyncio.ensure_future(self.aio.close())
+            await asyncio.sleep(0)
+        await closing
+        self.assertEqual(([type(fault) for fault in await calls], await later), ([zgrid.Closed] * 2, 7))
+
     async def test_set_is_mocked_as_async(self) -> None:
         data = self.aio.map("m")
         for fake in (mock.create_autospec(zgrid.aio.Map, instance=True), mock.Mock(spec=data)):

@@ -31,9 +31,9 @@ def _is_same(version: int, other: int) -> bool:
 
 
 class Attempt:
-    def __init__(self, deadline: Deadline, ticket: int = 0) -> None:
-        """An attempt has a ticket if its keys have been claimed."""
-        self.deadline, self.ticket = deadline, ticket
+    def __init__(self, deadline: Deadline, ticket: int = 0, reserved: bool = False) -> None:
+        """An attempt has a ticket if its keys have been claimed. `reserved` means that the caller has reserved its key."""
+        self.deadline, self.ticket, self.reserved = deadline, ticket, reserved
         self.prefetched: Dict[Name, Tuple[Optional[bytes], int]] = {}
         self.versions: Dict[Name, int] = {}            # The conditions of the commit
         self.values: Dict[Name, Optional[bytes]] = {}  # The results of GET
@@ -52,10 +52,10 @@ class Attempt:
             raise E.Closed("the transaction has ended; use it only inside its function")
 
     async def _run(self, plan: Plan[T], optimistic: bool = True) -> T:
-        """With a claim, requests must not queue behind the client's other writes, which may be waiting for that claim."""
+        """With a claim or a reservation, requests must not queue behind the client's others, which may be waiting for it."""
         for request in plan[0]:
-            request.optimistic, request.unordered = optimistic, bool(self.ticket)
-            if optimistic or self.ticket:  # These commits do not wait for each other.
+            request.optimistic, request.unordered = optimistic, bool(self.ticket) or self.reserved
+            if optimistic or request.unordered:  # These commits do not wait for each other.
                 request.combinable = False
         return await self.deadline.run(plan)
 

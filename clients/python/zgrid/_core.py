@@ -162,6 +162,12 @@ class Machine:
             if request.state != DONE:
                 self._give_up(request)
 
+    def end_reservation(self, reservation: Request, now: float) -> None:
+        """Starts the requests that have waited behind a reservation."""
+        self.now = now
+        if self.gate:
+            self._open_gate(reservation)
+
     def give_back(self, granted: Request, now: float) -> None:
         """Releases a lock or job that was granted although nobody waits for it any more."""
         op, name, key = granted.record[:3]
@@ -334,7 +340,9 @@ class Machine:
             self.gate = None
 
     def _start(self, request: Request) -> None:
-        if self.read_gate is None or self.read_gate.admit(request):
+        if request.reserves:
+            self._finish(request, E.OK)
+        elif self.read_gate is None or self.read_gate.admit(request):
             self._place(request)
 
     def _open_read_gate(self, answered: Request) -> None:
@@ -515,7 +523,7 @@ class Machine:
             self.on_done(request)
         if request.blocks_writes:
             self._open_read_gate(request)
-        if self.gate:
+        if self.gate and not (request.reserves and status == E.OK):  # A granted reservation keeps its turn.
             self._open_gate(request)
         call = request.call
         if call is not None:

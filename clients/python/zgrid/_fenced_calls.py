@@ -2,19 +2,17 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
-from collections import deque
-from contextlib import asynccontextmanager
-from typing import Any, AsyncIterator, Awaitable, Callable, List, Optional, TypeVar, Union
+from time import monotonic
+from typing import Any, Awaitable, Callable, List, Optional, TypeVar, Union
 
 from . import _plans as P
-from . import errors as E
 from ._attempts import Attempt
 from ._commits import transact_request
 from ._durations import Duration
 from ._fences import Fence, held_record
 from ._plans import Key, Plans
 from ._requests import READ, Request
-from ._runtime import Runtime
+from ._runtime import REQUEST_MIN, Runtime
 from ._transactions import transact
 
 T = TypeVar("T")
@@ -25,29 +23,16 @@ class FencedCalls:
     def __init__(self, runtime: Runtime, plans: Plans, timeout: Optional[float], fence: Fence) -> None:
         self.runtime, self.plans, self.timeout, self.fence = runtime, plans, timeout, fence
 
-    @asynccontextmanager
-    async def _turn(self, key: Key, reads_first: bool) -> AsyncIterator[None]:
-        """A write that reads first takes several requests, so later calls for its key have to wait here."""
-        lines, name = self.runtime.fenced_lines(), (self.plans.name, P.bytes_of(key))
-        if not reads_first and name not in lines:
-            yield
-            return
-        line, turn = lines.setdefault(name, deque()), self.runtime.event()
-        line.append(turn)
-        try:
-            if line[0] is not turn and not await self.runtime.wait(turn, self.timeout or self.runtime.timeout):
-                raise E.Timeout("earlier calls for this key took too long; nothing was changed", E.TIMEOUT)
-            yield
-        finally:
-            line.remove(turn)
-            if line:
-                line[0].set()
-            else:
-                del lines[name]
-
     async def _transact(self, key: Key, function: Callable[[Attempt], Awaitable[T]], reads_first: bool = True) -> T:
-        async with self._turn(key, reads_first):
-            return await transact(self.runtime, function, self.timeout or self.runtime.timeout, self.fence, self.timeout)
+        """A write that reads first reserves its key, so that later calls cannot come between its read and its commit."""
+        name, data, timeout = self.plans.name, P.bytes_of(key), self.timeout or self.runtime.timeout
+        self.plans.near.forget(name, data)  # Otherwise the near cache would answer a later read at once.
+        if not reads_first:
+            return await transact(self.runtime, function, timeout, self.fence, self.timeout)
+        began = monotonic()
+        async with self.runtime.reserve(name, data, timeout) as reserved:
+            left = max(timeout - round(monotonic() - began, 2), min(timeout, REQUEST_MIN))
+            return await transact(self.runtime, function, left, self.fence, self.timeout, reserved)
 
     async def get(self, key: Key, default: Any) -> Any:
         (read,), value_of = self.plans.get(key, default)
@@ -57,8 +42,7 @@ class FencedCalls:
         def result(requests: List[Request]) -> Any:
             read.reply = (*P.first(requests)[0], None, 0, None)[:5]
             return value_of([read])
-        async with self._turn(key, False):
-            return await self.runtime.run(P.with_timeout(([request], result), self.timeout))
+        return await self.runtime.run(P.with_timeout(([request], result), self.timeout))
 
     async def set(self, key: Key, value: Any, ttl: Optional[Duration], keep_ttl: bool, if_absent: bool,
                   if_present: bool) -> bool:

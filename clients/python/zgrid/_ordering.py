@@ -188,7 +188,10 @@ class TransactionGate:
     once its turn is first in all of its lines.
 
     Ordinary requests share a turn, because the server orders them. Optimistic ones do too, because a conflict can reorder
-    them anyway, and commits that are bound to fail would delay all others. Any other transaction has its own turn."""
+    them anyway, and commits that are bound to fail would delay all others. Any other transaction has its own turn.
+
+    A call that takes several requests makes a reservation, which waits like a transaction but is never sent. It keeps its
+    turn until the call ends, and the call's requests bypass the gate."""
 
     def __init__(self, unanswered: Iterable[Request]) -> None:
         self.lines: Dict[Name, Deque[_Turn]] = {}

@@ -47,6 +47,7 @@ class Request:
     stamp = -1         # Of the copy that is made of its reply; -1: none
     optimistic = False  # It is a read or a conditional commit of `transact`, which retries after a conflict
     unordered = False   # It neither waits for the client's other requests nor holds them back
+    reserves = False    # It is never sent, and only reserves a turn in the TransactionGate
     blocks_writes = False  # It is a read that the ReadGate has counted
     limit = NEVER       # The time at which it is given up, whatever its timeout and wait are
     new_in_0_5: Optional[Identity] = None  # Set if it needs release 0.5; the level then explains a rejection

@@ -6,8 +6,9 @@ instead of suspending, so `complete` can run such a coroutine without an event l
 SPDX-License-Identifier: MPL-2.0
 """
 from abc import ABC, abstractmethod
+from contextlib import asynccontextmanager
 from time import monotonic
-from typing import TYPE_CHECKING, Any, Callable, Coroutine, Deque, Dict, List, Optional, Protocol, Set, Tuple, TypeVar
+from typing import TYPE_CHECKING, Any, AsyncIterator, Callable, Coroutine, Dict, List, Optional, Protocol, Set, Tuple, TypeVar
 
 from . import errors as E
 from ._core import Machine
@@ -83,9 +84,11 @@ class Runtime(ABC):
                              "the argument if no fence is meant")
         return token
 
-    def fenced_lines(self) -> Dict[Tuple[str, bytes], Deque[Event]]:
-        """The calls with a Fence that wait for each other, by map and key. Those of different threads have no order."""
-        return {}
+    @asynccontextmanager
+    async def reserve(self, name: str, key: bytes, timeout: float) -> AsyncIterator[bool]:
+        """Waits for the client's earlier requests for a key, and holds later ones back until the block ends. Yields whether
+        the key was reserved. The blocking client reserves nothing, because the calls of different threads have no order."""
+        yield False
 
     def releases(self) -> List[Request]:
         """The requests that release all renewing locks, leaderships and the jobs being worked on."""

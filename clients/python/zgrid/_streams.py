@@ -131,6 +131,13 @@ class Streams:
         if self.loop and not self.loop.is_closed():
             self.loop.call_soon_threadsafe(abandon)
 
+    def end_reservation(self, reservation: Request) -> None:
+        """Ignores a reservation that was never granted, or that an earlier event loop has left behind."""
+        if reservation.status == E.OK and reservation.call and reservation.call.waiter.get_loop() is self.loop \
+                and not self.closed and not self.loop.is_closed():
+            self.machine.end_reservation(reservation, self.loop.time())
+            self.act()
+
     def post(self, request: Request) -> None:
         """Sends a request that nobody waits for. It uses no task, which could outlive the event loop."""
         def ask() -> None:

@@ -6,14 +6,16 @@ import asyncio
 import inspect
 import logging
 import os
-from typing import Any, Callable, Coroutine, Deque, Dict, Optional, Set, Tuple, TypeVar
+from contextlib import asynccontextmanager
+from typing import Any, AsyncIterator, Callable, Coroutine, Optional, Set, TypeVar
 
+from ._commits import transact_request
 from ._core import Machine
 from ._leases import Renewer
 from ._near import Near
-from ._plans import Plan
-from ._requests import NEVER, Request
-from ._runtime import Event, Runtime, StateCallback
+from ._plans import Plan, first
+from ._requests import NEVER, READ, Request
+from ._runtime import Runtime, StateCallback
 from ._settings import Settings
 from ._streams import Streams
 
@@ -35,8 +37,6 @@ class TaskRuntime(Runtime):
         self.tasks: Tasks = set()
         self.callbacks: Tasks = set()  # Closing does not wait for these, because one of them may be the caller.
         self.renewer = Renewer(self)
-        self.lines: Dict[Tuple[str, bytes], Deque[Event]] = {}
-        self.lines_loop: Optional[asyncio.AbstractEventLoop] = None
         self.streams = Streams(settings.endpoints, settings.timeout, self.attach, settings.safety)
 
     def attach(self, machine: Machine) -> None:
@@ -45,10 +45,15 @@ class TaskRuntime(Runtime):
         super().attach(machine)
         self.renewer = Renewer(self)
 
-    def fenced_lines(self) -> Dict[Tuple[str, bytes], Deque[Event]]:
-        if self.lines_loop is not asyncio.get_running_loop():  # The calls of an earlier loop may never end.
-            self.lines, self.lines_loop = {}, asyncio.get_running_loop()
-        return self.lines
+    @asynccontextmanager
+    async def reserve(self, name: str, key: bytes, timeout: float) -> AsyncIterator[bool]:
+        reservation = transact_request([(name, key, 0)], [], READ)
+        reservation.reserves, reservation.timeout = True, timeout
+        try:
+            await self.run(([reservation], first))
+            yield True
+        finally:
+            self.streams.end_reservation(reservation)
 
     async def shut_down(self) -> None:
         if self.streams.process in (0, os.getpid()):  # A forked child must not wake its parent's tasks.

@@ -93,9 +93,9 @@ async def _try(function: Callable[[Attempt], Awaitable[Any]], attempt: Attempt, 
 
 
 async def transact(runtime: Runtime, function: Callable[[Attempt], Awaitable[T]], timeout: Duration, fence: AnyFence,
-                   per_request: Optional[float] = None) -> T:
+                   per_request: Optional[float] = None, reserved: bool = False) -> T:
     deadline, backoff, conflicts = Deadline(runtime, positive(timeout, "timeout"), per_request), PAUSE_MIN, 0
-    attempt, claim, started = Attempt(deadline), Claim(deadline), monotonic()
+    attempt, claim, started = Attempt(deadline, 0, reserved), Claim(deadline), monotonic()
     try:
         while True:
             result: T = await _try(function, attempt, fence)
@@ -112,7 +112,8 @@ async def transact(runtime: Runtime, function: Callable[[Attempt], Awaitable[T]]
                                      % deadline.seconds, E.MISMATCH)
                 await runtime.sleep(random.uniform(pause / 2, pause))
                 backoff = min(4 * backoff, PAUSE_MAX, deadline.seconds / 20)
-            names, attempt, started = list(attempt.values), Attempt(deadline, claim.ticket if claimed else 0), monotonic()
+            names, started = list(attempt.values), monotonic()
+            attempt = Attempt(deadline, claim.ticket if claimed else 0, reserved)
             if names:
                 await attempt.prefetch(names)
     finally:
