@@ -12,7 +12,6 @@ typedef struct {
     uint64_t level;    // The format level, or 0 before release 0.5
     uint64_t bye;      // 1 if the session can be ended with BYE
     uint64_t isolated; // 1 if the member has had no quorum for a while
-    uint64_t proxied;  // 1 if the request came through a ZeroMQ proxy
 } hello_t;
 
 //  The search for another router. It proceeds in rounds of a few candidates; a cycle has asked all of them.

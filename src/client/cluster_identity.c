@@ -27,6 +27,9 @@ cluster_identity_read (bytes_t hello)
         return self;
     for (bytes_t field, value; count && mp_bytes (&reader, &field) && mp_raw (&reader, &value); count--) {
         mp_reader_t encoded = mp_of (value);
+        uint64_t number;
+        if (bytes_is (field, "proxied"))
+            self.is_proxied = mp_uint (&encoded, &number) && number;
         if (!mp_bytes (&encoded, &value))
             continue;
         if (bytes_is (field, "cluster_name"))

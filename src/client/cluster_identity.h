@@ -13,6 +13,7 @@ typedef struct {
     size_t size;      // 0 if the ID is unknown
     bool has_name;    // Older servers report no name, whereas an unnamed cluster reports an empty one
     bool is_required; // The program has chosen the name, so it never changes
+    bool is_proxied;  // The reply to HELLO came through a ZeroMQ proxy
     char name[URL_CLUSTER_MAX];
 } cluster_id_t;
 

@@ -104,11 +104,10 @@ hello_read (bytes_t tree, hello_t *hello)
         bytes_t name;
         if (!mp_bytes (&reader, &name))
             return false;
-        bool taken = bytes_equal (name, bytes_str ("session"))   ? s_accept_session (&reader, &hello->session)
-                     : bytes_equal (name, bytes_str ("proxied")) ? mp_uint (&reader, &hello->proxied)
-                     : bytes_equal (name, bytes_str ("node"))    ? mp_bytes (&reader, &hello->node)
-                     : bytes_equal (name, bytes_str ("pubsub"))  ? mp_bytes (&reader, &hello->pubsub)
-                     : bytes_equal (name, bytes_str ("epoch"))   ? mp_uint (&reader, &hello->epoch)
+        bool taken = bytes_equal (name, bytes_str ("session"))  ? s_accept_session (&reader, &hello->session)
+                     : bytes_equal (name, bytes_str ("node"))   ? mp_bytes (&reader, &hello->node)
+                     : bytes_equal (name, bytes_str ("pubsub")) ? mp_bytes (&reader, &hello->pubsub)
+                     : bytes_equal (name, bytes_str ("epoch"))  ? mp_uint (&reader, &hello->epoch)
                      : bytes_equal (name, bytes_str ("isolated"))   ? mp_uint (&reader, &hello->isolated)
                      : bytes_equal (name, bytes_str ("partitions")) ? mp_uint (&reader, &hello->partitions)
                      : bytes_equal (name, bytes_str ("bye"))        ? mp_uint (&reader, &hello->bye)
@@ -135,7 +134,7 @@ hello_ours (zgrid_client_t *self, const hello_t *hello, connection_t *connection
         cluster_identity_follow (&self->cluster, &hello->cluster);
         return true;
     }
-    if (!is_accepted && connection->stream) // A proxy has reconnected, which the stream cannot see
+    if (!is_accepted && connection->stream) // A name has changed since the stream checked it
         stream_reject (connection->stream, &hello->cluster);
     else
         connection_set_state (connection, CONNECTION_FOREIGN);
@@ -161,7 +160,7 @@ s_accept_first (zgrid_client_t *self, s_probe_t *probe, bytes_t tree)
     session_accept (self, &hello);
     self->router_epoch = hello.epoch;
     //  The members may be unreachable from here, or need a key that only the proxy has.
-    self->indirect = self->indirect || hello.proxied;
+    self->indirect = self->indirect || hello.cluster.is_proxied;
     return true;
 }
 

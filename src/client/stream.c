@@ -20,11 +20,13 @@
 #include "host/keepalive.h"
 #include "host/local_socket.h"
 #include "host/resolver.h"
+#include "wire/proxy_route.h"
 #include "wire/zmtp_conn.h"
 
 #define S_AGAIN_MS 100    // Delay after a failed attempt to connect
 #define S_RESOLVE_MS 1    // Delay while the name server is about to answer
 #define S_CONNECT_MS 2000 // Timeout of an attempt to connect
+#define S_VERIFY_MS 5000  // Timeout of the first HELLO behind a proxy, which can lose it silently
 #define S_QUEUE_MAX 65536 // Bytes queued before it is connected
 #define S_READ 16384      // Bytes read at once
 #define S_DIRECT 16384    // Larger frames are read directly into their buffer
@@ -43,12 +45,13 @@ struct stream {
     unsigned unwelcome;         // Handshakes in a row that the server has ended instead of sending WELCOME
     enum { S_WAITS, S_CONNECTS, S_GREETS, S_VERIFIES, S_OPEN } state;
     const cluster_id_t *expected; // May be NULL
+    cluster_id_t verified;        // From the last reply to a connection's first HELLO
     cluster_id_t rejected;
     bool has_rejected, is_rejection_new;
     bool was_busy;      // This connection's HELLO was answered with BUSY
     uint64_t last_open; // The stream_number of the last connection that was open
     descriptor_t socket;
-    uint64_t again;               // In S_WAITS: when to connect. In S_CONNECTS: when to give up
+    uint64_t again;               // In S_WAITS: when to connect. In later states: when to give up
     uint64_t attempt;             // Counts descriptors
     uint64_t failures;            // Attempts since it was last open; selects the next address of a name
     resolver_address_t address;   // Of the present attempt
@@ -281,6 +284,18 @@ s_parse (stream_t *self)
     return self->complete && !self->partial;
 }
 
+//  Adds a message to the output, after a cluster frame if there is a proxy. Returns false if memory runs out.
+static bool
+s_add_message (stream_t *self, bytes_t message)
+{
+    if (!self->verified.is_proxied)
+        return zmtp_conn_send (&self->conn, &message, 1);
+    uint8_t cluster[PROXY_CLUSTER_PREFIX_SIZE + sizeof self->verified.data] = PROXY_CLUSTER_PREFIX;
+    memcpy (cluster + PROXY_CLUSTER_PREFIX_SIZE, self->verified.data, self->verified.size);
+    const bytes_t frames[] = { bytes_of (cluster, PROXY_CLUSTER_PREFIX_SIZE + self->verified.size), message };
+    return zmtp_conn_send (&self->conn, frames, 2);
+}
+
 //  Sends the messages that have waited for the handshake.
 static void
 s_send_queued (stream_t *self)
@@ -291,7 +306,7 @@ s_send_queued (stream_t *self)
          at += frame.header + (size_t) frame.size) {
         zmtp_frame (bytes_of (queued->data + at, queued->size - at), &frame);
         bytes_t message = bytes_of (queued->data + at + frame.header, (size_t) frame.size);
-        if (!zmtp_conn_send (&self->conn, &message, 1))
+        if (!s_add_message (self, message))
             s_lose (self);
     }
     buf_clear (queued);
@@ -327,22 +342,37 @@ s_send_hello (stream_t *self)
     const bytes_t message = buf_bytes (&out);
     s_drop_frames (self); // A message from the previous connection must not pass for the reply
     self->state = S_VERIFIES;
+    self->again = wait_clock () + S_VERIFY_MS;
     if (zmtp_conn_send (&self->conn, &message, 1))
         s_send_handshake (self);
     else
         s_lose (self);
 }
 
+static bool
+s_read_first_reply (stream_t *self, reply_t *reply)
+{
+    mp_reader_t reader;
+    return wire_open (bytes_of (zmq_msg_data (self->frames), zmq_msg_size (self->frames)), &reader)
+           && wire_next_reply (&reader, reply) == WIRE_RECORD;
+}
+
+//  Returns true if the received message shows that the proxy has connected to another server.
+static bool
+s_is_cluster_refusal (stream_t *self)
+{
+    reply_t reply;
+    return s_read_first_reply (self, &reply) && reply.id == 0 && reply.status == ZGRID_CLUSTER_MISMATCH;
+}
+
 //  Handles the reply to that HELLO. A server that does not know its cluster yet counts as unreachable.
 static void
 s_verify (stream_t *self)
 {
-    mp_reader_t reader;
     reply_t reply = { .status = ZGRID_MALFORMED };
     cluster_id_t found = { .size = 0 };
-    if (wire_open (bytes_of (zmq_msg_data (self->frames), zmq_msg_size (self->frames)), &reader)
-        && wire_next_reply (&reader, &reply) == WIRE_RECORD && reply.value.kind == VALUE_TREE)
-        found = cluster_identity_read (reply.value.bytes);
+    if (s_read_first_reply (self, &reply) && reply.value.kind == VALUE_TREE)
+        self->verified = found = cluster_identity_read (reply.value.bytes);
     s_drop_frames (self);
     //  A server that is short of descriptors rejects a first HELLO, which is meant to stop only new clients.
     if (reply.status == ZGRID_BUSY && !self->was_busy) {
@@ -399,6 +429,8 @@ s_advance (stream_t *self, int wait_ms)
         s_shake_hands (self);
     else if (self->state == S_VERIFIES && s_read (self, wait_ms) && s_parse (self))
         s_verify (self);
+    else if (self->state == S_VERIFIES && self->verified.is_proxied && wait_clock () >= self->again)
+        s_lose (self);
     return self->state == S_OPEN;
 }
 
@@ -566,8 +598,8 @@ stream_send (stream_t *self, bytes_t message)
     s_flush (self);
     if (zmtp_conn_unsent (&self->conn) || self->state != S_OPEN)
         return false;
-    if (self->conn.peer.sealed) {
-        bool queued = zmtp_conn_send (&self->conn, &message, 1);
+    if (self->conn.peer.sealed || self->verified.is_proxied) {
+        bool queued = s_add_message (self, message);
         s_flush (self);
         return queued;
     }
@@ -621,6 +653,10 @@ stream_receive (stream_t *self, zmq_msg_t *frame, bool *more, int wait_ms)
         while (!s_parse (self))
             if (self->state != S_OPEN || !s_read (self, wait_ms))
                 return false;
+    }
+    if (self->verified.is_proxied && self->next == 0 && s_is_cluster_refusal (self)) {
+        s_drop_frames (self);
+        return s_lose (self);
     }
     zmq_msg_move (frame, &self->frames[self->next]);
     zmq_msg_close (&self->frames[self->next]);

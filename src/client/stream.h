@@ -24,7 +24,8 @@ void
     stream_destroy (stream_t **self_p);
 
 //  Once this cluster has a name, each new connection begins with a HELLO, and sends nothing else until the
-//  reply shows an acceptable cluster. The cluster is not owned.
+//  reply shows an acceptable cluster. The cluster is not owned. Behind a ZeroMQ proxy, every later message
+//  carries the ID from that reply, and a server's refusal of that ID counts as a lost connection.
 void
     stream_expect (stream_t *self, const cluster_id_t *cluster);
 

@@ -110,6 +110,42 @@ TEST (nothing_reaches_a_cluster_with_another_name)
     s_expect_recovery ();
 }
 
+//  Connects s_client through a new proxy, and returns the proxy.
+static zactor_t *
+s_connect_through_proxy (void)
+{
+    char frontend[64], backend[80];
+    snprintf (frontend, sizeof frontend, "ipc://@zgrid-cluster-proxy-%d", (int) getpid ());
+    snprintf (backend, sizeof backend, ">%s", s_endpoint);
+    zactor_t *proxy = zactor_new (zproxy, NULL);
+    zstr_sendx (proxy, "FRONTEND", "ROUTER", frontend, NULL);
+    zsock_wait (proxy);
+    zstr_sendx (proxy, "BACKEND", "DEALER", backend, NULL);
+    zsock_wait (proxy);
+    zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
+    options.endpoints = frontend;
+    options.timeout_ms = TIMEOUT_MS;
+    ck_assert_int_eq (zgrid_client_new (&s_client, &options), ZGRID_OK);
+    return proxy;
+}
+
+TEST (a_proxy_does_not_hide_a_cluster_with_another_name)
+{
+    zactor_t *proxy = s_connect_through_proxy ();
+    ck_assert_int_eq (s_call (s_client, "PUT", "ours"), ZGRID_OK);
+    s_replace ("staging");
+    ck_assert_int_eq (s_call (s_client, "GET", NULL), ZGRID_CLUSTER_MISMATCH);
+    s_expect_both_names (zgrid_client_error (s_client));
+    ck_assert_int_eq (s_call (s_client, "PUBLISH", "ours"), ZGRID_CLUSTER_MISMATCH);
+    //  The second time, the client goes straight from one cluster to another with the same name.
+    for (int round = 0; round < 2; round++) {
+        s_replace ("orders");
+        s_expect_recovery ();
+    }
+    zgrid_client_destroy (&s_client);
+    zactor_destroy (&proxy);
+}
+
 TEST (the_cluster_may_return_at_another_of_the_endpoints)
 {
     char second[64];

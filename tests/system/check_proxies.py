@@ -66,6 +66,20 @@ def check_sockets(proxy):
         wait("the change arrives", lambda: two.ask("CHANGES", "m", None, cursor, {"wait": 1000}).value[1], 30)
 
 
+def check_cluster_frame(proxy):
+    """A message with a cluster frame is executed only by that cluster."""
+    with connect(proxy) as peer:
+        cluster = peer.ask("HELLO").value["cluster"]
+        frame = b"\0cluster" + (cluster.encode() if isinstance(cluster, str) else cluster)
+        peer.ask("DEL", "m", b"count")
+        record = peer.request("INCR", "m", b"count", 1)
+        for wrong in frame[:-1], frame + b"x", frame[:-1] + bytes([frame[-1] ^ 1]):
+            peer.send(wrong, zgp.body(record))
+            check(b"expected cluster" in peer.receive()[0], "a message for another cluster is not refused")
+        peer.send(frame, zgp.body(record))
+        check(peer.wait([record[0]])[0].value == 1, "a refused message was executed")
+
+
 def check_tool(proxy, messages):
     tool("-s", proxy, "put", "k", "v")
     check(tool("-s", proxy, "get", "k") == "v\n" and tool("-s", proxy, "scan") == "k\n", "the entry is missing")
@@ -84,6 +98,7 @@ def check_tool(proxy, messages):
 def check_all(node, options=()):
     proxy = start_proxy(node.endpoint, options)
     check_sockets(proxy)
+    check_cluster_frame(proxy)
     check_tool(proxy, start_proxy(node.endpoint, options, (zmq.XPUB, zmq.XSUB)))
     return proxy
 
@@ -92,6 +107,7 @@ def check_tracking(proxy):
     """Each client of a proxy before a storage endpoint gets its own invalidations."""
     with connect(proxy) as writer:
         storage = start_proxy(writer.ask("ROUTES").value["endpoints"][0])
+        check_cluster_frame(storage)
         with connect(storage) as one, connect(storage) as two:
             for peer in one, two:
                 peer.ask("GET", "m", b"a", None, {"track": True})

@@ -29,6 +29,7 @@ struct client_socket {
     void *socket;
     zmtp_server_t *server;
     const char *door;
+    const bytes_t *cluster;
     int linger;
     backpressure_t *flow;
     inflight_replies_t *large;
@@ -209,6 +210,7 @@ client_socket_new (const client_socket_config_t *config, const char *const *endp
     }
     self->counters = counters;
     self->door = config->door;
+    self->cluster = config->cluster;
     self->logger = config->logger;
     self->closed = config->closed;
     self->closed_arg = config->closed_arg;
@@ -295,14 +297,13 @@ client_socket_endpoint (const client_socket_t *self, size_t which)
     return self->bound[which] ? self->bound[which] : "";
 }
 
-//  Replies to "ZG" with an unsupported version, in the supported one.
+//  Refuses a whole message with one reply, whose ID is 0.
 static void
-s_answer_version (client_socket_t *self, const client_msg_t *arrival, uint64_t now)
+s_refuse (client_socket_t *self, const client_msg_t *arrival, unsigned status, const char *why, uint64_t now)
 {
     buf_t out = BUF_INIT;
     wire_begin (&out);
-    wire_reply_error (&out, 0, ZGRID_MALFORMED, "unsupported protocol version; expected 1");
-    self->counters->malformed++;
+    wire_reply_error (&out, 0, status, why);
     bytes_t body = buf_bytes (&out);
     if (!out.failed)
         client_socket_reply (self, arrival->route, arrival->envelope, arrival->envelope_count, &body, 1, 1,
@@ -340,6 +341,23 @@ s_discard (client_socket_t *self, uint64_t *counter, const char *reason, uint64_
                                   NULL };
     self->logger.line (self->logger.arg, LOG_FN_WARNING, "discarded a client's message", pairs);
     self->warn_at = now + S_WARN_MS;
+    return false;
+}
+
+//  Removes the cluster frame, if the envelope has one. Returns false if the message was refused.
+static bool
+s_check_cluster (client_socket_t *self, client_msg_t *arrival, uint64_t now)
+{
+    if (arrival->envelope_count == 0)
+        return true;
+    bytes_t frame = arrival->envelope[arrival->envelope_count - 1];
+    if (frame.size <= PROXY_CLUSTER_PREFIX_SIZE
+        || memcmp (frame.data, PROXY_CLUSTER_PREFIX, PROXY_CLUSTER_PREFIX_SIZE) != 0)
+        return true;
+    arrival->envelope_count--;
+    if (bytes_equal (bytes_after (frame, PROXY_CLUSTER_PREFIX_SIZE), *self->cluster))
+        return true;
+    s_refuse (self, arrival, ZGRID_CLUSTER_MISMATCH, "this server is not in the expected cluster", now);
     return false;
 }
 
@@ -391,7 +409,8 @@ s_parse (client_socket_t *self, client_msg_t *arrival, uint64_t now)
     arrival->busy = verdict == BACKPRESSURE_BUSY || inflight_replies_refuses (self->large, arrival->route)
                     || zmtp_server_refuses (self->server, arrival->route);
     if (!wire_open (arrival->body, &arrival->records)) {
-        s_answer_version (self, arrival, now);
+        self->counters->malformed++;
+        s_refuse (self, arrival, ZGRID_MALFORMED, "unsupported protocol version; expected 1", now);
         return false;
     }
     return true;
@@ -490,7 +509,7 @@ client_socket_receive (client_socket_t *self, bool plain, client_msg_t *arrival,
                 : multipart_receive (&self->frames, self->socket)))
         return CLIENT_SOCKET_EMPTY;
     self->counters->messages++;
-    if (!s_parse (self, arrival, now))
+    if (!s_parse (self, arrival, now) || !s_check_cluster (self, arrival, now))
         return CLIENT_SOCKET_JUNK;
     if (self->keyring)
         s_admit (self, arrival, now);

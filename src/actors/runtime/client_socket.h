@@ -29,6 +29,7 @@ typedef struct {
     int linger;                // Milliseconds for sending queued replies when it is closed
     uint32_t client_stats_max; // Clients with their own statistics; 0: none
     const char *door;          // Its name in the table `clients`. Not owned
+    const bytes_t *cluster;    // The cluster's current ID, which is empty while unknown. Not owned
     conn_table_t *table;       // Lists its connections over TCP and ipc. NULL: none does. Not owned
     conn_queue_t *redis, *http, *subs; // Take the connections of other clients (zmtp_server.h)
     conn_queue_t *shared; // This and `lane` as in zmtp_server_config_t

@@ -34,6 +34,18 @@ node_info_table (const node_info_t *info, stats_table_t *table, uint64_t now, bu
     stats_table_encode (table, out);
 }
 
+static bytes_t
+s_find_cluster (bytes_t pairs)
+{
+    mp_reader_t reader = mp_of (pairs);
+    for (bytes_t name, value; mp_bytes (&reader, &name) && mp_raw (&reader, &value);) {
+        mp_reader_t encoded = mp_of (value);
+        if (bytes_is (name, "cluster") && mp_bytes (&encoded, &value))
+            return value;
+    }
+    return bytes_of (NULL, 0);
+}
+
 bool
 node_info_set_view (node_info_t *self, buf_t *copies, const node_msg_t *message, const view_t *view)
 {
@@ -48,6 +60,7 @@ node_info_set_view (node_info_t *self, buf_t *copies, const node_msg_t *message,
     *copies = fresh;
     self->hello = bytes_of (fresh.data, message->hello.size);
     self->routes = bytes_of (fresh.data + message->hello.size, message->routes.size);
+    self->cluster = s_find_cluster (self->hello);
     self->pairs = message->hello_pairs;
     self->view_version = view->version;
     self->era = view->era;

@@ -11,6 +11,7 @@
 typedef struct {
     bytes_t hello;         // Encoded pairs of a HELLO reply
     uint32_t pairs;        // Their number
+    bytes_t cluster;       // The cluster's ID within those pairs; empty until the first view
     bytes_t routes;        // Encoded value of a ROUTES reply
     uint64_t view_version; // 0: none yet
     uint32_t era;

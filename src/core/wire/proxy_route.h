@@ -14,6 +14,11 @@
 #define PROXY_ROUTE_MARK "\377proxy"
 #define PROXY_ROUTE_MARK_SIZE (sizeof PROXY_ROUTE_MARK - 1)
 
+//  A client cannot see its proxy reconnect to another server. It can therefore end its envelope with a
+//  cluster frame, which consists of this prefix and the ID of the only cluster that may execute the message.
+#define PROXY_CLUSTER_PREFIX "\0cluster"
+#define PROXY_CLUSTER_PREFIX_SIZE (sizeof PROXY_CLUSTER_PREFIX - 1)
+
 //  Writes the route, and returns its size, or 0 if it is too long. No part may be empty.
 size_t
 proxy_route_join (bytes_t connection, const bytes_t *hops, size_t count, uint8_t route[PROXY_ROUTE_MAX]);
