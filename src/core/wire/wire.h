@@ -143,6 +143,8 @@ typedef struct {
 #define WIRE_WAIT_MAX 2000                                     // Milliseconds that a WAIT is parked at most
 #define WIRE_TAKE_MAX 1000 // Elements of one blocking pop
 #define WIRE_FAR_LEVEL FEATURE_FAR_EXPIRY
+//  The longest `wait` of a WAIT with the option `ticket` or `plain`, which only gateways send.
+#define WIRE_GATEWAY_WAIT_MAX 60000
 
 //  Options of one record, decoded.
 typedef struct {
