@@ -97,7 +97,7 @@ s_update_swim (cluster_t *self, const view_t *before, const view_t *view)
         return; // Keeps the old list: a failure detector may be late
     for (uint32_t index = 0; index < view->members_count; index++)
         ids[index] = view->members[index].id;
-    swim_set_members (self->swim, ids, view->members_count, self->now);
+    swim_set_members (self->swim, ids, view->members_count);
     mem_free (ids);
     self->swim_at = self->now;
 }

@@ -143,9 +143,8 @@ s_same (const swim_t *self, const node_id_t *ids, size_t count)
 }
 
 void
-swim_set_members (swim_t *self, const node_id_t *ids, size_t count, uint64_t now)
+swim_set_members (swim_t *self, const node_id_t *ids, size_t count)
 {
-    (void) now;
     if (s_same (self, ids, count))
         return;
     peer_state_t *peers = mem_alloc_zero (count ? count : 1, sizeof *peers);

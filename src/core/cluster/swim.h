@@ -38,7 +38,7 @@ void
 //  Sets the members to probe: those of the view without this node. New ones start ALIVE; missing ones are
 //  dropped.
 void
-    swim_set_members (swim_t *self, const node_id_t *ids, size_t count, uint64_t now);
+    swim_set_members (swim_t *self, const node_id_t *ids, size_t count);
 
 //  Handles a message of type SWIM_…. False: malformed, nothing changed.
 bool

@@ -112,7 +112,7 @@ s_start (uint32_t count, uint64_t seed)
         swim_port_t port = { node, s_send, s_changed };
         node->swim = swim_new (&config, &port, s_net.now);
         assert (node->swim);
-        swim_set_members (node->swim, ids, count, s_net.now);
+        swim_set_members (node->swim, ids, count);
         node->tick_at = swim_tick (node->swim, s_net.now);
     }
 }
@@ -307,14 +307,14 @@ TEST (members_come_and_go)
     s_run (40 * PERIOD);
     swim_t *swim = s_net.nodes[0].swim;
     ck_assert_int_eq (swim_status (swim, s_id (1)), SWIM_DEAD);
-    swim_set_members (swim, ids, 5, s_net.now); // The same: nothing is forgotten
+    swim_set_members (swim, ids, 5); // The same: nothing is forgotten
     ck_assert_int_eq (swim_status (swim, s_id (1)), SWIM_DEAD);
-    swim_set_members (swim, ids, 3, s_net.now); // Without 0 (itself) and 1
+    swim_set_members (swim, ids, 3); // Without 0 (itself) and 1
     ck_assert_int_eq (swim_status (swim, s_id (0)), SWIM_ALIVE);
     ck_assert_int_eq (swim_status (swim, s_id (2)), SWIM_ALIVE);
-    swim_set_members (swim, ids, 5, s_net.now);
+    swim_set_members (swim, ids, 5);
     ck_assert_int_eq (swim_status (swim, s_id (1)), SWIM_ALIVE); // Begins anew
-    swim_set_members (swim, NULL, 0, s_net.now);
+    swim_set_members (swim, NULL, 0);
     s_net.nodes[0].tick_at = swim_tick (swim, s_net.now);
     ck_assert_uint_gt (s_net.nodes[0].tick_at, s_net.now);
     s_stop ();

@@ -638,7 +638,6 @@ subscriptions_receive (subscriptions_t *self, bytes_t topic, bytes_t body)
     uint32_t database;
     bool event_patterns = kind == SUBSCRIPTION_CHANNEL && s_event_database (self, name, &database);
     while (message_next (&reader, &message, &broken)) {
-        self->stats.received++;
         if (entry
             && (kind != SUBSCRIPTION_PATTERN || subscriptions_pattern_may_match (name, message.channel)))
             s_deliver (self, entry, &message);

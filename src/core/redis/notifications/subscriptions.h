@@ -162,7 +162,6 @@ typedef struct {
     struct {
         uint64_t names, current, total; // Distinct names; subscriptions now, and since the start
     } kinds[SUBSCRIPTION_KINDS];
-    uint64_t received;  // Messages from the pubsub actor
     uint64_t delivered; // Messages delivered to connections
     uint64_t late;      // Barriers that timed out
 } subscriptions_stats_t;

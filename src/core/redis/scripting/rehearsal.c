@@ -483,12 +483,6 @@ rehearsal_find_for_scripts (const bytes_t *args, uint32_t count)
     return command && s_is_possible (command, count) ? command : NULL;
 }
 
-bool
-rehearsal_is_for_scripts (const bytes_t *args, uint32_t count)
-{
-    return rehearsal_find_for_scripts (args, count) != NULL;
-}
-
 //  The command, or an error text.
 static const command_t *
 s_find (const rehearsal_t *self, const bytes_t *args, uint32_t count, const char **why)

@@ -47,7 +47,7 @@ typedef struct {
     //  NULL.
     read_key_t *(*fetch) (void *arg, uint32_t database, bytes_t name);
     //  Claims working memory for changes of this total size. If it returns false, the run ends and has to be
-    //  repeated. May be NULL.
+    //  repeated.
     bool (*claim) (void *arg, uint64_t bytes);
     void *arg;
 } rehearsal_script_t;
@@ -68,10 +68,8 @@ rehearsal_enter (rehearsal_t *self, const rehearsal_caller_t *caller);
 void
 rehearsal_end (rehearsal_t *self);
 
-//  True if a script may call this command. Such commands touch only their keys in the current database.
-bool
-rehearsal_is_for_scripts (const bytes_t *args, uint32_t count);
-//  Returns such a command, or NULL.
+//  Returns the command if a script may call it, or NULL. Such commands touch only their keys in the current
+//  database.
 const struct command *
 rehearsal_find_for_scripts (const bytes_t *args, uint32_t count);
 //  Executes a command. *reply: in RESP, with a zero behind it, valid until the next call. False: there is no

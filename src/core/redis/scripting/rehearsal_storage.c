@@ -64,7 +64,7 @@ rehearsal_count_change (void *arg, bytes_t key, uint64_t bytes, uint64_t limit)
     if (!self->counts_changes)
         return true;
     self->built += bytes;
-    if (self->built > self->claimed + S_CLAIM_STEP && script->claim && !self->lacks_memory) {
+    if (self->built > self->claimed + S_CLAIM_STEP && !self->lacks_memory) {
         self->claimed = self->built;
         self->lacks_memory = !script->claim (script->arg, self->built);
     }

@@ -6,7 +6,6 @@
 #include "collection/pages.h"
 
 #define S_TINY_VALUE 128
-#define S_KEPT_KEYS 32
 #define S_FREED_AT_ONCE 16384
 
 read_key_t *
@@ -122,17 +121,6 @@ read_set_forget_nodes (read_set_t *self)
             node_cache_forget (self->keys[at].nodes);
             self->keys[at].known = false;
         }
-}
-
-void
-read_set_reset (read_set_t *self)
-{
-    s_drop_paused (self);
-    if (self->capacity > S_KEPT_KEYS)
-        read_set_clear (self);
-    while (self->count)
-        s_clear_key (&self->keys[--self->count]);
-    key_index_reset (&self->index);
 }
 
 void

@@ -108,8 +108,4 @@ read_key_watches_absence (const read_key_t *key)
     return key->watched && key->watched_version & MISSING_KEYS_TAG;
 }
 
-//  Removes all keys, but keeps small tables for the next use.
-void
-    read_set_reset (read_set_t *self);
-
 #endif
