@@ -6,6 +6,7 @@
 #include <math.h>
 #include <zgrid_topic.h>
 
+#include "base/args.h"
 #include "lock/lock.h"
 
 //  Metadata that a read returns beside the entry; programs of zgrid 0.1.0 have neither field.
@@ -382,34 +383,13 @@ zgrid_client_put_int (zgrid_client_t *self, const char *map, const char *key, in
     return zgrid_client_put (self, map, zgrid_str (key), bytes, NULL, NULL);
 }
 
-//  Accepts only what put_int writes: no space, no plus sign, no leading zero.
-static bool
-s_parse (bytes_t text, int64_t *value)
-{
-    bool negative = text.size && text.data[0] == '-';
-    size_t at = negative ? 1 : 0;
-    size_t digits = text.size - at;
-    if (digits == 0 || digits > 19 || (text.data[at] == '0' && (digits > 1 || negative)))
-        return false;
-    uint64_t sum = 0;
-    for (; at < text.size; at++) {
-        if (text.data[at] < '0' || text.data[at] > '9')
-            return false;
-        sum = sum * 10 + (text.data[at] - '0'); // 19 digits fit
-    }
-    if (sum > (uint64_t) INT64_MAX + (negative ? 1 : 0))
-        return false;
-    *value = negative ? (int64_t) (0 - sum) : (int64_t) sum;
-    return true;
-}
-
 int
 zgrid_client_get_int (zgrid_client_t *self, const char *map, const char *key, int64_t *value)
 {
     *value = 0;
     zgrid_entry_t entry;
     int status = zgrid_client_get (self, map, zgrid_str (key), NULL, &entry);
-    if (status == ZGRID_OK && !s_parse (request_bytes (entry.value), value))
+    if (status == ZGRID_OK && !word_int (request_bytes (entry.value), value))
         return client_fail (self, ZGRID_WRONGTYPE, "GET", bytes_str (map),
                             "the value is not a decimal integer");
     return status;

@@ -3,6 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
+#include "base/args.h"
 #include "base/utf8.h"
 #include "wire/status.h"
 #include "cluster_impl.h"
@@ -163,15 +164,8 @@ s_refuse (order_t *request, unsigned status, const char *text)
 static int32_t
 s_number (bytes_t word)
 {
-    int32_t number = 0;
-    if (word.size == 0 || word.size > 5)
-        return -1;
-    for (size_t index = 0; index < word.size; index++) {
-        if (word.data[index] < '0' || word.data[index] > '9')
-            return -1;
-        number = number * 10 + (word.data[index] - '0');
-    }
-    return number;
+    uint64_t number;
+    return word.size > 0 && word.size <= 5 && word_uint (word, &number) ? (int32_t) number : -1;
 }
 
 //  A member by its id: 16 hex digits. NULL: not an id, or unknown.
@@ -433,13 +427,7 @@ s_recover (draft_t *draft, order_t *request, const bytes_t *words)
 static bool
 s_rate (bytes_t word, uint64_t *rate)
 {
-    *rate = 0;
-    for (size_t index = 0; index < word.size; index++) {
-        if (word.data[index] < '0' || word.data[index] > '9')
-            return false;
-        *rate = *rate * 10 + (uint64_t) (word.data[index] - '0');
-    }
-    return word.size > 0 && word.size <= 15; // No more digits, so it cannot have overflowed
+    return word.size > 0 && word.size <= 15 && word_uint (word, rate);
 }
 
 static void

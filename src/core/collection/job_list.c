@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/args.h"
 #include "collection_impl.h"
 #include "effects.h"
 
@@ -22,13 +23,9 @@ typedef struct {
 static bool
 s_take_number (bytes_t *text, size_t digits, uint64_t *number_p)
 {
-    if (text->size <= digits || text->data[digits] != ' ')
+    if (text->size <= digits || text->data[digits] != ' '
+        || !word_uint (bytes_of (text->data, digits), number_p))
         return false;
-    for (size_t at = 0; at < digits; at++) {
-        if (text->data[at] < '0' || text->data[at] > '9')
-            return false;
-        *number_p = *number_p * 10 + (uint64_t) (text->data[at] - '0');
-    }
     *text = bytes_after (*text, digits + 1);
     return true;
 }

@@ -4,6 +4,8 @@
 
 #include <sodium.h>
 
+#include "base/args.h"
+
 //  The key is a decimal number: continue after that partition.
 static bool
 s_first (stats_request_t *decoded)
@@ -12,13 +14,8 @@ s_first (stats_request_t *decoded)
     bytes_t key = decoded->after;
     if (key.size == 0)
         return true;
-    if (key.size > 9)
+    if (key.size > 9 || !word_uint (key, &number))
         return false;
-    for (size_t at = 0; at < key.size; at++) {
-        if (key.data[at] < '0' || key.data[at] > '9')
-            return false;
-        number = number * 10 + (uint64_t) (key.data[at] - '0');
-    }
     decoded->first = number + 1;
     return true;
 }
