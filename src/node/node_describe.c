@@ -30,12 +30,6 @@ s_flag (buf_t *out, const char *name, bool flag)
     buf_add (out, &bytes[flag], 1);
 }
 
-static void
-s_nil (buf_t *out)
-{
-    buf_add (out, "\xc0", 1);
-}
-
 //  ------------------------------------------------------------------------------------------------
 //  HELLO
 
@@ -252,7 +246,7 @@ s_name (const view_t *view, node_id_t node, buf_t *out)
     if (member)
         wire_add_text (out, member->name);
     else
-        s_nil (out);
+        wire_add_nil (out);
 }
 
 static void

@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "sizing.h"
 
+#include <sys/param.h>
+
 //  Measured, with a reserve
 #define S_FILES 70
 #define S_FILES_ACTOR 15
@@ -10,12 +12,6 @@
 //  Each router connects to each storage actor of the other members, so their product has to be limited.
 #define S_PAIRS_PER_CORE 4
 #define S_PAIRS_LEAST 16
-
-static uint32_t
-s_min (uint32_t one, uint32_t other)
-{
-    return one < other ? one : other;
-}
 
 uint64_t
 sizing_files (thread_counts_t counts, uint32_t peers)
@@ -39,12 +35,12 @@ thread_counts_t
 sizing_choose (const sizing_t *self)
 {
     const thread_counts_t *configured = &self->configured;
-    uint32_t actors = configured->actors ? configured->actors : s_min (self->cores, SIZING_ACTORS_MAX);
-    thread_counts_t counts = { .actors = s_min (actors, self->partitions) };
+    uint32_t actors = configured->actors ? configured->actors : MIN (self->cores, SIZING_ACTORS_MAX);
+    thread_counts_t counts = { .actors = MIN (actors, self->partitions) };
     //  With a busy router on every core, any other thread makes one of them wait for a whole scheduler tick.
     bool leaves_core = counts.actors > 1 && !configured->actors;
     counts.routers = configured->routers ? configured->routers
-                                         : s_min (counts.actors - leaves_core, SIZING_ROUTERS_MAX);
+                                         : MIN (counts.actors - leaves_core, SIZING_ROUTERS_MAX);
     while (!s_fits (self, counts)) {
         bool may_drop_actor = !configured->actors && counts.actors > 1;
         bool may_drop_router = !configured->routers && counts.routers > 1;

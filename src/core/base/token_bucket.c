@@ -2,19 +2,15 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "token_bucket.h"
 
-#define S_PARTS 1000 // Per byte: then bytes per second equal parts per millisecond
+#include <sys/param.h>
 
-static uint64_t
-s_smaller (uint64_t one, uint64_t other)
-{
-    return one < other ? one : other;
-}
+#define S_PARTS 1000 // Per byte: then bytes per second equal parts per millisecond
 
 void
 token_bucket_init (token_bucket_t *self, uint64_t rate, uint64_t burst, uint64_t now)
 {
-    self->rate = s_smaller (rate, TOKEN_BUCKET_MAX);
-    self->burst = s_smaller (burst, TOKEN_BUCKET_BURST_MAX);
+    self->rate = MIN (rate, TOKEN_BUCKET_MAX);
+    self->burst = MIN (burst, TOKEN_BUCKET_BURST_MAX);
     self->level = self->burst * S_PARTS;
     self->at = now;
 }
@@ -38,9 +34,9 @@ void
 token_bucket_set (token_bucket_t *self, uint64_t rate, uint64_t burst, uint64_t now)
 {
     s_refill (self, now);
-    self->rate = s_smaller (rate, TOKEN_BUCKET_MAX);
-    self->burst = s_smaller (burst, TOKEN_BUCKET_BURST_MAX);
-    self->level = s_smaller (self->level, self->burst * S_PARTS);
+    self->rate = MIN (rate, TOKEN_BUCKET_MAX);
+    self->burst = MIN (burst, TOKEN_BUCKET_BURST_MAX);
+    self->level = MIN (self->level, self->burst * S_PARTS);
 }
 
 uint64_t
@@ -50,9 +46,9 @@ token_bucket_take (token_bucket_t *self, uint64_t least, uint64_t most, uint64_t
     if (self->rate == 0)
         return most;
     uint64_t there = self->level / S_PARTS;
-    if (there < s_smaller (least, self->burst))
+    if (there < MIN (least, self->burst))
         return 0;
-    uint64_t taken = s_smaller (there, most);
+    uint64_t taken = MIN (there, most);
     self->level -= taken * S_PARTS;
     return taken;
 }
@@ -61,7 +57,7 @@ uint64_t
 token_bucket_wait (token_bucket_t *self, uint64_t least, uint64_t now)
 {
     s_refill (self, now);
-    uint64_t wanted = s_smaller (least, self->burst) * S_PARTS;
+    uint64_t wanted = MIN (least, self->burst) * S_PARTS;
     if (self->rate == 0 || self->level >= wanted)
         return 0;
     return (wanted - self->level + self->rate - 1) / self->rate;

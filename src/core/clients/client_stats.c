@@ -4,6 +4,7 @@
 
 #include <assert.h>
 
+#include "base/hash.h"
 #include "base/hash_table.h"
 #include "base/mem.h"
 
@@ -17,6 +18,7 @@ struct client_stats {
     uint32_t hand;       // Next candidate for eviction
     uint32_t last;       // Result of the last search: messages of one client often come in a row
     s_client_t *clients; // 0 … count - 1
+    //  Routing ids are assigned by this process or its members, so clients cannot make them collide.
     hash_table_t by_route;
 };
 
@@ -46,16 +48,6 @@ client_stats_destroy (client_stats_t **self_p)
     *self_p = NULL;
 }
 
-//  Routing ids are assigned by this process or its members, so clients cannot make them collide.
-static uint64_t
-s_hash (bytes_t route)
-{
-    uint64_t hash = 14695981039346656037u; // FNV-1a
-    for (size_t at = 0; at < route.size; at++)
-        hash = (hash ^ route.data[at]) * 1099511628211u;
-    return hash ^ hash >> 32;
-}
-
 static bytes_t
 s_route (const client_stat_t *client)
 {
@@ -67,7 +59,7 @@ client_stats_find (client_stats_t *self, bytes_t route)
 {
     if (self->last < self->count && bytes_equal (s_route (&self->clients[self->last].stat), route))
         return &self->clients[self->last].stat;
-    for (hash_link_t *link = hash_table_find (&self->by_route, s_hash (route)); link;
+    for (hash_link_t *link = hash_table_find (&self->by_route, hash_bytes (route)); link;
          link = hash_table_next (link)) {
         s_client_t *client = (s_client_t *) link;
         if (bytes_equal (s_route (&client->stat), route)) {
@@ -82,7 +74,7 @@ static void
 s_link (client_stats_t *self, uint32_t at)
 {
     hash_link_t *link = &self->clients[at].link;
-    link->hash = s_hash (s_route (&self->clients[at].stat));
+    link->hash = hash_bytes (s_route (&self->clients[at].stat));
     hash_table_reserve (&self->by_route);
     hash_table_add (&self->by_route, link);
 }

@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "wire/wire.h"
 
@@ -87,15 +88,6 @@ push_destroy (push_t **self_p)
     *self_p = NULL;
 }
 
-static uint32_t
-s_hash (bytes_t route)
-{
-    uint32_t hash = 2166136261u;
-    for (size_t at = 0; at < route.size; at++)
-        hash = (hash ^ route.data[at]) * 16777619u;
-    return hash;
-}
-
 static void
 s_forget (push_t *self, uint32_t at)
 {
@@ -159,7 +151,7 @@ push_add (push_t *self, bytes_t route, const bytes_t *envelope, size_t envelope_
     s_client_t *client = s_make (route, envelope, envelope_count);
     if (!client)
         return false;
-    uint32_t hash = s_hash (route);
+    uint32_t hash = (uint32_t) hash_bytes (route);
     uint64_t sent_version = s_forget_route (self, route, hash);
     if (!s_make_room (self)) {
         mem_free (client);
@@ -176,7 +168,7 @@ void
 push_remove (push_t *self, bytes_t route)
 {
     if (self)
-        (void) s_forget_route (self, route, s_hash (route));
+        (void) s_forget_route (self, route, (uint32_t) hash_bytes (route));
 }
 
 void

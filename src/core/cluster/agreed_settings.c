@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "agreed_settings.h"
 
+#include <sys/param.h>
+
 #include "renewals.h"
 #include "settings_report.h"
 
@@ -15,12 +17,6 @@ static bool
 s_equal (const agreed_settings_t *one, const agreed_settings_t *other)
 {
     return memcmp (one, other, sizeof *one) == 0;
-}
-
-static uint64_t
-s_max (uint64_t one, uint64_t other)
-{
-    return one > other ? one : other;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -139,8 +135,7 @@ bool
 agreed_settings_on_message (cluster_t *self, node_id_t from, const peer_message_t *message)
 {
     const settings_msg_t *sent = &message->settings;
-    if (s_max (s_max (sent->lease, sent->detection), s_max (sent->return_wait, sent->slow_wait))
-            > VIEW_TIMEOUT_MAX
+    if (MAX (MAX (sent->lease, sent->detection), MAX (sent->return_wait, sent->slow_wait)) > VIEW_TIMEOUT_MAX
         || sent->ap_grace > VIEW_TTL_MAX || sent->policy < MAP_POLICY_NONE || sent->policy > MAP_POLICY_S3FIFO
         || !settings_report_is_valid (sent->report))
         return false;
@@ -159,7 +154,7 @@ agreed_settings_on_message (cluster_t *self, node_id_t from, const peer_message_
                                              sent->slow_wait, sent->ap_grace,  sent->policy };
     known->starts = sent->starts;
     known->serial = sent->serial;
-    known->expires_at = self->now + s_max (sent->lease, self->config.timing.lease);
+    known->expires_at = self->now + MAX (sent->lease, self->config.timing.lease);
     return true;
 }
 
@@ -187,7 +182,7 @@ static void
 s_widen (uint64_t *lowest, uint64_t *highest, uint64_t value)
 {
     *lowest = value < *lowest ? value : *lowest;
-    *highest = s_max (*highest, value);
+    *highest = MAX (*highest, value);
 }
 
 static void
@@ -286,7 +281,7 @@ agreed_settings_decide (draft_t *draft)
     }
     agreed_settings_t next = s_next_values (draft->cluster);
     if (next.lease < view->agreed.lease) {
-        view->former_lease = s_max (view->former_lease, view->agreed.lease);
+        view->former_lease = MAX (view->former_lease, view->agreed.lease);
         view->lease_version = draft->base->version + 1;
     }
     draft->changed |= !s_equal (&next, &view->agreed);

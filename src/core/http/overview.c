@@ -182,13 +182,6 @@ s_may_see (const user_t *viewer, const bytes_t *map)
     return !map || (viewer && users_may (viewer, map->size ? RIGHT_READ : RIGHT_ADMIN, *map));
 }
 
-static bool
-s_is_internal (const bytes_t *map)
-{
-    size_t size = strlen (S_INTERNAL_MAPS);
-    return map && map->size >= size && memcmp (map->data, S_INTERNAL_MAPS, size) == 0;
-}
-
 //  These are the only texts that come from zgrid and not from an application.
 static bool
 s_is_public (const char *column)
@@ -239,7 +232,7 @@ s_write_table (const overview_t *self, size_t table, const user_t *viewer, buf_t
         const cell_t *cells = stats_table_row (self->tables[table], row);
         const bytes_t *map = s_map_of (&info, cells);
         bool shows_names = s_may_see (viewer, map);
-        if (s_is_internal (map) && !s_tables[table].keeps_rows)
+        if (map && bytes_has_prefix (*map, S_INTERNAL_MAPS) && !s_tables[table].keeps_rows)
             continue;
         if (s_tables[table].which == TABLE_slow) {
             uint64_t took = cells[CELL_slow_took_ns].number;

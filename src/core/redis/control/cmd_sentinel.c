@@ -229,15 +229,6 @@ s_check_quorum (redis_request_t *request)
 }
 
 static void
-s_my_id (redis_request_t *request)
-{
-    char id[SLOTS_ID_SIZE + 1];
-    slots_id (request_config (request)->node, id);
-    resp_write_text (request_writer (request), id);
-    request_done (request);
-}
-
-static void
 s_help (redis_request_t *request)
 {
     static const char *const lines[] = {
@@ -290,7 +281,7 @@ cmd_sentinel (redis_request_t *request)
                   { "SLAVES", true, s_replicas },
                   { "SENTINELS", true, s_sentinels },
                   { "CKQUORUM", true, s_check_quorum },
-                  { "MYID", false, s_my_id },
+                  { "MYID", false, cmd_cluster_myid },
                   { "HELP", false, s_help } };
     size_t at = 0;
     while (at < S_COUNT (table) && !word_is (request_arg (request, 1), table[at].word))

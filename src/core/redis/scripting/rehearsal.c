@@ -664,11 +664,9 @@ const char *
 rehearsal_permits (rehearsal_t *self, const bytes_t *args, uint32_t count, bool *allowed)
 {
     self->misses += !self->script->user;
-    const command_t *command = command_find (args[0]);
+    const command_t *command = s_look_up (args, count);
     uint32_t which;
-    if (command && command->state == COMMAND_CONTAINER && count > 1)
-        command = command_find_sub (command, args[1]);
-    if (!command || command->state == COMMAND_ABSENT)
+    if (!command)
         return "Invalid command passed to redis.acl_check_cmd()";
     if (!command_has_arity (command, count))
         return "Wrong number of args for redis.acl_check_cmd()";
