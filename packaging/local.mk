@@ -37,6 +37,9 @@ mostlyclean-local:
 	rm -rf deb
 .PHONY: deb
 
+#  The release procedure is described in doc/dev/releasing.md.
+EXTRA_DIST += tools/release.sh tools/package-client.sh tools/check-versions.sh
+
 #  Programs find a library in /usr/local/lib by the cache of the loader
 install-exec-hook:
 	@test -n '$(DESTDIR)' || PATH="$$PATH:/usr/sbin:/sbin" ldconfig 2> /dev/null \

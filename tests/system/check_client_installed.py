@@ -78,6 +78,10 @@ def run(*command, **options):
     return done.stdout
 
 
+def build_package(client, directory, env):
+    run("sh", os.path.join(SOURCE, "tools", "package-client.sh"), client, directory, env=dict(env, CLIENT_PACKAGES=PACKAGES))
+
+
 def write(folder, name, text):
     with open(os.path.join(folder, name), "w", encoding="utf-8") as file:
         file.write(text.lstrip("\n"))
@@ -100,14 +104,7 @@ def python(folder, env):
         return "clients/packages.sh has not fetched setuptools and msgpack"
     pip = [sys.executable, "-m", "pip", "--disable-pip-version-check", "--no-cache-dir"]
     here = ["--no-index", "--find-links", WHEELS]
-    #  setuptools writes into the folder that it builds
-    shutil.copytree(os.path.join(CLIENTS, "python"), os.path.join(folder, "source"), copy_function=shutil.copyfile,
-                    ignore=shutil.ignore_patterns("__pycache__", "*.egg-info"))
-    run(*pip, "install", *here, "--target", os.path.join(folder, "tools"), "setuptools")
-    #  -S: without the packages of the system, as pip builds
-    run(sys.executable, "-S", "-c", "from setuptools import build_meta; build_meta.build_sdist('..')",
-        cwd=os.path.join(folder, "source"), env=dict(env, PYTHONPATH=os.path.join(folder, "tools")))
-    run(*pip, "wheel", *here, "--no-deps", "--wheel-dir", folder, *glob.glob(os.path.join(folder, "zgrid-*.tar.gz")))
+    build_package("python", folder, env)
     site = os.path.join(folder, "site")
     run(*pip, "install", *here, "--target", site, *glob.glob(os.path.join(folder, "zgrid-*.whl")))
     found = run(sys.executable, "-c", PYTHON, cwd=folder, env=dict(env, PYTHONPATH=site))
@@ -126,7 +123,7 @@ def node(folder, env):
         return "npm is not installed"
     env = dict(env, npm_config_cache=os.path.join(folder, "cache"), npm_config_offline="true", npm_config_audit="false",
                npm_config_fund="false", npm_config_update_notifier="false")
-    run("npm", "pack", "--pack-destination", folder, os.path.join(CLIENTS, "node"), cwd=folder, env=env)
+    build_package("node", folder, env)
     write(folder, "package.json", '{ "private": true, "type": "module" }\n')
     write(folder, "program.js", NODE)
     run("npm", "install", *glob.glob(os.path.join(folder, "zgrid-*.tgz")), cwd=folder, env=env)

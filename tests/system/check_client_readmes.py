@@ -2,6 +2,9 @@
 """check_client_readmes: the example programs in the READMEs of the Python, Node.js, Go and Java clients run as written
 and print the output shown there. Only the server's port is changed. A language that is not installed is skipped.
 
+tools/release.sh passes the directory where it has installed the clients' packages. The examples then use those instead of
+the sources, and no language may be skipped.
+
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
@@ -17,6 +20,7 @@ from client_builds import version
 from cluster import BUILD, PATIENCE, SANITIZED, SOURCE, check, main, say
 
 CLIENTS = pathlib.Path(SOURCE).resolve() / "clients"
+INSTALLED = pathlib.Path(sys.argv[1]).resolve() if len(sys.argv) > 1 else None
 URL = "zgrid://127.0.0.1/"
 
 
@@ -29,12 +33,12 @@ def run(directory, *command, **variables):
 
 
 def run_python(directory, program):
-    return run(directory, sys.executable, "-B", "-c", program, PYTHONPATH=str(CLIENTS / "python"))
+    return run(directory, sys.executable, "-B", "-c", program, PYTHONPATH=str((INSTALLED or CLIENTS) / "python"))
 
 
 def run_node(directory, program):
     (directory / "node_modules").mkdir()
-    (directory / "node_modules" / "zgrid").symlink_to(CLIENTS / "node")
+    (directory / "node_modules" / "zgrid").symlink_to(INSTALLED / "node_modules" / "zgrid" if INSTALLED else CLIENTS / "node")
     (directory / "example.mjs").write_text(program)
     return run(directory, "node", "example.mjs", FORCE_COLOR="0")
 
@@ -42,7 +46,7 @@ def run_node(directory, program):
 def run_go(directory, program):
     (directory / "main.go").write_text(program)
     (directory / "go.mod").write_text(
-        'module example\ngo 1.23\nrequire zgrid v0.0.0\nreplace zgrid => "%s"\n' % (CLIENTS / "go"))
+        'module example\ngo 1.23\nrequire zgrid v0.0.0\nreplace zgrid => "%s"\n' % ((INSTALLED or CLIENTS) / "go"))
     cache = {} if "HOME" in os.environ else {"GOCACHE": os.path.join(os.path.abspath(BUILD), "go-cache")}
     return run(directory, "go", "run", ".", GOFLAGS="-mod=mod", GOPROXY="off", GOTOOLCHAIN="local", GO111MODULE="on",
                GOWORK="off", **cache)
@@ -50,10 +54,11 @@ def run_go(directory, program):
 
 def run_java(directory, program):
     (directory / "Example.java").write_text(program)
+    library = str(INSTALLED / "zgrid-client.jar" if INSTALLED else CLIENTS / "java" / "src" / "main" / "java")
     quick_start = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
     run(directory, "javac", *("-J" + option for option in quick_start), "--release", "17", "-proc:none", "-d", ".",
-        "-sourcepath", str(CLIENTS / "java" / "src" / "main" / "java"), "Example.java")
-    return run(directory, "java", *quick_start, "-cp", ".", "Example")
+        "-cp", library, "Example.java")
+    return run(directory, "java", *quick_start, "-cp", "." + os.pathsep + library, "Example")
 
 
 #  The client's directory, the tag of its code blocks, whether its tools are installed, and how to run a program
@@ -91,6 +96,7 @@ def scenario():
     passed = []
     for client, tag, installed, run_program in LANGUAGES:
         if not installed():
+            check(not INSTALLED, "cannot test the %s package: its tools are missing or too old" % client)
             say("skipping %s: its tools are not installed" % client)
             continue
         for program, expected in examples(client, tag):
