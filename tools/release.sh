@@ -65,7 +65,7 @@ check_tools ()
 #  The build notices only missing C files, so the tarball is also compared with the commit.
 build_tarball ()
 {
-    limited sh -c './autogen.sh && ./configure --disable-dependency-tracking && make dist' || return 1
+    limited sh -c './autogen.sh && ./configure && make dist' || return 1
     tar -tzf "$tarball" | cut -d / -f 2- > "$work/distributed"
     ! git -C "$TOP" ls-tree -r --name-only "$commit" | grep -vE '^\.(git|ci/)' \
         | grep -vxFf "$work/distributed" | sed 's/^/not in the tarball: /' | grep . || return 1

@@ -130,6 +130,7 @@ EXTRA_DIST += tests/system/forwarded.py tests/system/distant.py tests/system/man
 #  Earlier releases, from the repository's history
 RELEASE_TESTS = tests/release/check_release.py tests/release/check_release_0_2.py tests/release/check_release_0_3.py
 RELEASE_TESTS += tests/release/check_tool_output.py
+RELEASE_TESTS += tests/release/check_release_command.sh
 EXTRA_DIST += tests/system/guides.py
 EXTRA_DIST += tests/release/pinned_output.py tests/release/tool-output.txt
 RELEASE_TESTS += tests/release/check_release_0_4.py tests/release/check_files_0_4.py tests/release/check_new_options.py
