@@ -105,7 +105,13 @@ enum {
     LOG_CAUSE_STEP
 };
 #define LOG_CAUSE_CREATED 127   // Instead of an operation: the PUT creates an entry of a companion
-//  Sets it, for the change that begins at that offset of out.
+//  Operations numbered 64 and above are logged without a cause, because those values stand for commands.
+static inline uint8_t
+log_entry_cause_of (unsigned op, bool has_ttl)
+{
+    return (uint8_t) (op < LOG_CAUSE_COLLECTION ? op | (has_ttl ? LOG_CAUSE_TTL : 0) : 0);
+}
+//  Sets the cause of the change that begins at that offset of out.
 void
 log_entry_cause (buf_t *out, size_t at, uint8_t cause);
 //  Sets change_t.type for the change that begins at that offset.

@@ -68,12 +68,19 @@ s_add (histogram_t **histogram_p, uint64_t value, uint64_t times)
     histogram_add_many (*histogram_p, value, times);
 }
 
+static inline void
+s_count (op_tally_t *tally, unsigned op, uint32_t records)
+{
+    if (records && !tally->records[op])
+        tally->ops[tally->size++] = (uint16_t) op;
+    tally->records[op] += records;
+}
+
 void
 op_stats_begin (op_stats_t *self, bytes_t client)
 {
-    for (uint64_t ops = self->body_ops; ops; ops &= ops - 1) // The previous message got no reply
-        self->body[__builtin_ctzll (ops)] = 0;
-    self->body_ops = 0;
+    while (self->body.size) // The previous message got no reply
+        self->body.records[self->body.ops[--self->body.size]] = 0;
     self->began = self->lapped = self->config.clock ();
     self->client = client;
     self->sender = NULL;
@@ -91,8 +98,7 @@ op_stats_add (op_stats_t *self, const op_stats_run_t *run)
     counts->bytes_out += run->bytes_out;
     if (op == OP_WITH) // It has no reply of its own; its time counts for the records it belongs to
         return;
-    self->group_ops |= UINT64_C (1) << op;
-    self->group[op] += run->records;
+    s_count (&self->group, op, run->records);
     self->group_count += run->records;
 }
 
@@ -102,15 +108,13 @@ op_stats_lap (op_stats_t *self)
     if (self->group_count == 0)
         return 0;
     uint64_t now = self->config.clock (), took = now - self->lapped, each = took / self->group_count;
-    for (uint64_t ops = self->group_ops; ops; ops &= ops - 1) {
-        unsigned op = (unsigned) __builtin_ctzll (ops);
-        s_add (&self->execute[op], each, self->group[op]);
-        self->ops[op].time += each * self->group[op];
-        self->body[op] += self->group[op];
-        self->group[op] = 0;
+    while (self->group.size) {
+        unsigned op = self->group.ops[--self->group.size];
+        s_add (&self->execute[op], each, self->group.records[op]);
+        self->ops[op].time += each * self->group.records[op];
+        s_count (&self->body, op, self->group.records[op]);
+        self->group.records[op] = 0;
     }
-    self->body_ops |= self->group_ops;
-    self->group_ops = 0;
     self->group_count = 0;
     self->lapped = now;
     return self->config.slow && took >= self->config.slow ? took : 0;
@@ -138,12 +142,11 @@ void
 op_stats_answer (op_stats_t *self)
 {
     uint64_t took = self->lapped - self->began;
-    for (uint64_t ops = self->body_ops; ops; ops &= ops - 1) {
-        unsigned op = (unsigned) __builtin_ctzll (ops);
-        s_add (&self->answer[op], took, self->body[op]);
-        self->body[op] = 0;
+    while (self->body.size) {
+        unsigned op = self->body.ops[--self->body.size];
+        s_add (&self->answer[op], took, self->body.records[op]);
+        self->body.records[op] = 0;
     }
-    self->body_ops = 0;
     self->client = bytes_of (NULL, 0);
     self->sender = NULL;
 }
@@ -154,14 +157,13 @@ op_stats_pack (op_stats_t *self, uint8_t packed[OP_STATS_PACKED_MAX])
     uint8_t *at = packed;
     memcpy (at, &self->began, sizeof self->began);
     at += sizeof self->began;
-    for (uint64_t ops = self->body_ops; ops; ops &= ops - 1) {
-        unsigned op = (unsigned) __builtin_ctzll (ops);
+    while (self->body.size) {
+        unsigned op = self->body.ops[--self->body.size];
         *at++ = (uint8_t) op;
-        memcpy (at, &self->body[op], sizeof self->body[op]);
-        at += sizeof self->body[op];
-        self->body[op] = 0;
+        memcpy (at, &self->body.records[op], sizeof self->body.records[op]);
+        at += sizeof self->body.records[op];
+        self->body.records[op] = 0;
     }
-    self->body_ops = 0;
     self->client = bytes_of (NULL, 0);
     self->sender = NULL;
     return (size_t) (at - packed);

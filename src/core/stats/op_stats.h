@@ -28,7 +28,14 @@ typedef struct {
     uint64_t time; // Nanoseconds
 } op_stats_op_t;
 
-_Static_assert (OP_LIMIT <= 64, "a bit for each operation");
+_Static_assert (OP_LIMIT <= 256, "an operation's number must fit into a byte");
+
+//  Counts records by operation. Most messages use only a few operations, so those are also listed.
+typedef struct {
+    size_t size;
+    uint16_t ops[OP_LIMIT];
+    uint32_t records[OP_LIMIT];
+} op_tally_t;
 
 typedef struct {
     op_stats_config_t config;
@@ -40,8 +47,8 @@ typedef struct {
     big_entries_t big;
     //  The current message and group of records
     uint64_t began, lapped;
-    uint64_t body_ops, group_ops; // Bit masks of operations
-    uint32_t body[OP_LIMIT], group[OP_LIMIT], group_count;
+    op_tally_t body, group;
+    uint32_t group_count;
     uint32_t until_sample;
     uint64_t random;
     bytes_t client;

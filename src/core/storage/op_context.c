@@ -446,7 +446,7 @@ s_cause (const op_context_t *call)
     if (call->options.given & OPT_cause && call->grouped && call->options.cause < LOG_CAUSE_CREATED)
         return (uint8_t) call->options.cause;
     bool timed = call->options.given & (OPT_ex | OPT_px | OPT_exat | OPT_pxat);
-    return call->command ? call->command : (uint8_t) (call->request->op | (timed ? LOG_CAUSE_TTL : 0));
+    return call->command ? call->command : log_entry_cause_of (call->request->op, timed);
 }
 
 //  A key that an intent has locked may outlive its deadline.

@@ -96,7 +96,7 @@ const op_options_t op_options[OP_LIMIT] = {
     [OP_OUTCOME] = S_WRITE (0, 0),
 };
 
-_Static_assert(OP_LIMIT == OP_OUTCOME + 1, "a new operation needs a row in op_options");
+_Static_assert(OP_LIMIT == OP_OUTCOME + 1, "add a row for the new operation above, and name it here");
 
 bool
 op_options_ignore (unsigned op, options_t *options, uint64_t unused, const char **why)

@@ -196,3 +196,16 @@ TEST (base64_must_be_padded_but_may_have_unused_bits)
         ck_assert_msg (!json_base64_decode (&out, bytes_str (s_invalid[at])), "%s", s_invalid[at]);
     buf_clear (&out);
 }
+
+TEST (a_high_operation_number_is_not_mistaken_for_a_command)
+{
+    change_feed_change_t change = { .kind = CHANGE_FEED_PUT, .partition = 5, .version = 9, .number = 3 };
+    change.map = bytes_str ("m");
+    change.key = bytes_str ("k");
+    for (unsigned op = 64; op <= UINT8_MAX; op++) {
+        change.cause = log_entry_cause_of (op, op % 2);
+        s_is (&change, "{\"event\":\"put\",\"map\":\"m\",\"key\":\"k\"" S_REST "}");
+    }
+    ck_assert_uint_eq (log_entry_cause_of (63, false), 63);
+    ck_assert_uint_eq (log_entry_cause_of (OP_PUT, true), OP_PUT | LOG_CAUSE_TTL);
+}

@@ -588,3 +588,20 @@ TEST (a_storage_without_a_census_tells_maps_and_partitions)
     ck_assert_uint_eq (s_report ("big"), 0);
     ck_assert_uint_eq (s_report ("slow"), 0);
 }
+
+TEST (a_message_may_use_every_operation_repeatedly)
+{
+    s_open (1, 1);
+    op_stats_t *stats = op_stats_new (&(op_stats_config_t) { .clock = s_clock, .sampling = 1 });
+    op_stats_begin (stats, bytes_str (""));
+    for (unsigned group = 0; group < 2; group++) {
+        for (unsigned run = 0; run < 3 * OP_LIMIT; run++)
+            op_stats_add (stats, &(op_stats_run_t) { .op = run % OP_LIMIT, .records = run / OP_LIMIT });
+        op_stats_lap (stats);
+    }
+    uint8_t packed[OP_STATS_PACKED_MAX];
+    op_stats_answer_later (stats, bytes_of (packed, op_stats_pack (stats, packed)));
+    for (unsigned op = 0; op < OP_LIMIT; op++)
+        ck_assert (op == OP_WITH || (stats->execute[op]->count == 6 && stats->answer[op]->count == 6));
+    op_stats_destroy (&stats);
+}
