@@ -3,6 +3,7 @@
 ACLOCAL_AMFLAGS = -I m4
 AM_CFLAGS = $(ZG_CFLAGS)
 AM_LDFLAGS = $(ZG_LDFLAGS)
+ARFLAGS = cr
 
 lib_LTLIBRARIES =
 noinst_LTLIBRARIES =
@@ -16,7 +17,7 @@ TESTS =
 EXTRA_DIST = autogen.sh quickstart runtests .clang-format .clang-tidy .editorconfig \
     README.md CONTRIBUTING.md CHANGELOG.md SECURITY.md AUTHORS LICENSE
 CLEANFILES =
-BUILT_SOURCES =
+MOSTLYCLEANFILES = $(addsuffix *.dep,$(sort $(dir $(OBJECT_FILES))))
 
 #  The core sees no library but what stands in headers alone (msgpack-c's packer, xxHash inlined), and the ciphers
 #  of libsodium
@@ -132,3 +133,5 @@ lint:
 -include $(top_srcdir)/tools/named-tests.mk
 -include $(top_srcdir)/tools/test-groups.mk
 -include $(top_srcdir)/tools/test-defaults.mk
+-include $(top_srcdir)/tools/compile.mk
+EXTRA_DIST += tools/compile.mk tools/archive.sh tools/link-test.sh

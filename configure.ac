@@ -7,7 +7,8 @@ AS_CASE([${enable_sanitizer-no}], [no], [: ${CFLAGS="-g -O3"}], [: ${CFLAGS="-g1
 AC_CONFIG_SRCDIR([src/core/wire/op.def])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_MACRO_DIRS([m4])
-AM_INIT_AUTOMAKE([1.16 foreign subdir-objects -Wall -Werror -Wno-portability])
+#  tools/compile.mk tracks dependencies.
+AM_INIT_AUTOMAKE([1.16 foreign subdir-objects no-dependencies -Wall -Werror -Wno-portability])
 AM_SILENT_RULES([yes])
 AC_USE_SYSTEM_EXTENSIONS
 AC_CANONICAL_HOST

@@ -2,13 +2,13 @@
 #  error, never silence.
 #  SPDX-License-Identifier: MPL-2.0
 
-#  ZG_TRY_FLAG(FLAG, [WHAT IF NOT])
+#  ZG_TRY_FLAG(FLAG, [WHAT IF NOT], [VARIABLE = ZG_CFLAGS])
 AC_DEFUN([ZG_TRY_FLAG], [
   zg_saved="$CFLAGS"
   CFLAGS="$CFLAGS -Werror $1"
   AC_MSG_CHECKING([whether the compiler takes $1])
   AC_LINK_IFELSE([AC_LANG_PROGRAM([[]], [[]])],
-    [AC_MSG_RESULT([yes]); CFLAGS="$zg_saved"; ZG_CFLAGS="$ZG_CFLAGS $1"],
+    [AC_MSG_RESULT([yes]); CFLAGS="$zg_saved"; AS_VAR_APPEND(m4_default([$3], [ZG_CFLAGS]), [" $1"])],
     [AC_MSG_RESULT([no]); CFLAGS="$zg_saved"; $2])
 ])
 
@@ -41,6 +41,12 @@ AC_DEFUN([ZG_COMPILER], [
     [ZG_TRY_FLAG([--coverage], [AC_MSG_ERROR([--coverage does not work])])])
   AS_IF([test "$enable_fuzzers" = yes],
     [ZG_TRY_FLAG([-fsanitize=fuzzer-no-link], [AC_MSG_ERROR([--enable-fuzzers needs clang: CC=clang])])])
+  #  For tools/test-defaults.mk. Without optimization, GCC warns of truncation that cannot happen.
+  AC_SUBST([ZG_TEST_CFLAGS], ["-O0 -U_FORTIFY_SOURCE"])
+  ZG_TRY_FLAG([-Wno-format-truncation], [], [ZG_TEST_CFLAGS])
+  #  Hundreds of test programs contain most of the library, and gold links them faster than GNU ld.
+  AC_SUBST([ZG_TEST_LDFLAGS], [""])
+  ZG_TRY_FLAG([-fuse-ld=gold], [], [ZG_TEST_LDFLAGS])
   AM_CONDITIONAL([FUZZERS], [test "$enable_fuzzers" = yes])
   AM_CONDITIONAL([SANITIZED], [test "$enable_sanitizer" != no])
   AC_SUBST([ZG_SANITIZER], [$enable_sanitizer])

@@ -1,15 +1,12 @@
 #  SPDX-License-Identifier: MPL-2.0
+#  tools/compile.mk has the compiler flags of these libraries.
 noinst_LTLIBRARIES += libzgrid-core.la
-libzgrid_core_la_CPPFLAGS = $(CORE_CPPFLAGS)
-libzgrid_core_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
 libzgrid_core_la_LIBADD = $(SODIUM_LIBS)
 libzgrid_core_la_SOURCES =
 include src/core/local.mk
 
 #  Everything but the core; tests link it to reach hidden symbols
 noinst_LTLIBRARIES += libzgrid-inner.la
-libzgrid_inner_la_CPPFLAGS = $(NODE_CPPFLAGS)
-libzgrid_inner_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
 libzgrid_inner_la_LIBADD = libzgrid-core.la $(CZMQ_LIBS) $(ZMQ_LIBS) $(LZ4_LIBS) $(PCRE2_LIBS) $(LUA_LIBS) \
     $(OPENSSL_LIBS)
 libzgrid_inner_la_SOURCES = src/node/status.c

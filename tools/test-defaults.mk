@@ -14,3 +14,10 @@ TRANSFER_TESTS = $(filter tests/unit/copy/% tests/unit/table/%,$(CORE_TESTS))
 $(TRANSFER_TESTS:=.o): AM_CPPFLAGS += -I$(top_srcdir)/src
 $(TRANSFER_TESTS): LDADD = libzgrid-transfer.la $(UNIT_LIBS)
 $(TRANSFER_TESTS): libzgrid-transfer.la
+
+#  A test takes longer to optimize than to run. The product and the helpers in tests/lib keep their optimization.
+$(CORE_TESTS:=.o) $(LIBRARY_TESTS:=.o): COMPILE += $(ZG_TEST_CFLAGS)
+
+#  These programs do not use the shared library, so they need nothing from libtool.
+$(CORE_TESTS) $(LIBRARY_TESTS) $(EMBED_TESTS) $(FUZZ_TARGETS:%=tests/fuzz/replay_%): private LINK = \
+    $(top_srcdir)/tools/link-test.sh $(CCLD) $(AM_CFLAGS) $(CFLAGS) $(ZG_TEST_LDFLAGS) $(AM_LDFLAGS) $(LDFLAGS) -o $@

@@ -34,7 +34,6 @@ OVERVIEW = src/core/http/overview.html src/core/http/overview.css src/core/http/
 src/core/http/overview.inc: $(OVERVIEW) tools/embed-page.sh
 	$(AM_V_GEN)$(MKDIR_P) src/core/http && $(SHELL) $(srcdir)/tools/embed-page.sh $(srcdir)/src/core/http overview > $@.new \
 	    && mv $@.new $@
-BUILT_SOURCES += src/core/http/overview.inc
 CLEANFILES += src/core/http/overview.inc
 EXTRA_DIST += $(OVERVIEW) tools/embed-page.sh
 libzgrid_core_la_SOURCES += src/core/journal/disk_watch.c src/core/journal/disk_watch.h \
