@@ -215,7 +215,7 @@ libzgrid_core_la_SOURCES += src/core/cluster/era.c src/core/storage/sessions.c s
 libzgrid_core_la_SOURCES += src/core/cluster/agreed_settings.c src/core/cluster/agreed_settings.h \
     src/core/cluster/member_fit.c src/core/cluster/member_fit.h src/core/cluster/settings_findings.c \
     src/core/cluster/settings_report.c src/core/cluster/settings_report.h
-libzgrid_core_la_SOURCES += src/core/cluster/feature.h
+libzgrid_core_la_SOURCES += src/core/cluster/feature.h src/core/cluster/released_features.h
 libzgrid_core_la_SOURCES += src/core/stats/queue_watch.c src/core/stats/queue_watch.h
 libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/archive.c src/core/replication/archive.h \
     src/core/replication/archive_changes.c src/core/replication/archive_changes.h src/core/replication/backup.c \

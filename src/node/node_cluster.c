@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "actors/beacon/load_announcer.h"
+#include "cluster/feature.h"
 #include "host/probe.h"
 #include "base/endpoint.h"
 #include "node_impl.h"

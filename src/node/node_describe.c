@@ -3,6 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
 
+#include "cluster/feature.h"
 #include "cluster/health.h"
 #include "cluster/map_settings_text.h"
 #include "base/mem.h"

@@ -13,7 +13,7 @@
 #include "commit/resolver.h"
 #include "sim_mixed.h"
 #include "wire/status.h"
-#include "cluster/feature.h"
+#include "cluster/released_features.h"
 
 #define S_GATEWAYS SERIAL_CLIENTS
 #define S_MIXED 4          // Gateways from this one on run the mixed workload

@@ -13,7 +13,7 @@
 
 #include "host/clocks.h"
 #include "archive/archive_merge.h"
-#include "cluster/feature.h"
+#include "cluster/released_features.h"
 #include "cluster/map_settings_text.h"
 #include "replication/snapshot_chunk.h"
 #include "wire/wire.h"

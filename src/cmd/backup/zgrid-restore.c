@@ -7,6 +7,7 @@
 #include <sys/param.h>
 #include <time.h>
 
+#include "cluster/feature.h"
 #include "cluster/view.h"
 #include "collection/companion_name.h"
 #include "commit/intent.h"

@@ -4,6 +4,7 @@
 
 #include <sys/param.h>
 
+#include "feature.h"
 #include "renewals.h"
 #include "settings_report.h"
 

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "agreed_settings.h"
 #include "cluster_impl.h"
+#include "feature.h"
 #include "map_change.h"
 #include "voters.h"
 

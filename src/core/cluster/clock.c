@@ -3,6 +3,7 @@
 //  this member's boot clock.
 //  SPDX-License-Identifier: MPL-2.0
 #include "cluster_impl.h"
+#include "feature.h"
 
 #define S_FRESH_MS 5000    // How long the reading with the least delay is kept
 #define S_STALE_MS 15000   // Older readings are ignored

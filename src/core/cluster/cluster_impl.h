@@ -11,7 +11,7 @@
 #include "wire/wire.h"
 #include "byte_balance.h"
 #include "cluster.h"
-#include "feature.h"
+#include "released_features.h"
 #include "swim.h"
 #include "wait_window.h"
 

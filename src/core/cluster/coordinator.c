@@ -5,6 +5,7 @@
 #include "base/timer_heap.h"
 #include "agreed_settings.h"
 #include "cluster_impl.h"
+#include "feature.h"
 #include "member_fit.h"
 #include "planned_stop.h"
 #include "recovery.h"

@@ -5,6 +5,7 @@
 #include "cluster_impl.h"
 
 #include "base/timer_heap.h"
+#include "feature.h"
 
 #define S_CLOCK_RETRY_MS 100
 

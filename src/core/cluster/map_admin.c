@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "feature.h"
 #include "wire/status.h"
 #include "map_change.h"
 

@@ -4,7 +4,7 @@
 #ifndef MAP_SETTINGS_TEXT_H_INCLUDED
 #define MAP_SETTINGS_TEXT_H_INCLUDED
 
-#include "feature.h"
+#include "released_features.h"
 #include "view.h"
 
 typedef enum {

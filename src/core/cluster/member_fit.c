@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "member_fit.h"
 
+#include "feature.h"
+
 //  How the other data members compare with one member.
 typedef struct {
     uint32_t members; // Those that are not leaving

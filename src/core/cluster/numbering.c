@@ -3,6 +3,7 @@
 #include "numbering.h"
 
 #include "base/fault_rules.h"
+#include "feature.h"
 #include "lock/lock.h"
 #include "view.h"
 

@@ -3,6 +3,7 @@
 #include "planned_stop.h"
 
 #include "base/mem.h"
+#include "feature.h"
 #include "recovery.h"
 
 //  A member that gets no missing replica for this long is not going to get one, for example for lack of room.

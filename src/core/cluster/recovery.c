@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/text.h"
+#include "feature.h"
 #include "sound_to.h"
 #include "start_number.h"
 #include "wire/status.h"

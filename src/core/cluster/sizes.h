@@ -10,7 +10,7 @@
 
 #include "base/buf.h"
 #include "base/msgpack_reader.h"
-#include "feature.h"
+#include "released_features.h"
 
 #define SIZES_LEVEL FEATURE_SIZE_REPORTS
 #define SIZES_TOLERANCE 16 // A missing replica may take a member beyond its limit by this fraction of it

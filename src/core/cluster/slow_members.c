@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "cluster_impl.h"
+#include "feature.h"
 #include "recovery.h"
 
 #define S_LIFETIME_MS (6 * WAIT_REPORT_MS)

@@ -7,7 +7,7 @@
 #include "base/buf.h"
 #include "base/hash.h"
 #include "base/msgpack_reader.h"
-#include "feature.h"
+#include "released_features.h"
 #include "forks.h"
 #include "numbering.h"
 

@@ -15,6 +15,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "base/utf8.h"
+#include "feature.h"
 #include "wire/wire.h"
 #include "view_codec.h"
 #include "view_field.h"

@@ -1,6 +1,6 @@
 //  voters: see voters.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "feature.h"
+#include "released_features.h"
 #include "voters.h"
 
 //  Members of earlier format levels would add the two voters again, and report an unsafe cluster meanwhile.

@@ -9,7 +9,7 @@
 
 #include "pages.h"
 #include "wire/wire.h"
-#include "cluster/feature.h"
+#include "cluster/released_features.h"
 
 #define COLLECTION_LEVEL FEATURE_COLLECTIONS // The format level that introduced collections
 #define COLLECTION_REMOVALS_MAX 100000       // Elements that one command may remove one by one

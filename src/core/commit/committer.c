@@ -7,7 +7,7 @@
 #include "base/fault_rules.h"
 #include "base/mem.h"
 #include "wire/status.h"
-#include "cluster/feature.h"
+#include "cluster/released_features.h"
 #include "base/timer_heap.h"
 #include "outcome.h"
 

@@ -15,7 +15,7 @@
 #ifndef INTENT_H_INCLUDED
 #define INTENT_H_INCLUDED
 
-#include "cluster/feature.h"
+#include "cluster/released_features.h"
 #include "cluster/view.h"
 #include "wire/wire.h"
 

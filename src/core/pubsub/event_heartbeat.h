@@ -10,7 +10,7 @@
 
 #include "base/buf.h"
 #include "base/hash_table.h"
-#include "cluster/feature.h"
+#include "cluster/released_features.h"
 
 #define EVENT_HEARTBEAT_CHANNEL "zgrid.alive."
 #define EVENT_HEARTBEAT_TRACKING_CHANNEL "zgrid.beats." // The same for KEY_EVENT_TRACKING_CHANNEL

@@ -1,5 +1,6 @@
 //  pubsub: see pubsub.h.
 //  SPDX-License-Identifier: MPL-2.0
+#include "cluster/feature.h"
 #include "pubsub_impl.h"
 
 #include <stdio.h>

@@ -7,7 +7,7 @@
 #ifndef PUBSUB_H_INCLUDED
 #define PUBSUB_H_INCLUDED
 
-#include "cluster/feature.h"
+#include "cluster/released_features.h"
 #include "cluster/lease.h"
 #include "wire/wire.h"
 #include "subscribers.h"

@@ -6,7 +6,7 @@
 #include "wire/slot.h"
 #include "wire/status.h"
 #include "base/fault_rules.h"
-#include "cluster/feature.h"
+#include "cluster/released_features.h"
 
 #define S_SMALL_MAX 2048 // Larger records use malloc, because nothing trims the router's slab allocator
 

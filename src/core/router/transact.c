@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/timer_heap.h"
+#include "cluster/feature.h"
 #include "wire/status.h"
 #include "storage/intent_monitor.h"
 #include "transact_check.h"

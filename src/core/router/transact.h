@@ -4,7 +4,7 @@
 #ifndef TRANSACT_H_INCLUDED
 #define TRANSACT_H_INCLUDED
 
-#include "cluster/feature.h"
+#include "cluster/released_features.h"
 #include "commit/committer.h"
 #include "forward.h"
 #include "handoff.h"

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/key_index.h"
+#include "cluster/feature.h"
 #include "collection/job_list.h"
 #include "collection/collection_impl.h"
 #include "wire/queue_keys.h"

@@ -11,7 +11,7 @@
 
 #include "base/buf.h"
 #include "base/msgpack_reader.h"
-#include "cluster/feature.h"
+#include "cluster/released_features.h"
 #include "security/right.h"
 
 #define WIRE_SIGNATURE "ZG\1"

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "cluster/cluster_impl.h"
+#include "cluster/feature.h"
 #include "cluster/lease.h"
 #include "cluster/view.h"
 #include "lib/test.h"

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/glob.h"
+#include "cluster/feature.h"
 #include "lib/test.h"
 #include "base/mem.h"
 #include "pubsub/pubsub.h"

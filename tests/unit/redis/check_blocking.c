@@ -1,7 +1,7 @@
 //  check_blocking: blocked Redis clients, and the leases of the elements that they receive.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
-#include "cluster/feature.h"
+#include "cluster/released_features.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"
 

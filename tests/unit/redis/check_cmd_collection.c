@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <zgrid_error.h>
 
+#include "cluster/feature.h"
 #include "collection/collection.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"

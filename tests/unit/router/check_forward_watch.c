@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
+#include "cluster/feature.h"
 #include "journal/journal_block.h"
 #include "lib/command_rig.h"
 #include "lib/test.h"

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
 
+#include "cluster/feature.h"
 #include "lib/transact_rig.h"
 
 #define S_MANY 100

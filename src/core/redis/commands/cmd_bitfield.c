@@ -5,6 +5,7 @@
 #include <zgrid_error.h>
 
 #include "base/string_patch.h"
+#include "cluster/feature.h"
 #include "collection/bitfield.h"
 #include "redis/connection/collection_reply.h"
 #include "commands.h"

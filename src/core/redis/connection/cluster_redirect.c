@@ -10,7 +10,7 @@
 #include "gateway_impl.h"
 #include "request_impl.h"
 #include "slots.h"
-#include "cluster/feature.h"
+#include "cluster/released_features.h"
 
 #define S_NO_SLOT UINT32_MAX
 #define S_LEVEL                                                                                              \

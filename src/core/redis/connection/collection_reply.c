@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <zgrid_error.h>
 
+#include "cluster/feature.h"
+
 grid_request_t
 collection_record (const redis_request_t *request, collection_command_id_t command, bytes_t key,
                    const bytes_t *args, uint32_t count, buf_t *words)

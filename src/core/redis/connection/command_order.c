@@ -5,6 +5,7 @@
 #include "base/args.h"
 #include "base/fault_rules.h"
 #include "base/mem.h"
+#include "cluster/feature.h"
 #include "connection_impl.h"
 #include "gateway_impl.h"
 #include "commits.h"

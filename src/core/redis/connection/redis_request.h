@@ -11,7 +11,7 @@
 #include "redis/protocol/command.h"
 #include "redis/protocol/resp_writer.h"
 #include "redis_connection.h"
-#include "cluster/feature.h"
+#include "cluster/released_features.h"
 
 //  The arguments; args[0] is the command's name. Valid until the handler returns, or after request_keep until
 //  the request is done.
@@ -188,7 +188,7 @@ request_has_collections (const redis_request_t *request);
 void
 request_note_upgrade (const redis_request_t *request);
 bool
-request_has_feature (const redis_request_t *request, feature_t feature);
+request_has_feature (const redis_request_t *request, unsigned feature);
 //  Adds the option that makes a record's events name this cause (log_entry.h), if the format level allows it.
 options_t
 request_with_cause (const redis_request_t *request, options_t options, unsigned cause);

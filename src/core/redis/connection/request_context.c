@@ -47,7 +47,7 @@ request_note_upgrade (const redis_request_t *request)
 }
 
 bool
-request_has_feature (const redis_request_t *request, feature_t feature)
+request_has_feature (const redis_request_t *request, unsigned feature)
 {
     return gateway_level (request->gateway) >= feature;
 }

@@ -19,7 +19,7 @@
 #include "base/endpoint.h"
 #include "redis/transactions/read_set.h"
 #include "redis/notifications/subscriptions_impl.h"
-#include "cluster/feature.h"
+#include "cluster/released_features.h"
 
 #define S_STATS 1001 // Marks; smaller ones are databases
 #define S_PROCESS 1000

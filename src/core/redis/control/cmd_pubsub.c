@@ -1,5 +1,6 @@
 //  cmd_pubsub: SUBSCRIBE and its variants, PUBLISH, SPUBLISH, PUBSUB.
 //  SPDX-License-Identifier: MPL-2.0
+#include "cluster/feature.h"
 #include "redis/connection/request_impl.h"
 
 #include "redis/commands/commands.h"

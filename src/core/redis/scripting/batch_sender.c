@@ -5,6 +5,7 @@
 #include <zgrid_error.h>
 
 #include "base/fault_rules.h"
+#include "cluster/feature.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
 #include "redis/connection/request_impl.h"

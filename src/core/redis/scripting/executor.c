@@ -7,6 +7,7 @@
 
 #include "base/glob.h"
 #include "base/mem.h"
+#include "cluster/feature.h"
 #include "pubsub/audience.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "publisher.h"
 
+#include "cluster/feature.h"
 #include "pubsub/audience.h"
 #include "redis/connection/acl.h"
 #include "redis/connection/connection_impl.h"
