@@ -30,7 +30,7 @@ git -C "$srcdir" archive "$commit" | tar x || exit 1
 #  would override those of this build.
 unset MAKEFLAGS MAKELEVEL
 (./autogen.sh && ./configure --disable-static --disable-dependency-tracking CFLAGS=-O0 ${CC:+"CC=$CC"} \
-    && make -j"$(nproc)" all) > build.log 2>&1 || {
+    && make -j"$(nproc)" all LIBTOOL="$srcdir/tests/release/libtool.sh") > build.log 2>&1 || {
     tail -n 30 build.log
     exit 1
 }
