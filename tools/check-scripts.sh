@@ -45,10 +45,14 @@ if [ -n "$pythons" ] && installed flake8 $python -c 'import flake8'; then
     $python -m flake8 --isolated --max-line-length 130 --extend-ignore E203,E211 $pythons || failed=1
 fi
 if [ -n "$typed" ] && installed mypy $python -c 'import mypy'; then
-    #  One at a time, because scripts in different directories may have the same name
-    for file in $typed; do
-        MYPYPATH=clients/python $python -m mypy --strict --follow-imports=silent \
-            --ignore-missing-imports --cache-dir=/dev/null "$file" || failed=1
+    cache=$(mktemp -d) || exit 1
+    trap 'rm -rf "$cache"' EXIT
+    #  Each directory is checked separately, because scripts in different ones may have the same name. mypy
+    #  gives all scripts without a suffix the same name, unless it treats them as modules.
+    for directory in $(echo "$typed" | sed 's|/[^/]*$||' | sort -u); do
+        echo "$typed" | grep -x "$directory/[^/]*" | MYPYPATH=clients/python xargs $python -m mypy --strict \
+            --scripts-are-modules --follow-imports=silent --ignore-missing-imports --cache-dir="$cache" \
+            || failed=1
     done
 fi
 [ -z "$missing" ] || echo "not installed:$missing"
