@@ -8,6 +8,9 @@ from cluster import main
 
 
 def scenario():
+    attempts.play(attempts.an_older_copy_stays_rejected, attempts.one_log_loses_its_end, attempts.one_disk_is_rolled_back,
+                  attempts.an_absent_replica_has_more)
+    attempts.play(attempts.an_absent_replica_has_the_last_write, attempts.the_intact_member_loads_slowly)
     two = attempts.play(attempts.one_member_stops, attempts.all_stop_one_by_one, attempts.all_disks_are_rolled_back,
                         attempts.all_stop_together, attempts.one_log_is_corrupt, attempts.one_log_loses_its_newest_file,
                         attempts.one_directory_is_lost, attempts.the_last_replicas_are_lost)
@@ -15,4 +18,4 @@ def scenario():
     return "%s with two replicas, %s with three" % (two, three)
 
 
-main("the failure table of the manual", scenario, 800)
+main("the failure table of the manual", scenario, 1200)

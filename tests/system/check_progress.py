@@ -3,6 +3,6 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
-from progress import progress_main
+from progress import SHORT, progress_main
 
-progress_main(["full+kill", "slow", "cut-off", "silent-client+kill", "restarting+kill", "loading"])
+progress_main(SHORT)

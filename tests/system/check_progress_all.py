@@ -1,8 +1,8 @@
 #!/usr/bin/python3 -B
-"""check_progress_all: the progress test (progress.py) under every condition, alone and with one kill -9.
+"""check_progress_all: the scenarios of the progress test (progress.py) that check_progress leaves out.
 
 SPDX-License-Identifier: MPL-2.0
 """
-from progress import ALL, progress_main
+from progress import ALL, SHORT, progress_main
 
-progress_main(ALL)
+progress_main([name for name in ALL if name not in SHORT])

@@ -3,6 +3,6 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
-from write_faults import write_faults_main
+from write_faults import SHORT, write_faults_main
 
-write_faults_main(["crash", "min_sync", "late_intents"])
+write_faults_main(SHORT)

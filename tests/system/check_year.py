@@ -5,4 +5,4 @@ SPDX-License-Identifier: MPL-2.0
 """
 from year import year_main
 
-year_main(["embedded", "sync-second"], rounds=1)
+year_main(["sync-second"], rounds=1)

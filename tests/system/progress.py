@@ -24,6 +24,7 @@ from storage import need_power
 
 DEADLINE = 30
 KILL = "+kill"
+SHORT = ["full+kill", "restarting+kill", "loading"]
 ALL = [name + suffix for name in CONDITIONS for suffix in ("", KILL) if name + suffix != "healthy"]
 
 

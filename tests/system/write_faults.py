@@ -22,6 +22,7 @@ from every_write import ACKNOWLEDGED, AP_KINDS, ERRORS, KINDS, REFUSED, UNKNOWN,
 from secured import SecuredSite
 from storage import need_power
 
+SHORT = ["crash", "min_sync", "late_intents"]
 ATTEMPTS = {}
 SETTINGS = {"cluster.partitions": 12, "storage.log_bytes": "16MiB"}
 
