@@ -36,7 +36,7 @@ get_python ()
     #  shellcheck disable=SC2086
     $pip download --no-deps --only-binary :all: --dest wheels $wheels
     #  shellcheck disable=SC2086
-    $pip install --no-compile --no-deps --target python $frameworks
+    $pip install --no-deps --target python $frameworks
 }
 
 #  Without what Keyv's tests bring to run themselves

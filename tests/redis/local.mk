@@ -89,6 +89,6 @@ interop: all
 redis-applications:
 	$(SHELL) $(srcdir)/tests/redis/applications/install.sh '$(abs_top_builddir)/redis-applications'
 clean-local:
-	rm -rf '$(abs_top_builddir)/redis-applications'
+	rm -rf '$(abs_top_builddir)/redis-applications' '$(abs_top_builddir)/java-classes'
 	rm -rf '$(abs_top_builddir)/redis-recipes' '$(abs_top_builddir)/redis-clients' '$(abs_top_builddir)/redis-go' '$(abs_top_builddir)/zeromq-clients'
 .PHONY: check-redis redis-clients redis-applications interop

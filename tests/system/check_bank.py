@@ -35,7 +35,7 @@ def native_commands(folder):
         yield "python", [sys.executable, "-B", os.path.join(CLIENTS, "python", "tests", "bank.py")]
     if shutil.which("node"):
         yield "node", ["node", os.path.join(CLIENTS, "node", "test", "bank.js")]
-    if java := build_java(folder):
+    if java := build_java():
         yield "java", [*java, "zgrid.Bank"]
     if go := build_go(folder):
         yield "go", [*go, "-test.run", "^TestBank$"]

@@ -34,7 +34,7 @@ def commands(folder):
         yield "Node.js", ["node", os.path.join(CLIENTS, "node", "test", "closer.js")]
     if go := build_go(folder):
         yield "Go", ["env", "CLOSER=yes", *go, "-test.run=^TestCloser$"]
-    if java := build_java(folder):
+    if java := build_java():
         yield "Java", [*java, "zgrid.Closer"]
 
 

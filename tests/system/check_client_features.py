@@ -28,7 +28,7 @@ def commands(folder):
         yield ["node", os.path.join(CLIENTS, "node", "test", "features.js")]
     if go := build_go(folder):
         yield [*go, "-test.run=^TestFeatures$"]
-    if java := build_java(folder):
+    if java := build_java():
         yield [*java, "zgrid.Features"]
 
 

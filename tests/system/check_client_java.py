@@ -43,7 +43,7 @@ def run_service(java: list[str], folder: str, build: str = BUILD, *flags: str) -
 
 def scenario():
     with tempfile.TemporaryDirectory() as folder:
-        java = build_java(folder)
+        java = build_java()
         if not java:
             print("no javac of Java 17 or later is installed")
             sys.exit(77)

@@ -49,7 +49,7 @@ def commands(folder):
         yield "Node.js", lambda node, key: ["node", os.path.join(CLIENTS, "node", "test", "worker.js"), url(node), key]
     if go := build_go(folder):
         yield "Go", lambda node, key: ["env", "WORKER_QUEUE=" + key, *go, "-test.run=^TestWorker$", url(node)]
-    if java := build_java(folder):
+    if java := build_java():
         yield "Java", lambda node, key: [*java, "zgrid.Worker", url(node), key]
 
 

@@ -16,7 +16,7 @@ import subprocess
 import sys
 import tempfile
 
-from client_builds import version
+from client_builds import QUICK_START, java_classes, version
 from cluster import BUILD, PATIENCE, SANITIZED, SOURCE, check, main, say
 
 CLIENTS = pathlib.Path(SOURCE).resolve() / "clients"
@@ -54,11 +54,8 @@ def run_go(directory, program):
 
 def run_java(directory, program):
     (directory / "Example.java").write_text(program)
-    library = str(INSTALLED / "zgrid-client.jar" if INSTALLED else CLIENTS / "java" / "src" / "main" / "java")
-    quick_start = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
-    run(directory, "javac", *("-J" + option for option in quick_start), "--release", "17", "-proc:none", "-d", ".",
-        "-cp", library, "Example.java")
-    return run(directory, "java", *quick_start, "-cp", "." + os.pathsep + library, "Example")
+    library = str(INSTALLED / "zgrid-client.jar") if INSTALLED else java_classes()
+    return run(directory, "java", *QUICK_START, "-cp", library, "Example.java")
 
 
 #  The client's directory, the tag of its code blocks, whether its tools are installed, and how to run a program

@@ -50,7 +50,7 @@ def command_of(language: str, directory: str) -> Optional[List[str]]:
     if language == "go":
         return (go := build_go(directory)) and [*go, "-test.run=^TestService$"]
     if language == "java":
-        return (java := build_java(directory)) and [*java, "zgrid.Service"]
+        return (java := build_java()) and [*java, "zgrid.Service"]
     return [os.path.join(BUILD, "tests/system/service_worker" if language == "c" else "examples/czmq_scores")]
 
 

@@ -5,11 +5,8 @@ again within 30 s. They also work through one forwarded port. A client whose lan
 
 SPDX-License-Identifier: MPL-2.0
 """
-import glob
 import os
 import queue
-import re
-import shutil
 import subprocess
 import sys
 import threading
@@ -18,37 +15,22 @@ from concurrent.futures import ThreadPoolExecutor
 
 import net
 import sandbox
-from cluster import BUILD, PATIENCE, SOURCE, Cluster, Failed, check, main, say, wait
+from client_builds import CLIENTS, build_go, build_java, version
+from cluster import BUILD, PATIENCE, Cluster, Failed, check, main, say, wait
 
-CLIENTS = os.path.join(os.path.abspath(SOURCE), "clients")
 HOST = "server.zgrid.test"
-
-
-def has_version(command, pattern, least):
-    if not shutil.which(command[0]):
-        return False
-    found = re.search(pattern, subprocess.run(command, capture_output=True, text=True, check=False).stdout)
-    return found and int(found.group(1)) >= least
 
 
 def build_clients():
     """The command and the user number of each client. Odd users of the Python program use asyncio."""
     python = [sys.executable, "-B", os.path.join(CLIENTS, "python", "tests", "check_history.py")]
     programs = {"C": ([os.path.join(BUILD, "tests", "system", "c_client")], 0), "Python": (python, 0), "asyncio": (python, 1)}
-    if has_version(["node", "--version"], r"v(\d+)", 18):
+    if version(r"v(\d+)", "node", "--version") >= 18:
         programs["Node.js"] = ["node", os.path.join(CLIENTS, "node", "test", "history.js")], 0
-    if has_version(["go", "version"], r"go1\.(\d+)", 23):
-        program = os.path.join(os.path.abspath(BUILD), "network_clients_go.test")
-        cache = {} if "HOME" in os.environ else {"GOCACHE": os.path.join(os.path.abspath(BUILD), "go-cache")}
-        subprocess.run(["go", "test", "-c", "-vet=off", "-o", program, "."], cwd=os.path.join(CLIENTS, "go"), check=True,
-                       env=dict(os.environ, GOFLAGS="-mod=readonly", GOPROXY="off", GOTOOLCHAIN="local", GOWORK="off", **cache))
-        programs["Go"] = [program, "-test.run", "^TestHistory$"], 0
-    if has_version(["javac", "-version"], r"javac (\d+)", 17):
-        classes = os.path.join(BUILD, "network_clients_java")
-        sources = glob.glob(os.path.join(CLIENTS, "java", "src", "main", "java", "zgrid", "*.java"))
-        sources.append(os.path.join(CLIENTS, "java", "src", "test", "java", "zgrid", "History.java"))
-        subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-d", classes, *sources], check=True)
-        programs["Java"] = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classes, "zgrid.History"], 0
+    if go := build_go(os.path.abspath(BUILD)):
+        programs["Go"] = [*go, "-test.run", "^TestHistory$"], 0
+    if java := build_java():
+        programs["Java"] = [*java, "zgrid.History"], 0
     return programs
 
 

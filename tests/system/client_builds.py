@@ -2,8 +2,10 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
-import glob
+import fcntl
+import hashlib
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -36,11 +38,23 @@ def build_go(folder):
     return [program]
 
 
-def build_java(folder):
+def java_classes() -> str:
+    """The directory with the compiled Java client and its tests. All tests share it until a source file changes."""
+    files = sorted(pathlib.Path(CLIENTS).glob("java/src/*/java/zgrid/*.java"))
+    digest = hashlib.sha256(b"".join(file.read_bytes() for file in files)).hexdigest()
+    classes = pathlib.Path(BUILD).resolve() / "java-classes"
+    with open(classes.with_suffix(".lock"), "w", encoding="ascii") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (classes / digest).exists():
+            shutil.rmtree(classes, ignore_errors=True)
+            subprocess.run(["javac", *("-J" + option for option in QUICK_START), "--release", "17", "-proc:none",
+                            "-d", classes, *files], check=True, timeout=600)
+            (classes / digest).touch()
+    return str(classes)
+
+
+def build_java():
     """The command that runs a class of the Java client's tests once its name is appended, or None without Java 17."""
     if not shutil.which("java") or version(r"javac (\d+)", "javac", "-version") < 17:
         return None
-    files = glob.glob(os.path.join(CLIENTS, "java", "src", "*", "java", "zgrid", "*.java"))
-    subprocess.run(["javac", *("-J" + option for option in QUICK_START), "--release", "17", "-proc:none", "-d", folder,
-                    *files], check=True)
-    return ["java", *QUICK_START, "-cp", folder]
+    return ["java", *QUICK_START, "-cp", java_classes()]

@@ -143,6 +143,7 @@ tests_release_new_options_CPPFLAGS = $(USER_CPPFLAGS) $(CZMQ_CFLAGS) $(ZMQ_CFLAG
 tests_release_new_options_LDADD = libzgrid.la $(CZMQ_LIBS) $(ZMQ_LIBS)
 dist_check_SCRIPTS += $(RELEASE_TESTS)
 TESTS += $(RELEASE_TESTS)
+EXTRA_DIST += tests/release/libtool.sh
 EXTRA_DIST += tests/release/releases.py tests/release/deployment.py tests/release/build.sh tests/release/packages.sh
 EXTRA_DIST += tests/release/upgrades.py tests/release/level_4_samples.py tests/release/files-0.4.tar.xz
 
@@ -174,7 +175,7 @@ TESTS += $(CLUSTER_TESTS) tests/system/check_clock.py tests/system/check_http.py
     tests/system/check_overview.py
 EXTRA_DIST += tests/system/services.py tests/system/machines.py tests/system/browser.py tests/system/picture.py tests/system/clients.py tests/system/client_builds.py tests/system/cluster.py tests/system/confine.py tests/system/net.py tests/system/naive.py tests/system/proxy.py \
     tests/system/operator-tools.sh tests/system/soak-live.sh
-CLEANFILES += cluster-tests-*.lock release-*.lock soak-live.log
+CLEANFILES += cluster-tests-*.lock java-classes.lock client_go.test release-*.lock soak-live.log
 
 #  Nodes with storage.path, and a library that records syncs and lets disks fail
 if HAVE_SHARED

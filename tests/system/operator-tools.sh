@@ -16,5 +16,5 @@ for package in $packages; do
     rm "$package"_*.deb
 done
 ln -s ../sbin/haproxy usr/bin/haproxy
-/usr/bin/python3 -m pip --disable-pip-version-check --quiet install --no-compile --target python "$schemas"
+/usr/bin/python3 -m pip --disable-pip-version-check --quiet install --target python "$schemas"
 echo "$packages $schemas" > installed

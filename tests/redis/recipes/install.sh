@@ -14,7 +14,7 @@ if [ "$(cat "$folder/python.installed" 2>/dev/null)" != "$python" ]; then
     rm -rf "$folder/python" "$folder/python.installed"
     #  shellcheck disable=SC2086
     /usr/bin/python3 -m pip --disable-pip-version-check --quiet install --root-user-action=ignore \
-        --no-compile --target "$folder/python" $python
+        --target "$folder/python" $python
     echo "$python" > "$folder/python.installed"
 fi
 sh "$here/../node/install.sh" "$folder/node" "$here/node"
