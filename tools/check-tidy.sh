@@ -2,7 +2,8 @@
 #  check-tidy.sh [FILE.c...]: clang-tidy, configured by .clang-tidy, finds nothing in the given files. Without
 #  arguments it checks every C file that lint-exempt.txt does not list, tests included. New headers are
 #  checked through the files that include them. ZGRID_BUILD is a build directory, for the generated headers.
-#  ANALYZER_NODES limits the paths that the static analyzer follows in one function.
+#  With TEST_SIZE=short, the static analyzer follows fewer paths in each function, and the search for reserved
+#  identifiers is left out, because it spends a long time in the system headers.
 #  SPDX-License-Identifier: MPL-2.0
 tool=${CLANG_TIDY:-clang-tidy}
 if ! command -v "$tool" >/dev/null 2>&1; then
@@ -27,8 +28,11 @@ libraries=$(sed -nE 's/^(CZMQ|ZMQ|MSGPACK|LUA|LZ4|PCRE2|OPENSSL|EDIT|HIREDIS)_CF
     "$build/Makefile" | sed 's/-I/-isystem /g')
 flags="-std=gnu11 -D_GNU_SOURCE -Isrc -Isrc/core -Iinclude -Itests $libraries
     -I$build/include -I$build/src/core"
-[ -z "$ANALYZER_NODES" ] \
-    || flags="$flags -Xclang -analyzer-config -Xclang max-nodes=$ANALYZER_NODES"
+omitted=
+if [ "$TEST_SIZE" = short ]; then
+    flags="$flags -Xclang -analyzer-config -Xclang max-nodes=2500"
+    omitted=-bugprone-reserved-identifier
+fi
 headers=$(new_files '*.h' | sed 's|.*/||; s|\.|\\.|g' | paste -sd '|')
 
 #  Checks the files named on standard input, each in its own process: clang-tidy 14 reports false va_list
@@ -36,7 +40,7 @@ headers=$(new_files '*.h' | sed 's|.*/||; s|\.|\\.|g' | paste -sd '|')
 tidy ()
 {
     #  shellcheck disable=SC2086
-    xargs -r -P "$(nproc)" -I{} "$tool" --quiet --config-file=.clang-tidy \
+    xargs -r -P "$(nproc)" -I{} "$tool" --quiet --config-file=.clang-tidy --checks="$omitted" \
         --header-filter="(^|/)(${headers:-none})\$" {} -- $flags
 }
 

@@ -5,83 +5,162 @@
 #  Unit tests that use threads or real clocks
 TIMED_UNITS = $(THREADED_UNITS) tests/unit/host/check_guests tests/unit/host/check_secret_file
 
-#  Slow tests that only `./runtests all` runs. Each is a variant of a test that the default run has, runs a whole
-#  application, or tests the tests or the packaging.
-ONLY_IN_ALL = \
-    $(APPLICATION_TESTS) \
+#  -------------------------------------------------------------------------------------------------------------
+#  Tests that the default run leaves to other steps
+
+#  The step `long` has the full forms of tests, and tests of the packaging and of other tests.
+GROUP_LONG = \
+    $(filter %_all.py,$(TESTS)) \
+    tests/interop/check_conformance_fails.sh \
+    tests/release/check_systemd.py \
+    tests/system/check_configure.sh \
+    tests/system/check_client_installed.py \
+    tests/system/check_kubernetes_life_cycle.py
+
+#  The step `variants` has slow scenarios for features that also have a test in the default run.
+GROUP_VARIANTS = \
+    tests/redis/check_redis_backlog.py \
+    tests/redis/check_redis_bit_failures.py \
+    tests/redis/check_redis_full_queue.py \
+    tests/redis/check_redis_in_place.py \
+    tests/redis/check_redis_mirror_changes.py \
+    tests/redis/check_redis_one_partition.py \
+    tests/redis/check_redis_queue_kills.py \
+    tests/redis/check_redis_sentinel_apps.py \
+    tests/redis/check_redis_sentinel_growth.py \
+    tests/redis/check_redis_stream_kills.py \
+    tests/redis/check_redis_sums.py \
+    tests/redis/check_redis_working_memory.py \
+    tests/system/check_bank.py \
+    tests/system/check_c_order.py \
+    tests/system/check_churn.py \
+    tests/system/check_client_outage.py \
+    tests/system/check_client_service.py \
+    tests/system/check_cluster_kill_two.py \
+    tests/system/check_cluster_progress.py \
+    tests/system/check_conformance.py \
+    tests/system/check_contention_hint.py \
+    tests/system/check_default_threads.py \
+    tests/system/check_distant_members.py \
+    tests/system/check_exactly_once.py \
+    tests/system/check_keys_on.py \
+    tests/system/check_many_fences.py \
+    tests/system/check_moves_grow.py \
+    tests/system/check_moves_odd.py \
+    tests/system/check_network_clients.py \
+    tests/system/check_remote_tool.py \
+    tests/system/check_sessions.py \
+    tests/system/check_slow_member.py \
+    tests/system/check_storage_numbers.py \
+    tests/system/check_storage_power_later.py \
+    tests/system/check_stuck_threads.py \
+    tests/system/check_tools_in_between.py \
+    tests/system/check_watch_cost.py
+
+#  The step `upgrades` has these, and repeats the client tests that use every release that has been built.
+UPGRADE_TESTS = \
+    tests/release/check_full_upgrade.py \
+    tests/release/check_new_options.py \
     tests/release/check_release.py \
     tests/release/check_release_0_2.py \
-    tests/release/check_systemd.py \
-    tests/sim/check_mutants.sh \
-    tests/system/check_client_installed.py \
-    tests/system/check_client_service_all.py \
-    tests/system/check_cluster_kill_two.py \
-    tests/system/check_configure.sh \
-    tests/system/check_keys_on.py \
-    tests/system/check_kubernetes_life_cycle.py \
-    tests/system/check_moves_odd.py \
-    tests/system/check_progress_all.py \
-    tests/system/check_write_faults_all.py \
-    tests/system/check_year_all.py \
-    tests/system/check_disk_failures_all.py \
-    tests/system/check_storage_power_later.py
+    tests/release/check_release_0_3.py
+CLIENT_RELEASE_TESTS = $(patsubst %,tests/system/check_client_%.py,close go java python)
+GROUP_UPGRADES = $(UPGRADE_TESTS) $(CLIENT_RELEASE_TESTS)
 
-#  System tests that the default run has only under the sanitizers, because the plain build would add little
-ONLY_IN_ASAN = \
+GROUP_MUTANTS = tests/sim/check_mutants.sh
+
+#  -------------------------------------------------------------------------------------------------------------
+#  The default run has each of the other tests in one build: unit tests under ASan and UBSan, actor tests under
+#  TSan, and the rest in the plain build. The next two lists are the exceptions.
+
+DEFAULT_TESTS = $(filter-out $(GROUP_LONG) $(GROUP_VARIANTS) $(UPGRADE_TESTS) $(GROUP_MUTANTS) $(APPLICATION_TESTS),$(TESTS))
+
+#  These take too long under a sanitizer. A unit test matches in any directory.
+SLOW_WHEN_SANITIZED = \
+    tests/actor/check_borrow \
+    tests/actor/check_client_locks \
+    tests/actor/check_client_order \
+    tests/actor/check_near_cache \
+    tests/actor/check_node \
+    tests/unit/%/check_byte_balance \
+    tests/unit/%/check_cmd_multi \
+    tests/unit/%/check_collection \
+    tests/unit/%/check_coordinator \
+    tests/unit/%/check_journal_faults \
+    tests/unit/%/check_limits \
+    tests/unit/%/check_model \
+    tests/unit/%/check_op_collection \
+    tests/unit/%/check_resident \
+    tests/unit/%/check_storage_limits \
+    tests/unit/%/check_storage_maps \
+    tests/unit/%/check_tree_edit \
+    tests/unit/%/check_view_delta \
+    tests/unit/%/check_voters \
+    tests/unit/%/check_write_set
+
+SYSTEM_TESTS_IN_ASAN = \
     tests/conformance/conformance \
-    tests/redis/check_redis_backlog.py \
-    tests/redis/check_redis_sorting.py \
-    tests/redis/check_redis_collections.py \
-    tests/redis/check_redis_import.py \
-    tests/redis/check_redis_lines.py \
-    tests/redis/check_redis_script_pipelines.py \
-    tests/system/check_backup_collections.py \
-    tests/system/check_backup_retention.py \
-    tests/system/check_bad_input.sh \
-    tests/system/check_one_port.py \
-    tests/system/check_tls.py \
-    tests/system/check_zgrid.sh
-
-#  The next three groups contain each of the other tests exactly once.
-GROUP_PLAIN = $(filter-out $(ONLY_IN_ALL) $(ONLY_IN_ASAN),$(TESTS))
-#  Batch tests only compute, and pass however long they wait for a processor.
-GROUP_BATCH = $(filter-out $(TIMED_UNITS),$(filter tools/% tests/unit/% tests/fuzz/% tests/regress/% tests/sim/%,$(GROUP_PLAIN)))
-#  System tests start real servers and mostly wait.
-GROUP_SYSTEM = $(filter tests/system/% tests/redis/% tests/interop/% tests/conformance/% examples/%,$(GROUP_PLAIN))
-#  The rest also depends on timing, but needs more to be built first: actor, embedding and release tests.
-GROUP_TIMED = $(filter-out $(GROUP_BATCH) $(GROUP_SYSTEM),$(GROUP_PLAIN))
-
-#  What the default run has under AddressSanitizer and UndefinedBehaviorSanitizer
-GROUP_ASAN_BATCH = $(filter tests/unit/% tests/fuzz/%,$(GROUP_BATCH))
-GROUP_ASAN_TIMED = $(TIMED_UNITS) $(ONLY_IN_ASAN) \
     tests/redis/check_redis_blocking.py \
-    tests/redis/check_redis_waiters.py \
+    tests/redis/check_redis_lines.py \
     tests/redis/check_redis_transactions.py \
+    tests/redis/check_redis_waiters.py \
+    tests/system/check_bad_input.sh \
+    tests/system/check_backup_collections.py \
     tests/system/check_cluster_kill.py \
     tests/system/check_cluster_watch.py \
     tests/system/check_http.py \
     tests/system/check_moves_kill.py \
+    tests/system/check_one_port.py \
     tests/system/check_storage_cluster.py
 
-#  What runs under ThreadSanitizer
-GROUP_THREADS = $(filter $(THREADED_UNITS) tests/actor/%,$(TESTS))
+#  Batch tests only compute, and pass however long they wait for a processor.
+BATCH_TESTS = $(filter-out $(TIMED_UNITS),$(filter tests/unit/% tests/fuzz/% tests/regress/% tests/sim/%,$(TESTS)))
+THREADED_TESTS = $(filter $(THREADED_UNITS) tests/actor/%,$(TESTS))
+#  System tests start real servers and mostly wait.
+SERVER_TESTS = $(filter tests/system/% tests/redis/% tests/interop/% tests/conformance/% examples/%,$(TESTS))
 
-#  The steps of `./runtests all`. The checks of the source tree do not depend on a sanitizer.
-GROUP_QUICK = $(filter-out $(SLOW_TESTS),$(TESTS))
-GROUP_SLOW = $(filter $(SLOW_TESTS),$(TESTS))
-GROUP_ASAN_QUICK = $(filter-out $(CHECKS),$(GROUP_QUICK))
-GROUP_UNSIGNED_CHAR = $(GROUP_ASAN_QUICK) tests/conformance/conformance tests/redis/check_redis_lines.py \
-    tests/system/check_zgrid.sh
+GROUP_TSAN = $(filter-out $(SLOW_WHEN_SANITIZED),$(THREADED_TESTS))
+GROUP_ASAN_BATCH = $(filter-out $(SLOW_WHEN_SANITIZED),$(filter tests/unit/% tests/fuzz/%,$(BATCH_TESTS)))
+GROUP_ASAN_TIMED = $(filter-out $(GROUP_TSAN),$(TIMED_UNITS)) $(SYSTEM_TESTS_IN_ASAN)
+DEFAULT_ASAN = $(GROUP_ASAN_BATCH) $(GROUP_ASAN_TIMED)
+DEFAULT_PLAIN = $(filter-out $(DEFAULT_ASAN) $(GROUP_TSAN),$(DEFAULT_TESTS))
+
+#  These run first, so that the most common failures show early.
+GROUP_SOURCE = $(filter-out tools/check-tidy.sh,$(CHECKS)) tests/system/check_client_sources.sh
+GROUP_BATCH = tools/check-tidy.sh $(filter $(BATCH_TESTS),$(DEFAULT_PLAIN))
+GROUP_SYSTEM = $(filter-out $(GROUP_SOURCE) $(CLIENT_RELEASE_TESTS),$(filter $(SERVER_TESTS),$(DEFAULT_PLAIN)))
+#  The rest also depends on timing, but needs more to be built first.
+GROUP_TIMED = $(filter-out $(GROUP_SOURCE) $(GROUP_BATCH) $(GROUP_SYSTEM),$(DEFAULT_PLAIN))
+
+#  -------------------------------------------------------------------------------------------------------------
+#  The steps that run the same tests in other builds
+
+QUICK_TESTS = $(filter-out $(SLOW_TESTS) $(CHECKS),$(TESTS))
+GROUP_PLAIN_REST = $(DEFAULT_ASAN) $(GROUP_TSAN)
+GROUP_TSAN_REST = $(filter-out $(GROUP_TSAN),$(THREADED_TESTS))
+GROUP_ASAN_REST = $(filter-out $(DEFAULT_ASAN) $(GROUP_MUTANTS),$(sort $(QUICK_TESTS) $(BATCH_TESTS)))
+GROUP_ASAN_SYSTEM = $(filter-out $(DEFAULT_ASAN) $(GROUP_SOURCE) $(GROUP_LONG) $(APPLICATION_TESTS),$(SERVER_TESTS))
 GROUP_MINIMAL = $(SMOKE_TESTS) tests/system/check_zgridd.sh tests/system/check_cluster_start.py
-GROUP_CLANG = $(SMOKE_TESTS)
 #  check_resident would measure the emulator's memory along with its own.
-GROUP_ARM64 = $(filter-out tests/unit/storage/check_resident,$(filter tests/unit/%,$(TESTS)))
+GROUP_ARM64 = $(filter-out %/check_resident,$(filter tests/unit/%,$(TESTS)))
+#  The ARM64 build has an unsigned char too.
+GROUP_UNSIGNED_CHAR = $(filter-out $(GROUP_ARM64),$(QUICK_TESTS)) tests/conformance/conformance \
+    tests/redis/check_redis_lines.py tests/system/check_zgrid.sh
+GROUP_TARBALL = $(filter-out tools/check-tidy.sh tools/check-scripts.sh,$(TARBALL_TESTS))
 
-#  Programs and libraries that the groups need
-BUILD_ALL = $(check_PROGRAMS) $(check_LTLIBRARIES)
-BUILD_SYSTEM = $(filter-out tests/unit/% tests/actor/% tests/embed/% tests/fuzz/% tests/regress/% tests/sim/%,$(BUILD_ALL))
-BUILD_MINIMAL = tests/system/histories
-BUILD_ASAN = $(BUILD_SYSTEM) $(filter tests/unit/% tests/fuzz/%,$(BUILD_ALL))
+#  -------------------------------------------------------------------------------------------------------------
+#  `make test-programs FOR="TEST..."` builds the programs and libraries that these tests need.
+
+SERVER_TEST_HELPERS = $(filter-out tests/unit/% tests/actor/% tests/embed/% tests/fuzz/% tests/regress/% tests/sim/%, \
+    $(check_PROGRAMS) $(check_LTLIBRARIES))
+
+test-programs: $(filter $(FOR),$(check_PROGRAMS)) \
+    $(if $(filter $(SERVER_TESTS) tests/release/%,$(FOR)),$(SERVER_TEST_HELPERS)) \
+    $(if $(filter tests/embed/%,$(FOR)),$(filter tests/embed/%,$(check_PROGRAMS) $(check_LTLIBRARIES))) \
+    $(if $(filter tests/fuzz/%,$(FOR)),$(filter tests/fuzz/%,$(check_PROGRAMS))) \
+    $(if $(filter tests/sim/check_sim.sh,$(FOR)),tests/sim/sim) \
+    $(if $(filter $(GROUP_MUTANTS),$(FOR)),tests/sim/sim-mutants)
+.PHONY: test-programs
 
 print-%:
 	@echo $($*)

@@ -3,7 +3,7 @@
 #  a map in ap mode, with locks, with EXEC, with transactions over several partitions, with members of two
 #  releases, and with disks, their mishaps and backups; the seeds that once were wrong; and larger clusters
 #  at rest.
-#  ZGRID_SCHEDULES says how many of each kind.
+#  ZGRID_SCHEDULES says how many of each kind. TEST_SIZE=short runs a fortieth of them, but every kind.
 #  SPDX-License-Identifier: MPL-2.0
 sim=$ZGRID_BUILD/tests/sim/sim
 count=2500
@@ -17,59 +17,73 @@ jobs=$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
 single=$((count / 25 + 10))
 few=$((count / 50 + 10))
 
+#  simulate COUNT OPTION...: a short run ignores --need, because a few schedules may lack a rare event.
+simulate ()
+{
+    schedules=$1
+    shift
+    options=$*
+    if [ "$TEST_SIZE" = short ]; then
+        schedules=$((schedules / 40 + 3))
+        options=$(echo "$options" | sed 's/--need//')
+    fi
+    #  shellcheck disable=SC2086
+    "$sim" --first 1 --count "$schedules" --jobs "$jobs" $options || exit 1
+}
+
 "$sim" --seeds "$ZGRID_SOURCE/tests/sim/seeds.txt" || exit 1
 for copies in 2 3; do
-    "$sim" --first 1 --count "$count" --copies $copies --jobs "$jobs" --need || exit 1
-    "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --ap || exit 1
-    "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --locks || exit 1
-    "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --exec || exit 1
-    "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --commits || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --commits --disks || exit 1
-    "$sim" --first 1 --count $((few * 2)) --copies $copies --jobs "$jobs" --need --transact || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --transact --disks || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --shared --disks || exit 1
-    "$sim" --first 1 --count $((few * 2)) --copies $copies --jobs "$jobs" --need --joined || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --joined --disks || exit 1
-    "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --pipelines || exit 1
-    "$sim" --first 1 --count $((count + 20)) --copies $copies --jobs "$jobs" --need --gateway || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --gateway --disks || exit 1
-    "$sim" --first 1 --count $((count / 10 + 20)) --copies $copies --jobs "$jobs" --need --levels || exit 1
-    "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --calls || exit 1
-    "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --disks || exit 1
-    "$sim" --first 1 --count $((count / 10 + 20)) --copies $copies --jobs "$jobs" --disks --ap || exit 1
-    "$sim" --first 1 --count $((count / 10 + 99)) --copies $copies --jobs "$jobs" --need --mishaps || exit 1
-    "$sim" --first 1 --count $((count / 10 + 40)) --copies $copies --jobs "$jobs" --partial || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --slow || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --lasting || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --lasting --disks || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --full || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --full --disks || exit 1
-    "$sim" --first 1 --count $((few * 2)) --copies $copies --jobs "$jobs" --settings || exit 1
-    "$sim" --first 1 --count $((few * 2)) --copies $copies --jobs "$jobs" --settings --disks || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --mishaps --locks --ap || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --rollbacks --commits || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --rollbacks --locks || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --wraps --mishaps || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --wraps --rollbacks --locks || exit 1
-    "$sim" --first 1 --count $((few * 2)) --copies $copies --jobs "$jobs" --clocks || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --clocks --commits --locks --ap || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --clocks --lasting || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --mishaps --backup || exit 1
-    "$sim" --first 1 --count $((count / 20 + 20)) --copies $copies --jobs "$jobs" --zones --locks || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --zones --disks || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --watches --calls || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --watches --disks || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --watches --mishaps || exit 1
-    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --collections --disks || exit 1
+    simulate "$count" --copies $copies --need
+    simulate $((count / 5 + 20)) --copies $copies --need --ap
+    simulate $((count / 5 + 20)) --copies $copies --need --locks
+    simulate $((count / 5 + 20)) --copies $copies --need --exec
+    simulate $((count / 5 + 20)) --copies $copies --need --commits
+    simulate $few --copies $copies --commits --disks
+    simulate $((few * 2)) --copies $copies --need --transact
+    simulate $few --copies $copies --transact --disks
+    simulate $few --copies $copies --shared --disks
+    simulate $((few * 2)) --copies $copies --need --joined
+    simulate $few --copies $copies --joined --disks
+    simulate $((count / 5 + 20)) --copies $copies --need --pipelines
+    simulate $((count + 20)) --copies $copies --need --gateway
+    simulate $few --copies $copies --gateway --disks
+    simulate $((count / 10 + 20)) --copies $copies --need --levels
+    simulate $((count / 5 + 20)) --copies $copies --need --calls
+    simulate $((count / 5 + 20)) --copies $copies --need --disks
+    simulate $((count / 10 + 20)) --copies $copies --disks --ap
+    simulate $((count / 10 + 99)) --copies $copies --need --mishaps
+    simulate $((count / 10 + 40)) --copies $copies --partial
+    simulate $few --copies $copies --slow
+    simulate $few --copies $copies --lasting
+    simulate $few --copies $copies --lasting --disks
+    simulate $few --copies $copies --full
+    simulate $few --copies $copies --full --disks
+    simulate $((few * 2)) --copies $copies --settings
+    simulate $((few * 2)) --copies $copies --settings --disks
+    simulate $few --copies $copies --mishaps --locks --ap
+    simulate $few --copies $copies --rollbacks --commits
+    simulate $few --copies $copies --rollbacks --locks
+    simulate $few --copies $copies --wraps --mishaps
+    simulate $few --copies $copies --wraps --rollbacks --locks
+    simulate $((few * 2)) --copies $copies --clocks
+    simulate $few --copies $copies --clocks --commits --locks --ap
+    simulate $few --copies $copies --clocks --lasting
+    simulate $few --copies $copies --mishaps --backup
+    simulate $((count / 20 + 20)) --copies $copies --zones --locks
+    simulate $few --copies $copies --zones --disks
+    simulate $few --copies $copies --watches --calls
+    simulate $few --copies $copies --watches --disks
+    simulate $few --copies $copies --watches --mishaps
+    simulate $few --copies $copies --collections --disks
 done
 #  These schedules have found rare faults in the order of replies, messages, cancellations and reads.
 for seed in 7 778 1794 2774 3224; do
     "$sim" --first $seed --count 1 --copies 2 --gateway || exit 1
 done
-"$sim" --first 1 --count $((count / 50 + 100)) --jobs "$jobs" --need --watches || exit 1
-"$sim" --first 1 --count $((count / 50 + 40)) --jobs "$jobs" --need --mishaps --backup --locks --ap || exit 1
-"$sim" --first 1 --count $few --jobs "$jobs" --collections || exit 1
-"$sim" --first 1 --count $((count / 50 + 40)) --jobs "$jobs" --need --collections --mishaps --backup || exit 1
+simulate $((count / 50 + 100)) --need --watches
+simulate $((count / 50 + 40)) --need --mishaps --backup --locks --ap
+simulate $few --collections
+simulate $((count / 50 + 40)) --need --collections --mishaps --backup
 #  A replica that caught up late has an aged lease; a member rejoins while a deposed coordinator is cut off
 "$sim" --first 20121 --count 1 --copies 3 --rollbacks --commits --locks || exit 1
 "$sim" --first 20080 --count 1 --copies 2 --transact --disks || exit 1
@@ -87,10 +101,9 @@ done
 "$sim" --first 30041 --count 1 --copies 2 --disks --watches || exit 1
 #  A late repetition of the first request of a backup
 "$sim" --first 10727 --count 1 --copies 2 --mishaps --backup || exit 1
-"$sim" --first 1 --count $((count / 20 + 20)) --jobs "$jobs" --mishaps --exec --commits || exit 1
-"$sim" --first 1 --count $single --copies 1 --jobs "$jobs" || exit 1
-"$sim" --first 1 --count $single --copies 1 --jobs "$jobs" --locks || exit 1
-"$sim" --first 1 --count $few --jobs "$jobs" --faultless --disks --commits --locks --ap --collections \
-    || exit 1
+simulate $((count / 20 + 20)) --mishaps --exec --commits
+simulate $single --copies 1
+simulate $single --copies 1 --locks
+simulate $few --faultless --disks --commits --locks --ap --collections
 "$sim" --scenarios || exit 1
 "$sim" --scale || exit 1
