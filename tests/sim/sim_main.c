@@ -479,7 +479,7 @@ s_open (const char *name)
     return file;
 }
 
-//  A line of a list has room for only one word, so "collections" includes disks there.
+//  A line of seeds.txt has room for only one word, so "collections" includes disks in the lists.
 static unsigned
 s_sides (const char *word)
 {
@@ -567,15 +567,17 @@ s_run_mutants (s_options_t options, const char *name)
     options.quiet = true;
     while (fgets (line, sizeof line, file)) {
         bool excuse = sscanf (line, "# redundant: %63[a-z_]", rule) == 1;
-        char word[16], side[16] = "";
+        char word[16], sides[80] = "";
         bool scene = sscanf (line, "%63[a-z_] %15[a-z]", rule, word) == 2 && strcmp (word, "scenario") == 0;
         options.count = 1;
         if (!excuse && !scene
-            && sscanf (line, "%63[a-z_] %" SCNu32 " %" SCNu64 " %" SCNu64 " %15[a-z]", rule, &options.copies,
-                       &options.first, &options.count, side)
+            && sscanf (line, "%63[a-z_] %" SCNu32 " %" SCNu64 " %" SCNu64 " %79[a-z ]", rule, &options.copies,
+                       &options.first, &options.count, sides)
                    < 3)
             continue;
-        options.sides = s_sides (side);
+        options.sides = 0;
+        for (char *side = strtok (sides, " "); side; side = strtok (NULL, " "))
+            options.sides |= s_sides (side);
         if (!s_choose (rule))
             return false;
         for (size_t at = 0; at < S_RULES; at++)
