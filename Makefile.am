@@ -95,7 +95,7 @@ check-unit check-actor check-system check-interop check-regress check-release ch
 check-tools: all
 	$(MAKE) $(AM_MAKEFLAGS) check TESTS='$(CHECKS)'
 #  Programs with more than one thread; the core has none, and its tests say nothing of races
-THREADED_UNITS = tests/unit/node/check_log tests/unit/store/check_reclaim tests/unit/replication/check_read_guard \
+THREADED_UNITS = tests/unit/node/check_log tests/unit/store/check_reclaim tests/unit/partition/check_read_guard \
     tests/unit/storage/check_storage_reader
 check-threads: all
 	$(MAKE) $(AM_MAKEFLAGS) check TESTS='$(filter $(THREADED_UNITS) tests/actor/%,$(TESTS))'
@@ -106,7 +106,7 @@ check-slow: all
 
 #  A first look after a change: the heart of the core, and 200 schedules of whole clusters
 SMOKE_TESTS = tests/unit/wire/check_wire tests/unit/store/check_index tests/unit/store/check_store \
-    tests/unit/storage/check_storage tests/unit/storage/check_op_key tests/unit/router/check_forward \
+    tests/unit/storage/check_storage tests/unit/operations/check_op_key tests/unit/router/check_forward \
     tests/unit/replication/check_replica tests/unit/cluster/check_view tests/unit/cluster/check_coordinator \
     tests/unit/redis/check_redis_connection
 smoke: all tests/sim/sim

@@ -23,7 +23,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
-#include "replication/dedup.h"
+#include "partition/dedup.h"
 #include "wire/status.h"
 #include "wire/wire.h"
 #include "wire/zmtp.h"

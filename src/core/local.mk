@@ -10,20 +10,11 @@ libzgrid_core_la_SOURCES += src/core/commit/commit.c src/core/commit/commit.h sr
     src/core/commit/committer.c src/core/commit/committer.h \
     src/core/commit/intent.h src/core/commit/resolver.c src/core/commit/resolver.h
 libzgrid_core_la_SOURCES += src/core/commit/contention.c src/core/commit/contention.h
-libzgrid_core_la_SOURCES += src/core/commit/committer_impl.h src/core/commit/committer_queue.c \
-    src/core/commit/outcome.c src/core/commit/outcome.h src/core/storage/op_outcome.c \
-    src/core/storage/claims.c src/core/storage/claims.h \
-    src/core/storage/exec_guards.c src/core/storage/exec_guards.h \
-    src/core/router/transact_check.c src/core/router/transact_check.h src/core/router/handoff.c src/core/router/handoff.h
+libzgrid_core_la_SOURCES += src/core/commit/committer_impl.h src/core/commit/committer_queue.c src/core/commit/outcome.c \
+    src/core/commit/outcome.h src/core/router/transact_check.c src/core/router/transact_check.h src/core/router/handoff.c \
+    src/core/router/handoff.h
 libzgrid_core_la_SOURCES += src/core/commit/commit_probes.c src/core/commit/commit_probes.h
 libzgrid_core_la_SOURCES += src/core/commit/commit_parts.c src/core/commit/commit_parts.h
-libzgrid_core_la_SOURCES += src/core/eventual/ap.c src/core/eventual/ap.h src/core/eventual/ap_disk.c \
-    src/core/eventual/ap_maps.c src/core/eventual/ap_sync.c src/core/eventual/ap_tombstones.c \
-    src/core/eventual/ap_verify.c src/core/eventual/ap_verify.h src/core/storage/op_verify.c \
-    src/core/replication/slice_digest.c src/core/replication/slice_digest.h src/core/replication/verifier.c \
-    src/core/replication/verifier.h src/core/replication/verifier_backup.c src/core/replication/verifier_impl.h \
-    src/core/replication/verifier_pass.c src/core/replication/verifier_repair.c \
-    src/core/eventual/ap_execute.c src/core/eventual/ap_impl.h src/core/eventual/ap_record.c src/core/eventual/hlc.h
 libzgrid_core_la_SOURCES += src/core/http/http.c src/core/http/http.h src/core/http/http_parser.c \
     src/core/http/history.c src/core/http/history.h \
     src/core/http/http_parser.h src/core/http/http_stat.def src/core/http/metrics.c \
@@ -52,33 +43,16 @@ libzgrid_core_la_SOURCES += src/core/pubsub/event_heartbeat.c src/core/pubsub/ev
     src/core/pubsub/pubsub_impl.h src/core/pubsub/pubsub_query.c src/core/pubsub/subscribers.c \
     src/core/pubsub/subscribers.h src/core/pubsub/topic.c src/core/pubsub/topic.h src/core/pubsub/topics.c \
     src/core/pubsub/topics.h src/core/pubsub/backlog.c src/core/pubsub/backlog.h
-libzgrid_core_la_SOURCES += src/core/pubsub/audience.c src/core/pubsub/audience.h \
-    src/core/pubsub/sequencer.c src/core/pubsub/sequencer.h src/core/wire/publication.h \
-    src/core/storage/last_publications.c src/core/storage/last_publications.h src/core/storage/op_sequence.c
+libzgrid_core_la_SOURCES += src/core/pubsub/audience.c src/core/pubsub/audience.h src/core/pubsub/sequencer.c \
+    src/core/pubsub/sequencer.h src/core/wire/publication.h
 libzgrid_core_la_SOURCES += src/core/archive/archive_file.c src/core/archive/archive_file.h \
-    src/core/archive/archive_window.c src/core/archive/archive_window.h \
-    src/core/storage/op_archive.c src/core/archive/archive_cut.c src/core/archive/archive_cut.h \
-    src/core/archive/archive_merge.c src/core/archive/archive_merge.h
-libzgrid_core_la_SOURCES += src/core/storage/intent_waiters.c src/core/storage/intent_waiters.h
-libzgrid_core_la_SOURCES += src/core/storage/tickets.c src/core/storage/tickets.h
-libzgrid_core_la_SOURCES += src/core/storage/resume.c
-libzgrid_core_la_SOURCES += src/core/storage/write_set.c src/core/storage/write_set.h
-libzgrid_core_la_SOURCES += src/core/storage/in_place.c src/core/storage/in_place.h src/core/storage/in_place_exec.c \
-    src/core/storage/in_place_impl.h src/core/storage/in_place_ops.c src/core/storage/in_place_scope.c
-libzgrid_core_la_SOURCES += src/core/storage/min_sync.c src/core/storage/min_sync.h
-libzgrid_core_la_SOURCES += src/core/storage/intent_monitor.c src/core/storage/intent_monitor.h
+    src/core/archive/archive_window.c src/core/archive/archive_window.h src/core/archive/archive_cut.c \
+    src/core/archive/archive_cut.h src/core/archive/archive_merge.c src/core/archive/archive_merge.h
 libzgrid_core_la_SOURCES += src/core/base/linear_table.c src/core/base/linear_table.h
 libzgrid_core_la_SOURCES += src/core/lock/lock_reader.c src/core/lock/lock_reader.h
-libzgrid_core_la_SOURCES += src/core/storage/metadata_memory.c src/core/storage/metadata_memory.h
-libzgrid_core_la_SOURCES += src/core/storage/election_reserve.c src/core/storage/election_reserve.h
-libzgrid_core_la_SOURCES += src/core/replication/fence_expiry.c src/core/replication/fence_expiry.h
-libzgrid_core_la_SOURCES += src/core/storage/table_limits.c src/core/storage/table_limits.h
-libzgrid_core_la_SOURCES += src/core/storage/lock_index.c src/core/storage/lock_index.h
-libzgrid_core_la_SOURCES += src/core/http/overview.c src/core/http/overview.h \
-    src/core/router/watch_monitor.c src/core/router/watch_monitor.h src/core/stats/queue_flow.c \
-    src/core/stats/queue_flow.h src/core/stats/warnings.c src/core/stats/warnings.h \
-    src/core/storage/queue_report.c src/core/storage/queue_tracker.c src/core/storage/queue_tracker.h \
-    src/core/watch/watch_lag.c src/core/watch/watch_lag.h
+libzgrid_core_la_SOURCES += src/core/http/overview.c src/core/http/overview.h src/core/router/watch_monitor.c \
+    src/core/router/watch_monitor.h src/core/stats/queue_flow.c src/core/stats/queue_flow.h src/core/stats/warnings.c \
+    src/core/stats/warnings.h src/core/watch/watch_lag.c src/core/watch/watch_lag.h
 libzgrid_core_la_SOURCES += src/core/router/fan_in.c src/core/router/fan_in.h src/core/router/forward.c \
     src/core/router/forward.h src/core/router/forward_answer.c \
     src/core/router/forward_connection.c src/core/router/forward_group.c \
@@ -96,26 +70,8 @@ libzgrid_core_la_SOURCES += src/core/stats/big_entries.c src/core/stats/big_entr
     src/core/stats/op_stats.h src/core/stats/slow_log.c src/core/stats/slow_log.h src/core/stats/stat.def \
     src/core/stats/stats.c src/core/stats/stats_request.c src/core/stats/stats_request.h \
     src/core/stats/stats_table.c src/core/stats/stats_table.def src/core/stats/stats_table.h
-libzgrid_core_la_SOURCES += src/core/storage/alarm.c src/core/storage/alarm.h src/core/storage/budget.c \
-    src/core/storage/budget.h src/core/storage/memory_limits.h src/core/storage/call.c src/core/storage/execute.c \
-    src/core/storage/intents.c src/core/storage/footprint.c src/core/storage/footprint.h src/core/storage/eviction.c \
-    src/core/storage/eviction.h src/core/storage/intents.h src/core/storage/op_context.h \
-    src/core/storage/storage_limits.h src/core/storage/map.h src/core/storage/missing_keys.c \
-    src/core/storage/load_ticket.c src/core/storage/load_ticket.h \
-    src/core/storage/missing_keys.h src/core/storage/op_context.c src/core/storage/op_copy.c \
-    src/core/storage/exec_jobs.c src/core/storage/exec_jobs.h src/core/storage/exec_room.c src/core/storage/exec_room.h \
-    src/core/wire/proxy_route.c src/core/wire/proxy_route.h \
-    src/core/storage/dead_letter.c src/core/storage/dead_letter.h src/core/storage/job_move.c src/core/storage/job_move.h \
-    src/core/storage/job_schedule.c src/core/storage/job_schedule.h src/core/wire/queue_keys.c src/core/wire/queue_keys.h \
-    src/core/collection/job_list.c src/core/collection/job_list.h src/core/storage/op_jobs.c \
-    src/core/storage/op_exec.c src/core/storage/op_key.c src/core/storage/op_lock.c src/core/storage/op_number.c \
-    src/core/storage/op_scan.c src/core/storage/scan_filter.c src/core/storage/scan_filter.h \
-    src/core/storage/scan_page.c src/core/storage/scan_page.h src/core/storage/storage.c \
-    src/core/storage/storage_housekeeping.c src/core/storage/storage_stats.c src/core/storage/storage.h \
-    src/core/storage/storage_impl.h src/core/storage/storage_limits.c src/core/storage/storage_maps.c \
-    src/core/storage/storage_reader.c src/core/storage/storage_reader.h
-libzgrid_core_la_SOURCES += src/core/storage/map_review.c src/core/storage/map_review.h \
-    src/core/storage/map_use.h
+libzgrid_core_la_SOURCES += src/core/wire/proxy_route.c src/core/wire/proxy_route.h src/core/wire/queue_keys.c \
+    src/core/wire/queue_keys.h src/core/collection/job_list.c src/core/collection/job_list.h
 libzgrid_core_la_SOURCES += src/core/store/access_clock.c src/core/store/access_clock.h \
     src/core/store/entry.h src/core/store/fifo.c \
     src/core/store/fifo.h src/core/store/ghost.c src/core/store/ghost.h src/core/store/index.c \
@@ -126,12 +82,8 @@ libzgrid_core_la_SOURCES += src/core/store/access_clock.c src/core/store/access_
 libzgrid_core_la_SOURCES += src/core/store/undo_log.h
 libzgrid_core_la_SOURCES += src/core/watch/map_history.c src/core/watch/map_history.h src/core/watch/history_chunk.c \
     src/core/watch/history_chunk.h src/core/watch/parked_polls.c src/core/watch/parked_polls.h \
-    src/core/watch/watch_cursor.c src/core/watch/watch_cursor.h src/core/watch/watch_poll.c \
-    src/core/watch/watch_poll.h src/core/router/forward_watch.c src/core/storage/op_poll.c \
-    src/core/storage/history_end.c src/core/storage/history_end.h \
-    src/core/router/history_sweep.c src/core/router/history_sweep.h \
-    src/core/storage/watch_notes.c src/core/storage/watch_notes.h \
-    src/core/storage/past_versions.c src/core/storage/past_versions.h \
+    src/core/watch/watch_cursor.c src/core/watch/watch_cursor.h src/core/watch/watch_poll.c src/core/watch/watch_poll.h \
+    src/core/router/forward_watch.c src/core/router/history_sweep.c src/core/router/history_sweep.h \
     src/core/collection/effects.c src/core/collection/effects.h src/core/collection/command_effects.c
 libzgrid_core_la_SOURCES += src/core/wire/curve.c src/core/wire/curve.h \
     src/core/wire/op_options.c src/core/wire/op_options.h \
@@ -140,13 +92,7 @@ libzgrid_core_la_SOURCES += src/core/wire/curve.c src/core/wire/curve.h \
     src/core/wire/wire_reply.c src/core/wire/wire_request.c src/core/wire/zap.c \
     src/core/wire/zap.h src/core/wire/first_line.c src/core/wire/first_line.h src/core/wire/zmtp.c src/core/wire/zmtp.h \
     src/core/wire/zmtp_conn.c src/core/wire/zmtp_conn.h
-libzgrid_core_la_SOURCES += src/core/storage/companion_sweep.c src/core/storage/companion_sweep.h src/core/storage/draft.c \
-    src/core/storage/draft.h src/core/storage/key_waiters.c src/core/storage/key_waiters.h src/core/storage/op_collection.c \
-    src/core/storage/op_collection.h src/core/storage/op_queue.c src/core/storage/companion_due.c \
-    src/core/storage/cache_exemption.c src/core/storage/cache_exemption.h src/core/storage/job_grace.c \
-    src/core/storage/parked_requests.c src/core/storage/parked_requests.h src/core/router/forward_permission.c \
-    src/core/storage/job_grace.h src/core/storage/queue_mark.c src/core/storage/queue_mark.h \
-    src/core/storage/companion_due.h src/core/storage/job_lease.c src/core/storage/job_lease.h
+libzgrid_core_la_SOURCES += src/core/router/forward_permission.c
 libzgrid_core_la_SOURCES += src/core/base/args.h src/core/base/buf.c src/core/base/buf.h src/core/base/bytes.h \
     src/core/base/block_cache.h \
     src/core/base/decimal.c src/core/base/decimal.h src/core/base/endpoint.c src/core/base/endpoint.h \
@@ -164,8 +110,7 @@ libzgrid_core_la_SOURCES += src/core/base/args.h src/core/base/buf.c src/core/ba
     src/core/base/tsan_annotate.h src/core/base/url.c src/core/base/url.h src/core/base/utf8.h
 libzgrid_core_la_SOURCES += src/core/base/string_patch.c src/core/base/string_patch.h src/core/collection/hyperloglog.c \
     src/core/collection/hyperloglog.h src/core/collection/string_commands.c src/core/collection/string_commands.h \
-    src/core/collection/bitfield.c src/core/collection/bitfield.h \
-    src/core/storage/string_write.c src/core/storage/string_write.h
+    src/core/collection/bitfield.c src/core/collection/bitfield.h
 libzgrid_core_la_SOURCES += src/core/collection/collection.c src/core/collection/collection.h \
     src/core/collection/collection_args.c src/core/collection/collection_command.def \
     src/core/collection/collection_impl.h src/core/collection/companion_name.h src/core/collection/garbage.c \
@@ -206,46 +151,16 @@ libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c sr
     src/core/cluster/view_field.h src/core/cluster/voters.c src/core/cluster/voters.h src/core/cluster/wait_window.c \
     src/core/cluster/wait_window.h
 libzgrid_core_la_SOURCES += src/core/cluster/renewals.c src/core/cluster/renewals.h
-libzgrid_core_la_SOURCES += src/core/storage/key_waiter_queues.c src/core/storage/key_waiter_queues.h
-libzgrid_core_la_SOURCES += src/core/storage/history_budget.c src/core/storage/history_budget.h
 libzgrid_core_la_SOURCES += src/core/base/sizing.c src/core/base/sizing.h
 libzgrid_core_la_SOURCES += src/core/cluster/planned_stop.c src/core/cluster/planned_stop.h
-libzgrid_core_la_SOURCES += src/core/cluster/era.c src/core/storage/sessions.c src/core/storage/sessions.h \
-    src/core/replication/session_table.c src/core/replication/session_table.h src/core/storage/op_bye.c
+libzgrid_core_la_SOURCES += src/core/cluster/era.c
 libzgrid_core_la_SOURCES += src/core/cluster/agreed_settings.c src/core/cluster/agreed_settings.h \
     src/core/cluster/member_fit.c src/core/cluster/member_fit.h src/core/cluster/settings_findings.c \
     src/core/cluster/settings_report.c src/core/cluster/settings_report.h
 libzgrid_core_la_SOURCES += src/core/cluster/feature.h src/core/cluster/released_features.h
 libzgrid_core_la_SOURCES += src/core/stats/queue_watch.c src/core/stats/queue_watch.h
-libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/archive.c src/core/replication/archive.h \
-    src/core/replication/archive_changes.c src/core/replication/archive_changes.h src/core/replication/backup.c \
-    src/core/replication/barrier.c src/core/replication/barrier.h src/core/replication/change_feed.c \
-    src/core/replication/commit_stalls.c src/core/checkup/stuck_threads.c src/core/checkup/stuck_threads.h \
-    src/core/replication/change_feed.h src/core/replication/commit_waits.c src/core/replication/dedup.c \
-    src/core/replication/dedup.h src/core/replication/learner.c src/core/replication/leave.c \
-    src/core/replication/leave.h src/core/replication/link_monitor.c src/core/replication/log_entry.c \
-    src/core/replication/log_entry.h src/core/replication/log_tail.c src/core/replication/log_tail.h \
-    src/core/replication/log_times.c src/core/replication/migration_frame.c src/core/replication/migration_frame.h \
-    src/core/replication/oplog.c src/core/replication/oplog.h src/core/replication/outbox.c \
-    src/core/replication/pace.c src/core/replication/pace.h src/core/replication/partition.h \
-    src/core/replication/pending_replies.c src/core/replication/pending_replies.h src/core/replication/primary.c \
-    src/core/replication/range_sums.c src/core/replication/range_sums.h src/core/replication/read_guard.h \
-    src/core/replication/replica.c src/core/replication/replica.h src/core/replication/replica_ap.c \
-    src/core/replication/replica_feed.c src/core/replication/replica_history.c src/core/replication/replica_history.h \
-    src/core/replication/replica_intents.c src/core/replication/replica_journal.c src/core/replication/replica_lock.c \
-    src/core/replication/replica_migration.c src/core/replication/replica_restore.c \
-    src/core/cluster/start_number.h \
-    src/core/replication/log_check.c src/core/replication/log_check.h \
-    src/core/cluster/forks.c src/core/cluster/forks.h \
-    src/core/replication/diverged.c src/core/replication/diverged.h \
-    src/core/replication/former_replicas.c src/core/replication/former_replicas.h \
-    src/core/replication/log_range.c src/core/replication/log_range.h \
-    src/core/replication/replica_room.c src/core/replication/replica_room.h src/core/replication/replica_state.c \
-    src/core/replication/replica_state.def src/core/replication/replica_state.h src/core/replication/replica_view.c \
-    src/core/replication/replication.c src/core/replication/replication.h src/core/replication/session_id.c \
-    src/core/replication/session_id.h src/core/replication/snapshot_chunk.c src/core/replication/snapshot_chunk.h \
-    src/core/replication/snapshot_reader.c src/core/replication/snapshot_reader.h \
-    src/core/replication/snapshot_sender.c
+libzgrid_core_la_SOURCES += src/core/checkup/stuck_threads.c src/core/checkup/stuck_threads.h \
+    src/core/cluster/start_number.h src/core/cluster/forks.c src/core/cluster/forks.h
 libzgrid_core_la_SOURCES += src/core/collection/score_index.c src/core/collection/score_index.h
 
 #  The Redis gateway
@@ -336,3 +251,80 @@ libzgrid_core_la_SOURCES += src/core/redis/transactions/node_cache.c src/core/re
     src/core/redis/transactions/read_set.c src/core/redis/transactions/read_set.h \
     src/core/redis/transactions/reservation.c src/core/redis/transactions/reservation.h \
     src/core/redis/transactions/transaction.c src/core/redis/transactions/transaction.h
+
+#  The layers of a storage actor, from the bottom up
+libzgrid_core_la_SOURCES += src/core/partition/dedup.c src/core/partition/dedup.h src/core/partition/lock_index.c \
+    src/core/partition/lock_index.h src/core/partition/log_entry.c src/core/partition/log_entry.h \
+    src/core/partition/oplog.c src/core/partition/oplog.h src/core/partition/partition.h \
+    src/core/partition/pending_replies.c src/core/partition/pending_replies.h src/core/partition/read_guard.h \
+    src/core/partition/replica_state.c src/core/partition/replica_state.def src/core/partition/replica_state.h \
+    src/core/partition/session_id.c src/core/partition/session_id.h src/core/partition/session_table.c \
+    src/core/partition/session_table.h
+libzgrid_core_la_SOURCES += src/core/state/alarm.c src/core/state/alarm.h src/core/state/budget.c src/core/state/budget.h \
+    src/core/state/cache_exemption.c src/core/state/cache_exemption.h src/core/state/call.c \
+    src/core/state/election_reserve.c src/core/state/election_reserve.h src/core/state/last_publications.c \
+    src/core/state/last_publications.h src/core/state/map.h src/core/state/map_use.h src/core/state/memory_limits.h \
+    src/core/state/missing_keys.c src/core/state/missing_keys.h src/core/state/replication_state.h \
+    src/core/state/scan_filter.c src/core/state/scan_filter.h src/core/state/scan_page.c src/core/state/scan_page.h \
+    src/core/state/storage_state.h
+libzgrid_core_la_SOURCES += src/core/eventual/ap.c src/core/eventual/ap.h src/core/eventual/ap_disk.c \
+    src/core/eventual/ap_impl.h src/core/eventual/ap_maps.c src/core/eventual/ap_record.c src/core/eventual/ap_sync.c \
+    src/core/eventual/ap_tombstones.c src/core/eventual/ap_verify.c src/core/eventual/ap_verify.h src/core/eventual/hlc.h
+libzgrid_core_la_SOURCES += src/core/waiting/intent_waiters.c src/core/waiting/intent_waiters.h \
+    src/core/waiting/key_waiter_queues.c src/core/waiting/key_waiter_queues.h
+libzgrid_core_la_SOURCES += src/core/capture/archive.c src/core/capture/archive.h src/core/capture/archive_changes.c \
+    src/core/capture/archive_changes.h src/core/capture/change_feed.c src/core/capture/change_feed.h \
+    src/core/capture/history_budget.c src/core/capture/history_budget.h src/core/capture/log_tail.c \
+    src/core/capture/log_tail.h src/core/capture/range_sums.c src/core/capture/range_sums.h src/core/capture/replica_feed.c \
+    src/core/capture/replica_history.c src/core/capture/replica_history.h src/core/capture/slice_digest.c \
+    src/core/capture/slice_digest.h src/core/capture/snapshot_chunk.c src/core/capture/snapshot_chunk.h \
+    src/core/capture/snapshot_reader.c src/core/capture/snapshot_reader.h
+libzgrid_core_la_SOURCES += src/core/transactions/claims.c src/core/transactions/claims.h src/core/transactions/intents.c \
+    src/core/transactions/intents.h src/core/transactions/write_set.c src/core/transactions/write_set.h
+libzgrid_core_la_SOURCES += src/core/companion/companion_due.c src/core/companion/companion_due.h \
+    src/core/companion/draft.c src/core/companion/draft.h src/core/companion/job_lease.c src/core/companion/job_lease.h \
+    src/core/companion/past_versions.c src/core/companion/past_versions.h
+libzgrid_core_la_SOURCES += src/core/log/barrier.c src/core/log/barrier.h src/core/log/fence_expiry.c \
+    src/core/log/fence_expiry.h src/core/log/min_sync.c src/core/log/min_sync.h src/core/log/replica_intents.c \
+    src/core/log/replica_lock.c
+libzgrid_core_la_SOURCES += src/core/limits/companion_sweep.c src/core/limits/companion_sweep.h src/core/limits/eviction.c \
+    src/core/limits/eviction.h src/core/limits/footprint.c src/core/limits/footprint.h src/core/limits/map_review.c \
+    src/core/limits/map_review.h src/core/limits/metadata_memory.c src/core/limits/metadata_memory.h \
+    src/core/limits/replica_room.c src/core/limits/replica_room.h src/core/limits/sessions.c src/core/limits/sessions.h \
+    src/core/limits/storage_limits.c src/core/limits/storage_limits.h src/core/limits/storage_maps.c
+libzgrid_core_la_SOURCES += src/core/calls/load_ticket.c src/core/calls/load_ticket.h src/core/calls/op_context.c \
+    src/core/calls/op_context.h src/core/calls/string_write.c src/core/calls/string_write.h src/core/calls/watch_notes.c \
+    src/core/calls/watch_notes.h
+libzgrid_core_la_SOURCES += src/core/queues/dead_letter.c src/core/queues/dead_letter.h src/core/queues/exec_jobs.c \
+    src/core/queues/exec_jobs.h src/core/queues/job_grace.c src/core/queues/job_grace.h src/core/queues/job_move.c \
+    src/core/queues/job_move.h src/core/queues/job_schedule.c src/core/queues/job_schedule.h src/core/queues/key_waiters.c \
+    src/core/queues/key_waiters.h src/core/queues/op_jobs.c src/core/queues/op_queue.c src/core/queues/queue_mark.c \
+    src/core/queues/queue_mark.h src/core/queues/queue_report.c src/core/queues/queue_tracker.c \
+    src/core/queues/queue_tracker.h src/core/queues/tickets.c src/core/queues/tickets.h
+libzgrid_core_la_SOURCES += src/core/operations/ap_execute.c src/core/operations/exec_guards.c \
+    src/core/operations/exec_guards.h src/core/operations/exec_room.c src/core/operations/exec_room.h \
+    src/core/operations/history_end.c src/core/operations/history_end.h src/core/operations/in_place.c \
+    src/core/operations/in_place.h src/core/operations/in_place_exec.c src/core/operations/in_place_impl.h \
+    src/core/operations/in_place_ops.c src/core/operations/in_place_scope.c src/core/operations/op_bye.c \
+    src/core/operations/op_collection.c src/core/operations/op_collection.h src/core/operations/op_copy.c \
+    src/core/operations/op_exec.c src/core/operations/op_key.c src/core/operations/op_lock.c \
+    src/core/operations/op_number.c src/core/operations/op_outcome.c src/core/operations/op_poll.c \
+    src/core/operations/op_scan.c src/core/operations/op_sequence.c
+libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/backup.c src/core/replication/commit_stalls.c \
+    src/core/replication/commit_waits.c src/core/replication/diverged.c src/core/replication/diverged.h \
+    src/core/replication/former_replicas.c src/core/replication/former_replicas.h src/core/replication/learner.c \
+    src/core/replication/leave.c src/core/replication/leave.h src/core/replication/link_monitor.c \
+    src/core/replication/log_check.c src/core/replication/log_check.h src/core/replication/log_range.c \
+    src/core/replication/log_range.h src/core/replication/log_times.c src/core/replication/migration_frame.c \
+    src/core/replication/migration_frame.h src/core/replication/op_archive.c src/core/replication/op_verify.c \
+    src/core/replication/outbox.c src/core/replication/pace.c src/core/replication/pace.h src/core/replication/primary.c \
+    src/core/replication/replica.c src/core/replication/replica.h src/core/replication/replica_ap.c \
+    src/core/replication/replica_journal.c src/core/replication/replica_migration.c src/core/replication/replica_restore.c \
+    src/core/replication/replica_view.c src/core/replication/replication.c src/core/replication/snapshot_sender.c \
+    src/core/replication/verifier.c src/core/replication/verifier.h src/core/replication/verifier_backup.c \
+    src/core/replication/verifier_impl.h src/core/replication/verifier_pass.c src/core/replication/verifier_repair.c
+libzgrid_core_la_SOURCES += src/core/storage/execute.c src/core/storage/intent_monitor.c src/core/storage/intent_monitor.h \
+    src/core/storage/parked_requests.c src/core/storage/parked_requests.h src/core/storage/resume.c \
+    src/core/storage/storage.c src/core/storage/storage.h src/core/storage/storage_housekeeping.c \
+    src/core/storage/storage_reader.c src/core/storage/storage_reader.h src/core/storage/storage_stats.c \
+    src/core/storage/table_limits.c src/core/storage/table_limits.h

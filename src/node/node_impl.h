@@ -19,7 +19,7 @@
 #include "actors/pubsub/pubsub_actor.h"
 #include "actors/rebalancer/rebalancer_actor.h"
 #include "actors/router/router_actor.h"
-#include "storage/budget.h"
+#include "state/budget.h"
 #include "client/client_inner.h"
 #include "host/bridge.h"
 #include "log.h"

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "collection/collection.h"
-#include "storage/map.h"
+#include "state/map.h"
 #include "test.h"
 
 #define S_LINE_MAX 4096

@@ -6,7 +6,7 @@
 
 #include "eventual/ap.h"
 #include "replication/replica.h"
-#include "storage/map.h"
+#include "state/map.h"
 #include "store/index_impl.h"
 
 void

@@ -11,7 +11,7 @@
 #include "router/transact.h"
 #include "lib/linear.h"
 #include "cluster/migration.h"
-#include "replication/session_id.h"
+#include "partition/session_id.h"
 #include "lib/inspect.h"
 
 #define SIM_SLOTS_MAX 64 // Machines; each runs one process at a time

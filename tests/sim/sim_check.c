@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "cluster/sound_to.h"
-#include "replication/log_entry.h"
+#include "partition/log_entry.h"
 #include "replication/replica.h"
 #include "sim.h"
 #include "wire/slot.h"

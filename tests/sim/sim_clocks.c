@@ -9,7 +9,7 @@
 
 #include "replication/replica.h"
 #include "sim_rollback.h"
-#include "storage/map.h"
+#include "state/map.h"
 #include "wire/slot.h"
 #include "wire/status.h"
 

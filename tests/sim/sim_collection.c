@@ -8,8 +8,8 @@
 #include <stdlib.h>
 
 #include "collection/companion_name.h"
-#include "replication/log_entry.h"
-#include "replication/snapshot_chunk.h"
+#include "partition/log_entry.h"
+#include "capture/snapshot_chunk.h"
 #include "sim.h"
 #include "sim_collection_model.h"
 #include "wire/slot.h"

@@ -6,7 +6,7 @@
 #include "replication/replica.h"
 #include "sim.h"
 #include "sim_collection_model.h"
-#include "storage/map.h"
+#include "state/map.h"
 
 typedef struct {
     sim_t *sim;

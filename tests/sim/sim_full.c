@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "sim.h"
-#include "storage/storage_limits.h"
+#include "limits/storage_limits.h"
 #include "wire/slot.h"
 
 #define S_MAP "cache"

@@ -10,7 +10,7 @@
 #include "checkup/checkup.h"
 #include "checkup/stuck_threads.h"
 #include "sim_stalls.h"
-#include "storage/alarm.h"
+#include "state/alarm.h"
 #include "wire/slot.h"
 #include "wire/status.h"
 

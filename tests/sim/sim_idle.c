@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <stdio.h>
 
-#include "storage/map.h"
+#include "state/map.h"
 #include "wire/slot.h"
 
 #define S_IDLE_MS 10000

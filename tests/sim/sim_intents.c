@@ -7,7 +7,7 @@
 
 #include "replication/replica.h"
 #include "storage/intent_monitor.h"
-#include "storage/map.h"
+#include "state/map.h"
 
 uint64_t
 intents_side_turn (actor_t *actor, uint64_t local)

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "replication/log_entry.h"
+#include "partition/log_entry.h"
 #include "sim_lock.h"
 #include "wire/status.h"
 

@@ -3,7 +3,7 @@
 #include "sim_redis_history.h"
 
 #include "commit/intent.h"
-#include "replication/log_entry.h"
+#include "partition/log_entry.h"
 #include "sim_gateway.h"
 
 bool

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "cluster/cluster_impl.h"
-#include "storage/memory_limits.h"
+#include "state/memory_limits.h"
 #include "wire/slot.h"
 
 #define S_NEVER (1000 * SIM_SECOND)

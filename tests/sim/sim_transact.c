@@ -13,7 +13,7 @@
 #include "sim.h"
 #include "wire/status.h"
 #include "sim_intents.h"
-#include "storage/map.h"
+#include "state/map.h"
 
 #define S_CLIENTS 3
 #define S_SHARED_CLIENTS 10

@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "replication/replica.h"
-#include "storage/map.h"
+#include "state/map.h"
 #include "wire/slot.h"
 
 #define S_MAP "map"

@@ -11,7 +11,7 @@
 #include "replication/replica.h"
 #include "router/forward_impl.h"
 #include "sim.h"
-#include "storage/map.h"
+#include "state/map.h"
 #include "wire/slot.h"
 #include "wire/status.h"
 

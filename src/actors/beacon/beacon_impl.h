@@ -4,7 +4,7 @@
 #define BEACON_IMPL_H_INCLUDED
 
 #include "stats/queue_watch.h"
-#include "storage/alarm.h"
+#include "state/alarm.h"
 #include "beacon_actor.h"
 #include "beacon_log.h"
 #include "discover.h"

@@ -11,7 +11,7 @@
 #include "actors/net/owner_connections.h"
 #include "clients/event_log.h"
 #include "actors/runtime/reject_log.h"
-#include "replication/session_id.h"
+#include "partition/session_id.h"
 #include "router_actor.h"
 #include "actors/runtime/storage_msg.h"
 #include "actors/storage/storage_actor.h"

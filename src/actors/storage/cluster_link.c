@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "base/timer_heap.h"
-#include "storage/alarm.h"
+#include "state/alarm.h"
 #include "actors/runtime/bind.h"
 #include "host/context.h"
 #include "base/mem.h"

@@ -16,7 +16,7 @@
 #include "host/folder.h"
 #include "host/sync_name.h"
 #include "replication/diverged.h"
-#include "storage/alarm.h"
+#include "state/alarm.h"
 
 #define S_PREFIX "diverged-"
 #define S_UNCONFIRMED "-unconfirmed"

@@ -4,7 +4,7 @@
 
 #include "host/context.h"
 #include "host/threads.h"
-#include "storage/in_place.h"
+#include "operations/in_place.h"
 #include "base/mem.h"
 #include "storage/parked_requests.h"
 

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage_actor_impl.h"
 
-#include "storage/in_place.h"
+#include "operations/in_place.h"
 
 #define S_ROUTER_WAIT_NS 1000000 // After this time, a router sends a message instead
 #define S_HOST_WAIT_NS 100000    // The same for an embedded client

@@ -1,8 +1,8 @@
 //  storage_node_ops: answers the requests that concern the node instead of a key, such as HELLO and STATS.
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage_actor_impl.h"
-#include "storage/alarm.h"
-#include "storage/footprint.h"
+#include "state/alarm.h"
+#include "limits/footprint.h"
 
 #include "actors/redis/lua_machine.h"
 #include "actors/runtime/process_info.h"

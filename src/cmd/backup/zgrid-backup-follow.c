@@ -7,7 +7,7 @@
 #include <time.h>
 
 #include "archive/archive_window.h"
-#include "replication/archive_changes.h"
+#include "capture/archive_changes.h"
 #include "base/msgpack_reader.h"
 
 #define WINDOW 128       // Requests for changes in flight, which bounds the memory for their replies

@@ -15,7 +15,7 @@
 #include "archive/archive_merge.h"
 #include "cluster/released_features.h"
 #include "cluster/map_settings_text.h"
-#include "replication/snapshot_chunk.h"
+#include "capture/snapshot_chunk.h"
 #include "wire/wire.h"
 #include "zgrid-backup-follow.h"
 #include "cmd/transfer/zgrid-snapshots.h"

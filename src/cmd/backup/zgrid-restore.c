@@ -12,7 +12,7 @@
 #include "collection/companion_name.h"
 #include "commit/intent.h"
 #include "lock/lock.h"
-#include "replication/snapshot_chunk.h"
+#include "capture/snapshot_chunk.h"
 #include "wire/slot.h"
 #include "cmd/zgrid/zgrid-cluster.h"
 #include "zgrid-restore.h"

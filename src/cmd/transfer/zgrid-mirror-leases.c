@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "host/clocks.h"
-#include "replication/snapshot_chunk.h"
+#include "capture/snapshot_chunk.h"
 #include "zgrid-snapshots.h"
 #include "zgrid-mirror-jobs.h"
 

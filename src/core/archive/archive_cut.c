@@ -2,13 +2,13 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "archive_cut.h"
 
-#include "replication/archive_changes.h"
+#include "capture/archive_changes.h"
 #include "base/hash.h"
 #include "base/hash_table.h"
 #include "base/mem.h"
 #include "collection/companion_name.h"
 #include "commit/intent.h"
-#include "replication/snapshot_chunk.h"
+#include "capture/snapshot_chunk.h"
 
 #define S_NO_BARRIER UINT64_MAX
 

@@ -1,7 +1,7 @@
 //  archive_cut: decides which changes a backup adds to the snapshots of its partitions, so that the result is
 //  one moment of the cluster (ADR 54). The caller fetches the changes and stores those that are selected.
 //
-//  Up to a partition's barrier position (replication/barrier.h), every change is selected. At the barrier, a
+//  Up to a partition's barrier position (log/barrier.h), every change is selected. At the barrier, a
 //  transaction may be committed while some of its parts are only prepared. For each such part, the one later
 //  log entry that executes it is selected too. Its keys were locked in between, so that entry has the same
 //  effect as it would have had at the barrier. All other prepared parts are left out.

@@ -5,7 +5,7 @@
 #include "base/hash.h"
 #include "collection/companion_name.h"
 #include "lock/lock.h"
-#include "replication/snapshot_chunk.h"
+#include "capture/snapshot_chunk.h"
 #include "cluster/numbering.h"
 #include "wire/wire.h"
 #include "collection/job_list.h"

@@ -6,7 +6,7 @@
 #include "collection/companion_name.h"
 #include "commit/intent.h"
 #include "lock/lock.h"
-#include "replication/snapshot_chunk.h"
+#include "capture/snapshot_chunk.h"
 
 #define S_HASHES (UINT64_C (1) << 32)
 #define S_DESTROYED 0 // The index scope for map names. For keys, the scope is the length of their map's name

@@ -12,7 +12,7 @@
 #ifndef ARCHIVE_MERGE_H_INCLUDED
 #define ARCHIVE_MERGE_H_INCLUDED
 
-#include "replication/archive_changes.h"
+#include "capture/archive_changes.h"
 #include "base/key_index.h"
 
 #define ARCHIVE_MERGE_KEYS (1u << 19) // Keys in one pass; their index takes about 40 MB

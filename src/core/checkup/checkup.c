@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "storage/alarm.h"
+#include "state/alarm.h"
 
 static unsigned
 s_severity (const finding_t *finding)

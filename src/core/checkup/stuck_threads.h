@@ -4,7 +4,7 @@
 #define STUCK_THREADS_H_INCLUDED
 
 #include "cluster/cluster.h"
-#include "storage/alarm.h"
+#include "state/alarm.h"
 
 //  Call it every second while a thread is stuck, and once afterward. `stalled` is the longest stall in
 //  milliseconds, or 0 if there is none any more.

@@ -8,7 +8,7 @@
 #ifndef INVALIDATION_H_INCLUDED
 #define INVALIDATION_H_INCLUDED
 
-#include "replication/change_feed.h"
+#include "capture/change_feed.h"
 #include "backpressure.h"
 
 #define INVALIDATION_KEYS_MAX 131072       // Per storage actor; a key counts once for each client

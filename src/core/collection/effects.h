@@ -1,5 +1,5 @@
 //  effects: describes what a command has changed as commands that have the same effect on any equal
-//  collection, whatever the time. Watches report these (storage/watch_notes.h).
+//  collection, whatever the time. Watches report these (calls/watch_notes.h).
 //
 //  Most commands are their own description. The others describe themselves while they run.
 //  SPDX-License-Identifier: MPL-2.0

@@ -46,7 +46,7 @@ job_tag (uint64_t attempts, uint64_t order)
     return (attempts < JOB_ATTEMPTS_MAX ? attempts : JOB_ATTEMPTS_MAX) << JOB_ORDER_BITS | job_order (order);
 }
 
-//  A lease (storage/job_lease.h) with both bits holds a single job and its reason. No batch has attempts.
+//  A lease (companion/job_lease.h) with both bits holds a single job and its reason. No batch has attempts.
 #define LEASE_HAS_REASON (LEASE_HAS_ATTEMPTS | LEASE_IS_BATCH)
 
 //  Clients cannot name these commands. The first four have a job and its reason, which may be empty, as their

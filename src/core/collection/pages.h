@@ -44,7 +44,7 @@ enum {
     HEAD_STREAM_SIZE = 72
 };
 #define HEAD_SORTED 1u       // Set once a hash or set has given up the order of insertion
-#define HEAD_QUEUE 2u        // The list is a native queue (storage/queue_mark.h)
+#define HEAD_QUEUE 2u        // The list is a native queue (queues/queue_mark.h)
 #define HEAD_EXPLICIT_TTL 4u // The list's TTL, if it has one, is not its map's default
 #define HEAD_DEFAULT_TTL 8u  // The list was created with its map's default TTL
 #define HEAD_INDEX_STATE 16u // The sorted set has HEAD_STALE and HEAD_UNMOVED
@@ -57,7 +57,7 @@ enum {
 #define PAGES_TAG_SIZE 4
 #define PAGES_KEY_SIZE (PAGES_TAG_SIZE + PAGES_ID_SIZE + PAGES_NUMBER_SIZE)
 #define LEASE_KEY_SIZE (PAGES_TAG_SIZE + sizeof (uint64_t)) // Leases share the companion with nodes
-#define LEASE_HAS_ATTEMPTS 0x80 // In the first byte of a lease (storage/job_lease.h)
+#define LEASE_HAS_ATTEMPTS 0x80 // In the first byte of a lease (companion/job_lease.h)
 #define LEASE_IS_BATCH 0x40     // In the same byte
 #define PAGE_SIZE_MAX 2007      // With its key and the entry's header, a node then fills a block of 2 KiB
 #define PAGE_ROOM 2560          // A node may exceed the maximum by one item until it is split

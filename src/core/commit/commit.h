@@ -21,7 +21,7 @@
 #define COMMIT_H_INCLUDED
 
 #include "intent.h"
-#include "replication/dedup.h"
+#include "partition/dedup.h"
 
 #define COMMIT_PARTS_MAX 65535
 //  Records with this ID are SEQUENCE. A commit with `parts` returns their values, joined as its own value.
@@ -70,7 +70,7 @@ typedef struct {
     request_key_t request_key;
     commit_mode_t mode;
     bool is_native;   // As in intent_t. It fails with LOCKED if another transaction has claimed a key
-    uint64_t ticket;  // See storage/claims.h
+    uint64_t ticket;  // See transactions/claims.h
     uint64_t options; // OPT_fence, OPT_acks and OPT_ticket, for the steps that prepare it
     uint64_t fence;       // Checked for the key of each record when it is prepared
     bool may_probe;       // The cluster has FEATURE_MISSING_KEY_VERSIONS

@@ -1,6 +1,6 @@
 //  intent: a part of a transaction over several partitions, prepared in one of them (replication 13). It is
 //  an entry of the map WIRE_INTENT_MAP, stored in that partition by an EXEC: so it is copied, moved and kept
-//  on disk like any other entry. While it is prepared, its keys are locked (storage/intents.c).
+//  on disk like any other entry. While it is prepared, its keys are locked (transactions/intents.c).
 //
 //      value = [state, flags, parts, conditions, records]
 //      flags = 1 for `patient`, plus 2 for `is_native`
@@ -135,7 +135,7 @@ bool
 bool
 intent_is_push (const request_t *record);
 
-//  The message of a LOCKED that refuses a preparation because of a claim (storage/claims.h).
+//  The message of a LOCKED that refuses a preparation because of a claim (transactions/claims.h).
 #define INTENT_KEY_IS_CLAIMED "another transaction has claimed a key"
 
 //  True if the record removes a reservation.

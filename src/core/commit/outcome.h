@@ -9,7 +9,7 @@
 #define OUTCOME_H_INCLUDED
 
 #include "intent.h"
-#include "replication/dedup.h"
+#include "partition/dedup.h"
 
 //  Identifies a request, whatever its `ack`.
 uint64_t

@@ -9,7 +9,7 @@
 #define AP_H_INCLUDED
 
 #include "cluster/peer.h"
-#include "storage/scan_filter.h"
+#include "state/scan_filter.h"
 #include "storage/storage.h"
 
 typedef struct ap ap_t;
@@ -23,7 +23,7 @@ typedef struct {
     uint64_t round; // Milliseconds between comparisons of digests: 10,000
     uint64_t ahead; // Versions further in the future than so many milliseconds do not advance this clock: 500
     const regex_port_t *regex; // NULL: SCAN without regular expressions
-    struct budgets *budgets;   // For storage/map_use.h; may be NULL
+    struct budgets *budgets;   // For state/map_use.h; may be NULL
 } ap_config_t;
 
 //  Callbacks. They must not call functions of this file.

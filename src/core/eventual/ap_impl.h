@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "journal/journal_block.h"
-#include "storage/map_use.h"
+#include "state/map_use.h"
 #include "store/access_clock.h"
 #include "wire/slot.h"
 #include "wire/status.h"

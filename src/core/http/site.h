@@ -6,7 +6,7 @@
 #ifndef SITE_H_INCLUDED
 #define SITE_H_INCLUDED
 
-#include "storage/memory_limits.h"
+#include "state/memory_limits.h"
 #include "visitor.h"
 
 #define SITE_ANSWER_MS 5000 // A page whose answers take longer is refused

@@ -7,7 +7,7 @@
 #include "cluster/view.h"
 #include "base/json.h"
 #include "collection/collection.h"
-#include "replication/log_entry.h"
+#include "partition/log_entry.h"
 #include "wire/wire.h"
 #include "base/utf8.h"
 

@@ -5,7 +5,7 @@
 #define KEY_EVENT_H_INCLUDED
 
 #include "base/buf.h"
-#include "replication/change_feed.h"
+#include "capture/change_feed.h"
 
 #define KEY_EVENT_CHANNEL "zgrid.events."
 #define KEY_EVENT_TRACKING_CHANNEL "zgrid.track." // All changes of a map, for the gateways' CLIENT TRACKING

@@ -3,8 +3,8 @@
 #include "base/string_patch.h"
 #include "collection/companion_name.h"
 #include "collection/pages.h"
-#include "snapshot_chunk.h"
-#include "storage/map.h"
+#include "capture/snapshot_chunk.h"
+#include "state/map.h"
 #include "replica.h"
 
 static uint32_t

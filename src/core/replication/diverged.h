@@ -5,7 +5,7 @@
 #define DIVERGED_H_INCLUDED
 
 #include "archive/archive_file.h"
-#include "archive.h"
+#include "capture/archive.h"
 
 #define DIVERGED_NONE UINT32_MAX
 

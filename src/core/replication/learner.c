@@ -3,13 +3,13 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "wire/status.h"
-#include "range_sums.h"
-#include "snapshot_chunk.h"
-#include "storage/op_context.h"
-#include "storage/storage_limits.h"
+#include "capture/range_sums.h"
+#include "capture/snapshot_chunk.h"
+#include "calls/op_context.h"
+#include "limits/storage_limits.h"
 #include "watch/history_chunk.h"
 #include "replica.h"
-#include "replica_room.h"
+#include "limits/replica_room.h"
 
 #define S_TOMBS_MAX (64u << 20) // Bytes of tombstones
 #define S_LEARNING 4            // Learners of a storage actor that get their full credit; more share it

@@ -4,7 +4,7 @@
 
 #include "wire/status.h"
 #include "former_replicas.h"
-#include "range_sums.h"
+#include "capture/range_sums.h"
 
 static bool
 s_has_compare_messages (const storage_t *self)

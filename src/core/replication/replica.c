@@ -1,8 +1,8 @@
 //  replica: shared by primaries, backups and learners; see replica.h.
 //  SPDX-License-Identifier: MPL-2.0
 #include "wire/status.h"
-#include "storage/intents.h"
-#include "archive.h"
+#include "transactions/intents.h"
+#include "capture/archive.h"
 #include "log_range.h"
 #include "replica.h"
 

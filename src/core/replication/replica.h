@@ -6,11 +6,11 @@
 
 #include "base/fault_rules.h"
 #include "journal/journal_block.h"
-#include "storage/storage_impl.h"
-#include "log_entry.h"
-#include "log_tail.h"
-#include "partition.h"
-#include "replica_history.h"
+#include "state/storage_state.h"
+#include "partition/log_entry.h"
+#include "capture/log_tail.h"
+#include "partition/partition.h"
+#include "capture/replica_history.h"
 #include "cluster/feature.h"
 
 #define REPLICA_MESSAGE_MAX (256u << 10) // Bytes of entries in one message; larger entries are sent in parts

@@ -2,7 +2,7 @@
 //  limits, and with the disk.
 //  SPDX-License-Identifier: MPL-2.0
 #include "eventual/ap.h"
-#include "storage/storage_limits.h"
+#include "limits/storage_limits.h"
 #include "replica.h"
 
 #define S_HELD_MAX (4u << 20) // Further messages are dropped, and their requests are repeated

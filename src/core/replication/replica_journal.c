@@ -4,10 +4,10 @@
 #include "base/mem.h"
 #include "journal/disk_watch.h"
 #include "journal/journal_block.h"
-#include "snapshot_chunk.h"
-#include "snapshot_reader.h"
+#include "capture/snapshot_chunk.h"
+#include "capture/snapshot_reader.h"
 #include "eventual/ap.h"
-#include "storage/map.h"
+#include "state/map.h"
 #include "replica.h"
 
 //  A reset and a snapshot never overlap: the snapshot would bring back the data that the reset discards.

@@ -4,8 +4,8 @@
 #include "base/fault_rules.h"
 #include "cluster/sound_to.h"
 #include "journal/journal_block.h"
-#include "storage/map.h"
-#include "storage/queue_tracker.h"
+#include "state/map.h"
+#include "queues/queue_tracker.h"
 #include "log_check.h"
 
 #define S_TRIM_PAGES 4096

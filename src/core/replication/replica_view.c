@@ -2,13 +2,13 @@
 //  the data that a copy has, not on its previous role.
 //  SPDX-License-Identifier: MPL-2.0
 #include "eventual/ap.h"
-#include "storage/storage_limits.h"
-#include "storage/map.h"
-#include "storage/queue_tracker.h"
+#include "limits/storage_limits.h"
+#include "state/map.h"
+#include "queues/queue_tracker.h"
 #include "diverged.h"
 #include "former_replicas.h"
 #include "log_check.h"
-#include "session_id.h"
+#include "partition/session_id.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Roles

@@ -2,11 +2,11 @@
 //  see replica.h and peer.def.
 //  SPDX-License-Identifier: MPL-2.0
 #include "eventual/ap.h"
-#include "storage/storage_limits.h"
+#include "limits/storage_limits.h"
 #include "former_replicas.h"
 #include "log_check.h"
 #include "log_range.h"
-#include "replica_room.h"
+#include "limits/replica_room.h"
 #include "verifier.h"
 #include "wire/status.h"
 

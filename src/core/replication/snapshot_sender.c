@@ -5,8 +5,8 @@
 #include "base/mem.h"
 #include "wire/status.h"
 #include "replica.h"
-#include "snapshot_chunk.h"
-#include "snapshot_reader.h"
+#include "capture/snapshot_chunk.h"
+#include "capture/snapshot_reader.h"
 
 #define S_HEAD 128         // Upper bound for a message header
 #define S_TRIES 4          // Unsuccessful resends before a learner is given up

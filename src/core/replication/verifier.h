@@ -6,7 +6,7 @@
 #define VERIFIER_H_INCLUDED
 
 #include "storage/storage.h"
-#include "partition.h"
+#include "partition/partition.h"
 
 static inline bool
 verifier_handles (peer_type_t type)

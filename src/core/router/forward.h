@@ -23,7 +23,7 @@
 
 #include "cluster/view.h"
 #include "commit/commit.h"
-#include "replication/dedup.h"
+#include "partition/dedup.h"
 #include "security/permission.h"
 #include "stats/slow_log.h"
 #include "wire/wire.h"

@@ -13,8 +13,8 @@
 #include "wire/slot.h"
 #include "eventual/ap.h"
 #include "replication/replica.h"
-#include "in_place.h"
-#include "intents.h"
+#include "operations/in_place.h"
+#include "transactions/intents.h"
 #include "base/utf8.h"
 #include "security/audit.h"
 

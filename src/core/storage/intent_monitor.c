@@ -4,7 +4,7 @@
 
 #include "commit/intent.h"
 #include "replication/replica.h"
-#include "intents.h"
+#include "transactions/intents.h"
 
 #define S_INTERVAL_MS 100
 #define S_REPEAT_MS 1000

@@ -3,7 +3,7 @@
 #include "parked_requests.h"
 
 #include "replication/replica.h"
-#include "map.h"
+#include "state/map.h"
 
 typedef struct {
     storage_t *storage;

@@ -1,6 +1,6 @@
 //  resume: resumes the requests that wait at a storage actor for a lock, an element or a change.
 //  SPDX-License-Identifier: MPL-2.0
-#include "intents.h"
+#include "transactions/intents.h"
 #include "replication/replica.h"
 
 //  The request is admitted again, because this member may no longer be the primary. Checking the lease with a

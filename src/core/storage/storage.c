@@ -6,13 +6,13 @@
 
 #include "base/mem.h"
 #include "eventual/ap.h"
-#include "replication/archive.h"
+#include "capture/archive.h"
 #include "replication/replica.h"
 #include "replication/verifier.h"
-#include "job_grace.h"
-#include "storage_limits.h"
-#include "map.h"
-#include "queue_tracker.h"
+#include "queues/job_grace.h"
+#include "limits/storage_limits.h"
+#include "state/map.h"
+#include "queues/queue_tracker.h"
 
 //  The sweep has found an expired entry.
 static bool

@@ -7,7 +7,7 @@
 #include "stats/op_stats.h"
 #include "cluster/lease.h"
 #include "cluster/peer.h"
-#include "replication/change_feed.h"
+#include "capture/change_feed.h"
 #include "store/reclaim.h"
 #include "stats/stats_request.h"
 #include "store/store.h"
@@ -121,7 +121,7 @@ typedef struct {
 void
 storage_clocks (storage_t *self, timestamps_t moment);
 
-//  The ID of a standalone node's latest barrier (replication/barrier.h), or 0. storage_batch follows it by
+//  The ID of a standalone node's latest barrier (log/barrier.h), or 0. storage_batch follows it by
 //  itself.
 uint64_t
 storage_node_barrier (const storage_t *self);
@@ -265,7 +265,7 @@ void
 storage_refuse (storage_t *self, request_batch_t *batch, buf_t *out, unsigned status, const char *text);
 
 //  ------------------------------------------------------------------------------------------------
-//  Replication: a storage in a cluster (replication/replication.c, replica_view.c, replica_migration.c).
+//  Replication: a storage in a cluster (state/replication_state.c, replica_view.c, replica_migration.c).
 //  Without a view it owns all its partitions alone.
 
 //  Functions that a storage calls; they must not call it.

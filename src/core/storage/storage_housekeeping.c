@@ -1,18 +1,18 @@
 //  storage_housekeeping: background work in small steps: expiry, resizing, compaction, finding large entries.
 //  SPDX-License-Identifier: MPL-2.0
-#include "replication/archive.h"
-#include "replication/log_tail.h"
-#include "replication/replica_room.h"
-#include "companion_sweep.h"
-#include "history_budget.h"
-#include "history_end.h"
-#include "job_grace.h"
-#include "job_lease.h"
-#include "queue_mark.h"
-#include "queue_tracker.h"
-#include "sessions.h"
-#include "storage_limits.h"
-#include "map.h"
+#include "capture/archive.h"
+#include "capture/log_tail.h"
+#include "limits/replica_room.h"
+#include "limits/companion_sweep.h"
+#include "capture/history_budget.h"
+#include "operations/history_end.h"
+#include "queues/job_grace.h"
+#include "companion/job_lease.h"
+#include "queues/queue_mark.h"
+#include "queues/queue_tracker.h"
+#include "limits/sessions.h"
+#include "limits/storage_limits.h"
+#include "state/map.h"
 
 #define S_TICK_MS 20           // While there is something to sweep, resize or compact
 #define S_ROUND_MS 1000        // Approximate time of a round over all tables

@@ -6,7 +6,7 @@
 #include "storage_reader.h"
 
 #include "base/mem.h"
-#include "map.h"
+#include "state/map.h"
 #include "store/index_impl.h"
 #include "store/reclaim_impl.h"
 #include "wire/slot.h"

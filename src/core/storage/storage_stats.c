@@ -7,8 +7,8 @@
 #include "collection/collection.h"
 #include "collection/small_hash.h"
 #include "eventual/ap.h"
-#include "map.h"
-#include "queue_tracker.h"
+#include "state/map.h"
+#include "queues/queue_tracker.h"
 #include "wire/status.h"
 
 #define S_STORES_MAX 16384 // Approximate number of stores examined for one page of maps

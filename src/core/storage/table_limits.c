@@ -2,10 +2,10 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "table_limits.h"
 
-#include "queue_tracker.h"
+#include "queues/queue_tracker.h"
 #include "replication/replica.h"
-#include "storage_impl.h"
-#include "storage_limits.h"
+#include "state/storage_state.h"
+#include "limits/storage_limits.h"
 
 #define S_INTERVAL_MS 1000
 #define S_WAITING "waiting requests in one storage actor; use fewer blocked clients, or add members"

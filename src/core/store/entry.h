@@ -45,7 +45,7 @@ _Static_assert(offsetof (entry_t, data) == ENTRY_HEAD, "the layout of entries");
 #define ENTRY_MUTABLE 4u    // The same. The value is a string that is patched in place
 #define ENTRY_PADDED 8u     // Only with ENTRY_MUTABLE. The string has room to grow (entry_padded_size)
 #define ENTRY_FAR_HEAD (ENTRY_HEAD + 16)
-#define ENTRY_FRESH 0x40000000u // In the S3-FIFO queue of new entries (storage/eviction.h)
+#define ENTRY_FRESH 0x40000000u // In the S3-FIFO queue of new entries (limits/eviction.h)
 #define ENTRY_HIT 0x10000000u
 #define ENTRY_HITS (3 * ENTRY_HIT) // Number of accesses since it was added or last spared, at most 3
 #define ENTRY_MARKS (ENTRY_FRESH | ENTRY_HITS)

@@ -1,5 +1,5 @@
 //  store: the entries of one map in one partition: index, entries and exact accounting. It handles bytes,
-//  versions and deadlines; operations are implemented above it (core/storage).
+//  versions and deadlines; operations are implemented above it (core/operations).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef STORE_H_INCLUDED
 #define STORE_H_INCLUDED

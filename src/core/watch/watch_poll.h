@@ -6,7 +6,7 @@
 //      item    = span, kind u8, key size u32, value size u32, version u64, ttl u64, key, value
 //      span    = seq u64, index u32, scan u64, seen u64, partition u16, in snapshot u8
 //
-//  From format level 4, 128 is added to the scope to ask for notes (storage/watch_notes.h).
+//  From format level 4, 128 is added to the scope to ask for notes (calls/watch_notes.h).
 //  Adding 64 instead asks only for the lag, and the reply is then a watch_lag_t.
 //  `bytes` limits the size of the reply. Each item has its partition's span as it is after that item.
 //  Partitions without an item have no changes.

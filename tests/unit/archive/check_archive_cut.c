@@ -2,11 +2,11 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
-#include "replication/archive_changes.h"
+#include "capture/archive_changes.h"
 #include "archive/archive_cut.h"
 #include "commit/intent.h"
 #include "lib/test.h"
-#include "replication/snapshot_chunk.h"
+#include "capture/snapshot_chunk.h"
 
 #define HOME "{1}00000000000000aa.1.1" // In partition 0
 #define PART "{2}00000000000000aa.1.1" // In partition 1

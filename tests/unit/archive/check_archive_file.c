@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "archive/archive_file.h"
 #include "lib/test.h"
-#include "replication/snapshot_chunk.h"
+#include "capture/snapshot_chunk.h"
 
 #define FOLDER 0x1122334455667788
 

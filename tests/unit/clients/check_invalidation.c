@@ -5,7 +5,7 @@
 
 #include "lib/test.h"
 #include "base/mem.h"
-#include "replication/log_entry.h"
+#include "partition/log_entry.h"
 #include "clients/invalidation.h"
 #include "wire/wire.h"
 

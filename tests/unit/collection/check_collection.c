@@ -8,7 +8,7 @@
 #include "lib/command_rig.h"
 #include "lib/dice.h"
 #include "lib/test.h"
-#include "storage/map.h"
+#include "state/map.h"
 
 #define S_COMMANDS 16
 

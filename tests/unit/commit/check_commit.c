@@ -8,7 +8,7 @@
 #include "lib/dice.h"
 #include "lib/rig.h"
 #include "lib/test.h"
-#include "storage/in_place.h"
+#include "operations/in_place.h"
 #include "storage/storage_reader.h"
 
 #define S_PARTITIONS 8

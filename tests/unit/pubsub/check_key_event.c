@@ -5,7 +5,7 @@
 #include "pubsub/key_event.h"
 #include "lib/test.h"
 #include "base/mem.h"
-#include "replication/log_entry.h"
+#include "partition/log_entry.h"
 #include "wire/wire.h"
 
 static const key_event_source_t s_teller = { "n1", 2, 1700000000123 };

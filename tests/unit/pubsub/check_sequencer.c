@@ -5,7 +5,7 @@
 #include "lib/test.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/sequencer.h"
-#include "storage/last_publications.h"
+#include "state/last_publications.h"
 
 #define S_MEMBERS 3
 

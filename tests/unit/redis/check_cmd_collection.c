@@ -10,7 +10,7 @@
 #include "lib/test.h"
 #include "pubsub/topic.h"
 #include "redis/scripting/batch_format.h"
-#include "storage/map.h"
+#include "state/map.h"
 
 #define S_WRONG_TYPE "-WRONGTYPE Operation against a key holding the wrong kind of value"
 

@@ -4,8 +4,8 @@
 
 #include "redis/scripting/executor.h"
 #include "lib/redis_rig.h"
-#include "replication/archive.h"
-#include "storage/memory_limits.h"
+#include "capture/archive.h"
+#include "state/memory_limits.h"
 #include "lib/test.h"
 #include "wire/slot.h"
 

@@ -5,7 +5,7 @@
 #include "pubsub/key_event.h"
 #include "lib/test.h"
 #include "base/mem.h"
-#include "replication/log_entry.h"
+#include "partition/log_entry.h"
 
 static buf_t s_json, s_key, s_name;
 static keyspace_event_t s_note;

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "lib/copies.h"
 #include "lib/test.h"
-#include "storage/alarm.h"
+#include "state/alarm.h"
 
 static copies_t s_copies;
 static uint64_t s_id;

@@ -4,10 +4,10 @@
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
-#include "replication/dedup.h"
+#include "partition/dedup.h"
 #include "lock/lock.h"
 #include "base/mem.h"
-#include "replication/session_id.h"
+#include "partition/session_id.h"
 
 #define WAITS 999
 

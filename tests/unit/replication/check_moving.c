@@ -7,9 +7,9 @@
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
-#include "replication/snapshot_chunk.h"
+#include "capture/snapshot_chunk.h"
 #include "replication/replica.h"
-#include "storage/map.h"
+#include "state/map.h"
 
 TEST_CASE ("all", .timeout = TEST_TIMEOUT);
 

@@ -8,9 +8,9 @@
 #include "lib/dice.h"
 #include "lib/rig.h"
 #include "lib/test.h"
-#include "replication/change_feed.h"
-#include "replication/snapshot_chunk.h"
-#include "storage/alarm.h"
+#include "capture/change_feed.h"
+#include "capture/snapshot_chunk.h"
+#include "state/alarm.h"
 
 #define WAITS 999
 

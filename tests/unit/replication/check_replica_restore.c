@@ -5,7 +5,7 @@
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
-#include "replication/oplog.h"
+#include "partition/oplog.h"
 
 #include <stdio.h>
 

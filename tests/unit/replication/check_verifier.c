@@ -7,7 +7,7 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "replication/verifier_impl.h"
-#include "storage/map.h"
+#include "state/map.h"
 
 #define S_KEYS 200
 #define S_HOUR 3600000

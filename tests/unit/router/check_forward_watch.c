@@ -8,7 +8,7 @@
 #include "lib/test.h"
 #include "router/watch_monitor.h"
 #include "storage/parked_requests.h"
-#include "storage/storage_impl.h"
+#include "state/storage_state.h"
 
 #define S_PARTITIONS 8
 

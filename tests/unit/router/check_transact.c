@@ -1,7 +1,7 @@
 //  check_transact: TRANSACT is atomic and happens once, whichever of its steps are delayed or lost.
 //  SPDX-License-Identifier: MPL-2.0
 #include "lib/transact_rig.h"
-#include "storage/storage_limits.h"
+#include "limits/storage_limits.h"
 
 TEST_CASE ("one attempt", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
 

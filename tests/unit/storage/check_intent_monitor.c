@@ -3,7 +3,7 @@
 #include "commit/intent.h"
 #include "lib/copies.h"
 #include "lib/test.h"
-#include "storage/alarm.h"
+#include "state/alarm.h"
 #include "storage/intent_monitor.h"
 
 enum { PRIMARY, BACKUP, OWNER };

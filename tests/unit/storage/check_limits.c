@@ -8,8 +8,8 @@
 #include "lib/test.h"
 #include "base/mem.h"
 #include "wire/slot.h"
-#include "storage/storage_limits.h"
-#include "storage/map.h"
+#include "limits/storage_limits.h"
+#include "state/map.h"
 
 static rig_t s_rig;
 

@@ -6,7 +6,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "storage/memory_limits.h"
+#include "state/memory_limits.h"
 #include "lib/command_rig.h"
 #include "lib/dice.h"
 #include "lib/rig.h"

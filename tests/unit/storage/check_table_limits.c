@@ -6,7 +6,7 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "lock/lock.h"
-#include "storage/storage_impl.h"
+#include "state/storage_state.h"
 
 static copies_t s_copies;
 

@@ -11,7 +11,7 @@
 #include "element_sort.h"
 #include "elements.h"
 #include "replacement.h"
-#include "replication/log_entry.h"
+#include "partition/log_entry.h"
 
 #define S_BATCH 1024 // Members in one lookup command
 //  A source is read whole if it is at most this many times as large as the result, because a lookup takes

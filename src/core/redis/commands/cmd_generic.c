@@ -12,7 +12,7 @@
 #include "redis/connection/far_expiry.h"
 #include "base/args.h"
 #include "replacement.h"
-#include "replication/log_entry.h"
+#include "partition/log_entry.h"
 
 #define S_TRIES 1000
 

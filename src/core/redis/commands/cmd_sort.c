@@ -11,7 +11,7 @@
 #include "element_sort.h"
 #include "elements.h"
 #include "replacement.h"
-#include "replication/log_entry.h"
+#include "partition/log_entry.h"
 
 //  For request_spend
 #define S_LOOKUP_WORK 200

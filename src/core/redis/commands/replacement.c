@@ -7,7 +7,7 @@
 #include "collection/packed.h"
 #include "redis/connection/collection_reply.h"
 #include "redis/connection/far_expiry.h"
-#include "replication/log_entry.h"
+#include "partition/log_entry.h"
 #include "base/timer_heap.h"
 
 #define S_PIECE_BYTES (UINT64_C (128) << 10)

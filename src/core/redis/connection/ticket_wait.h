@@ -1,4 +1,4 @@
-//  ticket_wait: keeps a blocked client's ticket at the primary of one key (storage/tickets.h), by renewing a
+//  ticket_wait: keeps a blocked client's ticket at the primary of one key (queues/tickets.h), by renewing a
 //  WAIT until the ticket is called. After a failover the same WAIT creates the ticket again.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef TICKET_WAIT_H_INCLUDED

@@ -10,7 +10,7 @@
 #include "redis/connection/gateway_impl.h"
 #include "redis/connection/request_impl.h"
 #include "script_log.h"
-#include "storage/in_place.h"
+#include "operations/in_place.h"
 
 uint32_t
 batch_sender_rights (const redis_connection_t *connection)

@@ -11,7 +11,7 @@
 #include "redis/transactions/optimistic_memory.h"
 #include "job_offer.h"
 #include "script_log.h"
-#include "storage/in_place.h"
+#include "operations/in_place.h"
 #include "wire/slot.h"
 #include "redis/connection/acl.h"
 #include "redis/connection/connection_impl.h"

@@ -10,7 +10,7 @@
 #include "redis/connection/request_impl.h"
 #include "redis/protocol/confinement.h"
 #include "redis/tracking/tracking.h"
-#include "storage/in_place.h"
+#include "operations/in_place.h"
 #include "wire/slot.h"
 
 #define S_BYTES_MAX (SCRIPT_SHORT_BYTES / 4)

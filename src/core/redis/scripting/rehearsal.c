@@ -17,7 +17,7 @@
 #include "redis/connection/request_impl.h"
 #include "redis/connection/multi.h"
 #include "wire/slot.h"
-#include "replication/log_entry.h"
+#include "partition/log_entry.h"
 
 #define S_MEMORY (1u << 30)      // Of the copies; what is in them came through limits.value_max
 #define S_KEEP_ROOM (256u << 10) // Of a buffer between two scripts

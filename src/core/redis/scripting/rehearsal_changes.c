@@ -7,7 +7,7 @@
 #include "redis/connection/gateway_impl.h"
 #include "redis/connection/request_impl.h"
 #include "rehearsal_impl.h"
-#include "replication/log_entry.h"
+#include "partition/log_entry.h"
 #include "wire/slot.h"
 
 #define S_REVOCATIONS_MAX 10000 // After this many changes, deletions of missing keys are left out

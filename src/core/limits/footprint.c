@@ -1,0 +1,137 @@
+//  footprint: see footprint.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "footprint.h"
+
+#include "cluster/sizes.h"
+#include "eventual/ap.h"
+#include "state/map.h"
+
+#define S_INTERVAL_MS 50
+#define S_STORES_PER_MS 2000 // With very many maps and partitions, measurements become less frequent
+
+static bool
+s_evicts (const storage_t *storage, const map_t *map)
+{
+    const eviction_t *eviction = map->eviction ? map->eviction : &storage->eviction;
+    return eviction->policy != MAP_POLICY_NONE && !is_companion (map_name (map));
+}
+
+static const map_t *
+s_companion (storage_t *storage, const map_t *map)
+{
+    companion_name_t name;
+    return map_find (storage, companion_name (map_name (map), &name));
+}
+
+//  The nodes of collections are evicted with their heads, so the companion counts too, except for queues.
+static void
+s_add_map (room_t *sum, const map_t *map, const map_t *companion, uint32_t local)
+{
+    const store_t *store = map_store (map, local);
+    if (!store || store_entries (store) == 0)
+        return;
+    const store_t *nodes = companion ? map_store (companion, local) : NULL;
+    uint64_t bytes = store->used_bytes + (nodes ? nodes->used_bytes : 0);
+    sum->entries += store_entries (store);
+    sum->bytes += bytes > store->queue_bytes ? bytes - store->queue_bytes : 0;
+}
+
+room_t
+footprint_evictable (storage_t *storage, uint32_t local)
+{
+    room_t sum = { 0, 0 };
+    const map_t *map;
+    for (uint32_t number = 0; (map = map_numbered (storage, number)); number++)
+        if (map_store (map, local) && s_evicts (storage, map))
+            s_add_map (&sum, map, s_companion (storage, map), local);
+    return sum;
+}
+
+//  Returns the number of stores that it has visited.
+static uint64_t
+s_measure_partitions (storage_t *storage)
+{
+    uint64_t visited = storage->local_partitions;
+    for (uint32_t local = 0; local < storage->local_partitions; local++)
+        storage->partitions[local].evictable = (room_t) { 0, 0 };
+    const map_t *map;
+    for (uint32_t number = 0; (map = map_numbered (storage, number)); number++) {
+        if (!s_evicts (storage, map))
+            continue;
+        const map_t *companion = s_companion (storage, map);
+        for (uint32_t local = 0; local < storage->local_partitions; local++)
+            s_add_map (&storage->partitions[local].evictable, map, companion, local);
+        visited += storage->local_partitions;
+    }
+    return visited;
+}
+
+void
+footprint_measure (storage_t *storage, uint64_t now)
+{
+    footprint_t *self = &storage->footprint;
+    if (now < self->due_at)
+        return;
+    uint64_t published = self->published;
+    *self = (footprint_t) { .due_at = now + S_INTERVAL_MS
+                                      + s_measure_partitions (storage) / S_STORES_PER_MS };
+    for (uint32_t local = 0; local < storage->local_partitions; local++) {
+        const partition_t *part = &storage->partitions[local];
+        room_t *sum = part->primary.counted        ? &self->primaries
+                      : part->role == ROLE_BACKUP  ? &self->backups
+                      : part->role == ROLE_LEARNER ? &self->learners
+                                                   : NULL;
+        if (!sum)
+            continue;
+        sum->entries += part->evictable.entries;
+        sum->bytes += part->evictable.bytes;
+        self->primary_count += sum == &self->primaries;
+        self->backup_count += sum == &self->backups;
+    }
+    self->published = self->primaries.bytes;
+    if (storage_level (storage) >= SIZES_LEVEL)
+        self->published += self->backups.bytes + self->learners.bytes;
+    if (storage->config.budgets && self->published != published)
+        atomic_fetch_add (&budgets_node (storage->config.budgets)->bytes.evictable,
+                          self->published - published);
+}
+
+uint64_t
+footprint_node_evictable (const storage_t *storage)
+{
+    budgets_t *budgets = storage->config.budgets;
+    return budgets ? atomic_load (&budgets_node (budgets)->bytes.evictable) : storage->footprint.published;
+}
+
+//  Hash tables are not counted by partition, so they are charged in proportion to the entries' memory.
+static uint64_t
+s_with_tables (const pool_t *pool, uint64_t bytes)
+{
+    return bytes
+               ? bytes + (uint64_t) ((double) bytes / (double) pool->used_bytes * (double) pool->index_bytes)
+               : 0;
+}
+
+void
+storage_encode_sizes (storage_t *self, uint64_t now, buf_t *out)
+{
+    footprint_measure (self, now);
+    const struct ap *ap = self->cluster.ap;
+    bool with_entries = storage_level (self) >= FEATURE_CLUSTER_SETTINGS;
+    size_limit_t limit = { .bytes = self->bytes.share ? portion_most (&self->bytes) : 0,
+                           .entries = with_entries && self->entries.share ? portion_most (&self->entries)
+                                                                          : 0 };
+    sizes_encode_limit (limit, out);
+    for (uint32_t local = 0; local < self->local_partitions; local++) {
+        const partition_t *part = &self->partitions[local];
+        if (!replica_is_in_sync (part))
+            continue;
+        uint64_t used = self->tallies[local].used_bytes;
+        uint64_t evictable = part->evictable.bytes < used ? part->evictable.bytes : used;
+        uint64_t ap_bytes = ap ? s_with_tables (ap_pool (ap), ap_partition_bytes (ap, local)) : 0;
+        partition_size_t size = { .bytes = s_with_tables (&self->pool, used) + ap_bytes,
+                                  .kept = s_with_tables (&self->pool, used - evictable) + ap_bytes,
+                                  .entries = with_entries ? self->tallies[local].entries : 0 };
+        sizes_encode_partition (part->id, size, out);
+    }
+}
