@@ -47,7 +47,7 @@ if [ ! -f "$store/store.h" ]; then
     echo "nothing to look at: no $store/store.h"
     failed=1
 elif grep -nE '^# *include *"[^"]*/' "$store"/*.[ch] | grep -vE '"(base|store)/[^/]*"'; then
-    echo "core/store may include only core/base: move the code that needs more to core/storage"
+    echo "core/store may include only core/base: move the code that needs more to core/operations"
     failed=1
 fi
 

@@ -68,7 +68,7 @@ libzgrid_core_la_SOURCES += src/core/security/audit.c src/core/security/audit.h 
 libzgrid_core_la_SOURCES += src/core/stats/big_entries.c src/core/stats/big_entries.h \
     src/core/stats/hot_keys.c src/core/stats/hot_keys.h src/core/stats/op_stats.c \
     src/core/stats/op_stats.h src/core/stats/slow_log.c src/core/stats/slow_log.h src/core/stats/stat.def \
-    src/core/stats/stats.c src/core/stats/stats_request.c src/core/stats/stats_request.h \
+    src/core/stats/stats.c src/core/stats/stats.h src/core/stats/stats_request.c src/core/stats/stats_request.h \
     src/core/stats/stats_table.c src/core/stats/stats_table.def src/core/stats/stats_table.h
 libzgrid_core_la_SOURCES += src/core/wire/proxy_route.c src/core/wire/proxy_route.h src/core/wire/queue_keys.c \
     src/core/wire/queue_keys.h src/core/collection/job_list.c src/core/collection/job_list.h
@@ -261,38 +261,43 @@ libzgrid_core_la_SOURCES += src/core/partition/dedup.c src/core/partition/dedup.
     src/core/partition/session_id.c src/core/partition/session_id.h src/core/partition/session_table.c \
     src/core/partition/session_table.h
 libzgrid_core_la_SOURCES += src/core/state/alarm.c src/core/state/alarm.h src/core/state/budget.c src/core/state/budget.h \
-    src/core/state/cache_exemption.c src/core/state/cache_exemption.h src/core/state/call.c \
+    src/core/state/cache_exemption.c src/core/state/cache_exemption.h src/core/state/call.c src/core/state/call.h \
     src/core/state/election_reserve.c src/core/state/election_reserve.h src/core/state/last_publications.c \
     src/core/state/last_publications.h src/core/state/map.h src/core/state/map_use.h src/core/state/memory_limits.h \
     src/core/state/missing_keys.c src/core/state/missing_keys.h src/core/state/replication_state.h \
     src/core/state/scan_filter.c src/core/state/scan_filter.h src/core/state/scan_page.c src/core/state/scan_page.h \
-    src/core/state/storage_state.h
+    src/core/state/storage_state.h src/core/state/storage_types.h
 libzgrid_core_la_SOURCES += src/core/eventual/ap.c src/core/eventual/ap.h src/core/eventual/ap_disk.c \
     src/core/eventual/ap_impl.h src/core/eventual/ap_maps.c src/core/eventual/ap_record.c src/core/eventual/ap_sync.c \
     src/core/eventual/ap_tombstones.c src/core/eventual/ap_verify.c src/core/eventual/ap_verify.h src/core/eventual/hlc.h
 libzgrid_core_la_SOURCES += src/core/waiting/intent_waiters.c src/core/waiting/intent_waiters.h \
     src/core/waiting/key_waiter_queues.c src/core/waiting/key_waiter_queues.h
 libzgrid_core_la_SOURCES += src/core/capture/archive.c src/core/capture/archive.h src/core/capture/archive_changes.c \
-    src/core/capture/archive_changes.h src/core/capture/change_feed.c src/core/capture/change_feed.h \
-    src/core/capture/history_budget.c src/core/capture/history_budget.h src/core/capture/log_tail.c \
-    src/core/capture/log_tail.h src/core/capture/range_sums.c src/core/capture/range_sums.h src/core/capture/replica_feed.c \
-    src/core/capture/replica_history.c src/core/capture/replica_history.h src/core/capture/slice_digest.c \
-    src/core/capture/slice_digest.h src/core/capture/snapshot_chunk.c src/core/capture/snapshot_chunk.h \
-    src/core/capture/snapshot_reader.c src/core/capture/snapshot_reader.h
+    src/core/capture/archive_changes.h src/core/capture/capture_impl.h src/core/capture/change_feed.c \
+    src/core/capture/change_feed.h src/core/capture/history_budget.c src/core/capture/history_budget.h \
+    src/core/capture/log_tail.c src/core/capture/log_tail.h src/core/capture/range_sums.c src/core/capture/range_sums.h \
+    src/core/capture/replica_feed.c src/core/capture/replica_feed.h src/core/capture/replica_history.c \
+    src/core/capture/replica_history.h src/core/capture/slice_digest.c src/core/capture/slice_digest.h \
+    src/core/capture/snapshot_chunk.c src/core/capture/snapshot_chunk.h src/core/capture/snapshot_reader.c \
+    src/core/capture/snapshot_reader.h
 libzgrid_core_la_SOURCES += src/core/transactions/claims.c src/core/transactions/claims.h src/core/transactions/intents.c \
-    src/core/transactions/intents.h src/core/transactions/write_set.c src/core/transactions/write_set.h
+    src/core/transactions/intents.h src/core/transactions/transactions_impl.h src/core/transactions/write_set.c \
+    src/core/transactions/write_set.h
 libzgrid_core_la_SOURCES += src/core/companion/companion_due.c src/core/companion/companion_due.h \
-    src/core/companion/draft.c src/core/companion/draft.h src/core/companion/job_lease.c src/core/companion/job_lease.h \
-    src/core/companion/past_versions.c src/core/companion/past_versions.h
+    src/core/companion/companions.h src/core/companion/draft.c src/core/companion/draft.h src/core/companion/job_lease.c \
+    src/core/companion/job_lease.h src/core/companion/past_versions.c src/core/companion/past_versions.h
 libzgrid_core_la_SOURCES += src/core/log/barrier.c src/core/log/barrier.h src/core/log/fence_expiry.c \
-    src/core/log/fence_expiry.h src/core/log/min_sync.c src/core/log/min_sync.h src/core/log/replica_intents.c \
-    src/core/log/replica_lock.c
+    src/core/log/fence_expiry.h src/core/log/held_replies.c src/core/log/held_replies.h src/core/log/journal_writer.c \
+    src/core/log/journal_writer.h src/core/log/min_sync.c src/core/log/min_sync.h src/core/log/replica_intents.c \
+    src/core/log/replica_lock.c src/core/log/replica_lock.h src/core/log/replicated_log.c src/core/log/replicated_log.h
 libzgrid_core_la_SOURCES += src/core/limits/companion_sweep.c src/core/limits/companion_sweep.h src/core/limits/eviction.c \
-    src/core/limits/eviction.h src/core/limits/footprint.c src/core/limits/footprint.h src/core/limits/map_review.c \
-    src/core/limits/map_review.h src/core/limits/metadata_memory.c src/core/limits/metadata_memory.h \
-    src/core/limits/replica_room.c src/core/limits/replica_room.h src/core/limits/sessions.c src/core/limits/sessions.h \
-    src/core/limits/storage_limits.c src/core/limits/storage_limits.h src/core/limits/storage_maps.c
-libzgrid_core_la_SOURCES += src/core/calls/load_ticket.c src/core/calls/load_ticket.h src/core/calls/op_context.c \
+    src/core/limits/eviction.h src/core/limits/footprint.c src/core/limits/footprint.h src/core/limits/limits_impl.h \
+    src/core/limits/map_review.c src/core/limits/map_review.h src/core/limits/metadata_memory.c \
+    src/core/limits/metadata_memory.h src/core/limits/replica_room.c src/core/limits/replica_room.h \
+    src/core/limits/sessions.c src/core/limits/sessions.h src/core/limits/storage_limits.c src/core/limits/storage_limits.h \
+    src/core/limits/storage_maps.c src/core/limits/storage_maps.h
+libzgrid_core_la_SOURCES += src/core/calls/collection_call.c src/core/calls/collection_call.h \
+    src/core/calls/command_buffers.h src/core/calls/load_ticket.c src/core/calls/load_ticket.h src/core/calls/op_context.c \
     src/core/calls/op_context.h src/core/calls/string_write.c src/core/calls/string_write.h src/core/calls/watch_notes.c \
     src/core/calls/watch_notes.h
 libzgrid_core_la_SOURCES += src/core/queues/dead_letter.c src/core/queues/dead_letter.h src/core/queues/exec_jobs.c \
@@ -300,16 +305,16 @@ libzgrid_core_la_SOURCES += src/core/queues/dead_letter.c src/core/queues/dead_l
     src/core/queues/job_move.h src/core/queues/job_schedule.c src/core/queues/job_schedule.h src/core/queues/key_waiters.c \
     src/core/queues/key_waiters.h src/core/queues/op_jobs.c src/core/queues/op_queue.c src/core/queues/queue_mark.c \
     src/core/queues/queue_mark.h src/core/queues/queue_report.c src/core/queues/queue_tracker.c \
-    src/core/queues/queue_tracker.h src/core/queues/tickets.c src/core/queues/tickets.h
-libzgrid_core_la_SOURCES += src/core/operations/ap_execute.c src/core/operations/exec_guards.c \
-    src/core/operations/exec_guards.h src/core/operations/exec_room.c src/core/operations/exec_room.h \
-    src/core/operations/history_end.c src/core/operations/history_end.h src/core/operations/in_place.c \
-    src/core/operations/in_place.h src/core/operations/in_place_exec.c src/core/operations/in_place_impl.h \
-    src/core/operations/in_place_ops.c src/core/operations/in_place_scope.c src/core/operations/op_bye.c \
-    src/core/operations/op_collection.c src/core/operations/op_collection.h src/core/operations/op_copy.c \
-    src/core/operations/op_exec.c src/core/operations/op_key.c src/core/operations/op_lock.c \
+    src/core/queues/queue_tracker.h src/core/queues/queues_impl.h src/core/queues/tickets.c src/core/queues/tickets.h
+libzgrid_core_la_SOURCES += src/core/operations/ap_execute.c src/core/operations/ap_execute.h \
+    src/core/operations/exec_guards.c src/core/operations/exec_guards.h src/core/operations/exec_room.c \
+    src/core/operations/exec_room.h src/core/operations/history_end.c src/core/operations/history_end.h \
+    src/core/operations/in_place.c src/core/operations/in_place.h src/core/operations/in_place_exec.c \
+    src/core/operations/in_place_impl.h src/core/operations/in_place_ops.c src/core/operations/in_place_scope.c \
+    src/core/operations/op_bye.c src/core/operations/op_collection.c src/core/operations/op_collection.h \
+    src/core/operations/op_copy.c src/core/operations/op_exec.c src/core/operations/op_key.c src/core/operations/op_lock.c \
     src/core/operations/op_number.c src/core/operations/op_outcome.c src/core/operations/op_poll.c \
-    src/core/operations/op_scan.c src/core/operations/op_sequence.c
+    src/core/operations/op_scan.c src/core/operations/op_sequence.c src/core/operations/operations.h
 libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/backup.c src/core/replication/commit_stalls.c \
     src/core/replication/commit_waits.c src/core/replication/diverged.c src/core/replication/diverged.h \
     src/core/replication/former_replicas.c src/core/replication/former_replicas.h src/core/replication/learner.c \
@@ -320,11 +325,12 @@ libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/ba
     src/core/replication/outbox.c src/core/replication/pace.c src/core/replication/pace.h src/core/replication/primary.c \
     src/core/replication/replica.c src/core/replication/replica.h src/core/replication/replica_ap.c \
     src/core/replication/replica_journal.c src/core/replication/replica_migration.c src/core/replication/replica_restore.c \
-    src/core/replication/replica_view.c src/core/replication/replication.c src/core/replication/snapshot_sender.c \
-    src/core/replication/verifier.c src/core/replication/verifier.h src/core/replication/verifier_backup.c \
-    src/core/replication/verifier_impl.h src/core/replication/verifier_pass.c src/core/replication/verifier_repair.c
-libzgrid_core_la_SOURCES += src/core/storage/execute.c src/core/storage/intent_monitor.c src/core/storage/intent_monitor.h \
-    src/core/storage/parked_requests.c src/core/storage/parked_requests.h src/core/storage/resume.c \
-    src/core/storage/storage.c src/core/storage/storage.h src/core/storage/storage_housekeeping.c \
-    src/core/storage/storage_reader.c src/core/storage/storage_reader.h src/core/storage/storage_stats.c \
-    src/core/storage/table_limits.c src/core/storage/table_limits.h
+    src/core/replication/replica_view.c src/core/replication/replication.c src/core/replication/replication.h \
+    src/core/replication/snapshot_sender.c src/core/replication/verifier.c src/core/replication/verifier.h \
+    src/core/replication/verifier_backup.c src/core/replication/verifier_impl.h src/core/replication/verifier_pass.c \
+    src/core/replication/verifier_repair.c
+libzgrid_core_la_SOURCES += src/core/storage/execute.c src/core/storage/housekeeping_impl.h \
+    src/core/storage/intent_monitor.c src/core/storage/intent_monitor.h src/core/storage/parked_requests.c \
+    src/core/storage/parked_requests.h src/core/storage/resume.c src/core/storage/storage.c src/core/storage/storage.h \
+    src/core/storage/storage_housekeeping.c src/core/storage/storage_reader.c src/core/storage/storage_reader.h \
+    src/core/storage/storage_stats.c src/core/storage/table_limits.c src/core/storage/table_limits.h

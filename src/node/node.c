@@ -18,6 +18,7 @@
 #include "host/threads.h"
 #include "base/mem.h"
 #include "node_impl.h"
+#include "stats/stats.h"
 
 #define S_QUEUE_MAX 4096        // Most messages in flight from a router to one other actor
 #define S_ROUTES_MAX 4096       // Slow clients for which a client socket queues replies

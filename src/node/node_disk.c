@@ -9,6 +9,7 @@
 #include "node_impl.h"
 #include "base/text.h"
 #include "cluster/start_number.h"
+#include "stats/stats.h"
 
 #define S_OUTDATED "outdated" // This file marks a directory that the cluster has rejected as an older copy
 

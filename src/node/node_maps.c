@@ -4,6 +4,7 @@
 #include "node_impl.h"
 
 #include "cluster/map_change.h"
+#include "limits/storage_maps.h"
 
 static bool
 s_has_entries (const zgrid_node_t *self, bytes_t map)

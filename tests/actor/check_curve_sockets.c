@@ -12,6 +12,7 @@
 #include "client/stream.h"
 #include "lib/test.h"
 #include "wire/zmtp.h"
+#include "stats/stats.h"
 
 #define S_FRAME_MAX 4000000
 #define S_WAIT_MS 20000

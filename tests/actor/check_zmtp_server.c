@@ -11,6 +11,7 @@
 #include "host/guests.h"
 #include "lib/test.h"
 #include "wire/zmtp.h"
+#include "stats/stats.h"
 
 #define S_OUTPUT_MAX 1000000
 #define S_FRAME_MAX 4000000

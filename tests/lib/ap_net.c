@@ -10,6 +10,7 @@
 #include "test.h"
 #include "wire/slot.h"
 #include "wire/status.h"
+#include "operations/ap_execute.h"
 
 ap_net_t ap_net;
 static buf_t s_out;

@@ -8,6 +8,7 @@
 #include "collection/collection.h"
 #include "state/map.h"
 #include "test.h"
+#include "companion/draft.h"
 
 #define S_LINE_MAX 4096
 #define S_WORD_MAX 200000

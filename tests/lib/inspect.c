@@ -8,6 +8,9 @@
 #include "replication/replica.h"
 #include "state/map.h"
 #include "store/index_impl.h"
+#include "limits/storage_maps.h"
+#include "limits/eviction.h"
+#include "limits/limits_impl.h"
 
 void
 storage_watch (storage_t *self, storage_commit_fn *committed, void *arg)
@@ -105,7 +108,7 @@ static void
 s_verify_limits (storage_t *self)
 {
     directory_t *directory = map_directory (self);
-    usage_t rest = { self->eviction.all.entries, self->eviction.all.used_bytes, NULL };
+    usage_t rest = { self->limits->eviction.all.entries, self->limits->eviction.all.used_bytes, NULL };
     for (uint32_t number = 0; directory && number < directory->count; number++) {
         const map_t *map = directory->slots[directory->room + number];
         usage_t tally = { 0 };
@@ -120,13 +123,13 @@ s_verify_limits (storage_t *self)
         companion_name_t name;
         bool is_hidden = is_companion (map_name (map));
         const map_t *owner = is_hidden ? map_find (self, companion_owner (map_name (map))) : map;
-        const eviction_t *eviction = owner && owner->eviction ? owner->eviction : &self->eviction;
+        const eviction_t *eviction = owner && owner->eviction ? owner->eviction : &self->limits->eviction;
         assert (map->tally.all == &eviction->all);
         if (map->eviction) {
             const map_t *companion = map_find (self, companion_name (map_name (map), &name));
             tally.used_bytes += companion ? companion->tally.used_bytes : 0;
             assert (eviction->all.entries == tally.entries && eviction->all.used_bytes == tally.used_bytes);
-        } else if (eviction == &self->eviction) {
+        } else if (eviction == &self->limits->eviction) {
             rest.entries -= tally.entries;
             rest.used_bytes -= tally.used_bytes;
         }

@@ -9,6 +9,7 @@
 #include "model_impl.h"
 #include "wire/op_options.h"
 #include "wire/slot.h"
+#include "stats/stats.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  The list

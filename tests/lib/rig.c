@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "wire/slot.h"
+#include "stats/stats.h"
 
 storage_config_t
 rig_config (uint32_t actors, uint32_t partitions)

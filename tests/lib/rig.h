@@ -6,6 +6,7 @@
 
 #include "wire/status.h"
 #include "inspect.h"
+#include "stats/stats.h"
 
 #define RIG_ACTORS 16  // At most
 #define RIG_ATTACHED 4 // Attachments that a reply may have

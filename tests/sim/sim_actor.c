@@ -12,6 +12,7 @@
 #include "wire/status.h"
 #include "sim_intents.h"
 #include "sim_wraps.h"
+#include "stats/stats.h"
 
 #define S_WALL UINT64_C (1700000000000)
 #define S_REPLY_MAX (4u << 20)

@@ -12,6 +12,7 @@
 #include "state/map.h"
 #include "wire/slot.h"
 #include "wire/status.h"
+#include "limits/storage_maps.h"
 
 #define S_MEMBERS 3
 #define S_KEYS 40

@@ -7,6 +7,8 @@
 #include "sim.h"
 #include "sim_collection_model.h"
 #include "state/map.h"
+#include "limits/storage_maps.h"
+#include "stats/stats.h"
 
 typedef struct {
     sim_t *sim;
@@ -78,6 +80,6 @@ void
 collection_check_actor (const actor_t *actor)
 {
     sim_t *sim = actor->process->sim;
-    if (actor->storage->stats.damaged && !memchr (sim->check.cut, true, sizeof sim->check.cut))
+    if (actor->storage->stats->damaged && !memchr (sim->check.cut, true, sizeof sim->check.cut))
         sim_fail (sim, "collections: n%" PRIu32 " reports damage", actor->process->slot);
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "wire/slot.h"
+#include "stats/stats.h"
 
 #define S_MINUTE (UINT64_C (60) * SIM_SECOND)
 

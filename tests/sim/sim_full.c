@@ -8,6 +8,8 @@
 #include "sim.h"
 #include "limits/storage_limits.h"
 #include "wire/slot.h"
+#include "limits/footprint.h"
+#include "stats/stats.h"
 
 #define S_MAP "cache"
 #define S_STEP 50000 // Microseconds

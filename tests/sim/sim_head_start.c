@@ -7,6 +7,7 @@
 
 #include "sim.h"
 #include "wire/slot.h"
+#include "stats/stats.h"
 
 #define S_MEMBERS 3
 #define S_ENTRIES 1600

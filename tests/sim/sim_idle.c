@@ -7,6 +7,7 @@
 
 #include "state/map.h"
 #include "wire/slot.h"
+#include "stats/stats.h"
 
 #define S_IDLE_MS 10000
 

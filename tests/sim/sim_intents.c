@@ -8,6 +8,7 @@
 #include "replication/replica.h"
 #include "storage/intent_monitor.h"
 #include "state/map.h"
+#include "limits/storage_maps.h"
 
 uint64_t
 intents_side_turn (actor_t *actor, uint64_t local)

@@ -10,6 +10,7 @@
 
 #include "wire/slot.h"
 #include "wire/status.h"
+#include "stats/stats.h"
 
 #define S_ROUNDS 25
 #define S_RESTORED_LEASE 500 // Milliseconds that the holder of a restored lock believes to have

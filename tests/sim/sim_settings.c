@@ -8,6 +8,7 @@
 #include "cluster/cluster_impl.h"
 #include "state/memory_limits.h"
 #include "wire/slot.h"
+#include "stats/stats.h"
 
 #define S_NEVER (1000 * SIM_SECOND)
 #define S_STEP 100000 // Microseconds

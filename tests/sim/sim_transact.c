@@ -14,6 +14,7 @@
 #include "wire/status.h"
 #include "sim_intents.h"
 #include "state/map.h"
+#include "limits/storage_maps.h"
 
 #define S_CLIENTS 3
 #define S_SHARED_CLIENTS 10

@@ -9,6 +9,8 @@
 #include "replication/replica.h"
 #include "state/map.h"
 #include "wire/slot.h"
+#include "limits/storage_maps.h"
+#include "stats/stats.h"
 
 #define S_MAP "map"
 #define S_KEY "key"
@@ -47,7 +49,7 @@ void
 verify_check (const actor_t *actor)
 {
     sim_t *sim = actor->process->sim;
-    if (actor->storage->stats.verify_differences && sim != &s_sim)
+    if (actor->storage->stats->verify_differences && sim != &s_sim)
         sim_fail (sim, "I6: the comparison at n%" PRIu32 " reports that replicas differ",
                   actor->process->slot);
 }

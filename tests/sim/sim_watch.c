@@ -14,6 +14,7 @@
 #include "state/map.h"
 #include "wire/slot.h"
 #include "wire/status.h"
+#include "limits/storage_maps.h"
 
 #define S_MAP "watched"
 #define S_SPARSE_MAP "sparse" // It has one entry and an idle cursor, so its histories must stay

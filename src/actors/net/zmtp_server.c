@@ -10,6 +10,7 @@
 #include "server.h"
 #include "wire/first_line.h"
 #include "wire/zmtp_conn.h"
+#include "stats/stats.h"
 
 #define S_HANDSHAKE_MS 3000 // Timeout of the handshake
 #define S_READY_MS 2000     // A SUB that is taken for a DEALER gives up permanently

@@ -9,6 +9,7 @@
 #include "base/timer_heap.h"
 #include "pubsub/backlog.h"
 #include "sub_rights.h"
+#include "stats/stats.h"
 
 #define S_FRAMES 2 // Of a message: topic and body
 #define S_DENIED "the user may not subscribe to this"

@@ -17,6 +17,7 @@
 #include "actors/storage/storage_actor.h"
 #include "wire/status.h"
 #include "clients/push.h"
+#include "stats/stats.h"
 
 #define ROUTER_PUBSUB_MAX 65536 // Bytes for the pubsub actor that wait for the end of the turn
 #define ROUTER_KEEP (1u << 20)  // Buffer size that is kept between messages

@@ -10,6 +10,8 @@
 #include "host/context.h"
 #include "base/mem.h"
 #include "storage/intent_monitor.h"
+#include "limits/footprint.h"
+#include "stats/stats.h"
 
 #define S_DATA_BYTES (512u << 20) // Of incomplete messages of other storage actors, all together
 #define S_HEADERS 64              // Of the frames of a message

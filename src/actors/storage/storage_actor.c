@@ -7,6 +7,7 @@
 #include "operations/in_place.h"
 #include "base/mem.h"
 #include "storage/parked_requests.h"
+#include "stats/stats.h"
 
 #define S_TICK_SLACK_MS 125 // How long a tick may be postponed if it has no work in progress
 

@@ -3,6 +3,7 @@
 #include "storage_actor_impl.h"
 
 #include "operations/in_place.h"
+#include "stats/stats.h"
 
 #define S_ROUTER_WAIT_NS 1000000 // After this time, a router sends a message instead
 #define S_HOST_WAIT_NS 100000    // The same for an embedded client

@@ -7,6 +7,7 @@
 #include "actors/redis/lua_machine.h"
 #include "actors/runtime/process_info.h"
 #include "host/resolver.h"
+#include "stats/stats.h"
 
 static void
 s_hello (storage_actor_t *self, const request_t *request, buf_t *out)

@@ -4,6 +4,9 @@
 #include "pubsub/key_event.h"
 #include "host/context.h"
 #include "storage_actor_impl.h"
+#include "log/replica_lock.h"
+#include "capture/replica_feed.h"
+#include "stats/stats.h"
 
 #define S_FEED_BYTES (4u << 20) // Changes caused by one message
 #define S_PUBLISH_BYTES 65536u  // Approximate size of a message with events

@@ -10,6 +10,7 @@
 #include "zgrid-activity.h"
 #include "zgrid-all-stats.h"
 #include "zgrid-cluster.h"
+#include "stats/stats.h"
 
 #define S_SLOW_ROWS 20 // That `zgrid slow` prints without --count
 

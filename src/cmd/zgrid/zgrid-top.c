@@ -13,6 +13,7 @@
 #include "zgrid-all-stats.h"
 #include "zgrid-progress.h"
 #include "zgrid-screen.h"
+#include "stats/stats.h"
 
 #define INTERVAL_MS 1000
 #define COMMANDS_MAX 10  // Rows of Redis commands

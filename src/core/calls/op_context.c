@@ -4,19 +4,25 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "replication/log_range.h"
 #include "capture/archive.h"
-#include "log/fence_expiry.h"
-#include "replication/replica.h"
-#include "partition/session_id.h"
-#include "wire/status.h"
-#include "state/election_reserve.h"
+#include "capture/replica_history.h"
+#include "companion/companions.h"
 #include "companion/job_lease.h"
-#include "load_ticket.h"
+#include "limits/eviction.h"
 #include "limits/sessions.h"
 #include "limits/storage_limits.h"
-#include "watch_notes.h"
+#include "limits/storage_maps.h"
+#include "log/fence_expiry.h"
 #include "log/min_sync.h"
+#include "log/replica_lock.h"
+#include "log/replicated_log.h"
+#include "partition/session_id.h"
+#include "state/election_reserve.h"
+#include "stats/stats.h"
+#include "transactions/write_set.h"
+#include "wire/status.h"
+#include "load_ticket.h"
+#include "watch_notes.h"
 
 #define S_RESULT 160               // Upper bound for a reply without a value
 #define S_RESULT_REAL 5248         // Upper bound for one with a decimal number
@@ -81,7 +87,7 @@ s_may_serve (op_context_t *call)
         && !replica_read_lease (self, self->cluster.now))
         return call_again (call, 20);
     if ((writes || s_option_is (call, "confirm")) && replica_full (self, part)) {
-        self->stats.busy++;
+        self->stats->busy++;
         return call_refuse (call, ZGRID_BUSY, "the partition's other copies are behind");
     }
     return true;
@@ -150,7 +156,7 @@ s_replay_refusal (op_context_t *call, bytes_t result)
 static void
 s_replay (op_context_t *call, const request_done_t *done)
 {
-    call->storage->stats.deduplicated++;
+    call->storage->stats->deduplicated++;
     call->saw = done->seq;
     call->settled = true;
     if (done->result.size) {
@@ -187,7 +193,7 @@ static bool
 s_full (op_context_t *call, const char *why)
 {
     meta_t meta = { .given = META_error | META_retry, .error = bytes_str (why), .retry = S_FULL_RETRY_MS };
-    call->storage->stats.busy++;
+    call->storage->stats->busy++;
     call->status = ZGRID_BUSY;
     wire_reply (call->out, call->request->id, ZGRID_BUSY, value_nil (), 0, &meta);
     return false;
@@ -213,7 +219,7 @@ s_is_new (op_context_t *call)
                                "memory is too full for another session; reuse clients or raise memory.limit");
             if (dedup_reserve (&part->sessions, &call->request_key))
                 return true;
-            call->storage->stats.nomem++;
+            call->storage->stats->nomem++;
             return call_refuse (call, ZGRID_NOMEM, "out of memory");
         case REQUEST_KNOWN:
             s_replay (call, &done);
@@ -416,7 +422,7 @@ bool
 call_refuse_halt (op_context_t *call)
 {
     const replication_t *cluster = &call->storage->cluster;
-    stats_t *stats = &call->storage->stats;
+    stats_t *stats = call->storage->stats;
     ++*(cluster->halt ? &stats->busy : &stats->nomem);
     if (cluster->halt)
         call_refuse (call, cluster->halt == HALT_BEHIND ? ZGRID_BUSY : ZGRID_UNAVAILABLE,
@@ -441,7 +447,7 @@ s_open_group (op_context_t *call, size_t bytes)
 static uint8_t
 s_cause (const op_context_t *call)
 {
-    if (call->grouped && call->storage->write_set.reason != REMOVAL_DELETED)
+    if (call->grouped && call->storage->write_set->reason != REMOVAL_DELETED)
         return 0;
     if (call->options.given & OPT_cause && call->grouped && call->options.cause < LOG_CAUSE_CREATED)
         return (uint8_t) call->options.cause;
@@ -483,7 +489,7 @@ call_open (op_context_t *call, change_kind_t kind, bytes_t first, bytes_t second
                       s_left (call, deadline));
     log_entry_cause (out, at, s_cause (call));
     if (kind == CHANGE_REMOVE)
-        log_entry_set_reason (out, at, call->storage->write_set.reason);
+        log_entry_set_reason (out, at, call->storage->write_set->reason);
     if (call->type && (kind == CHANGE_PUT || kind == CHANGE_PATCH))
         log_entry_set_type (out, at, call->type);
     if (call->watched)
@@ -704,7 +710,7 @@ s_feed (const op_context_t *call, change_feed_kind_t kind)
     if (!primary_logs_writes (&call->partition->primary))
         write_set_feed (call->storage, call->partition,
                         &(change_feed_change_t) { .kind = (uint8_t) kind,
-                                                  .reason = (uint8_t) call->storage->write_set.reason,
+                                                  .reason = (uint8_t) call->storage->write_set->reason,
                                                   .cause = s_cause (call),
                                                   .version = call->partition->sequence,
                                                   .map = call->request->map,
@@ -721,7 +727,7 @@ void
 call_record_change (op_context_t *call, bytes_t value, uint64_t deadline)
 {
     change_t change = { .kind = call->change,
-                        .reason = call->storage->write_set.reason,
+                        .reason = call->storage->write_set->reason,
                         .type = call->type,
                         .watched = call->watched,
                         .map = call->request->map,
@@ -748,7 +754,7 @@ call_make_room (op_context_t *call, size_t value_size)
     size_t needed = slab_block_size (entry_size_for (call->place.key.size, value_size));
     const char *why = storage_make_room (self, call->map, call->place.entry, needed, call->moment.now);
     if (why && !(limits_is_node_refusal (why) && election_reserve_admit (call))) {
-        self->stats.nomem++;
+        self->stats->nomem++;
         return call_refuse (call, ZGRID_NOMEM, why);
     }
     if (entries != store_entries (call->store))
@@ -777,7 +783,7 @@ s_free_nodes (op_context_t *call, tree_draft_t **draft_p)
     storage_t *self = call->storage;
     if (!draft_has_nodes (call->place.entry) || self->sandbox.read_node)
         return true;
-    *draft_p = &self->cleanup;
+    *draft_p = &self->companions->cleanup;
     draft_begin (*draft_p, self, call->partition, call->request->map, call_next_version (call));
     return draft_free_nodes (*draft_p, call->place.entry) || call_refuse_no_memory (call);
 }
@@ -823,8 +829,7 @@ s_announce (op_context_t *call, bool is_new, uint32_t before)
         fence_expiry_cancel (self, call->partition, map_name (call->map), call->place.key, call->moment.now);
     if (is_new) {
         load_ticket_revoke (call);
-        eviction_added (self, call->map->eviction ? call->map->eviction : &self->eviction, call->store,
-                        call->place.entry, call->place.hash);
+        eviction_added (self, call->map, call->store, call->place.entry, call->place.hash);
     }
     CALL_COUNT (call, puts);
     uint64_t size = call->type ? s_size_if_doubled (call->place.entry, before)
@@ -884,7 +889,7 @@ call_put (op_context_t *call, const call_value_t *value, uint64_t deadline, uint
         draft_publish (draft, version, call->moment.now);
     if (s_is_recorded (call))
         call_record_change (call, watch_recorded_value (call, value), deadline);
-    if (!call->store->hidden && !self->write_set.is_trial)
+    if (!call->store->hidden && !self->write_set->is_trial)
         s_announce (call, is_new, before);
     *version_p = version;
     return true;
@@ -937,7 +942,7 @@ call_erase (op_context_t *call, tree_draft_t *draft, uint64_t *version_p)
         call_record_change (call, none, 0);
     if (call->storage->feeding)
         s_feed (call, CHANGE_FEED_REMOVE);
-    if (!call->storage->write_set.is_trial)
+    if (!call->storage->write_set->is_trial)
         key_waiters_note_removal (call->storage, call->request->map, call->request->key);
     if (call->storage->archive && call->place.entry)
         archive_keep (call->storage, call->store, call->place.entry);

@@ -2,9 +2,10 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "string_write.h"
 
-#include "collection/small_hash.h"
 #include "base/string_patch.h"
-#include "replication/replica.h"
+#include "capture/replica_history.h"
+#include "capture/snapshot_reader.h"
+#include "collection/small_hash.h"
 
 #define S_PATCHED_MIN 1024 // Shorter strings are cheap to store whole, which lets local readers use them
 #define S_KEEP (1U << 20)  // Buffer size that is kept between writes

@@ -2,8 +2,10 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "watch_notes.h"
 
+#include "capture/replica_history.h"
 #include "collection/effects.h"
-#include "replication/replica.h"
+#include "transactions/write_set.h"
+#include "command_buffers.h"
 
 #define S_KEEP (256U << 10) // Buffer size that is kept between notes
 
@@ -47,13 +49,13 @@ static void
 s_attach (op_context_t *call, bytes_t map, bytes_t key)
 {
     storage_t *storage = call->storage;
-    const buf_t *text = &storage->note_text;
+    const buf_t *text = &storage->commands->note_text;
     if (text->failed || text->size > storage->config.value_max / 2
         || !watch_notes_reserve (call, LOG_ENTRY_CHANGE_HEAD + map.size + key.size + text->size))
         return;
-    storage->note = (change_t) { CHANGE_NOTE, .watched = true, .map = map, .key = key,
-                                 .value = buf_bytes (text) };
-    call->note = &storage->note;
+    storage->commands->note = (change_t) { CHANGE_NOTE, .watched = true, .map = map, .key = key,
+                                           .value = buf_bytes (text) };
+    call->note = &storage->commands->note;
 }
 
 void
@@ -61,7 +63,7 @@ watch_note_collection (op_context_t *call, const collection_op_t *op)
 {
     const entry_t *entry = call->place.entry;
     const effects_t *effects = op && op->command ? op->effects : NULL;
-    buf_t *out = &call->storage->note_text;
+    buf_t *out = &call->storage->commands->note_text;
     if (!watch_notes_are_wanted (call, call->request->map)
         || (op && op->command && !(effects && effects_finish (op))))
         return;
@@ -76,7 +78,7 @@ watch_note_collection (op_context_t *call, const collection_op_t *op)
     wire_add_array (out, effects ? effects->count : 0);
     if (effects)
         buf_add (out, effects->commands.data, effects->commands.size);
-    buf_trim (&call->storage->effects.commands, S_KEEP);
+    buf_trim (&call->storage->commands->effects.commands, S_KEEP);
     s_attach (call, call->request->map, call->request->key);
 }
 
@@ -107,7 +109,7 @@ void
 watch_note_lease (op_context_t *call, const lease_address_t *address, const job_lease_t *lease, bool begins)
 {
     bytes_t map = companion_owner (address->request.map);
-    buf_t *out = &call->storage->note_text;
+    buf_t *out = &call->storage->commands->note_text;
     if (!watch_notes_are_wanted (call, map))
         return;
     if (begins && lease->element.size <= call->storage->config.value_max / 4)
@@ -147,7 +149,7 @@ watch_recorded_value (op_context_t *call, const call_value_t *value)
     storage_t *storage = call->storage;
     bytes_t whole = entry_value (call->place.entry);
     if (value->is_string_patch && call->watched && storage_level (storage) >= FEATURE_STRING_EDITS
-        && storage->write_set.notices.size + whole.size <= replica_patched_bytes_max (storage)) {
+        && storage->write_set->notices.size + whole.size <= replica_patched_bytes_max (storage)) {
         call->change = CHANGE_PUT;
         replica_count_edit (storage, call->partition, call->partition->sequence, whole.size);
     }

@@ -8,6 +8,7 @@
 #define WATCH_NOTES_H_INCLUDED
 
 #include "companion/job_lease.h"
+#include "op_context.h"
 
 //  True if the map is watched in the call's partition, and all members can read notes.
 bool

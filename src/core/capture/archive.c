@@ -2,12 +2,13 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "archive.h"
 
+#include "base/fault_rules.h"
 #include "base/mem.h"
 #include "journal/journal_block.h"
+#include "state/map.h"
+#include "stats/stats.h"
 #include "snapshot_chunk.h"
 #include "snapshot_reader.h"
-#include "base/fault_rules.h"
-#include "state/map.h"
 
 #define S_KEPT_RECORD (64u << 10) // Bytes from which a record of kept entries gets no more
 #define S_READS 8                 // Most reads of the table for one piece, if few entries are found
@@ -123,7 +124,7 @@ archive_end (storage_t *self)
     archive_t *archive = self->archive;
     if (!archive)
         return;
-    self->stats.archive_ended += !archive->whole;
+    self->stats->archive_ended += !archive->whole;
     snapshot_reader_end (&archive->reader);
     buf_clear (&archive->piece);
     lock_reader_close (&archive->locks);
@@ -289,7 +290,7 @@ archive_read (storage_t *self, uint32_t local, uint64_t id, uint64_t number, tim
         buf_reset (&archive->piece);
         s_add_piece (self, archive, &archive->piece);
         archive->pieces++;
-        self->stats.archive_bytes += archive->piece.size;
+        self->stats->archive_bytes += archive->piece.size;
         if (archive->piece.failed || archive->reader.large.failed) {
             archive_end (self);
             return ARCHIVE_NO_ROOM;

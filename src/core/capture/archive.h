@@ -6,7 +6,7 @@
 #ifndef ARCHIVE_H_INCLUDED
 #define ARCHIVE_H_INCLUDED
 
-#include "storage/storage.h"
+#include "state/storage_types.h"
 
 struct entry;
 

@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "history_budget.h"
 
+#include "state/budget.h"
+
 void
 history_budget_update (storage_t *storage)
 {

@@ -3,6 +3,7 @@
 #include "log_tail.h"
 
 #include "base/mem.h"
+#include "capture_impl.h"
 
 #define S_HEAD 16 // Each item starts with its log number and the time of the change
 
@@ -21,7 +22,7 @@ log_tail_keep (storage_t *self, partition_t *part, uint64_t now)
         if (!part->tail)
             return false;
         part->tail->floor = part->sequence;
-        self->tail_count++;
+        self->capture->tail_count++;
     }
     part->tail->until = now + LOG_TAIL_IDLE;
     return true;
@@ -32,8 +33,8 @@ log_tail_end (storage_t *self, partition_t *part)
 {
     if (!part->tail)
         return;
-    self->tail_bytes -= part->tail->items.size - part->tail->head;
-    self->tail_count--;
+    self->capture->tail_bytes -= part->tail->items.size - part->tail->head;
+    self->capture->tail_count--;
     buf_clear (&part->tail->items);
     mem_free (part->tail);
     part->tail = NULL;
@@ -42,7 +43,7 @@ log_tail_end (storage_t *self, partition_t *part)
 void
 log_tail_tick (storage_t *self, uint64_t now)
 {
-    for (uint32_t local = 0; self->tail_count && local < self->local_partitions; local++) {
+    for (uint32_t local = 0; self->capture->tail_count && local < self->local_partitions; local++) {
         partition_t *part = &self->partitions[local];
         if (part->tail && now >= part->tail->until)
             log_tail_end (self, part);
@@ -62,9 +63,9 @@ static void
 s_end_item (storage_t *self, partition_t *part, size_t size_before, size_t entry_at)
 {
     buf_t *items = &part->tail->items;
-    bool full = self->tail_bytes > LOG_TAIL_BYTES_MAX;
+    bool full = self->capture->tail_bytes > LOG_TAIL_BYTES_MAX;
     log_entry_end (items, entry_at);
-    self->tail_bytes += items->size - size_before;
+    self->capture->tail_bytes += items->size - size_before;
     if (full || items->failed)
         log_tail_end (self, part);
 }
@@ -110,7 +111,7 @@ s_discard (storage_t *self, struct log_tail *tail, uint64_t upto)
     while (tail->head < items->size && bytes_load8 (items->data + tail->head) <= upto) {
         size_t size = s_item_size (items->data + tail->head);
         tail->head += size;
-        self->tail_bytes -= size;
+        self->capture->tail_bytes -= size;
     }
     tail->floor = upto;
     if (tail->head <= items->size / 2)

@@ -4,9 +4,9 @@
 #ifndef LOG_TAIL_H_INCLUDED
 #define LOG_TAIL_H_INCLUDED
 
-#include "state/storage_state.h"
 #include "partition/log_entry.h"
 #include "partition/partition.h"
+#include "state/storage_state.h"
 
 #define LOG_TAIL_IDLE 60000            // Milliseconds without a call after which the recording ends
 #define LOG_TAIL_BYTES_MAX (64u << 20) // Unread bytes per storage actor; a tail that grows beyond them ends

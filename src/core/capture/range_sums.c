@@ -1,10 +1,12 @@
 //  range_sums: see range_sums.h.
 //  SPDX-License-Identifier: MPL-2.0
 #include "range_sums.h"
-#include "slice_digest.h"
-#include "state/map.h"
 
 #include <stdlib.h>
+
+#include "state/map.h"
+#include "stats/stats.h"
+#include "slice_digest.h"
 
 #define S_RANGE_ENTRIES 64
 #define S_RANGE_BYTES 16384 // Of keys and values
@@ -393,7 +395,7 @@ range_sums_compare (range_sums_t *self, storage_t *storage, const partition_t *p
         bool ttls_equal = slice_ttls_equal (s_take_words (&own_ttls, span.ttl_counts[at]),
                                             s_take_words (&chunk.ttls, count), SLICE_TOLERANCE_MS);
         if (ttls_equal && own[at] == bytes_load8 (chunk.sums.data + at * sizeof *own)) {
-            storage->stats.ranges_equal++;
+            storage->stats->ranges_equal++;
             continue;
         }
         if (removal->size == 0) {
@@ -402,7 +404,7 @@ range_sums_compare (range_sums_t *self, storage_t *storage, const partition_t *p
         }
         buf_add (removal, &self->next, sizeof self->next);
         s_set_bit (&self->differ, self->next);
-        storage->stats.ranges_replaced++;
+        storage->stats->ranges_replaced++;
     }
     buf_clear (&span.ttls);
     return complete;

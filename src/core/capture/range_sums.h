@@ -16,8 +16,8 @@
 #ifndef RANGE_SUMS_H_INCLUDED
 #define RANGE_SUMS_H_INCLUDED
 
-#include "storage/storage.h"
 #include "partition/partition.h"
+#include "state/storage_types.h"
 
 #define RANGE_SUMS_BITS_MIN 3
 #define RANGE_SUMS_BITS_MAX 20

@@ -2,14 +2,22 @@
 //  log entry is committed. After a failover the new primary reports the entries that were in flight; it
 //  cannot know whether the old one did too, so it marks them (repeat).
 //  SPDX-License-Identifier: MPL-2.0
+#include "replica_feed.h"
+
+#include "collection/companion_name.h"
+#include "partition/log_entry.h"
 #include "pubsub/key_event.h"
 #include "state/map.h"
-#include "replication/replica.h"
+#include "capture_impl.h"
+
+const size_t capture_state_size = sizeof (struct capture);
 
 bool
 replica_feed_is_wanted (const storage_t *self)
 {
-    return self->feeding && (!self->feed_only_tracking || !self->feed_topics || *self->feed_topics);
+    return self->feeding
+           && (!self->capture->feed_only_tracking || !self->capture->feed_topics
+               || *self->capture->feed_topics);
 }
 
 void
@@ -22,7 +30,7 @@ replica_feed (storage_t *self, const partition_t *part, change_feed_change_t cha
     const map_settings_t *settings = view && view->maps_count ? view_map (view, change.map) : NULL;
     bool event = settings && (settings->events & key_event_mask (&change));
     bool tracked = settings && settings->tracking;
-    if (!event && !tracked && !self->feed_all)
+    if (!event && !tracked && !self->capture->feed_all)
         return;
     map_t *map = event || tracked ? map_find (self, change.map) : NULL;
     if (map && event)
@@ -30,7 +38,7 @@ replica_feed (storage_t *self, const partition_t *part, change_feed_change_t cha
     if (map && tracked)
         change.tracking_number = ++map->tracked;
     change.partition = part->id;
-    change_feed_add (self->feed, &change);
+    change_feed_add (self->capture->feed, &change);
 }
 
 void
@@ -63,8 +71,8 @@ replica_feed_gone (storage_t *self, const partition_t *part)
     change_feed_change_t gone = { .kind = CHANGE_FEED_GONE,
                                   .partition = part->id,
                                   .version = part->sequence };
-    if (self->feed_all)
-        change_feed_add (self->feed, &gone);
+    if (self->capture->feed_all)
+        change_feed_add (self->capture->feed, &gone);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -73,7 +81,7 @@ void
 replica_feed_view (storage_t *self)
 {
     const view_t *view = self->cluster.view;
-    bool wanted = self->feed_all, tracked = false, was_wanted = replica_feed_is_wanted (self);
+    bool wanted = self->capture->feed_all, tracked = false, was_wanted = replica_feed_is_wanted (self);
     for (uint32_t at = 0; view && at < view->maps_count; at++) {
         wanted = wanted || view->maps[at].events;
         tracked = tracked || view->maps[at].tracking;
@@ -83,26 +91,26 @@ replica_feed_view (storage_t *self)
         partition_t *part = &self->partitions[self->cluster.dirty[at]];
         part->primary.reported = part->sequence;
     }
-    self->feeding = self->feed && (wanted || tracked);
-    self->feed_only_tracking = !wanted;
+    self->feeding = self->capture->feed && (wanted || tracked);
+    self->capture->feed_only_tracking = !wanted;
 }
 
 void
 storage_feed (storage_t *self, change_feed_t *feed)
 {
-    self->feed = feed;
+    self->capture->feed = feed;
     replica_feed_view (self);
 }
 
 void
 storage_feed_all (storage_t *self, bool all)
 {
-    self->feed_all = all;
+    self->capture->feed_all = all;
     replica_feed_view (self);
 }
 
 void
 storage_feed_topics (storage_t *self, const _Atomic uint64_t *topics)
 {
-    self->feed_topics = topics;
+    self->capture->feed_topics = topics;
 }

@@ -4,8 +4,8 @@
 
 #include "base/string_patch.h"
 #include "collection/collection.h"
-#include "history_budget.h"
 #include "state/map.h"
+#include "history_budget.h"
 #include "log_tail.h"
 
 #define S_KEYS_LISTED 1               // The first byte of a DESTROY's value if the removed keys follow
@@ -109,7 +109,7 @@ s_append_destroyed (storage_t *self, map_history_t *history, bytes_t keys, uint6
 static void
 s_record (storage_t *self, map_history_t *history, const change_t *change, uint64_t seq, uint64_t now)
 {
-    history_change_t record = { .key = change->key, .time = now - self->replay_lag };
+    history_change_t record = { .key = change->key, .time = now - self->cluster.replay_lag };
     if (change->kind == CHANGE_PUT || change->kind == CHANGE_PATCH) {
         record.kind = change->type ? HISTORY_COLLECTION : HISTORY_PUT;
         record.value = change->type ? bytes_str (collection_type_name (change->type)) : change->value;

@@ -5,9 +5,9 @@
 #define REPLICA_HISTORY_H_INCLUDED
 
 #include "base/prefetch.h"
-#include "state/storage_state.h"
 #include "partition/log_entry.h"
 #include "partition/partition.h"
+#include "state/storage_state.h"
 
 //  NULL: the map is not watched in this partition.
 static inline map_history_t *
@@ -96,5 +96,9 @@ replica_announce_history (storage_t *self, const partition_t *part, uint64_t com
 //  Wakes the polls whose wait ends by that time.
 void
 replica_wake_polls (storage_t *self, uint64_t until);
+
+//  Bytes that edits of watched strings have copied since the start. Replaying their log copies them again.
+uint64_t
+storage_expanded_bytes (const storage_t *self);
 
 #endif

@@ -6,7 +6,6 @@
 #define SLICE_DIGEST_H_INCLUDED
 
 #include "eventual/ap_verify.h"
-#include "storage/storage.h"
 #include "partition/partition.h"
 
 #define SLICE_BITS_MAX 32

@@ -4,9 +4,9 @@
 
 #include <stdlib.h>
 
-#include "snapshot_chunk.h"
 #include "base/fault_rules.h"
 #include "state/map.h"
+#include "snapshot_chunk.h"
 
 #define S_PIECE_BUCKETS 4096 // Buckets scanned for one piece, if few entries qualify
 #define S_LOCK_PIECES 2      // Pieces of the lock table that are encoded at a time
@@ -469,4 +469,15 @@ snapshot_reader_again (snapshot_reader_t *self, storage_t *storage, partition_t 
         dedup_encode (&part->sessions, piece->first, piece->next, SIZE_MAX, out);
     else
         dedup_encode (&(dedup_t) { .floor = part->sessions.floor }, 0, 0, 1, out);
+}
+
+//  The checkpoint of a cluster member includes entries that change while it is written.
+bool
+replica_snapshot_needs_value (const storage_t *self, const partition_t *part, uint64_t version)
+{
+    if (part->journal.state == DISK_CHECKPOINTING && !self->config.member
+        && version <= self->cluster.cut->base)
+        return true;
+    return part->primary.sender && part->primary.move.state <= MOVE_SNAPSHOT
+           && version <= part->primary.snapshot->base;
 }

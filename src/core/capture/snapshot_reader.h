@@ -87,4 +87,9 @@ void
 uint64_t
     snapshot_reader_estimate (storage_t *storage, const partition_t *part);
 
+//  True if a running snapshot may omit an entry of this version once it changes. A newer entry has already
+//  been logged whole since the snapshot began.
+bool
+replica_snapshot_needs_value (const storage_t *self, const partition_t *part, uint64_t version);
+
 #endif

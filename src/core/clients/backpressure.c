@@ -3,6 +3,7 @@
 #include "backpressure.h"
 
 #include "base/mem.h"
+#include "stats/stats.h"
 
 #define S_RETRY_MS 5
 #define S_FRAMES_MAX 64 // Frames per message; a queued message with more is dropped

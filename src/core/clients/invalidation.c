@@ -7,6 +7,7 @@
 #include "base/hash_table.h"
 #include "base/mem.h"
 #include "wire/wire.h"
+#include "stats/stats.h"
 
 #define S_ENVELOPE_MAX 64 // Bytes
 #define S_ITEM_HEAD 6     // Size of a queued item's header: kind, map size, key size or partition

@@ -3,6 +3,7 @@
 #include "companion_due.h"
 
 #include "state/map.h"
+#include "companions.h"
 
 #define S_LEASES_MAX 4096
 #define S_GARBAGE_MAX 64
@@ -11,7 +12,7 @@ void
 companion_note_due (storage_t *storage, const store_t *store, bytes_t key)
 {
     bool is_garbage = key.size == PAGES_KEY_SIZE;
-    buf_t *list = is_garbage ? &storage->due.garbage : &storage->due.leases;
+    buf_t *list = is_garbage ? &storage->companions->due.garbage : &storage->companions->due.leases;
     companion_item_t due = { .map = ((const map_t *) store->map)->number,
                              .local = store->partition,
                              .key_size = (uint8_t) key.size };

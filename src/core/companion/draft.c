@@ -2,11 +2,12 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "draft.h"
 
+#include "capture/archive.h"
 #include "collection/collection.h"
 #include "collection/garbage.h"
-#include "capture/archive.h"
-#include "replication/replica.h"
 #include "state/map.h"
+#include "transactions/write_set.h"
+#include "companions.h"
 
 #define S_FREED_AT_ONCE 8                 // Nodes that the removal of a head frees itself
 #define S_CACHED_ENTRIES 512              // With fewer, all nodes are likely to be in the processor's cache
@@ -122,7 +123,8 @@ void
 draft_begin (tree_draft_t *self, storage_t *storage, partition_t *part, bytes_t map, uint64_t version)
 {
     pages_source_t *source = &self->pages.source;
-    uint64_t id[] = { version | (storage->sandbox.read_node ? S_SANDBOX_ID : 0), ++storage->drafts };
+    uint64_t id[] = { version | (storage->sandbox.read_node ? S_SANDBOX_ID : 0),
+                      ++storage->companions->drafts };
     self->storage = storage;
     self->part = part;
     self->map = companion_owner (companion_name (map, &self->name));
@@ -369,9 +371,9 @@ draft_publish (tree_draft_t *self, uint64_t version, uint64_t now)
             budgets_report_garbage (storage->config.budgets, now);
         if (place.entry && storage->archive)
             archive_keep (storage, self->store, place.entry);
-        if (place.entry && storage->past_versions.count)
-            past_versions_save_node (&storage->past_versions, self->part->id, key, entry_value (place.entry),
-                                     entry_version (place.entry));
+        if (place.entry && storage->companions->past_versions.count)
+            past_versions_save_node (&storage->companions->past_versions, self->part->id, key,
+                                     entry_value (place.entry), entry_version (place.entry));
         if (page->freed)
             store_remove (self->store, &place);
         else if (place.entry)

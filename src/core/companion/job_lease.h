@@ -14,7 +14,8 @@
 #ifndef JOB_LEASE_H_INCLUDED
 #define JOB_LEASE_H_INCLUDED
 
-#include "calls/op_context.h"
+#include "collection/companion_name.h"
+#include "state/call.h"
 
 #define LEASE_RECEIPT_DIGITS 16
 #define LEASE_SCORE_SIZE 32

@@ -1,7 +1,7 @@
 //  ap: creation, views, housekeeping and statistics of the AP maps; see ap.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "ap_impl.h"
 #include "cluster/feature.h"
+#include "ap_impl.h"
 
 #define S_BUCKETS 4096  // Buckets scanned in one sweep
 #define S_RESTAMPED 256 // Buckets per tick for the access clock

@@ -10,7 +10,7 @@
 
 #include "cluster/peer.h"
 #include "state/scan_filter.h"
-#include "storage/storage.h"
+#include "state/storage_types.h"
 
 typedef struct ap ap_t;
 
@@ -90,11 +90,6 @@ typedef struct {
     bool whole; // All partitions of this actor, not only that one: for a member that is alone
 } ap_call_t;
 
-//  Executes the record and appends its reply. Returns the reply's status; ZGRID_MOVED if this member has no
-//  replica of the partition: then the caller must reply.
-unsigned
-    ap_execute (ap_t *self, const ap_call_t *call);
-
 //  True for AP_PUSH, AP_ACK, AP_DIGEST and AP_PULL.
 bool
     ap_handles (peer_type_t type);
@@ -138,13 +133,6 @@ typedef struct {
     size_t data_bytes, used_bytes; // Of the former; of both
     map_counts_t counts;
 } ap_map_info_t;
-//  Maps are numbered from 0 to below this count. A vacant number has an empty name.
-uint32_t
-ap_map_count (const ap_t *self);
-bytes_t
-    ap_map_name (const ap_t *self, uint32_t number);
-ap_map_info_t
-    ap_map_info (const ap_t *self, uint32_t number);
 
 //  A digest of a partition's content in all maps; equal on replicas with equal content.
 uint64_t
@@ -153,7 +141,5 @@ uint64_t
 //  Called by storage: executes a record if it names a map in ap mode of the view, and updates the storage's
 //  statistics. True: a reply was written.
 struct op_context;
-bool
-    ap_try_execute (ap_t *self, const view_t *view, struct op_context *call);
 
 #endif

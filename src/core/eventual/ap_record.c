@@ -1,7 +1,7 @@
 //  ap_record: the record of one key: accounting, expiry, and merging with the record of another replica.
 //  SPDX-License-Identifier: MPL-2.0
-#include "ap_impl.h"
 #include "wire/wire.h"
+#include "ap_impl.h"
 
 #define RECORD_FIELDS 7
 #define S_HEADS 128 // At least the bytes of a record for the disk beside names, key and value

@@ -5,8 +5,10 @@
 #include <stdlib.h>
 
 #include "collection/garbage.h"
-#include "replication/replica.h"
+#include "companion/companions.h"
 #include "companion/job_lease.h"
+#include "log/replicated_log.h"
+#include "storage_maps.h"
 
 #define S_NODES_PER_STEP 32  // Takes about as long as a request, so that no client notices
 #define S_BACKLOG_PER_STEP 4 // A tick takes one more step for this many waiting collections
@@ -35,11 +37,12 @@ s_pop (storage_t *storage, buf_t *list, companion_item_t *due, const map_t **map
 bool
 companion_free_garbage (storage_t *storage, uint64_t now)
 {
-    tree_draft_t *draft = &storage->cleanup;
+    tree_draft_t *draft = &storage->companions->cleanup;
     const map_t *map;
     companion_item_t due;
-    const entry_t *entry = storage->due.garbage.size ? s_pop (storage, &storage->due.garbage, &due, &map)
-                                                     : NULL;
+    const entry_t *entry = storage->companions->due.garbage.size
+                               ? s_pop (storage, &storage->companions->due.garbage, &due, &map)
+                               : NULL;
     //  A TAKE may have renewed a placeholder since the sweep found it.
     if (!entry || (lease_is_placeholder_key (entry_key (entry)) && !entry_expired (entry, now)))
         return false;
@@ -58,17 +61,17 @@ companion_free_garbage (storage_t *storage, uint64_t now)
 bool
 companion_collect (storage_t *storage, uint64_t now)
 {
-    size_t waiting = storage->due.garbage.size / sizeof (companion_item_t);
+    size_t waiting = storage->companions->due.garbage.size / sizeof (companion_item_t);
     for (size_t steps = 1 + waiting / S_BACKLOG_PER_STEP; steps; steps--)
         companion_free_garbage (storage, now);
-    return storage->due.garbage.size != 0;
+    return storage->companions->due.garbage.size != 0;
 }
 
 void
 companion_sort_leases (storage_t *storage)
 {
-    companion_item_t *leases = (void *) storage->due.leases.data;
-    size_t count = storage->due.leases.size / sizeof *leases;
+    companion_item_t *leases = (void *) storage->companions->due.leases.data;
+    size_t count = storage->companions->due.leases.size / sizeof *leases;
     if (count < 2)
         return;
     for (size_t at = 0; at < count; at++) {
@@ -85,7 +88,7 @@ companion_next_lease (storage_t *storage, uint64_t now, bytes_t *map_p)
 {
     const map_t *map;
     companion_item_t due;
-    const entry_t *lease = s_pop (storage, &storage->due.leases, &due, &map);
+    const entry_t *lease = s_pop (storage, &storage->companions->due.leases, &due, &map);
     if (!lease || !entry_expired (lease, now))
         return NULL;
     *map_p = companion_owner (map_name (map));

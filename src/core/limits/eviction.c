@@ -1,9 +1,10 @@
 //  eviction: see eviction.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "replication/replica.h"
-#include "state/map.h"
-
 #include "base/mem.h"
+#include "log/replicated_log.h"
+#include "state/map.h"
+#include "limits_impl.h"
+#include "storage_maps.h"
 
 #define S_SAMPLE 16  // Minimum number of entries sampled per eviction
 #define S_STORES 3   // Minimum number of stores sampled,
@@ -309,9 +310,9 @@ s_evict_s3fifo (storage_t *storage, eviction_t *self, const entry_t *keep, uint6
 }
 
 void
-eviction_added (storage_t *storage, eviction_t *self, const store_t *store, entry_t *entry, uint64_t hash)
+eviction_added (storage_t *storage, const map_t *map, const store_t *store, entry_t *entry, uint64_t hash)
 {
-    const map_t *map = store->map;
+    eviction_t *self = map->eviction ? map->eviction : &storage->limits->eviction;
     if (self->policy != MAP_POLICY_S3FIFO || ghost_take (&self->ghost, s_ghost_hash (map, hash)))
         return;
     if (map->number >= S_MAP_MAX || store->partition >= S_LOCAL_MAX)
@@ -480,7 +481,7 @@ eviction_draw (storage_t *storage, eviction_t *self)
 static eviction_t *
 s_eviction_of (storage_t *storage, const map_t *map)
 {
-    return map->eviction ? map->eviction : &storage->eviction;
+    return map->eviction ? map->eviction : &storage->limits->eviction;
 }
 
 store_t *

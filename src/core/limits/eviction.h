@@ -14,11 +14,11 @@
 #ifndef EVICTION_H_INCLUDED
 #define EVICTION_H_INCLUDED
 
+#include "state/budget.h"
+#include "state/map.h"
 #include "store/access_clock.h"
 #include "store/fifo.h"
 #include "store/ghost.h"
-#include "state/budget.h"
-#include "storage/storage.h"
 
 #define EVICTION_POOL 32 // Candidates
 
@@ -32,13 +32,6 @@ typedef struct {
     uint32_t access;     // Its access stamp at that time
     uint64_t order;      // The lowest is evicted first: access_clock_order, or 0 if it had expired
 } candidate_t;
-
-//  Prefix sums of weights, for weighted random choices; recomputed regularly.
-typedef struct {
-    uint64_t *sums; // NULL: not computed yet, or out of memory
-    uint32_t count, room;
-    uint32_t left; // Draws until they are recomputed
-} weights_t;
 
 typedef struct eviction {
     struct map *map;          // The map; NULL: all maps without an eviction of their own
@@ -65,7 +58,7 @@ void
 
 //  To be called when an entry with a new key was stored.
 void
-    eviction_added (storage_t *storage, eviction_t *self, const store_t *store, entry_t *entry,
+    eviction_added (storage_t *storage, const map_t *map, const store_t *store, entry_t *entry,
                     uint64_t hash);
 
 //  Removes one entry, but never `keep` (may be NULL). False: none can be removed now, or the policy is none.

@@ -3,8 +3,11 @@
 #include "footprint.h"
 
 #include "cluster/sizes.h"
+#include "collection/companion_name.h"
 #include "eventual/ap.h"
 #include "state/map.h"
+#include "limits_impl.h"
+#include "storage_maps.h"
 
 #define S_INTERVAL_MS 50
 #define S_STORES_PER_MS 2000 // With very many maps and partitions, measurements become less frequent
@@ -12,7 +15,7 @@
 static bool
 s_evicts (const storage_t *storage, const map_t *map)
 {
-    const eviction_t *eviction = map->eviction ? map->eviction : &storage->eviction;
+    const eviction_t *eviction = map->eviction ? map->eviction : &storage->limits->eviction;
     return eviction->policy != MAP_POLICY_NONE && !is_companion (map_name (map));
 }
 
@@ -69,7 +72,7 @@ s_measure_partitions (storage_t *storage)
 void
 footprint_measure (storage_t *storage, uint64_t now)
 {
-    footprint_t *self = &storage->footprint;
+    footprint_t *self = &storage->limits->footprint;
     if (now < self->due_at)
         return;
     uint64_t published = self->published;
@@ -100,7 +103,8 @@ uint64_t
 footprint_node_evictable (const storage_t *storage)
 {
     budgets_t *budgets = storage->config.budgets;
-    return budgets ? atomic_load (&budgets_node (budgets)->bytes.evictable) : storage->footprint.published;
+    return budgets ? atomic_load (&budgets_node (budgets)->bytes.evictable)
+                   : storage->limits->footprint.published;
 }
 
 //  Hash tables are not counted by partition, so they are charged in proportion to the entries' memory.
@@ -118,9 +122,10 @@ storage_encode_sizes (storage_t *self, uint64_t now, buf_t *out)
     footprint_measure (self, now);
     const struct ap *ap = self->cluster.ap;
     bool with_entries = storage_level (self) >= FEATURE_CLUSTER_SETTINGS;
-    size_limit_t limit = { .bytes = self->bytes.share ? portion_most (&self->bytes) : 0,
-                           .entries = with_entries && self->entries.share ? portion_most (&self->entries)
-                                                                          : 0 };
+    size_limit_t limit = { .bytes = self->limits->bytes.share ? portion_most (&self->limits->bytes) : 0,
+                           .entries = with_entries && self->limits->entries.share
+                                          ? portion_most (&self->limits->entries)
+                                          : 0 };
     sizes_encode_limit (limit, out);
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         const partition_t *part = &self->partitions[local];

@@ -4,11 +4,8 @@
 #ifndef FOOTPRINT_H_INCLUDED
 #define FOOTPRINT_H_INCLUDED
 
-#include "storage/storage.h"
-
-typedef struct {
-    uint64_t entries, bytes;
-} room_t;
+#include "partition/partition.h"
+#include "state/storage_types.h"
 
 typedef struct {
     uint64_t due_at;          // When the next measurement may be taken
@@ -29,5 +26,9 @@ footprint_measure (storage_t *storage, uint64_t now);
 //  The bytes that eviction could free on the whole node, as last measured.
 uint64_t
 footprint_node_evictable (const storage_t *storage);
+
+//  Adds this actor's report for cluster_set_sizes (cluster/sizes.h).
+void
+storage_encode_sizes (storage_t *self, uint64_t now, buf_t *out);
 
 #endif

@@ -2,7 +2,10 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "map_review.h"
 
+#include "collection/companion_name.h"
 #include "state/map.h"
+#include "limits_impl.h"
+#include "storage_maps.h"
 
 #define S_STORES_PER_TICK 8192
 #define S_REMOVED_PER_TICK 64
@@ -73,7 +76,7 @@ s_report_hidden_entries (storage_t *storage, uint64_t now)
 bool
 map_review_tick (storage_t *storage, uint64_t now)
 {
-    map_review_t *self = &storage->review;
+    map_review_t *self = &storage->limits->review;
     if (storage->pool.undo.is_open || (!self->next && now < self->began_at + MAP_USE_REVIEW_MS))
         return false;
     if (!self->next)

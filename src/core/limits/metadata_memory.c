@@ -4,6 +4,7 @@
 
 #include "partition/partition.h"
 #include "state/storage_state.h"
+#include "limits_impl.h"
 
 #define S_INTERVAL_MS 10
 #define S_REPAYMENT 2 // A write evicts twice its size, so that a node above its limit returns to it
@@ -30,25 +31,25 @@ metadata_measure (const storage_t *storage)
 static bool
 s_counts (const storage_t *storage)
 {
-    return storage->bytes.share && storage_level (storage) >= FEATURE_MANY_FENCES
+    return storage->limits->bytes.share && storage_level (storage) >= FEATURE_MANY_FENCES
            && !storage->cluster.restoring;
 }
 
 static uint64_t
 s_configured_limit (const storage_t *storage)
 {
-    return storage->bytes.share * (storage->bytes.budget ? storage->config.actors : 1);
+    return storage->limits->bytes.share * (storage->limits->bytes.budget ? storage->config.actors : 1);
 }
 
 static void
 s_publish (storage_t *storage)
 {
-    metadata_memory_t *self = &storage->metadata;
+    metadata_memory_t *self = &storage->limits->metadata;
     uint64_t bytes = self->bytes.locks + self->bytes.fences + self->bytes.sessions;
     //  During a restore, every actor has to see the whole excess (s_is_inheriting).
     bytes -= sooner (bytes, METADATA_UNCOUNTED + (storage->cluster.restoring ? 0 : self->bytes.allowance));
-    if (storage->bytes.budget && bytes != self->published)
-        atomic_fetch_add (&storage->bytes.budget->metadata, bytes - self->published);
+    if (storage->limits->bytes.budget && bytes != self->published)
+        atomic_fetch_add (&storage->limits->bytes.budget->metadata, bytes - self->published);
     self->published = bytes;
 }
 
@@ -56,7 +57,7 @@ s_publish (storage_t *storage)
 static uint64_t
 s_cache_share (const storage_t *storage, unsigned percent)
 {
-    bool evicts = s_counts (storage) && storage->eviction.policy != MAP_POLICY_NONE;
+    bool evicts = s_counts (storage) && storage->limits->eviction.policy != MAP_POLICY_NONE;
     return evicts ? s_configured_limit (storage) / 100 * percent : 0;
 }
 
@@ -104,21 +105,21 @@ s_inherit (storage_t *storage)
 void
 metadata_follow (storage_t *storage, int64_t left, uint64_t now)
 {
-    metadata_memory_t *self = &storage->metadata;
+    metadata_memory_t *self = &storage->limits->metadata;
     self->due_at = now + S_INTERVAL_MS;
-    bool measures = storage->bytes.share && storage_level (storage) >= FEATURE_MANY_FENCES;
+    bool measures = storage->limits->bytes.share && storage_level (storage) >= FEATURE_MANY_FENCES;
     self->bytes = measures ? metadata_measure (storage) : (metadata_bytes_t) { .locks = 0 };
     s_publish (storage);
-    if (storage->bytes.share && s_is_inheriting (storage, left))
+    if (storage->limits->bytes.share && s_is_inheriting (storage, left))
         s_inherit (storage);
 }
 
 uint64_t
 metadata_node_bytes (const storage_t *storage)
 {
-    budget_t *budget = storage->bytes.budget;
+    budget_t *budget = storage->limits->bytes.budget;
     return budget ? atomic_load_explicit (&budget->metadata, memory_order_relaxed)
-                  : storage->metadata.published;
+                  : storage->limits->metadata.published;
 }
 
 uint64_t
@@ -129,7 +130,7 @@ metadata_excess (const storage_t *storage, int64_t left, uint64_t more)
         return 0;
     //  If memory.process has lowered the limit, that already accounts for the metadata.
     uint64_t configured = s_configured_limit (storage);
-    metadata -= sooner (metadata, configured - sooner (configured, portion_most (&storage->bytes)));
+    metadata -= sooner (metadata, configured - sooner (configured, portion_most (&storage->limits->bytes)));
     int64_t excess = (int64_t) (metadata + more) - left;
     return excess > 0 ? (uint64_t) excess : 0;
 }
@@ -141,10 +142,12 @@ metadata_admit_write (storage_t *storage, int64_t left, uint64_t bytes, uint64_t
     if (excess == 0)
         return true;
     footprint_measure (storage, now);
-    uint64_t lag = storage->eviction.policy != MAP_POLICY_NONE ? portion_most (&storage->bytes) / S_LAG : 0;
+    uint64_t lag = storage->limits->eviction.policy != MAP_POLICY_NONE
+                       ? portion_most (&storage->limits->bytes) / S_LAG
+                       : 0;
     if (excess > footprint_node_evictable (storage) + lag)
         return false;
-    storage->metadata.debt += S_REPAYMENT * bytes;
+    storage->limits->metadata.debt += S_REPAYMENT * bytes;
     return true;
 }
 
@@ -155,7 +158,8 @@ metadata_admit_name (storage_t *storage, int64_t left, metadata_kind_t kind, uin
 {
     if (!s_counts (storage))
         return true;
-    uint64_t *used = kind == METADATA_LOCK ? &storage->metadata.bytes.locks : &storage->metadata.bytes.fences;
+    uint64_t *used = kind == METADATA_LOCK ? &storage->limits->metadata.bytes.locks
+                                           : &storage->limits->metadata.bytes.fences;
     uint64_t reserve = kind == METADATA_LOCK ? METADATA_LOCK_RESERVE : METADATA_FENCE_RESERVE;
     bool fits = !metadata_crowds_out_cache (storage, METADATA_NAMES_PERCENT)
                 && metadata_admit_write (storage, left, bytes, now);
@@ -169,9 +173,9 @@ metadata_admit_name (storage_t *storage, int64_t left, metadata_kind_t kind, uin
 uint64_t
 metadata_take_debt (storage_t *storage, int64_t left)
 {
-    budget_t *budget = storage->bytes.budget;
-    uint64_t debt = storage->metadata.debt;
-    storage->metadata.debt = 0;
+    budget_t *budget = storage->limits->bytes.budget;
+    uint64_t debt = storage->limits->metadata.debt;
+    storage->limits->metadata.debt = 0;
     if (budget && atomic_load_explicit (&budget->metadata_debt, memory_order_relaxed))
         debt += atomic_exchange (&budget->metadata_debt, 0);
     return debt ? sooner (debt, metadata_excess (storage, left, 0)) : 0;
@@ -180,8 +184,14 @@ metadata_take_debt (storage_t *storage, int64_t left)
 void
 metadata_defer_debt (storage_t *storage, uint64_t bytes, bool can_evict)
 {
-    if (can_evict || !storage->bytes.budget)
-        storage->metadata.debt += bytes;
+    if (can_evict || !storage->limits->bytes.budget)
+        storage->limits->metadata.debt += bytes;
     else
-        atomic_fetch_add (&storage->bytes.budget->metadata_debt, bytes);
+        atomic_fetch_add (&storage->limits->bytes.budget->metadata_debt, bytes);
+}
+
+bool
+metadata_is_counted (const struct storage *storage)
+{
+    return storage->limits->metadata.published != 0;
 }

@@ -77,4 +77,8 @@ metadata_take_debt (struct storage *storage, int64_t left);
 void
 metadata_defer_debt (struct storage *storage, uint64_t bytes, bool can_evict);
 
+//  True if this actor adds anything to the node's total.
+bool
+metadata_is_counted (const struct storage *storage);
+
 #endif

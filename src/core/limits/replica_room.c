@@ -4,8 +4,8 @@
 
 #include "cluster/sizes.h"
 #include "companion_sweep.h"
+#include "limits_impl.h"
 #include "storage_limits.h"
-#include "replication/replica.h"
 
 #define S_HEADROOM 32    // A member whose replicas crowd out its own partitions keeps 1/32 of its limit free
 #define S_STALLED_MS 300 // A learner asks its own primary only after it has waited this long for room
@@ -21,13 +21,14 @@
 static uint64_t
 s_tolerance (const storage_t *self)
 {
-    return storage_level (self) >= SIZES_LEVEL ? portion_most (&self->bytes) / SIZES_TOLERANCE * 2 : 0;
+    return storage_level (self) >= SIZES_LEVEL ? portion_most (&self->limits->bytes) / SIZES_TOLERANCE * 2
+                                               : 0;
 }
 
 uint64_t
 replica_room_intake (const storage_t *self)
 {
-    if (!self->bytes.share)
+    if (!self->limits->bytes.share)
         return UINT64_MAX;
     int64_t intake = limits_bytes_left (self) + (int64_t) s_tolerance (self);
     return intake > 0 ? (uint64_t) intake : 0;
@@ -41,7 +42,8 @@ replica_room_admit (storage_t *self, partition_t *part, uint64_t bytes, uint64_t
     if (missing <= s_tolerance (self) || limits_can_borrow (self, bytes, now))
         return ROOM_READY;
     if (missing > s_tolerance (self) + footprint_node_evictable (self)) {
-        self->footprint.due_at = 0; // Chunks arrive fast, and a refusal must not rest on an old measurement
+        self->limits->footprint.due_at =
+            0; // Chunks arrive fast, and a refusal must not rest on an old measurement
         footprint_measure (self, now);
     }
     if (missing > s_tolerance (self) + footprint_node_evictable (self))
@@ -75,38 +77,38 @@ s_fraction (const storage_t *self, const portion_t *portion, int64_t left, uint6
 
 //  The request names the size to keep, so repeating it does no harm while its evictions are on their way.
 static void
-s_ask (storage_t *self, const partition_t *part, double fraction, uint64_t least)
+s_ask (storage_t *self, room_request_fn *send, const partition_t *part, double fraction, uint64_t least)
 {
-    if (self->fit != FIT_ENOUGH) // It may have to give up this replica instead (replication 21)
+    if (self->limits->fit != FIT_ENOUGH) // It may have to give up this replica instead (replication 21)
         return;
     uint64_t keep = fraction < 1 ? (uint64_t) ((double) part->evictable.bytes * (1 - fraction)) : 0;
-    replica_reply (self, part, PEER_MESSAGE (EVICT, .keep = keep > least ? keep : least));
+    send (self, part, PEER_MESSAGE (EVICT, .keep = keep > least ? keep : least));
 }
 
 //  A learner has only part of its partition, so its size says little. It never asks to keep less than half of
 //  an equal share of the limit.
 static void
-s_ask_for_learner (storage_t *self, const partition_t *part, int64_t left)
+s_ask_for_learner (storage_t *self, room_request_fn *send, const partition_t *part, int64_t left)
 {
-    const footprint_t *footprint = &self->footprint;
+    const footprint_t *footprint = &self->limits->footprint;
     uint64_t replicas = footprint->primary_count + footprint->backup_count + self->cluster.learning + 1;
-    s_ask (self, part, s_fraction (self, &self->bytes, left, part->evictable.bytes),
-           self->bytes.share / replicas / 2);
+    s_ask (self, send, part, s_fraction (self, &self->limits->bytes, left, part->evictable.bytes),
+           self->limits->bytes.share / replicas / 2);
 }
 
 static bool
-s_ask_all (storage_t *self, uint64_t now)
+s_ask_all (storage_t *self, room_request_fn *send, uint64_t now)
 {
     if (self->cluster.alone || !self->cluster.view || storage_level (self) < SIZES_LEVEL)
         return false;
-    const footprint_t *footprint = &self->footprint;
+    const footprint_t *footprint = &self->limits->footprint;
     int64_t left = limits_bytes_left (self);
     double fraction = 0;
-    if (s_is_crowded_out (footprint) || self->cannot_evict) {
+    if (s_is_crowded_out (footprint) || self->limits->cannot_evict) {
         double bytes = limits_have_grace (self, left, now)
                            ? 0
-                           : s_fraction (self, &self->bytes, left, footprint->backups.bytes);
-        double entries = s_fraction (self, &self->entries, limits_entries_left (self),
+                           : s_fraction (self, &self->limits->bytes, left, footprint->backups.bytes);
+        double entries = s_fraction (self, &self->limits->entries, limits_entries_left (self),
                                      footprint->backups.entries);
         fraction = bytes > entries ? bytes : entries;
     }
@@ -114,9 +116,9 @@ s_ask_all (storage_t *self, uint64_t now)
         partition_t *part = &self->partitions[local];
         uint64_t since = part->follower.no_room_since;
         if (part->role == ROLE_BACKUP && fraction > 0 && part->evictable.bytes)
-            s_ask (self, part, fraction, 0);
+            s_ask (self, send, part, fraction, 0);
         else if (part->role == ROLE_LEARNER && since && now - since >= S_STALLED_MS)
-            s_ask_for_learner (self, part, left);
+            s_ask_for_learner (self, send, part, left);
         else if (part->role == ROLE_NONE && left < 0)
             part->recovery.keep_until = 0; // A former replica is dropped as soon as others have all replicas
     }
@@ -124,15 +126,15 @@ s_ask_all (storage_t *self, uint64_t now)
 }
 
 bool
-replica_room_tick (storage_t *self, uint64_t now)
+replica_room_tick (storage_t *self, room_request_fn *send, uint64_t now)
 {
-    if (!self->bytes.share && !self->entries.share)
+    if (!self->limits->bytes.share && !self->limits->entries.share)
         return false;
     if (now >= self->cluster.ask_at) {
         footprint_measure (self, now);
-        self->cluster.is_short = s_ask_all (self, now);
-        self->cluster.ask_at = self->footprint.due_at;
-        self->cannot_evict = false;
+        self->cluster.is_short = s_ask_all (self, send, now);
+        self->cluster.ask_at = self->limits->footprint.due_at;
+        self->limits->cannot_evict = false;
     }
     return self->cluster.is_short;
 }

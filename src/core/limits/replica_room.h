@@ -21,10 +21,13 @@ replica_room_admit (storage_t *self, partition_t *part, uint64_t bytes, uint64_t
 uint64_t
 replica_room_intake (const storage_t *self);
 
+//  Sends a message to the partition's primary.
+typedef bool (room_request_fn) (storage_t *self, const partition_t *part, peer_message_t *message);
+
 //  Asks other primaries to evict if this actor's own partitions cannot make the room that it needs. Returns
 //  true while it is short of room.
 bool
-replica_room_tick (storage_t *self, uint64_t now);
+replica_room_tick (storage_t *self, room_request_fn *send, uint64_t now);
 
 //  PEER_EVICT, at the primary.
 void

@@ -4,7 +4,8 @@
 
 #include "collection/collection.h"
 #include "commit/intent.h"
-#include "replication/replica.h"
+#include "log/replicated_log.h"
+#include "limits_impl.h"
 #include "metadata_memory.h"
 #include "storage_limits.h"
 
@@ -60,7 +61,7 @@ s_have_room (const op_context_t *call)
     if (excess == 0 || dedup_is_open (sessions, call->request_key.session)
         || metadata_admit_write (self, left, S_SESSION_BYTES, now))
         return true;
-    return excess <= portion_most (&self->bytes) / S_OVERDRAFT || !s_only_stores (call->request)
+    return excess <= portion_most (&self->limits->bytes) / S_OVERDRAFT || !s_only_stores (call->request)
            || limits_have_grace (self, -(int64_t) excess, now);
 }
 

@@ -3,7 +3,7 @@
 #ifndef SESSIONS_H_INCLUDED
 #define SESSIONS_H_INCLUDED
 
-#include "calls/op_context.h"
+#include "state/call.h"
 
 //  True if the era of this session allows new requests.
 bool

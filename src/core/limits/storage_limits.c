@@ -1,13 +1,19 @@
 //  storage_limits: applies the limits and eviction policies of maps and of the node, as the view has them.
 //  SPDX-License-Identifier: MPL-2.0
+#include "storage_limits.h"
+
 #include "base/fault_rules.h"
 #include "base/mem.h"
-
+#include "collection/companion_name.h"
 #include "commit/intent.h"
 #include "eventual/ap.h"
-#include "storage_limits.h"
-#include "companion_sweep.h"
 #include "state/map.h"
+#include "transactions/intents.h"
+#include "companion_sweep.h"
+#include "limits_impl.h"
+#include "storage_maps.h"
+
+const size_t limits_state_size = sizeof (struct limits);
 
 static void
 s_set_notes (storage_t *self, map_t *map, uint8_t notes)
@@ -51,7 +57,8 @@ s_move_tallies (storage_t *self, map_t *map, eviction_t *to)
 static bool
 s_make_evictor (storage_t *self, map_t *map)
 {
-    if (!mem_reserve (&self->evictors, &self->evictors_room, self->evictors_count, sizeof (eviction_t *)))
+    if (!mem_reserve (&self->limits->evictors, &self->limits->evictors_room, self->limits->evictors_count,
+                      sizeof (eviction_t *)))
         return false;
     map->eviction = mem_alloc (sizeof (eviction_t));
     if (!map->eviction)
@@ -59,7 +66,7 @@ s_make_evictor (storage_t *self, map_t *map)
     eviction_open (map->eviction, map, &self->pool.index_bytes);
     if (self->config.budgets) // Without memory it keeps to its own share
         map->eviction->budgets = budgets_join (self->config.budgets, map_name (map));
-    self->evictors[self->evictors_count++] = map->eviction;
+    self->limits->evictors[self->limits->evictors_count++] = map->eviction;
     return true;
 }
 
@@ -69,11 +76,11 @@ limits_end_map (storage_t *self, map_t *map)
     eviction_t *eviction = map->eviction;
     if (!eviction)
         return;
-    s_move_tallies (self, map, &self->eviction);
+    s_move_tallies (self, map, &self->limits->eviction);
     uint32_t at = 0;
-    while (self->evictors[at] != eviction)
+    while (self->limits->evictors[at] != eviction)
         at++;
-    self->evictors[at] = self->evictors[--self->evictors_count];
+    self->limits->evictors[at] = self->limits->evictors[--self->limits->evictors_count];
     portion_set (&eviction->entries, NULL, 0);
     portion_set (&eviction->bytes, NULL, 0);
     if (eviction->budgets)
@@ -95,8 +102,8 @@ static void
 s_set_portion (const storage_t *self, portion_t *portion, budget_t *budget, uint64_t limit)
 {
     if (budget)
-        budget_set (budget, s_share (self, limit, self->node_primaries));
-    portion_set (portion, budget, s_share (self, limit, self->primaries));
+        budget_set (budget, s_share (self, limit, self->limits->node_primaries));
+    portion_set (portion, budget, s_share (self, limit, self->limits->primaries));
 }
 
 bool
@@ -104,19 +111,19 @@ limits_apply (storage_t *self, map_t *map, const map_settings_t *settings)
 {
     if (is_companion (map_name (map))) {
         const map_t *owner = map_find (self, companion_owner (map_name (map)));
-        s_move_tally (map, owner && owner->eviction ? owner->eviction : &self->eviction);
+        s_move_tally (map, owner && owner->eviction ? owner->eviction : &self->limits->eviction);
         return true;
     }
     bool kept = bytes_equal (map_name (map), intent_map ()); // Never evicted
     bool own = kept || settings->max_entries || settings->max_bytes || settings->policy != MAP_POLICY_NODE;
     map_policy_t policy = kept                                  ? MAP_POLICY_NONE
-                          : settings->policy == MAP_POLICY_NODE ? (map_policy_t) self->eviction.policy
+                          : settings->policy == MAP_POLICY_NODE ? (map_policy_t) self->limits->eviction.policy
                                                                 : (map_policy_t) settings->policy;
     if (own && !map->eviction && !s_make_evictor (self, map))
         return false;
     if (!own)
         limits_end_map (self, map);
-    eviction_t *eviction = own ? map->eviction : &self->eviction;
+    eviction_t *eviction = own ? map->eviction : &self->limits->eviction;
     s_move_tallies (self, map, eviction);
     if (own) {
         eviction_set_policy (eviction, policy);
@@ -150,10 +157,10 @@ s_count_partition (storage_t *self, uint32_t local, bool count)
 static bool
 s_follow_policy (storage_t *self)
 {
-    map_policy_t agreed = view_policy (self->cluster.view), before = self->eviction.policy;
+    map_policy_t agreed = view_policy (self->cluster.view), before = self->limits->eviction.policy;
     bool is_own = agreed == MAP_POLICY_NODE || LEFT_OUT (agreed_policy);
-    eviction_set_policy (&self->eviction, is_own ? self->config.policy : agreed);
-    return self->eviction.policy != before;
+    eviction_set_policy (&self->limits->eviction, is_own ? self->config.policy : agreed);
+    return self->limits->eviction.policy != before;
 }
 
 static member_fit_t
@@ -169,25 +176,25 @@ limits_refresh (storage_t *self)
 {
     const view_t *view = self->cluster.view;
     directory_t *directory = map_directory (self);
-    self->primaries = 0;
+    self->limits->primaries = 0;
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         bool primary = self->partitions[local].role == ROLE_PRIMARY;
-        self->primaries += primary;
+        self->limits->primaries += primary;
         if (primary != self->partitions[local].primary.counted)
             s_count_partition (self, local, primary);
     }
-    self->node_primaries = 0;
+    self->limits->node_primaries = 0;
     for (uint32_t partition = 0; partition < self->config.partitions; partition++)
-        self->node_primaries += view->parts[partition].primary == self->cluster.self;
-    self->limits_due = false;
-    self->fit = (uint8_t) s_own_fit (self, view);
-    if (!s_follow_policy (self) && view->maps_count == 0 && !self->maps_declared)
+        self->limits->node_primaries += view->parts[partition].primary == self->cluster.self;
+    self->limits->limits_due = false;
+    self->limits->fit = (uint8_t) s_own_fit (self, view);
+    if (!s_follow_policy (self) && view->maps_count == 0 && !self->limits->maps_declared)
         return;
-    self->maps_declared = view->maps_count > 0;
+    self->limits->maps_declared = view->maps_count > 0;
     for (uint32_t number = 0; directory && number < directory->count; number++) {
         map_t *map = directory->slots[directory->room + number];
         if (!limits_apply (self, map, view_map (view, map_name (map))))
-            self->limits_due = true; // Retried at the next tick
+            self->limits->limits_due = true; // Retried at the next tick
     }
 }
 
@@ -195,18 +202,18 @@ static void
 s_set_node_portions (storage_t *self)
 {
     budget_pair_t *node = self->config.budgets ? budgets_node (self->config.budgets) : NULL;
-    portion_set (&self->entries, node ? &node->entries : NULL, self->config.entries_limit);
-    portion_set (&self->bytes, node ? &node->bytes : NULL, self->config.memory_limit);
+    portion_set (&self->limits->entries, node ? &node->entries : NULL, self->config.entries_limit);
+    portion_set (&self->limits->bytes, node ? &node->bytes : NULL, self->config.memory_limit);
 }
 
 void
 limits_open (storage_t *self)
 {
-    eviction_open (&self->eviction, NULL, &self->pool.index_bytes);
-    eviction_set_policy (&self->eviction, self->config.policy);
-    self->fit = self->config.member ? FIT_UNCHECKED : FIT_ENOUGH;
-    self->primaries = self->local_partitions;
-    self->node_primaries = self->config.partitions;
+    eviction_open (&self->limits->eviction, NULL, &self->pool.index_bytes);
+    eviction_set_policy (&self->limits->eviction, self->config.policy);
+    self->limits->fit = self->config.member ? FIT_UNCHECKED : FIT_ENOUGH;
+    self->limits->primaries = self->local_partitions;
+    self->limits->node_primaries = self->config.partitions;
     s_set_node_portions (self);
     for (uint32_t local = 0; local < self->local_partitions; local++)
         self->partitions[local].primary.counted = true;
@@ -215,12 +222,12 @@ limits_open (storage_t *self)
 void
 limits_close (storage_t *self)
 {
-    while (self->evictors_count)
-        limits_end_map (self, self->evictors[0]->map);
-    mem_free (self->evictors);
-    portion_set (&self->entries, NULL, 0);
-    portion_set (&self->bytes, NULL, 0);
-    eviction_close (&self->eviction);
+    while (self->limits->evictors_count)
+        limits_end_map (self, self->limits->evictors[0]->map);
+    mem_free (self->limits->evictors);
+    portion_set (&self->limits->entries, NULL, 0);
+    portion_set (&self->limits->bytes, NULL, 0);
+    eviction_close (&self->limits->eviction);
 }
 
 bool
@@ -229,22 +236,6 @@ limits_begin_map (storage_t *self, map_t *map)
     static const map_settings_t s_usual = { .policy = MAP_POLICY_NODE };
     const view_t *view = self->cluster.view;
     return limits_apply (self, map, view ? view_map (view, map_name (map)) : &s_usual);
-}
-
-void
-storage_set_limits (storage_t *self, const memory_limits_t *limits)
-{
-    uint32_t actors = self->config.actors; // Shares are rounded up, so that a small limit does not become 0
-    self->config.memory_limit = (memory_limits_bytes (limits) + actors - 1) / actors;
-    self->config.entries_limit = (limits->entries + actors - 1) / actors;
-    self->config.policy = (map_policy_t) limits->policy;
-    s_follow_policy (self);
-    s_set_node_portions (self);
-    storage_follow (self);
-    directory_t *directory = map_directory (self);
-    for (uint32_t number = 0; directory && number < directory->count; number++)
-        if (!limits_begin_map (self, directory->slots[directory->room + number]))
-            self->limits_due = true;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -278,7 +269,7 @@ typedef struct {
 static s_limit_t
 s_node_limit (storage_t *self)
 {
-    return (s_limit_t) { NULL, &self->entries, &self->bytes };
+    return (s_limit_t) { NULL, &self->limits->entries, &self->limits->bytes };
 }
 
 static s_limit_t
@@ -299,8 +290,8 @@ s_usage (const storage_t *self, const eviction_t *eviction)
     //  An intent counts only for what it will store. Otherwise a transaction that removes data could not run
     //  when memory is full, or would evict other keys.
     if (self->intents) {
-        usage.entries += self->promised.entries - self->intents->tally.entries;
-        usage.bytes += self->promised.bytes - sooner (pool->transient_bytes, S_INTENT_BYTES_EXEMPT);
+        usage.entries += intents_promised (self).entries - self->intents->tally.entries;
+        usage.bytes += intents_promised (self).bytes - sooner (pool->transient_bytes, S_INTENT_BYTES_EXEMPT);
     }
     if (self->cluster.ap) {
         pool = ap_pool (self->cluster.ap);
@@ -313,8 +304,8 @@ s_usage (const storage_t *self, const eviction_t *eviction)
 uint64_t
 limits_spare_bytes (const storage_t *self)
 {
-    uint64_t room = portion_room (&self->bytes, s_usage (self, NULL).bytes);
-    return self->bytes.budget ? room / self->config.actors : room;
+    uint64_t room = portion_room (&self->limits->bytes, s_usage (self, NULL).bytes);
+    return self->limits->bytes.budget ? room / self->config.actors : room;
 }
 
 static int64_t
@@ -327,13 +318,13 @@ s_left (const portion_t *portion, uint64_t used)
 int64_t
 limits_bytes_left (const storage_t *self)
 {
-    return s_left (&self->bytes, s_usage (self, NULL).bytes);
+    return s_left (&self->limits->bytes, s_usage (self, NULL).bytes);
 }
 
 int64_t
 limits_entries_left (const storage_t *self)
 {
-    return s_left (&self->entries, s_usage (self, NULL).entries);
+    return s_left (&self->limits->entries, s_usage (self, NULL).entries);
 }
 
 bool
@@ -357,14 +348,14 @@ s_fits (const s_limit_t *limit, s_usage_t usage, s_usage_t more)
 static eviction_t *
 s_any_evictor (storage_t *self)
 {
-    eviction_t *node = &self->eviction;
+    eviction_t *node = &self->limits->eviction;
     uint64_t sum = node->policy != MAP_POLICY_NONE ? node->all.entries : 0;
-    for (uint32_t at = 0; at < self->evictors_count; at++)
-        if (self->evictors[at]->policy != MAP_POLICY_NONE)
-            sum += self->evictors[at]->all.entries;
+    for (uint32_t at = 0; at < self->limits->evictors_count; at++)
+        if (self->limits->evictors[at]->policy != MAP_POLICY_NONE)
+            sum += self->limits->evictors[at]->all.entries;
     uint64_t pick = sum ? eviction_random (self) % sum : 0;
-    for (uint32_t at = 0; sum && at < self->evictors_count; at++) {
-        eviction_t *eviction = self->evictors[at];
+    for (uint32_t at = 0; sum && at < self->limits->evictors_count; at++) {
+        eviction_t *eviction = self->limits->evictors[at];
         if (eviction->policy == MAP_POLICY_NONE)
             continue;
         if (pick < eviction->all.entries)
@@ -378,10 +369,10 @@ static bool
 s_evict_any (storage_t *self, const entry_t *keep, uint64_t now)
 {
     if (eviction_evict (self, s_any_evictor (self), keep, now)
-        || eviction_evict (self, &self->eviction, keep, now))
+        || eviction_evict (self, &self->limits->eviction, keep, now))
         return true;
-    for (uint32_t at = 0; at < self->evictors_count; at++)
-        if (eviction_evict (self, self->evictors[at], keep, now))
+    for (uint32_t at = 0; at < self->limits->evictors_count; at++)
+        if (eviction_evict (self, self->limits->evictors[at], keep, now))
             return true;
     return false;
 }
@@ -396,10 +387,10 @@ s_is_far_too_small (const portion_t *portion, int64_t left)
 static bool
 s_may_evict (const storage_t *self)
 {
-    if (self->fit != FIT_UNCHECKED)
-        return self->fit == FIT_ENOUGH;
-    return !self->cluster.learning && !s_is_far_too_small (&self->bytes, limits_bytes_left (self))
-           && !s_is_far_too_small (&self->entries, limits_entries_left (self));
+    if (self->limits->fit != FIT_UNCHECKED)
+        return self->limits->fit == FIT_ENOUGH;
+    return !self->cluster.learning && !s_is_far_too_small (&self->limits->bytes, limits_bytes_left (self))
+           && !s_is_far_too_small (&self->limits->entries, limits_entries_left (self));
 }
 
 static bool
@@ -410,7 +401,7 @@ s_evict (storage_t *self, eviction_t *eviction, const entry_t *keep, uint64_t no
     if (eviction)
         return eviction_evict (self, eviction, keep, now);
     bool evicted = s_may_evict (self) && s_evict_any (self, keep, now);
-    self->cannot_evict |= !evicted;
+    self->limits->cannot_evict |= !evicted;
     return evicted;
 }
 
@@ -435,7 +426,7 @@ limits_evict_for (storage_t *self, uint64_t bytes, uint64_t now)
 static bool
 s_is_far_over (const storage_t *self)
 {
-    return s_missing (self, 0) > portion_most (&self->bytes) / S_BORROW;
+    return s_missing (self, 0) > portion_most (&self->limits->bytes) / S_BORROW;
 }
 
 static bool
@@ -473,7 +464,7 @@ s_others_will_evict (storage_t *self, const s_limit_t *limit, s_usage_t usage, s
 {
     if (limit->eviction)
         return limit->eviction->policy != MAP_POLICY_NONE;
-    if (self->eviction.policy != MAP_POLICY_NONE)
+    if (self->limits->eviction.policy != MAP_POLICY_NONE)
         return !s_is_far_over (self) || s_is_evictable (self, more.bytes, now);
     return portion_covers (limit->entries, usage.entries + more.entries) && s_missing (self, more.bytes)
            && limits_can_borrow (self, more.bytes, now);
@@ -560,7 +551,7 @@ s_make_map_room (storage_t *self, const map_t *map, const entry_t *keep, s_usage
         return NULL;
     s_usage_t usage = s_usage (self, limit.eviction);
     bool entries = limit.entries->share && portion_room (limit.entries, usage.entries) < more.entries;
-    self->alarm_map_bytes = more.bytes;
+    self->limits->alarm_map_bytes = more.bytes;
     s_raise (self, FINDING_MAP_FULL, entries ? limit.entries : limit.bytes,
              entries ? usage.entries : usage.bytes, map_name (map), now);
     alarms_stand (&self->alarms, FINDING_MAP_FULL, map->eviction->policy == MAP_POLICY_NONE);
@@ -576,7 +567,7 @@ s_free_destroyed (storage_t *self, uint64_t more)
     bool left = pool->lazy_bytes > 0;
     for (unsigned slice = 0;
          left && slice < S_FREE_SLICES
-         && portion_room (&self->bytes, s_usage (self, NULL).bytes) < pool->lazy_bytes + more;
+         && portion_room (&self->limits->bytes, s_usage (self, NULL).bytes) < pool->lazy_bytes + more;
          slice++)
         left = lazy_work (&pool->lazy, S_FREE_STEPS);
 }
@@ -585,9 +576,9 @@ s_free_destroyed (storage_t *self, uint64_t more)
 static bool
 s_evicts (const storage_t *self)
 {
-    bool evicts = self->eviction.policy != MAP_POLICY_NONE;
-    for (uint32_t at = 0; at < self->evictors_count; at++)
-        evicts = evicts || self->evictors[at]->policy != MAP_POLICY_NONE;
+    bool evicts = self->limits->eviction.policy != MAP_POLICY_NONE;
+    for (uint32_t at = 0; at < self->limits->evictors_count; at++)
+        evicts = evicts || self->limits->evictors[at]->policy != MAP_POLICY_NONE;
     return evicts;
 }
 
@@ -595,12 +586,12 @@ void
 storage_alarm_full (storage_t *self, uint64_t bytes, uint64_t now)
 {
     s_usage_t usage = s_usage (self, NULL);
-    bool entries = self->entries.share && portion_room (&self->entries, usage.entries) == 0;
+    bool entries = self->limits->entries.share && portion_room (&self->limits->entries, usage.entries) == 0;
     finding_kind_t kind = entries ? FINDING_ENTRIES : FINDING_MEMORY;
-    s_raise (self, kind, entries ? &self->entries : &self->bytes, entries ? usage.entries : usage.bytes,
-             bytes_of (NULL, 0), now);
+    s_raise (self, kind, entries ? &self->limits->entries : &self->limits->bytes,
+             entries ? usage.entries : usage.bytes, bytes_of (NULL, 0), now);
     alarms_stand (&self->alarms, kind, !s_evicts (self)); // So that it ends as soon as there is room
-    self->alarm_bytes = entries ? self->alarm_bytes : bytes;
+    self->limits->alarm_bytes = entries ? self->limits->alarm_bytes : bytes;
 }
 
 static const char *
@@ -621,7 +612,7 @@ static const char *
 s_make_write_room (storage_t *self, const entry_t *keep, s_usage_t more, size_t largest, uint64_t now)
 {
     const char *why = s_make_node_room (self, keep, more, largest, now);
-    if (why || !self->bytes.share || !metadata_node_bytes (self)
+    if (why || !self->limits->bytes.share || !metadata_node_bytes (self)
         || metadata_admit_write (self, limits_bytes_left (self), more.bytes, now))
         return why;
     storage_alarm_full (self, more.bytes, now);
@@ -650,13 +641,14 @@ s_is_map_full (storage_t *self)
         return false;
     s_usage_t usage = s_usage (self, map->eviction);
     return s_is_full (&map->eviction->entries, usage.entries, 1)
-           || s_is_full (&map->eviction->bytes, usage.bytes, self->alarm_map_bytes);
+           || s_is_full (&map->eviction->bytes, usage.bytes, self->limits->alarm_map_bytes);
 }
 
 void
 storage_alarm_copy (storage_t *self, uint64_t now)
 {
-    s_raise (self, FINDING_COPY_REFUSED, &self->bytes, s_usage (self, NULL).bytes, bytes_of (NULL, 0), now);
+    s_raise (self, FINDING_COPY_REFUSED, &self->limits->bytes, s_usage (self, NULL).bytes, bytes_of (NULL, 0),
+             now);
     alarms_stand (&self->alarms, FINDING_COPY_REFUSED, true);
 }
 
@@ -666,12 +658,14 @@ storage_review_alarms (storage_t *self)
     s_usage_t usage = s_usage (self, NULL);
     bool evicts = s_evicts (self);
     alarms_stand (&self->alarms, FINDING_COPY_REFUSED,
-                  s_missing (self, self->bytes.share / S_COPY_ROOM) > footprint_node_evictable (self));
+                  s_missing (self, self->limits->bytes.share / S_COPY_ROOM)
+                      > footprint_node_evictable (self));
     alarms_stand (&self->alarms, FINDING_MEMORY,
                   !evicts
-                      && (s_is_full (&self->bytes, usage.bytes, self->alarm_bytes)
-                          || metadata_excess (self, limits_bytes_left (self), self->alarm_bytes)));
-    alarms_stand (&self->alarms, FINDING_ENTRIES, !evicts && s_is_full (&self->entries, usage.entries, 1));
+                      && (s_is_full (&self->limits->bytes, usage.bytes, self->limits->alarm_bytes)
+                          || metadata_excess (self, limits_bytes_left (self), self->limits->alarm_bytes)));
+    alarms_stand (&self->alarms, FINDING_ENTRIES,
+                  !evicts && s_is_full (&self->limits->entries, usage.entries, 1));
     alarms_stand (&self->alarms, FINDING_MAP_FULL, s_is_map_full (self));
     alarms_stand (&self->alarms, FINDING_MAPS, map_count (self) >= self->config.maps_max);
 }
@@ -705,8 +699,8 @@ storage_fits_worker_reserve (const storage_t *self, const map_t *map, room_t roo
     s_usage_t node = s_usage (self, NULL), usage = own ? s_usage (self, own) : node;
     //  A full member still accepts and rebuilds replicas, which would otherwise use up the workers' reserve.
     unsigned halves = share == RESERVE_WHOLE && !self->cluster.alone ? 2 * share : share;
-    return s_fits_reserve (&self->entries, node.entries, room.entries, halves)
-           && s_fits_reserve (&self->bytes, node.bytes, room.bytes, halves)
+    return s_fits_reserve (&self->limits->entries, node.entries, room.entries, halves)
+           && s_fits_reserve (&self->limits->bytes, node.bytes, room.bytes, halves)
            && (!own
                || (s_fits_reserve (&own->entries, usage.entries, room.entries, share)
                    && s_fits_reserve (&own->bytes, usage.bytes, room.bytes, share)));
@@ -716,7 +710,7 @@ bool
 storage_bytes_fit_reserve (const storage_t *self, const map_t *map, uint64_t bytes, reserve_share_t share)
 {
     const eviction_t *own = map ? map->eviction : NULL;
-    return s_fits_reserve (&self->bytes, s_usage (self, NULL).bytes, bytes, share)
+    return s_fits_reserve (&self->limits->bytes, s_usage (self, NULL).bytes, bytes, share)
            && (!own || s_fits_reserve (&own->bytes, s_usage (self, own).bytes, bytes, share));
 }
 
@@ -731,22 +725,22 @@ bool
 storage_can_overdraw (const storage_t *self, const map_t *map, room_t room)
 {
     const eviction_t *own = map ? map->eviction : NULL;
-    return s_nearly_fits (&self->entries, &self->bytes, s_usage (self, NULL), room)
+    return s_nearly_fits (&self->limits->entries, &self->limits->bytes, s_usage (self, NULL), room)
            && (!own || s_nearly_fits (&own->entries, &own->bytes, s_usage (self, own), room));
 }
 
 bool
 storage_can_evict_later (storage_t *self, const map_t *map)
 {
-    return (map->eviction ? map->eviction : &self->eviction)->policy != MAP_POLICY_NONE
+    return (map->eviction ? map->eviction : &self->limits->eviction)->policy != MAP_POLICY_NONE
            && storage_can_overdraw (self, map, (room_t) { 0, 0 });
 }
 
 static bool
 s_all_limits_nearly_hold (const storage_t *self)
 {
-    for (uint32_t at = 0; at < self->evictors_count; at++)
-        if (!storage_can_overdraw (self, self->evictors[at]->map, (room_t) { 0, 0 }))
+    for (uint32_t at = 0; at < self->limits->evictors_count; at++)
+        if (!storage_can_overdraw (self, self->limits->evictors[at]->map, (room_t) { 0, 0 }))
             return false;
     return storage_can_overdraw (self, NULL, (room_t) { 0, 0 });
 }
@@ -763,8 +757,8 @@ void
 limits_report_intents (storage_t *self, uint64_t now)
 {
     bool is_large = self->pool.transient_bytes >= BUDGET_GRACE_LEAST;
-    self->grants_grace = is_large && (self->grants_grace || s_all_limits_nearly_hold (self));
-    if (self->grants_grace)
+    self->limits->grants_grace = is_large && (self->limits->grants_grace || s_all_limits_nearly_hold (self));
+    if (self->limits->grants_grace)
         budgets_report_intents (self->config.budgets, self->pool.transient_bytes, now);
     else if (is_large && !budgets_are_freeing_garbage (self->config.budgets, now))
         budgets_end_grace (self->config.budgets);
@@ -824,12 +818,12 @@ s_holds (const storage_t *self, s_limit_t limit)
 bool
 limits_admit_growth (storage_t *self, const map_t *map, uint64_t bytes, uint64_t now)
 {
-    if (self->bytes.share)
+    if (self->limits->bytes.share)
         s_free_destroyed (self, 0);
     if (!s_holds (self, s_node_limit (self))
         || (map && map->eviction && !s_holds (self, s_map_limit (map->eviction))))
         return false;
-    return !self->bytes.share || !metadata_node_bytes (self)
+    return !self->limits->bytes.share || !metadata_node_bytes (self)
            || metadata_admit_write (self, limits_bytes_left (self) + (int64_t) bytes, bytes, now);
 }
 
@@ -850,18 +844,6 @@ s_follow (const storage_t *self, const s_limit_t *limit)
         portion_follow (limit->entries, usage.entries);
     if (limit->bytes->share)
         portion_follow (limit->bytes, usage.bytes);
-}
-
-void
-storage_follow (storage_t *self)
-{
-    s_limit_t limit = s_node_limit (self);
-    s_follow (self, &limit);
-    for (uint32_t count = 0; count < S_FOLLOW_MAX && count < self->evictors_count; count++) {
-        self->follow = self->follow + 1 < self->evictors_count ? self->follow + 1 : 0;
-        limit = s_map_limit (self->evictors[self->follow]);
-        s_follow (self, &limit);
-    }
 }
 
 //  Returns true if there is more to do.
@@ -887,6 +869,20 @@ s_shrink (storage_t *self, const s_limit_t *limit, unsigned *budget, uint64_t no
     return left && *budget == 0;
 }
 
+static void
+s_follow_usage (storage_t *self)
+{
+    s_limit_t limit = s_node_limit (self);
+    s_follow (self, &limit);
+    for (uint32_t count = 0; count < S_FOLLOW_MAX && count < self->limits->evictors_count; count++) {
+        self->limits->follow = self->limits->follow + 1 < self->limits->evictors_count
+                                   ? self->limits->follow + 1
+                                   : 0;
+        limit = s_map_limit (self->limits->evictors[self->limits->follow]);
+        s_follow (self, &limit);
+    }
+}
+
 //  Makes room for writes that found their memory taken by metadata. Returns true if there is more to do.
 static bool
 s_repay (storage_t *self, unsigned *budget, uint64_t now)
@@ -902,7 +898,7 @@ s_repay (storage_t *self, unsigned *budget, uint64_t now)
         debt -= sooner (debt, before - sooner (before, s_usage (self, NULL).bytes));
     }
     metadata_defer_debt (self, debt, left);
-    storage_follow (self);
+    s_follow_usage (self);
     return left && debt;
 }
 
@@ -912,9 +908,65 @@ storage_shrink (storage_t *self, uint64_t now)
     unsigned budget = S_EVICT_TICK;
     s_limit_t limit = s_node_limit (self);
     bool more = s_shrink (self, &limit, &budget, now);
-    for (uint32_t at = 0; at < self->evictors_count; at++) {
-        limit = s_map_limit (self->evictors[at]);
+    for (uint32_t at = 0; at < self->limits->evictors_count; at++) {
+        limit = s_map_limit (self->limits->evictors[at]);
         more = s_shrink (self, &limit, &budget, now) || more;
     }
     return s_repay (self, &budget, now) || more;
+}
+
+void
+storage_set_limits (storage_t *self, const memory_limits_t *limits)
+{
+    uint32_t actors = self->config.actors; // Shares are rounded up, so that a small limit does not become 0
+    self->config.memory_limit = (memory_limits_bytes (limits) + actors - 1) / actors;
+    self->config.entries_limit = (limits->entries + actors - 1) / actors;
+    self->config.policy = (map_policy_t) limits->policy;
+    s_follow_policy (self);
+    s_set_node_portions (self);
+    s_follow_usage (self);
+    directory_t *directory = map_directory (self);
+    for (uint32_t number = 0; directory && number < directory->count; number++)
+        if (!limits_begin_map (self, directory->slots[directory->room + number]))
+            self->limits->limits_due = true;
+}
+
+map_policy_t
+limits_policy (const storage_t *self)
+{
+    return (map_policy_t) self->limits->eviction.policy;
+}
+
+bool
+limits_exist (const storage_t *self)
+{
+    return self->config.memory_limit || self->config.entries_limit || self->limits->evictors_count;
+}
+
+uint64_t
+limits_most_bytes (const storage_t *self)
+{
+    return self->limits->bytes.share ? portion_most (&self->limits->bytes) : UINT64_MAX;
+}
+
+uint64_t
+limits_evictable_bytes (const storage_t *self)
+{
+    const footprint_t *footprint = &self->limits->footprint;
+    return footprint->primaries.bytes + footprint->backups.bytes + footprint->learners.bytes;
+}
+
+void
+limits_retry_refresh (storage_t *self)
+{
+    if (self->limits->limits_due)
+        limits_refresh (self);
+}
+
+void
+limits_turn (storage_t *self, uint64_t now)
+{
+    s_follow_usage (self);
+    if (now >= self->limits->metadata.due_at)
+        metadata_follow (self, limits_bytes_left (self), now);
 }

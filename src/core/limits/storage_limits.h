@@ -59,9 +59,6 @@ storage_alarm_copy (storage_t *self, uint64_t now);
 //  Checks whether it would still be refused. Called once a tick.
 void
 storage_review_alarms (storage_t *self);
-//  Adjusts the portions of limits to what is used. Called once a turn.
-void
-storage_follow (storage_t *self);
 //  Evicts what exceeds limits that became smaller, or what other actors are due. True: there is more to do.
 bool
 storage_shrink (storage_t *self, uint64_t now);
@@ -107,5 +104,23 @@ limits_end_map (storage_t *self, map_t *map);
 //  Applies the settings of one map. False without memory: the old ones stay.
 bool
 limits_apply (storage_t *self, map_t *map, const map_settings_t *settings);
+
+//  The node's eviction policy.
+map_policy_t
+limits_policy (const storage_t *self);
+//  True if the node or any map has a limit.
+bool
+limits_exist (const storage_t *self);
+//  The most bytes that this actor could ever hold.
+uint64_t
+limits_most_bytes (const storage_t *self);
+uint64_t
+limits_evictable_bytes (const storage_t *self);
+//  Repeats a limits_refresh that ran out of memory.
+void
+limits_retry_refresh (storage_t *self);
+//  Adjusts the portions of limits to what is used.
+void
+limits_turn (storage_t *self, uint64_t now);
 
 #endif

@@ -3,11 +3,13 @@
 //  The directory is replaced as a whole when maps come or go, so that local readers can use it. A map
 //  without entries keeps its name until map_review.c removes it or another map needs the place.
 //  SPDX-License-Identifier: MPL-2.0
-#include "base/mem.h"
+#include "storage_maps.h"
 
+#include "base/mem.h"
 #include "commit/intent.h"
-#include "replication/replica.h"
-#include "calls/op_context.h"
+#include "log/replicated_log.h"
+#include "stats/stats.h"
+#include "limits_impl.h"
 #include "storage_limits.h"
 
 #define S_LOOK_MAX 65536 // Most stores examined to find an empty map
@@ -46,8 +48,8 @@ s_apply_settings (storage_t *self, map_t *map)
     //  clock that may be one turn old
     uint64_t ticks = idle ? ((idle + 255) >> 8) + 2 : 0;
     atomic_store_explicit (&map->idle, (uint32_t) ticks, memory_order_relaxed);
-    if (idle && (!self->idle.shortest || idle < self->idle.shortest))
-        self->idle.shortest = idle;
+    if (idle && (!self->limits->idle.shortest || idle < self->limits->idle.shortest))
+        self->limits->idle.shortest = idle;
 }
 
 static map_t *
@@ -97,7 +99,7 @@ s_find_empty (storage_t *self, const directory_t *directory)
         return NULL;
     uint32_t looked = 0;
     for (uint32_t maps = 0; maps < directory->count && looked < S_LOOK_MAX; maps++) {
-        map_t *map = directory->slots[directory->room + self->spare_at++ % directory->count];
+        map_t *map = directory->slots[directory->room + self->limits->spare_at++ % directory->count];
         uint32_t local = 0;
         for (; local < self->local_partitions && !map->held; local++) {
             const store_t *store = map_store (map, local);
@@ -117,8 +119,8 @@ s_retire (storage_t *self, map_t *map)
 {
     limits_end_map (self, map);
     map_use_close (&map->use, self->config.budgets);
-    map->next = self->retired;
-    self->retired = map;
+    map->next = self->limits->retired;
+    self->limits->retired = map;
     self->last_map = NULL;
     self->intents = map == self->intents ? NULL : self->intents;
     atomic_fetch_add_explicit (&self->maps_gone, 1, memory_order_seq_cst);
@@ -139,9 +141,9 @@ s_free_retired (void *owner, void *what, size_t size)
 void
 map_free_retired (storage_t *self)
 {
-    while (self->retired) {
-        map_t *map = self->retired;
-        self->retired = map->next;
+    while (self->limits->retired) {
+        map_t *map = self->limits->retired;
+        self->limits->retired = map->next;
         for (uint32_t local = 0; local < self->local_partitions; local++)
             if (map_store (map, local))
                 map_drop_store (map, local);
@@ -156,8 +158,8 @@ map_free_all (storage_t *self)
     for (uint32_t at = 0; directory && at < directory->room; at++)
         if (directory->slots[at])
             s_retire (self, directory->slots[at]);
-    if (self->vacant)
-        s_retire (self, self->vacant);
+    if (self->limits->vacant)
+        s_retire (self, self->limits->vacant);
     map_free_retired (self);
     atomic_store_explicit (&self->directory, NULL, memory_order_relaxed);
     mem_free (directory);
@@ -187,7 +189,7 @@ s_publish (storage_t *self, directory_t *directory)
 {
     directory_t *old = map_directory (self);
     for (uint32_t number = 0; number < directory->count; number++)
-        if (directory->slots[directory->room + number] != self->vacant)
+        if (directory->slots[directory->room + number] != self->limits->vacant)
             s_insert (directory, directory->slots[directory->room + number]);
     atomic_store_explicit (&self->directory, directory, memory_order_release);
     if (old)
@@ -205,7 +207,7 @@ s_make (storage_t *self, bytes_t name, map_t *empty)
         return NULL;
     }
     map_use_open (&map->use, self->config.budgets, name, self->ages.now);
-    map_t **numbered = directory->slots + directory->room, *replaced = empty ? empty : self->vacant;
+    map_t **numbered = directory->slots + directory->room, *replaced = empty ? empty : self->limits->vacant;
     while (map->number < directory->count && numbered[map->number] != replaced)
         map->number++;
     numbered[map->number] = map;
@@ -221,14 +223,15 @@ s_make (storage_t *self, bytes_t name, map_t *empty)
 void
 map_remove (storage_t *self, map_t *const *maps, uint32_t count)
 {
-    if (s_are_numbers_pinned (self) || (!self->vacant && !(self->vacant = s_new_map (self, bytes_str ("")))))
+    if (s_are_numbers_pinned (self)
+        || (!self->limits->vacant && !(self->limits->vacant = s_new_map (self, bytes_str ("")))))
         return;
-    self->vacant->held = true;
+    self->limits->vacant->held = true;
     directory_t *directory = s_copy_directory (self);
     if (!directory)
         return;
     for (uint32_t at = 0; at < count; at++)
-        directory->slots[directory->room + maps[at]->number] = self->vacant;
+        directory->slots[directory->room + maps[at]->number] = self->limits->vacant;
     s_publish (self, directory);
     for (uint32_t at = 0; at < count; at++)
         s_retire (self, maps[at]);
@@ -334,7 +337,7 @@ s_refuse_map (op_context_t *call, bytes_t name, unsigned status)
 {
     storage_t *self = call->storage;
     if (status == ZGRID_NOMEM)
-        self->stats.nomem++;
+        self->stats->nomem++;
     else
         alarms_raise (&self->alarms, FINDING_MAPS, map_count (self), self->config.maps_max, name,
                       call->moment.now);
@@ -383,7 +386,7 @@ call_hold_map (op_context_t *call, bytes_t name)
 void
 storage_apply_settings (storage_t *self)
 {
-    self->idle.shortest = 0;
+    self->limits->idle.shortest = 0;
     map_t *map;
     for (uint32_t number = 0; (map = map_numbered (self, number)); number++)
         s_apply_settings (self, map);
@@ -438,22 +441,22 @@ static store_t *
 s_next (storage_t *self, uint32_t *steps)
 {
     for (; *steps; --*steps) {
-        map_t *map = map_numbered (self, self->idle.map);
+        map_t *map = map_numbered (self, self->limits->idle.map);
         if (!map) {
-            self->idle.map = self->idle.partition = 0;
+            self->limits->idle.map = self->limits->idle.partition = 0;
             return NULL;
         }
-        if (self->idle.partition >= self->local_partitions
+        if (self->limits->idle.partition >= self->local_partitions
             || !atomic_load_explicit (&map->idle, memory_order_relaxed)) {
-            self->idle.map++;
-            self->idle.partition = 0;
+            self->limits->idle.map++;
+            self->limits->idle.partition = 0;
             continue;
         }
-        store_t *store = map_store (map, self->idle.partition);
-        if (store && self->partitions[self->idle.partition].role == ROLE_PRIMARY)
+        store_t *store = map_store (map, self->limits->idle.partition);
+        if (store && self->partitions[self->limits->idle.partition].role == ROLE_PRIMARY)
             return store;
-        self->idle.partition++;
-        self->idle.place = 0;
+        self->limits->idle.partition++;
+        self->limits->idle.place = 0;
     }
     return NULL;
 }
@@ -461,9 +464,9 @@ s_next (storage_t *self, uint32_t *steps)
 size_t
 storage_sweep_idle (storage_t *self, size_t most, uint64_t now)
 {
-    if (!self->idle.shortest)
+    if (!self->limits->idle.shortest)
         return 0;
-    uint64_t round = self->idle.shortest / 4;
+    uint64_t round = self->limits->idle.shortest / 4;
     round = round < S_ROUND_MIN_MS ? S_ROUND_MIN_MS : round > S_ROUND_MAX_MS ? S_ROUND_MAX_MS : round;
     uint64_t ticks = round / S_TICK_MS;
     directory_t *directory = map_directory (self);
@@ -474,10 +477,11 @@ storage_sweep_idle (storage_t *self, size_t most, uint64_t now)
     s_sweep_t sweep = { .storage = self, .now = now };
     while (budget && steps && sweep.removed < most && (sweep.store = s_next (self, &steps))) {
         steps--;
-        self->idle.place = index_each (&sweep.store->index, self->idle.place, S_SLICE, s_sweep_one, &sweep);
+        self->limits->idle.place = index_each (&sweep.store->index, self->limits->idle.place, S_SLICE,
+                                               s_sweep_one, &sweep);
         budget -= budget < S_SLICE ? budget : S_SLICE;
-        if (self->idle.place == 0)
-            self->idle.partition++;
+        if (self->limits->idle.place == 0)
+            self->limits->idle.partition++;
     }
     return sweep.removed;
 }
@@ -495,4 +499,16 @@ companion_make_store (storage_t *storage, const partition_t *part, bytes_t map)
     if (owner)
         owner->held = was_held;
     return companion ? map_make_store (storage, companion, (uint32_t) (part - storage->partitions)) : NULL;
+}
+
+bool
+map_has_retired (const storage_t *self)
+{
+    return self->limits->retired != NULL;
+}
+
+bool
+map_has_idle_timeouts (const storage_t *self)
+{
+    return self->limits->idle.shortest != 0;
 }

@@ -13,16 +13,9 @@
 #define BARRIER_H_INCLUDED
 
 #include "partition/partition.h"
-#include "storage/storage.h"
+#include "state/storage_types.h"
 
 #define BARRIER_HOLD_MS 80 // Leaves 20 of the promised 100 ms for a late timer and for sending the replies
-
-//  A storage actor's latest barrier.
-typedef struct {
-    uint64_t id;        // 0 if there has been none
-    uint64_t until;     // When the hold times out; 0 if nothing is being held
-    bool needs_release; // The positions are valid only if they are still the limit of commits at the release
-} barrier_t;
 
 //  Records the positions and starts to hold commits. Repeating the latest ID has no effect.
 void
@@ -39,5 +32,13 @@ barrier_covers (const partition_t *part, uint64_t id);
 //  Ends a hold that has lasted too long. Returns the milliseconds until that is due, or UINT64_MAX.
 uint64_t
 barrier_tick (storage_t *self, uint64_t now);
+
+//  The ID of a standalone node's latest barrier (log/barrier.h), or 0. storage_batch follows it by
+//  itself.
+uint64_t
+storage_node_barrier (const storage_t *self);
+
+void
+storage_follow_barrier (storage_t *self, uint64_t id);
 
 #endif

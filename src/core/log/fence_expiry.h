@@ -5,7 +5,8 @@
 #ifndef FENCE_EXPIRY_H_INCLUDED
 #define FENCE_EXPIRY_H_INCLUDED
 
-#include "replication/replica.h"
+#include "partition/partition.h"
+#include "state/storage_types.h"
 
 //  Returns the change that sets a fence and cancels its expiry. Without a token, it only records the clock.
 lock_change_t

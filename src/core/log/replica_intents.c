@@ -11,8 +11,8 @@
 //    until the journal has written it.
 //  SPDX-License-Identifier: MPL-2.0
 #include "commit/intent.h"
-#include "calls/op_context.h"
-#include "replication/replica.h"
+#include "journal_writer.h"
+#include "replicated_log.h"
 
 //  The change of the intent is the first one in the entry of a step.
 static bool

@@ -1,12 +1,16 @@
 //  replica_lock: lock changes that no request triggers: grants to waiters, expired leases and waits, and
 //  removal of unneeded floors (replication 10). Each is a log entry made by the primary; the copies apply it.
 //  SPDX-License-Identifier: MPL-2.0
-#include "wire/status.h"
-#include "calls/op_context.h"
-#include "fence_expiry.h"
-#include "replication/replica.h"
+#include "replica_lock.h"
+
+#include "capture/log_tail.h"
+#include "stats/stats.h"
 #include "transactions/intents.h"
+#include "wire/status.h"
+#include "fence_expiry.h"
+#include "held_replies.h"
 #include "min_sync.h"
+#include "replicated_log.h"
 
 #define S_AGAIN 20      // Milliseconds until a retry, if nothing can be changed now
 #define S_PER_TURN 1024 // Expirations per partition and turn, so that others are not delayed
@@ -56,10 +60,10 @@ s_hold (storage_t *self, partition_t *part, const lock_waiter_t *parked, const b
     pending_reply_t *reply = pending_replies_new (&cluster->pending_replies, lock_waiters_tag (parked),
                                                   before, count, body, &mark, 1, &waits, 1, cluster->now);
     if (!reply) { // The client will retry
-        self->stats.dropped++;
+        self->stats->dropped++;
         return;
     }
-    self->stats.held++;
+    self->stats->held++;
     if (waits_reserve (&part->waits, 1))
         waits_add (&part->waits, mark.seq, reply, 0);
     else if (pending_replies_settle (reply, 0, PENDING_REPLIES_REPLACE))
@@ -78,7 +82,7 @@ s_answer (storage_t *self, partition_t *part, lock_waiter_t *parked, const lock_
     wire_begin (&body);
     s_reply (&body, change, lock_waiters_id (parked));
     if (body.failed)
-        self->stats.dropped++;
+        self->stats->dropped++;
     else if (!self->cluster.waits || LEFT_OUT (lock_committed))
         s_release (self, parked, &body);
     else
@@ -187,7 +191,7 @@ s_record (storage_t *self, partition_t *part, const lock_change_t *change, uint6
         return true;
     request_key_t request = { .id = change->request.id };
     memcpy (request.session, change->request.session, SESSION_SIZE);
-    buf_t *result = &self->lock_result;
+    buf_t *result = &self->cluster.lock_result;
     buf_reset (result);
     s_reply (result, change, request.id);
     return !result->failed && dedup_record (&part->sessions, &request, seq, buf_bytes (result));
@@ -209,8 +213,8 @@ void
 replica_lock_wake (storage_t *self, const partition_t *part)
 {
     uint64_t next = locks_next (&part->locks);
-    if (next < self->locks_at)
-        self->locks_at = next;
+    if (next < self->cluster.locks_at)
+        self->cluster.locks_at = next;
 }
 
 bool
@@ -269,7 +273,7 @@ s_leave (storage_t *self, partition_t *part, waiter_t *waiter, bool over, uint64
     lock_change_t change = { .kind = LOCK_LEFT, .over = over };
     if (!s_end_wait (self, part, waiter, &change, now))
         return false;
-    ++*(over ? &self->stats.lock_refused : &self->stats.lock_lost);
+    ++*(over ? &self->stats->lock_refused : &self->stats->lock_lost);
     return true;
 }
 
@@ -292,7 +296,7 @@ s_grant (storage_t *self, partition_t *part, waiter_t *waiter, uint64_t now)
     };
     if (!s_end_wait (self, part, waiter, &change, now))
         return false;
-    self->stats.lock_grants++;
+    self->stats->lock_grants++;
     return true;
 }
 
@@ -358,7 +362,7 @@ replica_lock_expire (storage_t *self, partition_t *part, lock_t *lock, uint64_t 
     };
     if (!replica_lock_log (self, part, &change, now))
         return false;
-    self->stats.lock_expired++;
+    self->stats->lock_expired++;
     return true;
 }
 
@@ -448,8 +452,8 @@ s_end_alone (partition_t *part, uint64_t now)
 uint64_t
 replica_lock_tick (storage_t *self, uint64_t now)
 {
-    if (now < self->locks_at)
-        return self->locks_at - now;
+    if (now < self->cluster.locks_at)
+        return self->cluster.locks_at - now;
     uint64_t next = UINT64_MAX;
     self->cluster.now = now;
     for (uint32_t local = 0; local < self->local_partitions; local++) {
@@ -473,7 +477,7 @@ replica_lock_tick (storage_t *self, uint64_t now)
             first = UINT64_MAX;
         next = first < next ? first : next;
     }
-    self->locks_at = next;
+    self->cluster.locks_at = next;
     return next == UINT64_MAX ? next : next - now;
 }
 

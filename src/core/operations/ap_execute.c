@@ -1,10 +1,12 @@
 //  ap_execute: operations on ap maps. Operations that need a single current value are refused with
 //  NOT_IN_AP_MODE (doc/dev/replication.md 11).
 //  SPDX-License-Identifier: MPL-2.0
-#include "calls/op_context.h"
+#include "ap_execute.h"
 
+#include "calls/op_context.h"
 #include "eventual/ap_impl.h"
 #include "state/scan_page.h"
+#include "stats/stats.h"
 #include "wire/op_options.h"
 
 //  A record being executed.
@@ -473,7 +475,7 @@ ap_try_execute (ap_t *self, const view_t *view, struct op_context *call)
     else if (!(call->options.given & OPT_partition) && storage->cluster.alone)
         wanted.whole = true;
     else {
-        storage->stats.malformed++;
+        storage->stats->malformed++;
         call_refuse (call, ZGRID_MALFORMED,
                      call->options.given & OPT_partition ? "no such partition"
                                                          : "the partition option is required in a cluster");
@@ -510,7 +512,7 @@ ap_try_execute (ap_t *self, const view_t *view, struct op_context *call)
     else {
         map_counts_t nobody = { 0 };
         ap_map_t *map = ap_map (self, request->map, false); // It exists only once an entry was stored
-        s_count (&storage->stats, map ? &map->counts : &nobody, request->op, status);
+        s_count (storage->stats, map ? &map->counts : &nobody, request->op, status);
         if (status == ZGRID_TOOBIG && !map && self->maps_count >= self->config.maps_max)
             alarms_raise (&storage->alarms, FINDING_MAPS, self->maps_count, self->config.maps_max,
                           request->map, call->moment.now);

@@ -3,6 +3,8 @@
 #include "exec_guards.h"
 
 #include "partition/partition.h"
+#include "transactions/claims.h"
+#include "operations.h"
 
 static bool
 s_check (op_context_t *call, const request_t *guard, uint64_t *retry)

@@ -6,6 +6,7 @@
 #include "collection/string_commands.h"
 #include "commit/intent.h"
 #include "limits/storage_limits.h"
+#include "limits/storage_maps.h"
 
 #define S_NUMBER_SIZE 24 // The most bytes that a number takes as a value
 
@@ -213,7 +214,7 @@ exec_make_room (op_context_t *call, const exec_item_t *records, uint32_t count, 
                 promise_t *promise)
 {
     storage_t *storage = call->storage;
-    if (!storage->config.memory_limit && !storage->config.entries_limit && storage->evictors_count == 0)
+    if (!limits_exist (storage))
         return NULL;
     reserve_share_t share = s_reserve_share (call, records, count);
     key_index_t seen_maps = { .secret = &storage->secret };

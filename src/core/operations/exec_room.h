@@ -5,11 +5,6 @@
 
 #include "calls/op_context.h"
 
-typedef struct {
-    request_t request; // Of a condition: its map and key
-    uint64_t version;  // Of a condition
-} exec_item_t;
-
 //  Adds the estimated growth to *promise. Returns NULL, or the limit that prevents it. Changes call->request.
 const char *
 exec_make_room (op_context_t *call, const exec_item_t *records, uint32_t count, bool is_slice,

@@ -2,8 +2,10 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "history_end.h"
 
-#include "replication/replica.h"
+#include "capture/replica_history.h"
 #include "companion/draft.h"
+#include "limits/storage_maps.h"
+#include "log/replicated_log.h"
 #include "state/map.h"
 
 #define S_REVIEW_MS 500

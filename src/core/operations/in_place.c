@@ -1,12 +1,13 @@
 //  in_place: begins and ends a run, and keeps it within the memory limits.
 //  SPDX-License-Identifier: MPL-2.0
-#include "in_place_impl.h"
-
 #include "base/fault_rules.h"
 #include "base/mem.h"
-#include "transactions/intents.h"
 #include "limits/storage_limits.h"
+#include "stats/stats.h"
+#include "transactions/intents.h"
+#include "transactions/write_set.h"
 #include "wire/slot.h"
+#include "in_place_impl.h"
 
 #define S_KEEP (256U << 10) // Buffer size that is kept between runs
 #define S_ATTEMPTS 3        // An eviction can change what a script does, and so how much room it needs
@@ -79,7 +80,7 @@ s_make_room (in_place_t *self)
         if (!why)
             why = storage_make_room_of_node (call->storage, actor->growth, call->moment.now);
         if (why) {
-            call->storage->stats.nomem += !self->job->is_pipeline;
+            call->storage->stats->nomem += !self->job->is_pipeline;
             actor->growth = (room_t) { 0, 0 };
             return in_place_refuse (self, ZGRID_NOMEM, why);
         }
@@ -115,8 +116,8 @@ s_end_write_sets (in_place_t *self, bool publishes)
         write_set_close (call, publishes);
         call->storage->sandbox.budget = NULL;
         if (publishes && actor->expired + actor->idled) {
-            call->storage->stats.expired += actor->expired;
-            call->storage->stats.idled += actor->idled;
+            call->storage->stats->expired += actor->expired;
+            call->storage->stats->idled += actor->idled;
             call->map->counts->expired += actor->expired + actor->idled;
         }
     }
@@ -150,7 +151,7 @@ s_attempt (in_place_t *self, buf_t *out, value_t *answer_p)
     bool fits = true;
     for (uint32_t at = 0; at < self->joined_count && in_place_is_running (self); at++) {
         fits = s_fits (self, self->joined[at]) && fits;
-        if (self->joined[at]->call->storage->write_set.notices.failed)
+        if (self->joined[at]->call->storage->write_set->notices.failed)
             in_place_refuse (self, ZGRID_NOMEM, "out of memory");
     }
     if (LEFT_OUT (run_whole) && self->outcome == IN_PLACE_IS_LONG && self->call->open) {

@@ -1,8 +1,7 @@
 //  in_place_exec: executes an EXEC whose keys are in several partitions of a standalone node, as one run.
 //  SPDX-License-Identifier: MPL-2.0
-#include "in_place_impl.h"
-
 #include "wire/op_options.h"
+#include "in_place_impl.h"
 
 #define S_BYTES_MAX (4U << 20) // Larger replies would hold up several actors at once
 

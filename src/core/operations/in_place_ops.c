@@ -1,11 +1,14 @@
 //  in_place_ops: the operations of a run (in_place.h). A collection that has been changed stays open, so that
 //  its nodes are copied and logged once for the whole run.
 //  SPDX-License-Identifier: MPL-2.0
-#include "in_place_impl.h"
-
+#include "limits/storage_maps.h"
+#include "transactions/claims.h"
 #include "transactions/intents.h"
-#include "op_collection.h"
+#include "transactions/write_set.h"
 #include "wire/wire_impl.h"
+#include "in_place_impl.h"
+#include "op_collection.h"
+#include "operations.h"
 
 #define S_OPERATIONS_MAX 4096
 #define S_DRAFT_BYTES (256U << 10) // A draft that has grown beyond this is stored
@@ -123,9 +126,9 @@ s_expire (in_place_t *self, op_context_t *call, removal_t reason)
 {
     in_place_actor_t *actor = s_actor (self, call);
     in_place_prepare_write (self, call);
-    call->storage->write_set.reason = reason;
+    call->storage->write_set->reason = reason;
     bool is_removed = call_remove (call, NULL);
-    call->storage->write_set.reason = REMOVAL_DELETED;
+    call->storage->write_set->reason = REMOVAL_DELETED;
     ++*(reason == REMOVAL_IDLE ? &actor->idled : &actor->expired);
     return is_removed || s_fail (self);
 }
@@ -150,7 +153,7 @@ s_admit (in_place_t *self, op_context_t *call, bool writes)
         return in_place_give_up (self, IN_PLACE_WRITES);
     if (call->storage->intents && !intents_allow (call, NULL, &key, 1))
         return s_wait (self, call);
-    if (writes && call->storage->claims.keys.count && claims_delay (call, &self->request, 0))
+    if (writes && call->storage->has_claims && claims_delay (call, &self->request, 0))
         return s_wait (self, call);
     if (call->place.entry && call_is_over (call, &reason) && !s_expire (self, call, reason))
         return false;

@@ -1,12 +1,14 @@
 //  in_place_scope: extends a run (in_place.h) to the actors and partitions of its keys, or gives it up.
 //  SPDX-License-Identifier: MPL-2.0
-#include "in_place_impl.h"
-
 #include <stdio.h>
 
-#include "transactions/intents.h"
 #include "limits/storage_limits.h"
+#include "limits/storage_maps.h"
+#include "log/barrier.h"
+#include "transactions/intents.h"
+#include "transactions/write_set.h"
 #include "wire/slot.h"
+#include "in_place_impl.h"
 
 #define S_CACHED_ENTRIES 8192 // Fewer are likely to be in the processor's cache
 
@@ -78,7 +80,7 @@ s_borrow (in_place_t *self, uint32_t index)
         return false;
     //  A backup's barrier must fall on the same side of the run in all actors.
     uint64_t barrier = storage_node_barrier (storage);
-    if (!in_place_has_no_logs (storage) || (barrier && barrier != self->call->storage->barrier.id)) {
+    if (!in_place_has_no_logs (storage) || (barrier && barrier != self->call->storage->cluster.barrier.id)) {
         batch->lender->give_back (batch->node_arg, index);
         return false;
     }

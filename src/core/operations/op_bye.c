@@ -1,6 +1,7 @@
 //  op_bye: the operation BYE, which ends a session in one partition (replication 8).
 //  SPDX-License-Identifier: MPL-2.0
 #include "calls/op_context.h"
+#include "stats/stats.h"
 
 //  The end of a session is recorded like any result, but with an ack that covers every request. Replicas of
 //  all releases understand that. An unknown session is not recorded, so BYE cannot fill the memory.
@@ -31,5 +32,5 @@ op_bye (op_context_t *call)
     call->saw = call->partition->sequence;
     call_answer (call, ZGRID_OK, value_nil (), 0);
     call_finish (call);
-    self->stats.sessions_ended += call->partition->sequence != call->before;
+    self->stats->sessions_ended += call->partition->sequence != call->before;
 }

@@ -2,120 +2,25 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "op_collection.h"
 
-#include "collection/tree.h"
-#include "queues/queue_mark.h"
+#include "calls/collection_call.h"
+#include "calls/command_buffers.h"
+#include "calls/string_write.h"
+#include "calls/watch_notes.h"
 #include "cluster/feature.h"
 #include "collection/job_list.h"
 #include "collection/string_commands.h"
+#include "collection/tree.h"
+#include "companion/companions.h"
+#include "limits/storage_maps.h"
 #include "queues/job_schedule.h"
-#include "calls/string_write.h"
-#include "calls/watch_notes.h"
+#include "queues/queue_mark.h"
+#include "stats/stats.h"
 
-#define S_KEEP (256u << 10) // Buffer size that is kept between commands
-#define S_REPLY_SLACK 65536 // A reply may exceed limits.value_max by this much, so that any element fits
 #define S_RADIUS_MAX 4096
 #define S_NEIGHBORS_MAX (1u << 18) // Lookups within all radii of one request; the radius is only a hint
 #define S_PAGE_BYTES (1u << 20)    // Bytes of nodes in a reply that lists the others
 #define S_LIST_SLACK (512u << 10)  // Room for that list, which is below the margin of limits.frame_max
 #define S_PREFETCH (48u << 10)     // Bytes of nodes that a script gets before it asks for any
-
-static void
-s_prepare_draft (op_context_t *call, collection_op_t *op, tree_draft_t *draft)
-{
-    storage_t *storage = call->storage;
-    entry_t *entry = call->place.entry;
-    draft_begin (draft, storage, call->partition, call->request->map, call_next_version (call));
-    op->pages = &draft->pages;
-    op->key = call->request->key;
-    op->stored = (collection_key_t) { .exists = entry != NULL,
-                                      .is_collection = entry && entry_is_collection (entry) };
-    if (entry)
-        op->stored.value = draft_view (entry);
-    op->wall = call->moment.wall;
-    op->random = &storage->random;
-    op->value_max = storage->config.value_max;
-    op->reply_max = storage->config.value_max + S_REPLY_SLACK;
-    if (call->request->op == OP_QUERY) // A write is repeated at the primary, where its reply has to fit too
-        op->reply_max += storage->sandbox.reply_slack;
-    op->omits_elements = false;
-    bool is_watched = call->request->op != OP_QUERY && watch_notes_are_wanted (call, call->request->map);
-    op->effects = is_watched ? &storage->effects : NULL;
-}
-
-static void
-s_prepare (op_context_t *call, collection_op_t *op)
-{
-    op->reply = &call->storage->result;
-    buf_trim (op->reply, S_KEEP);
-    s_prepare_draft (call, op, &call->storage->draft);
-}
-
-static void
-s_execute (collection_op_t *op)
-{
-    buf_reset (op->reply);
-    collection_execute (op);
-}
-
-//  A script that lacks a node will be repeated. Until then it continues as if the collection were empty, to
-//  find out what else it lacks.
-void
-call_try_command (op_context_t *call, collection_op_t *op)
-{
-    s_prepare (call, op);
-    s_execute (op);
-    if (!call->storage->draft.lacks)
-        return;
-    op->stored = (collection_key_t) { .exists = false };
-    s_execute (op);
-    op->changed = false;
-}
-
-static bool
-s_refuse (op_context_t *call, const collection_op_t *op)
-{
-    stats_t *stats = &call->storage->stats;
-    stats->malformed += op->status == ZGRID_MALFORMED;
-    stats->nomem += op->status == ZGRID_NOMEM;
-    stats->toobig += op->status == ZGRID_TOOBIG;
-    stats->damaged += op->pages && op->pages->status == PAGES_DAMAGED;
-    return call_refuse (call, op->status, op->error);
-}
-
-bool
-call_run_command (op_context_t *call, collection_op_t *op)
-{
-    call_try_command (call, op);
-    return op->status == ZGRID_OK || s_refuse (call, op);
-}
-
-bool
-call_commit_command (op_context_t *call, const collection_op_t *op, uint64_t deadline, uint64_t *version_p)
-{
-    if (!op->changed)
-        return true;
-    tree_draft_t *draft = op->pages->source.arg;
-    const tree_page_t *head = draft->pages.head;
-    uint64_t version = call_next_version (call);
-    draft_change_t logged;
-    draft_describe (draft, head, version, &logged);
-    uint64_t bytes = draft_log_size (draft, version) + draft_head_log_size (draft, version);
-    if (!call_count_change (call, "change", bytes, DRAFT_LOG_SLACK))
-        return false;
-    if (op->emptied)
-        return call_erase (call, draft, version_p);
-    const call_value_t value = { .first = bytes_of (head->view.data, head->view.size),
-                                 .type = pages_type (&draft->pages),
-                                 .draft = draft,
-                                 .patch = logged.is_patch ? &logged : NULL };
-    //  Outside a group, nothing else keeps the note from making the log entry too large.
-    bool may_note = !op->command || (op->effects && (call->grouped || bytes <= op->value_max / 4));
-    if (may_note)
-        watch_note_collection (call, op);
-    bool is_stored = call_make_store (call) && call_put (call, &value, deadline, version_p);
-    call->note = NULL;
-    return is_stored;
-}
 
 //  ------------------------------------------------------------------------------------------------
 //  QUERY and UPDATE
@@ -137,12 +42,12 @@ s_begin (op_context_t *call, collection_op_t *op, bool writes)
 {
     const entry_t *entry = call->place.entry;
     uint64_t version = entry ? entry_version (entry) : 0;
-    buf_trim (&call->storage->arguments, S_KEEP);
+    buf_trim (&call->storage->commands->arguments, COMMAND_BUFFER_KEEP);
     op->pages = NULL;
     if (!call_has_collections (call))
         return false;
-    if (!collection_decode (op, call->request->value, &call->storage->arguments))
-        return s_refuse (call, op);
+    if (!collection_decode (op, call->request->value, &call->storage->commands->arguments))
+        return call_refuse_command (call, op);
     if (writes != (op->command->access != ACCESS_READS))
         return call_malformed (call, writes ? "this command only reads; send it with QUERY"
                                             : "this command writes; send it with UPDATE");
@@ -172,13 +77,14 @@ s_begin (op_context_t *call, collection_op_t *op, bool writes)
 static void
 s_answer (op_context_t *call, const collection_op_t *op, uint64_t version)
 {
-    if (call->storage->sandbox.read_node && op->reply->size > S_KEEP) { // It may be a whole collection
+    if (call->storage->sandbox.read_node
+        && op->reply->size > COMMAND_BUFFER_KEEP) { // It may be a whole collection
         call->status = ZGRID_OK;
         wire_reply_and_discard (call->out, call->request->id, op->reply, version);
     } else
         call_answer (call, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (op->reply) },
                      version);
-    buf_trim (op->reply, S_KEEP);
+    buf_trim (op->reply, COMMAND_BUFFER_KEEP);
     pages_close (op->pages);
 }
 
@@ -186,18 +92,18 @@ s_answer (op_context_t *call, const collection_op_t *op, uint64_t version)
 static void
 s_query_past (op_context_t *call, collection_op_t *op, const past_version_t *past)
 {
-    tree_draft_t *draft = &call->storage->draft;
+    tree_draft_t *draft = &call->storage->companions->draft;
     if (past) {
-        s_prepare (call, op);
+        call_prepare_command (call, op);
         op->stored = (collection_key_t) { true, true, past_version_head (past) };
         draft->past = past;
-        s_execute (op);
+        command_execute (op);
         draft->past = NULL;
     }
     if (!past || op->pages->status == PAGES_DAMAGED)
         call_refuse (call, ZGRID_CURSOR_EXPIRED, "that version is no longer kept; start again with asof 0");
     else if (op->status != ZGRID_OK)
-        s_refuse (call, op);
+        call_refuse_command (call, op);
     else
         s_answer (call, op, op->stored.value.version);
 }
@@ -206,7 +112,7 @@ s_query_past (op_context_t *call, collection_op_t *op, const past_version_t *pas
 static bool
 s_reads_present (op_context_t *call, collection_op_t *op)
 {
-    past_versions_t *all = &call->storage->past_versions;
+    past_versions_t *all = &call->storage->companions->past_versions;
     const request_t *request = call->request;
     const entry_t *entry = call->place.entry;
     past_address_t address = { call->partition->id, request->map, request->key, call->options.asof };
@@ -253,7 +159,7 @@ op_query (op_context_t *call)
 static bool
 s_make_room (op_context_t *call, const collection_op_t *op)
 {
-    const tree_draft_t *draft = &call->storage->draft;
+    const tree_draft_t *draft = &call->storage->companions->draft;
     if (!buf_reserve (call->out, op->reply->size + 64)) {
         call->out->failed = false;
         return call_refuse_no_memory (call);
@@ -366,9 +272,9 @@ call_begin_draft (op_context_t *call, collection_op_t *op, tree_draft_t *draft)
         s_count_read (call);
     else if (!s_check_sizes (call, op))
         return false;
-    s_prepare_draft (call, op, draft);
-    s_execute (op);
-    return op->status == ZGRID_OK || s_refuse (call, op);
+    call_prepare_draft (call, op, draft);
+    command_execute (op);
+    return op->status == ZGRID_OK || call_refuse_command (call, op);
 }
 
 bool
@@ -382,7 +288,7 @@ call_continue_draft (op_context_t *call, collection_op_t *op)
     collection_continue (op);
     if (op->changed)
         CALL_COUNT (call, puts);
-    return op->status == ZGRID_OK || s_refuse (call, op);
+    return op->status == ZGRID_OK || call_refuse_command (call, op);
 }
 
 bool
@@ -430,8 +336,8 @@ s_trace_wanted (op_context_t *call, collection_op_t *op)
     page_view_t node;
     if (call->request->value.kind != VALUE_TREE || !mp_array (&wanted, &count))
         return;
-    while (!call->storage->draft.trace->is_incomplete && !mp_at_end (&wanted) && mp_uint (&wanted, &number)
-           && mp_uint (&wanted, &radius) && mp_raw (&wanted, &words.bytes)) {
+    while (!call->storage->companions->draft.trace->is_incomplete && !mp_at_end (&wanted)
+           && mp_uint (&wanted, &number) && mp_uint (&wanted, &radius) && mp_raw (&wanted, &words.bytes)) {
         bool opened = pages_open (op->pages, op->key, &op->stored.value, COLLECTION_NONE);
         //  A script that pops in a loop asks for the same node once for each pop.
         bool is_repeated = number == last_number && radius == last_radius;
@@ -441,8 +347,8 @@ s_trace_wanted (op_context_t *call, collection_op_t *op)
         neighbors -= 2 * radius;
         for (uint64_t at = 0; opened && at <= 2 * radius; at++)
             pages_find (op->pages, (number - radius + at) % (UINT64_C (1) << 8 * PAGES_NUMBER_SIZE), &node);
-        if (collection_decode (op, words, &call->storage->arguments))
-            s_execute (op);
+        if (collection_decode (op, words, &call->storage->commands->arguments))
+            command_execute (op);
     }
 }
 
@@ -451,12 +357,12 @@ call_export_collection (op_context_t *call, const meta_t *meta)
 {
     storage_t *storage = call->storage;
     draft_trace_t trace = { .seen.secret = &storage->secret, .bytes_max = S_PREFETCH };
-    buf_t *tree = &storage->result;
+    buf_t *tree = &storage->commands->result;
     const bytes_t head = entry_value (call->place.entry);
     const uint64_t version = entry_version (call->place.entry);
     collection_op_t op;
-    s_prepare (call, &op);
-    storage->draft.trace = &trace;
+    call_prepare_command (call, &op);
+    storage->companions->draft.trace = &trace;
     if (pages_open (op.pages, op.key, &op.stored.value, COLLECTION_NONE))
         s_prefetch (op.pages);
     trace.bytes_max = op.reply_max;
@@ -464,7 +370,7 @@ call_export_collection (op_context_t *call, const meta_t *meta)
     if (storage_level (storage) >= FEATURE_NODE_PAGES) {
         trace.page_bytes = sooner (S_PAGE_BYTES, storage->config.value_max / 4 + 1);
         trace.bytes_max += S_LIST_SLACK;
-        draft_trace_subtrees (&storage->draft);
+        draft_trace_subtrees (&storage->companions->draft);
     }
     op.omits_elements = op.pages->source.is_rehearsal = true;
     s_trace_wanted (call, &op);
@@ -482,9 +388,9 @@ call_export_collection (op_context_t *call, const meta_t *meta)
         wire_reply (call->out, call->request->id, ZGRID_OK,
                     (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (tree) }, version, meta);
     }
-    storage->draft.trace = NULL;
+    storage->companions->draft.trace = NULL;
     pages_close (op.pages);
-    buf_trim (tree, S_KEEP);
+    buf_trim (tree, COMMAND_BUFFER_KEEP);
     buf_clear (&trace.nodes);
     key_index_clear (&trace.seen);
 }

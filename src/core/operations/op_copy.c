@@ -1,8 +1,12 @@
 //  op_copy: RENAME and COPY: one entry under two keys of a partition, in one or two maps.
 //  SPDX-License-Identifier: MPL-2.0
-#include "wire/slot.h"
+#include "calls/collection_call.h"
+#include "limits/storage_maps.h"
 #include "transactions/intents.h"
+#include "transactions/write_set.h"
+#include "wire/slot.h"
 #include "op_collection.h"
+#include "operations.h"
 
 //  Checks the record of the new key. False: replied.
 static bool

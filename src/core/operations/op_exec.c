@@ -4,16 +4,21 @@
 //  the changes back.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
+#include "base/utf8.h"
 #include "collection/collection.h"
 #include "commit/intent.h"
+#include "limits/storage_limits.h"
+#include "limits/storage_maps.h"
+#include "log/replicated_log.h"
+#include "queues/exec_jobs.h"
+#include "stats/stats.h"
+#include "transactions/claims.h"
+#include "transactions/intents.h"
+#include "transactions/write_set.h"
 #include "wire/op_options.h"
 #include "wire/slot.h"
-#include "replication/replica.h"
-#include "transactions/intents.h"
 #include "exec_guards.h"
-#include "queues/exec_jobs.h"
-#include "limits/storage_limits.h"
-#include "base/utf8.h"
+#include "operations.h"
 
 #define S_ITEMS_MAX (EXEC_RECORDS_LARGE + 2) // Leaves room for the records on an intent and a reservation
 //  This much of a stored decision does not count against its transaction's size. Together with
@@ -45,7 +50,7 @@ typedef struct {
 static bool
 s_refuse (op_context_t *call, unsigned status, const char *why)
 {
-    stats_t *stats = &call->storage->stats;
+    stats_t *stats = call->storage->stats;
     stats->malformed += status == ZGRID_MALFORMED;
     stats->toobig += status == ZGRID_TOOBIG;
     stats->badop += status == ZGRID_BADOP;
@@ -474,7 +479,7 @@ s_abort (s_exec_t *self, unsigned op, bytes_t encoded)
     //  The sender repeats a request that the disk cannot take yet, but never a single record.
     bool awaits_disk = call->status == ZGRID_BUSY && call->storage->cluster.halt == HALT_BEHIND;
     if (!is_temporary && !awaits_disk && !self->needs_room && call->status != ZGRID_NOMEM && !self->brief
-        && !call->storage->write_set.is_trial)
+        && !call->storage->write_set->is_trial)
         return false;
     if (wire_next_reply (&reader, &reply) == WIRE_RECORD)
         wire_reply_text (&reply, text);
@@ -575,7 +580,7 @@ s_try (s_exec_t *self, const exec_item_t *records, uint32_t count, buf_t *reply)
     call_lock_readers (call);
     write_set_begin (call);
     call->logs_values = false;
-    call->storage->write_set.is_trial = true;
+    call->storage->write_set->is_trial = true;
     for (uint32_t at = 0; ok && at < count; at++) {
         buf_reset (reply);
         s_run_record (self, &records[at].request, reply);
@@ -584,7 +589,7 @@ s_try (s_exec_t *self, const exec_item_t *records, uint32_t count, buf_t *reply)
         else if (call->status != ZGRID_OK && call->status != ZGRID_NOTFOUND)
             ok = !s_abort (self, records[at].request.op, buf_bytes (reply));
     }
-    call->storage->write_set.is_trial = false;
+    call->storage->write_set->is_trial = false;
     write_set_close (call, false);
     return ok;
 }
@@ -643,7 +648,7 @@ s_respect_claims (const s_exec_t *self)
 {
     op_context_t *call = self->call;
     bool is_read = self->asked->op == OP_PREVIEW && !bytes_equal (self->asked->map, intent_map ());
-    if (!call->storage->claims.keys.count || is_read || (self->writes_intent && !self->is_native))
+    if (!call->storage->has_claims || is_read || (self->writes_intent && !self->is_native))
         return true;
     uint64_t ticket = call->options.given & OPT_ticket ? call->options.ticket : 0;
     const exec_item_t *end = self->items + self->conditions + self->records + self->later;

@@ -1,9 +1,14 @@
 //  op_key: reading, storing and removing one entry.
 //  SPDX-License-Identifier: MPL-2.0
+#include "calls/collection_call.h"
 #include "calls/load_ticket.h"
-#include "op_collection.h"
-#include "queues/queue_mark.h"
 #include "calls/string_write.h"
+#include "limits/storage_maps.h"
+#include "queues/queue_mark.h"
+#include "stats/stats.h"
+#include "transactions/write_set.h"
+#include "op_collection.h"
+#include "operations.h"
 
 //  Remaining milliseconds, -1 without a TTL. A key that an intent has locked may outlive its deadline.
 static int64_t
@@ -184,7 +189,7 @@ s_store_and_reply (op_context_t *call, bytes_t value, uint64_t deadline, bool pa
         buf_reset (scratch);
         buf_add (scratch, present.data, present.size);
         if (scratch->failed) {
-            call->storage->stats.nomem++;
+            call->storage->stats->nomem++;
             call_refuse (call, ZGRID_NOMEM, "out of memory");
             return;
         }
@@ -290,7 +295,7 @@ op_set_range (op_context_t *call)
     }
     uint64_t most = call->storage->config.value_max;
     if (offset > most || value.size > most - offset) {
-        call->storage->stats.toobig++;
+        call->storage->stats->toobig++;
         call_refuse (call, ZGRID_TOOBIG, "the value would be longer than limits.value_max");
         return;
     }
@@ -304,7 +309,7 @@ op_del (op_context_t *call)
 {
     if (!call->place.entry) {
         load_ticket_revoke (call);
-        if (!call->storage->write_set.is_trial)
+        if (!call->storage->write_set->is_trial)
             CALL_COUNT (call, del_misses);
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
         return;
@@ -316,7 +321,7 @@ op_del (op_context_t *call)
     uint64_t version;
     if (!call_remove (call, &version))
         return;
-    if (!call->storage->write_set.is_trial)
+    if (!call->storage->write_set->is_trial)
         CALL_COUNT (call, del_hits);
     call_answer (call, ZGRID_OK, value_nil (), version);
 }
@@ -333,7 +338,7 @@ op_getdel (op_context_t *call)
     //  The reply copies the value before the entry is removed; if that fails, the entry stays
     if (!buf_reserve (call->out, entry_size (call->place.entry) + 64)) {
         call->out->failed = false;
-        call->storage->stats.nomem++;
+        call->storage->stats->nomem++;
         call_refuse (call, ZGRID_NOMEM, "out of memory");
         return;
     }

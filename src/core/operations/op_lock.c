@@ -1,24 +1,27 @@
 //  op_lock: LOCK, TRYLOCK, UNLOCK, LEASE, HELD, and the option fence (doc/dev/replication.md 10).
 //  SPDX-License-Identifier: MPL-2.0
-#include "log/fence_expiry.h"
-#include "replication/replica.h"
-#include "state/election_reserve.h"
-#include "transactions/intents.h"
+#include "limits/metadata_memory.h"
 #include "limits/storage_limits.h"
+#include "log/fence_expiry.h"
+#include "log/replica_lock.h"
+#include "state/election_reserve.h"
+#include "stats/stats.h"
+#include "transactions/intents.h"
+#include "operations.h"
 
 #define S_PINNED_RETRY_MS 10
 
 static void
 s_too_big (op_context_t *call, const char *why)
 {
-    call->storage->stats.toobig++;
+    call->storage->stats->toobig++;
     call_refuse (call, ZGRID_TOOBIG, why);
 }
 
 static bool
 s_busy (op_context_t *call, const char *why)
 {
-    call->storage->stats.busy++;
+    call->storage->stats->busy++;
     return call_refuse (call, ZGRID_BUSY, why);
 }
 
@@ -131,7 +134,7 @@ s_admit_name (op_context_t *call, metadata_kind_t kind, bytes_t map, bytes_t key
         || election_reserve_admit (call))
         return true;
     storage_alarm_full (self, lock_bytes (map, key), call->moment.now);
-    self->stats.nomem++;
+    self->stats->nomem++;
     return call_refuse (call, ZGRID_NOMEM,
                         "reached memory.limit or memory.process, which include locks and fences");
 }
@@ -165,7 +168,7 @@ s_grant (op_context_t *call, uint64_t lease)
     lock_change_t change = { .kind = LOCK_GRANTED, .token = token, .left = lease, .lease = lease };
     if (!s_change (call, &change))
         return;
-    self->stats.lock_grants++;
+    self->stats->lock_grants++;
     call->status = ZGRID_OK;
     lock_reply (call->out, call->request->id, token, lease);
 }
@@ -193,7 +196,7 @@ s_park (op_context_t *call)
     lock_waiter_t *parked = lock_waiters_new (&self->cluster.parked, batch->tag, batch->before,
                                               batch->before_count, call->request->id);
     if (!parked) {
-        self->stats.nomem++;
+        self->stats->nomem++;
         call_refuse (call, ZGRID_NOMEM, "out of memory");
     }
     return parked;
@@ -278,7 +281,7 @@ op_lock (op_context_t *call)
     if (is_free && !intents_pin (call->storage, call->partition, call->request->map, call->request->key))
         s_grant (call, lease);
     else if (wait == 0) {
-        call->storage->stats.lock_refused++;
+        call->storage->stats->lock_refused++;
         call_refuse (call, ZGRID_LOCKED, NULL);
     } else if (is_free) // It has no queue to wait in
         call_again (call, S_PINNED_RETRY_MS);
@@ -358,7 +361,7 @@ call_check_holder (op_context_t *call)
         return false;
     if (lock && lock->token == token)
         return true;
-    call->storage->stats.lock_fenced++;
+    call->storage->stats->lock_fenced++;
     return call_refuse (call, ZGRID_FENCED, "the lock is no longer held with this token; acquire it again");
 }
 
@@ -398,7 +401,7 @@ call_fence_key (op_context_t *call, bytes_t map, bytes_t key)
     if ((fence == floor && !passed_on && !is_expiring) || (fence < floor && LEFT_OUT (lock_fence)))
         return true;
     if (fence < floor || passed_on) {
-        call->storage->stats.lock_fenced++;
+        call->storage->stats->lock_fenced++;
         return call_refuse (call, ZGRID_FENCED, NULL);
     }
     //  A fence outlives a lock of the same name, so it needs room even if that lock is held.

@@ -5,6 +5,7 @@
 
 #include "base/decimal.h"
 #include "calls/op_context.h"
+#include "limits/storage_maps.h"
 
 //  The initial value: the entry's, or `initial`, or 0.
 static value_t

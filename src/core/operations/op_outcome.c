@@ -2,10 +2,12 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/fault_rules.h"
 #include "commit/outcome.h"
+#include "limits/sessions.h"
 #include "partition/partition.h"
 #include "partition/session_id.h"
+#include "transactions/write_set.h"
 #include "exec_guards.h"
-#include "limits/sessions.h"
+#include "operations.h"
 
 //  A prepared intent can outlast a session, or be restored into another cluster.
 static bool

@@ -3,12 +3,16 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdlib.h>
 
-#include "collection/collection.h"
-#include "replication/replica.h"
-#include "history_end.h"
+#include "calls/command_buffers.h"
 #include "calls/op_context.h"
-#include "watch/watch_lag.h"
 #include "calls/watch_notes.h"
+#include "capture/replica_history.h"
+#include "collection/collection.h"
+#include "limits/storage_maps.h"
+#include "log/replicated_log.h"
+#include "stats/stats.h"
+#include "watch/watch_lag.h"
+#include "history_end.h"
 
 #define S_STEPS 16384  // Records or buckets that one poll examines, so that other requests wait little
 #define S_HOLD_MS 2000 // A history outlives each poll by this long, since a router may be about to repeat it
@@ -149,7 +153,7 @@ s_add_entry (s_poll_t *self, const watch_span_t *span, const s_found_t *found)
 {
     history_change_t change = { .kind = HISTORY_PUT, .deadline = entry_deadline (found->entry) };
     uint64_t version = entry_version (found->entry);
-    buf_t *note = &self->storage->note_text;
+    buf_t *note = &self->storage->commands->note_text;
     job_lease_t lease;
     entry_parts (found->entry, &change.key, &change.value);
     if (found->is_lease && lease_decode (change.value, &lease)) {
@@ -353,7 +357,7 @@ s_park (op_context_t *call, const watch_poll_t *request, uint32_t most)
                                    : NULL;
     if (!poll) {
         lock_waiters_destroy (&polls->envelopes, &envelope);
-        storage->stats.busy++;
+        storage->stats->busy++;
         call_refuse (call, ZGRID_BUSY, "too many watches are waiting at this member");
         return;
     }
@@ -456,7 +460,7 @@ s_answer_parked (storage_t *self, parked_poll_t *parked, uint64_t now)
     bytes_t before[LOCK_WAITERS_FRAMES_MAX], frame = buf_bytes (body);
     size_t count = lock_waiters_before (parked->envelope, before);
     if (body->failed || poll.out->failed) // The router asks again
-        self->stats.dropped++;
+        self->stats->dropped++;
     else
         self->cluster.port.release (self->cluster.port.arg, lock_waiters_tag (parked->envelope), before,
                                     count, &frame, 1, 1);

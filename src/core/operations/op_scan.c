@@ -1,11 +1,15 @@
 //  op_scan: operations on a map's partitions: SCAN, SIZE, DESTROY.
 //  SPDX-License-Identifier: MPL-2.0
-#include "state/scan_page.h"
-#include "capture/archive.h"
-#include "replication/replica.h"
-#include "transactions/intents.h"
 #include "calls/load_ticket.h"
+#include "capture/archive.h"
+#include "capture/replica_feed.h"
+#include "capture/replica_history.h"
+#include "limits/storage_maps.h"
 #include "log/min_sync.h"
+#include "log/replica_lock.h"
+#include "state/scan_page.h"
+#include "stats/stats.h"
+#include "transactions/intents.h"
 
 //  The source of a page's entries.
 typedef struct {
@@ -34,9 +38,9 @@ s_begin_page (op_context_t *call, scan_page_t *page)
     unsigned status = scan_page_begin (page, &call->options, &self->regex, &self->scratch, text, &why);
     if (status == ZGRID_OK)
         return true;
-    ++*(status == ZGRID_MALFORMED ? &self->stats.malformed
-        : status == ZGRID_BADOP   ? &self->stats.badop
-                                  : &self->stats.nomem);
+    ++*(status == ZGRID_MALFORMED ? &self->stats->malformed
+        : status == ZGRID_BADOP   ? &self->stats->badop
+                                  : &self->stats->nomem);
     call_refuse (call, status, why);
     return false;
 }
@@ -45,12 +49,12 @@ static void
 s_reply_page (op_context_t *call, const scan_page_t *page, uint64_t cursor)
 {
     if (page->filter.gave_up) {
-        call->storage->stats.toobig++;
+        call->storage->stats->toobig++;
         call_refuse (call, ZGRID_TOOBIG, SCAN_GAVE_UP);
         return;
     }
     if (page->out->failed) {
-        call->storage->stats.nomem++;
+        call->storage->stats->nomem++;
         call_refuse (call, ZGRID_NOMEM, "out of memory");
         return;
     }
@@ -97,7 +101,7 @@ s_free_locks (op_context_t *call, partition_t *part)
         call->before = part->sequence;
         return true;
     }
-    call->storage->stats.busy++;
+    call->storage->stats->busy++;
     return call_refuse (call, ZGRID_BUSY, "the partition's replicas are lagging, or memory is low");
 }
 

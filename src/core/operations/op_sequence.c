@@ -2,6 +2,8 @@
 //  (replication 24).
 //  SPDX-License-Identifier: MPL-2.0
 #include "calls/op_context.h"
+#include "transactions/write_set.h"
+#include "operations.h"
 
 bool
 call_log_change (op_context_t *call, const change_t *change)

@@ -11,6 +11,7 @@
 #ifndef SESSION_SIZE
 #    define SESSION_SIZE 16 // session_id.h; must equal the one in storage.h
 #endif
+#define SESSION_RANDOM 10
 #define SESSION_WINDOW 65536           // Unacknowledged requests per session and partition
 #define SESSION_ENDED UINT64_MAX       // As an ack, it ends the session
 #define SESSION_RESULT_INLINE 24       // Results up to this size are always stored

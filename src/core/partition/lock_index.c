@@ -4,8 +4,8 @@
 
 #include "base/mem.h"
 #include "commit/intent.h"
-#include "read_guard.h"
 #include "wire/queue_keys.h"
+#include "read_guard.h"
 
 typedef struct indexed_intent indexed_intent_t;
 

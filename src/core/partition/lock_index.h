@@ -67,4 +67,9 @@ lock_index_has_map (const lock_index_t *self, uint64_t map_hash);
 void
 lock_index_add_promises (const lock_index_t *self, uint64_t map_hash, promise_t *sum);
 
+//  The key that a request waits for, and the holders whose locks it may ignore (lock_index_conflicts).
+typedef struct {
+    uint64_t key_hash, own[2];
+} intent_conflict_t;
+
 #endif

@@ -5,18 +5,17 @@
 
 #include <assert.h>
 
-#include "base/stall_timer.h"
 #include "base/fault_rules.h"
+#include "base/stall_timer.h"
+#include "cluster/migration.h"
 #include "cluster/peer.h"
 #include "lock/lock.h"
-#include "limits/footprint.h"
 #include "dedup.h"
-#include "cluster/migration.h"
+#include "lock_index.h"
 #include "oplog.h"
 #include "pending_replies.h"
 #include "read_guard.h"
 #include "replica_state.h"
-#include "lock_index.h"
 
 //  Another copy, as seen by the primary.
 typedef struct {
@@ -38,6 +37,10 @@ typedef struct {
     bool compared;     // It has told a candidate where its log ends (log_check.h)
     log_end_msg_t end; // That answer
 } copy_t;
+
+typedef struct {
+    uint64_t entries, bytes;
+} room_t;
 
 typedef struct sender sender_t;
 typedef struct receiver receiver_t;
@@ -64,6 +67,7 @@ typedef struct {
     copy_t others[VIEW_REPS_MAX]; // The backups
     copy_t learner;
     sender_t *sender;      // Sends the snapshot to the learner; NULL until there is a lease and enough memory
+    const struct snapshot_reader *snapshot; // Belongs to the sender, and is valid only with one
     migration_info_t move; // The migration to the learner, or the handover of this role; see replica_move
     uint64_t move_at;      // When its state last changed
     uint64_t confirmed_message; // The last of `late_messages` for which it has appended a log entry

@@ -10,7 +10,7 @@
 #ifndef SESSION_ID_H_INCLUDED
 #define SESSION_ID_H_INCLUDED
 
-#include "storage/storage.h"
+#include "dedup.h"
 
 //  Creates an id for the cluster and era.
 void

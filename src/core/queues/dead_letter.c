@@ -3,11 +3,12 @@
 #include "dead_letter.h"
 
 #include "base/utf8.h"
+#include "calls/collection_call.h"
+#include "limits/storage_limits.h"
 #include "transactions/intents.h"
+#include "transactions/write_set.h"
 #include "job_move.h"
 #include "job_schedule.h"
-#include "operations/op_collection.h"
-#include "limits/storage_limits.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Reasons

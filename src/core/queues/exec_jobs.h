@@ -4,7 +4,7 @@
 #ifndef EXEC_JOBS_H_INCLUDED
 #define EXEC_JOBS_H_INCLUDED
 
-#include "operations/exec_room.h"
+#include "calls/op_context.h"
 
 //  Returns false after refusing the call's request. Changes the call's options.
 bool

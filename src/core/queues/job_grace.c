@@ -2,17 +2,20 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "job_grace.h"
 
-#include "replication/replica.h"
 #include "companion/job_lease.h"
+#include "limits/storage_maps.h"
+#include "log/replicated_log.h"
+#include "queues_impl.h"
 
 //  When a paused process resumes, the beacon may renew the member's lease before this actor sees that it had
 //  ended. Ticks are frequent while entries can expire, so one that comes after that end reveals the pause.
 static bool
 s_was_paused (storage_t *storage, uint64_t now)
 {
-    uint64_t end = storage->seen_lease_end;
-    storage->seen_lease_end = storage->pool.expiring && !storage->cluster.alone ? lease_end (storage->lease)
-                                                                                : 0;
+    uint64_t end = storage->queues->seen_lease_end;
+    storage->queues->seen_lease_end = storage->pool.expiring && !storage->cluster.alone
+                                          ? lease_end (storage->lease)
+                                          : 0;
     return end && now >= end;
 }
 

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "job_move.h"
 
-#include "operations/op_collection.h"
+#include "calls/collection_call.h"
 #include "queue_mark.h"
 
 static bool

@@ -3,8 +3,8 @@
 #ifndef JOB_MOVE_H_INCLUDED
 #define JOB_MOVE_H_INCLUDED
 
-#include "collection/job_list.h"
 #include "calls/op_context.h"
+#include "collection/job_list.h"
 
 //  Runs `pop` on the source, and `push` on the queue with the pop's reply as its argument. The call must have
 //  a write set. Returns false after replying with an error.

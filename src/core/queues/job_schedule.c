@@ -3,7 +3,10 @@
 #include "job_schedule.h"
 
 #include "collection/job_list.h"
-#include "replication/replica.h"
+#include "companion/companions.h"
+#include "limits/storage_maps.h"
+#include "log/replicated_log.h"
+#include "queues_impl.h"
 
 bool
 call_has_jobs (op_context_t *call)
@@ -26,7 +29,7 @@ call_has_dead_reasons (op_context_t *call)
 bool
 job_related_request (op_context_t *call, const request_t *queue, const char *suffix, request_t *related)
 {
-    buf_t *key = &call->storage->related_key;
+    buf_t *key = &call->storage->queues->related_key;
     uint64_t key_max = call->storage->config.key_max;
     bool is_valid = queue_key_with (queue->key, suffix, key);
     *related = *queue;
@@ -68,16 +71,23 @@ job_schedule_wait (storage_t *storage, partition_t *part, bytes_t map, bytes_t q
     const map_t *found = map_find (storage, map);
     const store_t *store = found ? map_store (found, (uint32_t) (part - storage->partitions)) : NULL;
     if (!store || storage_level (storage) < FEATURE_JOBS
-        || !queue_key_with (queue, QUEUE_SCHEDULE, &storage->related_key) || storage->related_key.failed)
+        || !queue_key_with (queue, QUEUE_SCHEDULE, &storage->queues->related_key)
+        || storage->queues->related_key.failed)
         return UINT64_MAX;
-    bytes_t key = buf_bytes (&storage->related_key);
+    bytes_t key = buf_bytes (&storage->queues->related_key);
     entry_t *entry = store_find (store, hash_key (&storage->secret, key), key).entry;
     if (!entry_is_list (entry))
         return UINT64_MAX;
     page_view_t head = draft_view (entry);
-    pages_t *pages = &storage->cleanup.pages;
-    draft_begin (&storage->cleanup, storage, part, map, 0);
+    pages_t *pages = &storage->companions->cleanup.pages;
+    draft_begin (&storage->companions->cleanup, storage, part, map, 0);
     uint64_t due = pages_open (pages, key, &head, COLLECTION_NONE) ? job_list_first_due (pages) : UINT64_MAX;
     pages_close (pages);
     return due == UINT64_MAX ? due : due > wall ? due - wall : 0;
+}
+
+void
+job_schedule_close (storage_t *storage)
+{
+    buf_clear (&storage->queues->related_key);
 }

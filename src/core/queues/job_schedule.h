@@ -6,8 +6,8 @@
 #ifndef JOB_SCHEDULE_H_INCLUDED
 #define JOB_SCHEDULE_H_INCLUDED
 
-#include "state/cache_exemption.h"
 #include "calls/op_context.h"
+#include "state/cache_exemption.h"
 #include "wire/queue_keys.h"
 
 //  Checks that the cluster has FEATURE_JOBS.
@@ -40,5 +40,8 @@ call_may_hold_jobs (const op_context_t *call)
 {
     return !call->place.entry || entry_is_list (call->place.entry);
 }
+
+void
+job_schedule_close (storage_t *storage);
 
 #endif

@@ -3,10 +3,12 @@
 #include "key_waiters.h"
 
 #include "base/mem.h"
-#include "replication/replica.h"
 #include "calls/op_context.h"
-#include "job_schedule.h"
+#include "limits/storage_maps.h"
+#include "log/replicated_log.h"
+#include "stats/stats.h"
 #include "waiting/key_waiter_queues.h"
+#include "job_schedule.h"
 
 //  A woken waiter may have gone away. The next one therefore looks after this long whether an element is
 //  left.
@@ -167,7 +169,7 @@ op_wait (op_context_t *call)
         call->batch->parked++;
         call->parked = true;
     } else {
-        call->storage->stats.busy++;
+        call->storage->stats->busy++;
         call_refuse (call, ZGRID_BUSY, "too many clients are waiting at this member");
     }
 }
@@ -259,7 +261,7 @@ s_answer (storage_t *storage, ticket_holder_t *holder, uint64_t now)
     bytes_t before[LOCK_WAITERS_FRAMES_MAX], frame = buf_bytes (body);
     size_t count = lock_waiters_before (waiter->envelope, before);
     if (body->failed)
-        storage->stats.dropped++;
+        storage->stats->dropped++;
     else
         storage->cluster.port.release (storage->cluster.port.arg, lock_waiters_tag (waiter->envelope), before,
                                        count, &frame, 1, 1);

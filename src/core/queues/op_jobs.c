@@ -1,10 +1,11 @@
 //  op_jobs: the operation JOBS, which counts the jobs of a queue and can list its dead letters.
 //  SPDX-License-Identifier: MPL-2.0
+#include "calls/collection_call.h"
 #include "collection/job_list.h"
-#include "dead_letter.h"
 #include "companion/job_lease.h"
+#include "dead_letter.h"
 #include "job_schedule.h"
-#include "operations/op_collection.h"
+#include "queues_impl.h"
 
 typedef struct {
     bytes_t queue;
@@ -47,7 +48,7 @@ s_length (const op_context_t *call)
 static uint64_t
 s_related_length (op_context_t *call, const request_t *queue, const char *suffix, request_t *related)
 {
-    buf_t *key = &call->storage->related_key;
+    buf_t *key = &call->storage->queues->related_key;
     if (!queue_key_with (queue->key, suffix, key) || key->failed)
         return 0;
     related->key = buf_bytes (key);

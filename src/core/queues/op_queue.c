@@ -3,15 +3,18 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "dead_letter.h"
-#include "companion/job_lease.h"
-#include "job_move.h"
-#include "operations/op_collection.h"
-#include "queue_mark.h"
-#include "collection/job_list.h"
-#include "transactions/intents.h"
-#include "job_schedule.h"
+#include "calls/collection_call.h"
 #include "calls/watch_notes.h"
+#include "collection/job_list.h"
+#include "companion/job_lease.h"
+#include "limits/storage_maps.h"
+#include "stats/stats.h"
+#include "transactions/intents.h"
+#include "transactions/write_set.h"
+#include "dead_letter.h"
+#include "job_move.h"
+#include "job_schedule.h"
+#include "queue_mark.h"
 
 #define S_LEASE_MS 30000
 #define S_RETURN_BYTES 8192 // What returning one element of a batch may add to the log, besides the element
@@ -328,7 +331,7 @@ s_release (op_context_t *call, const request_t *queue, const lease_address_t *ad
     call_turn_to (call, &address->request);
     if (!s_end_lease (call, queue, address, *lease, &version))
         return;
-    call->storage->stats.requeued++;
+    call->storage->stats->requeued++;
     call_answer (call, ZGRID_OK, value_nil (), version);
 }
 

@@ -3,7 +3,10 @@
 #include "queue_mark.h"
 
 #include "collection/tree.h"
+#include "companion/companions.h"
 #include "companion/job_lease.h"
+#include "limits/storage_limits.h"
+#include "limits/storage_maps.h"
 
 //  A placeholder outlasts every lease by at least the margin. It is renewed well ahead, so that a busy queue
 //  rarely has to log it.
@@ -19,7 +22,7 @@ static bool
 s_has_cache_settings (const storage_t *storage, bytes_t map)
 {
     const map_settings_t *settings = view_map (storage->cluster.view, map);
-    unsigned policy = settings->policy == MAP_POLICY_NODE ? storage->eviction.policy : settings->policy;
+    unsigned policy = settings->policy == MAP_POLICY_NODE ? limits_policy (storage) : settings->policy;
     bool is_limited = settings->max_entries || settings->max_bytes || storage->config.memory_limit
                       || storage->config.entries_limit;
     return settings->ttl || settings->idle || (policy != MAP_POLICY_NONE && is_limited);
@@ -175,8 +178,9 @@ queue_mark_explicit_ttl (op_context_t *call, collection_op_t *op)
         || storage->sandbox.read_node || storage_level (storage) < QUEUE_MARK_LEVEL)
         return false;
     page_view_t head = draft_view (entry);
-    *op = (collection_op_t) { .pages = &storage->draft.pages, .changed = true };
-    draft_begin (&storage->draft, storage, call->partition, call->request->map, call_next_version (call));
+    *op = (collection_op_t) { .pages = &storage->companions->draft.pages, .changed = true };
+    draft_begin (&storage->companions->draft, storage, call->partition, call->request->map,
+                 call_next_version (call));
     if (!pages_open (op->pages, call->request->key, &head, COLLECTION_NONE))
         return false;
     s_add_flag (op->pages, HEAD_EXPLICIT_TTL);

@@ -3,9 +3,12 @@
 #include "base/mem.h"
 #include "collection/consumer_group.h"
 #include "collection/job_list.h"
+#include "companion/companions.h"
+#include "limits/storage_maps.h"
 #include "state/map.h"
-#include "queue_tracker.h"
 #include "wire/queue_keys.h"
+#include "queue_tracker.h"
+#include "queues_impl.h"
 
 #define S_TICK_MS 200
 #define S_QUEUES_PER_TICK 64
@@ -54,15 +57,15 @@ s_begin_reading (const s_refresh_t *self, const tracked_queue_t *queue, entry_t 
                  const collection_command_t *command)
 {
     storage_t *storage = self->storage;
-    draft_begin (&storage->cleanup, storage, &storage->partitions[queue->local], queue->map, 0);
-    buf_reset (&storage->queues->key);
+    draft_begin (&storage->companions->cleanup, storage, &storage->partitions[queue->local], queue->map, 0);
+    buf_reset (&storage->queues->tracker->key);
     return (
         collection_op_t) { .command = command,
-                           .pages = &storage->cleanup.pages,
+                           .pages = &storage->companions->cleanup.pages,
                            .key = entry_key (head),
                            .stored = { .exists = true, .is_collection = true, .value = draft_view (head) },
                            .wall = self->now + storage->wall_offset,
-                           .reply = &storage->queues->key };
+                           .reply = &storage->queues->tracker->key };
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -71,7 +74,7 @@ s_begin_reading (const s_refresh_t *self, const tracked_queue_t *queue, entry_t 
 static entry_t *
 s_find_related (const s_refresh_t *self, const tracked_queue_t *queue, const char *suffix)
 {
-    buf_t *key = &self->storage->queues->key;
+    buf_t *key = &self->storage->queues->tracker->key;
     return queue_key_with (queue->key, suffix, key) && !key->failed
                ? s_find_head (self, queue, buf_bytes (key), COLLECTION_LIST)
                : NULL;
@@ -173,7 +176,7 @@ s_refresh_groups (s_refresh_t *self, tracked_queue_t *stream, entry_t *head)
 static void
 s_refresh (s_refresh_t *self, tracked_queue_t *queue)
 {
-    queue_tracker_t *tracker = self->storage->queues;
+    queue_tracker_t *tracker = self->storage->queues->tracker;
     entry_t *stream = s_find_head (self, queue, queue->key, COLLECTION_STREAM);
     const queue_counts_t *counts = &queue->counts;
     if (stream && self->groups_read >= S_GROUPS_PER_STEP)
@@ -201,8 +204,9 @@ static void
 s_refresh_oldest (storage_t *storage, uint32_t most, uint64_t now)
 {
     s_refresh_t refresh = { storage, now, 0 };
-    tracked_queue_t *queue = TAILQ_FIRST (&storage->queues->by_refresh), *next;
-    for (uint64_t left = sooner (most, storage->queues->by_name.count); queue && left; left--, queue = next) {
+    tracked_queue_t *queue = TAILQ_FIRST (&storage->queues->tracker->by_refresh), *next;
+    for (uint64_t left = sooner (most, storage->queues->tracker->by_name.count); queue && left;
+         left--, queue = next) {
         next = TAILQ_NEXT (queue, by_refresh);
         s_refresh (&refresh, queue);
     }
@@ -211,9 +215,9 @@ s_refresh_oldest (storage_t *storage, uint32_t most, uint64_t now)
 void
 queue_report_tick (storage_t *storage, uint64_t now)
 {
-    if (!storage->queues || now < storage->queues->refresh_at)
+    if (!storage->queues->tracker || now < storage->queues->tracker->refresh_at)
         return;
-    storage->queues->refresh_at = now + S_TICK_MS;
+    storage->queues->tracker->refresh_at = now + S_TICK_MS;
     s_refresh_oldest (storage, S_QUEUES_PER_TICK, now);
 }
 
@@ -221,9 +225,9 @@ void
 queue_report_reset_rates (storage_t *storage, uint32_t local)
 {
     tracked_queue_t *queue;
-    if (!storage->queues)
+    if (!storage->queues->tracker)
         return;
-    TAILQ_FOREACH (queue, &storage->queues->by_refresh, by_refresh) {
+    TAILQ_FOREACH (queue, &storage->queues->tracker->by_refresh, by_refresh) {
         if (queue->local != local)
             continue;
         queue_flow_reset (&queue->flow);
@@ -283,11 +287,11 @@ queue_report (storage_t *storage, stats_table_t *table, uint64_t now)
 {
     const tracked_queue_t *longest[S_PLAIN_ROWS] = { NULL }, *queue;
     bool is_added = true;
-    if (!storage->queues)
+    if (!storage->queues->tracker)
         return true;
     queue_tracker_count_waiters (storage);
     s_refresh_oldest (storage, UINT32_MAX, now);
-    TAILQ_FOREACH (queue, &storage->queues->by_refresh, by_refresh) {
+    TAILQ_FOREACH (queue, &storage->queues->tracker->by_refresh, by_refresh) {
         const queue_counts_t *counts = &queue->counts;
         if (storage->partitions[queue->local].role != ROLE_PRIMARY)
             continue;
@@ -302,7 +306,7 @@ queue_report (storage_t *storage, stats_table_t *table, uint64_t now)
     }
     for (size_t at = 0; at < S_PLAIN_ROWS && longest[at]; at++)
         is_added = is_added && s_add_row (table, longest[at], NULL);
-    if (storage->queues->by_size[TRACKED_WORK].count == QUEUE_TRACKER_ROOM)
+    if (storage->queues->tracker->by_size[TRACKED_WORK].count == QUEUE_TRACKER_ROOM)
         stats_table_more (table);
     return is_added;
 }

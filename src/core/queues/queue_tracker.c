@@ -3,8 +3,13 @@
 #include "queue_tracker.h"
 
 #include "base/mem.h"
+#include "companion/draft.h"
 #include "companion/job_lease.h"
+#include "limits/storage_maps.h"
 #include "wire/queue_keys.h"
+#include "queues_impl.h"
+
+const size_t queues_state_size = sizeof (struct queues);
 
 #define S_WAITERS_MAX 16384 // That one report counts
 #define S_MARGIN_SHARE 8    // A newcomer must be larger by this share, or equals would displace each other
@@ -124,7 +129,7 @@ s_owner (queue_tracker_t *self, bytes_t key)
 static void
 s_note_list (storage_t *storage, const s_name_t *name, bool is_native, uint64_t length)
 {
-    queue_tracker_t *self = storage->queues;
+    queue_tracker_t *self = storage->queues->tracker;
     bytes_t owner = is_native ? s_owner (self, name->key) : name->key;
     tracked_queue_t *queue = s_find (self, name);
     if (queue)
@@ -161,8 +166,8 @@ s_note_head (void *arg, store_t *store, uint64_t hash, const entry_t *entry, boo
     s_name_t name = { map_name (map), key, hash ^ hash_mix (map->hash), store->partition };
     if (type == COLLECTION_LIST)
         s_note_list (storage, &name, head_is_queue (head), exists ? collection_count (head) : 0);
-    else if (!s_find (storage->queues, &name))
-        (void) s_add (storage->queues, &name, TRACKED_WORK, collection_count (head) + UINT64_C (1));
+    else if (!s_find (storage->queues->tracker, &name))
+        (void) s_add (storage->queues->tracker, &name, TRACKED_WORK, collection_count (head) + UINT64_C (1));
 }
 
 void
@@ -209,7 +214,7 @@ s_note_hidden (void *arg, store_t *store, const entry_t *entry, bool exists)
     bytes_t map = companion_owner (map_name (store->map));
     s_name_t name = { map, lease.queue, hash ^ hash_mix (hash_key (&storage->secret, map)),
                       store->partition };
-    tracked_queue_t *queue = s_track (storage->queues, &name, TRACKED_WORK, leased);
+    tracked_queue_t *queue = s_track (storage->queues->tracker, &name, TRACKED_WORK, leased);
     if (queue) {
         queue->has_had_workers = true;
         queue->is_native |= lease.is_queue;
@@ -231,7 +236,7 @@ static void
 s_count_waiter (void *arg, const key_waiter_info_t *waiter)
 {
     storage_t *storage = arg;
-    queue_tracker_t *self = storage->queues;
+    queue_tracker_t *self = storage->queues->tracker;
     s_name_t name = s_name (storage, waiter->map, waiter->key,
                             (uint32_t) (waiter->part - storage->partitions));
     tracked_queue_t *queue = s_find (self, &name);
@@ -248,7 +253,7 @@ void
 queue_tracker_count_waiters (storage_t *storage)
 {
     tracked_queue_t *queue;
-    TAILQ_FOREACH (queue, &storage->queues->by_refresh, by_refresh)
+    TAILQ_FOREACH (queue, &storage->queues->tracker->by_refresh, by_refresh)
         queue->counts.blocked = 0;
     key_waiters_each (&storage->waiters, S_WAITERS_MAX, s_count_waiter, storage);
 }
@@ -259,10 +264,10 @@ bool
 queue_tracker_open (storage_t *storage)
 {
     static const store_observer_t observer = { s_note_head, s_note_hidden };
-    storage->queues = mem_alloc_zero (1, sizeof *storage->queues);
-    if (!storage->queues)
+    storage->queues->tracker = mem_alloc_zero (1, sizeof *storage->queues->tracker);
+    if (!storage->queues->tracker)
         return false;
-    TAILQ_INIT (&storage->queues->by_refresh);
+    TAILQ_INIT (&storage->queues->tracker->by_refresh);
     storage->pool.observer = &observer;
     storage->pool.observer_arg = storage;
     return true;
@@ -271,7 +276,7 @@ queue_tracker_open (storage_t *storage)
 void
 queue_tracker_close (storage_t *storage)
 {
-    queue_tracker_t *self = storage->queues;
+    queue_tracker_t *self = storage->queues->tracker;
     if (!self)
         return;
     for (tracked_queue_t *queue = TAILQ_FIRST (&self->by_refresh), *next; queue; queue = next) {
@@ -283,6 +288,12 @@ queue_tracker_close (storage_t *storage)
         mem_free (self->by_size[kind].timers);
     buf_clear (&self->key);
     mem_free (self);
-    storage->queues = NULL;
+    storage->queues->tracker = NULL;
     storage->pool.observer = NULL;
+}
+
+uint32_t
+queue_tracker_count (const struct storage *storage)
+{
+    return storage->queues->tracker ? storage->queues->tracker->by_name.count : 0;
 }

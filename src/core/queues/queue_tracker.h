@@ -43,7 +43,7 @@ typedef struct queue_tracker {
     buf_t key; // Scratch space
 } queue_tracker_t;
 
-//  Creates storage->queues, and attaches it to the stores. Returns false if out of memory.
+//  Creates storage->queues->tracker, and attaches it to the stores. Returns false if out of memory.
 bool
 queue_tracker_open (struct storage *storage);
 void
@@ -70,5 +70,8 @@ queue_report_reset_rates (struct storage *storage, uint32_t local);
 //  Adds the rows of the table `queues`. Returns false if out of memory.
 bool
 queue_report (struct storage *storage, stats_table_t *table, uint64_t now);
+
+uint32_t
+queue_tracker_count (const struct storage *storage);
 
 #endif

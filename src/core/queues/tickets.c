@@ -3,8 +3,9 @@
 #include "tickets.h"
 
 #include "base/mem.h"
-#include "commit/intent.h"
 #include "calls/op_context.h"
+#include "commit/intent.h"
+#include "limits/storage_maps.h"
 
 #define S_PATIENCE_MS 500 // How long a ticket lasts without a WAIT
 #define S_ORDER_MS 10     // How long a ticket with an element waits for those of other gateways before it

@@ -1,10 +1,12 @@
 //  apply: applies log entries to the tables, with the same result on every copy.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/string_patch.h"
+#include "capture/snapshot_chunk.h"
 #include "collection/companion_name.h"
 #include "collection/pages.h"
-#include "capture/snapshot_chunk.h"
+#include "limits/storage_maps.h"
 #include "state/map.h"
+#include "stats/stats.h"
 #include "replica.h"
 
 static uint32_t
@@ -121,7 +123,7 @@ s_note_misfit (storage_t *self, partition_t *part, uint64_t seq)
 {
     if (!self->cluster.joined || !replica_is_in_sync (part) || seq <= part->recovery.replayed)
         return;
-    self->stats.damaged++;
+    self->stats->damaged++;
     if (part->role == ROLE_BACKUP)
         replica_state_set (&part->state, REPLICA_BROKEN);
 }

@@ -3,9 +3,10 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <assert.h>
 
+#include "stats/stats.h"
+#include "wire/status.h"
 #include "log_check.h"
 #include "verifier.h"
-#include "wire/status.h"
 
 //  A new primary still needs the entries for the other copies (replica_view.c), and the journal those that
 //  it has not got.
@@ -215,7 +216,7 @@ replica_entries (storage_t *self, partition_t *part, const repl_msg_t *message)
     for (uint64_t at = 0; at < message->count; at++) {
         log_entry_t decoded;
         if (!log_entry_open (entries, &decoded)) {
-            self->stats.peer_refused++;
+            self->stats->peer_refused++;
             break;
         }
         //  Skip known entries; after a gap stop, the primary will resend
@@ -264,7 +265,7 @@ replica_part (storage_t *self, partition_t *part, const repl_part_msg_t *message
     log_entry_t decoded;
     if (!log_entry_open (buf_bytes (&part->follower.partial), &decoded)
         || decoded.entry.size != message->total)
-        self->stats.peer_refused++;
+        self->stats->peer_refused++;
     else if (!s_append (self, part, decoded.entry)) // Without memory it comes again
         replica_decline (self, part, ZGRID_NOMEM);
     buf_clear (&part->follower.partial);

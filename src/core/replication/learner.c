@@ -2,14 +2,18 @@
 //  newest version of each key wins, and removed keys do not reappear (replication 9, rule 3).
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
-#include "wire/status.h"
+#include "calls/op_context.h"
 #include "capture/range_sums.h"
 #include "capture/snapshot_chunk.h"
-#include "calls/op_context.h"
-#include "limits/storage_limits.h"
-#include "watch/history_chunk.h"
-#include "replica.h"
 #include "limits/replica_room.h"
+#include "limits/storage_limits.h"
+#include "limits/storage_maps.h"
+#include "log/journal_writer.h"
+#include "log/replica_lock.h"
+#include "stats/stats.h"
+#include "watch/history_chunk.h"
+#include "wire/status.h"
+#include "replica.h"
 
 #define S_TOMBS_MAX (64u << 20) // Bytes of tombstones
 #define S_LEARNING 4            // Learners of a storage actor that get their full credit; more share it
@@ -434,7 +438,7 @@ s_apply_map (s_apply_t *apply, const snapshot_chunk_map_t *item)
     const s_removals_t *removals = receiver->removals;
     apply->tombs = removals && map->number < removals->room ? &removals->maps[map->number] : NULL;
     //  Entries arrive sorted by hash, so the table needs its final size at once
-    uint64_t room = self->bytes.share ? portion_most (&self->bytes) : UINT64_MAX;
+    uint64_t room = limits_most_bytes (self);
     if (item->entries > store->index.expected && item->entries < room / SNAPSHOT_CHUNK_ENTRY_HEAD)
         index_expect (&store->index, item->entries);
     return true;
@@ -719,7 +723,7 @@ replica_learn_chunk (storage_t *self, partition_t *part, const snap_chunk_msg_t 
 {
     receiver_t *receiver = part->follower.receiver;
     if (!receiver || receiver->id != chunk->snapshot) {
-        self->stats.peer_stale++;
+        self->stats->peer_stale++;
         return;
     }
     if (!receiver->complete && chunk->index > receiver->accepted
@@ -728,7 +732,7 @@ replica_learn_chunk (storage_t *self, partition_t *part, const snap_chunk_msg_t 
         s_applied_t applied = compares ? s_compare (self, part, chunk->flags, chunk->entries)
                                        : s_apply (self, part, chunk->flags, chunk->entries, now);
         if (applied == S_BROKEN) {
-            self->stats.peer_refused++;
+            self->stats->peer_refused++;
             return;
         }
         if (applied == S_NOT_YET) { // The primary sends the chunk again
@@ -736,7 +740,7 @@ replica_learn_chunk (storage_t *self, partition_t *part, const snap_chunk_msg_t 
             return;
         }
         if (applied == S_NO_ROOM) {
-            self->stats.nomem++;
+            self->stats->nomem++;
             storage_alarm_copy (self, now);
             s_send_ack (self, part, ZGRID_NOMEM);
             return;
@@ -749,6 +753,6 @@ replica_learn_chunk (storage_t *self, partition_t *part, const snap_chunk_msg_t 
         if (chunk->flags & CHUNK_LAST)
             s_complete (self, part);
     } else
-        self->stats.peer_stale++;
+        self->stats->peer_stale++;
     s_send_ack (self, part, ZGRID_OK);
 }

@@ -2,9 +2,9 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "log_check.h"
 
+#include "capture/range_sums.h"
 #include "wire/status.h"
 #include "former_replicas.h"
-#include "capture/range_sums.h"
 
 static bool
 s_has_compare_messages (const storage_t *self)

@@ -3,6 +3,7 @@
 #include "log_range.h"
 
 #include "cluster/start_number.h"
+#include "stats/stats.h"
 
 #define S_STARTS_MAX ((UINT64_C (1) << (64 - MEMBER_STARTS_SHIFT)) / START_NUMBER_BLOCK)
 #define S_REBUILD "move the data to a new cluster with `zgrid dump` and `zgrid load`"
@@ -36,16 +37,16 @@ static void
 s_check_limits (storage_t *self, uint64_t now)
 {
     const numbering_t *numbering = &self->cluster.view->numbering;
-    uint64_t next_jump = numbering_start (numbering, self->stats.partition_epoch);
+    uint64_t next_jump = numbering_start (numbering, self->stats->partition_epoch);
     //  Versions keep working beyond this limit, and a warning can no longer prevent anything.
     if (next_jump < NUMBERING_EXACT_MAX)
         alarms_check_limit (&self->alarms, next_jump, NUMBERING_EXACT_MAX,
                             numbering->epoch ? "versions that fit in a double; " S_REBUILD
                                              : "versions that fit in a double; run `zgrid upgrade finish`",
                             now);
-    alarms_check_limit (&self->alarms, self->stats.partition_epoch, LOCK_EPOCH_MAX, "epochs; " S_REBUILD,
+    alarms_check_limit (&self->alarms, self->stats->partition_epoch, LOCK_EPOCH_MAX, "epochs; " S_REBUILD,
                         now);
-    alarms_check_limit (&self->alarms, self->stats.member_starts, S_STARTS_MAX,
+    alarms_check_limit (&self->alarms, self->stats->member_starts, S_STARTS_MAX,
                         "starts; replace it with a member that has an empty data directory", now);
 }
 
@@ -62,8 +63,8 @@ log_range_tick (storage_t *self, uint64_t now)
         if (part->role == ROLE_PRIMARY)
             s_check_primary (self, part, now);
     }
-    self->stats.partition_epoch = epoch;
-    self->stats.log_position = position;
-    self->stats.member_starts = (self->cluster.generation >> MEMBER_STARTS_SHIFT) / START_NUMBER_BLOCK;
+    self->stats->partition_epoch = epoch;
+    self->stats->log_position = position;
+    self->stats->member_starts = (self->cluster.generation >> MEMBER_STARTS_SHIFT) / START_NUMBER_BLOCK;
     s_check_limits (self, now);
 }

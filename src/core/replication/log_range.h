@@ -6,14 +6,6 @@
 
 #include "replica.h"
 
-//  True if the primary has to wait for a higher epoch before it accepts another write.
-static inline bool
-log_range_is_exhausted (const partition_t *part)
-{
-    return part->sequence >= part->hard_limit && part->hard_limit && part->role == ROLE_PRIMARY
-           && !LEFT_OUT (range_limit);
-}
-
 //  Asks for higher epochs where logs are running out of numbers, and updates the gauges and alarms. Call it
 //  about twice a second.
 void

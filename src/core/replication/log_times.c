@@ -1,6 +1,7 @@
 //  log_times: times to live in entries of the log count from the moment at which they were made. Entries that
 //  go to another copy later are brought up to date first.
 //  SPDX-License-Identifier: MPL-2.0
+#include "limits/storage_maps.h"
 #include "state/map.h"
 #include "replica.h"
 

@@ -1,16 +1,20 @@
 //  op_archive: BACKUP and BARRIER, which serve `zgrid backup`, and RESTORE, which stores a backup again.
 //  SPDX-License-Identifier: MPL-2.0
-#include "capture/archive_changes.h"
 #include "base/utf8.h"
-#include "eventual/ap.h"
-#include "capture/snapshot_chunk.h"
-#include "capture/archive.h"
-#include "capture/log_tail.h"
-#include "log/fence_expiry.h"
-#include "replica.h"
 #include "calls/op_context.h"
+#include "capture/archive.h"
+#include "capture/archive_changes.h"
+#include "capture/log_tail.h"
+#include "capture/snapshot_chunk.h"
+#include "eventual/ap.h"
 #include "limits/storage_limits.h"
+#include "limits/storage_maps.h"
+#include "log/barrier.h"
+#include "log/fence_expiry.h"
+#include "operations/ap_execute.h"
+#include "stats/stats.h"
 #include "wire/slot.h"
+#include "replica.h"
 
 bool
 call_may_restore (op_context_t *call)
@@ -24,7 +28,7 @@ call_may_restore (op_context_t *call)
 static void
 s_refuse_busy (op_context_t *call)
 {
-    call->storage->stats.busy++;
+    call->storage->stats->busy++;
     call_refuse (call, ZGRID_BUSY, "another backup is in progress");
 }
 
@@ -34,12 +38,13 @@ static bool
 s_claim_tails (op_context_t *call)
 {
     storage_t *self = call->storage;
-    if (self->follower.id != call->options.ifversion && call->moment.now < self->follower.until) {
+    if (self->cluster.follower.id != call->options.ifversion
+        && call->moment.now < self->cluster.follower.until) {
         s_refuse_busy (call);
         return false;
     }
-    self->follower.id = call->options.ifversion;
-    self->follower.until = call->moment.now + ARCHIVE_IDLE;
+    self->cluster.follower.id = call->options.ifversion;
+    self->cluster.follower.until = call->moment.now + ARCHIVE_IDLE;
     return true;
 }
 
@@ -69,7 +74,7 @@ s_read_changes (op_context_t *call, uint64_t after)
         call_refuse_no_memory (call);
     else {
         call->saw = upto;
-        call->storage->stats.archive_bytes += changes.size;
+        call->storage->stats->archive_bytes += changes.size;
         call_answer (call, ZGRID_OK, value_bytes (buf_bytes (&changes)), upto);
     }
     buf_clear (&changes);
@@ -79,8 +84,8 @@ static void
 s_stop_following (op_context_t *call)
 {
     storage_t *self = call->storage;
-    if (self->follower.id == call->options.ifversion) {
-        self->follower.id = self->follower.until = 0;
+    if (self->cluster.follower.id == call->options.ifversion) {
+        self->cluster.follower.id = self->cluster.follower.until = 0;
         for (uint32_t local = 0; local < self->local_partitions; local++)
             log_tail_end (self, &self->partitions[local]);
     }
@@ -345,7 +350,7 @@ s_restore_entries (op_context_t *call, bytes_t chunk)
     }
     const char *why = storage_make_room_of_node (self, room, now);
     if (why) {
-        self->stats.nomem++;
+        self->stats->nomem++;
         call_refuse (call, ZGRID_NOMEM, why);
         return;
     }
@@ -360,7 +365,7 @@ s_restore_entries (op_context_t *call, bytes_t chunk)
     if (stored)
         call_answer (call, ZGRID_OK, value_nil (), 0);
     else {
-        self->stats.nomem++;
+        self->stats->nomem++;
         call_refuse (call, ZGRID_NOMEM, "out of memory");
     }
 }

@@ -1,8 +1,10 @@
 //  primary: the sending side of replication: sends log entries and processes the copies' acknowledgements.
 //  SPDX-License-Identifier: MPL-2.0
+#include "log/held_replies.h"
+#include "stats/stats.h"
+#include "wire/slot.h"
 #include "wire/status.h"
 #include "replica.h"
-#include "wire/slot.h"
 
 //  This leaves time for a quarantine, which is the better remedy if the backup's whole member is stuck.
 #define S_STALL_MAX_MS (UINT64_C (2) * REPLICA_SLOW_DISK)
@@ -292,7 +294,7 @@ s_settle_late_reads (storage_t *self, buf_t *out, uint64_t now)
         if (mark->kind == REPLY_DEP_READ && !s_confirm_read (self, mark, now)) {
             wire_reply (body, mark->id, ZGRID_TRYAGAIN, value_nil (), 0, &meta);
             mark->seq = 0;
-            self->stats.withdrawn++;
+            self->stats->withdrawn++;
         } else
             buf_add (body, out->data + mark->offset, mark->end - mark->offset);
         mark->offset = (uint32_t) begin;
@@ -389,7 +391,7 @@ storage_hold (storage_t *self, request_batch_t *batch, unsigned tag, const bytes
                                                         cluster->mark_waits, batch->records, now);
     if (!reply)
         return false;
-    self->stats.held++;
+    self->stats->held++;
     if (batch->split) {
         pending_replies_split (reply);
         cluster->has_ready_replies = true;

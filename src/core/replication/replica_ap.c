@@ -3,6 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "eventual/ap.h"
 #include "limits/storage_limits.h"
+#include "log/held_replies.h"
 #include "replica.h"
 
 #define S_HELD_MAX (4u << 20) // Further messages are dropped, and their requests are repeated

@@ -1,169 +1,17 @@
-//  replica_journal: what a storage gives to the journal, so that it is on disk: new log entries, and
-//  snapshots by which old entries become dispensable.
+//  replica_journal: follows what the disk has of each replica, and takes the snapshots that make old log
+//  entries dispensable.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
-#include "journal/disk_watch.h"
-#include "journal/journal_block.h"
 #include "capture/snapshot_chunk.h"
 #include "capture/snapshot_reader.h"
 #include "eventual/ap.h"
+#include "journal/disk_watch.h"
+#include "journal/journal_block.h"
+#include "limits/storage_maps.h"
+#include "log/held_replies.h"
+#include "log/journal_writer.h"
 #include "state/map.h"
 #include "replica.h"
-
-//  A reset and a snapshot never overlap: the snapshot would bring back the data that the reset discards.
-static void
-s_set_state (replica_journal_t *self, replica_disk_state_t next)
-{
-    assert (self->state == DISK_APPENDING || next == DISK_APPENDING || next == self->state);
-    self->state = (uint8_t) next;
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  New entries
-
-//  Entries that the journal has not reported as synced, by the batch that they were in.
-typedef struct {
-    uint64_t batch;
-    uint32_t local;
-    uint64_t upto;
-} s_pending_t;
-
-//  Completes records that were added behind an offset. False: out of memory, and they are not there.
-static bool
-s_added (buf_t *out, size_t before)
-{
-    if (!out->failed)
-        return true;
-    out->size = before;
-    out->failed = false;
-    return false;
-}
-
-static bool
-s_add_begin (partition_t *part, buf_t *out)
-{
-    size_t before = out->size;
-    journal_record_t record = { .partition = (uint16_t) part->id,
-                                .what = JOURNAL_BEGINS,
-                                .number = part->journal.written,
-                                .count = part->journal.reset };
-    if (part->journal.state != DISK_RESET_DUE)
-        return true;
-    journal_record_end (out, journal_record_begin (&record, out));
-    if (!s_added (out, before))
-        return false;
-    s_set_state (&part->journal, DISK_APPENDING);
-    part->journal.stored = part->journal.reset != JOURNAL_BEGINS_GONE;
-    return true;
-}
-
-//  A later tenure wins over a longer log (log_check.h), so a replica must not claim it while catching up.
-static uint64_t
-s_log_tenure (const partition_t *part)
-{
-    if (part->role == ROLE_PRIMARY)
-        return part->tenure;
-    return part->follower.matched >= part->follower.tenure_start ? part->follower.tenure : 0;
-}
-
-//  A backup applies committed entries only after this record is made. The record includes them, because it
-//  may become the only proof that they were committed (diverged.h).
-static uint64_t
-s_known_commit (const partition_t *part)
-{
-    uint64_t announced = sooner (part->follower.commit, part->follower.matched);
-    return part->role == ROLE_BACKUP && announced > part->commit ? announced : part->commit;
-}
-
-//  Adds the partition's new entries as one record. False: out of memory, they stay.
-static bool
-s_add_entries (storage_t *self, partition_t *part, buf_t *out)
-{
-    uint64_t last = oplog_last (&part->log);
-    size_t before = out->size;
-    bytes_t slice;
-    if (!s_add_begin (part, out))
-        return false;
-    if (part->journal.written >= last)
-        return true;
-    uint32_t count = oplog_slice (&part->log, part->journal.written + 1, SIZE_MAX, &slice);
-    journal_record_t record = { .partition = (uint16_t) part->id,
-                                .what = JOURNAL_ENTRIES,
-                                .number = part->journal.written + 1,
-                                .commit = self->cluster.waits ? s_known_commit (part) : last,
-                                .tenure = (uint32_t) s_log_tenure (part),
-                                .count = count };
-    size_t begin = journal_record_begin (&record, out);
-    buf_add (out, slice.data, slice.size);
-    journal_record_end (out, begin);
-    //  An empty record makes the journal sync: before a learner counts (durability 7), and for a sync point
-    if ((part->role == ROLE_LEARNER && self->config.durable == DURABLE_LATER)
-        || (self->config.member && part->journal.sync_last > part->journal.written)) {
-        record.number += count;
-        record.count = 0;
-        journal_record_end (out, journal_record_begin (&record, out));
-    }
-    bool joined = part->journal.unjoined && part->role != ROLE_LEARNER;
-    if (joined)
-        journal_record_end (
-            out, journal_record_begin (
-                     &(journal_record_t) { .partition = record.partition, .what = JOURNAL_WHOLE }, out));
-    if (!s_added (out, before))
-        return false;
-    part->journal.unjoined = part->journal.unjoined && !joined;
-    part->journal.commit = record.commit;
-    part->journal.tenure = record.tenure;
-    part->journal.commit_at = self->cluster.now;
-    return true;
-}
-
-static void
-s_written (storage_t *self, partition_t *part, buf_t *pending)
-{
-    uint64_t last = oplog_last (&part->log);
-    s_pending_t item = { self->cluster.batch, (uint32_t) (part - self->partitions), last };
-    if (self->cluster.waits) {
-        part->journal.written = last;
-        if (pending)
-            buf_add (pending, &item, sizeof item); // Reserved
-        return;
-    }
-    for (uint64_t seq = part->journal.written + 1; self->feeding && seq <= last; seq++)
-        replica_feed_entry (self, part, seq, oplog_entry (&part->log, seq));
-    part->journal.written = last;
-    oplog_drop (&part->log, last);
-}
-
-//  True if there is something to write.
-static bool
-s_is_due (const storage_t *self, const partition_t *part)
-{
-    return part->journal.state == DISK_RESET_DUE
-           || (part->journal.written < oplog_last (&part->log)
-               && (part->role == ROLE_PRIMARY || (self->config.member && part->role != ROLE_NONE)));
-}
-
-void
-replica_write (storage_t *self, const uint32_t *locals, uint32_t count)
-{
-    replication_t *cluster = &self->cluster;
-    buf_t *unsynced = &cluster->unsynced;
-    bool lost = cluster->halt == HALT_FAILED; // Then there are only removals of what has expired
-    if (lost && self->config.member)          // Others take over: nothing is acknowledged any more
-        return;
-    bool reserved = lost || buf_reserve (unsynced, count * sizeof (s_pending_t));
-    buf_t *out = lost ? NULL : cluster->port.journal (cluster->port.arg, ++cluster->batch);
-    for (uint32_t at = 0; at < count; at++) {
-        partition_t *part = &self->partitions[locals[at]];
-        if (!s_is_due (self, part))
-            continue;
-        if (reserved && (lost || s_add_entries (self, part, out)))
-            s_written (self, part, lost ? NULL : unsynced);
-        else
-            replica_touch (self, part); // Once there is memory
-    }
-    unsynced->failed = false;
-}
 
 //  ------------------------------------------------------------------------------------------------
 //  Copies of a cluster
@@ -178,26 +26,6 @@ replica_kept (const storage_t *self, const partition_t *part)
     return limit < part->follower.matched ? limit : part->follower.matched;
 }
 
-//  Durability 21: else a returned copy would not count its last writes, although nothing has changed since.
-void
-replica_write_commit (storage_t *self, partition_t *part)
-{
-    replication_t *cluster = &self->cluster;
-    if (part->journal.commit >= part->commit || part->journal.written != part->commit
-        || (part->role != ROLE_PRIMARY && part->role != ROLE_BACKUP) || !part->journal.stored
-        || part->journal.state == DISK_RESET_DUE || !replica_is (part, REPLICA_VERIFIED) || cluster->halt)
-        return;
-    journal_record_t record = { .partition = (uint16_t) part->id,
-                                .what = JOURNAL_ENTRIES,
-                                .commit = part->commit,
-                                .tenure = (uint32_t) part->journal.tenure };
-    buf_t *out = cluster->port.journal (cluster->port.arg, ++cluster->batch);
-    size_t before = out->size;
-    journal_record_end (out, journal_record_begin (&record, out));
-    if (s_added (out, before))
-        part->journal.commit = part->commit;
-}
-
 void
 storage_write_commits (storage_t *self)
 {
@@ -210,7 +38,7 @@ replica_void (storage_t *self, partition_t *part, uint64_t last)
 {
     const buf_t *unsynced = &self->cluster.unsynced;
     uint32_t local = (uint32_t) (part - self->partitions);
-    s_pending_t item;
+    unsynced_entries_t item;
     if (!self->config.member)
         return;
     part->journal.written = part->journal.written < last ? part->journal.written : last;
@@ -262,60 +90,13 @@ replica_begin (storage_t *self, partition_t *part, uint64_t start, journal_begin
         return;
     if (part->journal.state == DISK_CHECKPOINTING)
         storage_cut_end (self);
-    s_set_state (&part->journal, DISK_RESET_DUE);
+    replica_set_disk_state (&part->journal, DISK_RESET_DUE);
     part->journal.reset = (uint8_t) how;
     replica_touch (self, part);
 }
 
-static journal_what_t
-s_kind (uint64_t flags)
-{
-    return flags & (CHUNK_SESSIONS | CHUNK_LOCKS) ? JOURNAL_STATE : JOURNAL_ITEMS;
-}
-
-uint64_t
-replica_write_piece (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries)
-{
-    replication_t *cluster = &self->cluster;
-    journal_record_t record = { .partition = (uint16_t) part->id,
-                                .what = (uint16_t) s_kind (flags),
-                                .count = (uint32_t) flags };
-    s_pending_t item = { cluster->batch + 1, (uint32_t) (part - self->partitions), 0 };
-    bool reserved = buf_reserve (&cluster->unsynced, sizeof item);
-    cluster->unsynced.failed = false;
-    if (!reserved || cluster->halt == HALT_FAILED)
-        return 0;
-    buf_t *out = cluster->port.journal (cluster->port.arg, ++cluster->batch);
-    if (!s_add_begin (part, out))
-        return 0;
-    size_t before = out->size, begin = journal_record_begin (&record, out);
-    buf_add (out, entries.data, entries.size);
-    journal_record_end (out, begin);
-    if (!s_added (out, before))
-        return 0;
-    buf_add (&cluster->unsynced, &item, sizeof item);
-    part->journal.unjoined = true;
-    return item.batch;
-}
-
 //  ------------------------------------------------------------------------------------------------
 //  On disk
-
-partition_t *
-replica_unsynced (storage_t *self)
-{
-    const replication_t *cluster = &self->cluster;
-    for (uint32_t at = cluster->dirty_count; at-- > 0;) {
-        partition_t *part = &self->partitions[cluster->dirty[at]];
-        if (part->journal.written < part->sequence)
-            return part;
-    }
-    s_pending_t last;
-    if (cluster->unsynced.size == 0)
-        return NULL;
-    memcpy (&last, cluster->unsynced.data + cluster->unsynced.size - sizeof last, sizeof last);
-    return &self->partitions[last.local];
-}
 
 buf_t *
 storage_settled (storage_t *self)
@@ -333,8 +114,8 @@ void
 storage_synced (storage_t *self, uint64_t batch, uint64_t now)
 {
     buf_t *unsynced = &self->cluster.unsynced;
-    size_t count = unsynced->size / sizeof (s_pending_t), done = 0;
-    s_pending_t item;
+    size_t count = unsynced->size / sizeof (unsynced_entries_t), done = 0;
+    unsynced_entries_t item;
     self->cluster.synced = batch;
     replica_ap_synced (self, batch);
     for (; done < count; done++) {
@@ -447,7 +228,7 @@ storage_cut (storage_t *self, uint32_t partition)
         reader->newest = UINT64_MAX;
     cluster->cut = reader;
     cluster->cut_part = part;
-    s_set_state (&part->journal, DISK_CHECKPOINTING);
+    replica_set_disk_state (&part->journal, DISK_CHECKPOINTING);
     return true;
 }
 
@@ -461,7 +242,7 @@ storage_cut_end (storage_t *self)
     snapshot_reader_end (cluster->cut);
     mem_free (cluster->cut);
     cluster->cut = NULL;
-    s_set_state (&cluster->cut_part->journal, DISK_APPENDING);
+    replica_set_disk_state (&cluster->cut_part->journal, DISK_APPENDING);
 }
 
 //  Durability 10: everything that it saw is committed, and the journal has it.
@@ -505,7 +286,7 @@ storage_cut_next (storage_t *self, buf_t *out, uint64_t now)
     size_t begin = journal_record_begin (&record, out);
     cluster->cut_upto = part->role == ROLE_PRIMARY ? part->sequence : part->commit;
     if (snapshot_reader_next (reader, self, part, out, &piece, true, now)) {
-        journal_record_turn (out, begin, s_kind (piece.flags), piece.flags);
+        journal_record_turn (out, begin, journal_piece_kind (piece.flags), piece.flags);
         journal_record_end (out, begin);
     } else
         out->size = begin;

@@ -1,6 +1,7 @@
 //  replica_migration: the source's side of migrating a partition (migration.h): state, sealing for a
 //  handover, and reporting.
 //  SPDX-License-Identifier: MPL-2.0
+#include "capture/replica_feed.h"
 #include "replica.h"
 
 void

@@ -4,8 +4,9 @@
 #include "base/fault_rules.h"
 #include "cluster/sound_to.h"
 #include "journal/journal_block.h"
-#include "state/map.h"
+#include "limits/storage_maps.h"
 #include "queues/queue_tracker.h"
+#include "state/map.h"
 #include "log_check.h"
 
 #define S_TRIM_PAGES 4096
@@ -188,9 +189,9 @@ storage_restore (storage_t *self, const journal_record_t *record, const restore_
     if (record->partition >= self->config.partitions)
         return replica_ap_restore (self, record, clock->now);
     partition_t *part = &self->partitions[record->partition / self->config.actors];
-    self->replay_lag = self->config.member ? clock->now - clock->then : 0;
+    self->cluster.replay_lag = self->config.member ? clock->now - clock->then : 0;
     bool read = s_restore (self, part, record, clock);
-    self->replay_lag = 0;
+    self->cluster.replay_lag = 0;
     s_free_removed (self);
     s_grow (self, part);
     //  It may be void, as may what is missing before it: then the copy begins anew behind it

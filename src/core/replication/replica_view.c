@@ -1,14 +1,19 @@
 //  replica_view: applies a new view to this storage's partitions (replication 7). The new state depends on
 //  the data that a copy has, not on its previous role.
 //  SPDX-License-Identifier: MPL-2.0
+#include "capture/replica_feed.h"
 #include "eventual/ap.h"
 #include "limits/storage_limits.h"
-#include "state/map.h"
+#include "limits/storage_maps.h"
+#include "log/held_replies.h"
+#include "log/journal_writer.h"
+#include "log/replica_lock.h"
+#include "partition/session_id.h"
 #include "queues/queue_tracker.h"
+#include "state/map.h"
 #include "diverged.h"
 #include "former_replicas.h"
 #include "log_check.h"
-#include "partition/session_id.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Roles
@@ -26,7 +31,7 @@ s_take_over (storage_t *self, partition_t *part, uint64_t now)
     part->primary.reported = commit > part->follower.commit ? commit : part->follower.commit;
     part->primary.since = now;
     locks_take_over (&part->locks, now + LOCK_REATTACH);
-    self->locks_at = 0;
+    self->cluster.locks_at = 0;
     buf_clear (&part->follower.partial);
     part->follower.partial_seq = 0;
     queue_report_reset_rates (self, (uint32_t) (part - self->partitions));
@@ -513,7 +518,7 @@ storage_set_view (storage_t *self, const view_t *view, uint64_t now)
     cluster->flushes = waits || self->config.durable;
     cluster->generation = me ? me->generation : 0;
     cluster->restoring = copy->restoring;
-    self->locks_at = 0; // The end of an upgrade or restore changes fence_clock_due
+    self->cluster.locks_at = 0; // The end of an upgrade or restore changes fence_clock_due
     if (copy->agreed.detection) {
         self->config.silence = copy->agreed.detection;
         self->config.slow_wait = copy->agreed.slow_wait;

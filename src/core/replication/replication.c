@@ -1,14 +1,21 @@
 //  replication: processes messages from other members, flushes at the end of each turn, and handles timeouts;
 //  see replica.h and peer.def.
 //  SPDX-License-Identifier: MPL-2.0
+#include "base/mem.h"
+#include "capture/replica_feed.h"
 #include "eventual/ap.h"
+#include "limits/replica_room.h"
 #include "limits/storage_limits.h"
+#include "log/barrier.h"
+#include "log/held_replies.h"
+#include "log/journal_writer.h"
+#include "log/replica_lock.h"
+#include "stats/stats.h"
+#include "wire/status.h"
 #include "former_replicas.h"
 #include "log_check.h"
 #include "log_range.h"
-#include "limits/replica_room.h"
 #include "verifier.h"
-#include "wire/status.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Incoming messages
@@ -36,7 +43,7 @@ s_from_primary (storage_t *self, partition_t *part, const peer_message_t *messag
             //  A tenure is named after its first epoch. A later one would make this backup forget entries
             //  that it has acknowledged, and the primary would never send them again.
             if (message->new_epoch.tenure > epoch)
-                self->stats.peer_refused++;
+                self->stats->peer_refused++;
             else if (current && part->role == ROLE_BACKUP)
                 replica_new_epoch (self, part, &message->new_epoch, now);
             return;
@@ -62,7 +69,7 @@ s_from_primary (storage_t *self, partition_t *part, const peer_message_t *messag
             if (current && part->role == ROLE_LEARNER)
                 replica_learn_chunk (self, part, &message->snap_chunk, now);
             else
-                self->stats.peer_stale++;
+                self->stats->peer_stale++;
             return;
     }
 }
@@ -101,7 +108,7 @@ s_is_answer (peer_type_t type)
 static const char *
 s_refuse (storage_t *self, const char *why)
 {
-    self->stats.peer_refused++;
+    self->stats->peer_refused++;
     return why;
 }
 
@@ -112,13 +119,13 @@ s_receive (storage_t *self, bytes_t body, bytes_t *relayed, uint64_t now)
     replication_t *cluster = &self->cluster;
     peer_head_t head;
     mp_reader_t reader;
-    uint64_t refused = self->stats.peer_refused;
+    uint64_t refused = self->stats->peer_refused;
     cluster->now = now;
     access_clock_time (&self->ages, now);
     if (!peer_open (body, &head, &reader))
         return s_refuse (self, "not a valid peer message");
     if (!cluster->view) { // Other members may get the first view sooner, and they repeat what is lost
-        self->stats.peer_stale++;
+        self->stats->peer_stale++;
         return NULL;
     }
     if (head.cluster != cluster->view->cluster)
@@ -161,11 +168,11 @@ s_receive (storage_t *self, bytes_t body, bytes_t *relayed, uint64_t now)
                  && (head.from == part->primary_id || LEFT_OUT (repl_epoch)))
             s_from_primary (self, part, &message, now);
         else
-            self->stats.peer_stale++;
+            self->stats->peer_stale++;
     }
     if (count)
         return s_refuse (self, "truncated or invalid message");
-    return self->stats.peer_refused == refused ? NULL : "invalid log entry or tenure";
+    return self->stats->peer_refused == refused ? NULL : "invalid log entry or tenure";
 }
 
 const char *
@@ -340,4 +347,51 @@ storage_replicate (storage_t *self, uint64_t now)
     uint64_t next = busy ? S_TICK_MS : idle > self->config.resend ? idle : self->config.resend;
     cluster->replicate_at = now + next;
     return ap < next ? ap : next;
+}
+
+void
+replication_close (storage_t *self)
+{
+    replication_t *cluster = &self->cluster;
+    verifier_close (self);
+    for (uint32_t local = 0; self->partitions && local < self->local_partitions; local++)
+        replica_clear (self, &self->partitions[local]);
+    if (self->partitions)
+        waits_clear (&self->partitions[self->local_partitions].waits);
+    while (cluster->pending_replies.first)
+        pending_replies_destroy (&cluster->pending_replies, cluster->pending_replies.first);
+    for (uint32_t at = 0; at < cluster->outbox_count; at++)
+        buf_clear (&cluster->outboxes[at].body);
+    mem_free (cluster->outboxes);
+    buf_clear (&cluster->link_message);
+    mem_free (cluster->dirty);
+    mem_free (cluster->marks);
+    mem_free (cluster->mark_waits);
+    buf_clear (&cluster->body);
+    buf_clear (&cluster->unsynced);
+    buf_clear (&cluster->settled);
+    storage_cut_end (self);
+    for (lock_waiter_t *parked; (parked = LIST_FIRST (&cluster->parked.waiters));)
+        lock_waiters_destroy (&cluster->parked, &parked);
+    buf_clear (&self->cluster.lock_result);
+    ap_destroy (&cluster->ap);
+    buf_clear (&cluster->ap_held);
+    view_destroy (&cluster->view);
+}
+
+bool
+replication_ask_for_room (storage_t *self, uint64_t now)
+{
+    return replica_room_tick (self, replica_reply, now);
+}
+
+uint64_t
+replication_lock_backlog (const storage_t *storage)
+{
+    uint64_t largest = 0;
+    for (uint32_t local = 0; storage->cluster.learning && local < storage->local_partitions; local++) {
+        uint64_t bytes = replica_lock_backlog (&storage->partitions[local]);
+        largest = bytes > largest ? bytes : largest;
+    }
+    return largest;
 }

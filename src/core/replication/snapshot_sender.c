@@ -3,10 +3,10 @@
 //  lost (snapshot_reader.h), so the memory needed does not depend on the partition's size.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
-#include "wire/status.h"
-#include "replica.h"
 #include "capture/snapshot_chunk.h"
 #include "capture/snapshot_reader.h"
+#include "wire/status.h"
+#include "replica.h"
 
 #define S_HEAD 128         // Upper bound for a message header
 #define S_TRIES 4          // Unsuccessful resends before a learner is given up
@@ -241,6 +241,7 @@ s_begin (storage_t *self, partition_t *part, uint64_t now)
     sender->progress_at = now;
     snapshot_reader_begin (&sender->reader, part->sequence, self->config.move_bytes);
     part->primary.sender = sender;
+    part->primary.snapshot = &sender->reader;
     part->primary.move.total = snapshot_reader_estimate (self, part);
     copy_t *copy = &part->primary.learner;
     copy->ack = copy->sent = part->sequence;
@@ -384,15 +385,4 @@ replica_snapshot_tick (storage_t *self, partition_t *part, uint64_t now)
     else if (sender->failed || !copy->up || s_is_stuck (self, part, now)
              || (self->cluster.halt >= HALT_FULL && part->primary.others_count))
         replica_request (self, part, PEER_DROP_LEARNER, copy->id, now);
-}
-
-//  The checkpoint of a cluster member includes entries that change while it is written.
-bool
-replica_snapshot_needs_value (const storage_t *self, const partition_t *part, uint64_t version)
-{
-    if (part->journal.state == DISK_CHECKPOINTING && !self->config.member
-        && version <= self->cluster.cut->base)
-        return true;
-    return part->primary.sender && part->primary.move.state <= MOVE_SNAPSHOT
-           && version <= part->primary.sender->reader.base;
 }

@@ -5,8 +5,8 @@
 #ifndef VERIFIER_H_INCLUDED
 #define VERIFIER_H_INCLUDED
 
-#include "storage/storage.h"
 #include "partition/partition.h"
+#include "state/storage_types.h"
 
 static inline bool
 verifier_handles (peer_type_t type)

@@ -1,5 +1,6 @@
 //  verifier_backup: a backup's part in a pass; see verifier.h.
 //  SPDX-License-Identifier: MPL-2.0
+#include "stats/stats.h"
 #include "verifier_impl.h"
 
 //  After a restart or a failed allocation, the tables can contain changes beyond the commit index.
@@ -29,7 +30,7 @@ verifier_send_digest (storage_t *storage, partition_t *part, uint64_t now)
                                      .delay = state->delay, .sum = digest.sum, .items = digest.items,
                                      .ap_written = digest.ap.written, .ap_stored = digest.ap.stored,
                                      .ttls = buf_bytes (&digest.ttls), .sample = buf_bytes (&digest.sample)));
-    storage->stats.verify_bytes += digest.bytes + digest.ap.bytes;
+    storage->stats->verify_bytes += digest.bytes + digest.ap.bytes;
     slice_digest_clear (&digest);
 }
 

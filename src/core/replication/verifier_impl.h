@@ -3,8 +3,8 @@
 #ifndef VERIFIER_IMPL_H_INCLUDED
 #define VERIFIER_IMPL_H_INCLUDED
 
-#include "replica.h"
 #include "capture/slice_digest.h"
+#include "replica.h"
 #include "verifier.h"
 
 #define VERIFIER_INTERVAL_MS (UINT64_C (12) * 3600 * 1000) // Between two passes over a partition

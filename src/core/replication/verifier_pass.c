@@ -1,5 +1,6 @@
 //  verifier_pass: a primary compares its partition with the backups, one slice at a time; see verifier.h.
 //  SPDX-License-Identifier: MPL-2.0
+#include "stats/stats.h"
 #include "verifier_impl.h"
 
 #define S_PAUSE_MS 50 // Before each step in the background, which keeps it near 1% of a core
@@ -82,7 +83,7 @@ s_send_step (storage_t *storage, uint64_t now)
                         slice_high (pass->slice), now);
     if (!slice_digest_read (&pass->digests[0], storage, part, pass->slice, now))
         return;
-    storage->stats.verify_bytes += pass->digests[0].bytes + pass->digests[0].ap.bytes;
+    storage->stats->verify_bytes += pass->digests[0].bytes + pass->digests[0].ap.bytes;
     for (unsigned at = 0; at < part->primary.others_count; at++)
         replica_post (storage, part, part->primary.others[at].id, part->primary.others[at].actor,
                       PEER_MESSAGE (DIGEST_PLEASE, .number = self->number, .seq = part->sequence,
@@ -140,7 +141,7 @@ s_finish (storage_t *storage, uint64_t now)
     verify_state_t *state = verifier_state (storage, pass->part);
     unsigned trusted = s_all (pass) & ~pass->outvoted;
     state->last = pass->totals;
-    storage->stats.verify_passes++;
+    storage->stats->verify_passes++;
     if (!pass->is_tied && !pass->outvoted) {
         if (pass->has_scrubbed)
             buf_clear (&state->report);
@@ -216,7 +217,7 @@ s_compare (storage_t *storage, unsigned majority, uint64_t now)
         ap_equal = ap_equal && pass->digests[at].ap.stored == own->ap.stored;
     }
     if (converged && !ap_equal && pass->step == STEP_COMPARE) {
-        storage->stats.verify_differences++;
+        storage->stats->verify_differences++;
         pass->has_scrubbed = true;
         s_plan_step (pass, STEP_SCRUB, pass->cursor, now);
         return;
@@ -226,7 +227,7 @@ s_compare (storage_t *storage, unsigned majority, uint64_t now)
     pass->totals.unconverged += ap_equal ? 0 : own->ap.entries + !own->ap.entries;
     pass->is_tied = pass->is_tied || !majority;
     pass->outvoted |= majority ? s_all (pass) & ~majority : 0;
-    storage->stats.verify_differences += majority != s_all (pass);
+    storage->stats->verify_differences += majority != s_all (pass);
     if (majority != s_all (pass) && is_first)
         s_locate (storage, majority, now);
     else

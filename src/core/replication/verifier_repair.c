@@ -1,6 +1,7 @@
 //  verifier_repair: acts on the outcome of a pass; see verifier.h. A repair only takes the wrong replicas out
 //  of the in-sync set. The coordinator then replaces them like any other missing replica.
 //  SPDX-License-Identifier: MPL-2.0
+#include "stats/stats.h"
 #include "verifier_impl.h"
 
 #define S_PATIENCE_MS 60000 // After this time, the evidence for a repair is too old
@@ -17,7 +18,7 @@ verifier_conclude (storage_t *storage, const partition_t *part, verify_outcome_t
     if (outcome == OUTCOME_REPAIRED) {
         state->repaired_at = now;
         state->last.started_at = 0; // Only another pass can show that the repair has worked
-        storage->stats.verify_repairs++;
+        storage->stats->verify_repairs++;
         alarms_raise (&storage->alarms, FINDING_REPLICA_REPAIRED, part->id, 0, bytes_str (""), now);
     }
     for (unsigned at = 0; at < part->primary.others_count; at++)

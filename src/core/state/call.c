@@ -1,8 +1,10 @@
-//  call: helpers of all operations: arguments, replies, the entry.
+//  call: see call.h.
 //  SPDX-License-Identifier: MPL-2.0
+#include "call.h"
+
 #include <stdio.h>
 
-#include "calls/op_context.h"
+#include "stats/stats.h"
 
 void
 call_answer (op_context_t *call, unsigned status, value_t value, uint64_t version)
@@ -42,14 +44,14 @@ call_refuse (op_context_t *call, unsigned status, const char *text)
 bool
 call_refuse_no_memory (op_context_t *call)
 {
-    call->storage->stats.nomem++;
+    call->storage->stats->nomem++;
     return call_refuse (call, ZGRID_NOMEM, "out of memory");
 }
 
 bool
 call_malformed (op_context_t *call, const char *why)
 {
-    call->storage->stats.malformed++;
+    call->storage->stats->malformed++;
     call_refuse (call, ZGRID_MALFORMED, why);
     return false;
 }
@@ -58,7 +60,7 @@ bool
 call_again (op_context_t *call, uint64_t retry)
 {
     meta_t meta = { .given = META_retry, .retry = retry };
-    call->storage->stats.tryagain++;
+    call->storage->stats->tryagain++;
     call->status = ZGRID_TRYAGAIN;
     wire_reply (call->out, call->request->id, ZGRID_TRYAGAIN, value_nil (), 0, &meta);
     return false;
@@ -80,7 +82,7 @@ call_too_big (op_context_t *call, const char *what, uint64_t size, const char *l
     char text[128];
     snprintf (text, sizeof text, "%s of %llu bytes is too large; %s is %llu", what, (unsigned long long) size,
               limit, (unsigned long long) most);
-    call->storage->stats.toobig++;
+    call->storage->stats->toobig++;
     call_refuse (call, ZGRID_TOOBIG, text);
     return false;
 }
@@ -157,7 +159,7 @@ call_deadline (op_context_t *call, uint64_t otherwise, uint64_t *deadline, bool 
     } else if (time == 0)
         return call_malformed (call, "the TTL must be greater than 0");
     if (time > WIRE_TTL_MAX) {
-        call->storage->stats.toobig++;
+        call->storage->stats->toobig++;
         return call_refuse (call, ZGRID_TOOBIG, "the TTL is longer than 100 years");
     }
     if (storage_level (call->storage) >= WIRE_FAR_LEVEL)
@@ -179,7 +181,7 @@ reply_moved (storage_t *self, uint64_t id, uint32_t partition, buf_t *out)
         meta.given |= META_owner;
         meta.owner = bytes_str (text);
     }
-    self->stats.moved++;
+    self->stats->moved++;
     wire_reply (out, id, ZGRID_MOVED, value_nil (), 0, &meta);
 }
 

@@ -5,7 +5,7 @@
 #define ELECTION_RESERVE_H_INCLUDED
 
 #include "lock/lock.h"
-#include "calls/op_context.h"
+#include "call.h"
 
 #define ELECTION_RESERVE (4U << 20) // Bytes per storage actor
 #define ELECTION_VALUE_MAX 4096     // Larger values count as ordinary data

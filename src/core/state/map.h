@@ -8,6 +8,13 @@
 #include "map_use.h"
 #include "storage_state.h"
 
+//  Prefix sums of weights, for weighted random choices; recomputed regularly.
+typedef struct {
+    uint64_t *sums; // NULL: not computed yet, or out of memory
+    uint32_t count, room;
+    uint32_t left; // Draws until they are recomputed
+} weights_t;
+
 struct map {
     map_t *next; // In the list of retired maps
     uint64_t hash;
@@ -20,7 +27,7 @@ struct map {
     uint64_t tracked;      // Number of changes sent for CLIENT TRACKING
     map_counts_t *counts;  // Separate, because local readers use the cache lines here
     usage_t tally;         // Of the partitions whose primary is here
-    eviction_t *eviction;  // NULL: the node's policy applies
+    struct eviction *eviction; // NULL: the node's policy applies
     weights_t weights;     // Of its partitions, for eviction
     map_use_t use;
     uint64_t timed_since;         // Reads have recorded their time since then
@@ -75,48 +82,17 @@ map_find (storage_t *self, bytes_t name)
     return map_search (map_directory (self), hash_key (&self->secret, name), name);
 }
 
-//  Creates a map. NULL: too many (status TOOBIG) or no memory (NOMEM). At the limit an empty map gives up its
-//  name: earlier pointers to maps may then be outdated (maps_gone), but stay readable until the next turn.
-map_t *
-map_make (storage_t *self, bytes_t name, unsigned *status);
-//  Finds or creates a map that the partition has on other members, or on the disk: the limit was checked when
-//  its entries were written, and may have been lowered. NULL: no memory.
-map_t *
-map_find_or_copy (storage_t *self, bytes_t name);
-//  Retires these empty maps. Does nothing if memory is short, or while a learner depends on their numbers.
-void
-map_remove (storage_t *self, map_t *const *maps, uint32_t count);
-//  Retires and frees all maps. There must be no local readers.
-void
-map_free_all (storage_t *self);
-//  Lists the stores of a storage_t for its access clock.
-access_store_fn map_store_at;
-//  Frees the maps that were retired before this turn.
-void
-map_free_retired (storage_t *self);
 static inline store_t *
 map_store (const map_t *map, uint32_t local)
 {
     return atomic_load_explicit (&((map_t *) (uintptr_t) map)->stores[local], memory_order_acquire);
 }
-//  Finds or creates a map's store in a partition. NULL without memory.
-store_t *
-map_make_store (storage_t *self, map_t *map, uint32_t local);
-//  The same for the companion of a map, which is created too. NULL: out of memory.
-store_t *
-companion_make_store (storage_t *storage, const partition_t *part, bytes_t map);
-//  Detaches the store atomically; its entries are freed when no reader can see them.
-void
-map_drop_store (map_t *map, uint32_t local);
+
 static inline bytes_t
 map_name (const map_t *map)
 {
     return bytes_of (map->name, map->name_size);
 }
-
-//  Applies the settings of maps in the view. Called for each view.
-void
-storage_apply_settings (storage_t *self);
 
 static inline uint32_t
 storage_access_clock (const storage_t *self)
@@ -146,16 +122,6 @@ entry_is_idle (const storage_t *self, const map_t *map, const partition_t *part,
            && now >= part->primary.since + timeout && now >= map->timed_since + timeout
            && !entry_is_cache_exempt (part, map_name (map), entry);
 }
-
-//  Milliseconds since the entry was last used, as seen by this primary: see access_clock_since for the
-//  precision. Where accesses are not noted (store.h): since it was written.
-uint64_t
-entry_idle (const storage_t *self, const partition_t *part, const entry_t *entry, uint64_t now);
-
-//  Removes idle entries, at most `most`: a part of a round, which takes a quarter of the shortest idle time,
-//  limited to 2 to 30 seconds. Called every 20 ms. Returns the number removed.
-size_t
-storage_sweep_idle (storage_t *self, size_t most, uint64_t now);
 
 //  Adds the option `far` to a TTL, as long as the expiry time fits into 63 bits.
 static inline uint64_t

@@ -6,8 +6,8 @@
 #include "base/stall_timer.h"
 #include "cluster/wait_window.h"
 #include "lock/lock_waiters.h"
-#include "storage/storage.h"
 #include "partition/pending_replies.h"
+#include "storage_types.h"
 
 //  The state of the link to another storage actor, while it is in doubt (link_monitor.c).
 typedef struct {
@@ -36,6 +36,13 @@ typedef struct {
     stall_timer_t journal_stall;
     uint64_t stalls_at; // When commit_stalls_tick takes its next sample
 } commit_waits_t;
+
+//  A storage actor's latest barrier.
+typedef struct {
+    uint64_t id;        // 0 if there has been none
+    uint64_t until;     // When the hold times out; 0 if nothing is being held
+    bool needs_release; // The positions are valid only if they are still the limit of commits at the release
+} barrier_t;
 
 //  Outgoing messages for one storage actor of one member.
 typedef struct {
@@ -107,6 +114,13 @@ typedef struct {
     storage_commit_fn *watch;
     void *watch_arg;
     commit_waits_t commit_waits;
+    barrier_t barrier;
+    struct {
+        uint64_t id, until;
+    } follower; // The backup that reads the partitions' changes, and when another one may take over
+    uint64_t replay_lag;   // While a member reads its disk: how long ago the present record was written
+    uint64_t locks_at;    // No lock timer ends earlier
+    buf_t lock_result;    // Result for a waiter's session
 } replication_t;
 
 #endif

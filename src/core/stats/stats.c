@@ -1,6 +1,6 @@
 //  stats: encodes the counters of stat.def as MessagePack.
 //  SPDX-License-Identifier: MPL-2.0
-#include "storage/storage.h"
+#include "stats.h"
 #include "wire/wire_impl.h"
 
 #define COUNTER(sum, more) ((sum) + (more))

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "wire/wire.h"
+#include "stats.h"
 
 #define S_ROWS_MAX 65536 // Limit for one table
 

@@ -6,17 +6,25 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "base/utf8.h"
+#include "capture/replica_history.h"
 #include "cluster/map_change.h"
 #include "collection/collection.h"
 #include "commit/intent.h"
+#include "eventual/ap.h"
+#include "limits/storage_maps.h"
+#include "log/barrier.h"
+#include "log/replicated_log.h"
+#include "operations/ap_execute.h"
+#include "operations/in_place.h"
+#include "operations/operations.h"
+#include "security/audit.h"
+#include "stats/stats.h"
+#include "transactions/claims.h"
+#include "transactions/intents.h"
 #include "wire/op_options.h"
 #include "wire/slot.h"
-#include "eventual/ap.h"
-#include "replication/replica.h"
-#include "operations/in_place.h"
-#include "transactions/intents.h"
-#include "base/utf8.h"
-#include "security/audit.h"
+#include "storage.h"
 
 #define S_GROUP 16
 
@@ -133,9 +141,9 @@ s_check (op_context_t *call)
     const request_t *request = call->request;
     const char *why = NULL;
     if (request->faulty) {
-        (*(request->faulty == ZGRID_BADOP    ? &self->stats.badop
-           : request->faulty == ZGRID_TOOBIG ? &self->stats.toobig
-                                             : &self->stats.malformed))++;
+        (*(request->faulty == ZGRID_BADOP    ? &self->stats->badop
+           : request->faulty == ZGRID_TOOBIG ? &self->stats->toobig
+                                             : &self->stats->malformed))++;
         return call_refuse (call, request->faulty, request->fault);
     }
     if (call->batch->options)
@@ -152,7 +160,7 @@ s_check (op_context_t *call)
     else if (op_info (request->op)->routing == ROUTING_KEY && !request->has_key)
         why = "the key is missing";
     if (why) {
-        self->stats.malformed++;
+        self->stats->malformed++;
         return call_refuse (call, ZGRID_MALFORMED, why);
     }
     if (request->key.size > self->config.key_max)
@@ -173,7 +181,7 @@ s_find (op_context_t *call, uint64_t hash, const index_hint_t *hint)
         if (call->stale) // A backup treats it as absent
             call->place = (lookup_t) { call->request->key, hash, NULL, NULL };
         else if (!replica_remove (call->storage, call->store, &call->place, reason, call->moment.now)) {
-            call->storage->stats.busy++;
+            call->storage->stats->busy++;
             return call_refuse (call, ZGRID_BUSY, "the partition's other copies are behind");
         }
     }
@@ -218,7 +226,7 @@ s_execute_key (op_context_t *call, s_item_t *item)
     }
     if (self->intents && !intents_admit (call, item->request.key))
         return;
-    if (self->claims.keys.count && claims_delay (call, &item->request, 0)) {
+    if (self->has_claims && claims_delay (call, &item->request, 0)) {
         intent_waiters_add (call);
         return;
     }
@@ -343,7 +351,7 @@ s_execute (storage_t *self, request_batch_t *batch, s_item_t *item, buf_t *out)
     call.has_session = call.open = call.settled = call.stale = call.parked = call.grouped = false;
     call.decided = call.frees = call.keeps_result = call.forgets_result = false;
     call.command = call.type = 0;
-    self->stats.records++;
+    self->stats->records++;
     batch->records++;
     if (wire_id_is_in_order (item->request.id) && self->cluster.alone)
         s_perform_in_order (&call, item);
@@ -482,7 +490,7 @@ s_broken (storage_t *self, request_batch_t *batch, const request_t *request, buf
     char text[96];
     size_t left = (size_t) (batch->reader.end - batch->reader.at);
     snprintf (text, sizeof text, "cannot be read from byte %zu of the body on", batch->body_size - left);
-    self->stats.malformed++;
+    self->stats->malformed++;
     wire_reply_error (out, request->id, ZGRID_MALFORMED, text);
     batch->reader.at = batch->reader.end;
 }
@@ -519,7 +527,7 @@ storage_batch (storage_t *self, request_batch_t *batch, buf_t *out, size_t reply
             batch->attached_room = 0; // Replies that wait contain their values
     }
     if (batch->records == 0 && s_is_at_end (batch)) {
-        self->stats.malformed++;
+        self->stats->malformed++;
         wire_reply_error (out, 0, ZGRID_MALFORMED, "the body holds no record");
         return false;
     }
@@ -563,7 +571,7 @@ storage_refuse (storage_t *self, request_batch_t *batch, buf_t *out, unsigned st
     request_t request;
     wire_step_t step;
     while ((step = s_next (batch, &request)) == WIRE_RECORD) {
-        self->stats.busy++;
+        self->stats->busy++;
         wire_reply_error (out, request.id, status, text);
     }
     if (step == WIRE_BROKEN)

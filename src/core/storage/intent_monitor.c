@@ -3,8 +3,9 @@
 #include "intent_monitor.h"
 
 #include "commit/intent.h"
-#include "replication/replica.h"
+#include "log/replicated_log.h"
 #include "transactions/intents.h"
+#include "housekeeping_impl.h"
 
 #define S_INTERVAL_MS 100
 #define S_REPEAT_MS 1000
@@ -73,8 +74,8 @@ s_update_alarm (alarms_t *alarms, const sweep_t *sweep)
 uint64_t
 intent_monitor_turn (storage_t *self, uint64_t now, buf_t *report)
 {
-    if (now < self->intent_monitor_at)
-        return self->intent_monitor_at - now;
+    if (now < self->housekeeping->intent_monitor_at)
+        return self->housekeeping->intent_monitor_at - now;
     sweep_t sweep = { .view = self->cluster.view, .now = now, .report = report };
     bool has_intents = sweep.view && self->intents && self->intents->tally.entries > 0;
     for (uint32_t local = 0; has_intents && local < self->local_partitions; local++) {
@@ -87,7 +88,7 @@ intent_monitor_turn (storage_t *self, uint64_t now, buf_t *report)
     s_update_alarm (&self->alarms, &sweep);
     if (!has_intents)
         return UINT64_MAX;
-    self->intent_monitor_at = now + S_INTERVAL_MS;
+    self->housekeeping->intent_monitor_at = now + S_INTERVAL_MS;
     return S_INTERVAL_MS;
 }
 

@@ -2,8 +2,9 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "parked_requests.h"
 
-#include "replication/replica.h"
+#include "log/replica_lock.h"
 #include "state/map.h"
+#include "stats/stats.h"
 
 typedef struct {
     storage_t *storage;
@@ -28,7 +29,7 @@ s_deny (const s_check_t *self, const lock_waiter_t *envelope, op_t op, bytes_t m
     wire_reply_error (&body, lock_waiters_id (envelope), denial.status, denial.text);
     bytes_t frame = buf_bytes (&body);
     if (body.failed)
-        self->storage->stats.dropped++;
+        self->storage->stats->dropped++;
     else
         port->release (port->arg, lock_waiters_tag (envelope), before, count, &frame, 1, 1);
     buf_clear (&body);

@@ -1,7 +1,8 @@
 //  resume: resumes the requests that wait at a storage actor for a lock, an element or a change.
 //  SPDX-License-Identifier: MPL-2.0
+#include "stats/stats.h"
 #include "transactions/intents.h"
-#include "replication/replica.h"
+#include "storage.h"
 
 //  The request is admitted again, because this member may no longer be the primary. Checking the lease with a
 //  time from before the lookup is safe here, since the request had already arrived by then.
@@ -22,9 +23,9 @@ s_resume (storage_t *storage, intent_waiter_t *waiter, uint64_t now)
     wire_begin (&out);
     (void) storage_batch (storage, &batch, &out, SIZE_MAX);
     if (!LEFT_OUT (parked_commit) && storage_settle (storage, &batch, &out, now) == STORAGE_WAIT)
-        storage->stats.dropped += !storage_hold (storage, &batch, tag, before, count, &out, now);
+        storage->stats->dropped += !storage_hold (storage, &batch, tag, before, count, &out, now);
     else if (out.failed)
-        storage->stats.dropped++;
+        storage->stats->dropped++;
     else if (!batch.parked) { // A WAIT may now be waiting for an element
         bytes_t body = buf_bytes (&out);
         port->release (port->arg, tag, before, count, &body, 1, 1);

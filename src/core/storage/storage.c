@@ -2,17 +2,25 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage.h"
 
+#include <stdalign.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "eventual/ap.h"
+#include "calls/command_buffers.h"
 #include "capture/archive.h"
-#include "replication/replica.h"
-#include "replication/verifier.h"
-#include "queues/job_grace.h"
+#include "companion/companions.h"
+#include "eventual/ap.h"
 #include "limits/storage_limits.h"
-#include "state/map.h"
+#include "limits/storage_maps.h"
+#include "log/replicated_log.h"
+#include "queues/job_grace.h"
+#include "queues/job_schedule.h"
 #include "queues/queue_tracker.h"
+#include "state/map.h"
+#include "stats/stats.h"
+#include "transactions/claims.h"
+#include "transactions/write_set.h"
+#include "housekeeping_impl.h"
 
 //  The sweep has found an expired entry.
 static bool
@@ -25,41 +33,41 @@ s_expire (void *arg, store_t *store, lookup_t *place, uint64_t now)
     return false;
 }
 
-static void
-s_clear_cluster (storage_t *self)
+//  Returns the next `size` bytes of a block, or NULL while the block is only being measured.
+static void *
+s_carve (uint8_t *block, size_t *used, size_t size)
 {
-    replication_t *cluster = &self->cluster;
-    for (uint32_t local = 0; self->partitions && local < self->local_partitions; local++)
-        replica_clear (self, &self->partitions[local]);
-    if (self->partitions)
-        waits_clear (&self->partitions[self->local_partitions].waits);
-    while (cluster->pending_replies.first)
-        pending_replies_destroy (&cluster->pending_replies, cluster->pending_replies.first);
-    for (uint32_t at = 0; at < cluster->outbox_count; at++)
-        buf_clear (&cluster->outboxes[at].body);
-    mem_free (cluster->outboxes);
-    buf_clear (&cluster->link_message);
-    mem_free (cluster->dirty);
-    mem_free (cluster->marks);
-    mem_free (cluster->mark_waits);
-    buf_clear (&cluster->body);
-    buf_clear (&cluster->unsynced);
-    buf_clear (&cluster->settled);
-    storage_cut_end (self);
-    for (lock_waiter_t *parked; (parked = LIST_FIRST (&cluster->parked.waiters));)
-        lock_waiters_destroy (&cluster->parked, &parked);
-    buf_clear (&self->lock_result);
-    ap_destroy (&cluster->ap);
-    buf_clear (&cluster->ap_held);
-    view_destroy (&cluster->view);
+    void *piece = block ? block + *used : NULL;
+    *used += (size + alignof (max_align_t) - 1) & ~(alignof (max_align_t) - 1);
+    return piece;
+}
+
+//  The layers' states share one allocation with the storage, so none of them can ever be missing. Returns
+//  its size.
+static size_t
+s_lay_out (storage_t *self, uint8_t *block)
+{
+    size_t used = 0;
+    (void) s_carve (block, &used, sizeof *self);
+    self->stats = s_carve (block, &used, sizeof *self->stats);
+    self->capture = s_carve (block, &used, capture_state_size);
+    self->transactions = s_carve (block, &used, transactions_state_size);
+    self->write_set = s_carve (block, &used, sizeof *self->write_set);
+    self->companions = s_carve (block, &used, sizeof *self->companions);
+    self->limits = s_carve (block, &used, limits_state_size);
+    self->commands = s_carve (block, &used, sizeof *self->commands);
+    self->queues = s_carve (block, &used, queues_state_size);
+    self->housekeeping = s_carve (block, &used, sizeof *self->housekeeping);
+    return used;
 }
 
 storage_t *
 storage_new (const storage_config_t *config, epochs_t *epochs)
 {
-    storage_t *self = mem_alloc_zero (1, sizeof (storage_t));
+    storage_t *self = mem_alloc_zero (1, s_lay_out (&(storage_t) { 0 }, NULL));
     if (!self)
         return NULL;
+    (void) s_lay_out (self, (uint8_t *) self);
     self->config = *config;
     self->config.log_records = config->log_records ? config->log_records : 8192;
     self->config.log_bytes = config->log_bytes ? config->log_bytes : 4u << 20;
@@ -119,20 +127,20 @@ s_clear_collections (storage_t *self)
 {
     if (self->scripts)
         self->config.scripts.end (&self->scripts);
-    pages_clear (&self->draft.pages);
-    pages_clear (&self->cleanup.pages);
-    buf_clear (&self->arguments);
-    buf_clear (&self->effects.commands);
-    buf_clear (&self->note_text);
-    past_versions_clear (&self->past_versions);
-    buf_clear (&self->related_key);
-    buf_clear (&self->result);
-    buf_clear (&self->due.leases);
-    buf_clear (&self->due.garbage);
+    pages_clear (&self->companions->draft.pages);
+    pages_clear (&self->companions->cleanup.pages);
+    buf_clear (&self->commands->arguments);
+    buf_clear (&self->commands->effects.commands);
+    buf_clear (&self->commands->note_text);
+    past_versions_clear (&self->companions->past_versions);
+    job_schedule_close (self);
+    buf_clear (&self->commands->result);
+    buf_clear (&self->companions->due.leases);
+    buf_clear (&self->companions->due.garbage);
     key_waiters_clear (&self->waiters);
     tickets_clear (&self->tickets);
     write_set_clear (self);
-    claims_clear (&self->claims);
+    claims_clear (self);
     intent_waiters_clear (&self->intent_waiters);
 }
 
@@ -163,8 +171,7 @@ storage_destroy (storage_t **self_p)
     if (self->pool.reclaim)
         reclaim_set_readers (self->pool.reclaim, false);
     queue_tracker_close (self);
-    verifier_close (self);
-    s_clear_cluster (self);
+    replication_close (self);
     s_clear_collections (self);
     archive_end (self);
     parked_polls_clear (&self->polls);

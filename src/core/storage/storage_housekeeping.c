@@ -1,18 +1,23 @@
 //  storage_housekeeping: background work in small steps: expiry, resizing, compaction, finding large entries.
 //  SPDX-License-Identifier: MPL-2.0
 #include "capture/archive.h"
-#include "capture/log_tail.h"
-#include "limits/replica_room.h"
-#include "limits/companion_sweep.h"
 #include "capture/history_budget.h"
-#include "operations/history_end.h"
-#include "queues/job_grace.h"
+#include "capture/log_tail.h"
+#include "companion/companions.h"
 #include "companion/job_lease.h"
-#include "queues/queue_mark.h"
-#include "queues/queue_tracker.h"
+#include "limits/companion_sweep.h"
+#include "limits/map_review.h"
+#include "limits/metadata_memory.h"
+#include "limits/replica_room.h"
 #include "limits/sessions.h"
 #include "limits/storage_limits.h"
+#include "limits/storage_maps.h"
+#include "operations/history_end.h"
+#include "queues/job_grace.h"
+#include "queues/queue_mark.h"
+#include "queues/queue_tracker.h"
 #include "state/map.h"
+#include "housekeeping_impl.h"
 
 #define S_TICK_MS 20           // While there is something to sweep, resize or compact
 #define S_ROUND_MS 1000        // Approximate time of a round over all tables
@@ -35,17 +40,15 @@ storage_turn (storage_t *self, uint64_t now)
     atomic_store_explicit (&self->clock, storage_access_clock (self), memory_order_relaxed);
     atomic_store_explicit (&self->clock_tick, now >> ACCESS_CLOCK_TICK_SHIFT, memory_order_release);
     map_free_retired (self);
-    past_versions_expire (&self->past_versions, now);
+    past_versions_expire (&self->companions->past_versions, now);
     //  Ordinary transactions need not report
-    uint64_t working = (self->pool.transient_bytes + self->past_versions.bytes) >> 20 << 20;
-    if (working != self->working_bytes)
-        budgets_add_working (self->config.budgets, working - self->working_bytes);
-    self->working_bytes = working;
+    uint64_t working = (self->pool.transient_bytes + self->companions->past_versions.bytes) >> 20 << 20;
+    if (working != self->housekeeping->working_bytes)
+        budgets_add_working (self->config.budgets, working - self->housekeeping->working_bytes);
+    self->housekeeping->working_bytes = working;
     limits_report_intents (self, now);
     reclaim_turn (self->pool.reclaim);
-    storage_follow (self);
-    if (now >= self->metadata.due_at)
-        metadata_follow (self, limits_bytes_left (self), now);
+    limits_turn (self, now);
 }
 
 //  Returns the store at the cursor, or NULL at the end of a round or when *steps is used up.
@@ -83,7 +86,8 @@ static size_t
 s_expiry_limit (const storage_t *self)
 {
     size_t most = S_EXPIRED_PER_TICK;
-    for (uint32_t ticks = S_EXPIRED_TICKS; ticks <= self->expired_ticks && most < S_EXPIRED_PER_TICK_MAX;
+    for (uint32_t ticks = S_EXPIRED_TICKS;
+         ticks <= self->housekeeping->expired_ticks && most < S_EXPIRED_PER_TICK_MAX;
          ticks += S_EXPIRED_TICKS)
         most *= 2;
     return most;
@@ -100,7 +104,7 @@ s_sweep (storage_t *self, uint64_t now, uint32_t steps)
     size_t expired = 0;
     size_t most = s_expiry_limit (self);
     while (budget && steps && expired < most) {
-        store_t *store = s_next_store (self, &self->sweep, &steps);
+        store_t *store = s_next_store (self, &self->housekeeping->sweep, &steps);
         if (!store)
             break;
         uint32_t looked = 0;
@@ -109,13 +113,13 @@ s_sweep (storage_t *self, uint64_t now, uint32_t steps)
         bool moving = index_moving (&store->index);
         while (moves && (moving = index_step (&store->index, 64)))
             moves -= 64;
-        self->moving_seen = self->moving_seen || moving;
+        self->housekeeping->moving_seen = self->housekeeping->moving_seen || moving;
         if (store->sweep_place == 0)
-            self->sweep.partition++;
+            self->housekeeping->sweep.partition++;
     }
-    if (self->sweep.wrapped) {
-        self->moving = self->moving_seen;
-        self->moving_seen = false;
+    if (self->housekeeping->sweep.wrapped) {
+        self->housekeeping->moving = self->housekeeping->moving_seen;
+        self->housekeeping->moving_seen = false;
     }
     return expired;
 }
@@ -126,8 +130,8 @@ static bool
 s_is_fragmented (const storage_t *self)
 {
     size_t used = slab_used (self->pool.heap), reserved = slab_reserved (self->pool.heap);
-    bool changed = used + used / 8 < self->rest_used
-                   || reserved > self->rest_reserved + self->rest_reserved / 8;
+    bool changed = used + used / 8 < self->housekeeping->rest_used
+                   || reserved > self->housekeeping->rest_reserved + self->housekeeping->rest_reserved / 8;
     return reserved > used + used / 4 + (1u << 20) && changed;
 }
 
@@ -137,23 +141,24 @@ s_compact (storage_t *self, uint32_t steps)
 {
     uint32_t budget = S_COMPACTED_PER_TICK;
     while (budget && steps) {
-        store_t *store = s_next_store (self, &self->compact, &steps);
+        store_t *store = s_next_store (self, &self->housekeeping->compact, &steps);
         if (!store)
             break;
         uint32_t share = budget < 64 ? budget : 64;
-        self->compact_moved += store_compact (store, &self->compact_position, share);
+        self->housekeeping->compact_moved += store_compact (store, &self->housekeeping->compact_position,
+                                                            share);
         budget -= share;
-        if (self->compact_position == INDEX_END) {
-            self->compact_position = 0;
-            self->compact.partition++;
+        if (self->housekeeping->compact_position == INDEX_END) {
+            self->housekeeping->compact_position = 0;
+            self->housekeeping->compact.partition++;
         }
     }
-    if (!self->compact.wrapped)
+    if (!self->housekeeping->compact.wrapped)
         return;
-    bool useless = self->compact_moved == 0;
-    self->rest_used = useless ? slab_used (self->pool.heap) : 0;
-    self->rest_reserved = useless ? slab_reserved (self->pool.heap) : 0;
-    self->compact_moved = 0;
+    bool useless = self->housekeeping->compact_moved == 0;
+    self->housekeeping->rest_used = useless ? slab_used (self->pool.heap) : 0;
+    self->housekeeping->rest_reserved = useless ? slab_reserved (self->pool.heap) : 0;
+    self->housekeeping->compact_moved = 0;
 }
 
 typedef struct {
@@ -180,16 +185,17 @@ s_find_large_entries (storage_t *self)
 {
     uint32_t steps = S_SEARCH_BUCKETS;
     for (uint32_t buckets = 0; buckets < S_SEARCH_BUCKETS && steps; buckets++) {
-        store_t *store = s_next_store (self, &self->look, &steps);
+        store_t *store = s_next_store (self, &self->housekeeping->look, &steps);
         if (!store)
             return;
         s_search_t search = { self, &self->op_stats->big, store, ((map_t *) store->map)->number };
-        self->look_position = store->hidden
-                                  ? INDEX_END
-                                  : index_visit (&store->index, self->look_position, s_check_size, &search);
-        if (self->look_position >= INDEX_END) {
-            self->look_position = 0;
-            self->look.partition++;
+        self->housekeeping->look_position = store->hidden ? INDEX_END
+                                                          : index_visit (&store->index,
+                                                                         self->housekeeping->look_position,
+                                                                         s_check_size, &search);
+        if (self->housekeeping->look_position >= INDEX_END) {
+            self->housekeeping->look_position = 0;
+            self->housekeeping->look.partition++;
         }
     }
 }
@@ -221,13 +227,13 @@ s_end_lease (storage_t *self, bytes_t map, const entry_t *lease, uint64_t now)
 static bool
 s_sweep_companions (storage_t *self, uint64_t now)
 {
-    for (unsigned count = 0; count < S_LEASES_PER_TICK && self->due.leases.size; count++) {
+    for (unsigned count = 0; count < S_LEASES_PER_TICK && self->companions->due.leases.size; count++) {
         bytes_t map;
         const entry_t *lease = companion_next_lease (self, now, &map);
         if (lease)
             s_end_lease (self, map, lease, now);
     }
-    return companion_collect (self, now) || self->due.leases.size;
+    return companion_collect (self, now) || self->companions->due.leases.size;
 }
 
 //  Returns the milliseconds until the next call.
@@ -235,26 +241,27 @@ static uint64_t
 s_tidy (storage_t *self, uint64_t now)
 {
     reclaim_tick (self->pool.reclaim);
-    bool releasing = memory_release_tick (&self->release, &self->pool, limits_spare_bytes (self), now);
+    bool releasing = memory_release_tick (&self->housekeeping->release, &self->pool,
+                                          limits_spare_bytes (self), now);
     directory_t *directory = map_directory (self);
     uint32_t stores = directory ? directory->room * self->local_partitions : 0;
     uint32_t steps = S_STORES_PER_TICK + stores / (S_ROUND_MS / S_TICK_MS);
     job_grace_tick (self, now);
     bool behind = s_sweep (self, now, steps) >= s_expiry_limit (self);
     companion_sort_leases (self);
-    self->expired_ticks = behind ? self->expired_ticks + 1 : 0;
+    self->housekeeping->expired_ticks = behind ? self->housekeeping->expired_ticks + 1 : 0;
     if (self->op_stats) {
         storage_review_large_entries (self, now);
         s_find_large_entries (self);
     }
     size_t idle = storage_sweep_idle (self, S_EXPIRED_PER_TICK, now);
     bool restamping = access_clock_sweep (&self->ages, S_RESTAMPED_PER_TICK);
-    bool reviewing = map_review_tick (self, now) || self->retired;
-    bool compacting = !self->due.garbage.size && s_is_fragmented (self); // Garbage is not worth moving
+    bool reviewing = map_review_tick (self, now) || map_has_retired (self);
+    bool compacting = !self->companions->due.garbage.size
+                      && s_is_fragmented (self); // Garbage is not worth moving
     if (compacting)
         s_compact (self, steps);
-    if (self->limits_due)
-        limits_refresh (self);
+    limits_retry_refresh (self);
     storage_review_alarms (self);
     table_limits_review (self, now);
     queue_mark_review_alarm (self);
@@ -265,7 +272,7 @@ s_tidy (storage_t *self, uint64_t now)
     history_end_tick (self, now);
     bool shrinking = storage_shrink (self, now);
     shrinking = replica_room_evict (self, now) || shrinking;
-    bool retrying = replica_room_tick (self, now);
+    bool retrying = replication_ask_for_room (self, now);
     retrying = sessions_expire (self, now) || retrying;
     bool freeing = lazy_work (&self->pool.lazy, S_FREED_PER_TICK);
     if (shrinking || freeing)
@@ -273,11 +280,11 @@ s_tidy (storage_t *self, uint64_t now)
     if (behind || idle >= S_EXPIRED_PER_TICK)
         return S_EXPIRED_PAUSE_MS; // Many entries expire at once: continue soon
     bool sweeping = restamping || reviewing || self->pool.expiring
-                    || (self->idle.shortest && self->pool.entries);
-    if (sweeping || self->moving || compacting || releasing || retrying
+                    || (map_has_idle_timeouts (self) && self->pool.entries);
+    if (sweeping || self->housekeeping->moving || compacting || releasing || retrying
         || reclaim_waiting (self->pool.reclaim))
         return S_TICK_MS;
-    if (self->metadata.published || self->table_limits.is_near)
+    if (metadata_is_counted (self) || self->housekeeping->table_limits.is_near)
         return S_ROUND_MS / 4;
     //  Even an empty actor has to review its alarms, because another one may free the memory that they share.
     if (self->pool.entries || self->pool.index_bytes || alarms_any_stands (&self->alarms))
@@ -291,10 +298,10 @@ storage_tick (storage_t *self, uint64_t now)
 {
     storage_turn (self, now);
     uint64_t wait = 1;
-    if (!self->due.garbage.size || now >= self->due.tidy_at) {
+    if (!self->companions->due.garbage.size || now >= self->companions->due.tidy_at) {
         wait = s_tidy (self, now);
-        self->due.tidy_at = now + sooner (wait, S_TICK_MS);
+        self->companions->due.tidy_at = now + sooner (wait, S_TICK_MS);
     }
-    bool had_work = self->due.garbage.size || self->due.leases.size;
+    bool had_work = self->companions->due.garbage.size || self->companions->due.leases.size;
     return s_sweep_companions (self, now) || had_work ? 1 : wait;
 }

@@ -6,10 +6,13 @@
 #include "storage_reader.h"
 
 #include "base/mem.h"
+#include "collection/companion_name.h"
+#include "limits/storage_maps.h"
 #include "state/map.h"
 #include "store/index_impl.h"
 #include "store/reclaim_impl.h"
 #include "wire/slot.h"
+#include "storage.h"
 
 #define S_LAG 5 // Keys between a prefetch and its use
 #define S_STEP static inline __attribute__ ((always_inline))

@@ -6,10 +6,17 @@
 #include "base/utf8.h"
 #include "collection/collection.h"
 #include "collection/small_hash.h"
+#include "companion/draft.h"
 #include "eventual/ap.h"
-#include "state/map.h"
+#include "limits/metadata_memory.h"
+#include "limits/storage_limits.h"
+#include "limits/storage_maps.h"
+#include "operations/ap_execute.h"
 #include "queues/queue_tracker.h"
+#include "state/map.h"
+#include "stats/stats.h"
 #include "wire/status.h"
+#include "table_limits.h"
 
 #define S_STORES_MAX 16384 // Approximate number of stores examined for one page of maps
 
@@ -28,13 +35,13 @@ storage_alarms (storage_t *self)
 stats_t *
 storage_counters (storage_t *self)
 {
-    return &self->stats;
+    return self->stats;
 }
 
 const stats_t *
 storage_stats (storage_t *self)
 {
-    stats_t *stats = &self->stats;
+    stats_t *stats = self->stats;
     const pool_t *pool = &self->pool;
     stats->entries = pool->entries;
     stats->expiring = pool->expiring;
@@ -48,9 +55,8 @@ storage_stats (storage_t *self)
     stats->maps_configured = self->cluster.view ? self->cluster.view->maps_count : 0;
     stats->capacity_bytes = self->config.memory_limit;
     stats->capacity_entries = self->config.entries_limit;
-    stats->evicting = self->eviction.policy != MAP_POLICY_NONE;
-    stats->evictable_bytes = self->footprint.primaries.bytes + self->footprint.backups.bytes
-                             + self->footprint.learners.bytes;
+    stats->evicting = limits_policy (self) != MAP_POLICY_NONE;
+    stats->evictable_bytes = limits_evictable_bytes (self);
     stats->rehashes = pool->rehashes;
     if (self->cluster.ap) {
         ap_stats_t ap = ap_stats (self->cluster.ap);

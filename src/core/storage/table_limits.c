@@ -2,10 +2,12 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "table_limits.h"
 
-#include "queues/queue_tracker.h"
-#include "replication/replica.h"
-#include "state/storage_state.h"
+#include "limits/metadata_memory.h"
 #include "limits/storage_limits.h"
+#include "queues/queue_tracker.h"
+#include "state/storage_state.h"
+#include "stats/stats.h"
+#include "housekeeping_impl.h"
 
 #define S_INTERVAL_MS 1000
 #define S_WAITING "waiting requests in one storage actor; use fewer blocked clients, or add members"
@@ -14,7 +16,7 @@
 static void
 s_check (storage_t *storage, uint64_t used, uint64_t limit, const char *what, uint64_t now)
 {
-    storage->table_limits.is_near |= used > limit / 2;
+    storage->housekeeping->table_limits.is_near |= used > limit / 2;
     alarms_check_limit (&storage->alarms, used, limit, what, now);
 }
 
@@ -26,24 +28,13 @@ s_check_waiters (storage_t *storage, const lock_waiters_t *envelopes, size_t byt
     s_check (storage, bytes, WAITER_BYTES_MAX, "bytes of " S_WAITING, now);
 }
 
-static uint64_t
-s_learner_lock_bytes (const storage_t *storage)
-{
-    uint64_t largest = 0;
-    for (uint32_t local = 0; storage->cluster.learning && local < storage->local_partitions; local++) {
-        uint64_t bytes = replica_lock_backlog (&storage->partitions[local]);
-        largest = bytes > largest ? bytes : largest;
-    }
-    return largest;
-}
-
 void
 table_limits_review (storage_t *storage, uint64_t now)
 {
-    if (now < storage->table_limits.due_at)
+    if (now < storage->housekeeping->table_limits.due_at)
         return;
-    storage->table_limits = (table_limits_t) { .due_at = now + S_INTERVAL_MS };
-    s_check (storage, s_learner_lock_bytes (storage), REPLICA_LOCK_BACKLOG_MAX,
+    storage->housekeeping->table_limits = (table_limits_t) { .due_at = now + S_INTERVAL_MS };
+    s_check (storage, replication_lock_backlog (storage), REPLICA_LOCK_BACKLOG_MAX,
              "bytes of lock changes in one migration; reduce the load until it ends", now);
     s_check_waiters (storage, &storage->cluster.parked, 0, now);
     s_check_waiters (storage, &storage->waiters.envelopes, storage->waiters.bytes, now);
@@ -64,8 +55,8 @@ table_limits_review (storage_t *storage, uint64_t now)
 void
 table_limits_report (const storage_t *storage, stats_t *stats)
 {
-    stats->learner_lock_bytes = s_learner_lock_bytes (storage);
-    stats->tracked_queues = storage->queues ? storage->queues->by_name.count : 0;
+    stats->learner_lock_bytes = replication_lock_backlog (storage);
+    stats->tracked_queues = queue_tracker_count (storage);
     stats->missing_keys = (uint64_t) storage->missing_keys.count + storage->loads.count;
     stats->waiter_bytes = storage->cluster.parked.bytes + storage->waiters.envelopes.bytes
                           + storage->waiters.bytes + storage->intent_waiters.envelopes.bytes

@@ -5,8 +5,6 @@
 
 #include "storage/storage.h"
 
-#define WAITER_BYTES_MAX (64U << 20) // For each of key_waiters.h, tickets.h and intent_waiters.h
-
 typedef struct {
     uint64_t due_at;
     bool is_near; // A table is more than half full, so the reviews must continue even if the actor is idle

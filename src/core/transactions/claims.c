@@ -3,7 +3,8 @@
 #include "claims.h"
 
 #include "base/mem.h"
-#include "calls/op_context.h"
+#include "state/call.h"
+#include "transactions_impl.h"
 
 #define S_KEYS_MAX 16384
 #define S_LINE_MAX 64   // Younger claimants keep trying until they get a place
@@ -41,9 +42,9 @@ s_free (void *arg)
 }
 
 void
-claims_clear (claims_t *self)
+claims_clear (storage_t *storage)
 {
-    hash_table_clear (&self->keys, s_free);
+    hash_table_clear (&storage->transactions->claims.keys, s_free);
 }
 
 static void
@@ -67,15 +68,17 @@ s_hash (const op_context_t *call, const request_t *record)
 static claim_t *
 s_find (const op_context_t *call, const request_t *record)
 {
-    s_forget_unused (&call->storage->claims, call->moment.now);
-    return (claim_t *) hash_table_find (&call->storage->claims.keys, s_hash (call, record));
+    claims_t *self = &call->storage->transactions->claims;
+    s_forget_unused (self, call->moment.now);
+    call->storage->has_claims = self->keys.count > 0;
+    return (claim_t *) hash_table_find (&self->keys, s_hash (call, record));
 }
 
 //  Finds or creates the claim on the call's key. Returns NULL if there is no room for it.
 static claim_t *
 s_use (const op_context_t *call)
 {
-    claims_t *self = &call->storage->claims;
+    claims_t *self = &call->storage->transactions->claims;
     claim_t *claim = s_find (call, call->request);
     if (!self->keys.count)
         TAILQ_INIT (&self->by_use);
@@ -87,6 +90,7 @@ s_use (const op_context_t *call)
             return NULL;
         claim->link.hash = s_hash (call, call->request);
         hash_table_add (&self->keys, &claim->link);
+        call->storage->has_claims = true;
     }
     claim->used_at = call->moment.now;
     TAILQ_INSERT_TAIL (&self->by_use, claim, in_use);

@@ -10,20 +10,15 @@
 #include <sys/queue.h>
 
 #include "base/hash_table.h"
+#include "state/storage_types.h"
 #include "wire/wire.h"
 
 #define CLAIM_HOLD_MAX_MS 2000 // Well below the default deadline of the writers that wait
 
 struct op_context;
 
-//  Initialize with zeros.
-typedef struct {
-    hash_table_t keys;
-    TAILQ_HEAD (, claim) by_use; // The least recently requested first
-} claims_t;
-
 void
-claims_clear (claims_t *self);
+claims_clear (storage_t *storage);
 
 //  Puts the call's CLAIM in line, or releases it. If it cannot be granted yet, raises *retry to the
 //  milliseconds until the next try. Returns false after replying.

@@ -5,10 +5,14 @@
 //  The locks are the intents in the partition's store, and lock_index.h finds them by key. The partition's
 //  read guard holds a 64-bit summary of them for local readers.
 //  SPDX-License-Identifier: MPL-2.0
+#include "intents.h"
+
+#include "base/fault_rules.h"
 #include "base/key_index.h"
 #include "commit/intent.h"
-#include "base/fault_rules.h"
-#include "intents.h"
+#include "transactions_impl.h"
+
+const size_t transactions_state_size = sizeof (struct transactions);
 
 #define S_DRAIN_MS 50 // How long a refused DESTROY keeps new transactions out; it is retried much sooner
 
@@ -23,8 +27,8 @@ s_store (const storage_t *self, const partition_t *part)
 static void
 s_withdraw_promises (storage_t *self, const partition_t *part)
 {
-    self->promised.entries -= part->locked_keys.promised.entries;
-    self->promised.bytes -= part->locked_keys.promised.bytes;
+    self->transactions->promised.entries -= part->locked_keys.promised.entries;
+    self->transactions->promised.bytes -= part->locked_keys.promised.bytes;
 }
 
 static const lock_index_t *
@@ -34,8 +38,8 @@ s_update_index (storage_t *self, partition_t *part)
     if (store || part->locked_keys.intents.room || part->locked_keys.is_incomplete) {
         s_withdraw_promises (self, part);
         lock_index_update (&part->locked_keys, store, &self->secret);
-        self->promised.entries += part->locked_keys.promised.entries;
-        self->promised.bytes += part->locked_keys.promised.bytes;
+        self->transactions->promised.entries += part->locked_keys.promised.entries;
+        self->transactions->promised.bytes += part->locked_keys.promised.bytes;
     }
     return &part->locked_keys;
 }
@@ -154,4 +158,10 @@ intents_admit_destroy (op_context_t *call, uint32_t first, uint32_t count)
     for (uint32_t local = first; local < first + count; local++)
         self->partitions[local].primary.drain_until = call->moment.now + S_DRAIN_MS;
     return call_again (call, INTENTS_RETRY_MS);
+}
+
+room_t
+intents_promised (const storage_t *self)
+{
+    return self->transactions->promised;
 }

@@ -3,9 +3,7 @@
 #ifndef INTENTS_H_INCLUDED
 #define INTENTS_H_INCLUDED
 
-#include "calls/op_context.h"
-
-#define INTENTS_RETRY_MS 2 // A transaction takes about a millisecond
+#include "state/call.h"
 
 //  The partition's up-to-date index of intents.
 const lock_index_t *
@@ -50,5 +48,9 @@ call_lock_readers (op_context_t *call)
     if (!call->storage->cluster.waits)
         read_guard_lock (call->partition->shared, READ_GUARD_ALL_KEYS);
 }
+
+//  The room that prepared transactions have been promised.
+room_t
+intents_promised (const storage_t *self);
 
 #endif

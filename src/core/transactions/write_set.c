@@ -2,9 +2,10 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "write_set.h"
 
-#include "intents.h"
 #include "capture/archive.h"
-#include "replication/replica.h"
+#include "capture/replica_feed.h"
+#include "capture/replica_history.h"
+#include "intents.h"
 
 #define S_KEEP (256U << 10) // Buffer size that is kept between sets
 
@@ -20,7 +21,7 @@ typedef struct {
 void
 write_set_clear (storage_t *storage)
 {
-    buf_clear (&storage->write_set.notices);
+    buf_clear (&storage->write_set->notices);
     buf_clear (&storage->pool.undo.items);
     buf_clear (&storage->pool.undo.keys);
 }
@@ -28,7 +29,7 @@ write_set_clear (storage_t *storage)
 void
 write_set_begin (op_context_t *call)
 {
-    write_set_t *self = &call->storage->write_set;
+    write_set_t *self = call->storage->write_set;
     call->grouped = call->logs_values = true;
     call->has_logged_value = false;
     call->group_version = call->group_bytes = call->group_copies = 0;
@@ -46,7 +47,7 @@ write_set_begin (op_context_t *call)
 static void
 s_delay (storage_t *storage, const notice_t *notice)
 {
-    buf_t *notices = &storage->write_set.notices;
+    buf_t *notices = &storage->write_set->notices;
     buf_add (notices, notice, sizeof *notice);
     buf_add (notices, notice->change.map.data, notice->change.map.size);
     buf_add (notices, notice->change.key.data, notice->change.key.size);
@@ -85,7 +86,7 @@ s_take (const buf_t *notices, size_t *offset, size_t size)
 static void
 s_send_notices (storage_t *storage)
 {
-    const buf_t *notices = &storage->write_set.notices;
+    const buf_t *notices = &storage->write_set->notices;
     for (size_t offset = 0; offset < notices->size;) {
         notice_t notice;
         memcpy (&notice, s_take (notices, &offset, sizeof notice).data, sizeof notice);
@@ -114,7 +115,7 @@ write_set_rewind (partition_t *part, uint64_t sequence, uint64_t removed)
 static void
 s_roll_back (storage_t *storage)
 {
-    const write_set_t *self = &storage->write_set;
+    const write_set_t *self = storage->write_set;
     partition_t *part = self->part->sequence != self->sequence ? self->part : NULL;
     if (storage->archive)
         archive_roll_back (storage);
@@ -135,8 +136,8 @@ s_close (storage_t *storage, bool publishes)
         s_send_notices (storage);
     } else
         s_roll_back (storage);
-    buf_reset (&storage->write_set.notices);
-    buf_trim (&storage->write_set.notices, S_KEEP);
+    buf_reset (&storage->write_set->notices);
+    buf_trim (&storage->write_set->notices, S_KEEP);
     buf_trim (&storage->pool.undo.items, S_KEEP);
     buf_trim (&storage->pool.undo.keys, S_KEEP);
 }
@@ -144,7 +145,7 @@ s_close (storage_t *storage, bool publishes)
 void
 write_set_end (op_context_t *call)
 {
-    if (call->storage->write_set.notices.failed) {
+    if (call->storage->write_set->notices.failed) {
         call->out->size = call->out_at;
         call_refuse_no_memory (call);
     }

@@ -14,7 +14,7 @@ struct partition;
 struct storage;
 
 //  Initialize with zeros.
-typedef struct {
+typedef struct write_set {
     struct partition *part;     // Where the set began
     uint64_t sequence, removed; // The partition's, before the first change
     buf_t notices;              // What watches, backups and key events will be told

@@ -4,8 +4,8 @@
 
 #include "base/mem.h"
 #include "cluster/feature.h"
-#include "transactions/intents.h"
-#include "replication/replica.h"
+#include "state/call.h"
+#include "stats/stats.h"
 
 void
 intent_waiters_remove (intent_waiters_t *self, intent_waiter_t *waiter)
@@ -94,7 +94,7 @@ intent_waiters_add (op_context_t *call)
     }
     bool offers = !asks && storage_level (call->storage) >= FEATURE_PARKING;
     meta_t meta = { .given = META_retry | (offers ? META_park : 0), .retry = INTENTS_RETRY_MS };
-    call->storage->stats.tryagain++;
+    call->storage->stats->tryagain++;
     wire_reply (call->out, call->request->id, ZGRID_TRYAGAIN, value_nil (), 0, &meta);
     return false;
 }

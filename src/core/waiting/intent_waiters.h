@@ -7,15 +7,15 @@
 #define INTENT_WAITERS_H_INCLUDED
 
 #include "lock/lock_waiters.h"
+#include "partition/lock_index.h"
+
+#define INTENTS_RETRY_MS 2 // A transaction takes about a millisecond
+
+#define WAITER_BYTES_MAX (64U << 20) // For each of key_waiters.h, tickets.h and intent_waiters.h
 
 struct op_context;
 struct partition;
 struct storage;
-
-//  The key that a request waits for, and the holders whose locks it may ignore (lock_index_conflicts).
-typedef struct {
-    uint64_t key_hash, own[2];
-} intent_conflict_t;
 
 typedef struct intent_waiter {
     TAILQ_ENTRY (intent_waiter) in_queue, in_all;

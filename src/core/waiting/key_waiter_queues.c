@@ -3,6 +3,7 @@
 #include "key_waiter_queues.h"
 
 #include "base/mem.h"
+#include "state/storage_state.h"
 
 uint64_t
 waiter_queue_hash (const storage_t *storage, bytes_t map, uint64_t key_hash, bool has_version)

@@ -3,8 +3,10 @@
 #ifndef KEY_WAITER_QUEUES_H_INCLUDED
 #define KEY_WAITER_QUEUES_H_INCLUDED
 
-#include "replication/replica.h"
+#include "partition/partition.h"
 #include "queues/key_waiters.h"
+#include "queues/tickets.h"
+#include "state/storage_types.h"
 
 typedef struct key_waiter {
     ticket_holder_t holder; // Must be first

@@ -11,6 +11,8 @@
 #include "base/mem.h"
 #include "partition/log_entry.h"
 #include "wire/slot.h"
+#include "capture/replica_feed.h"
+#include "stats/stats.h"
 
 static change_feed_t *s_feed;
 

@@ -3,6 +3,7 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "capture/log_tail.h"
+#include "capture/capture_impl.h"
 
 static rig_t s_rig;
 static storage_t *s_storage;
@@ -80,5 +81,5 @@ TEST (it_ends_when_it_is_not_read)
 {
     rig_do (&s_rig, OP_PUT, "c", "1", "");
     rig_pass (&s_rig, LOG_TAIL_IDLE + 1000);
-    ck_assert (s_read (1, SIZE_MAX) == 0 && s_storage->tail_bytes == 0);
+    ck_assert (s_read (1, SIZE_MAX) == 0 && s_storage->capture->tail_bytes == 0);
 }

@@ -10,6 +10,8 @@
 #include "state/storage_state.h"
 
 #include <stdio.h>
+#include "limits/storage_maps.h"
+#include "stats/stats.h"
 
 #define S_ENTRIES 5000
 

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "clients/backpressure.h"
 #include "lib/test.h"
+#include "stats/stats.h"
 
 static const backpressure_config_t s_config = {
     .window_records = 100, .window_bytes = 1000, .mute_after = 10000, .mute_for = 60000, .routes_max = 3

@@ -8,6 +8,7 @@
 #include "partition/log_entry.h"
 #include "clients/invalidation.h"
 #include "wire/wire.h"
+#include "stats/stats.h"
 
 #define S_CLIENTS 4
 #define S_KEYS 50

@@ -9,6 +9,10 @@
 #include "lib/dice.h"
 #include "lib/test.h"
 #include "state/map.h"
+#include "limits/storage_maps.h"
+#include "companion/draft.h"
+#include "stats/stats.h"
+#include "companion/companions.h"
 
 #define S_COMMANDS 16
 
@@ -119,7 +123,8 @@ s_run_without_memory (const char *format, unsigned number)
 {
     uint64_t digest = s_digest ();
     for (unsigned failing = 1;; failing++) {
-        pages_clear (&s_rig.storage[0]->draft.pages); // Its spare pages would hide most allocations
+        pages_clear (
+            &s_rig.storage[0]->companions->draft.pages); // Its spare pages would hide most allocations
         mem_fail_at (failing);
         answer_t answer = s_run (format, number);
         mem_fail_at (0);

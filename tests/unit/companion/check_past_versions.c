@@ -5,6 +5,8 @@
 #include "lib/command_rig.h"
 #include "lib/test.h"
 #include "state/storage_state.h"
+#include "companion/past_versions.h"
+#include "companion/companions.h"
 
 static rig_t s_rig;
 
@@ -64,6 +66,6 @@ TEST_LOOP (a_version_expires_when_it_is_idle_or_takes_too_much_memory, 0, 2)
     rig_settle (&s_rig);
     rig_pass (&s_rig, _i ? 2 * PAST_VERSIONS_IDLE_MS : 0);
     ck_assert_uint_eq (s_query (version, "LINDEX k 0").status, ZGRID_CURSOR_EXPIRED);
-    ck_assert_uint_eq (s_rig.storage[0]->past_versions.bytes, 0);
+    ck_assert_uint_eq (s_rig.storage[0]->companions->past_versions.bytes, 0);
     rig_close (&s_rig);
 }

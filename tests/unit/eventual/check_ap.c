@@ -9,6 +9,9 @@
 #include "eventual/hlc.h"
 #include "wire/slot.h"
 #include "wire/status.h"
+#include "operations/ap_execute.h"
+#include "storage/storage.h"
+#include "stats/stats.h"
 
 TEST_CASE ("ap", .timeout = TEST_TIMEOUT);
 

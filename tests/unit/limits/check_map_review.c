@@ -8,6 +8,9 @@
 #include "lib/test.h"
 #include "state/map.h"
 #include "storage/storage_reader.h"
+#include "limits/storage_maps.h"
+#include "stats/stats.h"
+#include "limits/limits_impl.h"
 
 #define S_GONE_MS (MAP_USE_LINGER_MS + 3 * MAP_USE_REVIEW_MS)
 
@@ -219,7 +222,7 @@ TEST (a_map_stays_while_it_numbers_events)
     ck_assert (view_set_map (s_copies.view, &settings));
     copies_publish (&s_copies, -1);
     s_expect_maps_later (0, 0);
-    ck_assert_uint_eq (s_copies.storage[0]->evictors_count, 0);
+    ck_assert_uint_eq (s_copies.storage[0]->limits->evictors_count, 0);
     copies_publish (&s_copies, -1);
     storage_verify (s_copies.storage[0]);
 }

@@ -6,6 +6,9 @@
 #include "lib/test.h"
 #include "lock/lock.h"
 #include "limits/storage_limits.h"
+#include "state/budget.h"
+#include "limits/metadata_memory.h"
+#include "stats/stats.h"
 
 #define LIMIT (4U << 20)
 #define SLACK (METADATA_UNCOUNTED + LIMIT / 32)

@@ -7,6 +7,8 @@
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
+#include "limits/footprint.h"
+#include "stats/stats.h"
 
 #define S_LIMIT 400000
 #define S_VALUE 1000

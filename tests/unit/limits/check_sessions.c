@@ -77,7 +77,7 @@ TEST_LOOP (an_ended_session_executes_nothing, 1, 3)
     ck_assert_uint_eq (s_ask (OP_BYE, NULL, 0, 2), ZGRID_MALFORMED);
     for (int repeat = 0; repeat < 2; repeat++)
         ck_assert_uint_eq (s_ask (OP_BYE, NULL, 1, 2), ZGRID_OK);
-    ck_assert_uint_eq (s_copies.storage[0]->stats.sessions_ended, 1);
+    ck_assert_uint_eq (s_copies.storage[0]->stats->sessions_ended, 1);
     ck_assert_uint_eq (s_ask (OP_INCR, "n", 1, 1), ZGRID_SESSION_EXPIRED);
     ck_assert_uint_eq (s_ask (OP_INCR, "n", 1, 3), ZGRID_SESSION_EXPIRED);
 }

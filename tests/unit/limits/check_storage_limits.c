@@ -4,6 +4,7 @@
 
 #include "lib/dice.h"
 #include "lib/test.h"
+#include "stats/stats.h"
 
 static rig_t s_rig;
 static uint64_t s_limit;

@@ -7,6 +7,7 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "state/storage_state.h"
+#include "stats/stats.h"
 
 #define MINUTE UINT64_C (60000)
 #define HOUR (60 * MINUTE)

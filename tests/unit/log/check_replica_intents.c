@@ -6,6 +6,7 @@
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
+#include "log/journal_writer.h"
 
 #define WAITS 999
 

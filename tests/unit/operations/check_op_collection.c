@@ -6,6 +6,7 @@
 #include "lib/command_rig.h"
 #include "lib/test.h"
 #include "base/args.h"
+#include "stats/stats.h"
 
 static rig_t s_rig;
 

@@ -8,6 +8,7 @@
 #include "lib/test.h"
 #include "base/mem.h"
 #include "wire/slot.h"
+#include "stats/stats.h"
 
 static rig_t s_rig;
 

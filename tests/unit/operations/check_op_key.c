@@ -5,6 +5,7 @@
 
 #include "lib/rig.h"
 #include "lib/test.h"
+#include "stats/stats.h"
 
 static rig_t s_rig;
 

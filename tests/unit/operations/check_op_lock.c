@@ -6,6 +6,7 @@
 #include "lib/test.h"
 #include "lock/lock.h"
 #include "base/mem.h"
+#include "stats/stats.h"
 
 static rig_t rig;
 

@@ -7,6 +7,7 @@
 #include "lib/command_rig.h"
 #include "lib/test.h"
 #include "queues/dead_letter.h"
+#include "stats/stats.h"
 
 #define DEAD "{q}.dead"
 

@@ -4,6 +4,7 @@
 #include "lib/command_rig.h"
 #include "lib/test.h"
 #include "companion/job_lease.h"
+#include "stats/stats.h"
 
 typedef struct {
     char text[LEASE_RECEIPT_DIGITS + 1];

@@ -6,6 +6,7 @@
 #include "lib/command_rig.h"
 #include "lib/test.h"
 #include "companion/job_lease.h"
+#include "limits/storage_maps.h"
 
 #define S_TTL 4000
 

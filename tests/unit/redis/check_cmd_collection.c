@@ -11,6 +11,7 @@
 #include "pubsub/topic.h"
 #include "redis/scripting/batch_format.h"
 #include "state/map.h"
+#include "stats/stats.h"
 
 #define S_WRONG_TYPE "-WRONGTYPE Operation against a key holding the wrong kind of value"
 

@@ -10,6 +10,7 @@
 #include "lib/test.h"
 #include "replication/replica.h"
 #include "state/map.h"
+#include "limits/storage_maps.h"
 
 TEST_CASE ("all", .timeout = TEST_TIMEOUT);
 
@@ -124,7 +125,7 @@ TEST_LOOP (a_backup_that_cannot_apply_a_patch_is_rebuilt, 0, S_HARMS)
     s_harm_backup (_i);
     s_push (10);
     copies_run (&s_copies, 200);
-    ck_assert_uint_eq (s_copies.storage[1]->stats.damaged, 1);
+    ck_assert_uint_eq (s_copies.storage[1]->stats->damaged, 1);
     ck_assert (replica_is (s_replica (1), REPLICA_BROKEN));
 
     s_ask ((copies_ask_t) { .op = OP_EXPIRE, .value = "1000" });
@@ -175,7 +176,7 @@ TEST_LOOP (a_log_entry_that_runs_out_of_memory_is_applied_again, 1, 8)
     mem_fail_at (0);
     ck_assert (!applied || _i > 1);
     copies_run (&s_copies, 200);
-    ck_assert_uint_eq (s_copies.storage[1]->stats.damaged, 0);
+    ck_assert_uint_eq (s_copies.storage[1]->stats->damaged, 0);
     s_assert_equal ();
     copies_close (&s_copies);
 }

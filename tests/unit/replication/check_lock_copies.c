@@ -8,6 +8,8 @@
 #include "lock/lock.h"
 #include "base/mem.h"
 #include "partition/session_id.h"
+#include "log/replica_lock.h"
+#include "stats/stats.h"
 
 #define WAITS 999
 

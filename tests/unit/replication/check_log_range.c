@@ -105,7 +105,7 @@ TEST (a_primary_asks_early_and_stops_writing_until_it_has_a_higher_epoch)
     ck_assert_uint_eq (s_ask (OP_GET)->status, ZGRID_OK);
     s_raise_epoch (NUMBERING_EXTENSION);
     s_write_until (WRAP + RANGE + 1);
-    ck_assert_uint_eq (s_copies.storage[1]->stats.log_position, WRAP + RANGE + 1);
+    ck_assert_uint_eq (s_copies.storage[1]->stats->log_position, WRAP + RANGE + 1);
 }
 
 TEST_LOOP (entries_around_2_to_the_40_are_not_mistaken_for_a_jump_or_a_fork, 0, 3)

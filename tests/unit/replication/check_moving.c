@@ -10,6 +10,8 @@
 #include "capture/snapshot_chunk.h"
 #include "replication/replica.h"
 #include "state/map.h"
+#include "limits/storage_maps.h"
+#include "stats/stats.h"
 
 TEST_CASE ("all", .timeout = TEST_TIMEOUT);
 

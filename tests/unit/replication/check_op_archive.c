@@ -15,6 +15,7 @@
 #include "capture/archive.h"
 #include "partition/log_entry.h"
 #include "capture/snapshot_chunk.h"
+#include "stats/stats.h"
 
 #define KEYS 3000
 #define ID 77

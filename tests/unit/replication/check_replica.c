@@ -5,6 +5,7 @@
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
+#include "stats/stats.h"
 
 static storage_config_t
 s_config (void)

@@ -11,6 +11,7 @@
 #include "capture/change_feed.h"
 #include "capture/snapshot_chunk.h"
 #include "state/alarm.h"
+#include "capture/replica_feed.h"
 
 #define WAITS 999
 

@@ -8,6 +8,7 @@
 #include "partition/oplog.h"
 
 #include <stdio.h>
+#include "stats/stats.h"
 
 static copies_t s_copies;
 

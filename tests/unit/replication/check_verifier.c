@@ -8,6 +8,8 @@
 #include "lib/test.h"
 #include "replication/verifier_impl.h"
 #include "state/map.h"
+#include "limits/storage_maps.h"
+#include "stats/stats.h"
 
 #define S_KEYS 200
 #define S_HOUR 3600000
@@ -65,7 +67,7 @@ s_open (int replicas)
 static const stats_t *
 s_stats (void)
 {
-    return &s_copies.storage[0]->stats;
+    return s_copies.storage[0]->stats;
 }
 
 static verify_state_t *

@@ -3,6 +3,7 @@
 #include "router/fan_in.h"
 #include "lib/test.h"
 #include "wire/status.h"
+#include "stats/stats.h"
 
 #define S_ID 9
 

@@ -9,6 +9,7 @@
 #include "router/watch_monitor.h"
 #include "storage/parked_requests.h"
 #include "state/storage_state.h"
+#include "stats/stats.h"
 
 #define S_PARTITIONS 8
 

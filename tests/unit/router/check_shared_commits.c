@@ -4,6 +4,7 @@
 
 #include "cluster/feature.h"
 #include "lib/transact_rig.h"
+#include "transactions/claims.h"
 
 #define S_MANY 100
 

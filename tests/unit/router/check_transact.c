@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "lib/transact_rig.h"
 #include "limits/storage_limits.h"
+#include "stats/stats.h"
 
 TEST_CASE ("one attempt", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
 

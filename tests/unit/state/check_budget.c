@@ -10,6 +10,8 @@
 #include "wire/slot.h"
 #include "limits/storage_limits.h"
 #include "state/map.h"
+#include "limits/storage_maps.h"
+#include "stats/stats.h"
 
 #define ACTORS 16
 #define PARTITIONS 271

@@ -6,6 +6,7 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "state/election_reserve.h"
+#include "stats/stats.h"
 
 #define LIMIT (2U << 20)
 

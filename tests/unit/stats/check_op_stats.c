@@ -6,6 +6,7 @@
 #include "lib/test.h"
 #include "base/mem.h"
 #include "wire/slot.h"
+#include "stats/stats.h"
 
 static rig_t s_rig;
 static uint64_t s_time; // Nanoseconds that the clock tells

@@ -10,6 +10,7 @@
 #include "wire/slot.h"
 #include "limits/storage_limits.h"
 #include "state/map.h"
+#include "stats/stats.h"
 
 static rig_t s_rig;
 

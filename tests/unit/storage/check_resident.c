@@ -11,6 +11,7 @@
 #include "lib/dice.h"
 #include "lib/rig.h"
 #include "lib/test.h"
+#include "stats/stats.h"
 
 #define S_SLACK ((TEST_SANITIZED ? 16u : 4u) << 20) // A sanitizer keeps what was freed for a while
 #define S_LIST_BYTES (UINT64_C (64) << 20)

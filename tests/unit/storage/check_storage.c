@@ -6,6 +6,7 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "wire/slot.h"
+#include "stats/stats.h"
 
 static rig_t s_rig;
 

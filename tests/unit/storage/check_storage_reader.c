@@ -8,6 +8,7 @@
 #include "lib/test.h"
 #include "storage/storage_reader.h"
 #include "wire/slot.h"
+#include "stats/stats.h"
 
 #define S_PARTITIONS 3
 #define S_READERS 2

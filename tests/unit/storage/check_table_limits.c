@@ -7,6 +7,7 @@
 #include "lib/test.h"
 #include "lock/lock.h"
 #include "state/storage_state.h"
+#include "stats/stats.h"
 
 static copies_t s_copies;
 

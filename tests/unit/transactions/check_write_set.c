@@ -8,6 +8,8 @@
 #include "lib/test.h"
 #include "state/map.h"
 #include "storage/storage_reader.h"
+#include "limits/storage_maps.h"
+#include "capture/replica_feed.h"
 
 static rig_t s_rig;
 static change_feed_t *s_feed;

@@ -30,6 +30,7 @@
 #include "pubsub/message.h"
 #include "redis/notifications/subscriptions_impl.h"
 #include "tracking_feed.h"
+#include "stats/stats.h"
 
 #define S_RECENT 65536 // Places of the table of hashes
 #define S_OWN 64       // Own changes that a connection remembers

@@ -1,0 +1,17 @@
+//  command_buffers: the buffers that commands on collections reuse.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef COMMAND_BUFFERS_H_INCLUDED
+#define COMMAND_BUFFERS_H_INCLUDED
+
+#include "collection/effects.h"
+#include "partition/log_entry.h"
+
+struct command_buffers {
+    buf_t arguments, result;
+    //  For watch_notes.h
+    effects_t effects;
+    change_t note;
+    buf_t note_text;
+};
+
+#endif

@@ -1,0 +1,40 @@
+//  limits_impl: the private state of this directory.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef LIMITS_IMPL_H_INCLUDED
+#define LIMITS_IMPL_H_INCLUDED
+
+#include "eviction.h"
+#include "footprint.h"
+#include "map_review.h"
+#include "metadata_memory.h"
+
+struct limits {
+    eviction_t eviction;   // The node's
+    eviction_t **evictors; // Of the maps
+    uint32_t evictors_count, evictors_room;
+    uint32_t primaries;       // Partitions whose primary is here,
+    uint32_t node_primaries;  // and in all actors of the node
+    portion_t entries, bytes; // Of the node's limits
+    uint32_t follow;          // Next map whose portions are adjusted
+    bool maps_declared;       // In the last view
+    bool limits_due;          // Out of memory: call limits_refresh again
+    uint8_t fit;              // This member's member_fit_t; FIT_ENOUGH where no verdict will come
+    bool cannot_evict;        // A limit of the node needed an eviction, and none was possible here
+    bool grants_grace;      // See limits_report_intents
+    uint64_t alarm_bytes;     // Size of the last write that memory.limit refused
+    uint64_t alarm_map_bytes; // And of the last one that a map's limit refused
+    footprint_t footprint;
+    metadata_memory_t metadata;
+    //  Maps
+    map_t *retired;               // Maps that have given up their names: freed in the next turn
+    uint32_t spare_at;            // Number of the next map to be checked for emptiness
+    map_t *vacant;                // Stands in for removed maps, so that the others keep their numbers
+    map_review_t review;
+    struct {
+        uint64_t shortest;       // Shortest idle time of all maps in milliseconds; 0: none has one
+        uint32_t map, partition; // Position of the sweep for idle entries
+        uint64_t place;          // In its store (index_each)
+    } idle;
+};
+
+#endif

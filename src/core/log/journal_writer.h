@@ -1,0 +1,46 @@
+//  journal_writer: passes log entries and pieces of snapshots to the journal.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef JOURNAL_WRITER_H_INCLUDED
+#define JOURNAL_WRITER_H_INCLUDED
+
+#include "partition/partition.h"
+#include "state/storage_types.h"
+#include "journal/journal_block.h"
+
+//  Entries that the journal has not reported as synced, by the batch that they were in.
+typedef struct {
+    uint64_t batch;
+    uint32_t local;
+    uint64_t upto;
+} unsynced_entries_t;
+
+void
+replica_set_disk_state (replica_journal_t *self, replica_disk_state_t next);
+//  Gives the partitions' new log entries to the journal.
+void
+replica_write (storage_t *self, const uint32_t *locals, uint32_t count);
+//  Tells the disk of a commit that no later entry has told it of.
+void
+replica_write_commit (storage_t *self, partition_t *part);
+//  Gives a piece that a learner has taken to the journal. Returns its batch; 0: out of memory.
+uint64_t
+replica_write_piece (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries);
+
+//  The last entry that a member may acknowledge or commit before its next sync; UINT64_MAX: any.
+static inline uint64_t
+replica_sync_limit (const storage_config_t *config, const replica_journal_t *journal)
+{
+    if (!config->member || journal->sync_last <= journal->synced)
+        return UINT64_MAX;
+    return journal->synced >= journal->sync_first ? journal->synced : journal->sync_first - 1;
+}
+
+//  True if a reply waits until the journal has written what it was given: records must not be gathered.
+bool
+storage_awaits_journal (const storage_t *self);
+
+//  The kind of journal record for a piece of a snapshot with these flags.
+journal_what_t
+journal_piece_kind (uint64_t flags);
+
+#endif

@@ -1,0 +1,30 @@
+//  housekeeping_impl: the progress of the background work.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef HOUSEKEEPING_IMPL_H_INCLUDED
+#define HOUSEKEEPING_IMPL_H_INCLUDED
+
+#include "store/memory_release.h"
+#include "table_limits.h"
+
+//  A cursor over all stores, map by map, partition by partition.
+typedef struct {
+    uint32_t map, partition; // The next one
+    bool wrapped;            // The last step ended a round
+} store_cursor_t;
+
+struct housekeeping {
+    memory_release_t release;
+    store_cursor_t look;    // Searches for large entries
+    uint64_t look_position; // In the present store
+    store_cursor_t sweep, compact;
+    uint32_t expired_ticks;          // Consecutive ticks that left expired entries behind
+    bool moving, moving_seen;        // Tables are being resized: in the last round; in this one so far
+    uint64_t compact_position;       // In the present store
+    size_t compact_moved;            // Entries moved in this round
+    size_t rest_used, rest_reserved; // At the last round of compaction that moved nothing; else 0
+    uint64_t working_bytes; // What it has reported with budgets_add_working
+    table_limits_t table_limits;
+    uint64_t intent_monitor_at; // When intent_monitor.c looks at the intents again
+};
+
+#endif
