@@ -51,6 +51,19 @@ elif grep -nE '^# *include *"[^"]*/' "$store"/*.[ch] | grep -vE '"(base|store)/[
     failed=1
 fi
 
+#  The layers of a storage actor, from the top down. A header that ends in _impl.h is private to its
+#  directory, except that the handlers for AP maps see that of core/eventual.
+higher=none
+for layer in storage replication operations queues calls limits log companion transactions capture waiting \
+    eventual state partition; do
+    if grep -nE "^# *include *\"(($higher)/|.*/.*_impl\.h)" "${srcdir:-.}/src/core/$layer"/*.[ch] \
+        | grep -vE 'ap_execute.c:.*ap_impl.h|"(wire|store)/'; then
+        echo "core/$layer includes a layer above it, or a private header: see core/README.md"
+        failed=1
+    fi
+    higher="$higher|$layer"
+done
+
 #  Each directory of the Redis gateway may include only those before it.
 redis=${srcdir:-.}/src/core/redis
 lower=none

@@ -34,8 +34,7 @@ libzgrid_core_la_SOURCES += src/core/journal/journal_block.c src/core/journal/jo
     src/core/journal/journal_file.c src/core/journal/journal_file.h src/core/journal/journal_reader.c \
     src/core/journal/journal_reader.h src/core/journal/journal_table.c src/core/journal/journal_table.h
 libzgrid_core_la_SOURCES += src/core/lock/lock.c src/core/lock/lock.h src/core/lock/lock_change.c \
-    src/core/lock/lock_change.h src/core/lock/lock_code.c \
-    src/core/lock/lock_impl.h src/core/lock/lock_waiters.c src/core/lock/lock_waiters.h
+    src/core/lock/lock_change.h src/core/lock/lock_code.c src/core/lock/lock_impl.h
 libzgrid_core_la_SOURCES += src/core/pubsub/event_heartbeat.c src/core/pubsub/event_heartbeat.h \
     src/core/pubsub/key_event.c src/core/pubsub/key_event.def \
     src/core/pubsub/key_event.h src/core/pubsub/message.c src/core/pubsub/message.h \
@@ -81,10 +80,10 @@ libzgrid_core_la_SOURCES += src/core/store/access_clock.c src/core/store/access_
     src/core/store/slab.h src/core/store/store.c src/core/store/store.h
 libzgrid_core_la_SOURCES += src/core/store/undo_log.h
 libzgrid_core_la_SOURCES += src/core/watch/map_history.c src/core/watch/map_history.h src/core/watch/history_chunk.c \
-    src/core/watch/history_chunk.h src/core/watch/parked_polls.c src/core/watch/parked_polls.h \
-    src/core/watch/watch_cursor.c src/core/watch/watch_cursor.h src/core/watch/watch_poll.c src/core/watch/watch_poll.h \
-    src/core/router/forward_watch.c src/core/router/history_sweep.c src/core/router/history_sweep.h \
-    src/core/collection/effects.c src/core/collection/effects.h src/core/collection/command_effects.c
+    src/core/watch/history_chunk.h src/core/watch/watch_cursor.c src/core/watch/watch_cursor.h src/core/watch/watch_poll.c \
+    src/core/watch/watch_poll.h src/core/router/forward_watch.c src/core/router/history_sweep.c \
+    src/core/router/history_sweep.h src/core/collection/effects.c src/core/collection/effects.h \
+    src/core/collection/command_effects.c
 libzgrid_core_la_SOURCES += src/core/wire/curve.c src/core/wire/curve.h \
     src/core/wire/op_options.c src/core/wire/op_options.h \
     src/core/wire/op.def src/core/wire/option.def src/core/wire/slot.c \
@@ -270,16 +269,15 @@ libzgrid_core_la_SOURCES += src/core/state/alarm.c src/core/state/alarm.h src/co
 libzgrid_core_la_SOURCES += src/core/eventual/ap.c src/core/eventual/ap.h src/core/eventual/ap_disk.c \
     src/core/eventual/ap_impl.h src/core/eventual/ap_maps.c src/core/eventual/ap_record.c src/core/eventual/ap_sync.c \
     src/core/eventual/ap_tombstones.c src/core/eventual/ap_verify.c src/core/eventual/ap_verify.h src/core/eventual/hlc.h
-libzgrid_core_la_SOURCES += src/core/waiting/intent_waiters.c src/core/waiting/intent_waiters.h \
-    src/core/waiting/key_waiter_queues.c src/core/waiting/key_waiter_queues.h
+libzgrid_core_la_SOURCES += src/core/waiting/parking.c src/core/waiting/parking.h
 libzgrid_core_la_SOURCES += src/core/capture/archive.c src/core/capture/archive.h src/core/capture/archive_changes.c \
     src/core/capture/archive_changes.h src/core/capture/capture_impl.h src/core/capture/change_feed.c \
     src/core/capture/change_feed.h src/core/capture/history_budget.c src/core/capture/history_budget.h \
-    src/core/capture/log_tail.c src/core/capture/log_tail.h src/core/capture/range_sums.c src/core/capture/range_sums.h \
-    src/core/capture/replica_feed.c src/core/capture/replica_feed.h src/core/capture/replica_history.c \
-    src/core/capture/replica_history.h src/core/capture/slice_digest.c src/core/capture/slice_digest.h \
-    src/core/capture/snapshot_chunk.c src/core/capture/snapshot_chunk.h src/core/capture/snapshot_reader.c \
-    src/core/capture/snapshot_reader.h
+    src/core/capture/log_tail.c src/core/capture/log_tail.h src/core/capture/poll_wait.c src/core/capture/poll_wait.h \
+    src/core/capture/range_sums.c src/core/capture/range_sums.h src/core/capture/replica_feed.c \
+    src/core/capture/replica_feed.h src/core/capture/replica_history.c src/core/capture/replica_history.h \
+    src/core/capture/slice_digest.c src/core/capture/slice_digest.h src/core/capture/snapshot_chunk.c \
+    src/core/capture/snapshot_chunk.h src/core/capture/snapshot_reader.c src/core/capture/snapshot_reader.h
 libzgrid_core_la_SOURCES += src/core/transactions/claims.c src/core/transactions/claims.h src/core/transactions/intents.c \
     src/core/transactions/intents.h src/core/transactions/transactions_impl.h src/core/transactions/write_set.c \
     src/core/transactions/write_set.h
@@ -287,8 +285,8 @@ libzgrid_core_la_SOURCES += src/core/companion/companion_due.c src/core/companio
     src/core/companion/companions.h src/core/companion/draft.c src/core/companion/draft.h src/core/companion/job_lease.c \
     src/core/companion/job_lease.h src/core/companion/past_versions.c src/core/companion/past_versions.h
 libzgrid_core_la_SOURCES += src/core/log/barrier.c src/core/log/barrier.h src/core/log/fence_expiry.c \
-    src/core/log/fence_expiry.h src/core/log/held_replies.c src/core/log/held_replies.h src/core/log/journal_writer.c \
-    src/core/log/journal_writer.h src/core/log/min_sync.c src/core/log/min_sync.h src/core/log/replica_intents.c \
+    src/core/log/fence_expiry.h src/core/log/held_replies.c src/core/log/held_replies.h src/core/log/log_journal.c \
+    src/core/log/log_journal.h src/core/log/min_sync.c src/core/log/min_sync.h src/core/log/replica_intents.c \
     src/core/log/replica_lock.c src/core/log/replica_lock.h src/core/log/replicated_log.c src/core/log/replicated_log.h
 libzgrid_core_la_SOURCES += src/core/limits/companion_sweep.c src/core/limits/companion_sweep.h src/core/limits/eviction.c \
     src/core/limits/eviction.h src/core/limits/footprint.c src/core/limits/footprint.h src/core/limits/limits_impl.h \
@@ -302,8 +300,8 @@ libzgrid_core_la_SOURCES += src/core/calls/collection_call.c src/core/calls/coll
     src/core/calls/watch_notes.h
 libzgrid_core_la_SOURCES += src/core/queues/dead_letter.c src/core/queues/dead_letter.h src/core/queues/exec_jobs.c \
     src/core/queues/exec_jobs.h src/core/queues/job_grace.c src/core/queues/job_grace.h src/core/queues/job_move.c \
-    src/core/queues/job_move.h src/core/queues/job_schedule.c src/core/queues/job_schedule.h src/core/queues/key_waiters.c \
-    src/core/queues/key_waiters.h src/core/queues/op_jobs.c src/core/queues/op_queue.c src/core/queues/queue_mark.c \
+    src/core/queues/job_move.h src/core/queues/job_schedule.c src/core/queues/job_schedule.h src/core/queues/op_jobs.c \
+    src/core/queues/op_queue.c src/core/queues/op_wait.c src/core/queues/op_wait.h src/core/queues/queue_mark.c \
     src/core/queues/queue_mark.h src/core/queues/queue_report.c src/core/queues/queue_tracker.c \
     src/core/queues/queue_tracker.h src/core/queues/queues_impl.h src/core/queues/tickets.c src/core/queues/tickets.h
 libzgrid_core_la_SOURCES += src/core/operations/ap_execute.c src/core/operations/ap_execute.h \
@@ -330,7 +328,7 @@ libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/ba
     src/core/replication/verifier_backup.c src/core/replication/verifier_impl.h src/core/replication/verifier_pass.c \
     src/core/replication/verifier_repair.c
 libzgrid_core_la_SOURCES += src/core/storage/execute.c src/core/storage/housekeeping_impl.h \
-    src/core/storage/intent_monitor.c src/core/storage/intent_monitor.h src/core/storage/parked_requests.c \
-    src/core/storage/parked_requests.h src/core/storage/resume.c src/core/storage/storage.c src/core/storage/storage.h \
-    src/core/storage/storage_housekeeping.c src/core/storage/storage_reader.c src/core/storage/storage_reader.h \
-    src/core/storage/storage_stats.c src/core/storage/table_limits.c src/core/storage/table_limits.h
+    src/core/storage/intent_monitor.c src/core/storage/intent_monitor.h src/core/storage/resume.c \
+    src/core/storage/storage.c src/core/storage/storage.h src/core/storage/storage_housekeeping.c \
+    src/core/storage/storage_reader.c src/core/storage/storage_reader.h src/core/storage/storage_stats.c \
+    src/core/storage/table_limits.c src/core/storage/table_limits.h

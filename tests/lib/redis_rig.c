@@ -341,7 +341,7 @@ redis_rig_turn (redis_rig_t *self)
             gateway_receive (self->gateway, buf_bytes (&out));
         }
         if (self->parks)
-            storage_answer_polls (self->storage, self->moment.now);
+            storage_resume (self->storage, self->moment.now);
         if (self->released.size) {
             more = true;
             gateway_receive (self->gateway, buf_bytes (&self->released));

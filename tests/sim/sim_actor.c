@@ -331,7 +331,7 @@ s_end_turn (actor_t *self)
     }
     uint64_t next = storage_replicate (self->storage, local);
     storage_flush (self->storage, local);
-    uint64_t polls = storage_answer_polls (self->storage, local);
+    uint64_t polls = storage_resume (self->storage, local);
     next = polls < next ? polls : next;
     next = sooner (next, intents_side_turn (self, local));
     disk_take (self);

@@ -494,7 +494,9 @@ s_admit (client_socket_t *self, client_msg_t *arrival, uint64_t now)
         return;
     const char *address = multipart_address (&self->frames);
     self->counters->denied += denied;
-    denial_log_add (self->denials, user ? user->name : "", denial.text, address ? address : "", denied, now);
+    if (denial.status != ZGRID_MALFORMED || denied > 1)
+        denial_log_add (self->denials, user ? user->name : "", denial.text, address ? address : "", denied,
+                        now);
     arrival->body = buf_bytes (&self->admitted);
     if (self->admitted.failed || !wire_open (arrival->body, &arrival->records)) { // Out of memory
         arrival->body = bytes_of (NULL, 0);

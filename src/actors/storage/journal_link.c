@@ -8,8 +8,8 @@
 
 #include <czmq.h>
 #include "capture/replica_history.h"
-#include "log/journal_writer.h"
-#include "log/journal_writer.h"
+#include "log/log_journal.h"
+#include "log/log_journal.h"
 
 #define S_GATHER_MS 2             // How long entries wait for others, if no reply waits for them
 #define S_GATHER_MAX (256u << 10) // Bytes that do not wait

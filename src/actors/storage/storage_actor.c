@@ -6,7 +6,7 @@
 #include "host/threads.h"
 #include "operations/in_place.h"
 #include "base/mem.h"
-#include "storage/parked_requests.h"
+#include "waiting/parking.h"
 #include "stats/stats.h"
 
 #define S_TICK_SLACK_MS 125 // How long a tick may be postponed if it has no work in progress
@@ -280,7 +280,7 @@ storage_actor_finish_round (storage_actor_t *self)
     uint64_t now = self->now;
     self->flush_due = false;
     if (client_socket_has_new_users (self->clients))
-        parked_requests_check (self->storage, client_socket_permits, self->clients, now);
+        parking_check_permissions (self->storage, client_socket_permits, self->clients, now);
     uint64_t next = storage_actor_turn_cluster (self, now), shared = storage_replicates_at (self->storage);
     //  Waking up costs more than an idle tick, so the tick waits a little for the replication timer.
     if (self->tick_at > now && self->tick_at < shared && shared <= self->tick_latest)

@@ -4,6 +4,7 @@
 
 #include "operations/in_place.h"
 #include "stats/stats.h"
+#include "waiting/parking.h"
 
 #define S_ROUTER_WAIT_NS 1000000 // After this time, a router sends a message instead
 #define S_HOST_WAIT_NS 100000    // The same for an embedded client
@@ -130,7 +131,7 @@ static void
 s_return_from_host (actor_t *actor, const storage_actor_t *self, uint64_t due)
 {
     bool soon = self->flush_due || self->replies_due || self->publish_count || self->tracking
-                || client_socket_wants_turn (self->clients) || storage_has_due_polls (self->storage);
+                || client_socket_wants_turn (self->clients) || parking_is_due (self->storage);
     actor_return (actor, soon ? 0 : due);
 }
 

@@ -85,7 +85,7 @@ storage_actor_turn_cluster (storage_actor_t *self, uint64_t now)
     next = sooner (next, storage_replicate (self->storage, now));
     uint64_t flush_at = storage_flush_soon (self->storage, now);
     next = sooner (next, flush_at == UINT64_MAX ? flush_at : flush_at - now);
-    next = sooner (next, storage_answer_polls (self->storage, now));
+    next = sooner (next, storage_resume (self->storage, now));
     next = sooner (next, cluster_link_turn (self->cluster_link, now));
     next = sooner (next, cluster_link_report_moves (self->cluster_link, self->storage, now));
     next = sooner (next, cluster_link_report_intents (self->cluster_link, self->storage, now));

@@ -4,9 +4,9 @@
 #include "pubsub/key_event.h"
 #include "host/context.h"
 #include "storage_actor_impl.h"
-#include "log/replica_lock.h"
 #include "capture/replica_feed.h"
 #include "stats/stats.h"
+#include "waiting/parking.h"
 
 #define S_FEED_BYTES (4u << 20) // Changes caused by one message
 #define S_PUBLISH_BYTES 65536u  // Approximate size of a message with events
@@ -178,7 +178,7 @@ storage_actor_turn_clients (storage_actor_t *self, uint64_t now)
     uint64_t next = client_socket_turn (self->clients, now);
     if (!client_socket_has_lost_client (self->clients))
         return next;
-    storage_detach_waiters (self->storage, client_socket_is_connected, self->clients, now);
+    parking_check_connections (self->storage, client_socket_is_connected, self->clients, now);
     self->tick_at = now; // Their timers have changed
     self->idle = false;
     return 0;

@@ -1,4 +1,4 @@
-//  command_buffers: the buffers that commands on collections reuse.
+//  command_buffers: the buffers that requests reuse.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef COMMAND_BUFFERS_H_INCLUDED
 #define COMMAND_BUFFERS_H_INCLUDED
@@ -8,6 +8,7 @@
 
 struct command_buffers {
     buf_t arguments, result;
+    buf_t late_reply; // To a request that has waited
     //  For watch_notes.h
     effects_t effects;
     change_t note;

@@ -20,6 +20,7 @@
 #include "state/election_reserve.h"
 #include "stats/stats.h"
 #include "transactions/write_set.h"
+#include "waiting/parking.h"
 #include "wire/status.h"
 #include "load_ticket.h"
 #include "watch_notes.h"
@@ -802,23 +803,17 @@ s_reserve_nodes (op_context_t *call, tree_draft_t *draft, uint64_t version)
     return call_refuse_no_memory (call);
 }
 
-static uint32_t
-s_elements (const entry_t *entry)
-{
-    return !entry ? 0 : entry_is_collection (entry) ? collection_count (entry_value (entry)) : 1;
-}
-
 //  Updating the list of the largest entries with every push would be too slow, so a collection is reported
 //  only when its length reaches a power of two. Returns 0 otherwise.
 static uint64_t
 s_size_if_doubled (const entry_t *head, uint32_t before)
 {
-    uint32_t after = s_elements (head);
+    uint32_t after = entry_elements (head);
     bool has_doubled = after > before && (after ^ before) > before;
     return has_doubled && head_may_have_nodes (entry_value (head)) ? draft_guess_size (head) : 0;
 }
 
-//  Tells everyone who follows the key at the call's place that it was stored. `before` is from s_elements.
+//  Tells everyone who follows the key at the call's place that it was stored. It had `before` elements.
 static void
 s_announce (op_context_t *call, bool is_new, uint32_t before)
 {
@@ -839,11 +834,10 @@ s_announce (op_context_t *call, bool is_new, uint32_t before)
                          call->place.key, size);
     if (self->feeding)
         s_feed (call, CHANGE_FEED_PUT);
-    if (self->tickets.lines.count && call->type)
-        tickets_note_change (call);
-    if (self->waiters.queues.count) {
-        uint32_t after = s_elements (call->place.entry);
-        key_waiters_wake (call, after > before ? after - before : 0);
+    if (parking_has_key_waits (self)) {
+        uint32_t after = entry_elements (call->place.entry);
+        parking_signal (self, parking_key_topic (self, call->request->map, call->request->key),
+                        after > before ? after - before : 0);
     }
 }
 
@@ -865,7 +859,7 @@ call_put (op_context_t *call, const call_value_t *value, uint64_t deadline, uint
     const draft_change_t *patch = value->patch;
     tree_draft_t *draft = value->draft;
     bool is_new = call->place.entry == NULL;
-    uint32_t before = value->type || self->waiters.queues.count ? s_elements (call->place.entry) : 0;
+    uint32_t before = value->type || parking_has_key_waits (self) ? entry_elements (call->place.entry) : 0;
     uint64_t version = call_next_version (call);
     change_kind_t kind = value->is_string_patch ? CHANGE_STRING_PATCH : CHANGE_PUT;
     call->type = (uint8_t) value->type;
@@ -942,8 +936,9 @@ call_erase (op_context_t *call, tree_draft_t *draft, uint64_t *version_p)
         call_record_change (call, none, 0);
     if (call->storage->feeding)
         s_feed (call, CHANGE_FEED_REMOVE);
-    if (!call->storage->write_set->is_trial)
-        key_waiters_note_removal (call->storage, call->request->map, call->request->key);
+    if (!call->storage->write_set->is_trial && call->storage->waiting[WAIT_KEY])
+        parking_signal (call->storage,
+                        parking_key_topic (call->storage, call->request->map, call->request->key), 0);
     if (call->storage->archive && call->place.entry)
         archive_keep (call->storage, call->store, call->place.entry);
     if (call->place.entry)

@@ -3,6 +3,7 @@
 #ifndef CAPTURE_IMPL_H_INCLUDED
 #define CAPTURE_IMPL_H_INCLUDED
 
+#include "base/buf.h"
 #include "change_feed.h"
 
 struct capture {
@@ -12,6 +13,12 @@ struct capture {
     const _Atomic uint64_t *feed_topics; // See storage_feed_topics
     uint32_t tail_count;     // capture/log_tail.h
     uint64_t tail_bytes;
+    //  For poll_wait.c
+    buf_t filters;
+    struct {
+        uint64_t appended; // histories.appended at the last refresh, or when the present delay began
+        uint64_t due;      // When that delay ends; 0: there is none
+    } refresh;
 };
 
 #endif

@@ -7,6 +7,7 @@
 #include "state/map.h"
 #include "history_budget.h"
 #include "log_tail.h"
+#include "poll_wait.h"
 
 #define S_KEYS_LISTED 1               // The first byte of a DESTROY's value if the removed keys follow
 #define S_KEYS_BYTES_MAX (768u << 10) // Keeps that log entry within the size that every replica accepts
@@ -20,41 +21,6 @@ s_local (const storage_t *self, const partition_t *part)
 //  ------------------------------------------------------------------------------------------------
 //  Waking polls
 
-//  No visible change has matched a waiting poll, so it skips them all. That saves reading them, and keeps a
-//  watcher of quiet keys from expiring while other keys fill the history.
-static void
-s_wake (storage_t *self, parked_poll_t *poll)
-{
-    for (uint32_t at = 0; at < poll->request.count; at++) {
-        watch_span_t *span = &poll->spans[at];
-        const partition_t *part = &self->partitions[span->partition / self->config.actors];
-        map_history_t *history = histories_find (&self->histories, poll->map, s_local (self, part));
-        uint64_t visible = LEFT_OUT (watch_committed) ? part->sequence : replica_visible (self, part);
-        if (!history || history->floor.seq > visible)
-            continue;
-        history_position_t last = history_position (history, history_count_upto (history, visible));
-        poll->advanced[at] = !history_position_equal (last, watch_span_position (span));
-        watch_span_advance (span, last);
-        history->newest_cursor = part->sequence;
-    }
-    parked_polls_wake (&self->polls, poll);
-}
-
-void
-replica_wake_polls (storage_t *self, uint64_t until)
-{
-    for (parked_poll_t *poll; (poll = parked_polls_first (&self->polls)) && poll->timeout.at <= until;)
-        s_wake (self, poll);
-}
-
-static void
-s_wake_key (storage_t *self, bytes_t map, bytes_t key)
-{
-    parked_poll_t *poll;
-    while (self->polls.groups.count && (poll = parked_polls_match (&self->polls, map, key)))
-        s_wake (self, poll);
-}
-
 void
 replica_announce_history (storage_t *self, const partition_t *part, uint64_t commit)
 {
@@ -63,11 +29,11 @@ replica_announce_history (storage_t *self, const partition_t *part, uint64_t com
         if (history_position (history, history->count).seq <= part->commit)
             return;
         if (history->floor.seq > part->commit && history->floor.index) // Changes were dropped unseen
-            replica_wake_polls (self, UINT64_MAX);
+            poll_wait_wake (self, UINT64_MAX);
         for (uint32_t at = history_count_upto (history, part->commit);
              at < history->count && history_record (history, at)->seq <= commit; at++)
-            s_wake_key (self, history_map_name (history),
-                        history_record_change (history_record (history, at)).key);
+            poll_wait_wake_key (self, history_map_name (history),
+                                history_record_change (history_record (history, at)).key);
     }
 }
 
@@ -78,7 +44,7 @@ static void
 s_append (storage_t *self, map_history_t *history, uint64_t seq, const history_change_t *change)
 {
     if (!self->cluster.waits)
-        s_wake_key (self, history_map_name (history), change->key);
+        poll_wait_wake_key (self, history_map_name (history), change->key);
     uint64_t appended = self->histories.appended;
     histories_append (&self->histories, history, seq, change);
     history_budget_note_growth (self, appended);
@@ -88,7 +54,7 @@ static void
 s_skip (storage_t *self, map_history_t *history, uint64_t seq)
 {
     if (!self->cluster.waits)
-        replica_wake_polls (self, UINT64_MAX);
+        poll_wait_wake (self, UINT64_MAX);
     histories_skip (&self->histories, history, seq);
 }
 
@@ -139,7 +105,7 @@ s_change_watch (storage_t *self, uint32_t local, const change_t *change, uint64_
         histories_restart (&self->histories, history, (history_position_t) { seq, 0 });
         return;
     }
-    replica_wake_polls (self, UINT64_MAX);
+    poll_wait_wake (self, UINT64_MAX);
     if (history)
         histories_remove (&self->histories, history);
     else if (change->map.size == 0)

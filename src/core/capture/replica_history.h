@@ -27,13 +27,6 @@ replica_prefetch_history (storage_t *self, const partition_t *part, bytes_t map)
         __builtin_prefetch (&history->ring[(history->first + history->count) & (history->room - 1)], 1);
 }
 
-//  The last log entry that a primary may show to watchers.
-static inline uint64_t
-replica_visible (const storage_t *self, const partition_t *part)
-{
-    return self->cluster.waits ? part->commit : part->sequence;
-}
-
 //  Records a change that the primary has just made. Needed only if it is `watched`, or the partition has a
 //  log tail. A CHANGE_DEADLINE must have the entry's value.
 void
@@ -92,10 +85,6 @@ replica_list_keys (storage_t *self, store_t *store, buf_t *out);
 //  Wakes the polls for the changes up to `commit`. Call it before the commit index advances.
 void
 replica_announce_history (storage_t *self, const partition_t *part, uint64_t commit);
-
-//  Wakes the polls whose wait ends by that time.
-void
-replica_wake_polls (storage_t *self, uint64_t until);
 
 //  Bytes that edits of watched strings have copied since the start. Replaying their log copies them again.
 uint64_t

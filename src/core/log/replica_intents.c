@@ -11,7 +11,7 @@
 //    until the journal has written it.
 //  SPDX-License-Identifier: MPL-2.0
 #include "commit/intent.h"
-#include "journal_writer.h"
+#include "log_journal.h"
 #include "replicated_log.h"
 
 //  The change of the intent is the first one in the entry of a step.

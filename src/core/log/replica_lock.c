@@ -6,6 +6,7 @@
 #include "capture/log_tail.h"
 #include "stats/stats.h"
 #include "transactions/intents.h"
+#include "waiting/parking.h"
 #include "wire/status.h"
 #include "fence_expiry.h"
 #include "held_replies.h"
@@ -34,31 +35,21 @@ s_reply (buf_t *out, const lock_change_t *change, uint64_t id)
         wire_reply_error (out, id, ZGRID_LOCKED, NULL);
 }
 
-static void
-s_release (storage_t *self, const lock_waiter_t *parked, const buf_t *body)
-{
-    bytes_t before[LOCK_WAITERS_FRAMES_MAX], frame = buf_bytes (body);
-    size_t count = lock_waiters_before (parked, before);
-    self->cluster.port.release (self->cluster.port.arg, lock_waiters_tag (parked), before, count, &frame, 1,
-                                1);
-}
-
 //  Delays the reply until the last log entry, which contains the grant, is committed.
 static void
-s_hold (storage_t *self, partition_t *part, const lock_waiter_t *parked, const buf_t *body)
+s_hold (storage_t *self, partition_t *part, const parked_t *parked, const buf_t *body)
 {
     replication_t *cluster = &self->cluster;
-    bytes_t before[LOCK_WAITERS_FRAMES_MAX];
-    size_t count = lock_waiters_before (parked, before);
     reply_dep_t mark = { .offset = WIRE_SIGNATURE_SIZE,
                          .end = (uint32_t) body->size,
                          .partition = (uint32_t) (part - self->partitions),
                          .kind = REPLY_DEP_SESSION,
-                         .id = lock_waiters_id (parked),
+                         .id = parked->id,
                          .seq = part->sequence };
     const bool waits = true;
-    pending_reply_t *reply = pending_replies_new (&cluster->pending_replies, lock_waiters_tag (parked),
-                                                  before, count, body, &mark, 1, &waits, 1, cluster->now);
+    pending_reply_t *reply = pending_replies_new (&cluster->pending_replies, parked->tag, parked->before,
+                                                  parked->before_count, body, &mark, 1, &waits, 1,
+                                                  cluster->now);
     if (!reply) { // The client will retry
         self->stats->dropped++;
         return;
@@ -74,109 +65,19 @@ s_hold (storage_t *self, partition_t *part, const lock_waiter_t *parked, const b
 
 //  Sends the reply to a waiting request and frees it.
 static void
-s_answer (storage_t *self, partition_t *part, lock_waiter_t *parked, const lock_change_t *change)
+s_answer (storage_t *self, partition_t *part, parked_t *parked, const lock_change_t *change)
 {
     buf_t body = BUF_INIT;
     if (!parked)
         return;
     wire_begin (&body);
-    s_reply (&body, change, lock_waiters_id (parked));
-    if (body.failed)
-        self->stats->dropped++;
-    else if (!self->cluster.waits || LEFT_OUT (lock_committed))
-        s_release (self, parked, &body);
+    s_reply (&body, change, parked->id);
+    if (body.failed || !self->cluster.waits || LEFT_OUT (lock_committed))
+        parking_send (self, parked, &body);
     else
         s_hold (self, part, parked, &body);
     buf_clear (&body);
-    lock_waiters_destroy (&self->cluster.parked, &parked);
-}
-
-typedef struct {
-    storage_t *storage;
-    const partition_t *part;
-} s_abandon_t;
-
-static void
-s_abandon (void *arg, lock_t *lock)
-{
-    const s_abandon_t *abandon = arg;
-    storage_t *self = abandon->storage;
-    buf_t body = BUF_INIT;
-    waiter_t *waiter;
-    TAILQ_FOREACH (waiter, &lock->queue, place) {
-        lock_waiter_t *parked = waiter->parked;
-        waiter->attached = false;
-        waiter->parked = NULL;
-        if (!parked)
-            continue;
-        buf_reset (&body);
-        wire_begin (&body);
-        reply_moved (self, lock_waiters_id (parked), abandon->part->id, &body);
-        if (!body.failed)
-            s_release (self, parked, &body);
-        lock_waiters_destroy (&self->cluster.parked, &parked);
-    }
-    buf_clear (&body);
-}
-
-void
-replica_lock_detach (storage_t *self, partition_t *part, waiter_t *waiter, uint64_t now)
-{
-    lock_waiter_t *parked = waiter_detach (&part->locks, waiter, now + LOCK_REATTACH);
-    replica_lock_wake (self, part);
-    if (!parked)
-        return;
-    //  The client may already have moved to another connection. This reply makes it send its request again.
-    buf_t body = BUF_INIT;
-    wire_begin (&body);
-    wire_reply_error (&body, lock_waiters_id (parked), ZGRID_TRYAGAIN, NULL);
-    if (!body.failed)
-        s_release (self, parked, &body);
-    buf_clear (&body);
-    lock_waiters_destroy (&self->cluster.parked, &parked);
-}
-
-typedef struct {
-    storage_t *storage;
-    partition_t *part;
-    storage_connected_fn *is_connected;
-    void *arg;
-    uint64_t now;
-} s_sweep_t;
-
-static void
-s_detach_disconnected (void *arg, lock_t *lock)
-{
-    const s_sweep_t *sweep = arg;
-    bytes_t before[LOCK_WAITERS_FRAMES_MAX];
-    waiter_t *waiter;
-    TAILQ_FOREACH (waiter, &lock->queue, place) {
-        if (!waiter->parked || lock_waiters_before (waiter->parked, before) == 0
-            || sweep->is_connected (sweep->arg, before[0]))
-            continue;
-        lock_waiter_t *parked = waiter_detach (&sweep->part->locks, waiter, sweep->now + LOCK_REATTACH);
-        lock_waiters_destroy (&sweep->storage->cluster.parked, &parked);
-    }
-}
-
-void
-storage_detach_waiters (storage_t *self, storage_connected_fn *is_connected, void *arg, uint64_t now)
-{
-    for (uint32_t local = 0; self->cluster.parked.count && local < self->local_partitions; local++) {
-        s_sweep_t sweep = { self, &self->partitions[local], is_connected, arg, now };
-        if (!sweep.part->locks.waiters)
-            continue;
-        locks_visit_contended (&sweep.part->locks, s_detach_disconnected, &sweep);
-        replica_lock_wake (self, sweep.part);
-    }
-}
-
-void
-replica_lock_abandon (storage_t *self, partition_t *part)
-{
-    s_abandon_t abandon = { self, part };
-    if (part->locks.waiters)
-        locks_visit_contended (&part->locks, s_abandon, &abandon);
+    parking_remove (self, parked, self->cluster.now);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -252,7 +153,7 @@ replica_lock_log (storage_t *self, partition_t *part, const lock_change_t *chang
 static bool
 s_end_wait (storage_t *self, partition_t *part, waiter_t *waiter, lock_change_t *change, uint64_t now)
 {
-    lock_waiter_t *parked = waiter->parked;
+    parked_t *parked = waiter->parked;
     change->map = lock_map (waiter->lock);
     change->key = lock_key (waiter->lock);
     change->number = waiter->number;

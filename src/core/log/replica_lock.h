@@ -23,9 +23,6 @@ replica_lock_log (storage_t *self, partition_t *part, const lock_change_t *chang
 //  floor, so that earlier holders stay fenced out after the lock itself is forgotten.
 void
 replica_lock_keep_token (storage_t *self, partition_t *part, const lock_t *lock, uint64_t now);
-//  Detaches a waiter whose client has disconnected from a router (waiter_detach).
-void
-replica_lock_detach (storage_t *self, partition_t *part, waiter_t *waiter, uint64_t now);
 //  Ends an expired lease. False: not possible now.
 bool
 replica_lock_expire (storage_t *self, partition_t *part, lock_t *lock, uint64_t now);
@@ -45,9 +42,6 @@ replica_lock_serve (storage_t *self, partition_t *part, lock_t *lock, uint64_t n
 //  Updates the storage's next timer from the partition's deadlines.
 void
 replica_lock_wake (storage_t *self, const partition_t *part);
-//  Redirects all waiters of the partition to its new owner.
-void
-replica_lock_abandon (storage_t *self, partition_t *part);
 //  Processes expired leases and waits. Returns the milliseconds until the next one; UINT64_MAX: none.
 uint64_t
 replica_lock_tick (storage_t *self, uint64_t now);
@@ -55,8 +49,5 @@ replica_lock_tick (storage_t *self, uint64_t now);
 //  Repeats the reply of log entry `seq` if it was not recorded for lack of memory.
 void
 lock_replay (op_context_t *call, uint64_t seq);
-
-void
-storage_detach_waiters (storage_t *self, storage_connected_fn *is_connected, void *arg, uint64_t now);
 
 #endif

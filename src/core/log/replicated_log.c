@@ -8,8 +8,8 @@
 #include "companion/companions.h"
 #include "stats/stats.h"
 #include "transactions/intents.h"
+#include "waiting/parking.h"
 #include "held_replies.h"
-#include "journal_writer.h"
 
 //  A lease counts only if it belongs to the generation of this actor's view (replication 4).
 static uint64_t
@@ -175,7 +175,7 @@ replica_advance (storage_t *self, partition_t *part, uint64_t now)
             if (seq > part->log.base && seq <= oplog_last (&part->log))
                 self->cluster.watch (self->cluster.watch_arg, part->id, part->epoch, seq,
                                      oplog_entry (&part->log, seq));
-        if (self->polls.groups.count && self->cluster.waits)
+        if (self->waiting[WAIT_CHANGES] && self->cluster.waits)
             replica_announce_history (self, part, commit);
         part->commit = commit;
         read_guard_commit (part->shared, commit);
@@ -282,7 +282,8 @@ replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reas
     //  A backup that has the nodes of an expired collection needs its head too, or nothing would free them.
     if (self->archive && (reason != REMOVAL_EXPIRED || draft))
         archive_keep (self, store, place->entry);
-    key_waiters_note_removal (self, map, key);
+    if (self->waiting[WAIT_KEY])
+        parking_signal (self, parking_key_topic (self, map, key), 0);
     store_remove (store, place);
     return true;
 }

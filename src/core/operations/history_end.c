@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "history_end.h"
 
+#include "capture/poll_wait.h"
 #include "capture/replica_history.h"
 #include "companion/draft.h"
 #include "limits/storage_maps.h"
@@ -96,7 +97,7 @@ history_end_tick (storage_t *self, uint64_t now)
         return;
     histories->review_at = now + S_REVIEW_MS;
     //  A parked poll skips the changes of other keys when it wakes, so its cursor is newer than it looks
-    replica_wake_polls (self, now);
+    poll_wait_wake (self, now);
     uint64_t ended_before = histories->ended;
     uint32_t most = 0;
     for (uint32_t local = 0; local < self->local_partitions; local++) {

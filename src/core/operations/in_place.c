@@ -196,7 +196,7 @@ s_reply (const in_place_t *self, value_t answer)
     if (is_done)
         call_answer (call, ZGRID_OK, answer, call->group_version);
     else if (self->outcome == IN_PLACE_REFUSED && self->refusal == ZGRID_TRYAGAIN)
-        intent_waiters_add (call);
+        intents_wait (call);
     else if (self->outcome == IN_PLACE_REFUSED)
         call_refuse (call, self->refusal, self->error);
 }

@@ -2,6 +2,7 @@
 //  its nodes are copied and logged once for the whole run.
 //  SPDX-License-Identifier: MPL-2.0
 #include "limits/storage_maps.h"
+#include "queues/tickets.h"
 #include "transactions/claims.h"
 #include "transactions/intents.h"
 #include "transactions/write_set.h"
@@ -183,7 +184,7 @@ in_place_next_command (in_place_t *self)
 static bool
 s_is_awaited (const op_context_t *call)
 {
-    return call->storage->tickets.lines.count && tickets_have_line (call);
+    return call->storage->waiting[WAIT_TICKET] && tickets_have_line (call);
 }
 
 //  Call before a write to an awaited key. Blocked clients have a claim on the elements that were there

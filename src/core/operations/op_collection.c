@@ -13,6 +13,7 @@
 #include "companion/companions.h"
 #include "limits/storage_maps.h"
 #include "queues/job_schedule.h"
+#include "queues/op_wait.h"
 #include "queues/queue_mark.h"
 #include "stats/stats.h"
 
@@ -232,7 +233,7 @@ s_turn_to_schedule (op_context_t *call, collection_op_t *op, request_t *schedule
     op->command = &job_commands[JOB_SCHEDULE];
     op->due = call->moment.wall + call->options.delay;
     op->tag = 0;
-    key_waiters_reschedule (call);
+    op_wait_reschedule (call);
     return job_schedule_request (call, call->request, schedule) && job_turn_to_related (call, schedule);
 }
 

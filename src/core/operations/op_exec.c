@@ -11,6 +11,7 @@
 #include "limits/storage_maps.h"
 #include "log/replicated_log.h"
 #include "queues/exec_jobs.h"
+#include "queues/tickets.h"
 #include "stats/stats.h"
 #include "transactions/claims.h"
 #include "transactions/intents.h"
@@ -261,7 +262,7 @@ static bool
 s_yields_to_tickets (const s_exec_t *self)
 {
     op_context_t *call = self->call;
-    if (!call->storage->tickets.lines.count || call->decided || self->reservation.size || self->is_slice)
+    if (!call->storage->waiting[WAIT_TICKET] || call->decided || self->reservation.size || self->is_slice)
         return false;
     for (uint32_t at = 0; at < self->records + self->later; at++)
         if (tickets_delay (call, &self->items[self->conditions + at].request,
@@ -277,7 +278,7 @@ s_is_free (s_exec_t *self)
     op_context_t *call = self->call;
     uint32_t items = self->conditions + self->records + self->later + self->later_conditions, count = 0;
     if (s_yields_to_tickets (self))
-        return intent_waiters_add (call);
+        return intents_wait (call);
     bool prepares = self->later || self->later_conditions;
     //  A transaction that holds other intents must release them, because the DESTROY may wait for those too
     if (prepares && !self->reservation.size && call->moment.now < call->partition->primary.drain_until)
@@ -295,7 +296,7 @@ s_is_free (s_exec_t *self)
     mem_free (keys);
     //  Waiting while holding a reservation could deadlock
     bool waits = !self->reservation.size && (self->patient || !prepares);
-    return allowed || (waits ? intent_waiters_add (call) : intents_refuse (call, false));
+    return allowed || (waits ? intents_wait (call) : intents_refuse (call, false));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -655,7 +656,7 @@ s_respect_claims (const s_exec_t *self)
     for (const exec_item_t *item = self->items + self->conditions; item < end; item++)
         if (claims_delay (call, &item->request, ticket))
             return self->is_native ? call_refuse (call, ZGRID_LOCKED, INTENT_KEY_IS_CLAIMED)
-                                   : intent_waiters_add (call);
+                                   : intents_wait (call);
     for (const exec_item_t *item = self->items; ticket && self->asked->op == OP_EXEC && item < end; item++)
         if (item < self->items + self->conditions || op_info (item->request.op)->writes)
             claims_end (call, &item->request, ticket);

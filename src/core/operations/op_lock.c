@@ -7,6 +7,7 @@
 #include "state/election_reserve.h"
 #include "stats/stats.h"
 #include "transactions/intents.h"
+#include "waiting/parking.h"
 #include "operations.h"
 
 #define S_PINNED_RETRY_MS 10
@@ -173,33 +174,42 @@ s_grant (op_context_t *call, uint64_t lease)
     lock_reply (call->out, call->request->id, token, lease);
 }
 
-//  Replies when the lock is granted; a repeated request replaces the earlier one as the receiver.
+//  A detached waiter is not granted the lock, but keeps its place for a while if its client may return.
 static void
-s_attach (op_context_t *call, waiter_t *waiter, lock_waiter_t *parked)
+s_detach_waiter (storage_t *storage, wait_line_t *line, parked_t *parked, unsigned reason, uint64_t now)
 {
-    lock_waiter_t *before = waiter_attach (&call->partition->locks, waiter, parked);
-    lock_waiters_destroy (&call->storage->cluster.parked, &before);
-    replica_lock_wake (call->storage, call->partition);
-    call->parked = true;
-    call->batch->parked++;
+    waiter_t **waiter = (void *) parked->state;
+    (void) line;
+    if (reason == ZGRID_OK)
+        return;
+    (void) waiter_detach (&parked->part->locks, *waiter, reason == ZGRID_DENIED ? now : now + LOCK_REATTACH);
+    replica_lock_wake (storage, parked->part);
 }
 
-static lock_waiter_t *
+//  A lock's queue and its timeouts are replicated (ADR 15), so log/replica_lock.c ends the wait.
+static parked_t *
 s_park (op_context_t *call)
 {
-    storage_t *self = call->storage;
-    const request_batch_t *batch = call->batch;
-    if (!batch->before || !self->cluster.port.release || lock_waiters_full (&self->cluster.parked)) {
-        s_busy (call, "too many requests are waiting for locks on this member");
+    static const wait_rules_t rules = { WAIT_LOCK, .on_leave = s_detach_waiter };
+    static const wait_for_t wait = { &rules, UINT64_MAX, PARKED_FOREVER, sizeof (waiter_t *) };
+    if (!call_can_wait (call, WAIT_LOCK) || parking_is_full (call->storage, WAIT_LOCK)) {
+        call_refuse_wait (call);
         return NULL;
     }
-    lock_waiter_t *parked = lock_waiters_new (&self->cluster.parked, batch->tag, batch->before,
-                                              batch->before_count, call->request->id);
-    if (!parked) {
-        self->stats->nomem++;
-        call_refuse (call, ZGRID_NOMEM, "out of memory");
-    }
+    parked_t *parked = call_wait (call, &wait);
+    if (!parked)
+        call_refuse_no_memory (call);
     return parked;
+}
+
+//  A repeated request replaces the earlier one as the receiver of the grant.
+static void
+s_attach (op_context_t *call, waiter_t *waiter, parked_t *parked)
+{
+    waiter_t **state = (void *) parked->state;
+    *state = waiter;
+    parking_remove (call->storage, waiter_attach (&call->partition->locks, waiter, parked), call->moment.now);
+    replica_lock_wake (call->storage, call->partition);
 }
 
 static void
@@ -213,14 +223,14 @@ s_queue (op_context_t *call, lock_t *lock, uint64_t lease, uint64_t wait)
         s_busy (call, "too many requests are waiting for locks in this partition");
         return;
     }
-    lock_waiter_t *parked = s_park (call);
+    parked_t *parked = s_park (call);
     if (!parked)
         return;
     lock_change_t change = { .kind = LOCK_WAITS, .left = wait, .lease = lease };
     if (s_change (call, &change))
         s_attach (call, TAILQ_LAST (&lock->queue, waiters), parked);
     else
-        lock_waiters_destroy (&call->storage->cluster.parked, &parked);
+        call_cancel_wait (call, parked);
 }
 
 //  The waiter that an earlier sending of this request has created; NULL: none.
@@ -243,7 +253,7 @@ s_again (op_context_t *call)
     waiter_t *waiter = s_queued (call);
     if (!waiter)
         return false;
-    lock_waiter_t *parked = s_park (call);
+    parked_t *parked = s_park (call);
     if (!parked)
         return true;
     if ((call->options.given & OPT_wait) && call->moment.now + call->options.wait < waiter->ends)
@@ -258,8 +268,9 @@ static void
 s_detach (op_context_t *call)
 {
     waiter_t *waiter = s_queued (call);
-    if (waiter)
-        replica_lock_detach (call->storage, call->partition, waiter, call->moment.now);
+    //  The client may already have moved to another connection. This reply makes it send its request again.
+    if (waiter && waiter->parked)
+        parking_refuse (call->storage, waiter->parked, ZGRID_TRYAGAIN, NULL, call->moment.now);
     call->has_session = false; // The client may still come back, so this reply is not the recorded result
     call_refuse (call, ZGRID_LOCKED, NULL);
 }

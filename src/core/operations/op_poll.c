@@ -6,6 +6,7 @@
 #include "calls/command_buffers.h"
 #include "calls/op_context.h"
 #include "calls/watch_notes.h"
+#include "capture/poll_wait.h"
 #include "capture/replica_history.h"
 #include "collection/collection.h"
 #include "limits/storage_maps.h"
@@ -17,9 +18,6 @@
 #define S_STEPS 16384  // Records or buckets that one poll examines, so that other requests wait little
 #define S_HOLD_MS 2000 // A history outlives each poll by this long, since a router may be about to repeat it
 #define S_KEEP (256u << 10) // Buffer size that is kept between polls
-#define S_REFRESH_SHARE 4   // Cursors are refreshed whenever this share of the history has been replaced
-#define S_REFRESH_MS 50
-#define S_REFRESH_POLL_MS 4 // Each parked poll adds this delay, which limits the CPU time for refreshes
 
 typedef struct {
     storage_t *storage;
@@ -342,30 +340,6 @@ s_find_history (void *arg, uint32_t partition, const map_history_t **history_p)
     return true;
 }
 
-static void
-s_park (op_context_t *call, const watch_poll_t *request, uint32_t most)
-{
-    storage_t *storage = call->storage;
-    request_batch_t *batch = call->batch;
-    parked_polls_t *polls = &storage->polls;
-    lock_waiter_t *envelope = lock_waiters_full (&polls->envelopes)
-                                  ? NULL
-                                  : lock_waiters_new (&polls->envelopes, batch->tag, batch->before,
-                                                      batch->before_count, call->request->id);
-    parked_poll_t *poll = envelope ? parked_polls_add (polls, call->request->map, request, envelope,
-                                                       call->moment.now + call->options.wait)
-                                   : NULL;
-    if (!poll) {
-        lock_waiters_destroy (&polls->envelopes, &envelope);
-        storage->stats->busy++;
-        call_refuse (call, ZGRID_BUSY, "too many watches are waiting at this member");
-        return;
-    }
-    poll->most = most;
-    batch->parked++;
-    call->parked = true;
-}
-
 static bool
 s_check_request (op_context_t *call, watch_poll_t *request)
 {
@@ -398,13 +372,15 @@ op_poll (op_context_t *call)
 {
     storage_t *storage = call->storage;
     watch_poll_t request = { .count = 0 };
-    if (!s_check_request (call, &request) || !call_admit (call))
+    //  A poll that has waited must deliver its advanced spans, and reports each partition's state itself.
+    const parked_t *resumed = call_resumed (call, WAIT_CHANGES);
+    if (!s_check_request (call, &request) || (!resumed && !call_admit (call)))
         return;
     s_poll_t poll = { .storage = storage,
                       .map = call->request->map,
                       .request = &request,
                       .now = call->moment.now,
-                      .wait = call->options.given & OPT_wait ? call->options.wait : 0,
+                      .wait = call->options.given & OPT_wait && !resumed ? call->options.wait : 0,
                       .out = &storage->scratch,
                       .changes = (uint32_t) call->options.count,
                       .steps = S_STEPS };
@@ -416,91 +392,29 @@ op_poll (op_context_t *call)
     } else if (request.sweep) {
         history_end_sweep (storage, &request, poll.now, poll.out);
         poll.answers = true;
-    } else
+    } else {
+        const watch_span_t *spans = resumed ? poll_wait_spans (resumed) : request.spans;
         for (uint32_t at = 0; at < request.count; at++) {
-            watch_span_t span = request.spans[at];
-            s_read_partition (&poll, &span, false);
+            watch_span_t span = spans[at];
+            s_read_partition (&poll, &span,
+                              resumed
+                                  && !history_position_equal (watch_span_position (&span),
+                                                              watch_span_position (&request.spans[at])));
         }
-    bool waits = poll.wait && call->batch->before && call->batch->before_count;
+    }
     if (poll.out->failed)
         call_refuse (call, ZGRID_NOMEM, "out of memory");
-    else if (waits && !poll.answers)
-        s_park (call, &request, (uint32_t) call->options.count);
+    else if (poll.wait && !poll.answers && call_can_wait (call, WAIT_CHANGES))
+        poll_wait_begin (call, &request);
     else
         call_answer (call, ZGRID_OK, value_bytes (buf_bytes (poll.out)), 0);
     buf_trim (poll.out, S_KEEP);
+    if (resumed)
+        return;
     if (poll.depends_on) {
         call->partition = poll.depends_on;
         call->saw = poll.depends_on->sequence;
     }
     call->before = call->partition->sequence;
     call_finish (call);
-}
-
-static void
-s_answer_parked (storage_t *self, parked_poll_t *parked, uint64_t now)
-{
-    s_poll_t poll = { .storage = self,
-                      .map = parked->map,
-                      .request = &parked->request,
-                      .now = now,
-                      .out = &self->scratch,
-                      .changes = parked->most,
-                      .steps = S_STEPS };
-    buf_reset (poll.out);
-    for (uint32_t at = 0; at < parked->request.count; at++) {
-        watch_span_t span = parked->spans[at];
-        s_read_partition (&poll, &span, parked->advanced[at]);
-    }
-    buf_t *body = &self->cluster.body;
-    buf_reset (body);
-    wire_begin (body);
-    wire_reply (body, lock_waiters_id (parked->envelope), ZGRID_OK, value_bytes (buf_bytes (poll.out)), 0,
-                NULL);
-    bytes_t before[LOCK_WAITERS_FRAMES_MAX], frame = buf_bytes (body);
-    size_t count = lock_waiters_before (parked->envelope, before);
-    if (body->failed || poll.out->failed) // The router asks again
-        self->stats->dropped++;
-    else
-        self->cluster.port.release (self->cluster.port.arg, lock_waiters_tag (parked->envelope), before,
-                                    count, &frame, 1, 1);
-    buf_trim (poll.out, S_KEEP);
-    buf_trim (body, S_KEEP);
-}
-
-//  Wakes the parked polls before changes of other keys push their clients' cursors out of the history. If
-//  the whole history is replaced even within the delay, they stay parked, because they could expire on their
-//  way back. Returns the milliseconds until the next call.
-static uint64_t
-s_refresh_cursors (storage_t *self, uint64_t now)
-{
-    uint64_t appended = self->histories.appended - self->refresh.appended, due = self->refresh.due;
-    if (!due && appended <= self->histories.limit / S_REFRESH_SHARE)
-        return UINT64_MAX;
-    if (now < due)
-        return due - now;
-    self->refresh.appended = self->histories.appended;
-    if (due && appended < self->histories.limit) {
-        self->refresh.due = 0;
-        replica_wake_polls (self, UINT64_MAX);
-        return UINT64_MAX;
-    }
-    self->refresh.due = now + S_REFRESH_MS + (uint64_t) self->polls.envelopes.count * S_REFRESH_POLL_MS;
-    return self->refresh.due - now;
-}
-
-uint64_t
-polls_answer (storage_t *self, uint64_t now)
-{
-    if (self->polls.envelopes.count == 0)
-        return UINT64_MAX;
-    self->cluster.now = now;
-    uint64_t refresh = s_refresh_cursors (self, now);
-    replica_wake_polls (self, now);
-    for (parked_poll_t *poll; (poll = TAILQ_FIRST (&self->polls.due));) {
-        s_answer_parked (self, poll, now);
-        parked_polls_remove (&self->polls, poll);
-    }
-    const parked_poll_t *first = parked_polls_first (&self->polls);
-    return first ? sooner (first->timeout.at - now, refresh) : UINT64_MAX;
 }

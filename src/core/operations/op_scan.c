@@ -10,6 +10,7 @@
 #include "state/scan_page.h"
 #include "stats/stats.h"
 #include "transactions/intents.h"
+#include "waiting/parking.h"
 
 //  The source of a page's entries.
 typedef struct {
@@ -170,7 +171,7 @@ s_destroy_partition (op_context_t *call, uint32_t local, uint64_t *removed)
                                                .version = part->sequence,
                                                .map = map_name (call->map) });
     map_drop_store (call->map, local);
-    key_waiters_note_destruction (call, part);
+    parking_signal_map (call->storage, part, call->request->map);
     if (call->map == call->storage->intents)
         intents_publish (call->storage, part);
     return true;

@@ -14,6 +14,7 @@
 #include "dead_letter.h"
 #include "job_move.h"
 #include "job_schedule.h"
+#include "op_wait.h"
 #include "queue_mark.h"
 
 #define S_LEASE_MS 30000
@@ -227,7 +228,7 @@ s_plan_delay (op_context_t *call, const request_t *queue, job_return_t *plan)
     plan->op.due = call->moment.wall + call->options.delay;
     plan->event = COLLECTION_RPUSH;
     call_turn_to (call, queue);
-    key_waiters_reschedule (call);
+    op_wait_reschedule (call);
     return job_schedule_request (call, queue, &plan->list) && job_turn_to_related (call, &plan->list)
            && (call_may_hold_jobs (call) || call_refuse (call, ZGRID_WRONGTYPE, COLLECTION_WRONG_TYPE));
 }

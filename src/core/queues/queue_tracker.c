@@ -7,6 +7,7 @@
 #include "companion/job_lease.h"
 #include "limits/storage_maps.h"
 #include "wire/queue_keys.h"
+#include "op_wait.h"
 #include "queues_impl.h"
 
 const size_t queues_state_size = sizeof (struct queues);
@@ -233,12 +234,12 @@ queue_tracker_leased (storage_t *storage, const tracked_queue_t *queue)
 
 //  A client that waits for a new version reads a stream, or a key that is no queue at all.
 static void
-s_count_waiter (void *arg, const key_waiter_info_t *waiter)
+s_count_waiter (storage_t *storage, const parked_t *parked)
 {
-    storage_t *storage = arg;
+    const key_waiter_t *waiter = (const void *) parked->state;
     queue_tracker_t *self = storage->queues->tracker;
-    s_name_t name = s_name (storage, waiter->map, waiter->key,
-                            (uint32_t) (waiter->part - storage->partitions));
+    s_name_t name = s_name (storage, parked->map, parked->key,
+                            (uint32_t) (parked->part - storage->partitions));
     tracked_queue_t *queue = s_find (self, &name);
     if (waiter->pops_list)
         queue = s_track (self, &name, TRACKED_WORK, queue ? queue->counts.blocked + 1 : 1);
@@ -255,7 +256,13 @@ queue_tracker_count_waiters (storage_t *storage)
     tracked_queue_t *queue;
     TAILQ_FOREACH (queue, &storage->queues->tracker->by_refresh, by_refresh)
         queue->counts.blocked = 0;
-    key_waiters_each (&storage->waiters, S_WAITERS_MAX, s_count_waiter, storage);
+    uint32_t left = parking_has_key_waits (storage) ? S_WAITERS_MAX : 0;
+    for (uint32_t local = 0; left && local < storage->local_partitions; local++) {
+        const parked_t *parked = parking_first (storage, &storage->partitions[local]);
+        for (; parked && left; parked = TAILQ_NEXT (parked, in_partition), left--)
+            if (parked->op == OP_WAIT && parked->kind != WAIT_TRANSACTION && !parked->is_answered)
+                s_count_waiter (storage, parked);
+    }
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -8,7 +8,7 @@
 #include "limits/replica_room.h"
 #include "limits/storage_limits.h"
 #include "limits/storage_maps.h"
-#include "log/journal_writer.h"
+#include "log/log_journal.h"
 #include "log/replica_lock.h"
 #include "stats/stats.h"
 #include "watch/history_chunk.h"

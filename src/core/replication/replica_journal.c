@@ -9,7 +9,7 @@
 #include "journal/journal_block.h"
 #include "limits/storage_maps.h"
 #include "log/held_replies.h"
-#include "log/journal_writer.h"
+#include "log/log_journal.h"
 #include "state/map.h"
 #include "replica.h"
 

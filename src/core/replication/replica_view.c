@@ -1,12 +1,13 @@
 //  replica_view: applies a new view to this storage's partitions (replication 7). The new state depends on
 //  the data that a copy has, not on its previous role.
 //  SPDX-License-Identifier: MPL-2.0
+#include "capture/poll_wait.h"
 #include "capture/replica_feed.h"
 #include "eventual/ap.h"
 #include "limits/storage_limits.h"
 #include "limits/storage_maps.h"
 #include "log/held_replies.h"
-#include "log/journal_writer.h"
+#include "log/log_journal.h"
 #include "log/replica_lock.h"
 #include "partition/session_id.h"
 #include "queues/queue_tracker.h"
@@ -242,7 +243,7 @@ s_renew (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
     if (row->reps_count == 1 && !s_has_data (part)) // It is lost, and its numbers have gone on since
         return;
     if (part->role == ROLE_PRIMARY)
-        replica_lock_abandon (self, part);
+        parking_redirect (self, part, now);
     s_set_role (self, part, ROLE_BACKUP, now); // With all data that there is
     replica_begin (self, part, start, JOURNAL_BEGINS_EMPTY);
 }
@@ -339,7 +340,7 @@ s_wake_polls (storage_t *self, const partition_t *part, const part_t *row)
 {
     bool renews = replica_precedes_restore (self, part->sequence);
     if (part->role == ROLE_PRIMARY && (row->primary != self->cluster.self || renews))
-        replica_wake_polls (self, UINT64_MAX);
+        poll_wait_wake (self, UINT64_MAX);
 }
 
 //  Watchers must not see a history that has gaps or may differ from the committed log. A log entry ends
@@ -420,7 +421,7 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
     part->journal.commit_at = now;
     part->epoch = row->epoch;
     if (role != ROLE_PRIMARY && old == ROLE_PRIMARY)
-        replica_lock_abandon (self, part);
+        parking_redirect (self, part, now);
     if (role == ROLE_PRIMARY) {
         if (!s_become_primary (self, part, row, start, now)) {
             part->epoch--; // So that storage_replicate applies the row again
@@ -509,7 +510,7 @@ storage_set_view (storage_t *self, const view_t *view, uint64_t now)
     bool alone = me && copy->members_count == 1 && !cluster->watch;
     bool waits = !alone || self->config.durable == DURABLE_ALWAYS || self->config.member;
     if (cluster->waits != waits) // This changes which log entries are visible
-        replica_wake_polls (self, UINT64_MAX);
+        poll_wait_wake (self, UINT64_MAX);
     if (!cluster->waits && waits) // Changes made alone are committed
         for (uint32_t local = 0; local < self->local_partitions; local++)
             self->partitions[local].commit = self->partitions[local].sequence;

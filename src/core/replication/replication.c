@@ -8,7 +8,7 @@
 #include "limits/storage_limits.h"
 #include "log/barrier.h"
 #include "log/held_replies.h"
-#include "log/journal_writer.h"
+#include "log/log_journal.h"
 #include "log/replica_lock.h"
 #include "stats/stats.h"
 #include "wire/status.h"
@@ -371,8 +371,6 @@ replication_close (storage_t *self)
     buf_clear (&cluster->unsynced);
     buf_clear (&cluster->settled);
     storage_cut_end (self);
-    for (lock_waiter_t *parked; (parked = LIST_FIRST (&cluster->parked.waiters));)
-        lock_waiters_destroy (&cluster->parked, &parked);
     buf_clear (&self->cluster.lock_result);
     ap_destroy (&cluster->ap);
     buf_clear (&cluster->ap_held);

@@ -177,7 +177,7 @@ storage_session (const storage_t *self, const uint8_t random[SESSION_RANDOM], ui
 void
 replication_close (storage_t *self);
 
-//  Asks other members to evict if this one is short of memory. Returns true if it has to be called again soon.
+//  Asks other members to evict if this one is short of memory. Returns true if it is due again soon.
 bool
 replication_ask_for_room (storage_t *self, uint64_t now);
 

@@ -30,7 +30,7 @@ typedef struct op_context {
     bool open;              // An entry is open in the partition's log
     bool settled;           // The reply waits only for `saw`: nothing was executed
     bool stale;             // A read that a backup may answer, and answers
-    bool parked;            // The reply is delayed until the lock is granted
+    bool parked;            // The request waits, and is answered later
     bool lock_moves;        // A waiter may get the lock now
     bool grouped;           // Several changes share one log entry and version (write_set.h)
     bool watched;           // The change that call_open began belongs in the map's history
@@ -61,7 +61,7 @@ typedef void (op_fn) (op_context_t *call);
 //  Updates the counters of the storage actor, and of the map if there is one.
 #define CALL_COUNT(call, field)                                                                              \
     do {                                                                                                     \
-        (call)->storage->stats->field++;                                                                      \
+        (call)->storage->stats->field++;                                                                     \
         if ((call)->map)                                                                                     \
             (call)->map->counts->field++;                                                                    \
     } while (0)
@@ -144,5 +144,12 @@ op_is_lock (unsigned op)
 //  Adds a use of a key to the statistics of hot keys.
 void
 storage_sample_key (storage_t *self, bytes_t map, bytes_t key, bool writes, uint64_t now);
+
+//  A string counts as one element, and a missing entry as none.
+static inline uint32_t
+entry_elements (const entry_t *entry)
+{
+    return !entry ? 0 : entry_is_collection (entry) ? collection_count (entry_value (entry)) : 1;
+}
 
 #endif

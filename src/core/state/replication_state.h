@@ -5,7 +5,6 @@
 
 #include "base/stall_timer.h"
 #include "cluster/wait_window.h"
-#include "lock/lock_waiters.h"
 #include "partition/pending_replies.h"
 #include "storage_types.h"
 
@@ -71,7 +70,6 @@ typedef struct {
     buf_t link_message; // Scratch buffer for probes and relayed bodies
     pending_replies_t pending_replies;
     bool has_ready_replies; // See replica_send_ready_replies
-    lock_waiters_t parked; // Waiting replies to LOCK
     reply_dep_t *marks;    // Marks of the message being executed
     uint32_t mark_count, mark_room;
     uint64_t late_messages; // Numbers the messages that were settled without a read lease

@@ -6,16 +6,23 @@
 #include "partition/lock_index.h"
 #include "partition/partition.h"
 #include "partition/read_guard.h"
-#include "queues/key_waiters.h"
-#include "queues/tickets.h"
 #include "store/access_clock.h"
-#include "waiting/intent_waiters.h"
-#include "watch/parked_polls.h"
+#include "watch/map_history.h"
 #include "alarm.h"
 #include "last_publications.h"
 #include "missing_keys.h"
 #include "replication_state.h"
 #include "scan_filter.h"
+
+//  What a parked request waits for (waiting/parking.h).
+typedef enum {
+    WAIT_KEY,         // A change of its key
+    WAIT_TICKET,      // Its turn among the clients that are blocked on a key
+    WAIT_LOCK,        // A lock
+    WAIT_TRANSACTION, // The end of a transaction that has locked or claimed its key
+    WAIT_CHANGES,     // A change that a watch has to report
+    WAIT_KINDS
+} wait_kind_t;
 
 struct storage {
     storage_config_t config;
@@ -55,10 +62,12 @@ struct storage {
     storage_sandbox_t sandbox;
     void *scripts; // The state of config.scripts
     //  These let a request skip the features that are not in use.
+    uint32_t waiting[WAIT_KINDS]; // How many are in a line
     bool feeding; // capture/replica_feed.h
     bool has_claims; // transactions/claims.h
     struct archive *archive; // capture/archive.h; NULL: no backup is being made
     //  Each layer defines its state itself, so adding a field there concerns no other layer.
+    struct parking *parking;
     struct capture *capture;
     struct transactions *transactions;
     struct write_set *write_set;
@@ -67,14 +76,6 @@ struct storage {
     struct command_buffers *commands;
     struct queues *queues;
     struct housekeeping *housekeeping;
-    intent_waiters_t intent_waiters;
-    parked_polls_t polls;
-    struct {
-        uint64_t appended; // histories.appended at the last refresh, or when the present delay began
-        uint64_t due;      // When that delay ends; 0: there is none
-    } refresh;             // Of the cursors of parked polls (op_poll.c)
-    key_waiters_t waiters;
-    tickets_t tickets;
 };
 
 //  The sizes of the private states, which storage_new allocates and fills with zeros.
@@ -86,10 +87,6 @@ storage_level (const storage_t *self)
 {
     return self->cluster.view ? self->cluster.view->level : VIEW_LEVEL;
 }
-
-//  op_poll.c: answers the parked polls that are due. Returns the milliseconds until the next one times out.
-uint64_t
-polls_answer (storage_t *self, uint64_t now);
 
 //  The replica of the partition with that number; NULL if another storage actor has it, or there is none.
 static inline partition_t *
@@ -104,6 +101,13 @@ static inline uint64_t
 replica_range_start (const storage_t *self, uint64_t epoch)
 {
     return numbering_start (&self->cluster.view->numbering, epoch);
+}
+
+//  The last log entry that a primary may show to watchers.
+static inline uint64_t
+replica_visible (const storage_t *self, const partition_t *part)
+{
+    return self->cluster.waits ? part->commit : part->sequence;
 }
 
 #endif

@@ -93,10 +93,6 @@ typedef void (storage_node_fn) (void *arg, const request_t *request, buf_t *out)
 //  Called when a GET with the option `track` has read a key, at the owner. hash: storage_hash of the key.
 typedef void (storage_track_fn) (void *arg, bytes_t map, bytes_t key, uint64_t hash, uint32_t partition);
 
-//  Detaches the lock waiters whose connection has closed (waiter_detach). is_connected receives the first
-//  frame of request_batch_t.before.
-typedef bool (storage_connected_fn) (void *arg, bytes_t route);
-
 //  One body being executed. Attachments live as long as the body.
 typedef struct {
     mp_reader_t reader;
@@ -128,7 +124,7 @@ typedef struct {
     size_t before_count;
     uint32_t delayed_connection; // The upper half of the last in-order ID that has to be sent again, or 0
     uint64_t parked; // Number of records with delayed replies
-    bool is_resumed; // It holds one record from intent_waiters.h
+    struct parked *resumed; // If not NULL, the batch holds only this request (waiting/parking.h)
     struct in_place *spanning; // If not NULL, an EXEC is given to in_place_exec
     //  Called before each request that audit_covers. NULL: nobody is told
     void (*audit) (void *audit_arg, const request_t *request);

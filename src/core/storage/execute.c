@@ -18,6 +18,7 @@
 #include "operations/ap_execute.h"
 #include "operations/in_place.h"
 #include "operations/operations.h"
+#include "queues/tickets.h"
 #include "security/audit.h"
 #include "stats/stats.h"
 #include "transactions/claims.h"
@@ -227,10 +228,10 @@ s_execute_key (op_context_t *call, s_item_t *item)
     if (self->intents && !intents_admit (call, item->request.key))
         return;
     if (self->has_claims && claims_delay (call, &item->request, 0)) {
-        intent_waiters_add (call);
+        intents_wait (call);
         return;
     }
-    if (self->tickets.lines.count && !tickets_admit (call)) {
+    if (self->waiting[WAIT_TICKET] && !tickets_admit (call)) {
         if (call->status == ZGRID_NOTFOUND)
             call_finish (call);
         return;
@@ -425,7 +426,7 @@ static void
 s_count (storage_t *self, const request_batch_t *batch, const s_item_t *items, unsigned count)
 {
     op_stats_t *op_stats = self->op_stats;
-    if (!op_stats || count == 0 || batch->is_resumed)
+    if (!op_stats || count == 0 || batch->resumed)
         return;
     for (unsigned at = 0; at < count;) {
         op_stats_run_t run = { .op = items[at].request.op };

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "calls/command_buffers.h"
 #include "capture/archive.h"
+#include "capture/poll_wait.h"
 #include "companion/companions.h"
 #include "eventual/ap.h"
 #include "limits/storage_limits.h"
@@ -97,12 +98,12 @@ storage_new (const storage_config_t *config, epochs_t *epochs)
     self->cluster.dirty = mem_alloc (self->local_partitions * sizeof (uint32_t));
     self->tallies = self->pool.tallies = mem_alloc_zero (self->local_partitions + 1, sizeof (store_tally_t));
     self->op_stats = config->op_stats ? op_stats_new (config->op_stats) : NULL;
-    parked_polls_init (&self->polls, &self->secret);
     bool has_histories = histories_init (&self->histories, self->local_partitions,
                                          config->history_bytes ? config->history_bytes
                                                                : HISTORY_BYTES_DEFAULT);
-    if (!has_histories || !self->pool.heap || !self->pool.tables || !self->pool.reclaim || !self->partitions
-        || !self->words || !self->cluster.dirty || !self->tallies
+    if (!has_histories || !parking_open (self, storage_execute_parked) || !self->pool.heap
+        || !self->pool.tables || !self->pool.reclaim || !self->partitions || !self->words
+        || !self->cluster.dirty || !self->tallies
         || (config->op_stats && (!self->op_stats || !queue_tracker_open (self)))) {
         storage_destroy (&self);
         return NULL;
@@ -137,11 +138,8 @@ s_clear_collections (storage_t *self)
     buf_clear (&self->commands->result);
     buf_clear (&self->companions->due.leases);
     buf_clear (&self->companions->due.garbage);
-    key_waiters_clear (&self->waiters);
-    tickets_clear (&self->tickets);
     write_set_clear (self);
     claims_clear (self);
-    intent_waiters_clear (&self->intent_waiters);
 }
 
 void
@@ -174,7 +172,9 @@ storage_destroy (storage_t **self_p)
     replication_close (self);
     s_clear_collections (self);
     archive_end (self);
-    parked_polls_clear (&self->polls);
+    parking_close (self);
+    poll_wait_close (self);
+    buf_clear (&self->commands->late_reply);
     histories_clear (&self->histories);
     limits_close (self);
     map_free_all (self);

@@ -48,13 +48,13 @@ storage_set_sandbox (storage_t *self, storage_sandbox_t sandbox);
 void
 storage_drop_copies (storage_t *self, bool all);
 
-//  Answers the parked POLL and WAIT requests that have changes, or whose wait is over. Call it at the end of
-//  a turn. Returns the milliseconds until the next call; UINT64_MAX: after the next event.
+//  Executes the parked requests that are due. Call it at the end of a turn. Returns the milliseconds until
+//  the next call; UINT64_MAX: after the next event.
 uint64_t
-storage_answer_polls (storage_t *self, uint64_t now);
-//  True if that has to be called because of a change.
-bool
-storage_has_due_polls (const storage_t *self);
+storage_resume (storage_t *self, uint64_t now);
+//  Executes one of them on behalf of waiting/parking.h.
+void
+storage_execute_parked (storage_t *self, struct parked *parked, uint64_t now);
 
 //  Answers all remaining records with a status, without executing them.
 void

@@ -15,6 +15,7 @@
 #include "queues/queue_tracker.h"
 #include "state/map.h"
 #include "stats/stats.h"
+#include "waiting/parking.h"
 #include "wire/status.h"
 #include "table_limits.h"
 
@@ -76,9 +77,7 @@ storage_stats (storage_t *self)
     stats->histories = self->histories.count;
     stats->histories_ended = self->histories.ended;
     stats->history_dropped = self->histories.dropped;
-    stats->watch_polls = self->polls.envelopes.count;
-    stats->key_waiters = self->waiters.timers.count;
-    stats->parked = self->cluster.parked.count;
+    parking_report (self, stats);
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         const partition_t *part = &self->partitions[local];
         stats->log_bytes += oplog_size (&part->log);

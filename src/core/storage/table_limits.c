@@ -7,6 +7,7 @@
 #include "queues/queue_tracker.h"
 #include "state/storage_state.h"
 #include "stats/stats.h"
+#include "waiting/parking.h"
 #include "housekeeping_impl.h"
 
 #define S_INTERVAL_MS 1000
@@ -20,14 +21,6 @@ s_check (storage_t *storage, uint64_t used, uint64_t limit, const char *what, ui
     alarms_check_limit (&storage->alarms, used, limit, what, now);
 }
 
-static void
-s_check_waiters (storage_t *storage, const lock_waiters_t *envelopes, size_t bytes, uint64_t now)
-{
-    s_check (storage, envelopes->count, LOCK_WAITERS_ALL_MAX, S_WAITING, now);
-    s_check (storage, envelopes->bytes, LOCK_WAITERS_BYTES_MAX, "bytes of " S_WAITING, now);
-    s_check (storage, bytes, WAITER_BYTES_MAX, "bytes of " S_WAITING, now);
-}
-
 void
 table_limits_review (storage_t *storage, uint64_t now)
 {
@@ -36,10 +29,10 @@ table_limits_review (storage_t *storage, uint64_t now)
     storage->housekeeping->table_limits = (table_limits_t) { .due_at = now + S_INTERVAL_MS };
     s_check (storage, replication_lock_backlog (storage), REPLICA_LOCK_BACKLOG_MAX,
              "bytes of lock changes in one migration; reduce the load until it ends", now);
-    s_check_waiters (storage, &storage->cluster.parked, 0, now);
-    s_check_waiters (storage, &storage->waiters.envelopes, storage->waiters.bytes, now);
-    s_check_waiters (storage, &storage->intent_waiters.envelopes, storage->intent_waiters.bytes, now);
-    s_check (storage, storage->tickets.bytes, WAITER_BYTES_MAX, "bytes of " S_WAITING, now);
+    for (wait_kind_t kind = 0; kind < WAIT_KINDS; kind++) {
+        s_check (storage, storage->waiting[kind], PARKED_MAX, S_WAITING, now);
+        s_check (storage, parking_bytes (storage, kind), PARKED_BYTES_MAX, "bytes of " S_WAITING, now);
+    }
     metadata_check_limit (storage, limits_bytes_left (storage), now);
     if (storage_level (storage) >= FEATURE_MANY_FENCES)
         return;
@@ -58,7 +51,4 @@ table_limits_report (const storage_t *storage, stats_t *stats)
     stats->learner_lock_bytes = replication_lock_backlog (storage);
     stats->tracked_queues = queue_tracker_count (storage);
     stats->missing_keys = (uint64_t) storage->missing_keys.count + storage->loads.count;
-    stats->waiter_bytes = storage->cluster.parked.bytes + storage->waiters.envelopes.bytes
-                          + storage->waiters.bytes + storage->intent_waiters.envelopes.bytes
-                          + storage->intent_waiters.bytes + storage->tickets.bytes;
 }

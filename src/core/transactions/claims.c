@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "state/call.h"
+#include "intents.h"
 #include "transactions_impl.h"
 
 #define S_KEYS_MAX 16384
@@ -215,7 +216,7 @@ claims_end (op_context_t *call, const request_t *record, uint64_t ticket)
     s_leave_line (claim, ticket, call->moment.now);
     if (claim->holder.ticket == ticket && call->moment.now < claim->until) {
         claim->until = call->moment.now;
-        intent_waiters_wake (call->storage, call->partition);
+        intents_wake (call->storage, call->partition);
     }
 }
 

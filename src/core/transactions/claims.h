@@ -29,7 +29,7 @@ claims_request (struct op_context *call, uint64_t *retry);
 void
 claims_grant (struct op_context *call, const request_t *record);
 
-//  True if the record has to wait for another ticket's claim. Prepares the call for intent_waiters_add.
+//  True if the record has to wait for another ticket's claim. Prepares the call for intents_wait.
 bool
 claims_delay (struct op_context *call, const request_t *record, uint64_t ticket);
 

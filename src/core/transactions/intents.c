@@ -10,6 +10,8 @@
 #include "base/fault_rules.h"
 #include "base/key_index.h"
 #include "commit/intent.h"
+#include "stats/stats.h"
+#include "waiting/parking.h"
 #include "transactions_impl.h"
 
 const size_t transactions_state_size = sizeof (struct transactions);
@@ -57,7 +59,7 @@ intents_forget (storage_t *self, partition_t *part)
 {
     s_withdraw_promises (self, part);
     lock_index_clear (&part->locked_keys);
-    intent_waiters_wake (self, part);
+    intents_wake (self, part);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -67,7 +69,7 @@ void
 intents_publish (storage_t *self, partition_t *part)
 {
     read_guard_lock (part->shared, s_update_index (self, part)->summary);
-    intent_waiters_wake (self, part);
+    intents_wake (self, part);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -100,11 +102,12 @@ bool
 intents_admit (op_context_t *call, bytes_t key)
 {
     bool writes = op_info (call->request->op)->writes;
-    if (call->request->op == OP_WAIT && call->options.given & OPT_ticket) // It must keep its place in line
+    //  These get only a hint, and must keep their place in line.
+    if (call->request->op == OP_WAIT && (call->options.given & OPT_ticket || call_resumed (call, WAIT_KEY)))
         return true;
     if (call->stale || (writes ? LEFT_OUT (intent_writes) : LEFT_OUT (intent_reads)))
         return true;
-    return intents_allow (call, NULL, &key, 1) || intent_waiters_add (call);
+    return intents_allow (call, NULL, &key, 1) || intents_wait (call);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -164,4 +167,44 @@ room_t
 intents_promised (const storage_t *self)
 {
     return self->transactions->promised;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Waiting for a locked key
+
+static void
+s_resume_unlocked (storage_t *self, wait_line_t *line, uint64_t now)
+{
+    for (parked_t *parked = TAILQ_FIRST (&line->requests), *next; parked; parked = next) {
+        next = TAILQ_NEXT (parked, in_line);
+        if (!intents_conflict (self, parked->part, (void *) parked->state))
+            (void) parking_resume (self, parked, now);
+    }
+}
+
+//  A sender accepts the offer to park at once, so the offer is not repeated when parking has failed.
+bool
+intents_wait (op_context_t *call)
+{
+    static const wait_rules_t rules = { WAIT_TRANSACTION, .serve = s_resume_unlocked };
+    const wait_for_t wait = { &rules, call->partition->id, WIRE_PARK_MS, sizeof call->conflict };
+    bool asks = call->options.given & (OPT_park | OPT_yield) && !call->batch->resumed;
+    parked_t *parked = asks && call_can_wait (call, WAIT_TRANSACTION) ? call_wait (call, &wait) : NULL;
+    call->status = ZGRID_TRYAGAIN;
+    if (parked) {
+        memcpy (parked->state, &call->conflict, sizeof call->conflict);
+        return false;
+    }
+    bool offers = !asks && storage_level (call->storage) >= FEATURE_PARKING;
+    meta_t meta = { .given = META_retry | (offers ? META_park : 0), .retry = INTENTS_RETRY_MS };
+    call->storage->stats->tryagain++;
+    wire_reply (call->out, call->request->id, ZGRID_TRYAGAIN, value_nil (), 0, &meta);
+    return false;
+}
+
+void
+intents_wake (storage_t *self, const partition_t *part)
+{
+    if (self->waiting[WAIT_TRANSACTION])
+        parking_signal (self, part->id, 0);
 }

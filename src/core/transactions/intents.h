@@ -5,6 +5,8 @@
 
 #include "state/call.h"
 
+#define INTENTS_RETRY_MS 2 // A transaction takes about a millisecond
+
 //  The partition's up-to-date index of intents.
 const lock_index_t *
     intents_index (storage_t *self, partition_t *part);
@@ -52,5 +54,13 @@ call_lock_readers (op_context_t *call)
 //  The room that prepared transactions have been promised.
 room_t
 intents_promised (const storage_t *self);
+
+//  For a request that has met call->conflict: parks it if its sender has asked for that (ADR 70), and
+//  otherwise replies TRYAGAIN. Returns false.
+bool
+intents_wait (op_context_t *call);
+//  Lets the partition's parked requests run, in order of arrival, if their keys are free.
+void
+intents_wake (storage_t *self, const partition_t *part);
 
 #endif

@@ -6,7 +6,6 @@
 #include "lib/inspect.h"
 #include "lib/test.h"
 #include "lock/lock.h"
-#include "lock/lock_waiters.h"
 #include "base/mem.h"
 
 #define BASE(epoch) ((uint64_t) (epoch) << LOCK_COUNT_BITS)
@@ -340,36 +339,4 @@ TEST (a_change_is_what_it_was_after_the_log)
     size = lock_change_encode (&change, value);
     ck_assert (lock_change_decode (bytes_of (value, size), &other));
     ck_assert (!other.has_request);
-}
-
-TEST (what_is_parked_comes_back_as_it_was)
-{
-    lock_waiters_t list = { .count = 0 };
-    bytes_t frames[LOCK_WAITERS_FRAMES_MAX + 1], back[LOCK_WAITERS_FRAMES_MAX];
-    for (int at = 0; at <= LOCK_WAITERS_FRAMES_MAX; at++)
-        frames[at] = bytes_of ("frame", (size_t) at % 6);
-    lock_waiter_t *all[4];
-    for (unsigned at = 0; at < 4; at++) {
-        all[at] = lock_waiters_new (&list, at, frames, 4 * at, 100 + at);
-        ck_assert_ptr_nonnull (all[at]);
-    }
-    ck_assert_ptr_null (lock_waiters_new (&list, 1, frames, LOCK_WAITERS_FRAMES_MAX + 1, 1));
-    mem_fail_at (1);
-    ck_assert_ptr_null (lock_waiters_new (&list, 1, frames, 1, 1));
-    mem_fail_at (0);
-    ck_assert_uint_eq (list.count, 4);
-    for (unsigned at = 0; at < 4; at++) {
-        ck_assert_uint_eq (lock_waiters_before (all[at], back), 4 * at);
-        for (unsigned frame = 0; frame < 4 * at; frame++)
-            ck_assert (bytes_equal (back[frame], frames[frame]));
-        ck_assert_uint_eq (lock_waiters_tag (all[at]), at);
-        ck_assert_uint_eq (lock_waiters_id (all[at]), 100 + at);
-    }
-    static const unsigned order[] = { 2, 0, 3, 1 };
-    for (unsigned at = 0; at < 4; at++)
-        lock_waiters_destroy (&list, &all[order[at]]);
-    lock_waiters_destroy (&list, &all[0]); // None
-    ck_assert (LIST_EMPTY (&list.waiters) && list.bytes == 0 && list.count == 0);
-    list.count = LOCK_WAITERS_ALL_MAX;
-    ck_assert (lock_waiters_full (&list));
 }

@@ -6,7 +6,7 @@
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
-#include "log/journal_writer.h"
+#include "log/log_journal.h"
 
 #define WAITS 999
 

@@ -8,8 +8,8 @@
 #include "lock/lock.h"
 #include "base/mem.h"
 #include "partition/session_id.h"
-#include "log/replica_lock.h"
 #include "stats/stats.h"
+#include "waiting/parking.h"
 
 #define WAITS 999
 
@@ -190,7 +190,7 @@ TEST (a_disconnected_waiter_is_passed_over_unless_it_returns_in_time)
     for (int waiter = 2; waiter <= 4; waiter++)
         s_lock (&copies, 0, (uint64_t) waiter, waiter, 60000, 30000);
     copies_run (&copies, 50);
-    storage_detach_waiters (copies.storage[0], s_is_never_connected, NULL, copies.now);
+    parking_check_connections (copies.storage[0], s_is_never_connected, NULL, copies.now);
     s_unlock (&copies, 0, 10, s_token (&copies, 1));
     s_lock (&copies, 0, 5, 5, 60000, 30000);
     s_lock (&copies, 0, 4, 4, 60000, 30000);

@@ -7,7 +7,7 @@
 #include "lib/command_rig.h"
 #include "lib/test.h"
 #include "router/watch_monitor.h"
-#include "storage/parked_requests.h"
+#include "waiting/parking.h"
 #include "state/storage_state.h"
 #include "stats/stats.h"
 
@@ -148,7 +148,7 @@ s_run (uint64_t milliseconds)
             forward_turn (s_forward, s_rig.moment.now);
             busy = s_drain (&s_requests, s_execute);
             storage_flush (s_rig.storage[0], s_rig.moment.now);
-            storage_answer_polls (s_rig.storage[0], s_rig.moment.now);
+            storage_resume (s_rig.storage[0], s_rig.moment.now);
             busy = s_drain (&s_replies, s_receive) || busy;
         }
         if (s_rig.moment.now >= end)
@@ -696,7 +696,7 @@ TEST_LOOP (a_waiting_watch_ends_with_its_permission_at_the_router_and_at_the_sto
     for (int round = 0; round < 2; round++) {
         ck_assert_uint_eq (s_got.count, 0);
         if (_i)
-            parked_requests_check (s_rig.storage[0], s_may, round ? watched : other, s_rig.moment.now);
+            parking_check_permissions (s_rig.storage[0], s_may, round ? watched : other, s_rig.moment.now);
         else
             forward_check_permissions (s_forward, s_may, round ? watched : other, s_rig.moment.now);
         s_run (100);

@@ -12,7 +12,7 @@ static void
 s_run (uint64_t milliseconds)
 {
     for (uint64_t end = s_copies.now + milliseconds; s_copies.now < end; copies_run (&s_copies, 5))
-        storage_answer_polls (s_copies.storage[0], s_copies.now);
+        storage_resume (s_copies.storage[0], s_copies.now);
 }
 
 static void

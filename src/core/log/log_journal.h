@@ -1,11 +1,11 @@
-//  journal_writer: passes log entries and pieces of snapshots to the journal.
+//  log_journal: passes log entries and pieces of snapshots to the journal.
 //  SPDX-License-Identifier: MPL-2.0
-#ifndef JOURNAL_WRITER_H_INCLUDED
-#define JOURNAL_WRITER_H_INCLUDED
+#ifndef LOG_JOURNAL_H_INCLUDED
+#define LOG_JOURNAL_H_INCLUDED
 
+#include "journal/journal_block.h"
 #include "partition/partition.h"
 #include "state/storage_types.h"
-#include "journal/journal_block.h"
 
 //  Entries that the journal has not reported as synced, by the batch that they were in.
 typedef struct {
@@ -25,15 +25,6 @@ replica_write_commit (storage_t *self, partition_t *part);
 //  Gives a piece that a learner has taken to the journal. Returns its batch; 0: out of memory.
 uint64_t
 replica_write_piece (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries);
-
-//  The last entry that a member may acknowledge or commit before its next sync; UINT64_MAX: any.
-static inline uint64_t
-replica_sync_limit (const storage_config_t *config, const replica_journal_t *journal)
-{
-    if (!config->member || journal->sync_last <= journal->synced)
-        return UINT64_MAX;
-    return journal->synced >= journal->sync_first ? journal->synced : journal->sync_first - 1;
-}
 
 //  True if a reply waits until the journal has written what it was given: records must not be gathered.
 bool

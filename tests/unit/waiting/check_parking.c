@@ -1,9 +1,9 @@
-//  check_parked_requests: a parked LOCK or WAIT ends when its user's permission or its member's lease does.
+//  check_parking: the order and deadlines of parked requests, and what ends them early.
 //  SPDX-License-Identifier: MPL-2.0
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
-#include "storage/parked_requests.h"
+#include "waiting/parking.h"
 
 static copies_t s_copies;
 
@@ -32,7 +32,7 @@ s_ask (copies_ask_t ask)
 static int
 s_status (uint64_t id)
 {
-    storage_answer_polls (s_copies.storage[0], s_copies.now);
+    storage_resume (s_copies.storage[0], s_copies.now);
     copies_run (&s_copies, 20);
     const copies_reply_t *reply = copies_reply (&s_copies, id);
     return reply ? (int) reply->status : -1;
@@ -46,13 +46,13 @@ s_rejects_secret (void *arg, bytes_t route, uint32_t rights, bytes_t name, denia
     return !bytes_is (name, "secret");
 }
 
-TEST_CASE ("parked_requests", .setup = s_set_up, .teardown = s_tear_down);
+TEST_CASE ("parking", .setup = s_set_up, .teardown = s_tear_down);
 
 TEST (only_the_waits_that_lost_their_permission_end)
 {
     for (uint64_t id = 1; id <= 20; id++)
         s_ask ((copies_ask_t) { .op = OP_WAIT, .id = id, .map = id % 3 ? "secret" : "open" });
-    parked_requests_check (s_copies.storage[0], s_rejects_secret, NULL, s_copies.now);
+    parking_check_permissions (s_copies.storage[0], s_rejects_secret, NULL, s_copies.now);
     for (uint64_t id = 1; id <= 20; id++)
         ck_assert_int_eq (s_status (id), id % 3 ? ZGRID_DENIED : -1);
 }
@@ -62,7 +62,7 @@ TEST (a_denied_waiter_never_gets_the_lock)
     s_ask ((copies_ask_t) { .op = OP_LOCK, .id = 1, .map = "secret", .px = 500 });
     s_ask (
         (copies_ask_t) { .op = OP_LOCK, .id = 2, .map = "secret", .px = 9000, .wait = 9000, .session = 1 });
-    parked_requests_check (s_copies.storage[0], s_rejects_secret, NULL, s_copies.now);
+    parking_check_permissions (s_copies.storage[0], s_rejects_secret, NULL, s_copies.now);
     ck_assert_int_eq (s_status (2), ZGRID_DENIED);
     copies_run (&s_copies, 600);
     s_ask ((copies_ask_t) { .op = OP_TRYLOCK, .id = 3, .map = "secret", .px = 500 });
@@ -79,4 +79,47 @@ TEST (a_member_without_a_lease_never_reports_an_empty_queue)
     copies_run (&s_copies, LEASE_ISOLATION_MS);
     s_ask ((copies_ask_t) { .op = OP_TAKE, .id = 2 });
     ck_assert_int_eq (s_status (2), ZGRID_UNAVAILABLE);
+}
+
+static bool
+s_is_never_connected (void *arg, bytes_t route)
+{
+    (void) arg, (void) route;
+    return false;
+}
+
+TEST (a_client_that_has_gone_leaves_nothing_behind)
+{
+    s_ask ((copies_ask_t) { .op = OP_LOCK, .id = 1, .px = 9000 });
+    s_ask ((copies_ask_t) { .op = OP_LOCK, .id = 2, .px = 9000, .wait = 9000 });
+    s_ask ((copies_ask_t) { .op = OP_WAIT, .id = 3 });
+    ck_assert_uint_gt (storage_stats (s_copies.storage[0])->waiter_bytes, 0);
+    parking_check_connections (s_copies.storage[0], s_is_never_connected, NULL, s_copies.now);
+    ck_assert (parking_is_empty (s_copies.storage[0]));
+    ck_assert_uint_eq (storage_stats (s_copies.storage[0])->waiter_bytes, 0);
+}
+
+TEST (a_waiter_that_is_woken_in_vain_keeps_its_place_and_its_deadline)
+{
+    s_ask ((copies_ask_t) { .op = OP_WAIT, .id = 1, .wait = 1000 });
+    s_ask ((copies_ask_t) { .op = OP_WAIT, .id = 2, .wait = 1000 });
+    const parked_t *first = parking_first (s_copies.storage[0], s_copies.storage[0]->partitions);
+    uint64_t until = first->until;
+    s_ask ((copies_ask_t) { .op = OP_PUT, .id = 3, .value = "v" });
+    s_ask ((copies_ask_t) { .op = OP_DEL, .id = 4 });
+    ck_assert_int_eq (s_status (1), -1);
+    ck_assert_uint_eq (first->until, until);
+    s_ask ((copies_ask_t) { .op = OP_PUT, .id = 5, .value = "v" });
+    ck_assert_int_eq (s_status (1), ZGRID_OK);
+    ck_assert_ptr_null (copies_reply (&s_copies, 2));
+    ck_assert_int_eq (s_status (2), ZGRID_OK);
+}
+
+TEST (a_lost_lease_ends_a_wait_before_its_deadline)
+{
+    s_ask ((copies_ask_t) { .op = OP_WAIT, .id = 1 });
+    lease_set (&s_copies.lease[0], 0, 1);
+    ck_assert_int_eq (s_status (1), -1);
+    copies_run (&s_copies, WIRE_WAIT_MAX / 2);
+    ck_assert_int_eq (s_status (1), ZGRID_TRYAGAIN);
 }

@@ -1,6 +1,6 @@
-//  journal_writer: see journal_writer.h.
+//  log_journal: see log_journal.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "journal_writer.h"
+#include "log_journal.h"
 
 #include "capture/replica_feed.h"
 #include "capture/snapshot_chunk.h"
