@@ -5,6 +5,7 @@
 #include "base/string_patch.h"
 #include "capture/replica_history.h"
 #include "capture/snapshot_reader.h"
+#include "cluster/feature.h"
 #include "collection/small_hash.h"
 
 #define S_PATCHED_MIN 1024 // Shorter strings are cheap to store whole, which lets local readers use them

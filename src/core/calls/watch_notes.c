@@ -3,6 +3,7 @@
 #include "watch_notes.h"
 
 #include "capture/replica_history.h"
+#include "cluster/feature.h"
 #include "collection/effects.h"
 #include "transactions/write_set.h"
 #include "command_buffers.h"

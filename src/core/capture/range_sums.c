@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/feature.h"
 #include "state/map.h"
 #include "stats/stats.h"
 #include "slice_digest.h"

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/fault_rules.h"
+#include "cluster/feature.h"
 #include "state/map.h"
 #include "snapshot_chunk.h"
 

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "footprint.h"
 
+#include "cluster/feature.h"
 #include "cluster/sizes.h"
 #include "collection/companion_name.h"
 #include "eventual/ap.h"

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "metadata_memory.h"
 
+#include "cluster/feature.h"
 #include "partition/partition.h"
 #include "state/storage_state.h"
 #include "limits_impl.h"

@@ -4,6 +4,7 @@
 
 #include "base/fault_rules.h"
 #include "base/mem.h"
+#include "cluster/feature.h"
 #include "collection/companion_name.h"
 #include "commit/intent.h"
 #include "eventual/ap.h"

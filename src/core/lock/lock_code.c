@@ -10,6 +10,7 @@
 #include "lock_impl.h"
 
 #include "base/fault_rules.h"
+#include "cluster/feature.h"
 
 #define S_HEAD_SIZE 28
 #define S_LOCK_SIZE 49 // Without its name and waiters

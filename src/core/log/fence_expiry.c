@@ -3,6 +3,7 @@
 #include "fence_expiry.h"
 
 #include "base/fault_rules.h"
+#include "cluster/feature.h"
 #include "state/storage_state.h"
 
 lock_change_t

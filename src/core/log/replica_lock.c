@@ -4,6 +4,7 @@
 #include "replica_lock.h"
 
 #include "capture/log_tail.h"
+#include "cluster/feature.h"
 #include "stats/stats.h"
 #include "transactions/intents.h"
 #include "waiting/parking.h"

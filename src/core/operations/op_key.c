@@ -3,6 +3,7 @@
 #include "calls/collection_call.h"
 #include "calls/load_ticket.h"
 #include "calls/string_write.h"
+#include "cluster/feature.h"
 #include "limits/storage_maps.h"
 #include "queues/queue_mark.h"
 #include "stats/stats.h"

@@ -1,5 +1,6 @@
 //  op_lock: LOCK, TRYLOCK, UNLOCK, LEASE, HELD, and the option fence (doc/dev/replication.md 10).
 //  SPDX-License-Identifier: MPL-2.0
+#include "cluster/feature.h"
 #include "limits/metadata_memory.h"
 #include "limits/storage_limits.h"
 #include "log/fence_expiry.h"

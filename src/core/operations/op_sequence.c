@@ -2,6 +2,7 @@
 //  (replication 24).
 //  SPDX-License-Identifier: MPL-2.0
 #include "calls/op_context.h"
+#include "cluster/feature.h"
 #include "transactions/write_set.h"
 #include "operations.h"
 

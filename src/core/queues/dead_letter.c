@@ -4,6 +4,7 @@
 
 #include "base/utf8.h"
 #include "calls/collection_call.h"
+#include "cluster/feature.h"
 #include "limits/storage_limits.h"
 #include "transactions/intents.h"
 #include "transactions/write_set.h"

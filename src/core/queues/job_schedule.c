@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "job_schedule.h"
 
+#include "cluster/feature.h"
 #include "collection/job_list.h"
 #include "companion/companions.h"
 #include "limits/storage_maps.h"

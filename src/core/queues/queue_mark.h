@@ -8,7 +8,6 @@
 #define QUEUE_MARK_H_INCLUDED
 
 #include "calls/op_context.h"
-#include "cluster/feature.h"
 
 #define QUEUE_MARK_LEVEL FEATURE_QUEUE_MARK // The format level that introduced the mark
 

@@ -3,6 +3,7 @@
 #include "log_check.h"
 
 #include "capture/range_sums.h"
+#include "cluster/feature.h"
 #include "wire/status.h"
 #include "former_replicas.h"
 

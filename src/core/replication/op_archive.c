@@ -6,6 +6,7 @@
 #include "capture/archive_changes.h"
 #include "capture/log_tail.h"
 #include "capture/snapshot_chunk.h"
+#include "cluster/feature.h"
 #include "eventual/ap.h"
 #include "limits/storage_limits.h"
 #include "limits/storage_maps.h"

@@ -1,5 +1,6 @@
 //  outbox: collects messages to other members' storage actors; see replica.h and peer.def.
 //  SPDX-License-Identifier: MPL-2.0
+#include "cluster/feature.h"
 #include "replica.h"
 
 #define S_BODY_MAX (512u << 10) // A larger message is sent before the turn ends

@@ -7,7 +7,6 @@
 #include "base/fault_rules.h"
 #include "capture/log_tail.h"
 #include "capture/replica_history.h"
-#include "cluster/feature.h"
 #include "journal/journal_block.h"
 #include "log/replicated_log.h"
 #include "partition/log_entry.h"

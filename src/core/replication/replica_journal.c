@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "capture/snapshot_chunk.h"
 #include "capture/snapshot_reader.h"
+#include "cluster/feature.h"
 #include "eventual/ap.h"
 #include "journal/disk_watch.h"
 #include "journal/journal_block.h"

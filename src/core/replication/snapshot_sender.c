@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "capture/snapshot_chunk.h"
 #include "capture/snapshot_reader.h"
+#include "cluster/feature.h"
 #include "wire/status.h"
 #include "replica.h"
 

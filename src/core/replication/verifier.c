@@ -1,6 +1,7 @@
 //  verifier: schedules passes and repairs, and raises the alarm; see verifier.h.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
+#include "cluster/feature.h"
 #include "verifier_impl.h"
 
 #define S_REVIEW_MS 1000

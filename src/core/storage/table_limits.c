@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "table_limits.h"
 
+#include "cluster/feature.h"
 #include "limits/metadata_memory.h"
 #include "limits/storage_limits.h"
 #include "queues/queue_tracker.h"

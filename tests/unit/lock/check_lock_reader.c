@@ -4,6 +4,7 @@
 #include "lib/inspect.h"
 #include "lib/test.h"
 #include "lock/lock_reader.h"
+#include "cluster/feature.h"
 
 #define NAMES 2000
 

@@ -4,6 +4,7 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "log/fence_expiry.h"
+#include "cluster/feature.h"
 
 static copies_t s_copies;
 static uint64_t s_id;

@@ -8,6 +8,7 @@
 #include "lib/test.h"
 #include "queues/dead_letter.h"
 #include "stats/stats.h"
+#include "cluster/feature.h"
 
 #define DEAD "{q}.dead"
 

@@ -12,6 +12,7 @@
 #include "state/map.h"
 #include "limits/storage_maps.h"
 #include "stats/stats.h"
+#include "cluster/feature.h"
 
 TEST_CASE ("all", .timeout = TEST_TIMEOUT);
 

@@ -10,6 +10,7 @@
 #include "state/map.h"
 #include "limits/storage_maps.h"
 #include "stats/stats.h"
+#include "cluster/feature.h"
 
 #define S_KEYS 200
 #define S_HOUR 3600000

@@ -8,6 +8,7 @@
 #include "lock/lock.h"
 #include "state/storage_state.h"
 #include "stats/stats.h"
+#include "cluster/feature.h"
 
 static copies_t s_copies;
 
