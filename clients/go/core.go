@@ -107,6 +107,8 @@ type request struct {
 	optimistic  bool      // It may be in flight together with other such requests on its keys
 	urgent      bool      // It never waits for the client's other requests, because those may be waiting for a claim
 	chained     bool      // It is in the chains of its keys
+	mayPark     bool      // Its primary has offered to keep it until a locked key is free
+	parked      bool      // It is in flight with the option park
 	blockedKeys int       // The number of chains in which it still has to wait
 }
 
@@ -165,17 +167,25 @@ func (r *request) lane() int {
 
 // addDeadline tells the server for how many milliseconds the reply is useful, unless the program has done so itself.
 func (r *request) addDeadline(milliseconds int64) {
+	if r.addOption("\xa8deadline") {
+		r.body = appendInt(r.body, milliseconds)
+	}
+}
+
+// addOption appends an encoded name, which the value must follow. It fails if the option exists or there is no room.
+func (r *request) addOption(name string) bool {
 	if r.options == 0 {
 		for ; r.count < 4; r.count++ {
 			r.body = append(r.body, 0xc0)
 		}
 		r.options, r.count, r.body = len(r.body), 5, append(r.body, 0x80)
 	}
-	const name = "\xa8deadline"
 	if head := r.body[r.options]; head >= 0x80 && head < 0x8f && !bytes.Contains(r.body[r.options:], []byte(name)) {
 		r.body[r.options]++
-		r.body = appendInt(append(r.body, name...), milliseconds)
+		r.body = append(r.body, name...)
+		return true
 	}
+	return false
 }
 
 func (r *request) size() int {
@@ -287,6 +297,7 @@ type machine struct {
 	polls        known // CHANGES and WAIT, which must not hold back the ack of either session
 	questions    known // The client's own
 	later        map[int]*lane
+	followers    map[nearKey][]*request // The requests that wait for a parked one
 	chains       map[nearKey][]*request // See order.go
 	unblocked    bool                   // A held request has been queued, and its caller will not read the reply itself
 	laterAt      int64
@@ -556,10 +567,13 @@ func (m *machine) writeSome(link *link, at int) int {
 		if len(picked) > 0 && (another || size+cost > bodyMost || r.parks()) {
 			break
 		}
+		if (r.mayPark || len(m.followers) > 0) && !m.admit(r) {
+			continue
+		}
 		if guard == "" {
 			guard = r.guard
 		}
-		picked = append(picked, r)
+		picked = append(picked, r.attempt())
 		r.state, r.sentAt = flying, m.now
 		if r.poll {
 			link.polls++

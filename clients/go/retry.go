@@ -87,6 +87,7 @@ func (m *machine) other(link *link, number uint64, what, value any, version uint
 
 // refuse: nothing has happened, or nobody knows. Another attempt, unless there cannot be one.
 func (m *machine) refuse(link *link, r *request, status Status, meta map[string]any) {
+	wasParked := r.parked
 	m.land(r)
 	r.cause, r.refused = textOf(meta["error"]), status
 	if status == StatusSessionExpired || status == StatusStaleRequest {
@@ -114,6 +115,12 @@ func (m *machine) refuse(link *link, r *request, status Status, meta map[string]
 	case status == StatusUnavailable || status == StatusMaybe || status == StatusTimeout:
 		m.learnSoon()
 		pause = min(int64(8)<<min(r.refusals, 10), 200)
+	case meta["park"] != nil && link != m.router && m.now+parkMargin < r.deadline:
+		if r.mayPark = true; wasParked { // An endpoint that ignores the option must not cause a busy loop
+			pause += r.sentAt - m.now
+		} else {
+			pause = 0
+		}
 	case pause == 0:
 		pause = min(int64(1)<<min(r.refusals, 10), 50)
 	}
@@ -206,6 +213,9 @@ func (m *machine) land(r *request) {
 		r.link.polls--
 	}
 	r.state = later
+	if r.parked {
+		m.unpark(r)
+	}
 }
 
 // postpone: it is sent when this time has come, as are the others of its slot.
@@ -265,6 +275,7 @@ func (m *machine) release() {
 		}
 	}
 	slices.SortFunc(requests, func(one, other *request) int { return cmp.Compare(one.id, other.id) })
+	chooseParking(requests)
 	for _, r := range requests {
 		if r.state != later {
 			continue
@@ -485,7 +496,7 @@ func (m *machine) forsakeTake(r *request) {
 	if r.state != flying {
 		m.postpone(&other, 0)
 	}
-	r.state = later // The copy keeps its share of the window
+	r.state, r.parked = later, false // The copy keeps its share of the window, and its followers
 	m.finish(r, StatusMaybe, nil, 0, nil)
 	m.lookAt = min(m.lookAt, other.deadline)
 }

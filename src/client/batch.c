@@ -135,12 +135,14 @@ s_expire (batch_t *self, zgrid_client_t *client)
 int
 batch_finish (batch_t *self, zgrid_client_t *client, uint64_t until)
 {
+    client->batch_until = until;
     while (self->left) {
         wait_turn (client, until);
         if (self->left && wait_is_over (client, until))
             s_expire (self, client);
     }
     client->batch = NULL;
+    client->batch_until = 0;
     return self->failed ? ZGRID_PARTIAL : ZGRID_OK;
 }
 

@@ -127,6 +127,7 @@ struct client_request {
     uint8_t order;    // An order_mode_t
     bool settles;     // It acknowledges or releases a delivery, which needs to know the result
     bool in_run;      // runs.c keeps it in order with other requests for its key
+    bool parks;       // Its next or current attempt may wait at the primary for a locked key
     bool is_encoded;  // Once DONE: the value of the result is MessagePack
 };
 
@@ -371,6 +372,7 @@ struct zgrid_client {
     client_request_t learning[2];                  // HELLO and ROUTES
     uint8_t learning_data[2][48];
     uint64_t learning_until;
+    uint64_t batch_until; // The deadline of the blocking call that is waiting, or 0
     bool reroute;          // Routes have changed: items may be queued for another endpoint now
     uint64_t learn_at;     // Time of the next request; TIME_NEVER: none
     uint64_t learned_at;   // Time of the last request

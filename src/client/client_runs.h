@@ -54,9 +54,11 @@ runs_queue (zgrid_client_t *client, connection_t *target, client_request_t *item
 }
 
 uint8_t *
+runs_add_park (uint8_t *record, uint8_t *end);
+uint8_t *
 runs_join (zgrid_client_t *client, client_request_t *item, uint8_t *record, uint8_t *end);
 
-//  Notes that a request is in flight, and adds `after` to its copy in the message if it needs that. Returns
+//  Notes that a request is in flight, and adds `after` or `park` to its copy in the message if needed. Returns
 //  the new end of the copy.
 static inline uint8_t *
 runs_send (zgrid_client_t *client, client_request_t *item, uint8_t *record, uint8_t *end)
@@ -65,7 +67,7 @@ runs_send (zgrid_client_t *client, client_request_t *item, uint8_t *record, uint
         return runs_join (client, item, record, end);
     if (item->in_run)
         client->runs.slots[item->slot] = RUNS_ALONE | (uint32_t) item->id;
-    return end;
+    return item->parks ? runs_add_park (record, end) : end;
 }
 
 //  Notes that a request is no longer in flight.

@@ -165,6 +165,7 @@ connection_sweep (connection_t *self)
 typedef struct {
     size_t count, bytes; // Records; 0: the window is full, or so nearly that waiting gives fewer messages
     uint16_t guard;      // Under which session; 0: under none
+    bool parks;          // It consists of one record that may be parked
     const client_request_t *blocker; // The next record waits for the reply to this one
 } s_plan_t;
 
@@ -178,7 +179,7 @@ s_plan (const connection_t *self, zgrid_client_t *client)
     client->runs.plan++;
     STAILQ_FOREACH (item, &self->queue, place)
     {
-        if (plan.count == client->batch_records)
+        if (plan.count == client->batch_records || plan.parks || (item->parks && plan.count))
             break;
         uint16_t guard = session_of (client, item);
         if (plan.count
@@ -197,6 +198,7 @@ s_plan (const connection_t *self, zgrid_client_t *client)
         if (!runs_fits_message (client, STAILQ_FIRST (&self->queue), item))
             break;
         plan.guard = guard ? guard : plan.guard;
+        plan.parks = item->parks;
         plan.bytes += item->size;
         charged += item->charge;
         plan.count++;
@@ -321,7 +323,8 @@ s_compose (connection_t *self, zgrid_client_t *client, const s_plan_t *plan)
     bool small = client->pending.last + client->pending.size * 2 + plan->count < UINT32_MAX;
     size_t size = WIRE_SIGNATURE_SIZE + plan->bytes - (small ? plan->count * REQUEST_SPARE : 0)
                   + (guard ? sizeof guard->with : 0);
-    bool is_exact = plan->count == 1 && !runs_may_follow (client, STAILQ_FIRST (&self->queue));
+    bool is_exact = plan->count == 1 && !plan->parks
+                    && !runs_may_follow (client, STAILQ_FIRST (&self->queue));
     if (is_exact && zmq_msg_init_size (&self->unsent, size) != 0)
         return false;
     uint8_t *data = is_exact ? zmq_msg_data (&self->unsent)
@@ -379,7 +382,7 @@ s_send_batch (connection_t *self, zgrid_client_t *client, client_request_t **blo
         || !s_compose (self, client, &plan))
         return false;
     client->poked = true;
-    return s_run (self, client, plan.count) || s_send (self);
+    return (!plan.parks && s_run (self, client, plan.count)) || s_send (self);
 }
 
 //  A plain receive with a time limit.

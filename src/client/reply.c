@@ -482,6 +482,17 @@ s_patience (const client_request_t *item)
     return item->wait_until > now ? item->wait_until - now : 0;
 }
 
+//  A write that is still parked at its deadline would end as MAYBE, so the last attempts do not park.
+static bool
+s_may_park (const zgrid_client_t *client, const client_request_t *item)
+{
+    uint64_t until = client->batch_until;
+    if (item->kind == ITEM_OF_FUTURE)
+        (void) future_client ((const zgrid_future_t *) item, &until);
+    return (item->in_run || item->op == OP_WAIT) && item->connection != client->connections[0]
+           && wait_clock () + UINT64_C (4) * WIRE_PARK_MS < until;
+}
+
 //  Handles BUSY, TRYAGAIN, UNAVAILABLE, MAYBE.
 static int
 s_wait (zgrid_client_t *client, client_request_t *item, unsigned status, const meta_t *meta)
@@ -499,7 +510,7 @@ s_wait (zgrid_client_t *client, client_request_t *item, unsigned status, const m
     if (status != ZGRID_BUSY)
         scout_refused (client);
     client->counters.retried++;
-    retry_later (client, item, pause);
+    retry_later (client, item, item->parks ? 0 : pause);
     return S_AGAIN;
 }
 
@@ -514,6 +525,10 @@ refuse_receive (zgrid_client_t *client, client_request_t *item, const reply_t *r
     if (!meta_decode (reply->meta, &meta))
         return ZGRID_WRONGTYPE;
     item->sends = 0;
+    //  An endpoint that ignores the option repeats its offer immediately, which must not cause a busy loop.
+    bool was_ignored = item->parks && wait_clock () <= item->sent_at + 1;
+    item->parks = status == ZGRID_TRYAGAIN && meta.given & META_park && !was_ignored
+                  && s_may_park (client, item);
     switch (status) {
         case ZGRID_TIMEOUT:
             return item->doubt ? ZGRID_MAYBE : ZGRID_TIMEOUT;

@@ -194,6 +194,7 @@ retry_resend (zgrid_client_t *client, client_request_t *item)
 {
     connection_land (client, item);
     item->doubt = item->writes;
+    item->parks = false;
     client->counters.resent++;
     retry_later (client, item, 0);
 }

@@ -3,6 +3,7 @@
 //  A request names the write in flight before it in the option `after`, and the server rejects it unless that
 //  write has been executed. Servers do not remember a write without a session, so a request that must follow
 //  one goes in the same message, or else waits for its reply. A write always waits for earlier reads.
+//  Requests also wait for the reply to a parked write, because the server would only reject them.
 //
 //  Most requests are alone in their slot, so a key is hashed only when a second request joins the slot.
 //  SPDX-License-Identifier: MPL-2.0
@@ -79,9 +80,11 @@ runs_blocker (zgrid_client_t *client, client_request_t *item)
     s_share_slot (client, item->slot);
     const run_bucket_t *bucket = s_bucket (client, item);
     const client_request_t *write = s_find_earlier (&bucket->writes, item);
+    if (write) // Only the first request of a run may be parked
+        item->parks = false;
     //  Over another connection, the request could arrive first and be rejected.
     if (write
-        && (!write->guard || write->connection != item->connection
+        && (!write->guard || write->parks || write->connection != item->connection
             || (item->guarded && session_of (client, item) != write->guard)))
         return write;
     const client_request_t *read = item->writes ? s_find_earlier (&bucket->reads, item) : NULL;
@@ -112,16 +115,16 @@ runs_queued_on (const zgrid_client_t *client, uint16_t slot)
     return NULL;
 }
 
-//  Makes the record end with a map that has three more options than before. Returns where they belong.
+//  Makes the record end with a map that has `added` more options. Returns where they belong.
 static uint8_t *
-s_extend_options (uint8_t *record, uint8_t *end)
+s_extend_options (uint8_t *record, uint8_t *end, uint8_t added)
 {
     uint32_t fields = *record & 0x0f, count = 0;
     if (fields < S_FIELDS) {
         *record = 0x90 | S_FIELDS;
         if (fields < S_FIELDS - 1)
             *end++ = 0xc0;
-        *end++ = 0x83;
+        *end++ = 0x80 | added;
         return end;
     }
     mp_reader_t reader = mp_of (bytes_of (record + 1, (size_t) (end - record - 1)));
@@ -129,7 +132,7 @@ s_extend_options (uint8_t *record, uint8_t *end)
         mp_skip (&reader);
     uint8_t *map = record + (reader.at - record);
     mp_map (&reader, &count);
-    const uint8_t head[] = { 0xde, 0, (uint8_t) (count + 3) };
+    const uint8_t head[] = { 0xde, 0, (uint8_t) (count + added) };
     size_t size = (size_t) (end - reader.at);
     memmove (map + sizeof head, reader.at, size);
     memcpy (map, head, sizeof head);
@@ -154,17 +157,24 @@ s_add_number (uint8_t *at, const char *name, uint64_t number)
 }
 
 uint8_t *
+runs_add_park (uint8_t *record, uint8_t *end)
+{
+    return s_add_name (s_extend_options (record, end, 1), "park", 0xc3);
+}
+
+uint8_t *
 runs_join (zgrid_client_t *client, client_request_t *item, uint8_t *record, uint8_t *end)
 {
     s_share_slot (client, item->slot);
     const client_request_t *write = s_find_earlier (&s_bucket (client, item)->writes, item);
     s_insert (client, item);
     client->runs.slots[item->slot]++;
+    item->parks = item->parks && !write;
     if (!write || !write->guard)
-        return end;
+        return item->parks ? runs_add_park (record, end) : end;
     //  `after` needs the predecessor's session, which the message's WITH may lack. That needs its own ack.
     const client_session_t *guard = session_find (client, write->guard);
-    end = s_add_name (s_extend_options (record, end), "session", 0xc4);
+    end = s_add_name (s_extend_options (record, end, 3), "session", 0xc4);
     *end++ = sizeof guard->session;
     end = mempcpy (end, guard->session, sizeof guard->session);
     end = s_add_number (end, "ack", pending_low (&client->pending, false));

@@ -469,3 +469,35 @@ TEST (ids_pass_over_what_is_still_in_flight)
     ck_assert_ptr_null (pending_find (&pending, (uint64_t) s_items[0].id | 1ull << 40));
     pending_clear (&pending);
 }
+
+TEST_CASE ("parking", .setup = s_setup, .teardown = s_teardown, .timeout = TEST_TIMEOUT);
+
+TEST (a_request_for_a_locked_key_is_parked_except_near_its_deadline)
+{
+    ck_assert_int_eq (s_put_in ("a", 0), ZGRID_OK);
+    fake_server_set (s_server, FAKE_LOCKED, 1);
+    ck_assert_int_eq (s_get_in ("a", 20000), ZGRID_OK);
+    ck_assert_uint_eq (s_client->counters.retried, 1);
+    fake_server_set (s_server, FAKE_LOCKED, 1);
+    ck_assert_int_ne (s_put_in ("a", 300), ZGRID_OK);
+    ck_assert_uint_eq (fake_server_get (s_server, FAKE_LOCKED), 1);
+}
+
+TEST (writes_behind_a_parked_one_keep_their_order_and_are_retried_once)
+{
+    zgrid_future_t *futures[3];
+    fake_server_set (s_server, FAKE_SESSIONS, 1);
+    s_connect (20000, false);
+    ck_assert_int_eq (s_put_in ("a", 0), ZGRID_OK);
+    fake_server_set (s_server, FAKE_LOCKED, 1);
+    for (int at = 0; at < 3; at++)
+        futures[at] = zgrid_client_put_future (s_client, "map", zgrid_str ("a"),
+                                               zgrid_str (at < 2 ? "old" : "a"), NULL);
+    ck_assert (zgrid_future_wait (futures[2], 0));
+    for (int at = 0; at < 3; at++) {
+        ck_assert_int_eq (zgrid_future_entry (futures[at])->status, ZGRID_OK);
+        zgrid_future_destroy (&futures[at]);
+    }
+    ck_assert_uint_eq (s_client->counters.retried, 3);
+    ck_assert_int_eq (s_get_in ("a", 0), ZGRID_OK);
+}

@@ -169,6 +169,13 @@ s_refused (s_server_t *self, size_t client_socket, const request_t *request, con
            fake_answer_t *answer)
 {
     *answer = (fake_answer_t) { .status = ZGRID_OK };
+    if (options->given & OPT_park)
+        (void) s_countdown (self, FAKE_LOCKED);
+    if (self->numbers[FAKE_LOCKED]) {
+        answer->status = ZGRID_TRYAGAIN;
+        answer->meta = (meta_t) { .given = META_retry | META_park, .retry = 2 };
+        return true;
+    }
     bool busy = s_countdown (self, FAKE_BUSY);
     if (busy || s_countdown (self, FAKE_TRYAGAIN)) {
         answer->status = busy ? ZGRID_BUSY : ZGRID_TRYAGAIN;

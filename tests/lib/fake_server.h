@@ -14,6 +14,7 @@ typedef enum {
     FAKE_BUSY,           // Records that are refused with BUSY
     FAKE_TRYAGAIN,       // With TRYAGAIN
     FAKE_RETRY,          // Milliseconds in meta.retry of those
+    FAKE_LOCKED,         // Records get TRYAGAIN with an offer to park, until this many have accepted it
     FAKE_MOVED,          // Records that are refused with MOVED
     FAKE_MOVED_TO,       // 0: no owner named; n: storage endpoint n
     FAKE_REFUSE,         // Status that all records of keys and partitions get, without an effect

@@ -17,9 +17,10 @@ const { Identity } = require('./identity.js');
 const { Losers } = require('./losers.js');
 const { Decoder, encode, encodeRecord } = require('./msgpack.js');
 const { Ordering } = require('./ordering.js');
+const { Parking } = require('./parking.js');
 const { PendingReads } = require('./reads.js');
 const { DONE, FLYING, HELD, LATER, POLL_SLOT, QUEUED, READ, Request, UNGUARDED, WAITS, WRITE } = require('./request.js');
-const { Runs } = require('./runs.js');
+const { Runs, withOptions } = require('./runs.js');
 const { Search } = require('./search.js');
 const { SessionUse } = require('./sessions.js');
 const { Broken, Frames, SIGNATURE, frame } = require('./wire.js');
@@ -92,6 +93,7 @@ class Machine {
     this.lastId = 1; // 1 is the id of WITH
     this.open = new Map(); // In the order of their ids
     this.reads = new PendingReads((request) => this.place(request));
+    this.parking = new Parking();
     this.losers = new Losers();
     this.ordering = new Ordering(this.open, (request, previous) => {
       if (!this.losers.absorb(request, previous, this.lastId) && !Batch.absorb(this, request)) this.start(request);
@@ -336,10 +338,12 @@ class Machine {
       if (link.flying && (link.flying >= this.window || link.bytes + cost > this.windowBytes)) break;
       const another = guard && request.guard && request.guard !== guard && !request.guard.equals(guard);
       if (parts.length > 2 && (another || size + cost > BODY || request.kind >= WAITS)) break;
+      if (!this.parking.admit(request)) continue;
       waits = request.kind >= WAITS;
       guard ??= request.guard;
       const inRun = this.hasRuns && link !== this.router && request.lane >= 0 && !waits; // A router forms its own runs.
-      parts.push(inRun ? link.runs.send(request, this.open) : request.data);
+      const data = inRun ? link.runs.send(request, this.open) : request.data;
+      parts.push(request.followers ? withOptions(request, { park: true }) : data);
       request.state = FLYING;
       request.sentAt = this.now;
       if (waits) continue; // A LOCK, CHANGES or WAIT is alone: its reply may take a minute
@@ -431,6 +435,7 @@ class Machine {
 
   //  Nothing has happened, or nobody knows: another attempt, unless there cannot be one.
   refuse(link, request, status, meta) {
+    const wasParked = Boolean(request.followers);
     this.land(request);
     request.cause = String(meta.error ?? '');
     request.refused = status;
@@ -452,6 +457,9 @@ class Machine {
     else if (status === S.UNAVAILABLE || status === S.MAYBE || status === S.TIMEOUT) {
       this.learnSoon();
       pause = Math.min(8 * 2 ** request.refusals, 200);
+    } else if (status === S.TRYAGAIN && meta.park && link !== this.router && Parking.accept(request, this.now)) {
+      //  An endpoint that ignores the option must not cause a busy loop.
+      pause = wasParked ? request.sentAt + pause - this.now : 0;
     } else if (!pause) pause = Math.min(2 ** request.refusals, 50);
     request.refusals++;
     this.postpone(request, this.now + pause);
@@ -518,6 +526,7 @@ class Machine {
       if (lane?.flying?.delete(request) && !lane.flying.size) this.laterAt = Math.min(this.laterAt, lane.due);
     }
     request.state = LATER;
+    if (request.followers) for (const follower of this.parking.land(request)) this.postpone(follower);
   }
 
   //  It is sent when this time has come, as are the others of its slot.
@@ -556,7 +565,8 @@ class Machine {
         for (const request of lane.requests) requests.push(request);
       } else this.laterAt = Math.min(this.laterAt, lane.due);
     }
-    for (const request of requests.sort((one, other) => one.rank - other.rank)) {
+    Parking.choose(requests.sort((one, other) => one.rank - other.rank));
+    for (const request of requests) {
       if (request.state !== LATER) continue;
       if (request.renew) this.renew(request);
       this.place(request);

@@ -46,4 +46,4 @@ class Runs {
   }
 }
 
-module.exports = { Runs };
+module.exports = { Runs, withOptions };

@@ -15,7 +15,7 @@ from typing import Any, Callable, Dict, List, Optional, Sequence
 from . import _batches
 from . import errors as E
 from ._identity import Identity
-from ._ordering import Lane, ReadGate, Runs, TransactionGate
+from ._ordering import Lane, Parking, ReadGate, Runs, TransactionGate
 from ._requests import (CONNECTING, DONE, FLYING, IDLE, LATER, NEVER, OPEN, POLL_SLOT, POLLS, QUEUED, READ, UNGUARDED, WAITS,
                         WRITE, Call, Link, Request)
 from ._search import Search
@@ -64,6 +64,7 @@ class Machine:
         self.gate: Optional[TransactionGate] = None    # Exists only while a TRANSACT is unanswered or a request is held
         self.runs: Optional[Runs] = None  # Set by a front end whose calls do not wait for each other
         self.read_gate: Optional[ReadGate] = None  # Likewise
+        self.parking = Parking()
         self.identity = Identity()  # A front end replaces it with the client's.
         self.later_at = self.look_at = self.learn_at = NEVER
         self.learned_at = -NEVER
@@ -372,7 +373,7 @@ class Machine:
             return
         request.state, request.link = QUEUED, link
         link.queue.append(request)
-        link.mixed = link.mixed or request.kind >= WAITS
+        link.mixed = link.mixed or request.kind >= WAITS or request.may_park
         if not link.dirty:
             link.dirty = True
             self.busy.append(link)
@@ -384,7 +385,7 @@ class Machine:
         guards = {request.guard for request in queue if request.guard}
         unsettled = self.later or (self.runs and next(iter(self.open), 0) <= self.session_from)
         if not link.mixed and len(guards) < 2 and len(queue) <= min(self.batch, self.window - link.flying) \
-                and size <= min(BODY, self.window_bytes - link.bytes) \
+                and size <= min(BODY, self.window_bytes - link.bytes) and not self.parking.parked \
                 and not (unsettled and any(map(self._might_overtake, queue))):
             #  The usual case: all fit into one message
             link.queue = []
@@ -428,6 +429,9 @@ class Machine:
             if self._might_overtake(request):
                 self._postpone(request)
                 continue
+            if (request.may_park or self.parking.parked) and not self.parking.admit(request):
+                self.later_at = self.now  # A lane may have been waiting for it.
+                continue
             guard, waits = guard or request.guard, request.kind >= WAITS
             parts.append(request)
             request.state, request.sent_at = FLYING, self.now
@@ -447,6 +451,8 @@ class Machine:
             parts = self.runs.send(requests)
         else:
             parts = [request.data for request in requests]
+        if self.parking.parked:
+            parts = list(map(self.parking.encode, requests, parts))
         if guard:
             parts.insert(0, self._head(guard, self.locks if waits else self.open))
         link.out.append(frame(SIGNATURE + b"".join(parts)))
@@ -481,7 +487,7 @@ class Machine:
             elif 9 <= status <= 16:  # MAYBE to STALE_REQUEST
                 if request.link is link and request.state == FLYING:
                     self._refused(link, request, status, reply[4] or {})
-            elif request.link is link and request.state == FLYING:
+            elif request.link is link and request.state == FLYING and request.followers is None:
                 #  The usual case of _finish
                 del opened[number]
                 request.state, request.reply = DONE, reply
@@ -559,6 +565,7 @@ class Machine:
 
     def _refused(self, link: Link, request: Request, status: int, meta: Dict[str, Any]) -> None:
         """Nothing has happened, or nobody knows: another attempt, unless there cannot be one."""
+        was_parked = request.followers is not None
         self._land(request)
         request.cause, request.refused = str(meta.get("error") or ""), status
         if status in (E.SESSION_EXPIRED, E.STALE_REQUEST):
@@ -580,6 +587,10 @@ class Machine:
         elif status in (E.UNAVAILABLE, E.MAYBE, E.TIMEOUT):
             self.learn_soon()
             pause = min(0.008 * 2 ** request.refusals, 0.2)
+        elif status == E.TRYAGAIN and meta.get("park") and link is not self.router \
+                and self.parking.accept(request, self.now, self.timeout):
+            #  An endpoint that ignores the option must not cause a busy loop.
+            pause = request.sent_at + pause - self.now if was_parked else 0
         elif not pause:
             pause = min(0.001 * 2 ** request.refusals, 0.05)
         request.refusals = min(request.refusals + 1, 10)
@@ -650,6 +661,9 @@ class Machine:
         elif request.state == QUEUED and request.link:
             request.link.mixed = True
         request.state = LATER
+        if request.followers is not None:
+            for follower in self.parking.land(request):
+                self._postpone(follower)
 
     def _postpone(self, request: Request, due: float = 0.0) -> None:
         """It is sent when this time has come, as are the others of its slot."""
@@ -672,7 +686,9 @@ class Machine:
             if not lane.waiting:
                 del self.later[slot]
         self.later_at = min((lane.due for lane in self.later.values() if lane.due > self.now), default=NEVER)
-        for request in sorted(requests):
+        requests.sort()
+        self.parking.choose(requests)
+        for request in requests:
             if request.state != LATER:
                 continue
             if request.renew:

@@ -7,7 +7,7 @@ SPDX-License-Identifier: MPL-2.0
 import heapq
 import re
 from collections import deque
-from typing import Any, Deque, Dict, Iterable, List, Optional, Set, Tuple
+from typing import Any, Callable, Deque, Dict, Iterable, List, Optional, Set, Tuple
 
 from ._losers import Losers
 from ._requests import DONE, FLYING, LATER, READ, WAITS, WRITE, Request
@@ -19,6 +19,15 @@ ORDINARY, OPTIMISTIC = 1, 2  # Bits for the groups whose requests may share a tu
 
 def _is_under_way(request: Request) -> bool:
     return request.state <= FLYING and request.link is not None
+
+
+def _with_options(request: Request, options: Dict[str, Any], pack: Callable[[Any], bytes]) -> bytes:
+    record, end = request.record, len(request.data)
+    if len(record) > 4:
+        end -= len(pack(record[4]))
+        options.update(record[4] or ())
+    #  The encoded id, key and value are reused in an array of six elements, with nil for a missing value.
+    return b"".join((b"\x96", request.data[1:end], b"\xc0" * (4 - len(record)), pack(options)))
 
 
 class Lane:
@@ -103,23 +112,69 @@ class Runs:
         return parts
 
     def _follow(self, request: Request, before: int, ack: int) -> bytes:
-        write, record, data = self.unanswered.get(before), request.record, request.data
+        write = self.unanswered.get(before)
         if write is not None:
             session = write.guard if write.state == FLYING else None
         else:  # A retry has waited for the earlier writes, and the abandoned one may never be executed.
             session = None if request.refusals else self.abandoned.get(before)
         if session is None:
-            return data
+            return request.data
         #  A write gets its session from the WITH at the start of its message.
         options: Dict[str, Any] = {"after": before}
         if not request.guard:
             options.update(session=session, ack=ack)
-        end = len(data)
-        if len(record) > 4:
-            end -= len(self.pack(record[4]))
-            options.update(record[4] or ())
-        #  The encoded id, key and value are reused in an array of six elements, with nil for a missing value.
-        return b"".join((b"\x96", data[1:end], b"\xc0" * (4 - len(record)), self.pack(options)))
+        return _with_options(request, options, self.pack)
+
+
+class Parking:
+    """Lets a request wait at its primary while a transaction has locked its key. Later requests for the key stay in the client
+    meanwhile, because the primary would reject them, or execute them first."""
+
+    MARGIN = 0.4  # A write that is still parked at its deadline would end as MAYBE, so the last attempts do not park.
+
+    def __init__(self) -> None:
+        self.parked: Dict[object, Request] = {}
+        self.pack = packer()
+
+    @staticmethod
+    def _name(request: Request) -> object:
+        return request if request.lane < 0 or request.kind >= WAITS else request.record[1:3]
+
+    def accept(self, request: Request, now: float, timeout: float) -> bool:
+        """Accepts an offer to park, unless the deadline is near. A request of `ask_one` has no call yet."""
+        deadline = min(request.call.deadline, request.limit) if request.call else request.forsaken or request.sent_at + timeout
+        request.may_park = now + self.MARGIN < deadline
+        return request.may_park
+
+    def choose(self, retries: List[Request]) -> None:
+        """Only the first retry for each key may park, because another could overtake an earlier one that is rejected."""
+        first: Dict[object, Request] = {}
+        for request in retries:
+            if request.state == LATER and first.setdefault(self._name(request), request) is not request:
+                request.may_park = False
+
+    def admit(self, request: Request) -> bool:
+        """Returns whether the request may be sent now. Otherwise `land` returns it later."""
+        name, parks, request.may_park = self._name(request), request.may_park, False
+        ahead = self.parked.get(name)
+        if ahead is not None and ahead.followers is not None:
+            request.state, request.link = LATER, None
+            ahead.followers.append(request)
+            return False
+        if parks:
+            self.parked[name], request.followers = request, []
+        return True
+
+    def encode(self, request: Request, data: bytes) -> bytes:
+        return data if request.followers is None else _with_options(request, {"park": True}, self.pack)
+
+    def land(self, request: Request) -> List[Request]:
+        """Removes a parked request, and returns those that have waited for it."""
+        name, followers, request.followers = self._name(request), request.followers or [], None
+        if self.parked.get(name) is not request:  # It is the copy of a cancelled request.
+            return []
+        del self.parked[name]
+        return [follower for follower in followers if follower.state == LATER]
 
 
 class ReadGate:

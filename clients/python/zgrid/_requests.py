@@ -44,6 +44,8 @@ class Request:
     renew = False      # It needs another id, under another session
     cause = ""         # Of the last refusal
     refused = 0
+    may_park = False   # Its primary has offered to keep it until a locked key is free
+    followers: Optional[List["Request"]] = None  # While it is parked: the later requests for its key
     stamp = -1         # Of the copy that is made of its reply; -1: none
     optimistic = False  # It is a read or a conditional commit of `transact`, which retries after a conflict
     unordered = False   # It neither waits for the client's other requests nor holds them back

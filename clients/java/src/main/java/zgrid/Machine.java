@@ -71,6 +71,7 @@ final class Machine {
     final ClusterName clusterName = new ClusterName();
     private final Map<Long, Request> questions = new LinkedHashMap<>(); // The client's own
     private final Map<Integer, Lane> later = new HashMap<>(); // By Request.lane
+    private final Parking parking = new Parking();
     private final KeyOrder order = new KeyOrder(this::takeTurn);
     private final int[] inFlight = new int[1 << 14]; // Requests by slot, except those that the server parks
     private boolean closing;
@@ -352,11 +353,12 @@ final class Machine {
             //  A router may reply to a message as a whole, so an unordered request must not share one with others.
             another |= request.unordered != unordered;
             if (parts.size() > 1 && (another || size + cost > BODY || request.parks())) break;
+            if (!parking.admit(request)) continue;
             unordered = request.unordered;
             waits = request.parks();
             if (guard == null) guard = request.guard;
             boolean inRun = hasRuns && link != router && request.lane() >= 0 && !waits; // A router forms its own runs
-            parts.add(inRun ? link.runs.send(request, open) : request.data);
+            parts.add(Parking.encode(request, inRun ? link.runs.send(request, open) : request.data));
             request.state = State.FLYING;
             request.sentAt = now;
             if (waits) continue; // A LOCK, CHANGES or WAIT is alone: its reply may take a minute
@@ -467,6 +469,7 @@ final class Machine {
 
     /** Nothing has happened, or nobody knows: another attempt, unless there cannot be one. */
     private void refuse(Link link, Request request, int status, Map<?, ?> meta) {
+        boolean wasParked = request.followers != null;
         land(request);
         request.cause = meta.get("error") instanceof String cause ? cause : null;
         request.refused = status;
@@ -488,6 +491,9 @@ final class Machine {
         else if (status == Status.UNAVAILABLE || status == Status.MAYBE || status == Status.TIMEOUT) {
             learnSoon();
             pause = Math.min(8L << Math.min(request.refusals, 8), 200);
+        } else if (meta.containsKey("park") && link != router && Parking.accept(request, now)) {
+            //  An endpoint that ignores the option must not cause a busy loop.
+            pause = wasParked ? request.sentAt + pause - now : 0;
         } else if (pause == 0) pause = Math.min(1L << Math.min(request.refusals, 8), 50);
         request.refusals++;
         postpone(request, now + pause);
@@ -567,6 +573,7 @@ final class Machine {
                 && later.containsKey(request.slot)) laterAt = Math.min(laterAt, later.get(request.slot).due);
         }
         request.state = State.LATER;
+        if (request.followers != null) for (Request follower : parking.land(request)) postpone(follower, 0);
     }
 
     /** It is sent when this time has come, as are the others of its slot. */
@@ -592,6 +599,7 @@ final class Machine {
             return lane.due <= now;
         });
         requests.sort((one, other) -> Long.compare(one.sequence, other.sequence));
+        Parking.choose(requests);
         for (Request request : requests) {
             if (request.state != State.LATER) continue;
             if (request.renew) renew(request);

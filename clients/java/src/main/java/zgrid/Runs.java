@@ -10,7 +10,7 @@ import java.util.Map;
  * "after", and the primary refuses it unless that write has been executed.
  */
 final class Runs {
-    private record Place(Object map, int slot) {
+    record Place(Object map, int slot) {
     }
 
     private final Map<Place, Request> lastWrites = new HashMap<>();
