@@ -243,6 +243,7 @@ s_refused (forward_t *self, forward_record_t *record, const reply_t *reply, uint
     if (!meta_decode (reply->meta, &meta))
         meta.given = 0;
     s_note (record, reply, &meta);
+    record_shorten_wait (record, now);
     record->again = true;
     if (record->state == RECORD_DUE)
         return; // It was sent again already

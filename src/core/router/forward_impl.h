@@ -243,6 +243,7 @@ typedef struct target {
     node_id_t node;
     uint32_t actor;
     uint64_t silent_until; // Until then it is avoided, because it did not reply
+    bool has_detour;       // Its last records went through another member
     forward_records_t due; // During s_flush
     struct target *next;   // The next one with due records
 } target_t;
@@ -407,6 +408,15 @@ static inline bool
 record_may_park (const forward_record_t *record, uint64_t now)
 {
     return record->parks && now + UINT64_C (4) * WIRE_PARK_MS < record->deadline;
+}
+//  Only a primary can cancel a long WAIT, so one that has failed to get there must expire soon.
+static inline void
+record_shorten_wait (forward_record_t *record, uint64_t now)
+{
+    if (record->op == OP_WAIT && record->wait_until > now + WIRE_WAIT_MAX) {
+        record->wait_until = now + WIRE_WAIT_MAX;
+        record->deadline = record->wait_until + WAIT_SLACK_MS;
+    }
 }
 //  The record of a timer in the heap; place 0: the earliest.
 static inline forward_record_t *

@@ -109,7 +109,8 @@ record_set_times (const forward_t *self, const group_t *group, const options_t *
     if (options->given & OPT_wait)
         wait = options->wait;
     if (record->op == OP_WAIT)
-        wait = options->given & OPT_wait && wait < WIRE_WAIT_MAX ? wait : WIRE_WAIT_MAX;
+        wait = sooner (options->given & OPT_wait ? wait : WIRE_WAIT_MAX,
+                       options->given & (OPT_ticket | OPT_plain) ? WIRE_GATEWAY_WAIT_MAX : WIRE_WAIT_MAX);
     //  A POLL arrives here only if another router has relayed it.
     bool parks = record->op == OP_WAIT || (record->op == OP_POLL && (options->given & OPT_wait));
     bool blocks = (record->op == OP_LOCK || parks) && wait > 0 && wait <= LOCK_WAIT_MAX;
@@ -469,8 +470,9 @@ s_has_room (const forward_t *self, const forward_record_t *record)
     if (record->sum)
         return true;
     const forward_client_t *client = record->group->client;
-    if (record->policy.blocks)
-        return client->waiting < self->config.window_records;
+    if (record->policy.blocks) // A gateway waits for thousands of clients, but must leave room for others
+        return client->waiting
+               < (client->route_size ? self->config.window_records : self->config.records_max / 4 * 3);
     uint64_t bytes = client->bytes[record->policy.window];
     return client->records[record->policy.window] < self->config.window_records
            && (bytes == 0 || bytes + s_size (record) <= self->config.window_bytes);

@@ -272,6 +272,7 @@ s_keep (forward_t *self, target_t *target, bool detour, uint64_t now)
 {
     for (forward_record_t *record = TAILQ_FIRST (&target->due), *next; record; record = next) {
         next = TAILQ_NEXT (record, in_due);
+        record_shorten_wait (record, now);
         if (detour && record->path == PATH_ANY && record->served_by != SERVED_BY_ANY
             && !record_predecessor (record))
             continue;
@@ -287,6 +288,18 @@ s_keep (forward_t *self, target_t *target, bool detour, uint64_t now)
     }
 }
 
+//  A long WAIT would otherwise stay on the failed connection until it expires.
+static void
+s_resend_waits (forward_t *self, const target_t *target, uint64_t now)
+{
+    for (uint32_t at = 0; self->waiting && at < self->wakes.count; at++) {
+        forward_record_t *record = record_at (self, at);
+        if (record->op == OP_WAIT && record->state == RECORD_SENT && record->wait_until > now + WIRE_WAIT_MAX
+            && record->sent_to == target->node && record->sent_actor == target->actor)
+            record_due (self, record);
+    }
+}
+
 static void
 s_send_target (forward_t *self, target_t *target, uint64_t now)
 {
@@ -296,6 +309,9 @@ s_send_target (forward_t *self, target_t *target, uint64_t now)
             detour = self->port.detour (self->port.arg, target->node);
         s_keep (self, target, detour != 0, now);
     }
+    if (detour && !target->has_detour)
+        s_resend_waits (self, target, now);
+    target->has_detour = detour != 0;
     while (!TAILQ_EMPTY (&target->due)) {
         bool slow = false;
         forward_record_t *record, *last = s_fill (self, target, detour != 0, now, &slow);

@@ -212,3 +212,44 @@ TEST (who_closes_sends_those_in_line_away)
     net_answered ("ann", 42, ZGRID_OK, 0);
     net_all_gone ();
 }
+
+static const options_t s_long_wait = { .given = OPT_wait | OPT_plain, .wait = WIRE_GATEWAY_WAIT_MAX };
+
+TEST (a_gateway_parks_more_waits_than_its_window_and_each_is_sent_once)
+{
+    net_tear_down ();
+    net_begin (&(forward_config_t) { .window_records = 4, .records_max = 16 });
+    net->lose_requests = UINT32_MAX;
+    for (uint64_t id = 1; id <= 13; id++)
+        owners_ask (net, "", id, OP_WAIT, 1, 0, &s_long_wait);
+    owners_pass (net, WIRE_GATEWAY_WAIT_MAX);
+    ck_assert_uint_eq (forward_waiting (net->forward), 12);
+    ck_assert_uint_eq (forward_stats (net->forward)->sent, 12);
+    net_answered ("", 13, ZGRID_BUSY, 0);
+}
+
+TEST_LOOP (a_long_wait_ends_within_seconds_if_it_cannot_be_parked, 0, 2)
+{
+    net->apart[1] = net->apart[2] = _i;
+    net->refuse = ZGRID_TRYAGAIN;
+    net->refuse_count = UINT32_MAX;
+    owners_ask (net, "", 1, OP_WAIT, 1, 0, &s_long_wait);
+    owners_pass (net, 7100);
+    net_answered ("", 1, ZGRID_TIMEOUT, 0);
+    net_all_gone ();
+}
+
+TEST (a_parked_wait_follows_other_requests_on_a_detour)
+{
+    net->level = FEATURE_QUARANTINE;
+    owners_publish (net);
+    net->lose_requests = 1;
+    owners_ask (net, "", 1, OP_WAIT, 4, 0, &s_long_wait);
+    owners_pass (net, 10000);
+    net->apart[1] = true;
+    net->detour = owners_id (2);
+    net_ask (2, OP_GET, 4, 0);
+    owners_pass (net, 10);
+    ck_assert_uint_eq (net->detoured, 2);
+    net_all_gone ();
+}
