@@ -203,7 +203,6 @@ libzgrid_core_la_SOURCES += src/core/redis/connection/acl.c src/core/redis/conne
     src/core/redis/connection/sentinel_events.h src/core/redis/connection/sentinel_names.c \
     src/core/redis/connection/sentinel_names.h src/core/redis/connection/slots.c src/core/redis/connection/slots.h \
     src/core/redis/connection/slow_command.c src/core/redis/connection/slow_command.h \
-    src/core/redis/connection/ticket_wait.c src/core/redis/connection/ticket_wait.h \
     src/core/redis/connection/upstream.c src/core/redis/connection/upstream.h src/core/redis/connection/waves.c \
     src/core/redis/connection/waves.h src/core/redis/connection/working_memory.c \
     src/core/redis/connection/working_memory.h

@@ -66,6 +66,15 @@ s_node (void *arg, const request_t *request, buf_t *out)
     buf_clear (&tree);
 }
 
+//  A router would resend a lost WAIT that only looks at its key.
+static bool
+s_is_check (const request_t *wait)
+{
+    options_t options;
+    const char *why;
+    return options_decode (wait->options, &options, &why) && !options.wait && !(options.given & OPT_release);
+}
+
 //  Asks the storage as an actor would.
 static void
 s_execute (redis_rig_t *self, bytes_t body, const bytes_t *attached, buf_t *out)
@@ -84,7 +93,10 @@ s_execute (redis_rig_t *self, bytes_t body, const bytes_t *attached, buf_t *out)
     wire_begin (out);
     request_t first;
     mp_reader_t reader = batch.reader;
-    bool held = self->hold && wire_next_request (&reader, &first) == WIRE_RECORD && first.op == self->hold;
+    bool has_first = wire_next_request (&reader, &first) == WIRE_RECORD;
+    bool held = self->hold && has_first && first.op == self->hold;
+    if (self->loses_waits && has_first && first.op == OP_WAIT && !s_is_check (&first))
+        return;
     if (self->refuse || held) {
         self->refuse -= !held;
         storage_refuse (self->storage, &batch, out, ZGRID_BUSY, "not now");
@@ -226,7 +238,8 @@ s_release (void *arg, unsigned tag, const bytes_t *before, size_t before_count, 
     (void) records;
     ck_assert (before_count == 1 && count == 1);
     bytes_t replies = self->released.size ? bytes_after (frames[0], WIRE_SIGNATURE_SIZE) : frames[0];
-    buf_add (&self->released, replies.data, replies.size);
+    if (!self->loses_released)
+        buf_add (&self->released, replies.data, replies.size);
 }
 
 static void
@@ -337,6 +350,7 @@ redis_rig_turn (redis_rig_t *self)
         gateway_settle (self->gateway);
         while (gateway_body (self->gateway, &body)) {
             more = true;
+            self->messages++;
             s_execute (self, body.body, body.owner ? &body.value : NULL, &out);
             gateway_receive (self->gateway, buf_bytes (&out));
         }

@@ -32,6 +32,8 @@ typedef struct {
     unsigned visits, wakes;  // Visits that it has made; times that it was woken
     bool parks;              // Requests may wait at the storage, as WAIT does
     buf_t released;          // Their replies, which the gateway has not received yet
+    bool loses_waits, loses_released; // WAITs that park or release, or those replies, never arrive
+    uint64_t messages; // From the gateway
     uint64_t in_transit;     // This many of the last bytes written to each client have not arrived
     unsigned resets;         // Connections that were reset
     gateway_config_t config;

@@ -46,6 +46,7 @@ REDIS_TESTS += tests/redis/check_redis_routes.py tests/redis/check_redis_script_
 REDIS_TESTS += tests/redis/check_redis_batches.py
 REDIS_TESTS += tests/redis/check_redis_confirm.py tests/redis/check_redis_wrong_clock.py
 REDIS_TESTS += tests/redis/check_redis_tls.py tests/redis/check_redis_pools.py
+REDIS_TESTS += tests/redis/check_redis_long_waits.py
 REDIS_TESTS += tests/redis/check_redis_blocking.py tests/redis/check_redis_delivery.py tests/redis/check_redis_outage.py
 REDIS_TESTS += tests/redis/check_redis_waiters.py
 REDIS_TESTS += tests/redis/check_redis_celery_results.py tests/redis/check_redis_backlog.py

@@ -1,5 +1,7 @@
 //  check_blocking: blocked Redis clients, and the leases of the elements that they receive.
 //  SPDX-License-Identifier: MPL-2.0
+#include <stdio.h>
+
 #include "base/mem.h"
 #include "cluster/released_features.h"
 #include "lib/redis_rig.h"
@@ -94,13 +96,83 @@ TEST (a_timeout_never_ends_early_and_later_commands_wait_for_it)
     ck_assert_uint_eq (storage_stats (s_rig.storage)->key_waiters, 0);
 }
 
-TEST (waiting_costs_one_request_for_each_client_every_two_seconds)
+TEST (waiting_costs_one_message_for_each_key_and_minute_and_a_few_shared_ones)
 {
-    for (unsigned talk = 1; talk < REDIS_RIG_TALKS; talk++)
-        s_send (talk, "BLPOP q 0");
-    uint64_t records = s_rig.records;
-    s_pass (20000);
-    ck_assert_uint_le (s_rig.records - records, 11 * (REDIS_RIG_TALKS - 1));
+    enum { KEYS = 200, MINUTES = 2, CHECKS = 12 };
+    char line[8 * KEYS] = "BLPOP";
+    for (unsigned key = 0; key < KEYS; key++)
+        snprintf (line + strlen (line), sizeof line - strlen (line), key + 1 < KEYS ? " q%u" : " q%u 0", key);
+    s_send (1, line);
+    s_pass (3000);
+    s_rig.records = s_rig.messages = 0;
+    s_pass (MINUTES * 60000);
+    s_expect (1, "");
+    ck_assert_uint_le (s_rig.messages, MINUTES * (KEYS + CHECKS));
+    ck_assert_uint_le (s_rig.records, MINUTES * KEYS * (1 + CHECKS));
+}
+
+TEST_LOOP (a_lost_wait_or_reply_delays_a_client_by_seconds_only, 0, 4)
+{
+    bool reads = _i / 2, loses_reply = _i % 2;
+    s_send (1, reads ? "XREAD BLOCK 0 STREAMS q 0" : "BLPOP q 0");
+    s_pass (reads ? 61500 : 59500);
+    s_rig.loses_waits = !loses_reply; // The WAIT is about to be renewed for a minute
+    s_pass (1000);
+    s_rig.loses_released = loses_reply;
+    s_send (0, reads ? "XADD q 1 f v" : "RPUSH q a");
+    s_expect (1, "");
+    s_rig.loses_waits = s_rig.loses_released = false;
+    s_pass (6100);
+    s_expect (1, reads ? "*1\r\n*2\r\n$1\r\nq\r\n*1\r\n*2\r\n$3\r\n1-0\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n"
+                       : S_POPPED ("a"));
+    ck_assert_uint_eq (storage_stats (s_rig.storage)->key_waiters, 0);
+}
+
+TEST_LOOP (abandoned_waits_do_not_pile_up, 0, 2)
+{
+    for (unsigned key = 0; key < 200; key++) {
+        char line[64];
+        snprintf (line, sizeof line, _i ? "XREAD BLOCK 90 STREAMS q%u 0" : "BLPOP q%u 0.09", key);
+        s_send (1, line);
+        s_pass (100);
+        s_expect (1, "*-1\r\n");
+        ck_assert_uint_le (storage_stats (s_rig.storage)->key_waiters, _i ? WIRE_WAIT_MAX / 100 : 0);
+    }
+}
+
+TEST (a_lost_release_is_repeated)
+{
+    s_send (1, "BLPOP q 0.1");
+    s_rig.loses_waits = true;
+    s_pass (200);
+    s_rig.loses_waits = false;
+    ck_assert_uint_eq (storage_stats (s_rig.storage)->key_waiters, 1);
+    s_pass (6100);
+    ck_assert_uint_eq (storage_stats (s_rig.storage)->key_waiters, 0);
+}
+
+TEST (a_refused_wait_is_retried_slowly_and_not_for_its_whole_length)
+{
+    s_rig.hold = OP_WAIT;
+    s_send (1, "BLPOP q 5");
+    s_pass (4000);
+    ck_assert_uint_le (s_rig.messages, 50);
+    s_pass (12000);
+    s_rig.messages = 0;
+    s_pass (10000);
+    ck_assert_uint_eq (s_rig.messages, 0);
+}
+
+TEST (a_check_that_finds_another_type_does_not_end_the_wait)
+{
+    s_send (1, "BLPOP q 0");
+    redis_rig_words (&s_rig, "SADD q member", ":1");
+    s_pass (13000);
+    s_expect (1, "");
+    s_send (0, "DEL q\r\nRPUSH q a");
+    s_pass (200);
+    s_expect (1, S_POPPED ("a"));
+    ck_assert_uint_eq (storage_stats (s_rig.storage)->key_waiters, 0);
 }
 
 TEST_LOOP (a_pop_is_acknowledged_by_the_next_command_by_a_disconnect_or_by_time, 0, 3)
@@ -311,7 +383,7 @@ TEST_LOOP (a_removal_waits_for_the_blocked_client_and_keeps_its_place_in_the_pip
 TEST (a_ticket_keeps_its_place_while_its_wait_is_renewed)
 {
     s_send (1, "BLPOP q 0");
-    s_pass (1000);
+    s_pass (WIRE_GATEWAY_WAIT_MAX - 1000);
     s_send (2, "BLPOP q 0");
     s_rig.hold = OP_WAIT;
     s_pass (1100);

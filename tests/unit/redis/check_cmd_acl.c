@@ -443,3 +443,14 @@ TEST_LOOP (a_waiting_command_loses_a_permission_that_a_reload_removes, 0, sizeof
     redis_rig_send (&s_rig, 1, bytes_str (s_waits[_i].wakes));
     redis_rig_says (&s_rig, "", NO_KEY "\r\n");
 }
+
+TEST_LOOP (a_reload_ends_a_blocked_command_before_its_key_changes, 0, 5)
+{
+    s_rig.parks = true;
+    s_set ("default nopass read,write:*");
+    redis_rig_says (&s_rig, s_waits[_i].waits, "");
+    s_set ("default nopass read,write:default");
+    redis_rig_says (&s_rig, "", "");
+    s_set ("default nopass read,write:other");
+    redis_rig_says (&s_rig, "", NO_KEY "\r\n");
+}

@@ -131,9 +131,11 @@ s_pop (redis_request_t *request, const pop_state_t *parsed, uint64_t timeout)
         return;
     *self = *parsed;
     self->pop.count = (uint32_t) sooner (self->pop.count, WIRE_TAKE_MAX);
-    blocking_begin_pop (
-        request, self->first, self->count, timeout, s_attempt_pop,
-        (ticket_demand_t) { collection_commands[self->pop.command].type, self->pop.count, false });
+    const blocking_command_t pop = {
+        s_attempt_pop, self->first, self->count, self->pop.count, collection_commands[self->pop.command].type,
+        .moves = false
+    };
+    blocking_begin (request, pop, timeout);
 }
 
 //  The name without its B is that of the plain pop.
@@ -230,8 +232,9 @@ s_move (redis_request_t *request, bool from_left, bool to_left)
     if (!s_read_timeout (request, request_count (request) - 1, &timeout))
         return;
     if (!request_in_multi (request))
-        blocking_begin_pop (request, 1, 1, timeout, s_attempt_move,
-                            (ticket_demand_t) { COLLECTION_LIST, 1, true });
+        blocking_begin (request,
+                        (blocking_command_t) { s_attempt_move, 1, 1, 1, COLLECTION_LIST, .moves = true },
+                        timeout);
     else if (combined_enter (request))
         combined_move (request, from_left, to_left);
 }

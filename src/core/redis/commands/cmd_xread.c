@@ -369,8 +369,8 @@ s_begin (redis_request_t *request, bool has_group)
     self->blocks = options.timeout >= 0 && !request_in_multi (request);
     self->streams = (s_stream_t *) (void *) (self->versions + count);
     if (self->blocks)
-        blocking_begin (request, first, count,
-                        options.timeout ? (uint64_t) options.timeout : BLOCKING_FOREVER, s_attempt);
+        blocking_begin (request, (blocking_command_t) { s_attempt, first, count, .elements = 0 },
+                        options.timeout ? (uint64_t) options.timeout : BLOCKING_FOREVER);
     else
         s_attempt (request);
 }

@@ -4,6 +4,7 @@
 
 #include <zgrid_error.h>
 
+#include "acl.h"
 #include "base/mem.h"
 #include "collection_reply.h"
 #include "connection_impl.h"
@@ -13,44 +14,49 @@
 
 #define S_RETRY_MS 100
 #define S_KEYS_MAX 4096 // Of one command; each costs a request to its primary
+#define S_CHECK_MS 6000 // How long a WAIT may be silent before its key is checked
+#define S_ALIGN_MS 2000 // Checks are due at multiples of this, so that threads wake up less often
+#define S_ROUND_MS 64   // The pause between batches of checks. Renewals are aligned to it as well
+#define S_ROUND_SHARE 8 // A batch takes at most this fraction of the gateway's window
 
-typedef struct queue s_queue_t;
+//  These keep a wait's requests from queueing behind those of its client, or behind each other.
+#define S_PARKED_LANE (1U << 29)
+#define S_IMMEDIATE_LANE (1U << 28)
 
-//  A blocked command's place in the queue of one key.
-typedef struct queue_place {
-    TAILQ_ENTRY (queue_place) link;
-    s_queue_t *queue;      // NULL: it is in none
-    ticket_wait_t *ticket; // Instead of a queue; may be NULL
+typedef enum { S_PARK, S_CHECK, S_RELEASE } s_purpose_t;
+
+//  A blocked command's place in the wait for one of its keys.
+typedef struct wait_place {
+    TAILQ_ENTRY (wait_place) link;
+    struct key_wait *wait; // NULL: it is in none
     struct blocked *blocked;
 } s_place_t;
 
-typedef enum { S_ATTEMPTING, S_WAITING, S_RETRYING } s_state_t;
+//  A wait with a ticket has one client, and any other is shared by all that wait for the same version of its
+//  key. It outlives its clients until its requests have been answered.
+typedef struct key_wait {
+    hash_link_t link; // Unused if it has a ticket
+    TAILQ_ENTRY (key_wait) by_check;
+    TAILQ_HEAD (places, wait_place) places;
+    uint64_t ticket, version, began, check_at;
+    uint32_t generation; // Counts the parked WAITs, because only the last one is renewed
+    uint32_t unanswered;
+    uint32_t woken; // Until these clients are done, another WAIT would report the same elements again
+    bool has_version, is_parked, is_ticket_used, is_ticket_dropped;
+    bytes_t map, key;
+    redis_request_t asker;
+} s_wait_t;
 
 typedef struct blocked {
     heap_timer_t timer; // Must be first
     redis_request_t *request;
-    blocking_attempt_fn *attempt;
-    s_state_t state;
-    bool has_waited, has_had_ticket;
-    ticket_demand_t demand; // Its count is 0 for a reader
-    s_place_t *called;      // Whose ticket the current attempt is for; may be NULL
+    blocking_command_t command;
+    bool is_attempting, has_waited, has_had_ticket;
+    uint32_t called_key; // See blocking_called_key
     uint64_t arrival, until;
-    s_queue_t *woken_by;
-    uint32_t first, count;
+    s_wait_t *woken_by;
     s_place_t places[];
 } s_blocked_t;
-
-struct queue {
-    hash_link_t link;
-    redis_request_t asker; // Receives the reply to WAIT
-    TAILQ_HEAD (places, queue_place) places;
-    bool is_asking;
-    //  Until the clients that it has woken are done, another WAIT would report the same elements again.
-    uint32_t woken;
-    bool has_version;
-    uint64_t version;
-    bytes_t map, key;
-};
 
 static blocking_t *
 s_of (const redis_request_t *request)
@@ -58,189 +64,259 @@ s_of (const redis_request_t *request)
     return &request->gateway->blocking;
 }
 
+static void
+s_sleep (s_blocked_t *self, bool retries)
+{
+    const gateway_t *gateway = self->request->gateway;
+    uint64_t until = retries ? sooner (self->until, gateway->moment.now + S_RETRY_MS) : self->until;
+    self->is_attempting = false;
+    self->has_waited = true;
+    self->request->timing.began = 0;
+    timer_heap_set (&s_of (self->request)->timers, &self->timer, gateway->blocking.stopped ? 0 : until);
+}
+
 //  ------------------------------------------------------------------------------------------------
-//  Queues
+//  Waits
 
-static uint64_t
-s_queue_hash (const redis_request_t *request, bytes_t key, const uint64_t *version)
+static redis_reply_fn s_replied, s_checked;
+
+static options_t
+s_options (const s_wait_t *self, s_purpose_t purpose)
 {
-    uint64_t database = request->connection->database;
-    return hash_key (&request->gateway->secret, key)
-           ^ hash_mix (database + hash_mix (version ? *version + 1 : 0));
+    options_t options = { .given = OPT_wait, .ticket = self->ticket, .ifversion = self->version };
+    const s_place_t *place = TAILQ_FIRST (&self->places);
+    if (purpose == S_RELEASE)
+        options.given |= OPT_ticket | OPT_release;
+    else if (purpose == S_PARK && self->ticket) {
+        const blocking_command_t *command = &place->blocked->command;
+        options.given |= OPT_ticket | OPT_type | OPT_count | (command->moves ? 0 : OPT_plain);
+        options.type = bytes_str (collection_type_name (command->type));
+        options.count = command->elements;
+        options.wait = WIRE_GATEWAY_WAIT_MAX - self->asker.gateway->moment.now % S_ROUND_MS;
+    } else
+        options.given |= OPT_plain | (self->has_version ? OPT_ifversion : 0);
+    if (purpose == S_PARK && !self->ticket) {
+        //  A shared WAIT cannot be cancelled. Its length grows with its age, or abandoned ones would pile up.
+        options.wait = sooner (WIRE_WAIT_MAX + self->asker.gateway->moment.now - self->began,
+                               WIRE_GATEWAY_WAIT_MAX);
+        for (; place && self->has_version; place = TAILQ_NEXT (place, link))
+            options.count++;
+        options.given |= options.count > 1 ? OPT_count : 0; // For the table `queues`
+    }
+    return options;
 }
 
-static s_queue_t *
-s_find_queue (const redis_request_t *request, bytes_t key, const uint64_t *version)
+static void
+s_schedule_check (s_wait_t *self)
 {
-    hash_link_t *link = hash_table_find (&s_of (request)->queues, s_queue_hash (request, key, version));
-    while (link && !bytes_equal (((s_queue_t *) link)->key, key))
-        link = hash_table_next (link);
-    return (s_queue_t *) link;
+    blocking_t *blocking = s_of (&self->asker);
+    if (self->check_at)
+        TAILQ_REMOVE (&blocking->by_check, self, by_check);
+    else if (TAILQ_EMPTY (&blocking->by_check))
+        TAILQ_INIT (&blocking->by_check);
+    self->check_at = (self->asker.gateway->moment.now + S_CHECK_MS) / S_ALIGN_MS * S_ALIGN_MS;
+    TAILQ_INSERT_TAIL (&blocking->by_check, self, by_check);
 }
 
-static s_queue_t *
-s_make_queue (const redis_request_t *request, bytes_t key, const uint64_t *version)
+static void
+s_send (s_wait_t *self, s_purpose_t purpose)
 {
-    s_queue_t *queue = s_find_queue (request, key, version);
+    gateway_t *gateway = self->asker.gateway;
+    const options_t options = s_options (self, purpose);
+    const grid_request_t wait = { OP_WAIT, self->map, self->key, true, value_nil (), &options };
+    self->generation += purpose == S_PARK;
+    self->asker.lane = (uint32_t) self->ticket ^ (purpose == S_PARK ? S_PARKED_LANE : S_IMMEDIATE_LANE);
+    bool is_sent = upstream_add (gateway->upstream, &self->asker, &wait, NULL,
+                                 purpose == S_CHECK ? s_checked : s_replied,
+                                 purpose == S_RELEASE ? 0 : self->generation, gateway->moment.now);
+    self->unanswered += is_sent;
+    gateway->blocking.waits += is_sent;
+    gateway->blocking.checks += is_sent && purpose == S_CHECK;
+    if (purpose != S_PARK)
+        return;
+    self->is_parked = is_sent;
+    s_schedule_check (self);
+    if (!is_sent)
+        s_sleep (TAILQ_FIRST (&self->places)->blocked, true);
+}
+
+//  Parks the next WAIT if clients need one. Without clients, it gives up the ticket and frees the wait.
+static void
+s_update (s_wait_t *self)
+{
+    gateway_t *gateway = self->asker.gateway;
+    if (self->woken || !TAILQ_EMPTY (&self->places)) {
+        if (!self->woken && !self->is_parked)
+            s_send (self, S_PARK);
+        return;
+    }
+    if (self->ticket && !self->is_ticket_dropped) {
+        self->is_ticket_dropped = true;
+        gateway->group->tickets--;
+        --*gateway_group_tickets_for (gateway->group, self->key);
+        if (!self->is_ticket_used || self->unanswered)
+            s_send (self, S_RELEASE);
+    }
+    if (self->unanswered)
+        return;
+    if (!self->ticket)
+        hash_table_remove (&gateway->blocking.shared, &self->link);
+    TAILQ_REMOVE (&gateway->blocking.by_check, self, by_check);
+    mem_free (self);
+}
+
+//  This and the next two functions return NULL if out of memory.
+static s_wait_t *
+s_new_wait (const redis_request_t *request, bytes_t key)
+{
     bytes_t map = request_map (request);
-    if (queue || !hash_table_reserve (&s_of (request)->queues)
-        || !(queue = mem_alloc_zero (1, sizeof *queue + map.size + key.size)))
-        return queue;
-    uint8_t *names = (uint8_t *) (queue + 1);
-    queue->map = bytes_of (memcpy (names, map.data, map.size), map.size);
-    queue->key = bytes_of (memcpy (names + map.size, key.data, key.size), key.size);
-    queue->asker = (redis_request_t) { .gateway = request->gateway, .system = true, .memory = queue };
-    queue->has_version = version != NULL;
-    queue->version = version ? *version : 0;
-    queue->link.hash = s_queue_hash (request, key, version);
-    TAILQ_INIT (&queue->places);
-    hash_table_add (&s_of (request)->queues, &queue->link);
-    return queue;
+    s_wait_t *self = mem_alloc_zero (1, sizeof *self + map.size + key.size);
+    if (!self)
+        return NULL;
+    uint8_t *names = (uint8_t *) (self + 1);
+    self->map = bytes_of (memcpy (names, map.data, map.size), map.size);
+    self->key = bytes_of (memcpy (names + map.size, key.data, key.size), key.size);
+    self->asker = (redis_request_t) { .gateway = request->gateway, .system = true, .memory = self };
+    self->began = request->gateway->moment.now;
+    TAILQ_INIT (&self->places);
+    return self;
+}
+
+static s_wait_t *
+s_new_ticket (const redis_request_t *request, bytes_t key)
+{
+    gateway_t *gateway = request->gateway;
+    s_wait_t *self = s_new_wait (request, key);
+    if (!self)
+        return NULL;
+    if (!gateway->blocking.last_ticket) // The upper half identifies this gateway
+        gateway->blocking.last_ticket = request_random (request) << 32;
+    self->ticket = ++gateway->blocking.last_ticket;
+    gateway->group->tickets++;
+    ++*gateway_group_tickets_for (gateway->group, key);
+    return self;
+}
+
+static s_wait_t *
+s_share_wait (const redis_request_t *request, bytes_t key, const uint64_t *version)
+{
+    hash_table_t *shared = &s_of (request)->shared;
+    uint64_t hash = hash_key (&request->gateway->secret, key)
+                    ^ hash_mix (request->connection->database + hash_mix (version ? *version + 1 : 0));
+    for (hash_link_t *link = hash_table_find (shared, hash); link; link = hash_table_next (link))
+        if (bytes_equal (((s_wait_t *) link)->key, key))
+            return (s_wait_t *) link;
+    s_wait_t *self = hash_table_reserve (shared) ? s_new_wait (request, key) : NULL;
+    if (!self)
+        return NULL;
+    self->has_version = version != NULL;
+    self->version = version ? *version : 0;
+    self->link.hash = hash;
+    hash_table_add (shared, &self->link);
+    return self;
 }
 
 //  A client that has lost a race for an element keeps its place.
 static void
-s_enqueue (s_queue_t *queue, s_place_t *place)
+s_join (s_wait_t *self, s_place_t *place, s_blocked_t *blocked)
 {
-    const s_place_t *last = TAILQ_LAST (&queue->places, places);
-    s_place_t *next = last && last->blocked->arrival > place->blocked->arrival ? TAILQ_FIRST (&queue->places)
-                                                                               : NULL;
-    while (next && next->blocked->arrival <= place->blocked->arrival)
+    const s_place_t *last = TAILQ_LAST (&self->places, places);
+    s_place_t *next = last && last->blocked->arrival > blocked->arrival ? TAILQ_FIRST (&self->places) : NULL;
+    while (next && next->blocked->arrival <= blocked->arrival)
         next = TAILQ_NEXT (next, link);
-    place->queue = queue;
+    *place = (s_place_t) { .wait = self, .blocked = blocked };
     if (next)
         TAILQ_INSERT_BEFORE (next, place, link);
     else
-        TAILQ_INSERT_TAIL (&queue->places, place, link);
-}
-
-static void
-s_hinted (redis_request_t *asker, const reply_t *reply, uint64_t mark);
-
-//  Sends the next WAIT if the queue needs one, or frees the queue. If there is no memory to ask, its clients
-//  are left to their timers.
-static void
-s_attend (s_queue_t *queue)
-{
-    gateway_t *gateway = queue->asker.gateway;
-    options_t options = { .given = OPT_wait | (queue->has_version ? OPT_ifversion : OPT_plain),
-                          .wait = WIRE_WAIT_MAX,
-                          .ifversion = queue->version };
-    const grid_request_t wait = { OP_WAIT, queue->map, queue->key, true, value_nil (), &options };
-    if (queue->is_asking || queue->woken)
-        return;
-    if (TAILQ_EMPTY (&queue->places)) {
-        hash_table_remove (&gateway->blocking.queues, &queue->link);
-        mem_free (queue);
-        return;
-    }
-    for (const s_place_t *place = TAILQ_FIRST (&queue->places); place && queue->has_version;
-         place = TAILQ_NEXT (place, link))
-        options.count++;
-    options.given |= options.count > 1 ? OPT_plain | OPT_count : 0; // For the table `queues`
-    queue->is_asking = upstream_add (gateway->upstream, &queue->asker, &wait, NULL, s_hinted, 0,
-                                     gateway->moment.now);
-    gateway->blocking.waits += queue->is_asking;
-    if (!queue->is_asking)
-        timer_heap_set (&gateway->blocking.timers, &TAILQ_FIRST (&queue->places)->blocked->timer,
-                        gateway->moment.now + S_RETRY_MS);
-}
-
-static void
-s_leave_queues (s_blocked_t *self)
-{
-    for (s_place_t *place = self->places; place < self->places + self->count; place++) {
-        s_queue_t *queue = place->queue;
-        if (place != self->called)
-            ticket_wait_destroy (&place->ticket);
-        if (!queue)
-            continue;
-        TAILQ_REMOVE (&queue->places, place, link);
-        place->queue = NULL;
-        if (TAILQ_EMPTY (&queue->places))
-            s_attend (queue);
-    }
-}
-
-static void
-s_drop_called_ticket (s_blocked_t *self)
-{
-    if (self->called)
-        ticket_wait_destroy (&self->called->ticket);
-    self->called = NULL;
-}
-
-static void
-s_end_attempt (s_blocked_t *self)
-{
-    s_queue_t *queue = self->woken_by;
-    self->woken_by = NULL;
-    s_drop_called_ticket (self);
-    if (queue && --queue->woken == 0)
-        s_attend (queue);
+        TAILQ_INSERT_TAIL (&self->places, place, link);
+    s_update (self);
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  Blocked commands
 
 static void
-s_attempt (s_blocked_t *self)
+s_leave_waits (s_blocked_t *self)
 {
-    s_leave_queues (self);
-    self->state = S_ATTEMPTING;
-    if (self->has_waited)
-        command_stats_restart (self->request);
-    timer_heap_set (&s_of (self->request)->timers, &self->timer, BLOCKING_FOREVER);
-    self->attempt (self->request);
+    for (s_place_t *place = self->places; place < self->places + self->command.keys; place++)
+        if (place->wait) {
+            TAILQ_REMOVE (&place->wait->places, place, link);
+            s_update (place->wait);
+            place->wait = NULL;
+        }
 }
 
 static void
-s_sleep (s_blocked_t *self, s_state_t state, uint64_t until)
+s_attempt (s_blocked_t *self)
 {
-    self->state = state;
-    self->has_waited = true;
-    self->request->timing.began = 0;
-    timer_heap_set (&s_of (self->request)->timers, &self->timer, sooner (until, self->until));
+    s_leave_waits (self);
+    self->is_attempting = true;
+    if (self->has_waited)
+        command_stats_restart (self->request);
+    timer_heap_set (&s_of (self->request)->timers, &self->timer, BLOCKING_FOREVER);
+    self->command.attempt (self->request);
+}
+
+static void
+s_end_attempt (s_blocked_t *self)
+{
+    s_wait_t *wait = self->woken_by;
+    self->woken_by = NULL;
+    self->called_key = 0;
+    if (wait && --wait->woken == 0)
+        s_update (wait);
 }
 
 //  After a failure each client makes another attempt, which either reports the error or retries.
 static void
-s_hinted (redis_request_t *asker, const reply_t *reply, uint64_t mark)
+s_wake (s_wait_t *wait, const reply_t *reply)
 {
-    s_queue_t *queue = asker->memory;
-    bool failed = reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND;
-    uint64_t count = failed || queue->has_version ? UINT64_MAX : (uint64_t) reply->value.integer;
-    (void) mark;
-    asker->gateway->blocking.waits--;
+    bool failed = reply->status != ZGRID_OK;
+    uint64_t count = failed || wait->has_version ? UINT64_MAX : (uint64_t) reply->value.integer;
+    wait->woken++; // Keeps the wait alive while its clients leave
     //  An empty stream exists without elements, and a pop has to report its type.
-    count = reply->status == ZGRID_NOTFOUND ? 0 : count ? count : 1;
-    for (; count && !TAILQ_EMPTY (&queue->places); count--) {
-        s_blocked_t *blocked = TAILQ_FIRST (&queue->places)->blocked;
+    for (count = count ? count : 1; count && !TAILQ_EMPTY (&wait->places); count--) {
+        const s_place_t *place = TAILQ_FIRST (&wait->places);
+        s_blocked_t *blocked = place->blocked;
         if (failed) {
-            s_leave_queues (blocked);
-            s_sleep (blocked, S_RETRYING, asker->gateway->moment.now + S_RETRY_MS);
-        } else {
-            blocked->woken_by = queue;
-            queue->woken++;
-            s_attempt (blocked);
+            s_leave_waits (blocked);
+            s_sleep (blocked, true);
+            continue;
         }
+        if (wait->ticket)
+            blocked->called_key = blocked->command.first_key + (uint32_t) (place - blocked->places);
+        blocked->woken_by = wait;
+        wait->woken++;
+        s_attempt (blocked);
     }
-    queue->is_asking = false;
-    s_attend (queue);
+    wait->woken--;
 }
 
 static void
-s_ticket_ended (void *arg, bool is_called)
+s_replied (redis_request_t *asker, const reply_t *reply, uint64_t generation)
 {
-    s_place_t *place = arg;
-    s_blocked_t *self = place->blocked;
-    if (is_called) {
-        self->called = place;
-        s_attempt (self);
-    } else {
-        s_leave_queues (self);
-        s_sleep (self, S_RETRYING, self->request->gateway->moment.now + S_RETRY_MS);
+    s_wait_t *wait = asker->memory;
+    wait->unanswered--;
+    s_of (asker)->waits--;
+    if (wait->is_ticket_dropped && reply->status == ZGRID_OK) // The release has overtaken this WAIT
+        s_send (wait, S_RELEASE);
+    if (wait->is_parked && (generation == wait->generation || reply->status == ZGRID_OK)) {
+        wait->is_parked = false;
+        if (reply->status != ZGRID_NOTFOUND)
+            s_wake (wait, reply);
     }
+    s_update (wait);
+}
+
+//  If the key is ready, the parked WAIT or its reply may be lost. It is then renewed as if it had expired,
+//  which keeps a ticket's place. Otherwise the reply is passed on under generation 0, which has no effect.
+static void
+s_checked (redis_request_t *asker, const reply_t *reply, uint64_t generation)
+{
+    static const reply_t expired = { .status = ZGRID_NOTFOUND };
+    s_of (asker)->checks--;
+    s_replied (asker, reply->status == ZGRID_OK ? &expired : reply,
+               reply->status == ZGRID_NOTFOUND ? 0 : generation);
 }
 
 static void
@@ -251,7 +327,7 @@ s_forget (redis_request_t *request)
         return;
     request->connection->blocked = NULL;
     request->connection->has_backlog = !self->has_waited;
-    s_leave_queues (self);
+    s_leave_waits (self);
     s_end_attempt (self);
     timer_heap_unset (&s_of (request)->timers, &self->timer);
     mem_free (self);
@@ -266,18 +342,11 @@ s_finish (redis_connection_t *connection)
 static const blocking_hooks_t s_hooks = { s_forget, s_finish };
 
 void
-blocking_begin (redis_request_t *request, uint32_t first, uint32_t count, uint64_t timeout_ms,
-                blocking_attempt_fn *attempt)
-{
-    blocking_begin_pop (request, first, count, timeout_ms, attempt, (ticket_demand_t) { .count = 0 });
-}
-
-void
-blocking_begin_pop (redis_request_t *request, uint32_t first, uint32_t count, uint64_t timeout_ms,
-                    blocking_attempt_fn *attempt, ticket_demand_t demand)
+blocking_begin (redis_request_t *request, blocking_command_t command, uint64_t timeout_ms)
 {
     blocking_t *blocking = s_of (request);
     uint64_t now = request->gateway->moment.now;
+    uint32_t count = command.keys;
     if (count > S_KEYS_MAX)
         request_fail (request, "ERR a command can wait for at most 4,096 keys");
     if (count > S_KEYS_MAX || !collection_is_available (request) || !request_keep (request))
@@ -290,13 +359,10 @@ blocking_begin_pop (redis_request_t *request, uint32_t first, uint32_t count, ui
         return;
     }
     self->request = request;
-    self->attempt = attempt;
-    self->demand = demand;
+    self->command = command;
     self->arrival = ++blocking->arrivals;
     //  The clock is rounded down, and a timeout must never end early.
     self->until = timeout_ms < BLOCKING_FOREVER - now - 1 ? now + timeout_ms + 1 : BLOCKING_FOREVER;
-    self->first = first;
-    self->count = count;
     request->connection->blocked = self;
     request->connection->blocked_hooks = &s_hooks;
     s_attempt (self);
@@ -315,26 +381,6 @@ s_is_over (const s_blocked_t *self)
     return self->request->gateway->moment.now >= self->until || self->request->connection->finished;
 }
 
-//  Returns false if out of memory.
-static bool
-s_wait_for_key (s_blocked_t *self, uint32_t index, const uint64_t *version)
-{
-    s_place_t *place = &self->places[index];
-    bytes_t key = self->request->args[self->first + index];
-    place->blocked = self;
-    if (self->demand.count && request_has_feature (self->request, FEATURE_TICKETS)) {
-        self->has_had_ticket = true;
-        place->ticket = ticket_wait_new (self->request, key, self->demand, s_ticket_ended, place);
-        return place->ticket != NULL;
-    }
-    s_queue_t *queue = s_make_queue (self->request, key, version);
-    if (!queue)
-        return false;
-    s_enqueue (queue, place);
-    s_attend (queue);
-    return true;
-}
-
 void
 blocking_wait (redis_request_t *request, const uint64_t *versions)
 {
@@ -343,14 +389,19 @@ blocking_wait (redis_request_t *request, const uint64_t *versions)
         s_time_out (request);
         return;
     }
-    s_sleep (self, S_WAITING, s_of (request)->stopped ? 0 : BLOCKING_FOREVER);
-    s_drop_called_ticket (self);
-    for (uint32_t at = 0; at < self->count; at++)
-        if (!s_wait_for_key (self, at, versions ? &versions[at] : NULL)) {
+    s_sleep (self, false);
+    s_end_attempt (self);
+    self->has_had_ticket = self->command.elements && request_has_feature (request, FEATURE_TICKETS);
+    for (uint32_t at = 0; at < self->command.keys; at++) {
+        bytes_t key = request->args[self->command.first_key + at];
+        s_wait_t *wait = self->has_had_ticket ? s_new_ticket (request, key)
+                                              : s_share_wait (request, key, versions ? &versions[at] : NULL);
+        if (!wait) {
             request_fail (request, REDIS_OOM);
             return;
         }
-    s_end_attempt (self);
+        s_join (wait, &self->places[at], self);
+    }
 }
 
 bool
@@ -362,7 +413,7 @@ blocking_retry (redis_request_t *request, const reply_t *failure)
     if (s_is_over (self))
         s_time_out (request);
     else {
-        s_sleep (self, S_RETRYING, request->gateway->moment.now + S_RETRY_MS);
+        s_sleep (self, true);
         s_end_attempt (self);
     }
     return true;
@@ -371,8 +422,7 @@ blocking_retry (redis_request_t *request, const reply_t *failure)
 uint32_t
 blocking_called_key (const redis_request_t *request)
 {
-    const s_blocked_t *self = request->connection->blocked;
-    return self->called ? self->first + (uint32_t) (self->called - self->places) : 0;
+    return request->connection->blocked->called_key;
 }
 
 void
@@ -380,7 +430,9 @@ blocking_add_ticket (const redis_request_t *request, options_t *options)
 {
     const s_blocked_t *self = request->connection->blocked;
     options->given |= request_has_feature (request, FEATURE_TICKETS) ? OPT_ticket : 0;
-    options->ticket = self->called ? ticket_wait_use (self->called->ticket) : 0;
+    options->ticket = self->called_key ? self->woken_by->ticket : 0;
+    if (self->called_key)
+        self->woken_by->is_ticket_used = true;
 }
 
 bool
@@ -401,11 +453,24 @@ blocking_is_abandoned (const redis_request_t *request)
     return request->connection->finished && request->connection->blocked->has_waited;
 }
 
+void
+blocking_check_permission (redis_connection_t *connection)
+{
+    if (!connection->blocked || connection->blocked->is_attempting || !connection->user)
+        return;
+    redis_request_t *request = connection->blocked->request;
+    uint32_t which;
+    acl_verdict_t verdict = acl_check (request->gateway, connection->user, request->command, request->args,
+                                       request->count, request_map (request), &which);
+    if (verdict != ACL_ALLOWED)
+        request_refuse (request, verdict);
+}
+
 bool
 blocking_interrupt (redis_connection_t *connection, const char *error)
 {
     const s_blocked_t *self = connection->blocked;
-    if (!self || self->state == S_ATTEMPTING)
+    if (!self || self->is_attempting)
         return false;
     if (error)
         request_fail (self->request, error);
@@ -425,6 +490,28 @@ s_disconnect (s_blocked_t *self)
     request_done (request);
 }
 
+//  Returns the time of the next call.
+static uint64_t
+s_check_waits (gateway_t *gateway)
+{
+    blocking_t *self = &gateway->blocking;
+    uint64_t now = gateway->moment.now;
+    s_wait_t *wait = TAILQ_FIRST (&self->by_check);
+    if (!wait || wait->check_at > now || self->round_at > now)
+        return !wait ? UINT64_MAX : wait->check_at > self->round_at ? wait->check_at : self->round_at;
+    self->round_at = now + S_ROUND_MS;
+    //  One slow reply keeps its whole batch in the window, so rounds must not overlap.
+    uint32_t left = self->checks ? 0 : (gateway->config.window_records - 1) / S_ROUND_SHARE + 1;
+    for (; left && wait->check_at <= now; left--, wait = TAILQ_FIRST (&self->by_check)) {
+        s_schedule_check (wait);
+        if (!TAILQ_EMPTY (&wait->places))
+            s_send (wait, S_CHECK);
+        else if (wait->is_ticket_dropped && wait->is_parked) // The release has missed its WAIT
+            s_send (wait, S_RELEASE);
+    }
+    return now;
+}
+
 uint64_t
 blocking_turn (gateway_t *gateway)
 {
@@ -440,9 +527,8 @@ blocking_turn (gateway_t *gateway)
         else
             s_attempt (blocked);
     }
-    return any                                                          ? 0
-           : timers->count && timers->timers[0]->at != BLOCKING_FOREVER ? timers->timers[0]->at - now
-                                                                        : UINT64_MAX;
+    uint64_t next = sooner (s_check_waits (gateway), timers->count ? timers->timers[0]->at : UINT64_MAX);
+    return any ? 0 : next == UINT64_MAX ? next : next - now;
 }
 
 void
@@ -451,13 +537,13 @@ blocking_stop (gateway_t *gateway)
     const redis_connection_t *connection;
     gateway->blocking.stopped = true;
     TAILQ_FOREACH (connection, &gateway->connections, list)
-        if (connection->blocked && connection->blocked->state != S_ATTEMPTING)
+        if (connection->blocked && !connection->blocked->is_attempting)
             s_disconnect (connection->blocked);
 }
 
 void
 blocking_clear (blocking_t *self)
 {
-    hash_table_clear (&self->queues, NULL);
+    hash_table_clear (&self->shared, NULL);
     mem_free (self->timers.timers);
 }

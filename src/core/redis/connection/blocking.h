@@ -1,23 +1,29 @@
 //  blocking: the clients of a gateway that wait for a key (ADR 57). A blocked command makes attempts that do
-//  not block. Between them a pop or move holds a ticket for each of its keys (ticket_wait.h). Readers of
-//  streams instead wait in a queue for each key, which shares one WAIT. So do pops below FEATURE_TICKETS.
+//  not block. Between them, a WAIT is parked at the primary of each key. That of a pop or move holds a ticket,
+//  which is its place in the key's line. Stream readers share one WAIT, and so do pops below FEATURE_TICKETS.
+//
+//  A parked WAIT needs its own message, so it is renewed only once a minute. To notice a lost one sooner, the
+//  gateway checks the keys every few seconds, with WAITs that do not block and can therefore share a message.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef BLOCKING_H_INCLUDED
 #define BLOCKING_H_INCLUDED
 
+#include <sys/queue.h>
+
 #include "base/hash_table.h"
 #include "base/timer_heap.h"
+#include "collection/collection.h"
 #include "redis_request.h"
-#include "ticket_wait.h"
 
 #define BLOCKING_FOREVER UINT64_MAX
 
 //  A gateway's part. Initialize with zeros.
 typedef struct {
-    hash_table_t queues;
+    hash_table_t shared; // The waits without a ticket
+    TAILQ_HEAD (, key_wait) by_check; // All waits
     timer_heap_t timers; // Of all blocked commands
-    uint32_t waits;      // Outstanding WAIT requests
-    uint64_t arrivals, last_ticket;
+    uint32_t waits, checks; // Outstanding WAIT requests, and the checks among them
+    uint64_t arrivals, last_ticket, round_at;
     bool stopped;
 } blocking_t;
 
@@ -30,15 +36,18 @@ typedef struct {
 //  An attempt ends by answering the request, or by calling blocking_wait or blocking_retry.
 typedef void (blocking_attempt_fn) (redis_request_t *request);
 
-//  Makes the first attempt. The keys are `count` arguments from `first` on. The command must be
-//  COMMAND_ALONE.
+//  What a command waits for.
+typedef struct {
+    blocking_attempt_fn *attempt;
+    uint32_t first_key, keys; // Among the arguments
+    uint32_t elements;        // How many it removes. A reader removes none, and needs no further fields
+    collection_type_t type;
+    bool moves; // It needs a second key
+} blocking_command_t;
+
+//  Makes the first attempt. The command must be COMMAND_ALONE.
 void
-blocking_begin (redis_request_t *request, uint32_t first, uint32_t count, uint64_t timeout_ms,
-                blocking_attempt_fn *attempt);
-//  The same for a command that removes elements, and so has to wait for its turn.
-void
-blocking_begin_pop (redis_request_t *request, uint32_t first, uint32_t count, uint64_t timeout_ms,
-                    blocking_attempt_fn *attempt, ticket_demand_t demand);
+blocking_begin (redis_request_t *request, blocking_command_t command, uint64_t timeout_ms);
 //  The position among the arguments of the key whose ticket has been called, or 0.
 uint32_t
 blocking_called_key (const redis_request_t *request);
@@ -62,6 +71,9 @@ blocking_has_backlog (const redis_request_t *request);
 bool
 blocking_is_abandoned (const redis_request_t *request);
 
+//  Ends the connection's wait with an error if its user may no longer run the command.
+void
+blocking_check_permission (redis_connection_t *connection);
 //  Ends the connection's wait like a timeout, or with an error. Returns false if it is not waiting.
 bool
 blocking_interrupt (redis_connection_t *connection, const char *error);

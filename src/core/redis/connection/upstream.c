@@ -17,6 +17,7 @@
 #define S_SPARE_MAX 16 // Batches kept for reuse
 #define S_SPARE_BYTES (2 * UPSTREAM_BODY_BYTES)
 #define S_LOOK_MS 500          // Interval between checks for lost records
+#define S_WAIT_AGAIN_MS 100    // Delay before a refused WAIT is retried, since there may be thousands
 #define S_READ_AHEAD 8         // Replies
 #define S_RESERVED_MS 86400000 // How long the slot of a lost record waits for a late reply
 
@@ -56,6 +57,8 @@ typedef struct {
     uint64_t due;          // Time of the next retry; 0: none
     uint32_t next;         // In the free list or the retry queue
     uint16_t generation;   // Distinguishes successive records in this slot
+    uint16_t key_wait;     // How long a WAIT may be parked, which does not extend its retries
+    bool waits_for_lock;
     bool writes;
     bool is_reserved; // Its record was given up, but the reply may still arrive
     bool detached;    // A LOCK whose wait has been ended
@@ -401,11 +404,13 @@ s_add (upstream_t *self, s_queue_t *queue, redis_request_t *request, const grid_
                                .size = body->bytes.size - before,
                                .until = now + self->config->deadline + s_wait_of (record),
                                .generation = it->generation,
+                               .key_wait = record->op == OP_WAIT ? (uint16_t) s_wait_of (record) : 0,
+                               .waits_for_lock = waits && record->op == OP_LOCK,
                                .writes = op_info (record->op)->writes };
             body->records++;
             body->refs++;
             body->waits = waits;
-            self->has_waits = self->has_waits || waits;
+            self->has_waits = self->has_waits || it->waits_for_lock;
             if (owner)
                 s_attach (self, body, record->value.bytes, owner);
             self->bytes += it->size + (before == WIRE_SIGNATURE_SIZE ? before : 0);
@@ -637,8 +642,8 @@ s_receive (upstream_t *self, reply_t *reply, upstream_reply_fn *fn, uint64_t now
     if (it->denied && reply->status == ZGRID_LOCKED)
         reply->status = ZGRID_DENIED;
     bool is_temporary = reply->status == ZGRID_BUSY || reply->status == ZGRID_TRYAGAIN;
-    if (is_temporary && now < it->until) {
-        s_wait (self, slot, now + s_retry_delay (reply));
+    if (is_temporary && now + it->key_wait < it->until) {
+        s_wait (self, slot, now + (it->key_wait ? S_WAIT_AGAIN_MS : s_retry_delay (reply)));
         return;
     }
     if (is_temporary)
@@ -690,7 +695,7 @@ s_detach (upstream_t *self, s_slot_t *it)
     const redis_connection_t *connection = it->request->connection;
     mp_reader_t reader = mp_of (s_record_of (it));
     request_t lock;
-    if (it->detached || wire_next_request (&reader, &lock) != WIRE_RECORD || lock.op != OP_LOCK)
+    if (it->detached || wire_next_request (&reader, &lock) != WIRE_RECORD)
         return;
     bool is_connected = connection && !connection->finished;
     it->denied = is_connected && connection->gateway->users
@@ -725,11 +730,11 @@ s_find_lost (upstream_t *self, upstream_reply_fn *fn, uint64_t now)
         s_slot_t *it = &self->slots[slot];
         if (it->is_reserved && now >= it->until)
             s_recycle_slot (self, slot);
-        bool waits = it->request && it->body->waits;
+        bool waits = it->request && it->waits_for_lock;
         self->has_waits = self->has_waits || waits;
         if (waits && !it->due)
             s_detach (self, it);
-        if (!it->request || it->due || now < s_deadline (self, it) + UPSTREAM_LINGER_MS)
+        if (!it->request || it->due || now < it->until || now < s_deadline (self, it) + UPSTREAM_LINGER_MS)
             continue;
         reply_t lost = { .status = it->writes ? ZGRID_MAYBE : ZGRID_TIMEOUT };
         if (!it->body->is_sent)

@@ -317,6 +317,7 @@ gateway_set_users (gateway_t *self, const users_t *users)
         }
         if (!acl_may_keep_subscriptions (connection)) // As in Redis, so that the client notices
             redis_connection_close (connection, CONNECTION_DEAD);
+        blocking_check_permission (connection);
     }
     upstream_note_new_users (self->upstream);
     tracking_users_changed (self);
