@@ -58,7 +58,7 @@ EXTRA_DIST += bench/README.md bench/run bench/clients bench/clients.mjs bench/Cl
     bench/harness/monitoring.py bench/harness/processes.py bench/harness/rounds.py bench/harness/rows.py \
     bench/harness/scale.py bench/harness/servers.py bench/harness/single.py bench/harness/storage.py \
     bench/harness/watch.py bench/harness/instructions.py bench/harness/round_trips.py bench/callgrind_hooks.c \
-    bench/round-trips
+    bench/round-trips bench/blocked-workers
 
 bench-programs: $(EXTRA_PROGRAMS)
 bench: all
