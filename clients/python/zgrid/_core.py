@@ -9,7 +9,6 @@ keep the requests for a key in order are in _ordering.py.
 
 SPDX-License-Identifier: MPL-2.0
 """
-import copy
 from typing import Any, Callable, Dict, List, Optional, Sequence
 
 from . import _batches
@@ -171,10 +170,7 @@ class Machine:
 
     def give_back(self, granted: Request, now: float) -> None:
         """Releases a lock or job that was granted although nobody waits for it any more."""
-        op, name, key = granted.record[:3]
-        record = ("UNLOCK", name, key, granted.value) if op == "LOCK" \
-            else ("ACK", name, key, granted.value[0], {"release": True, "unseen": True})
-        release = Request(record, granted.slot, WRITE)
+        release = granted.undo()
         release.forsaken = now + self.timeout
         self.ask(Call([release]), now)
 
@@ -661,9 +657,8 @@ class Machine:
         elif request.state == QUEUED and request.link:
             request.link.mixed = True
         request.state = LATER
-        if request.followers is not None:
-            for follower in self.parking.land(request):
-                self._postpone(follower)
+        for follower in self.parking.land(request):
+            self._postpone(follower)
 
     def _postpone(self, request: Request, due: float = 0.0) -> None:
         """It is sent when this time has come, as are the others of its slot."""
@@ -686,9 +681,7 @@ class Machine:
             if not lane.waiting:
                 del self.later[slot]
         self.later_at = min((lane.due for lane in self.later.values() if lane.due > self.now), default=NEVER)
-        requests.sort()
-        self.parking.choose(requests)
-        for request in requests:
+        for request in self.parking.choose(sorted(requests)):
             if request.state != LATER:
                 continue
             if request.renew:
@@ -699,9 +692,7 @@ class Machine:
         known = self._table(request)
         del known[request.id]
         self.last_id += 1
-        request.first_id = request.first_id or request.id
-        request.id, request.renew, request.losses = self.last_id, False, 0
-        request.data = self.pack((request.id,) + request.record)
+        request.renumber(self.last_id, self.pack)
         known[request.id] = request
 
     def _lost(self, request: Request) -> None:
@@ -840,14 +831,8 @@ class Machine:
         self._finish(request, status, None, 0, {"error": request.cause} if request.cause else None)
 
     def _forsake(self, request: Request) -> None:
-        """Ends the call of a LOCK or TAKE that may still be granted. A copy takes its place, and gives back what it gets.
-        A LOCK is resent with the shortest wait, which takes it out of the server's queue."""
-        other = self._table(request)[request.id] = copy.copy(request)
-        other.call, other.forsaken = None, self.now + 2 * self.timeout
-        if request.kind == WAITS:
-            options = request.record[4]
-            other.record = request.record[:4] + ({**options, "wait": min(options.get("wait", 0), 1)},)
-            other.data, other.doubt = self.pack((other.id,) + other.record), True
+        """Ends the call of a LOCK or TAKE that may still be granted. A copy stays open, and gives back what it gets."""
+        other = self._table(request)[request.id] = request.forsaken_copy(self.now + 2 * self.timeout, self.pack)
         if request.kind == WAITS or request.state != FLYING:
             self._postpone(other)
         request.state = LATER  # The copy has taken over its share of the window.

@@ -146,12 +146,13 @@ class Parking:
         request.may_park = now + self.MARGIN < deadline
         return request.may_park
 
-    def choose(self, retries: List[Request]) -> None:
+    def choose(self, retries: List[Request]) -> List[Request]:
         """Only the first retry for each key may park, because another could overtake an earlier one that is rejected."""
         first: Dict[object, Request] = {}
         for request in retries:
             if request.state == LATER and first.setdefault(self._name(request), request) is not request:
                 request.may_park = False
+        return retries
 
     def admit(self, request: Request) -> bool:
         """Returns whether the request may be sent now. Otherwise `land` returns it later."""
@@ -170,7 +171,9 @@ class Parking:
 
     def land(self, request: Request) -> List[Request]:
         """Removes a parked request, and returns those that have waited for it."""
-        name, followers, request.followers = self._name(request), request.followers or [], None
+        if request.followers is None:
+            return []
+        name, followers, request.followers = self._name(request), request.followers, None
         if self.parked.get(name) is not request:  # It is the copy of a cancelled request.
             return []
         del self.parked[name]

@@ -2,6 +2,7 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
+import copy
 from typing import Any, Callable, List, Optional, Sequence, Tuple
 
 from ._identity import Identity
@@ -73,6 +74,28 @@ class Request:
         op, name, key, value, options = (self.record + (None,) * 4)[:5]
         self.record = (op, name, key, value, {**(options or {}), "deadline": max(1, round(seconds * 1000))})
         self.timeout = seconds
+
+    def renumber(self, number: int, pack: Callable[[Any], bytes]) -> None:
+        self.first_id = self.first_id or self.id
+        self.id, self.renew, self.losses = number, False, 0
+        self.data = pack((number,) + self.record)
+
+    def undo(self) -> "Request":
+        """Returns the request that gives back what this LOCK or TAKE was granted."""
+        op, name, key = self.record[:3]
+        record = ("UNLOCK", name, key, self.value) if op == "LOCK" \
+            else ("ACK", name, key, self.value[0], {"release": True, "unseen": True})
+        return Request(record, self.slot, WRITE)
+
+    def forsaken_copy(self, until: float, pack: Callable[[Any], bytes]) -> "Request":
+        """Returns a copy without a caller. A LOCK gets the shortest wait, which takes it out of the server's queue."""
+        other = copy.copy(self)
+        other.call, other.forsaken = None, until
+        if self.kind == WAITS:
+            options = self.record[4]
+            other.record = self.record[:4] + ({**options, "wait": min(options.get("wait", 0), 1)},)
+            other.data, other.doubt = pack((other.id,) + other.record), True
+        return other
 
     @property
     def lane(self) -> int:
