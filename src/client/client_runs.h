@@ -58,7 +58,7 @@ runs_add_park (uint8_t *record, uint8_t *end);
 uint8_t *
 runs_join (zgrid_client_t *client, client_request_t *item, uint8_t *record, uint8_t *end);
 
-//  Notes that a request is in flight, and adds `after` or `park` to its copy in the message if needed. Returns
+//  Notes that a request is in flight, and may add `after` or `park` to its copy in the message. Returns
 //  the new end of the copy.
 static inline uint8_t *
 runs_send (zgrid_client_t *client, client_request_t *item, uint8_t *record, uint8_t *end)

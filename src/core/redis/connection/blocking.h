@@ -1,5 +1,5 @@
 //  blocking: the clients of a gateway that wait for a key (ADR 57). A blocked command makes attempts that do
-//  not block. Between them, a WAIT is parked at the primary of each key. That of a pop or move holds a ticket,
+//  not block. Between them, a WAIT is parked at the primary of each key. That of a pop or move has a ticket,
 //  which is its place in the key's line. Stream readers share one WAIT, and so do pops below FEATURE_TICKETS.
 //
 //  A parked WAIT needs its own message, so it is renewed only once a minute. To notice a lost one sooner, the
