@@ -23,6 +23,14 @@ OBJECT_FILES := $(sort $(foreach list,$(filter am_%_OBJECTS,$(.VARIABLES)),$($(l
 DEPENDENCY_FILES := $(wildcard $(OBJECT_FILES:=.dep))
 include $(DEPENDENCY_FILES)
 
+#  Reads and writes do not pass through this code, so ./quickstart optimizes it less with COLD_CFLAGS. It is the
+#  command-line tool, startup, settings, the dashboard, and the cluster's control plane.
+COLD_PREFIXES = src/cmd/ src/node/node src/node/settings src/core/http/ src/core/checkup/ src/actors/http/ \
+    src/actors/beacon/ $(addprefix src/core/cluster/,admin bootstrap consensus coordinator health map_admin \
+    recovery settings_ slow_members survey swim)
+COLD_EXCEPTIONS = src/cmd/bench/% src/node/node_topic.lo
+$(filter-out $(COLD_EXCEPTIONS),$(filter $(COLD_PREFIXES:=%),$(OBJECT_FILES))): override CFLAGS += $(COLD_CFLAGS)
+
 #  An object whose headers are unknown may be out of date.
 $(filter-out $(DEPENDENCY_FILES:.dep=),$(wildcard $(OBJECT_FILES))): unknown-headers
 .PHONY: unknown-headers
