@@ -1,6 +1,6 @@
 #!/bin/sh
-#  archive.sh NAME.la INPUT...: creates a libtool convenience library from .lo files, other convenience libraries
-#  and linker options. Libtool starts several processes for each object, which takes seconds after every edit.
+#  archive.sh NAME.la INPUT...: creates a libtool convenience library from .lo files, other such libraries
+#  and linker options. Libtool starts several processes for each object, which adds seconds to every edit.
 #  SPDX-License-Identifier: MPL-2.0
 #  shellcheck source=/dev/null
 set -e

@@ -1,5 +1,5 @@
 #!/bin/sh
-#  link-test.sh COMMAND...: runs a link command after replacing each of libtool's convenience libraries with its
+#  link-test.sh COMMAND...: runs a link command after replacing each libtool convenience library with its
 #  archive and its dependencies. Libtool would do the same, but takes longer than the linker.
 #  SPDX-License-Identifier: MPL-2.0
 set -e
