@@ -13,7 +13,7 @@
 #include "base/lazy_free.h"
 #include "base/linear_table.h"
 #include "base/timer_heap.h"
-#include "cluster/feature.h"
+#include "cluster/released_features.h"
 #include "lock_change.h"
 
 //  Limits; beyond them LOCK returns BUSY.

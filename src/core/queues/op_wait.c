@@ -41,7 +41,6 @@ s_resume_one_per_element (storage_t *storage, wait_line_t *line, uint64_t now)
 
 static const wait_rules_t s_for_element = { WAIT_KEY, .serve = s_resume_one_per_element,
                                             .on_leave = s_recheck };
-static const wait_rules_t s_for_version = { .kind = WAIT_KEY };
 
 static uint64_t
 s_topic (const op_context_t *call)
@@ -70,10 +69,8 @@ s_describe (const options_t *options)
 static void
 s_park (op_context_t *call, const key_waiter_t *waiter, uint64_t ms, uint64_t due)
 {
-    const wait_rules_t *rules = call->options.given & OPT_ifversion ? &s_for_version : &s_for_element;
-    parked_t *parked = call->options.given & OPT_ticket
-                           ? tickets_wait (call, ms)
-                           : call_wait (call, &(wait_for_t) { rules, s_topic (call), ms, sizeof *waiter });
+    const wait_for_t wait = { &s_for_element, s_topic (call), ms, sizeof *waiter };
+    parked_t *parked = call->options.given & OPT_ticket ? tickets_wait (call, ms) : call_wait (call, &wait);
     if (!parked) {
         call_refuse_wait (call);
         return;
@@ -115,6 +112,8 @@ op_wait (op_context_t *call)
         call_answer (call, ZGRID_OK, value_int (1), 0);
     else if (ms == 0 || releases || !call_can_wait (call, kind))
         call_answer (call, ZGRID_NOTFOUND, value_nil (), version);
+    else if (kind == WAIT_KEY && options->given & OPT_ifversion)
+        (void) call_wait_for_key (call, ms, &waiter, sizeof waiter);
     else
         s_park (call, &waiter, ms, due);
 }

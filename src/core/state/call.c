@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/args.h"
 #include "stats/stats.h"
 
 void
@@ -119,24 +120,7 @@ call_number (value_t value, int64_t *number)
     }
     if (value.kind == VALUE_REAL)
         return mp_whole (value.real, number);
-    if (value.kind != VALUE_BYTES || value.bytes.size == 0 || value.bytes.size > 20)
-        return false;
-    const uint8_t *at = value.bytes.data, *end = at + value.bytes.size;
-    bool negative = *at == '-';
-    if (negative && ++at == end)
-        return false;
-    if (*at == '0' && (end - at > 1 || negative)) // As printed: no leading zeros, no -0
-        return false;
-    uint64_t sum = 0;
-    for (; at < end; at++) {
-        if (*at < '0' || *at > '9' || __builtin_mul_overflow (sum, 10u, &sum)
-            || __builtin_add_overflow (sum, (uint64_t) (*at - '0'), &sum))
-            return false;
-    }
-    if (sum > (uint64_t) INT64_MAX + (negative ? 1 : 0))
-        return false;
-    *number = negative ? (int64_t) (0 - sum) : (int64_t) sum;
-    return true;
+    return value.kind == VALUE_BYTES && word_int (value.bytes, number);
 }
 
 bool

@@ -340,14 +340,17 @@ call_cancel_wait (op_context_t *call, parked_t *parked)
 }
 
 bool
-call_wait_for_key (op_context_t *call, uint64_t ms)
+call_wait_for_key (op_context_t *call, uint64_t ms, const void *state, size_t state_size)
 {
     static const wait_rules_t rules = { .kind = WAIT_KEY };
     uint64_t topic = parking_key_topic (call->storage, call->request->map, call->request->key);
     if (ms == 0 || call->grouped || !call_can_wait (call, WAIT_KEY))
         return false;
-    if (!call_wait (call, &(wait_for_t) { &rules, topic, .ms = ms }))
+    parked_t *parked = call_wait (call, &(wait_for_t) { &rules, topic, ms, state_size });
+    if (!parked)
         call_refuse_wait (call);
+    else if (state_size)
+        memmove (parked->state, state, state_size);
     return true;
 }
 

@@ -74,9 +74,10 @@ struct parked {
 //  For handlers
 
 //  Waits until the call's key changes, for `ms` in all, and then runs the handler again. Returns false if
-//  the wait is over or impossible, in which case the handler has to answer.
+//  the wait is over or impossible, in which case the handler has to answer. The next run finds a copy of
+//  `state`, which may be empty, through call_resumed.
 bool
-call_wait_for_key (op_context_t *call, uint64_t ms);
+call_wait_for_key (op_context_t *call, uint64_t ms, const void *state, size_t state_size);
 
 //  Returns the call's request if it has been resumed from that kind of wait, and otherwise NULL.
 parked_t *

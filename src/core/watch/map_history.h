@@ -13,7 +13,7 @@
 #include "base/bytes.h"
 #include "base/hash_table.h"
 #include "base/timer_heap.h"
-#include "cluster/feature.h"
+#include "cluster/released_features.h"
 
 #define HISTORY_LEVEL FEATURE_WATCHES
 #define HISTORY_BYTES_DEFAULT (64u << 20)
