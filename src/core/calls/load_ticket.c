@@ -3,8 +3,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "load_ticket.h"
 
-#include "partition/partition.h"
-
 static uint64_t
 s_map_id (const op_context_t *call)
 {

@@ -7,7 +7,6 @@
 #include "capture/archive.h"
 #include "capture/replica_history.h"
 #include "companion/companions.h"
-#include "companion/job_lease.h"
 #include "limits/eviction.h"
 #include "limits/sessions.h"
 #include "limits/storage_limits.h"

@@ -5,7 +5,6 @@
 #define LOG_TAIL_H_INCLUDED
 
 #include "partition/log_entry.h"
-#include "partition/partition.h"
 #include "state/storage_state.h"
 
 #define LOG_TAIL_IDLE 60000            // Milliseconds without a call after which the recording ends

@@ -4,7 +4,6 @@
 
 #include "base/string_patch.h"
 #include "collection/collection.h"
-#include "state/map.h"
 #include "history_budget.h"
 #include "log_tail.h"
 #include "poll_wait.h"
@@ -148,12 +147,7 @@ s_is_edit (const change_t *change)
 static const entry_t *
 s_find_string (const history_recorder_t *self, const change_t *change, uint64_t version)
 {
-    storage_t *storage = self->storage;
-    const map_t *map = map_find (storage, change->map);
-    const store_t *store = map ? map_store (map, s_local (storage, self->part)) : NULL;
-    if (!store)
-        return NULL;
-    const entry_t *entry = store_find (store, hash_key (&storage->secret, change->key), change->key).entry;
+    const entry_t *entry = map_find_entry (self->storage, self->part, change->map, change->key);
     return entry && !entry_is_collection (entry) && entry_version (entry) == version ? entry : NULL;
 }
 

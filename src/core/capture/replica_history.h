@@ -6,7 +6,6 @@
 
 #include "base/prefetch.h"
 #include "partition/log_entry.h"
-#include "partition/partition.h"
 #include "state/storage_state.h"
 
 //  NULL: the map is not watched in this partition.

@@ -128,7 +128,7 @@ s_visit_one (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
 //  If a bucket does not fit into one piece, its entries are sent sorted by hash.
 
 typedef struct {
-    uint64_t hash;
+    uint64_t hash; // Must be first, for sorting
     const entry_t *entry;
 } s_item_t;
 
@@ -140,13 +140,6 @@ s_collect_one (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     (void) slot;
     if (s_qualifies (visit, entry, hash))
         buf_add (&visit->reader->items, &item, sizeof item);
-}
-
-static int
-s_by_hash (const void *a, const void *b)
-{
-    uint64_t left = ((const s_item_t *) a)->hash, right = ((const s_item_t *) b)->hash;
-    return left < right ? -1 : left > right;
 }
 
 //  Appends groups of entries with equal hashes as long as they fit. If the first group is too large, it goes
@@ -203,7 +196,7 @@ s_split_bucket (s_visit_t *visit, store_t *store, const snapshot_chunk_map_t *ma
     }
     size_t count = reader->items.size / sizeof (s_item_t);
     if (count)
-        qsort (reader->items.data, count, sizeof (s_item_t), s_by_hash);
+        qsort (reader->items.data, count, sizeof (s_item_t), bytes_compare8);
     uint64_t last = s_add_items (visit, map, any);
     return *any ? last + 1 : visit->low; // After the highest hash: 0
 }

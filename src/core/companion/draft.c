@@ -20,8 +20,7 @@ store_t *
 companion_store (storage_t *storage, const partition_t *part, bytes_t map)
 {
     companion_name_t name;
-    const map_t *companion = map_find (storage, companion_name (map, &name));
-    return companion ? map_store (companion, (uint32_t) (part - storage->partitions)) : NULL;
+    return map_find_store (storage, part, companion_name (map, &name));
 }
 
 //  ------------------------------------------------------------------------------------------------

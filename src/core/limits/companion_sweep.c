@@ -8,7 +8,6 @@
 #include "companion/companions.h"
 #include "companion/job_lease.h"
 #include "log/replicated_log.h"
-#include "storage_maps.h"
 
 #define S_NODES_PER_STEP 32  // Takes about as long as a request, so that no client notices
 #define S_BACKLOG_PER_STEP 4 // A tick takes one more step for this many waiting collections

@@ -2,9 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "log/replicated_log.h"
-#include "state/map.h"
 #include "limits_impl.h"
-#include "storage_maps.h"
 
 #define S_SAMPLE 16  // Minimum number of entries sampled per eviction
 #define S_STORES 3   // Minimum number of stores sampled,

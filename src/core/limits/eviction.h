@@ -14,7 +14,6 @@
 #ifndef EVICTION_H_INCLUDED
 #define EVICTION_H_INCLUDED
 
-#include "state/budget.h"
 #include "state/map.h"
 #include "store/access_clock.h"
 #include "store/fifo.h"

@@ -6,7 +6,6 @@
 #include "cluster/sizes.h"
 #include "collection/companion_name.h"
 #include "eventual/ap.h"
-#include "state/map.h"
 #include "limits_impl.h"
 #include "storage_maps.h"
 

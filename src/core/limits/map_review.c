@@ -3,7 +3,6 @@
 #include "map_review.h"
 
 #include "collection/companion_name.h"
-#include "state/map.h"
 #include "limits_impl.h"
 #include "storage_maps.h"
 

@@ -3,8 +3,6 @@
 #include "metadata_memory.h"
 
 #include "cluster/feature.h"
-#include "partition/partition.h"
-#include "state/storage_state.h"
 #include "limits_impl.h"
 
 #define S_INTERVAL_MS 10

@@ -4,7 +4,6 @@
 #ifndef REPLICA_ROOM_H_INCLUDED
 #define REPLICA_ROOM_H_INCLUDED
 
-#include "partition/partition.h"
 #include "state/storage_state.h"
 
 typedef enum {

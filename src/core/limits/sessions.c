@@ -6,7 +6,6 @@
 #include "commit/intent.h"
 #include "log/replicated_log.h"
 #include "limits_impl.h"
-#include "metadata_memory.h"
 #include "storage_limits.h"
 
 #define S_ERAS_AHEAD 64        // No primary's view lags this far, and such a session might never expire

@@ -8,11 +8,9 @@
 #include "collection/companion_name.h"
 #include "commit/intent.h"
 #include "eventual/ap.h"
-#include "state/map.h"
 #include "transactions/intents.h"
 #include "companion_sweep.h"
 #include "limits_impl.h"
-#include "storage_maps.h"
 
 const size_t limits_state_size = sizeof (struct limits);
 

@@ -233,14 +233,6 @@ replica_lock_serve (storage_t *self, partition_t *part, lock_t *lock, uint64_t n
     return true;
 }
 
-bool
-replica_lock_has_entry (storage_t *self, const partition_t *part, bytes_t name, bytes_t key)
-{
-    map_t *map = map_find (self, name);
-    store_t *store = map ? map_store (map, (uint32_t) (part - self->partitions)) : NULL;
-    return store && store_find (store, hash_key (&self->secret, key), key).entry;
-}
-
 void
 replica_lock_keep_token (storage_t *self, partition_t *part, const lock_t *lock, uint64_t now)
 {
@@ -249,7 +241,7 @@ replica_lock_keep_token (storage_t *self, partition_t *part, const lock_t *lock,
                 || (part->locks.names.count < LOCKS_LEVEL_4_NAMES / 2
                     && part->locks.bytes < LOCKS_LEVEL_4_BYTES / 2);
     if (lock->fence >= lock->token
-        || !(lock->fence || (room && replica_lock_has_entry (self, part, lock_map (lock), lock_key (lock)))))
+        || !(lock->fence || (room && map_find_entry (self, part, lock_map (lock), lock_key (lock)))))
         return;
     lock_change_t change = fence_change (self, part, lock_map (lock), lock_key (lock), lock->token, now);
     (void) replica_lock_log (self, part, &change, now); // If the log is full, the release fails as well
@@ -303,7 +295,7 @@ replica_lock_free_map (storage_t *self, partition_t *part, bytes_t map, uint64_t
 static bool
 s_end_floor (storage_t *self, partition_t *part, lock_t *lock, uint64_t now)
 {
-    bool has_entry = replica_lock_has_entry (self, part, lock_map (lock), lock_key (lock));
+    bool has_entry = map_find_entry (self, part, lock_map (lock), lock_key (lock));
     lock_change_t change;
     return !fence_expiry_check (self, part, lock, has_entry, now, &change)
            || replica_lock_log (self, part, &change, now);

@@ -3,9 +3,7 @@
 #ifndef REPLICA_LOCK_H_INCLUDED
 #define REPLICA_LOCK_H_INCLUDED
 
-#include "partition/partition.h"
 #include "state/call.h"
-#include "state/storage_types.h"
 
 //  Writes the reply to a LOCK that was granted.
 void
@@ -29,9 +27,6 @@ replica_lock_expire (storage_t *self, partition_t *part, lock_t *lock, uint64_t 
 //  Frees all held locks of a map; waiters are served next. False: not possible now, some are left.
 bool
 replica_lock_free_map (storage_t *self, partition_t *part, bytes_t map, uint64_t now);
-//  True if an entry has the name of this lock or fence.
-bool
-replica_lock_has_entry (storage_t *self, const partition_t *part, bytes_t name, bytes_t key);
 //  The partition's next fencing token; 0 if tokens are exhausted.
 uint64_t
 replica_lock_token (const storage_t *self, const partition_t *part, uint64_t now);

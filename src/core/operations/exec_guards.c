@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "exec_guards.h"
 
-#include "partition/partition.h"
 #include "transactions/claims.h"
 #include "operations.h"
 

@@ -6,7 +6,6 @@
 #include "collection/string_commands.h"
 #include "commit/intent.h"
 #include "limits/storage_limits.h"
-#include "limits/storage_maps.h"
 
 #define S_NUMBER_SIZE 24 // The most bytes that a number takes as a value
 

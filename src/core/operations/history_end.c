@@ -4,10 +4,7 @@
 
 #include "capture/poll_wait.h"
 #include "capture/replica_history.h"
-#include "companion/draft.h"
-#include "limits/storage_maps.h"
 #include "log/replicated_log.h"
-#include "state/map.h"
 
 #define S_REVIEW_MS 500
 #define S_ENDS_PER_REVIEW 1024
@@ -128,8 +125,7 @@ s_is_idle (const storage_t *self, const partition_t *part, const map_history_t *
 static bool
 s_is_empty (storage_t *self, const partition_t *part, bytes_t name)
 {
-    const map_t *map = map_find (self, name);
-    const store_t *store = map ? map_store (map, (uint32_t) (part - self->partitions)) : NULL;
+    const store_t *store = map_find_store (self, part, name);
     const store_t *companion = companion_store (self, part, name);
     return !(store && store_entries (store)) && !(companion && store_entries (companion));
 }

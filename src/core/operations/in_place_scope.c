@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "limits/storage_limits.h"
-#include "limits/storage_maps.h"
 #include "log/barrier.h"
 #include "transactions/intents.h"
 #include "transactions/write_set.h"

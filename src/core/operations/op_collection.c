@@ -5,7 +5,6 @@
 #include "calls/collection_call.h"
 #include "calls/command_buffers.h"
 #include "calls/string_write.h"
-#include "calls/watch_notes.h"
 #include "collection/job_list.h"
 #include "collection/string_commands.h"
 #include "collection/tree.h"

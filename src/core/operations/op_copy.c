@@ -5,7 +5,6 @@
 #include "transactions/intents.h"
 #include "transactions/write_set.h"
 #include "wire/slot.h"
-#include "op_collection.h"
 #include "operations.h"
 
 //  Checks the record of the new key. False: replied.

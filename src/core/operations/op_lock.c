@@ -419,9 +419,8 @@ call_fence_key (op_context_t *call, bytes_t map, bytes_t key)
     //  A fence outlives a lock of the same name, so it needs room even if that lock is held.
     if (!floor
         && !s_admit_name (call,
-                          replica_lock_has_entry (call->storage, part, map, key)
-                              ? METADATA_FENCE_OF_ENTRY
-                              : METADATA_FENCE_OF_MISSING_KEY,
+                          map_find_entry (call->storage, part, map, key) ? METADATA_FENCE_OF_ENTRY
+                                                                         : METADATA_FENCE_OF_MISSING_KEY,
                           map, key))
         return false;
     //  An own log entry: a fence that was seen stays, even if the write fails

@@ -3,7 +3,6 @@
 #include "base/fault_rules.h"
 #include "commit/outcome.h"
 #include "limits/sessions.h"
-#include "partition/partition.h"
 #include "partition/session_id.h"
 #include "transactions/write_set.h"
 #include "exec_guards.h"

@@ -4,12 +4,10 @@
 #include <stdlib.h>
 
 #include "calls/command_buffers.h"
-#include "calls/op_context.h"
 #include "calls/watch_notes.h"
 #include "capture/poll_wait.h"
 #include "capture/replica_history.h"
 #include "collection/collection.h"
-#include "limits/storage_maps.h"
 #include "log/replicated_log.h"
 #include "stats/stats.h"
 #include "watch/watch_lag.h"
@@ -107,7 +105,7 @@ s_open (s_poll_t *self, partition_t *part, watch_span_t *span)
 //  The snapshot
 
 typedef struct {
-    uint64_t hash;
+    uint64_t hash; // Must be first, for sorting
     const entry_t *entry;
     bool is_lease;
 } s_found_t;
@@ -166,13 +164,6 @@ s_add_entry (s_poll_t *self, const watch_span_t *span, const s_found_t *found)
     s_add_change (self, span, &change, version);
 }
 
-static int
-s_by_hash (const void *one, const void *other)
-{
-    uint64_t left = ((const s_found_t *) one)->hash, right = ((const s_found_t *) other)->hash;
-    return left < right ? -1 : left > right;
-}
-
 //  Adds the collected entries below an index position, in the order of their hashes. False: the reply is
 //  full, and some are left.
 static bool
@@ -182,7 +173,7 @@ s_add_found (s_poll_t *self, buf_t *list, watch_span_t *span, uint64_t end)
     size_t count = list->size / sizeof *found;
     self->out->failed = self->out->failed || list->failed;
     if (count > 1)
-        qsort (found, count, sizeof *found, s_by_hash);
+        qsort (found, count, sizeof *found, bytes_compare8);
     for (size_t at = 0; at < count && index_position (found[at].hash) < end; at++) {
         if (s_is_full (self))
             return false;
@@ -227,8 +218,7 @@ s_read_snapshot (s_poll_t *self, partition_t *part, const map_history_t *history
         s_add_status (self, span, WATCH_ITEM_MORE);
         return;
     }
-    const map_t *map = map_find (storage, self->map);
-    store_t *store = map ? map_store (map, (uint32_t) (part - storage->partitions)) : NULL;
+    store_t *store = map_find_store (storage, part, self->map);
     uint64_t last = history_position (history, history->count).seq;
     s_scan_t scan = { .poll = self, .span = span };
     span->seen = last > span->seq ? last : 0;

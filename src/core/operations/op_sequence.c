@@ -1,7 +1,6 @@
 //  op_sequence: SEQUENCE, which orders the messages of a commit after those of earlier commits on a key
 //  (replication 24).
 //  SPDX-License-Identifier: MPL-2.0
-#include "calls/op_context.h"
 #include "cluster/feature.h"
 #include "transactions/write_set.h"
 #include "operations.h"

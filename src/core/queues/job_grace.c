@@ -3,7 +3,6 @@
 #include "job_grace.h"
 
 #include "companion/job_lease.h"
-#include "limits/storage_maps.h"
 #include "log/replicated_log.h"
 #include "queues_impl.h"
 

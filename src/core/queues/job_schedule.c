@@ -5,7 +5,6 @@
 #include "cluster/feature.h"
 #include "collection/job_list.h"
 #include "companion/companions.h"
-#include "limits/storage_maps.h"
 #include "log/replicated_log.h"
 #include "queues_impl.h"
 
@@ -69,8 +68,7 @@ job_schedule_request (op_context_t *call, const request_t *queue, request_t *sch
 uint64_t
 job_schedule_wait (storage_t *storage, partition_t *part, bytes_t map, bytes_t queue, uint64_t wall)
 {
-    const map_t *found = map_find (storage, map);
-    const store_t *store = found ? map_store (found, (uint32_t) (part - storage->partitions)) : NULL;
+    const store_t *store = map_find_store (storage, part, map);
     if (!store || storage_level (storage) < FEATURE_JOBS
         || !queue_key_with (queue, QUEUE_SCHEDULE, &storage->queues->related_key)
         || storage->queues->related_key.failed)

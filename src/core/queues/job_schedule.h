@@ -7,7 +7,6 @@
 #define JOB_SCHEDULE_H_INCLUDED
 
 #include "calls/op_context.h"
-#include "state/cache_exemption.h"
 #include "wire/queue_keys.h"
 
 //  Checks that the cluster has FEATURE_JOBS.

@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "calls/collection_call.h"
 #include "collection/job_list.h"
-#include "companion/job_lease.h"
 #include "dead_letter.h"
 #include "job_schedule.h"
 #include "queues_impl.h"

@@ -6,7 +6,6 @@
 #include "calls/collection_call.h"
 #include "calls/watch_notes.h"
 #include "collection/job_list.h"
-#include "companion/job_lease.h"
 #include "limits/storage_maps.h"
 #include "stats/stats.h"
 #include "transactions/intents.h"

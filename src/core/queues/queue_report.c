@@ -5,7 +5,6 @@
 #include "collection/job_list.h"
 #include "companion/companions.h"
 #include "limits/storage_maps.h"
-#include "state/map.h"
 #include "wire/queue_keys.h"
 #include "queue_tracker.h"
 #include "queues_impl.h"
@@ -37,9 +36,8 @@ typedef struct {
 static entry_t *
 s_find_head (const s_refresh_t *self, const tracked_queue_t *queue, bytes_t key, collection_type_t type)
 {
-    const map_t *map = map_find (self->storage, queue->map);
-    const store_t *store = map ? map_store (map, queue->local) : NULL;
-    entry_t *entry = store ? store_find (store, hash_key (&self->storage->secret, key), key).entry : NULL;
+    entry_t *entry = map_find_entry (self->storage, &self->storage->partitions[queue->local], queue->map,
+                                     key);
     return entry && entry_is_collection (entry) && head_type (entry_value (entry)) == type
                    && !entry_expired (entry, self->now)
                ? entry

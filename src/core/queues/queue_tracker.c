@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "companion/draft.h"
 #include "companion/job_lease.h"
-#include "limits/storage_maps.h"
 #include "wire/queue_keys.h"
 #include "op_wait.h"
 #include "queues_impl.h"

@@ -35,11 +35,7 @@ s_elements (storage_t *storage, const wait_line_t *line)
 {
     const ticket_line_t *state = (const void *) line->state;
     const parked_t *first = TAILQ_FIRST (&line->requests);
-    const map_t *map = first ? map_find (storage, first->map) : NULL;
-    const store_t *store = map ? map_store (map, (uint32_t) (first->part - storage->partitions)) : NULL;
-    const entry_t *entry = store
-                               ? store_find (store, hash_key (&storage->secret, first->key), first->key).entry
-                               : NULL;
+    const entry_t *entry = first ? map_find_entry (storage, first->part, first->map, first->key) : NULL;
     if (!entry || collection_type_of (entry_value (entry), entry_is_collection (entry)) != state->type)
         return 0;
     return collection_count (entry_value (entry));

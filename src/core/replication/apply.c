@@ -5,7 +5,6 @@
 #include "collection/companion_name.h"
 #include "collection/pages.h"
 #include "limits/storage_maps.h"
-#include "state/map.h"
 #include "stats/stats.h"
 #include "replica.h"
 

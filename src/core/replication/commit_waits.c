@@ -4,7 +4,6 @@
 //  Requests pay nothing for this. The replication timer picks one log entry for each backup and one for the
 //  disk, and watches how long they stay unacknowledged.
 //  SPDX-License-Identifier: MPL-2.0
-#include "log/log_journal.h"
 #include "replica.h"
 
 #define S_SAMPLE_MS 50 // Interval between searches for entries to watch

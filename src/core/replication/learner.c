@@ -2,7 +2,6 @@
 //  newest version of each key wins, and removed keys do not reappear (replication 9, rule 3).
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
-#include "calls/op_context.h"
 #include "capture/range_sums.h"
 #include "capture/snapshot_chunk.h"
 #include "limits/replica_room.h"

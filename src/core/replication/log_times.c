@@ -1,8 +1,6 @@
 //  log_times: times to live in entries of the log count from the moment at which they were made. Entries that
 //  go to another copy later are brought up to date first.
 //  SPDX-License-Identifier: MPL-2.0
-#include "limits/storage_maps.h"
-#include "state/map.h"
 #include "replica.h"
 
 void
@@ -33,8 +31,7 @@ s_deadline (storage_t *self, const partition_t *part, const change_t *change, ui
         return s_lease_end (part, &lock, seq);
     if (!change_sets_ttl (change->kind))
         return 0;
-    const map_t *map = map_find (self, change->map);
-    const store_t *store = map ? map_store (map, (uint32_t) (part - self->partitions)) : NULL;
+    const store_t *store = map_find_store (self, part, change->map);
     if (!store)
         return 0;
     lookup_t place = store_find (store, hash_key (&self->secret, change->key), change->key);

@@ -1,6 +1,5 @@
 //  op_verify: VERIFY, which serves `zgrid verify` and `zgrid repair` (replication/verifier.h).
 //  SPDX-License-Identifier: MPL-2.0
-#include "calls/op_context.h"
 #include "cluster/feature.h"
 #include "verifier_impl.h"
 

@@ -9,9 +9,6 @@
 #include "capture/replica_history.h"
 #include "journal/journal_block.h"
 #include "log/replicated_log.h"
-#include "partition/log_entry.h"
-#include "partition/partition.h"
-#include "state/storage_state.h"
 #include "replication.h"
 
 #define REPLICA_PARTS 16                 // Parts of one entry in flight

@@ -2,7 +2,6 @@
 //  entries dispensable.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
-#include "capture/snapshot_chunk.h"
 #include "capture/snapshot_reader.h"
 #include "cluster/feature.h"
 #include "eventual/ap.h"
@@ -11,7 +10,6 @@
 #include "limits/storage_maps.h"
 #include "log/held_replies.h"
 #include "log/log_journal.h"
-#include "state/map.h"
 #include "replica.h"
 
 //  ------------------------------------------------------------------------------------------------

@@ -4,9 +4,7 @@
 #include "base/fault_rules.h"
 #include "cluster/sound_to.h"
 #include "journal/journal_block.h"
-#include "limits/storage_maps.h"
 #include "queues/queue_tracker.h"
-#include "state/map.h"
 #include "log_check.h"
 
 #define S_TRIM_PAGES 4096

@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "cache_exemption.h"
 
-#include "partition/partition.h"
 #include "wire/wire.h"
 #include "election_reserve.h"
 

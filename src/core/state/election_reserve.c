@@ -5,8 +5,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "partition/partition.h"
-
 bool
 election_names_holder (const lock_t *lock, bytes_t value)
 {

@@ -3,7 +3,6 @@
 #ifndef MAP_H_INCLUDED
 #define MAP_H_INCLUDED
 
-#include "partition/partition.h"
 #include "cache_exemption.h"
 #include "map_use.h"
 #include "storage_state.h"
@@ -86,6 +85,21 @@ static inline store_t *
 map_store (const map_t *map, uint32_t local)
 {
     return atomic_load_explicit (&((map_t *) (uintptr_t) map)->stores[local], memory_order_acquire);
+}
+
+//  These two return NULL if there is none. The entry may have expired.
+static inline store_t *
+map_find_store (storage_t *self, const partition_t *part, bytes_t name)
+{
+    const map_t *map = map_find (self, name);
+    return map ? map_store (map, (uint32_t) (part - self->partitions)) : NULL;
+}
+
+static inline entry_t *
+map_find_entry (storage_t *self, const partition_t *part, bytes_t map, bytes_t key)
+{
+    const store_t *store = map_find_store (self, part, map);
+    return store ? store_find (store, hash_key (&self->secret, key), key).entry : NULL;
 }
 
 static inline bytes_t

@@ -3,9 +3,7 @@
 #ifndef STORAGE_STATE_H_INCLUDED
 #define STORAGE_STATE_H_INCLUDED
 
-#include "partition/lock_index.h"
 #include "partition/partition.h"
-#include "partition/read_guard.h"
 #include "store/access_clock.h"
 #include "watch/map_history.h"
 #include "alarm.h"

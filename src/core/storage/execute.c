@@ -11,8 +11,6 @@
 #include "cluster/map_change.h"
 #include "collection/collection.h"
 #include "commit/intent.h"
-#include "eventual/ap.h"
-#include "limits/storage_maps.h"
 #include "log/barrier.h"
 #include "log/replicated_log.h"
 #include "operations/ap_execute.h"

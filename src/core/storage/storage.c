@@ -17,7 +17,6 @@
 #include "queues/job_grace.h"
 #include "queues/job_schedule.h"
 #include "queues/queue_tracker.h"
-#include "state/map.h"
 #include "stats/stats.h"
 #include "transactions/claims.h"
 #include "transactions/write_set.h"

@@ -16,7 +16,6 @@
 #include "queues/job_grace.h"
 #include "queues/queue_mark.h"
 #include "queues/queue_tracker.h"
-#include "state/map.h"
 #include "housekeeping_impl.h"
 
 #define S_TICK_MS 20           // While there is something to sweep, resize or compact

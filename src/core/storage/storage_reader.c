@@ -8,7 +8,6 @@
 #include "base/mem.h"
 #include "collection/companion_name.h"
 #include "limits/storage_maps.h"
-#include "state/map.h"
 #include "store/index_impl.h"
 #include "store/reclaim_impl.h"
 #include "wire/slot.h"

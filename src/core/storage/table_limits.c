@@ -6,7 +6,6 @@
 #include "limits/metadata_memory.h"
 #include "limits/storage_limits.h"
 #include "queues/queue_tracker.h"
-#include "state/storage_state.h"
 #include "stats/stats.h"
 #include "waiting/parking.h"
 #include "housekeeping_impl.h"

@@ -3,7 +3,6 @@
 #include "claims.h"
 
 #include "base/mem.h"
-#include "state/call.h"
 #include "intents.h"
 #include "transactions_impl.h"
 
