@@ -8,7 +8,7 @@ transfer=.libs/libzgrid-transfer.a
 shared=.libs/libzgrid.so
 allowed='mem(cpy|move|set|cmp|chr|rchr|mem)|str(len|nlen|n?cmp|n?casecmp|chr|rchr|str|c?spn)'
 allowed="$allowed|__mem(cpy|move|set)_chk|malloc|calloc|realloc|free|mmap|munmap|madvise|qsort"
-allowed="$allowed|getpagesize"
+allowed="$allowed|getpagesize|bsearch|ntohl|ntohs"
 allowed="$allowed|__assert_fail|abort|__stack_chk_fail|_GLOBAL_OFFSET_TABLE_|__popcountdi2"
 allowed="$allowed|v?snprintf|__v?snprintf_chk|__tls_get_addr"
 allowed="$allowed|(__isoc23_)?strto(l|ul|ll|ull|d|ld)|__errno_location|__ctype_b_loc"
@@ -63,6 +63,11 @@ for layer in storage replication operations queues calls limits log companion tr
     fi
     higher="$higher|$layer"
 done
+
+if grep -rnE --include='*.h' '^# *include "(cluster/)?feature\.h"' "${srcdir:-.}/src"; then
+    echo "include cluster/feature.h only from .c files, so that a new feature rebuilds few objects"
+    failed=1
+fi
 
 #  Each directory of the Redis gateway may include only those before it.
 redis=${srcdir:-.}/src/core/redis

@@ -125,11 +125,11 @@ request_options (const zgrid_client_t *client, const zgrid_options_t *given, opt
 void
 request_wait (const zgrid_client_t *client, op_t op, options_t *options, uint32_t *timeout_ms)
 {
-    if (op != OP_LOCK && op != OP_WAIT)
+    if (op != OP_LOCK && !op_waits_for_key (op))
         return;
     if (!(options->given & OPT_wait))
         options->wait = *timeout_ms < LOCK_WAIT_MAX ? *timeout_ms : LOCK_WAIT_MAX;
-    if (op == OP_WAIT && options->wait > CLIENT_KEY_WAIT_MS)
+    if (op_waits_for_key (op) && options->wait > CLIENT_KEY_WAIT_MS)
         options->wait = CLIENT_KEY_WAIT_MS;
     uint64_t within = options->wait + client->timeout_ms;
     if (options->wait <= LOCK_WAIT_MAX && *timeout_ms < within)

@@ -124,7 +124,6 @@ s_is_small (const request_t *request)
         case OP_TRYLOCK:
         case OP_UNLOCK:
         case OP_LEASE:
-        case OP_WAIT:
         case OP_RENAME:
         case OP_COPY:
         case OP_BACKUP: // Their keys stand for partitions
@@ -134,7 +133,7 @@ s_is_small (const request_t *request)
             return false;
         default:
             return !request->faulty && request->has_key && op_info (request->op)->routing == ROUTING_KEY
-                   && request->value.kind != VALUE_ATTACHED;
+                   && request->value.kind != VALUE_ATTACHED && !op_waits_for_key (request->op);
     }
 }
 

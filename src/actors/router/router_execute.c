@@ -26,7 +26,7 @@ s_is_quick (const request_t *request)
     options_t options;
     const char *why;
     if (request->faulty || !request->has_key || op_info (request->op)->routing != ROUTING_KEY
-        || op_is_archive (request->op) || request->op == OP_WAIT)
+        || op_is_archive (request->op) || op_waits_for_key (request->op))
         return false;
     //  It may be parked. Searching is cheaper than decoding, and a false match only takes the longer way.
     if (request->options.size

@@ -108,11 +108,11 @@ record_set_times (const forward_t *self, const group_t *group, const options_t *
     uint64_t wait = within < LOCK_WAIT_MAX ? within : LOCK_WAIT_MAX;
     if (options->given & OPT_wait)
         wait = options->wait;
-    if (record->op == OP_WAIT)
+    if (op_waits_for_key (record->op))
         wait = sooner (options->given & OPT_wait ? wait : WIRE_WAIT_MAX,
                        options->given & (OPT_ticket | OPT_plain) ? WIRE_GATEWAY_WAIT_MAX : WIRE_WAIT_MAX);
     //  A POLL arrives here only if another router has relayed it.
-    bool parks = record->op == OP_WAIT || (record->op == OP_POLL && (options->given & OPT_wait));
+    bool parks = op_waits_for_key (record->op) || (record->op == OP_POLL && (options->given & OPT_wait));
     bool blocks = (record->op == OP_LOCK || parks) && wait > 0 && wait <= LOCK_WAIT_MAX;
     record->mark = parks && blocks ? FORWARD_PARKED : 0;
     if (blocks && within < wait + WAIT_SLACK_MS)

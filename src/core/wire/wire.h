@@ -61,6 +61,14 @@ typedef struct {
 
 extern const op_info_t op_infos[OP_LIMIT];
 
+//  These operations may wait for a change of their key. Clients and routers therefore send them alone, give
+//  them more time, and let other requests overtake them.
+static inline bool
+op_waits_for_key (unsigned op)
+{
+    return op == OP_WAIT;
+}
+
 //  Never NULL; unknown numbers give the entry of OP_NONE.
 static inline const op_info_t *
 op_info (unsigned op)
