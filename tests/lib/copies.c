@@ -285,6 +285,11 @@ copies_ask (copies_t *self, int index, const copies_ask_t *ask)
                     : ask->entries.size ? value_bytes (ask->entries)
                     : ask->tree.size    ? (value_t) { .kind = VALUE_TREE, .bytes = ask->tree }
                                         : value_nil ();
+    if (ask->in_with) {
+        const options_t with = { .given = OPT_session, .session = options.session };
+        wire_request (&body, 1, OP_WITH, bytes_str (""), NULL, NULL, &with);
+        options.given &= ~OPT_session;
+    }
     wire_request (&body, ask->id, ask->op, bytes_str (ask->map ? ask->map : "map"), ask->key ? &key : NULL,
                   &value, &options);
     bytes_t route = bytes_str ("route");

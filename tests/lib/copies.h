@@ -103,6 +103,7 @@ typedef struct {
     bool park, track;
     bytes_t tree;   // EXEC: the value
     bytes_t entries; // RESTORE: the value
+    bool in_with; // The session is given in a preceding WITH, as routing clients do
 } copies_ask_t;
 void
     copies_ask (copies_t *self, int index, const copies_ask_t *ask);

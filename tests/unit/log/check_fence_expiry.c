@@ -5,6 +5,7 @@
 #include "lib/test.h"
 #include "log/fence_expiry.h"
 #include "cluster/feature.h"
+#include "state/storage_state.h"
 
 static copies_t s_copies;
 static uint64_t s_id;

@@ -8,6 +8,7 @@
 #include "state/memory_limits.h"
 #include "lib/test.h"
 #include "wire/slot.h"
+#include "stats/stats.h"
 
 #define S_ACTORS 2
 #define S_PARTITIONS 4
@@ -196,7 +197,7 @@ TEST (an_expiry_counts_only_if_its_run_is_committed)
     s_rig.moment.now += 20;
     ck_assert_int_eq (s_run ("INCR b;GET d"), IN_PLACE_SPANS);
     s_expect ("INCR b;TTL b", ":1\r\n:-1\r\n");
-    ck_assert_uint_eq (s_rig.storages[0]->stats.expired, 1);
+    ck_assert_uint_eq (s_rig.storages[0]->stats->expired, 1);
 }
 
 TEST (a_standalone_node_commits_all_partitions_or_none)
@@ -259,5 +260,5 @@ TEST (a_backup_survives_a_rollback_and_has_each_entry_once)
         ck_assert_int_eq (s_run ("SET b new;GET d"), IN_PLACE_SPANS);
     }
     ck_assert_uint_eq (copies, 1);
-    ck_assert_uint_eq (s_rig.storages[0]->stats.archive_ended, 0);
+    ck_assert_uint_eq (s_rig.storages[0]->stats->archive_ended, 0);
 }

@@ -11,6 +11,7 @@
 #include "limits/storage_limits.h"
 #include "state/map.h"
 #include "stats/stats.h"
+#include "limits/eviction.h"
 
 static rig_t s_rig;
 

@@ -128,3 +128,24 @@ TEST (only_the_primary_indexes_intents)
             read_guard_is_locked (s_copies.storage[index]->partitions->shared, READ_GUARD_ALL_KEYS),
             index == 0);
 }
+
+TEST (a_waiter_keeps_the_session_of_its_message)
+{
+    const copies_ask_t ask = { OP_INCR, .key = "hot", .id = 1, .session = 1, .park = true, .in_with = true };
+    copies_ask (&s_copies, 0, &ask);
+    copies_ask (&s_copies, 0, &ask);
+    s_increment (2);
+    s_unlock ();
+    s_run (10);
+    ck_assert_int_eq (s_reply (2)->number, 2);
+}
+
+TEST (a_tracked_read_waits_and_is_then_sent_again)
+{
+    copies_ask (&s_copies, 0, &(copies_ask_t) { OP_GET, .key = "hot", .id = 1, .park = true, .track = true });
+    s_run (20);
+    ck_assert_ptr_null (copies_reply (&s_copies, 1));
+    s_unlock ();
+    s_run (10);
+    ck_assert_uint_eq (s_reply (1)->status, ZGRID_TRYAGAIN);
+}
