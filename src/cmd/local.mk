@@ -65,7 +65,7 @@ zgrid_SOURCES += src/cmd/transfer/zgrid-collections.c src/cmd/transfer/zgrid-col
     src/cmd/transfer/zgrid-dump.c src/cmd/transfer/zgrid-import-passes.c src/cmd/transfer/zgrid-import.c \
     src/cmd/transfer/zgrid-import.h src/cmd/transfer/zgrid-input-csv.c src/cmd/transfer/zgrid-input-elements.c \
     src/cmd/transfer/zgrid-input-entry.c src/cmd/transfer/zgrid-input-entry.h src/cmd/transfer/zgrid-input-json.c \
-    src/cmd/transfer/zgrid-input-lines.c src/cmd/transfer/zgrid-input-lines.h src/cmd/transfer/zgrid-input-tsv.c \
+    src/cmd/zgrid/zgrid-input-lines.c src/cmd/zgrid/zgrid-input-lines.h src/cmd/transfer/zgrid-input-tsv.c \
     src/cmd/transfer/zgrid-load.c src/cmd/transfer/zgrid-metrics-server.c src/cmd/transfer/zgrid-metrics-server.h \
     src/cmd/transfer/zgrid-mirror-finish.c src/cmd/transfer/zgrid-mirror-finish.h \
     src/cmd/transfer/zgrid-mirror-leases.c src/cmd/transfer/zgrid-mirror-leases.h \

@@ -11,7 +11,7 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "zgrid-input-entry.h"
-#include "zgrid-input-lines.h"
+#include "cmd/zgrid/zgrid-input-lines.h"
 #include "cmd/zgrid/zgrid-progress.h"
 #include "zgrid-target.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/transfer/zgrid-input-lines.h"
+#include "zgrid-input-lines.h"
 #include "zgrid-dead-letters.h"
 
 #define BATCH_JOBS 1000

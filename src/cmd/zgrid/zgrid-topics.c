@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cmd/transfer/zgrid-input-lines.h"
+#include "zgrid-input-lines.h"
 #include "zgrid-progress.h"
 #include "zgrid-server.h"
 #include "zgrid-tool.h"

@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "base/text_input.h"
-#include "cmd/zgrid/zgrid-tool.h"
+#include "zgrid-tool.h"
 
 //  Longer lines are skipped: more than the largest value as base64, with its key
 #define INPUT_LINES_SIZE_MAX ((size_t) 3 << 29)
