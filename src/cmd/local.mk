@@ -49,6 +49,7 @@ zgrid_SOURCES += src/cmd/zgrid/command.def src/cmd/zgrid/option.def src/cmd/zgri
     src/cmd/zgrid/zgrid-queues.c src/cmd/zgrid/zgrid-map-impact.c src/cmd/zgrid/zgrid-map-impact.h \
     src/cmd/zgrid/zgrid-map-list.c src/cmd/zgrid/zgrid-removal.c src/cmd/zgrid/zgrid-removal.h \
     src/cmd/zgrid/zgrid-member-link.c src/cmd/zgrid/zgrid-member-link.h \
+    src/cmd/zgrid/zgrid-text-table.c src/cmd/zgrid/zgrid-text-table.h \
     src/cmd/zgrid/zgrid-storage.c src/cmd/zgrid/zgrid-terminal.c src/cmd/zgrid/zgrid-terminal.h \
     src/cmd/zgrid/zgrid-tool.c src/cmd/zgrid/zgrid-tool.h src/cmd/zgrid/zgrid-top.c src/cmd/zgrid/zgrid-topics.c \
     src/cmd/zgrid/zgrid-unused-options.c src/cmd/zgrid/zgrid-upgrade.c src/cmd/zgrid/zgrid-users.c \

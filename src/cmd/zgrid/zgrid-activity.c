@@ -9,9 +9,7 @@
 
 #include "stats/slow_log.h"
 #include "zgrid-cluster.h"
-
-#define S_COLUMNS_MAX 12
-#define S_WIDTH_MAX 40 // A longer cell shifts only its own row
+#include "zgrid-text-table.h"
 
 const char *
 activity_duration (double ns, char text[ACTIVITY_TIME_SIZE])
@@ -30,44 +28,6 @@ activity_duration (double ns, char text[ACTIVITY_TIME_SIZE])
     else
         snprintf (text, ACTIVITY_TIME_SIZE, "%llud%02lluh", seconds / 86400, seconds / 3600 % 24);
     return text;
-}
-
-//  ----------------------------------------------------------------------------------------------
-//  Layout
-
-static const char *
-s_text (json_t *row, const char *name)
-{
-    const char *text = json_string_value (json_object_get (row, name));
-    return text && *text ? text : "-";
-}
-
-static const char *
-s_cell (json_t *line, size_t column)
-{
-    return json_string_value (json_array_get (line, column));
-}
-
-void
-activity_print_lines (FILE *out, json_t *lines)
-{
-    size_t widths[S_COLUMNS_MAX] = { 0 }, count = json_array_size (json_array_get (lines, 0)), index;
-    json_t *line;
-    json_array_foreach (lines, index, line)
-    {
-        for (size_t at = 0; index && json_array_size (line) == count && at < count; at++)
-            if (strcmp (s_cell (line, at), "-") != 0)
-                widths[at] = MAX (MAX (widths[at], MIN (strlen (s_cell (line, at)), S_WIDTH_MAX)),
-                                  strlen (s_cell (json_array_get (lines, 0), at)));
-    }
-    json_array_foreach (lines, index, line)
-    {
-        size_t last = json_array_size (line) - 1;
-        for (size_t at = 0; at < last; at++)
-            if (widths[at])
-                cluster_write_column (out, s_cell (line, at), widths[at]);
-        terminal_printf (out, "%s\n", s_cell (line, last));
-    }
 }
 
 //  ----------------------------------------------------------------------------------------------
@@ -106,24 +66,12 @@ activity_keep_newest (json_t *rows, size_t limit, bool adds_outliers)
     return count - json_array_size (rows);
 }
 
-//  Members of release 0.3 report only the operation and the key.
-static json_t *
-s_command (json_t *row)
-{
-    const char *status = s_text (row, "status");
-    bool has_failed = strcmp (status, "OK") != 0 && strcmp (status, "NOTFOUND") != 0;
-    if (strcmp (s_text (row, "command"), "-") == 0)
-        return json_sprintf ("%s %s", s_text (row, "op"), s_text (row, "key"));
-    return has_failed ? json_sprintf ("%s  -> %s", s_text (row, "command"), status)
-                      : json_string (s_text (row, "command"));
-}
-
 void
 activity_print_slow (FILE *out, json_t *rows)
 {
-    json_t *lines = json_pack ("[[ssssssss]]", "TIME", "TOOK", "MEMBER", "ADDRESS", "USER", "NAME", "MAP",
-                               "COMMAND"),
-           *row;
+    text_table_t table = { .is_sparse = true };
+    text_table_add (&table, "!TIME\t!TOOK\tMEMBER\t~ADDRESS\t~USER\t~NAME\tMAP\t!COMMAND\n");
+    json_t *row;
     size_t index;
     json_array_foreach (rows, index, row)
     {
@@ -133,48 +81,48 @@ activity_print_slow (FILE *out, json_t *rows)
         if (localtime_r (&seconds, &local))
             (void) strftime (when, sizeof when, "%Y-%m-%d %H:%M:%S", &local);
         activity_duration ((double) cluster_number (row, "took_ns"), took);
-        json_array_append_new (lines, json_pack ("[ssssssso]", when, took, s_text (row, "node"),
-                                                 s_text (row, "address"), s_text (row, "user"),
-                                                 s_text (row, "name"), s_text (row, "map"), s_command (row)));
-        if (strcmp (s_text (row, "source"), "-") != 0)
-            json_array_append_new (lines, json_pack ("[s+]", "    script: ", s_text (row, "source")));
+        text_table_add (&table, "%s\t%s\t%s\t%s\t%s\t%s\t%s", when, took, cluster_text (row, "node"),
+                        cluster_text (row, "address"), cluster_text (row, "user"), cluster_text (row, "name"),
+                        cluster_text (row, "map"));
+        const char *status = cluster_text (row, "status"), *command = cluster_text (row, "command");
+        if (strcmp (command, "-") == 0) // Members of release 0.3 report only the operation and the key
+            text_table_add (&table, "%s %s\n", cluster_text (row, "op"), cluster_text (row, "key"));
+        else if (strcmp (status, "OK") != 0 && strcmp (status, "NOTFOUND") != 0)
+            text_table_add (&table, "%s  -> %s\n", command, status);
+        else
+            text_table_add (&table, "%s\n", command);
+        if (strcmp (cluster_text (row, "source"), "-") != 0)
+            text_table_add (&table, "    script: %s\n", cluster_text (row, "source"));
     }
-    activity_print_lines (out, lines);
-    json_decref (lines);
+    text_table_print (&table, out);
 }
 
 //  ----------------------------------------------------------------------------------------------
 //  Clients
 
-static json_t *
-s_unread (json_t *row)
-{
-    json_int_t bytes = cluster_number (row, "waiting_bytes");
-    bool is_muted = cluster_number (row, "muted");
-    return bytes || is_muted ? json_sprintf ("%lld%s", (long long) bytes, is_muted ? ",muted" : "")
-                             : json_string ("-");
-}
-
 void
 activity_print_clients (FILE *out, json_t *rows)
 {
-    json_t *lines = json_pack ("[[sssssssssss]]", "CLIENT", "LISTENER", "ADDRESS", "MEMBER", "USER", "NAME",
-                               "AGE", "IDLE", "REQUESTS", "UNREAD", "COMMAND"),
-           *row;
+    text_table_t table = { .is_sparse = true };
+    text_table_add (
+        &table, "!CLIENT\t~LISTENER\tADDRESS\t!MEMBER\tUSER\tNAME\t~AGE\tIDLE\tREQUESTS\tUNREAD\tCOMMAND\n");
+    json_t *row;
     size_t index;
     json_array_foreach (rows, index, row)
     {
         char age[ACTIVITY_TIME_SIZE], idle[ACTIVITY_TIME_SIZE];
         json_int_t age_ms = cluster_number (row, "age_ms"), idle_ms = cluster_number (row, "idle_ms");
-        json_array_append_new (lines,
-                               json_pack ("[ssssssssoos]", s_text (row, "client"), s_text (row, "door"),
-                                          s_text (row, "address"), s_text (row, "node"), s_text (row, "user"),
-                                          s_text (row, "name"),
-                                          age_ms ? activity_duration ((double) age_ms * 1e6, age) : "0s",
-                                          idle_ms ? activity_duration ((double) idle_ms * 1e6, idle) : "0s",
-                                          json_sprintf ("%lld", (long long) cluster_number (row, "records")),
-                                          s_unread (row), s_text (row, "command")));
+        char unread[32] = "-";
+        if (cluster_number (row, "waiting_bytes") || cluster_number (row, "muted"))
+            snprintf (unread, sizeof unread, "%lld%s", cluster_number (row, "waiting_bytes"),
+                      cluster_number (row, "muted") ? ",muted" : "");
+        text_table_add (&table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%lld\t%s\t%s\n",
+                        cluster_text (row, "client"), cluster_text (row, "door"),
+                        cluster_text (row, "address"), cluster_text (row, "node"), cluster_text (row, "user"),
+                        cluster_text (row, "name"),
+                        age_ms ? activity_duration ((double) age_ms * 1e6, age) : "0s",
+                        idle_ms ? activity_duration ((double) idle_ms * 1e6, idle) : "0s",
+                        cluster_number (row, "records"), unread, cluster_text (row, "command"));
     }
-    activity_print_lines (out, lines);
-    json_decref (lines);
+    text_table_print (&table, out);
 }

@@ -16,11 +16,6 @@ activity_add_rows (json_t *rows, stats_table_t *table, const char *node);
 size_t
 activity_keep_newest (json_t *rows, size_t limit, bool adds_outliers);
 
-//  Prints arrays of strings in columns, of which the first has the headings. Columns that have no values are
-//  left out. An array with a single string is a note on the line above it.
-void
-activity_print_lines (FILE *out, json_t *lines);
-
 //  zgrid-queues.c: prints the table `queues` or `watchers`.
 void
 activity_print_backlogs (FILE *out, stats_table_t *table);

@@ -131,13 +131,6 @@ cluster_text (json_t *map, const char *name)
     return text && *text ? text : "-";
 }
 
-void
-cluster_write_column (FILE *out, const char *text, size_t width)
-{
-    tool_write_escaped (out, zgrid_str (text));
-    fprintf (out, "%*s  ", (int) (strlen (text) < width ? width - strlen (text) : 0), "");
-}
-
 partition_key_t *
 cluster_partition_keys (uint32_t partitions)
 {

@@ -71,11 +71,6 @@ bool
 const char *
     cluster_text (json_t *map, const char *name);
 
-//  Prints text from a server, escaped, and pads it.
-void
-    cluster_write_column (FILE *out, const char *text, size_t width);
-#define cluster_column(text, width) cluster_write_column (stdout, text, width)
-
 //  The release of a member: "unknown" for 0.1, which does not report it.
 const char *
     upgrade_release (json_t *member);

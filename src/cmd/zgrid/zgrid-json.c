@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/json.h"
-#include "zgrid-tool.h"
+#include "zgrid-text-table.h"
 
 #define DEPTH_MAX 16 // As the protocol's
 
@@ -140,46 +140,37 @@ tree_to_json (zgrid_bytes_t encoded)
     return tree;
 }
 
-//  Calls print for each leaf with its full name; returns the size of the longest name.
-static size_t
-s_walk (const char *prefix, json_t *node, size_t width, bool print)
+//  Adds a row for each leaf, with its full name.
+static void
+s_add_leaves (text_table_t *table, const char *prefix, json_t *node)
 {
-    char name[512];
-    size_t longest = 0, index, size;
+    char text[512];
     const char *key;
     json_t *value;
-    if (json_is_object (node)) {
-        json_object_foreach (node, key, value)
-        {
-            snprintf (name, sizeof name, "%s%s%s", prefix, *prefix ? "." : "", key);
-            size = s_walk (name, value, width, print);
-            longest = size > longest ? size : longest;
-        }
-        return longest;
+    json_object_foreach (node, key, value)
+    {
+        snprintf (text, sizeof text, "%s%s%s", prefix, *prefix ? "." : "", key);
+        s_add_leaves (table, text, value);
     }
-    if (json_is_array (node)) {
-        json_array_foreach (node, index, value)
-        {
-            snprintf (name, sizeof name, "%s[%zu]", prefix, index);
-            size = s_walk (name, value, width, print);
-            longest = size > longest ? size : longest;
-        }
-        return longest;
+    for (size_t at = 0; at < json_array_size (node); at++) {
+        snprintf (text, sizeof text, "%s[%zu]", prefix, at);
+        s_add_leaves (table, text, json_array_get (node, at));
     }
-    if (!print)
-        return strlen (prefix);
-    tool_print_escaped (zgrid_str (prefix));
-    printf ("%*s", (int) (width - strlen (prefix) + 2), "");
+    if (json_is_object (node) || json_is_array (node))
+        return;
+    text_table_add (table, "%s", prefix);
     if (json_is_string (node))
-        tool_print_escaped ((zgrid_bytes_t) { json_string_value (node), json_string_length (node) });
+        text_table_add_bytes (table, json_string_value (node), json_string_length (node));
     else
-        json_dumpf (node, stdout, JSON_ENCODE_ANY);
-    putchar ('\n');
-    return 0;
+        text_table_add_bytes (table, text, json_dumpb (node, text, sizeof text, JSON_ENCODE_ANY));
+    text_table_end_row (table);
 }
 
 void
 tree_print (json_t *tree)
 {
-    s_walk ("", tree, s_walk ("", tree, 0, false), true);
+    text_table_t table = { 0 };
+    text_table_add (&table, "\t\n");
+    s_add_leaves (&table, "", tree);
+    text_table_print (&table, stdout);
 }

@@ -7,6 +7,7 @@
 #include "cluster/map_change.h"
 #include "zgrid-cluster.h"
 #include "zgrid-map-impact.h"
+#include "zgrid-text-table.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Showing
@@ -42,13 +43,6 @@ s_map_json (json_t *map)
     return object;
 }
 
-static size_t
-s_width (unsigned number)
-{
-    size_t size = strlen (map_settings_list[number].name);
-    return size < 8 ? 8 : size;
-}
-
 //  Scripts read the list by the position of its columns, so only a terminal gets those of later releases.
 static bool
 s_has_column (unsigned number)
@@ -57,43 +51,46 @@ s_has_column (unsigned number)
 }
 
 static void
-s_print_map (json_t *map)
-{
-    char text[MAP_WORD_MAX];
-    for (unsigned number = 0; number < MAP_SETTINGS; number++)
-        if (s_has_column (number))
-            printf ("%-*s  ", (int) s_width (number),
-                    map_setting_print_units (number, map_setting_value (map, number), text));
-    static const char *const s_more[] = { "entries", "bytes" };
-    for (size_t at = 0; at < sizeof s_more / sizeof *s_more; at++) {
-        if (json_object_get (map, s_more[at]))
-            printf ("%10lld  ", (long long) cluster_number (map, s_more[at]));
-        else
-            printf ("%10s  ", "?");
-    }
-    tool_print_escaped (zgrid_str (cluster_text (map, "name")));
-    putchar ('\n');
-}
-
-static void
 s_print_list (json_t *list)
 {
-    for (unsigned number = 0; number < MAP_SETTINGS; number++)
-        if (s_has_column (number))
-            printf ("%-*s  ", (int) s_width (number), map_settings_list[number].name);
-    printf ("%10s  %10s  name\n", "entries", "bytes");
+    text_table_t table = { 0 };
     size_t index;
     json_t *map;
-    json_array_foreach (list, index, map) s_print_map (map);
+    for (unsigned number = 0; number < MAP_SETTINGS; number++) {
+        const char *name = map_settings_list[number].name;
+        bool is_set = false;
+        json_array_foreach (list, index, map)
+            is_set |= map_setting_value (map, number) != map_settings_list[number].usual;
+        if (s_has_column (number))
+            text_table_add (&table, "%s%s:%zu", is_set ? "" : "~", name,
+                            strlen (name) < 8 ? 8 : strlen (name));
+    }
+    text_table_add (&table, "!>entries:10\t!>bytes:10\t!name\n");
+    json_array_foreach (list, index, map)
+    {
+        char text[MAP_WORD_MAX];
+        for (unsigned number = 0; number < MAP_SETTINGS; number++)
+            if (s_has_column (number))
+                text_table_add (&table, "%s",
+                                map_setting_print_units (number, map_setting_value (map, number), text));
+        text_table_add (&table, json_object_get (map, "entries") ? "%lld" : "?",
+                        cluster_number (map, "entries"));
+        text_table_add (&table, json_object_get (map, "bytes") ? "%lld" : "?", cluster_number (map, "bytes"));
+        text_table_add (&table, "%s\n", cluster_text (map, "name"));
+    }
+    text_table_print (&table, stdout);
 }
 
 static void
 s_print_one (json_t *map)
 {
     char text[MAP_WORD_MAX];
+    text_table_t table = { 0 };
+    text_table_add (&table, ":11\t\n");
     for (unsigned number = 0; number < MAP_SETTINGS; number++)
-        printf ("%-11s  %s\n", map_settings_list[number].name,
-                map_setting_print_units (number, map_setting_value (map, number), text));
+        text_table_add (&table, "%s\t%s\n", map_settings_list[number].name,
+                        map_setting_print_units (number, map_setting_value (map, number), text));
+    text_table_print (&table, stdout);
 }
 
 //  The declaration of a map in the cluster's reply, or an empty one. The caller owns it.

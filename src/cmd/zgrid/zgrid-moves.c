@@ -8,8 +8,9 @@
 
 #include "cluster/view.h"
 #include "zgrid-cluster.h"
-#include "zgrid-progress.h"
 #include "zgrid-migration-progress.h"
+#include "zgrid-progress.h"
+#include "zgrid-text-table.h"
 
 #define SILENCE_MAX 60.0 // Seconds without an answer after which waiting ends
 #define SETTLE 5.0       // Seconds after which the server knows the coordinator's decision
@@ -263,34 +264,26 @@ static int
 s_dry_run (tool_t *self)
 {
     int status, code = EXIT_DONE;
-    json_t *tree = cluster_fetch (self->client, self->map, "plan", &status), *row;
+    json_auto_t *tree = cluster_fetch (self->client, self->map, "plan", &status);
     if (!tree)
         return tool_fail_client (self, status);
-    json_t *plan = json_object_get (tree, "plan");
+    json_t *plan = json_object_get (tree, "plan"), *row;
     size_t index;
-    if (!json_is_array (plan)) {
-        json_decref (tree);
+    if (!json_is_array (plan))
         return tool_report (self, ZGRID_WRONGTYPE, "invalid reply: the rebalancing plan is missing");
+    if (self->json) {
+        for (index = 0; code == EXIT_DONE && index < json_array_size (plan); index++)
+            code = tool_print_json (s_plan_row (json_array_get (plan, index)));
+        return code;
     }
-    if (!self->json)
-        puts ("PARTITION  KIND     FROM -> TO");
+    text_table_t table = { 0 };
+    text_table_add (&table, "!>PARTITION\tKIND:7\t!FROM -> TO\n");
     json_array_foreach (plan, index, row)
-    {
-        if (self->json && (code = tool_print_json (s_plan_row (row))) != EXIT_DONE)
-            break;
-        if (self->json)
-            continue;
-        printf ("%9lld  ", (long long) json_integer_value (json_array_get (row, 0)));
-        cluster_column (s_text_of (row, 1), 7);
-        tool_print_escaped (zgrid_str (s_text_of (row, 2)));
-        printf (" -> ");
-        tool_print_escaped (zgrid_str (s_text_of (row, 3)));
-        putchar ('\n');
-    }
-    if (!self->json)
-        printf ("%zu moves\n", json_array_size (plan));
-    json_decref (tree);
-    return code;
+        text_table_add (&table, "%lld\t%s\t%s -> %s\n", json_integer_value (json_array_get (row, 0)),
+                        s_text_of (row, 1), s_text_of (row, 2), s_text_of (row, 3));
+    text_table_print (&table, stdout);
+    printf ("%zu moves\n", json_array_size (plan));
+    return EXIT_DONE;
 }
 
 typedef struct {

@@ -4,32 +4,28 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
+#include <sys/param.h>
 
-#include "host/clocks.h"
 #include "base/json.h"
+#include "base/text.h"
 #include "wire/slot.h"
 #include "zgrid-cluster.h"
 #include "zgrid-context.h"
 #include "zgrid-migration-progress.h"
+#include "zgrid-progress.h"
 #include "zgrid-server.h"
+#include "zgrid-text-table.h"
 
 #define NOBODY 0xffff // Owner of a partition that has none
-
-static double
-s_now_ms (void)
-{
-    return (double) clocks_ns (CLOCK_MONOTONIC) / 1e6;
-}
 
 int
 command_ping (tool_t *self)
 {
     zgrid_bytes_t value = zgrid_str ("ping");
     zgrid_entry_t entry;
-    double start = s_now_ms ();
+    double start = progress_now ();
     int status = zgrid_client_call (self->client, "PING", self->map, NULL, &value, NULL, &entry);
-    double took = s_now_ms () - start;
+    double took = (progress_now () - start) * 1000;
     if (status != ZGRID_OK)
         return tool_fail_client (self, status);
     if (!entry.has_value || entry.value.size != value.size
@@ -93,6 +89,8 @@ s_print_routes (json_t *tree, json_t *owners)
     printf ("partitions  %zu\n", partitions);
     json_t *endpoints = json_object_get (tree, "endpoints"), *endpoint;
     size_t index, at, owned = 0;
+    text_table_t table = { 0 };
+    text_table_add (&table, ":5\t\n");
     json_array_foreach (endpoints, index, endpoint)
     {
         size_t count = 0;
@@ -100,13 +98,12 @@ s_print_routes (json_t *tree, json_t *owners)
         json_array_foreach (owners, at, owner)
             count += json_is_integer (owner) && json_integer_value (owner) == (json_int_t) index;
         const char *text = json_string_value (endpoint);
-        printf ("%-5zu  ", count);
-        tool_print_escaped (zgrid_str (text ? text : "?"));
-        putchar ('\n');
+        text_table_add (&table, "%zu\t%s\n", count, text ? text : "?");
         owned += count;
     }
     if (owned < partitions)
-        printf ("%-5zu  (no owner)\n", partitions - owned);
+        text_table_add (&table, "%zu\t(no owner)\n", partitions - owned);
+    text_table_print (&table, stdout);
 }
 
 int
@@ -129,20 +126,17 @@ command_routes (tool_t *self)
     return EXIT_DONE;
 }
 
-//  Prints an array of strings, separated by spaces; "-" if it is empty.
-static void
-s_print_names (json_t *names)
+//  Joins an array of names with spaces, or returns "-" if it is empty. The next call reuses the memory.
+static const char *
+s_join (json_t *names)
 {
-    size_t index;
-    json_t *name;
-    json_array_foreach (names, index, name)
-    {
-        const char *text = json_string_value (name);
-        printf ("%s", index ? " " : "");
-        tool_print_escaped (zgrid_str (text ? text : "?"));
+    static buf_t text;
+    buf_reset (&text);
+    for (size_t at = 0; at < json_array_size (names); at++) {
+        const char *name = json_string_value (json_array_get (names, at));
+        text_printf (&text, "%s%s", at ? " " : "", name ? name : "?");
     }
-    if (json_array_size (names) == 0)
-        putchar ('-');
+    return text.size ? (const char *) text.data : "-";
 }
 
 //  True if a member with that name and status exists.
@@ -157,62 +151,31 @@ s_has_status (json_t *tree, const char *name, const char *status)
     return false;
 }
 
-//  Width of a column of members
-static size_t
-s_width (json_t *members, const char *name, size_t least)
-{
-    size_t index, width = least;
-    json_t *member;
-    json_array_foreach (members, index, member)
-    {
-        size_t size = strlen (cluster_text (member, name));
-        width = size > width ? size : width;
-    }
-    return width;
-}
-
 int
 command_members (tool_t *self)
 {
     int code = EXIT_DONE;
-    json_t *tree = cluster_read (self, &code), *member;
+    json_auto_t *tree = cluster_read (self, &code);
     if (!tree)
         return code;
-    json_t *members = json_object_get (tree, "members");
-    if (self->json) {
-        code = tool_print_json (json_incref (members));
-        json_decref (tree);
-        return code;
-    }
-    size_t names = s_width (members, "name", 4), zones = s_width (members, "zone", 4), index;
-    size_t routers = s_width (members, "router", 6), redis = s_width (members, "redis", 0);
-    redis = redis < 2 ? 0 : redis < 5 ? 5 : redis; // "-" in all rows: no member accepts Redis clients
-    cluster_column ("NAME", names);
-    printf ("STATUS   ROLE     ");
-    cluster_column ("ZONE", zones);
-    cluster_column ("ROUTER", routers);
-    if (redis)
-        cluster_column ("REDIS", redis);
-    puts ("RELEASE  PRIMARIES  COPIES  ID");
+    json_t *members = json_object_get (tree, "members"), *member;
+    if (self->json)
+        return tool_print_json (json_incref (members));
+    size_t index;
+    text_table_t table = { 0 };
+    text_table_add (
+        &table, "!NAME\t!STATUS:7\tROLE:7\t~ZONE\tROUTER\t?~REDIS\t~RELEASE:7\t!>PRIMARIES\t!>COPIES\t~ID\n");
     json_array_foreach (members, index, member)
     {
-        cluster_column (cluster_text (member, "name"), names);
-        cluster_column (cluster_text (member, "status"), 7);
-        cluster_column (cluster_flag (member, "witness") ? "witness"
-                        : cluster_flag (member, "voter") ? "voter"
-                                                         : "-",
-                        7);
-        cluster_column (cluster_text (member, "zone"), zones);
-        cluster_column (cluster_text (member, "router"), routers);
-        if (redis)
-            cluster_column (cluster_text (member, "redis"), redis);
-        cluster_column (upgrade_release (member), 7);
-        printf ("%9lld  %6lld  ", (long long) cluster_number (member, "primaries"),
-                (long long) cluster_number (member, "copies"));
-        tool_print_escaped (zgrid_str (cluster_text (member, "id")));
-        putchar ('\n');
+        const char *role = cluster_flag (member, "voter") ? "voter" : "-";
+        text_table_add (&table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%lld\t%lld\t%s\n", cluster_text (member, "name"),
+                        cluster_text (member, "status"), cluster_flag (member, "witness") ? "witness" : role,
+                        cluster_text (member, "zone"), cluster_text (member, "router"),
+                        cluster_text (member, "redis"), upgrade_release (member),
+                        cluster_number (member, "primaries"), cluster_number (member, "copies"),
+                        cluster_text (member, "id"));
     }
-    json_decref (tree);
+    text_table_print (&table, stdout);
     return EXIT_DONE;
 }
 
@@ -230,12 +193,6 @@ s_is_unavailable (json_t *tree, json_t *row)
             high = middle;
     }
     return json_equal (json_array_get (list, low), partition);
-}
-
-static size_t
-s_state_width (json_t *tree)
-{
-    return strlen (json_array_size (json_object_get (tree, "unavailable")) ? "unavailable" : "moving");
 }
 
 //  The problem of a partition in the table, or "ok".
@@ -275,18 +232,6 @@ s_name_or_none (json_t *name)
     return text && *text ? text : "-";
 }
 
-static void
-s_print_row (json_t *tree, json_t *row, size_t names)
-{
-    printf ("%9lld  %5lld  ", (long long) json_integer_value (json_array_get (row, 0)),
-            (long long) json_integer_value (json_array_get (row, 1)));
-    cluster_column (s_row_state (tree, row), s_state_width (tree));
-    cluster_column (s_name_or_none (json_array_get (row, 2)), names);
-    cluster_column (s_name_or_none (json_array_get (row, 4)), names);
-    s_print_names (json_array_get (row, 3));
-    putchar ('\n');
-}
-
 //  A partition's row; NULL: none.
 static json_t *
 s_row_of (json_t *tree, json_int_t partition)
@@ -303,29 +248,30 @@ int
 command_partitions (tool_t *self)
 {
     int code = EXIT_DONE;
-    json_t *tree = cluster_read (self, &code), *row;
+    json_auto_t *tree = cluster_read (self, &code);
     if (!tree)
         return code;
-    json_t *table = json_object_get (tree, "table"), *list = self->json ? json_array () : NULL;
-    size_t names = s_width (json_object_get (tree, "members"), "name", 7), index;
-    if (!self->json) {
-        printf ("PARTITION  EPOCH  ");
-        cluster_column ("STATE", s_state_width (tree));
-        cluster_column ("PRIMARY", names);
-        cluster_column ("LEARNER", names);
-        puts ("COPIES");
+    json_t *rows = json_object_get (tree, "table"), *row;
+    size_t names = strlen ("PRIMARY"), index;
+    if (self->json) {
+        json_t *list = json_array ();
+        json_array_foreach (rows, index, row) json_array_append_new (list, s_row_json (tree, row));
+        return tool_print_json (list);
     }
-    json_array_foreach (table, index, row)
-    {
-        if (list)
-            json_array_append_new (list, s_row_json (tree, row));
-        else
-            s_print_row (tree, row, names);
-    }
-    if (self->json)
-        code = tool_print_json (list);
-    json_decref (tree);
-    return code;
+    json_array_foreach (json_object_get (tree, "members"), index, row)
+        names = MAX (names, strlen (cluster_text (row, "name")));
+    size_t states = strlen (json_array_size (json_object_get (tree, "unavailable")) ? "unavailable"
+                                                                                    : "moving");
+    text_table_t table = { 0 };
+    text_table_add (&table, "!>PARTITION\t~>EPOCH:5\t!STATE:%zu\t!PRIMARY:%zu\t~LEARNER:%zu\tCOPIES\n",
+                    states, names, names);
+    json_array_foreach (rows, index, row)
+        text_table_add (&table, "%lld\t%lld\t%s\t%s\t%s\t%s\n", json_integer_value (json_array_get (row, 0)),
+                        json_integer_value (json_array_get (row, 1)), s_row_state (tree, row),
+                        s_name_or_none (json_array_get (row, 2)), s_name_or_none (json_array_get (row, 4)),
+                        s_join (json_array_get (row, 3)));
+    text_table_print (&table, stdout);
+    return EXIT_DONE;
 }
 
 int
@@ -353,7 +299,7 @@ command_owner (tool_t *self)
         printf (": partition %lld, epoch %lld, %s, copies: ",
                 (long long) json_integer_value (json_array_get (row, 0)),
                 (long long) json_integer_value (json_array_get (row, 1)), state);
-        s_print_names (json_array_get (row, 3));
+        tool_print_escaped (zgrid_str (s_join (json_array_get (row, 3))));
         putchar ('\n');
     }
     if (code == EXIT_DONE && (strcmp (state, "lost") == 0 || strcmp (state, "unavailable") == 0))
@@ -373,56 +319,47 @@ s_count (json_t *tree, const char *status)
     return count;
 }
 
-//  "moves        none", or the number of remaining migrations.
 static void
-s_print_moves (json_t *moves)
+s_add_moves (text_table_t *table, json_t *moves)
 {
-    json_int_t left = cluster_number (moves, "left"), total = cluster_number (moves, "total");
-    char size[32];
-    total = total > left ? total : left;
-    migration_progress_size ((double) cluster_number (moves, "rate"), size, sizeof size);
-    if (left)
-        printf ("moves        %lld of %lld left", (long long) left, (long long) total);
-    else
-        printf ("moves        none left");
-    if (cluster_number (moves, "rate"))
-        printf (", limited to %s/s per member", size);
-    puts (cluster_flag (moves, "paused") ? ", paused" : "");
+    json_int_t left = cluster_number (moves, "left"), rate = cluster_number (moves, "rate");
+    char size[32], count[64], limit[64];
+    migration_progress_size ((double) rate, size, sizeof size);
+    snprintf (count, sizeof count, "%lld of %lld", left, MAX (left, cluster_number (moves, "total")));
+    snprintf (limit, sizeof limit, ", limited to %s/s per member", size);
+    text_table_add (table, "moves\t%s left%s%s\n", left ? count : "none", rate ? limit : "",
+                    cluster_flag (moves, "paused") ? ", paused" : "");
 }
 
 static void
 s_print_status (json_t *tree)
 {
     json_t *health = cluster_health (tree);
-    printf ("cluster      ");
-    tool_print_escaped (zgrid_str (cluster_text (tree, "cluster")));
-    printf (", this node: ");
-    tool_print_escaped (zgrid_str (cluster_text (tree, "state")));
-    printf ("\nview         version %lld, voters' configuration %lld, era %lld\n",
-            (long long) cluster_number (tree, "version"), (long long) cluster_number (tree, "cfg"),
-            (long long) cluster_number (tree, "era"));
-    printf ("coordinator  ");
-    tool_print_escaped (zgrid_str (cluster_text (tree, "coordinator")));
-    printf ("\nvoters       ");
-    s_print_names (json_object_get (tree, "voters"));
-    if (cluster_flag (health, "swapping")) {
-        printf (", becoming ");
-        s_print_names (json_object_get (tree, "voters_new"));
-    }
-    printf ("\nmembers      %zu up, %zu suspect, %zu leaving\n", s_count (tree, "UP"),
-            s_count (tree, "SUSPECT"), s_count (tree, "LEAVING"));
-    printf ("copies       %lld of each partition, %lld wanted\n",
-            (long long) cluster_number (tree, "copies_now"), (long long) cluster_number (tree, "copies"));
-    printf ("partitions   %lld: %lld under-replicated, %lld lost, %lld moving\n",
-            (long long) cluster_number (tree, "partitions"),
-            (long long) cluster_number (health, "under_replicated"),
-            (long long) cluster_number (health, "lost"), (long long) cluster_number (health, "moving"));
+    json_auto_t *next = json_sprintf (", becoming %s", s_join (json_object_get (tree, "voters_new")));
+    text_table_t table = { 0 };
+    text_table_add (&table, "\t\n");
+    text_table_add (&table, "cluster\t%s, this node: %s\n", cluster_text (tree, "cluster"),
+                    cluster_text (tree, "state"));
+    text_table_add (&table, "view\tversion %lld, voters' configuration %lld, era %lld\n",
+                    cluster_number (tree, "version"), cluster_number (tree, "cfg"),
+                    cluster_number (tree, "era"));
+    text_table_add (&table, "coordinator\t%s\n", cluster_text (tree, "coordinator"));
+    text_table_add (&table, "voters\t%s%s\n", s_join (json_object_get (tree, "voters")),
+                    next && cluster_flag (health, "swapping") ? json_string_value (next) : "");
+    text_table_add (&table, "members\t%zu up, %zu suspect, %zu leaving\n", s_count (tree, "UP"),
+                    s_count (tree, "SUSPECT"), s_count (tree, "LEAVING"));
+    text_table_add (&table, "copies\t%lld of each partition, %lld wanted\n",
+                    cluster_number (tree, "copies_now"), cluster_number (tree, "copies"));
+    text_table_add (&table, "partitions\t%lld: %lld under-replicated, %lld lost, %lld moving\n",
+                    cluster_number (tree, "partitions"), cluster_number (health, "under_replicated"),
+                    cluster_number (health, "lost"), cluster_number (health, "moving"));
     if (cluster_number (health, "unavailable"))
-        printf ("unavailable  %lld partitions do not answer; see `zgrid check`\n",
-                (long long) cluster_number (health, "unavailable"));
-    s_print_moves (json_object_get (tree, "moves"));
-    printf ("ready        %s\nsafe         %s\n", cluster_flag (tree, "ready") ? "yes" : "no",
-            cluster_flag (tree, "safe") ? "yes" : "no");
+        text_table_add (&table, "unavailable\t%lld partitions do not answer; see `zgrid check`\n",
+                        cluster_number (health, "unavailable"));
+    s_add_moves (&table, json_object_get (tree, "moves"));
+    text_table_add (&table, "ready\t%s\n", cluster_flag (tree, "ready") ? "yes" : "no");
+    text_table_add (&table, "safe\t%s\n", cluster_flag (tree, "safe") ? "yes" : "no");
+    text_table_print (&table, stdout);
 }
 
 int

@@ -4,7 +4,6 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -22,28 +21,12 @@ progress_now (void)
     return (double) clocks_ns (CLOCK_MONOTONIC) / 1e9;
 }
 
-size_t
-progress_cut (const char *line, size_t size, size_t columns)
-{
-    size_t at = 0;
-    for (; at < size; at++) {
-        bool begins = ((unsigned char) line[at] & 0xc0) != 0x80;
-        if (begins && columns-- == 0)
-            break;
-    }
-    return at;
-}
-
 //  The text has priority over the bar, and is cut at the window's width, because a wrapped line cannot be
 //  overwritten.
 static void
 s_draw (FILE *out, double share, const char *text)
 {
-    struct winsize window = { 0 };
-    ioctl (fileno (out), TIOCGWINSZ, &window);
-    size_t columns = window.ws_col ? window.ws_col - 1u : 79, letters = 0;
-    for (const char *at = text; *at; at++)
-        letters += ((unsigned char) *at & 0xc0) != 0x80;
+    size_t columns = terminal_width (out, 80) - 1, letters = terminal_text_width (zgrid_str (text));
     size_t width = letters + BAR_WIDTH + 3 <= columns       ? BAR_WIDTH
                    : letters + BAR_WIDTH_MIN + 3 <= columns ? columns - letters - 3
                                                             : 0;
@@ -54,7 +37,7 @@ s_draw (FILE *out, double share, const char *text)
             fputc (at < (size_t) (share * (double) width) ? '#' : '.', out);
         fputs ("] ", out);
     }
-    terminal_write (out, (zgrid_bytes_t) { text, progress_cut (text, strlen (text), columns) });
+    terminal_write (out, terminal_clip (zgrid_str (text), columns));
     fputs ("\033[K", out);
 }
 

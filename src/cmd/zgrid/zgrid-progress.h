@@ -19,10 +19,6 @@ typedef struct {
 double
     progress_now (void);
 
-//  Number of bytes of a line that fill so many columns; characters beyond ASCII count as one.
-size_t
-    progress_cut (const char *line, size_t size, size_t columns);
-
 //  On a terminal, replaces the previous line, cut at the window's width, after a bar; share: its filled part,
 //  0 to 1, negative: no bar. Elsewhere prints a new line.
 void

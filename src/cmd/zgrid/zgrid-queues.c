@@ -8,10 +8,11 @@
 #include "base/utf8.h"
 #include "stats/queue_flow.h"
 #include "zgrid-activity.h"
+#include "zgrid-text-table.h"
 
-//  Returns "-" for an empty name.
-static json_t *
-s_name (bytes_t name, const char *suffix)
+//  An empty name becomes "-".
+static void
+s_add_name (text_table_t *table, bytes_t name, const char *suffix)
 {
     buf_t text = BUF_INIT;
     for (size_t at = 0, size; at < name.size; at += size) {
@@ -24,70 +25,49 @@ s_name (bytes_t name, const char *suffix)
         }
     }
     buf_add_text (&text, name.size ? suffix : "-");
-    json_t *cell = text.failed ? json_string ("?") : json_stringn ((const char *) text.data, text.size);
+    text_table_add_bytes (table, text.data, text.size);
     buf_clear (&text);
-    return cell;
 }
 
-//  Columns that have only "-" are not printed.
-static json_t *
-s_count (uint64_t number, bool shows_zero)
+static void
+s_add_queue (text_table_t *table, const cell_t *cells)
 {
-    return number || shows_zero ? json_sprintf ("%" PRIu64, number) : json_string ("-");
-}
-
-static json_t *
-s_rate (uint64_t per_minute)
-{
-    return json_sprintf ("%.*f", per_minute && per_minute < 600, (double) per_minute / 60);
-}
-
-static json_t *
-s_time (uint64_t ms)
-{
-    char text[ACTIVITY_TIME_SIZE];
-    return json_string (ms ? activity_duration ((double) ms * 1e6, text) : "0");
-}
-
-static json_t *
-s_queue_state (const cell_t *cells)
-{
-    char text[ACTIVITY_TIME_SIZE];
-    bytes_t state = cells[CELL_queues_state].bytes;
+    static const unsigned names[] = { CELL_queues_map, CELL_queues_key, CELL_queues_group, CELL_queues_type };
+    for (size_t at = 0; at < sizeof names / sizeof *names; at++)
+        s_add_name (table, cells[names[at]].bytes, "");
+    uint64_t delayed = cells[CELL_queues_delayed].number, dead = cells[CELL_queues_dead].number;
+    uint64_t added = cells[CELL_queues_added_per_min].number,
+             removed = cells[CELL_queues_removed_per_min].number;
+    text_table_add (table, "%" PRIu64 "\t%" PRIu64, cells[CELL_queues_ready].number,
+                    cells[CELL_queues_leased].number);
+    text_table_add (table, delayed ? "%" PRIu64 : "-", delayed);
+    text_table_add (table, dead ? "%" PRIu64 : "-", dead);
+    text_table_add (table, "%" PRIu64 "\t%.*f\t%.*f", cells[CELL_queues_blocked].number, added && added < 600,
+                    (double) added / 60, removed && removed < 600, (double) removed / 60);
+    char text[ACTIVITY_TIME_SIZE], suffix[2 * ACTIVITY_TIME_SIZE] = "";
     uint64_t seconds = cells[CELL_queues_stalled_ms].number / 1000;
-    if (seconds < QUEUE_FLOW_WINDOW_MS / 1000)
-        return s_name (state, "");
-    char suffix[2 * ACTIVITY_TIME_SIZE];
-    snprintf (suffix, sizeof suffix, " for %s", activity_duration ((double) seconds * 1e9, text));
-    return s_name (state, suffix);
+    if (seconds >= QUEUE_FLOW_WINDOW_MS / 1000)
+        snprintf (suffix, sizeof suffix, " for %s", activity_duration ((double) seconds * 1e9, text));
+    s_add_name (table, cells[CELL_queues_state].bytes, suffix);
 }
 
-static json_t *
-s_queue_line (const cell_t *cells)
+static void
+s_add_watcher (text_table_t *table, const cell_t *cells)
 {
-    return json_pack (
-        "[oooooooooooo]", s_name (cells[CELL_queues_map].bytes, ""),
-        s_name (cells[CELL_queues_key].bytes, ""), s_name (cells[CELL_queues_group].bytes, ""),
-        s_name (cells[CELL_queues_type].bytes, ""), s_count (cells[CELL_queues_ready].number, true),
-        s_count (cells[CELL_queues_leased].number, true), s_count (cells[CELL_queues_delayed].number, false),
-        s_count (cells[CELL_queues_dead].number, false), s_count (cells[CELL_queues_blocked].number, true),
-        s_rate (cells[CELL_queues_added_per_min].number), s_rate (cells[CELL_queues_removed_per_min].number),
-        s_queue_state (cells));
-}
-
-static json_t *
-s_watcher_line (const cell_t *cells)
-{
+    static const unsigned names[] = { CELL_watchers_member, CELL_watchers_client, CELL_watchers_address,
+                                      CELL_watchers_user, CELL_watchers_map };
+    for (size_t at = 0; at < sizeof names / sizeof *names; at++)
+        s_add_name (table, cells[names[at]].bytes, "");
+    char text[ACTIVITY_TIME_SIZE];
+    uint64_t lag = cells[CELL_watchers_lag_ms].number, idle = cells[CELL_watchers_idle_ms].number;
     uint64_t expiry = cells[CELL_watchers_expiry_percent].number;
     bool is_prefix = bytes_is (cells[CELL_watchers_scope].bytes, "prefix");
-    return json_pack (
-        "[ooooooooooo]", s_name (cells[CELL_watchers_member].bytes, ""),
-        s_name (cells[CELL_watchers_client].bytes, ""), s_name (cells[CELL_watchers_address].bytes, ""),
-        s_name (cells[CELL_watchers_user].bytes, ""), s_name (cells[CELL_watchers_map].bytes, ""),
-        s_name (cells[CELL_watchers_key].bytes, is_prefix ? "*" : ""),
-        s_time (cells[CELL_watchers_lag_ms].number), s_count (cells[CELL_watchers_changes].number, true),
-        expiry < 100 ? json_sprintf ("%" PRIu64 "%%", expiry) : json_string ("expired"),
-        s_time (cells[CELL_watchers_idle_ms].number), s_name (cells[CELL_watchers_state].bytes, ""));
+    s_add_name (table, cells[CELL_watchers_key].bytes, is_prefix ? "*" : "");
+    text_table_add (table, "%s", lag ? activity_duration ((double) lag * 1e6, text) : "0");
+    text_table_add (table, "%" PRIu64, cells[CELL_watchers_changes].number);
+    text_table_add (table, expiry < 100 ? "%" PRIu64 "%%" : "expired", expiry);
+    text_table_add (table, "%s", idle ? activity_duration ((double) idle * 1e6, text) : "0");
+    s_add_name (table, cells[CELL_watchers_state].bytes, "");
 }
 
 void
@@ -100,15 +80,16 @@ activity_print_backlogs (FILE *out, stats_table_t *table)
                out);
         return;
     }
-    json_t *lines = is_queues ? json_pack ("[[ssssssssssss]]", "MAP", "KEY", "GROUP", "TYPE", "READY",
-                                           "LEASED", "DELAYED", "DEAD", "BLOCKED", "IN/S", "OUT/S", "STATE")
-                              : json_pack ("[[sssssssssss]]", "MEMBER", "CLIENT", "ADDRESS", "USER", "MAP",
-                                           "KEY", "LAG", "CHANGES", "HISTORY", "IDLE", "STATE");
-    for (uint32_t row = 0; row < rows; row++)
-        json_array_append_new (lines,
-                               (is_queues ? s_queue_line : s_watcher_line) (stats_table_row (table, row)));
-    activity_print_lines (out, lines);
-    json_decref (lines);
+    text_table_t text = { .is_sparse = true };
+    text_table_add (
+        &text, is_queues
+                   ? "MAP\t!KEY\tGROUP\t~TYPE\t!READY\tLEASED\tDELAYED\tDEAD\t~BLOCKED\tIN/S\tOUT/S\t!STATE\n"
+                   : "~MEMBER\tCLIENT\t~ADDRESS\t~USER\t!MAP\tKEY\t!LAG\tCHANGES\tHISTORY\tIDLE\t!STATE\n");
+    for (uint32_t row = 0; row < rows; row++) {
+        (is_queues ? s_add_queue : s_add_watcher) (&text, stats_table_row (table, row));
+        text_table_end_row (&text);
+    }
+    text_table_print (&text, out);
     if (stats_table_has_more (table))
         fputs ("and more\n", out);
 }

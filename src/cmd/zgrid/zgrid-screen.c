@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #include "host/clocks.h"
-#include "zgrid-progress.h"
 #include "zgrid-terminal.h"
 
 #define ENTER "\033[?1049h\033[?25l" // The alternate screen, without a cursor (xterm's control sequences)
@@ -108,7 +107,7 @@ s_draw (const screen_t *self)
         size_t size = strcspn (line, "\n");
         //  Clears each line before writing it, because the last one has no line break
         printf ("%s\033[K", row ? "\n" : "");
-        terminal_write (stdout, (zgrid_bytes_t) { line, progress_cut (line, size, columns) });
+        terminal_write (stdout, terminal_clip ((zgrid_bytes_t) { line, size }, columns));
         line += size + (line[size] == '\n');
     }
     fputs ("\033[J", stdout);

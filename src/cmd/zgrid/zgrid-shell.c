@@ -29,7 +29,6 @@ shell_run (int argc, char **argv)
 #    include <stdio.h>
 #    include <stdlib.h>
 #    include <string.h>
-#    include <sys/ioctl.h>
 #    include <sys/stat.h>
 #    include <sys/wait.h>
 #    include <unistd.h>
@@ -151,15 +150,13 @@ s_candidates (const s_shell_t *self, const char *line, s_offers_t *offers)
 static void
 s_list (const s_offers_t *offers)
 {
-    struct winsize window = { .ws_col = 0 };
     size_t widest = 1, column = 0;
-    ioctl (STDOUT_FILENO, TIOCGWINSZ, &window);
     for (int at = 0; at < offers->count; at++)
         if (strlen (offers->words[at]) > widest)
             widest = strlen (offers->words[at]);
     putchar ('\n');
     for (int at = 0; at < offers->count; at++) {
-        if (column && column + widest + 2 > window.ws_col) {
+        if (column && column + widest + 2 > terminal_width (stdout, 0)) {
             putchar ('\n');
             column = 0;
         }
@@ -234,14 +231,12 @@ s_hint (EditLine *edit)
     const LineInfo *info = el_line (edit);
     char name[32] = "";
     size_t size = strcspn (info->buffer, " "), all = (size_t) (info->lastchar - info->buffer);
-    struct winsize window = { .ws_col = 0 };
-    ioctl (STDOUT_FILENO, TIOCGWINSZ, &window);
-    size_t taken = strlen (s_prompt (edit)) + all + 3;
+    size_t taken = strlen (s_prompt (edit)) + all + 3, width = terminal_width (stdout, 0);
     self->hint[0] = 0;
-    if (size < all && size < sizeof name && window.ws_col > taken + 10) {
+    if (size < all && size < sizeof name && width > taken + 10) {
         memcpy (name, info->buffer, size);
         const tool_command_t *command = commands_find (name);
-        size_t room = window.ws_col - taken;
+        size_t room = width - taken;
         if (command && *command->usage)
             snprintf (self->hint, room < sizeof self->hint ? room : sizeof self->hint, "%s", command->usage);
     }

@@ -6,11 +6,12 @@
 #include <string.h>
 
 #include "clients/client_stats.h"
+#include "stats/stats.h"
 #include "storage/storage.h"
 #include "zgrid-activity.h"
 #include "zgrid-all-stats.h"
 #include "zgrid-cluster.h"
-#include "stats/stats.h"
+#include "zgrid-text-table.h"
 
 #define S_SLOW_ROWS 20 // That `zgrid slow` prints without --count
 
@@ -20,6 +21,12 @@ s_is_own (stats_table_id_t which)
 {
     return which == TABLE_partitions || which == TABLE_slow || which == TABLE_clients
            || which == TABLE_storage;
+}
+
+static bool
+s_is_text (const column_t *column)
+{
+    return column->kind < CELL_NUMBER && column->kind != CELL_ID_NUMBER;
 }
 
 //  ----------------------------------------------------------------------------------------------
@@ -45,9 +52,7 @@ s_json_row (const stats_table_info_t *info, const cell_t *cells, const char *nod
         json_set_bytes (row, "node", zgrid_str (node));
     for (unsigned at = 0; row && at < info->columns_count; at++) {
         const column_t *column = &info->columns[at];
-        bool text = column->kind == CELL_ID_TEXT || column->kind == CELL_TEXT || column->kind == CELL_ID_BYTES
-                    || column->kind == CELL_BYTES;
-        if (text)
+        if (s_is_text (column))
             json_set_bytes (row, column->name,
                             (zgrid_bytes_t) { cells[at].bytes.data, cells[at].bytes.size });
         else
@@ -71,67 +76,24 @@ activity_add_rows (json_t *rows, stats_table_t *merged, const char *node)
 //  ----------------------------------------------------------------------------------------------
 //  Text
 
-#define CELL_SIZE 24 // Size of a number
-
-static void
-s_cell (const column_t *column, const cell_t *cell, char text[CELL_SIZE])
-{
-    text[0] = 0;
-    if (column->kind >= CELL_NUMBER || column->kind == CELL_ID_NUMBER)
-        snprintf (text, CELL_SIZE, "%llu", (unsigned long long) cell->number);
-}
-
-static size_t
-s_width (const stats_table_t *merged, uint32_t rows, const column_t *column, unsigned at)
-{
-    size_t width = strlen (column->name);
-    for (uint32_t row = 0; row < rows; row++) {
-        char text[CELL_SIZE];
-        const cell_t *cell = &stats_table_row (merged, row)[at];
-        s_cell (column, cell, text);
-        size_t size = *text ? strlen (text) : cell->bytes.size;
-        width = size > width ? size : width;
-    }
-    return width;
-}
-
-static void
-s_print_cell (const column_t *column, const cell_t *cell, size_t width, bool last)
-{
-    char text[CELL_SIZE];
-    s_cell (column, cell, text);
-    if (*text)
-        printf ("%*s", (int) width, text);
-    else {
-        tool_print_escaped ((zgrid_bytes_t) { cell->bytes.data, cell->bytes.size });
-        size_t left = cell->bytes.size < width && !last ? width - cell->bytes.size : 0;
-        printf ("%*s", (int) left, "");
-    }
-    printf (last ? "\n" : "  ");
-}
-
-//  Numbers are right-aligned, text left-aligned.
 static void
 s_print_table (stats_table_t *merged)
 {
     stats_table_info_t info = stats_table_info (stats_table_which (merged));
-    size_t widths[STATS_TABLE_COLUMNS_MAX];
-    uint32_t rows = stats_table_settle (merged);
-    for (unsigned at = 0; at < info.columns_count; at++) {
-        const column_t *column = &info.columns[at];
-        bool number = column->kind >= CELL_NUMBER || column->kind == CELL_ID_NUMBER;
-        widths[at] = s_width (merged, rows, column, at);
-        bool last = at + 1 == info.columns_count;
-        if (number)
-            printf ("%*s", (int) widths[at], column->name);
-        else
-            printf ("%-*s", last ? 0 : (int) widths[at], column->name);
-        printf (last ? "\n" : "  ");
-    }
-    for (uint32_t row = 0; row < rows; row++)
+    text_table_t table = { 0 };
+    for (unsigned at = 0; at < info.columns_count; at++)
+        text_table_add (&table, "%s%s", s_is_text (&info.columns[at]) ? "" : ">", info.columns[at].name);
+    text_table_end_row (&table);
+    for (uint32_t row = 0, rows = stats_table_settle (merged); row < rows; row++) {
+        const cell_t *cells = stats_table_row (merged, row);
         for (unsigned at = 0; at < info.columns_count; at++)
-            s_print_cell (&info.columns[at], &stats_table_row (merged, row)[at], widths[at],
-                          at + 1 == info.columns_count);
+            if (s_is_text (&info.columns[at]))
+                text_table_add_bytes (&table, cells[at].bytes.data, cells[at].bytes.size);
+            else
+                text_table_add (&table, "%llu", (unsigned long long) cells[at].number);
+        text_table_end_row (&table);
+    }
+    text_table_print (&table, stdout);
     if (stats_table_has_more (merged))
         puts ("and more");
 }
@@ -139,19 +101,21 @@ s_print_table (stats_table_t *merged)
 static void
 s_print_latency (stats_table_t *merged, const char *title, unsigned cell)
 {
-    printf ("%-11s %12s %10s %10s %10s %10s %10s %10s\n", title, "records", "mean us", "p50", "p90", "p99",
-            "p99.9", "max");
+    text_table_t table = { .is_tight = true };
+    text_table_add (
+        &table, "!%s:11\t>records:12\t>mean us:10\t>p50:10\t~>p90:10\t>p99:10\t~>p99.9:10\t>max:10\n", title);
     for (uint32_t row = 0; row < stats_table_settle (merged); row++) {
         const cell_t *cells = stats_table_row (merged, row);
         const histogram_t *times = cells[cell].histogram;
-        printf ("%-11.*s %12llu %10.1f", (int) cells[CELL_latency_op].bytes.size,
-                (const char *) cells[CELL_latency_op].bytes.data, (unsigned long long) times->count,
-                histogram_mean (times) / 1e3);
+        text_table_add (&table, "%.*s\t%llu\t%.1f", (int) cells[CELL_latency_op].bytes.size,
+                        (const char *) cells[CELL_latency_op].bytes.data, (unsigned long long) times->count,
+                        histogram_mean (times) / 1e3);
         static const double percents[] = { 50, 90, 99, 99.9 };
         for (size_t at = 0; at < sizeof percents / sizeof percents[0]; at++)
-            printf (" %10.1f", (double) histogram_percentile (times, percents[at]) / 1e3);
-        printf (" %10.1f\n", (double) times->max / 1e3);
+            text_table_add (&table, "%.1f", (double) histogram_percentile (times, percents[at]) / 1e3);
+        text_table_add (&table, "%.1f\n", (double) times->max / 1e3);
     }
+    text_table_print (&table, stdout);
 }
 
 static void

@@ -3,9 +3,12 @@
 #include "zgrid-terminal.h"
 
 #include <inttypes.h>
+#include <locale.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
+#include <wchar.h>
 
 #include "base/printable.h"
 #include "base/utf8.h"
@@ -89,4 +92,77 @@ terminal_write_json (FILE *out, const json_t *value)
     s_write_escaped (out, zgrid_str (text), true);
     free (text);
     return putc ('\n', out) != EOF;
+}
+
+size_t
+terminal_width (FILE *out, size_t fallback)
+{
+    struct winsize window = { 0 };
+    return ioctl (fileno (out), TIOCGWINSZ, &window) == 0 && window.ws_col ? window.ws_col : fallback;
+}
+
+//  The tool prints UTF-8 in every locale, so it measures text that way too.
+static size_t
+s_character_width (uint32_t point)
+{
+    static _Atomic (locale_t) utf8;
+    if (!utf8)
+        utf8 = newlocale (LC_CTYPE_MASK, "C.UTF-8", (locale_t) 0);
+    locale_t previous = uselocale (utf8);
+    int width = wcwidth ((wchar_t) point);
+    uselocale (previous);
+    return width < 0 ? 2 : (size_t) width;
+}
+
+//  Shortens the text to the limit, and returns its width.
+static size_t
+s_clip (zgrid_bytes_t *text, size_t limit)
+{
+    size_t width = 0;
+    for (size_t at = 0, size; at < text->size; at += size ? size : 1) {
+        const uint8_t *character = (const uint8_t *) text->data + at;
+        size = utf8_sequence (character, text->size - at);
+        size_t more = size > 1 ? s_character_width (printable_code_point (character, size)) : 1;
+        if (width + more > limit)
+            text->size = at;
+        else
+            width += more;
+    }
+    return width;
+}
+
+size_t
+terminal_text_width (zgrid_bytes_t text)
+{
+    return s_clip (&text, SIZE_MAX);
+}
+
+zgrid_bytes_t
+terminal_clip (zgrid_bytes_t text, size_t width)
+{
+    s_clip (&text, width);
+    return text;
+}
+
+zgrid_bytes_t
+terminal_take_line (zgrid_bytes_t *text, size_t width)
+{
+    size_t size = terminal_clip (*text, width < 2 ? 2 : width).size, half = size / 2;
+    const char *start = text->data;
+    const char *space = size < text->size ? memrchr (start + half, ' ', size - half + 1) : NULL;
+    size_t taken = space ? (size_t) (space + 1 - start) : size;
+    *text = (zgrid_bytes_t) { start + taken, text->size - taken };
+    return (zgrid_bytes_t) { start, space ? taken - 1 : taken };
+}
+
+void
+terminal_write_wrapped (FILE *out, zgrid_bytes_t text, size_t width, size_t indent)
+{
+    indent = indent < width / 2 ? indent : 0;
+    terminal_write (out, terminal_take_line (&text, width));
+    while (text.size) {
+        fprintf (out, "\n%*s", (int) indent, "");
+        terminal_write (out, terminal_take_line (&text, width - indent));
+    }
+    putc ('\n', out);
 }

@@ -27,4 +27,24 @@ void
 bool
     terminal_write_json (FILE *out, const json_t *value);
 
+//  Returns the width of the window, or `fallback` if it is unknown or `out` is not a terminal.
+size_t
+terminal_width (FILE *out, size_t fallback);
+
+//  Returns the width of printable text on a terminal, where a character takes zero, one or two cells.
+size_t
+terminal_text_width (zgrid_bytes_t text);
+
+//  Returns the longest prefix that fits the width.
+zgrid_bytes_t
+terminal_clip (zgrid_bytes_t text, size_t width);
+
+//  Removes and returns as much text as fits the width. It prefers to break at a space.
+zgrid_bytes_t
+terminal_take_line (zgrid_bytes_t *text, size_t width);
+
+//  Prints a paragraph, and indents all of its lines but the first.
+void
+terminal_write_wrapped (FILE *out, zgrid_bytes_t text, size_t width, size_t indent);
+
 #endif

@@ -7,13 +7,14 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "stats/stats.h"
 #include "storage/storage.h"
 #include "zgrid-activity.h"
-#include "zgrid-cluster.h"
 #include "zgrid-all-stats.h"
+#include "zgrid-cluster.h"
 #include "zgrid-progress.h"
 #include "zgrid-screen.h"
-#include "stats/stats.h"
+#include "zgrid-text-table.h"
 
 #define INTERVAL_MS 1000
 #define COMMANDS_MAX 10  // Rows of Redis commands
@@ -241,55 +242,55 @@ s_print_commands (stats_table_t *rates, FILE *out)
         total += s_each (sorted[row], CELL_commands_time_ns);
     }
     qsort (sorted, rows, sizeof (const cell_t *), s_most_time_first);
-    fprintf (out, "\n%-20s %11s %10s %10s %10s %6s\n", "REDIS COMMAND", "CALLS/S", "ERRORS/S", "SLOW/S",
-             "MEAN", "TIME");
+    text_table_t table = { .is_tight = true };
+    text_table_add (&table, "!REDIS COMMAND:20\t>CALLS/S:11\t>ERRORS/S:10\t~>SLOW/S:10\t>MEAN:10\t>TIME:6\n");
     for (uint32_t row = 0; row < rows && row < COMMANDS_MAX; row++) {
         char mean[ACTIVITY_TIME_SIZE];
         const cell_t *cells = sorted[row];
         bytes_t name = cells[CELL_commands_command].bytes;
-        fprintf (out, "%-20.*s %11.1f %10.1f %10.1f %10s %5.0f%%\n", (int) name.size,
-                 (const char *) name.data, s_each (cells, CELL_commands_calls),
-                 s_each (cells, CELL_commands_failed) + s_each (cells, CELL_commands_rejected),
-                 s_each (cells, CELL_commands_slow), activity_duration (s_command_mean_ns (cells), mean),
-                 total > 0 ? 100 * s_each (cells, CELL_commands_time_ns) / total : 0);
+        text_table_add (&table, "%.*s\t%.1f\t%.1f\t%.1f\t%s\t%.0f%%\n", (int) name.size,
+                        (const char *) name.data, s_each (cells, CELL_commands_calls),
+                        s_each (cells, CELL_commands_failed) + s_each (cells, CELL_commands_rejected),
+                        s_each (cells, CELL_commands_slow),
+                        activity_duration (s_command_mean_ns (cells), mean),
+                        total > 0 ? 100 * s_each (cells, CELL_commands_time_ns) / total : 0);
     }
+    putc ('\n', out);
+    text_table_print (&table, out);
     free (sorted);
 }
 
 static void
 s_print (const s_picture_t *self, FILE *out)
 {
-    size_t width = strlen ("NODE");
-    for (size_t at = 0; at < self->count; at++)
-        width = strlen (self->nodes[at].name) > width ? strlen (self->nodes[at].name) : width;
-    fprintf (out, "%-*s  %11s %10s %10s %6s %10s %12s\n", (int) width, "NODE", "RECORDS/S", "IN MB/S",
-             "OUT MB/S", "CORES", "RSS MB", "ENTRIES");
-    for (size_t at = 0; at < self->count; at++) {
-        const s_node_t *node = &self->nodes[at];
-        cluster_write_column (out, node->name, width);
-        fprintf (out, "%11.0f %10.3f %10.3f %6.2f %10.1f %12" PRIu64 "\n", node->records,
-                 node->bytes_in / 1e6, node->bytes_out / 1e6, node->cpu, (double) node->rss_bytes / 1e6,
-                 node->entries);
-    }
-    for (size_t at = 0; self->screen && at < self->silent_count; at++) {
-        cluster_write_column (out, self->silent[at], width);
-        fputs ("not responding\n", out);
-    }
+    text_table_t table = { .is_tight = true };
+    text_table_add (
+        &table, "!NODE\t!>RECORDS/S:12\t~>IN MB/S:10\t~>OUT MB/S:10\t>CORES:6\t>RSS MB:10\t>ENTRIES:12\n");
+    for (const s_node_t *node = self->nodes; node < self->nodes + self->count; node++)
+        text_table_add (&table, "%s\t%.0f\t%.3f\t%.3f\t%.2f\t%.1f\t%" PRIu64 "\n", node->name, node->records,
+                        node->bytes_in / 1e6, node->bytes_out / 1e6, node->cpu,
+                        (double) node->rss_bytes / 1e6, node->entries);
+    for (size_t at = 0; self->screen && at < self->silent_count; at++)
+        text_table_add (&table, "%s\tnot responding\n", self->silent[at]);
+    text_table_print (&table, out);
     s_print_commands (self->commands, out);
     if (json_array_size (self->slow)) {
         fputs ("\nLatest slow commands (see zgrid slow):\n", out);
         activity_print_slow (out, self->slow);
     }
-    fprintf (out, "\n%-11s %11s %10s %10s %10s %10s\n", "OPERATION", "RECORDS/S", "FAILED/S", "IN MB/S",
-             "OUT MB/S", "MEAN US");
+    table = (text_table_t) { .is_tight = true };
+    text_table_add (&table,
+                    "!OPERATION:11\t>RECORDS/S:11\t>FAILED/S:10\t~>IN MB/S:10\t~>OUT MB/S:10\t>MEAN US:10\n");
     for (uint32_t row = 0; row < stats_table_settle (self->rates); row++) {
         const cell_t *cells = stats_table_row (self->rates, row);
         bytes_t op = cells[CELL_operations_op].bytes;
-        fprintf (out, "%-11.*s %11.1f %10.1f %10.3f %10.3f %10.1f\n", (int) op.size, (const char *) op.data,
-                 s_each (cells, CELL_operations_records), s_each (cells, CELL_operations_failed),
-                 s_each (cells, CELL_operations_bytes_in) / 1e6,
-                 s_each (cells, CELL_operations_bytes_out) / 1e6, s_mean (cells));
+        text_table_add (&table, "%.*s\t%.1f\t%.1f\t%.3f\t%.3f\t%.1f\n", (int) op.size, (const char *) op.data,
+                        s_each (cells, CELL_operations_records), s_each (cells, CELL_operations_failed),
+                        s_each (cells, CELL_operations_bytes_in) / 1e6,
+                        s_each (cells, CELL_operations_bytes_out) / 1e6, s_mean (cells));
     }
+    putc ('\n', out);
+    text_table_print (&table, out);
 }
 
 static int

@@ -7,6 +7,7 @@
 #include "zgrid-cluster.h"
 #include "zgrid-member-clients.h"
 #include "zgrid-progress.h"
+#include "zgrid-text-table.h"
 
 #define WAIT_MS 15000 // For the report of a member that has just restarted, unless --timeout is given
 #define PAUSE_NS 200000000
@@ -75,18 +76,20 @@ s_print (json_t *tree)
     }
     printf ("format level %lld; this server supports levels up to %lld\n", (long long) level,
             (long long) known);
+    text_table_t table = { 0 };
+    text_table_add (&table, ":16\t:10\t\n");
     json_array_foreach (json_object_get (tree, "members"), index, member)
     {
-        cluster_column (cluster_text (member, "name"), 16);
-        cluster_column (upgrade_release (member), 10);
+        text_table_add (&table, "%s\t%s", cluster_text (member, "name"), upgrade_release (member));
         json_int_t least = cluster_number (member, "level_known");
         if (least)
-            printf ("supports level %lld\n", (long long) least);
+            text_table_add (&table, "supports level %lld\n", (long long) least);
         else if (cluster_flag (member, "confirmed"))
-            puts ("has not reported its supported levels (release 0.1 never does)");
+            text_table_add (&table, "has not reported its supported levels (release 0.1 never does)\n");
         else
-            puts ("does not answer");
+            text_table_add (&table, "does not answer\n");
     }
+    text_table_print (&table, stdout);
     if (upgrade_level (tree))
         puts ("every member supports a newer level: run `zgrid upgrade finish` to enable it (this "
               "cannot be undone)");

@@ -7,6 +7,7 @@
 
 #include "zgrid-all-stats.h"
 #include "zgrid-cluster.h"
+#include "zgrid-text-table.h"
 
 #define S_RELOAD_TIMEOUT_MS 10000
 #define S_REPLACED 3 // Seconds
@@ -93,15 +94,17 @@ s_print_changes (const char *member, json_t *settings)
                      { "bootstrap", "not applied, because it only affects a new cluster" } };
     const char *name;
     json_t *outcome;
+    text_table_t table = { 0 };
+    text_table_add (&table, ":16\t\n");
     json_object_foreach (settings, name, outcome)
     {
         const char *text = json_is_string (outcome) ? json_string_value (outcome) : "?";
         for (size_t at = 0; at < sizeof outcomes / sizeof outcomes[0]; at++)
             if (strcmp (text, outcomes[at].word) == 0)
                 text = outcomes[at].text;
-        cluster_column (member, 16);
-        terminal_printf (stdout, "%s: %s\n", name, text);
+        text_table_add (&table, "%s\t%s: %s\n", member, name, text);
     }
+    text_table_print (&table, stdout);
 }
 
 //  Makes one member reread its configuration file, and adds what changed to `changes`. Sets *keys unless the
@@ -159,12 +162,13 @@ command_reload (tool_t *self)
     if (self->json)
         tool_print_json (
             json_pack ("{s:b, s:O, s:O}", "same", same && whole, "members", members, "settings", changes));
-    else
+    else {
+        text_table_t table = { 0 };
+        text_table_add (&table, ":16\t\n");
         json_object_foreach (members, name, digest)
-        {
-            cluster_column (name, 16);
-            terminal_printf (stdout, "%s\n", json_string_value (digest));
-        }
+            text_table_add (&table, "%s\t%s\n", name, json_string_value (digest));
+        text_table_print (&table, stdout);
+    }
     json_decref (members);
     json_decref (changes);
     if (!same)
