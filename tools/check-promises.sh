@@ -50,9 +50,10 @@ list ()
         "./$program" --help | grep -oE -- '--[a-z][a-z0-9-]*' | sed "s/^/FLAG $program /"
     done
     #  The commands of the tool, and the flags that each of them accepts
-    for command in $(entries COMMAND "$srcdir/src/cmd/zgrid/command.def" 1 | cut -d ' ' -f 2); do
+    for command in $(./zgrid complete 'zgrid ' | cut -f 1); do
         echo "TOOL $command"
-        ./zgrid "$command" --help | grep -oE '^ +--[a-z0-9-]+' | sed "s/^ */TOOL $command /"
+        ./zgrid "$command" --help | grep -oE '^ +--[a-z0-9-]+' \
+            | awk -v command="$command" '{ print "TOOL", command, $1; print "FLAG zgrid", $1 }'
     done
     /usr/bin/python3 -B "${0%/*}/list-api.py" "$srcdir"
 }

@@ -31,7 +31,7 @@ zgrid_SOURCES = src/host/certificate_make.c src/host/certificate_make.h src/host
     src/host/local_socket.c src/host/password.c src/host/password.h src/host/probe.c src/host/probe.h \
     src/host/resolver.c src/host/secret_file.c src/host/secret_file.h src/host/sync_name.c src/host/sync_name.h \
     src/host/threads.c src/host/tls_client.c src/host/tls_client.h
-zgrid_SOURCES += src/cmd/zgrid/command.def src/cmd/zgrid/option.def src/cmd/zgrid/zgrid-admin.c \
+zgrid_SOURCES += src/cmd/zgrid/zgrid-admin.c \
     src/cmd/zgrid/zgrid-all-stats.c src/cmd/zgrid/zgrid-all-stats.h src/cmd/zgrid/zgrid-check.c \
     src/cmd/zgrid/zgrid-cluster.c src/cmd/zgrid/zgrid-cluster.h src/cmd/zgrid/zgrid-commands.c \
     src/cmd/zgrid/zgrid-commands.h src/cmd/zgrid/zgrid-complete.c src/cmd/zgrid/zgrid-context.c \
@@ -52,7 +52,7 @@ zgrid_SOURCES += src/cmd/zgrid/command.def src/cmd/zgrid/option.def src/cmd/zgri
     src/cmd/zgrid/zgrid-text-table.c src/cmd/zgrid/zgrid-text-table.h \
     src/cmd/zgrid/zgrid-storage.c src/cmd/zgrid/zgrid-terminal.c src/cmd/zgrid/zgrid-terminal.h \
     src/cmd/zgrid/zgrid-tool.c src/cmd/zgrid/zgrid-tool.h src/cmd/zgrid/zgrid-top.c src/cmd/zgrid/zgrid-topics.c \
-    src/cmd/zgrid/zgrid-unused-options.c src/cmd/zgrid/zgrid-upgrade.c src/cmd/zgrid/zgrid-users.c \
+    src/cmd/zgrid/zgrid-help.c src/cmd/zgrid/zgrid-upgrade.c src/cmd/zgrid/zgrid-users.c \
     src/cmd/zgrid/zgrid-verify.c src/cmd/zgrid/zgrid-dead-letters.c src/cmd/zgrid/zgrid-dead-letters.h \
     src/cmd/zgrid/zgrid-watch.c src/cmd/zgrid/zgrid-words.c src/cmd/zgrid/zgrid-words.h src/cmd/zgrid/zgrid.c
 zgrid_SOURCES += src/cmd/transfer/zgrid-import-audit.c src/cmd/transfer/zgrid-import-signals.c \

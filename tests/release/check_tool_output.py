@@ -77,8 +77,8 @@ def run_commands(pins, as_json):
 
 
 def commands_without_pin(pins):
-    with open(os.path.join(SOURCE, "src", "cmd", "zgrid", "command.def"), encoding="utf-8") as file:
-        commands = set(re.findall(r"^COMMAND \((\w+),", file.read(), re.MULTILINE))
+    listing = subprocess.check_output([os.path.join(BUILD, "zgrid"), "complete", "zgrid "], text=True, timeout=60)
+    commands = {line.split()[0] for line in listing.splitlines()}
     check(len(commands) > 50, "cannot read the list of commands")
     return sorted(commands - {name for pin in pins for name in re.findall(r"\bzgrid (?:--\w+ \S+ )*(\w+)", pin.command)})
 

@@ -7,6 +7,7 @@ SPDX-License-Identifier: MPL-2.0
 import concurrent.futures
 import json
 import os
+import pathlib
 import re
 import signal
 import subprocess
@@ -58,8 +59,9 @@ def zgrid(server, *words, before=()):
 
 
 def check_that_all_are_listed():
-    with open(os.path.join(SOURCE, "src", "cmd", "zgrid", "command.def"), encoding="utf-8") as file:
-        needed = set(re.findall(r'^COMMAND \((\w+), "[^"]*", \d+, -?\d+, \d+, false', file.read(), re.M))
+    needed = {name for path in pathlib.Path(SOURCE, "src", "cmd").rglob("*.c")
+              for name, fields in re.findall(r"^COMMAND \((\w+),(.*?)^\{", path.read_text(encoding="utf-8"), re.M | re.S)
+              if ".is_local" not in fields}
     listed = {re.sub(r"^--map \w+ ", "", line).split()[0] for line in COMMANDS}
     check(len(needed) > 40 and needed <= listed, "commands that this test does not run: %s" % (needed - listed))
 

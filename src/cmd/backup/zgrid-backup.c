@@ -11,15 +11,16 @@
 #include <time.h>
 #include <zgrid_version.h>
 
-#include "host/clocks.h"
 #include "archive/archive_merge.h"
-#include "cluster/released_features.h"
-#include "cluster/map_settings_text.h"
 #include "capture/snapshot_chunk.h"
-#include "wire/wire.h"
-#include "zgrid-backup-follow.h"
+#include "cluster/map_settings_text.h"
+#include "cluster/released_features.h"
 #include "cmd/transfer/zgrid-snapshots.h"
 #include "cmd/zgrid/zgrid-cluster.h"
+#include "cmd/zgrid/zgrid-commands.h"
+#include "host/clocks.h"
+#include "wire/wire.h"
+#include "zgrid-backup-follow.h"
 
 #define TRIES 100          // To read a partition, which fails when it moves or a map is destroyed
 #define PATIENCE_MS 15000  // Longer than ARCHIVE_IDLE: until a backup that has ended counts no more
@@ -37,6 +38,10 @@
 #define SMALL_FILE (256u << 10)  // Smaller files are synced at the end, when one commit covers them all
 #define BATCH_RECORDS 64         // Of maps in ap mode
 #define SHARE UINT64_C (1000)    // Of a partition in the progress
+
+static struct {
+    bool verify, fast;
+} s_options;
 
 typedef struct {
     tool_t *tool;
@@ -381,7 +386,7 @@ s_rest (backup_t *self, double elapsed)
     const snapshots_t *snapshots = &self->snapshots;
     double worked = elapsed - snapshots->in_transit - (self->follows ? snapshots->round_trip : 0);
     worked = MIN (worked, (double) snapshots->received / SLOWEST_RATE);
-    return s_pause (self, self->tool->fast || snapshots->queued == 0 ? 0 : MIN (worked * RESTS, REST_MAX));
+    return s_pause (self, s_options.fast || snapshots->queued == 0 ? 0 : MIN (worked * RESTS, REST_MAX));
 }
 
 static bool
@@ -839,7 +844,7 @@ s_back_up (backup_t *self, json_t *tree, const char *folder)
     double seconds = progress_end (&self->progress);
     good = good && s_write_files (self, tree);
     seconds += progress_end (&self->progress);
-    good = good && s_write_manifest (self) && (!self->tool->verify || s_verify (self))
+    good = good && s_write_manifest (self) && (!s_options.verify || s_verify (self))
            && archive_out_publish (&self->out, folder);
     if (!good)
         return false;
@@ -861,8 +866,11 @@ s_back_up (backup_t *self, json_t *tree, const char *folder)
     return true;
 }
 
-int
-command_backup (tool_t *tool)
+COMMAND (backup, HELP_MAPS + 9, 1, 1, "DIR [--map MAP] [--verify] [--fast]",
+         "Back up the whole cluster, or one map, to a directory", .uses_map = true, .selects_map = true,
+         .is_long = true, .examples = "backup backups/monday --verify",
+         OPTIONS (FLAG ("verify", s_options.verify, "Read the backup back to verify it"),
+                  FLAG ("fast", s_options.fast, "Run at full speed, even if that slows down clients")))
 {
     const char *folder = tool->operands[0];
     backup_t *self = calloc (1, sizeof *self);

@@ -10,12 +10,18 @@
 #include <unistd.h>
 
 #include "cluster/view.h"
+#include "cmd/zgrid/zgrid-commands.h"
 #include "zgrid-archive.h"
 
 #define DEFAULT_COUNT 7
 #define DEFAULT_DAYS 14
 #define OPTION_MAX 1000000 // For both --keep and --keep-days
 #define DAY_MS INT64_C (86400000)
+
+static struct {
+    bool dry_run;
+    const char *keep, *keep_days;
+} s_options;
 
 typedef struct {
     char
@@ -125,27 +131,33 @@ s_delete_expired (const tool_t *tool, s_candidate_t *candidates, size_t count, i
         }
         if (keep_days > 0 && candidate->created_ms >= cutoff_ms)
             continue;
-        if (!archive_delete (tool, candidate->path, tool->dry_run))
+        if (!archive_delete (tool, candidate->path, s_options.dry_run))
             ok = false;
         else if (tool->json)
             json_array_append_new (deleted, json_string (candidate->path));
         else
-            terminal_printf (stdout, "%s %s\n", tool->dry_run ? "would delete" : "deleted", candidate->path);
+            terminal_printf (stdout, "%s %s\n", s_options.dry_run ? "would delete" : "deleted",
+                             candidate->path);
     }
     if (tool->json)
-        ok = tool_print_json (json_pack ("{s:O, s:b}", "deleted", deleted, "dry_run", tool->dry_run))
+        ok = tool_print_json (json_pack ("{s:O, s:b}", "deleted", deleted, "dry_run", s_options.dry_run))
                  == EXIT_DONE
              && ok;
     json_decref (deleted);
     return ok;
 }
 
-int
-command_prune (tool_t *tool)
+COMMAND (prune, HELP_MAPS + 11, 1, -1, "DIR... [--keep N] [--keep-days DAYS] [--dry-run]",
+         "Delete old backups", .is_local = true, .examples = "prune backups/* --keep 3 --dry-run",
+         OPTIONS (STRING ("keep", "N", s_options.keep,
+                          "Keep the newest N backups that contain entries (default: 7)"),
+                  STRING ("keep-days", "DAYS", s_options.keep_days,
+                          "Keep every backup that is younger than this (default: 14)"),
+                  FLAG ("dry-run", s_options.dry_run, "Print what would be done, and change nothing")))
 {
     int64_t keep = DEFAULT_COUNT, keep_days = DEFAULT_DAYS;
-    if (!s_parse_option (tool, "keep", tool->keep, 1, &keep)
-        || !s_parse_option (tool, "keep-days", tool->keep_days, 0, &keep_days))
+    if (!s_parse_option (tool, "keep", s_options.keep, 1, &keep)
+        || !s_parse_option (tool, "keep-days", s_options.keep_days, 0, &keep_days))
         return EXIT_USAGE;
     s_candidate_t *candidates = calloc ((size_t) tool->operand_count, sizeof *candidates);
     if (!candidates)

@@ -346,11 +346,11 @@ s_is_cluster_empty (const tool_t *tool, json_t *cluster)
 
 //  With --map, sets *entries to the size of that map. Returns an exit code.
 static int
-s_check_empty (const tool_t *tool, json_t *cluster, uint64_t *entries)
+s_check_empty (const tool_t *tool, const restore_plan_t *plan, uint64_t *entries)
 {
-    bool restoring = cluster_has_finding (cluster, "restoring");
+    bool restoring = cluster_has_finding (plan->cluster, "restoring");
     if (!tool->map_explicit)
-        return restoring || s_is_cluster_empty (tool, cluster) ? EXIT_DONE : EXIT_REFUSED;
+        return restoring || s_is_cluster_empty (tool, plan->cluster) ? EXIT_DONE : EXIT_REFUSED;
     if (restoring) {
         tool_complain (
             tool,
@@ -360,7 +360,7 @@ s_check_empty (const tool_t *tool, json_t *cluster, uint64_t *entries)
     int status = zgrid_client_size (tool->client, tool->map, entries);
     if (status != ZGRID_OK)
         return tool_fail (tool, status, zgrid_client_error (tool->client));
-    if (*entries == 0 || tool->merge)
+    if (*entries == 0 || plan->merge)
         return EXIT_DONE;
     tool_complain (tool,
                    "map %s holds %" PRIu64
@@ -412,7 +412,7 @@ s_check_room (const tool_t *tool, const restore_plan_t *plan, const s_contents_t
     json_int_t copies = cluster_number (plan->cluster, "copies_now");
     uint64_t replicas = copies > 1 ? (uint64_t) copies : 1;
     //  Entries that are already there may be those of the backup, unless the map is known to be empty
-    if (!tool->map_explicit || tool->merge)
+    if (!tool->map_explicit || plan->merge)
         capacity.used_bytes = capacity.used_entries = 0;
     uint64_t max_entries = s_setting (plan->settings, "max_entries"),
              max_bytes = s_setting (plan->settings, "max_bytes");
@@ -477,7 +477,7 @@ restore_check (tool_t *tool, restore_plan_t *plan)
     plan->cluster = code == EXIT_DONE ? cluster_read (tool, &code) : NULL;
     archive_follow_clock (plan->cluster);
     if (plan->cluster)
-        code = s_check_empty (tool, plan->cluster, &entries);
+        code = s_check_empty (tool, plan, &entries);
     if (code != EXIT_DONE)
         return code;
     if (!tool->map_explicit && !s_allows_min_sync (tool, plan))

@@ -9,12 +9,13 @@
 
 #include "cluster/feature.h"
 #include "cluster/view.h"
+#include "cmd/zgrid/zgrid-cluster.h"
+#include "cmd/zgrid/zgrid-commands.h"
 #include "collection/companion_name.h"
 #include "commit/intent.h"
 #include "lock/lock.h"
 #include "capture/snapshot_chunk.h"
 #include "wire/slot.h"
-#include "cmd/zgrid/zgrid-cluster.h"
 #include "zgrid-restore.h"
 
 #define BATCH_BYTES (64u << 10)   // Of entries for one partition, unless one is larger
@@ -25,6 +26,10 @@
 #define BATCHES 32                        // Batches in flight
 #define FLYING_BYTES (4u << 20)           // Their bytes, unless one is larger
 #define ID_MASK UINT64_C (0xfffffffffffe) // Of a backup's id, what the cluster keeps
+
+static struct {
+    bool abort, merge;
+} s_options;
 
 //  Entries for a partition.
 typedef struct {
@@ -576,7 +581,9 @@ s_has_partitions (const restore_t *self)
 static int
 s_check_and_restore (restore_t *self)
 {
-    self->plan = (restore_plan_t) { .directory = self->folder, .manifest = &self->manifest };
+    self->plan = (restore_plan_t) { .directory = self->folder,
+                                    .manifest = &self->manifest,
+                                    .merge = s_options.merge };
     int code = restore_check (self->tool, &self->plan);
     if (code != EXIT_DONE)
         return code;
@@ -589,8 +596,11 @@ s_check_and_restore (restore_t *self)
     return restore_sum_up (self->tool, &self->plan, self->entries, 0, progress_now () - start);
 }
 
-int
-command_restore (tool_t *tool)
+COMMAND (restore, HELP_MAPS + 10, 0, 1, "DIR [--map MAP [--merge]] | restore --abort",
+         "Restore a backup into an empty cluster, or one map into a cluster in use", .uses_map = true,
+         .selects_map = true, .is_long = true, .examples = "restore backups/monday --map users",
+         OPTIONS (FLAG ("abort", s_options.abort, "Discard an incomplete restore"),
+                  FLAG ("merge", s_options.merge, "Add the missing entries to a map that is not empty")))
 {
     restore_t *self = calloc (1, sizeof *self);
     buf_t file = BUF_INIT;
@@ -598,15 +608,15 @@ command_restore (tool_t *tool)
         return tool_fail (tool, ZGRID_NOMEM, NULL);
     self->tool = tool;
     int code = EXIT_USAGE;
-    if (tool->abort == (tool->operand_count == 1))
+    if (s_options.abort == (tool->operand_count == 1))
         tool_complain (tool, "restore requires either a backup directory or --abort");
-    else if (tool->abort && (tool->map_explicit || tool->merge))
+    else if (s_options.abort && (tool->map_explicit || s_options.merge))
         tool_complain (tool,
                        "--abort cancels the restore of a whole cluster and takes no other option; to discard "
                        "a partly restored map, use zgrid --map MAP destroy --yes");
-    else if (tool->merge && !tool->map_explicit)
+    else if (s_options.merge && !tool->map_explicit)
         tool_complain (tool, "--merge requires --map");
-    else if (tool->abort) {
+    else if (s_options.abort) {
         code = EXIT_REFUSED;
         if (s_look (self, &code) && (code = s_abort (self)) == EXIT_DONE)
             s_wait_until_served (self);

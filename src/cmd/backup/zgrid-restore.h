@@ -9,6 +9,7 @@
 typedef struct {
     const char *directory;
     const archive_manifest_t *manifest;
+    bool merge;       // --merge was given
     json_t *cluster;  // The reply to CLUSTER before the restore
     json_t *settings; // With --map, the settings that the map will have, or NULL for the defaults
     bytes_t order;    // With --map, the request that declares the map, if the cluster needs it
@@ -20,7 +21,7 @@ typedef struct {
 } restore_plan_t;
 
 //  zgrid-restore-plan.c: verifies the backup, and checks that the cluster can take it. It changes nothing,
-//  and returns an exit code. The caller sets `directory` and `manifest`, and clears the plan afterward.
+//  and returns an exit code. The caller sets the first three fields, and clears the plan afterward.
 int
 restore_check (tool_t *tool, restore_plan_t *plan);
 void

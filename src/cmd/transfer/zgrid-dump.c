@@ -6,18 +6,26 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "host/clocks.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "cmd/transfer/copy/resp_dump.h"
 #include "cmd/transfer/table/table_columns.h"
-#include "zgrid-collections.h"
 #include "cmd/zgrid/zgrid-cluster.h"
+#include "cmd/zgrid/zgrid-commands.h"
 #include "cmd/zgrid/zgrid-progress.h"
+#include "host/clocks.h"
+#include "zgrid-collections.h"
 
 #define BATCH_RECORDS 512
 #define TRIES 3 // Of one step of the iteration
 #define WARNINGS_MAX 20
+
+static struct {
+    bool mark_queues;
+    unsigned format;
+} s_options;
+
+enum { FORMAT_JSONL, FORMAT_CSV, FORMAT_RESP }; // In the order of --format
 
 typedef struct {
     tool_t *tool;
@@ -114,13 +122,13 @@ s_print_resp (dump_t *self, const copy_entry_t *entry)
 static bool
 s_print (dump_t *self, zgrid_bytes_t key, const zgrid_entry_t *entry)
 {
-    if (self->tool->format == FORMAT_RESP)
+    if (s_options.format == FORMAT_RESP)
         return s_print_resp (self,
                              &(copy_entry_t) { .key = bytes_of (key.data, key.size),
                                                .value = bytes_of (entry->value.data, entry->value.size),
                                                .present = true,
                                                .expires_at = copy_expiry (entry->ttl_ms, self->read_at) });
-    if (self->tool->format == FORMAT_CSV)
+    if (s_options.format == FORMAT_CSV)
         return s_print_csv (self, bytes_of (key.data, key.size),
                             bytes_of (entry->value.data, entry->value.size), entry->ttl_ms);
     json_t *object = json_object ();
@@ -192,9 +200,9 @@ s_print_page (void *arg, const copy_entry_t *page, const char *unsupported)
         return true;
     self->part = !page->present ? 0 : page->continued ? self->part + 1 : page->more;
     //  The field is optional because the loader of release 0.3 rejects lines with unknown fields.
-    bool marks = page->is_queue && self->tool->mark_queues;
+    bool marks = page->is_queue && s_options.mark_queues;
     self->has_unmarked_queues |= page->is_queue && !marks;
-    if (self->tool->format == FORMAT_RESP) {
+    if (s_options.format == FORMAT_RESP) {
         self->dumped += last;
         return s_print_resp (self, page);
     }
@@ -234,7 +242,7 @@ s_note_collection (dump_t *self, bytes_t key)
 {
     if (copy_key_is_temporary (key))
         return;
-    if (self->tool->format == FORMAT_CSV)
+    if (s_options.format == FORMAT_CSV)
         s_warn (self, key, "was left out",
                 "CSV cannot hold a hash, list, set, sorted set or stream; use --format jsonl");
     else if (!copy_batch_add (&self->collections, &(copy_entry_t) { .key = key }))
@@ -291,7 +299,7 @@ s_dump (dump_t *self)
 {
     int tries = 0;
     //  Without the byte order mark, Excel would not read the file as UTF-8
-    if (self->tool->format == FORMAT_CSV)
+    if (s_options.format == FORMAT_CSV)
         fputs ("\xef\xbb\xbf" TABLE_DUMP_HEADER "\r\n", stdout);
     for (bool good = true; good;) {
         zgrid_bytes_t key, value;
@@ -314,10 +322,14 @@ s_dump (dump_t *self)
     s_batch (self);
 }
 
-int
-command_dump (tool_t *tool)
+COMMAND (dump, HELP_MAPS + 5, 0, 0, "[--format jsonl|csv|resp] [--mark-queues]",
+         "Export a map as JSON Lines, CSV or Redis commands", .uses_map = true, .is_long = true,
+         .examples = "--map users dump > users.jsonl",
+         OPTIONS (CHOICE ("format", "jsonl|csv|resp", s_options.format, "Output format"),
+                  FLAG ("mark-queues", s_options.mark_queues,
+                        "Record which lists are queues; release 0.3 cannot load such lines")))
 {
-    if (tool->format == FORMAT_RESP && tool->mark_queues)
+    if (s_options.format == FORMAT_RESP && s_options.mark_queues)
         return tool_complain (tool,
                               "Redis has no native queues; remove --mark-queues, or use --format jsonl");
     dump_t *self = calloc (1, sizeof *self);
@@ -334,7 +346,7 @@ command_dump (tool_t *tool)
     if (self->iterator && self->pipeline) {
         s_dump (self);
         progress_end (&self->progress);
-        if (self->has_unmarked_queues && tool->format == FORMAT_RESP)
+        if (self->has_unmarked_queues && s_options.format == FORMAT_RESP)
             tool_warn (
                 tool,
                 "native queues were dumped as ordinary lists, without their leased jobs; Redis will not "

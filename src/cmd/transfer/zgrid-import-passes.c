@@ -59,7 +59,7 @@ static void
 s_skip (s_pass_t *self, bytes_t key, const char *reason)
 {
     import_t *import = self->import;
-    if (self->kind == PASS_CHECK || self->kind == (import->tool->follow ? PASS_COMPARE : PASS_COPY)) {
+    if (self->kind == PASS_CHECK || self->kind == (import->follow ? PASS_COMPARE : PASS_COPY)) {
         import->skipped++;
         import_list (import, "skipped", self->map->name, key, reason);
     } else if (import->following && self->kind <= PASS_COPY_CHANGES && import->warnings < WARNINGS_MAX) {
@@ -92,8 +92,7 @@ s_on_difference (void *arg, bytes_t key, const char *how)
 static bool
 s_may_write (s_pass_t *self)
 {
-    const tool_t *tool = self->import->tool;
-    bool is_destructive = tool->follow || self->kind == PASS_PRUNE;
+    bool is_destructive = self->import->follow || self->kind == PASS_PRUNE;
     return source_check_roles (self->import->source, is_destructive ? 0 : ROLE_AGE_MS);
 }
 

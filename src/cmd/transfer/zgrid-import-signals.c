@@ -73,11 +73,11 @@ s_catch (int number)
 }
 
 void
-import_enter_stage (const tool_t *tool, import_stage_t stage)
+import_enter_stage (const import_t *import, import_stage_t stage)
 {
-    s_is_json = tool->json;
+    s_is_json = import->tool->json;
     s_is_terminal = terminal_is_attached (stderr);
-    s_follows = tool->follow;
+    s_follows = import->follow;
     s_stage = (int) stage;
     s_catch (SIGINT);
     s_catch (SIGTERM);

@@ -7,11 +7,16 @@
 #include <signal.h>
 
 #include "base/mem.h"
+#include "cmd/zgrid/zgrid-commands.h"
 #include "cmd/zgrid/zgrid-removal.h"
 
 #define WAIT_MS 100
 #define INSPECT_INTERVAL 0.5 // Seconds
 #define DATABASES_MAX 1024   // The most that a gateway can serve
+
+static struct {
+    bool yes, check_only, follow, replace;
+} s_options;
 
 static const char *
 s_plural (uint64_t count)
@@ -68,7 +73,7 @@ s_check_map (import_t *self, import_map_t *map)
         return false;
     map->refusal = target_collection_refusal (&self->target, map->name);
     map->skips_groups = target_probe_level_4 (self->target.client, map->name) == ZGRID_MALFORMED;
-    map->needs_prune = size > 0 && (tool->follow || tool->replace);
+    map->needs_prune = size > 0 && (s_options.follow || s_options.replace);
     //  If the source has restarted without its data, the target may hold the only copy
     if (map->needs_prune && source_key_count (self->source) == 0)
         return copy_fail (&self->error, ZGRID_EXISTS,
@@ -76,21 +81,21 @@ s_check_map (import_t *self, import_map_t *map)
                           "whether the source has lost its data. To empty the map deliberately, run `zgrid "
                           "--map %s destroy --yes`",
                           map->name, map->name);
-    if ((map->needs_prune || tool->follow) && !target_check_replaceable (&self->target, map->name))
+    if ((map->needs_prune || s_options.follow) && !target_check_replaceable (&self->target, map->name))
         return false;
     if (map->needs_prune && !import_count_extra (self, map, &extra))
         return false;
-    if (extra && tool->replace) {
+    if (extra && s_options.replace) {
         progress_end (&self->progress);
         removal_announce (tool,
                           "--replace %s delete about %" PRIu64 " of the %" PRIu64
                           " entries of map %s, because the source lacks them",
-                          tool->check_only ? "would" : "will", extra, size, map->name);
+                          s_options.check_only ? "would" : "will", extra, size, map->name);
         self->removes_most |= removal_is_most (extra, size);
     }
-    map->exclusive = size == 0 || tool->follow || tool->replace;
+    map->exclusive = size == 0 || s_options.follow || s_options.replace;
     map->needs_copy = true;
-    return extra == 0 || tool->replace
+    return extra == 0 || s_options.replace
            || copy_fail (&self->error, ZGRID_EXISTS,
                          "map %s has %" PRIu64 " key%s that the source lacks, which --follow would delete; "
                          "confirm that with --replace, or choose another map with --map",
@@ -177,7 +182,7 @@ static bool
 s_follow (import_t *self)
 {
     bool worked = true;
-    import_enter_stage (self->tool, IMPORT_FOLLOWING);
+    import_enter_stage (self, IMPORT_FOLLOWING);
     s_say (self, "following",
            "copied all keys, and now following changes; to switch over, stop the source's writers and press "
            "Ctrl-C");
@@ -225,7 +230,7 @@ s_drain (import_t *self)
     source_unfollow (self->source);
     if (!import_copy_deferred (self) || !import_copy_streams (self))
         return false;
-    import_enter_stage (self->tool, IMPORT_VERIFYING);
+    import_enter_stage (self, IMPORT_VERIFYING);
     s_say (self, "verifying", "copied all changes, and will write no more; verifying");
     return true;
 }
@@ -245,7 +250,7 @@ s_compare_counts (import_t *self)
         const import_map_t *map = &self->maps[at];
         const source_census_t *census = &source->keyspaces[at].census;
         uint64_t stored = SOURCE_NOT_COUNTED;
-        if (!self->tool->check_only && !target_check_map (&self->target, map->name, &stored))
+        if (!s_options.check_only && !target_check_map (&self->target, map->name, &stored))
             return false;
         uint64_t missing = source_missing_keys (census, &map->tally, stored);
         char reason[128];
@@ -265,10 +270,10 @@ static bool
 s_verify (import_t *self, uint64_t first_revision)
 {
     source_t *source = self->source;
-    import_enter_stage (self->tool, IMPORT_VERIFYING);
+    import_enter_stage (self, IMPORT_VERIFYING);
     if (!source->ops->inspect (source) || !s_add_new_maps (self))
         return false;
-    bool unchanged = !self->tool->follow && first_revision && first_revision == source->revision;
+    bool unchanged = !s_options.follow && first_revision && first_revision == source->revision;
     s_begin_progress (self, "verified", true);
     for (import_map_t *map = self->maps; map < self->maps + self->map_count; map++) {
         bool same = false;
@@ -315,7 +320,7 @@ s_import (import_t *self)
 {
     const tool_t *tool = self->tool;
     bool worked;
-    if (tool->follow && source_rdb_is_file (tool->operands[0]))
+    if (s_options.follow && source_rdb_is_file (tool->operands[0]))
         return copy_fail (&self->error, ZGRID_MALFORMED, "a file has no changes to follow; remove --follow");
     self->source = source_new (tool->operands[0], tool->timeout_ms, &self->error);
     if (!self->source)
@@ -323,21 +328,23 @@ s_import (import_t *self)
     self->source->ops = self->source->address.olric ? &source_olric : &source_redis;
     s_begin_progress (self, "checked", false);
     if (!self->source->ops->inspect (self->source) || !target_open (&self->target, tool->client, &self->error)
-        || ((tool->follow || tool->replace) && !s_add_empty_databases (self)) || !s_add_new_maps (self))
+        || ((s_options.follow || s_options.replace) && !s_add_empty_databases (self))
+        || !s_add_new_maps (self))
         return false;
     s_warn_about_source (self);
-    if (self->removes_most && !tool->check_only
-        && !removal_count_down (tool, s_keep_source_alive, self->source))
+    if (self->removes_most && !s_options.check_only
+        && !removal_count_down (s_options.yes, s_keep_source_alive, self->source))
         return false;
     //  The switch-over is too late to learn what will not work.
-    if (tool->follow && ((!tool->check_only && !import_audit (self, true)) || !source_follow (self->source)))
+    if (s_options.follow
+        && ((!s_options.check_only && !import_audit (self, true)) || !source_follow (self->source)))
         return false;
-    if (tool->check_only)
+    if (s_options.check_only)
         return s_check (self);
-    self->following = tool->follow;
-    import_enter_stage (tool, IMPORT_COPYING);
+    self->following = s_options.follow;
+    import_enter_stage (self, IMPORT_COPYING);
     uint64_t revision = self->source->revision;
-    return s_synchronize (self, &worked) && (!tool->follow || (s_follow (self) && s_drain (self)))
+    return s_synchronize (self, &worked) && (!s_options.follow || (s_follow (self) && s_drain (self)))
            && s_verify (self, revision);
 }
 
@@ -346,7 +353,7 @@ s_report_failure (import_t *self)
 {
     const char *outcome =
         !self->target.changed ? "Nothing was changed"
-        : self->tool->follow
+        : s_options.follow
             ? "The copy was kept, but may be incomplete. Check that the source still has its data "
               "before you run this command again with --replace, which deletes "
               "every key that the source lacks"
@@ -386,7 +393,7 @@ s_print_summary (const import_t *self, double seconds)
             (json_int_t) self->incompatible, "maps", (json_int_t) self->map_count, "seconds", seconds));
     else {
         fprintf (stderr, "zgrid: copied %" PRIu64 " key%s", self->copied, s_plural (self->copied));
-        if (tool->follow)
+        if (s_options.follow)
             fprintf (stderr, " and %" PRIu64 " change%s", self->changed, s_plural (self->changed));
         fprintf (stderr,
                  " into %u map%s in %.2f s: %" PRIu64 " deleted, %" PRIu64 " verified, %" PRIu64
@@ -406,7 +413,7 @@ s_report (const import_t *self, double seconds)
 {
     const tool_t *tool = self->tool;
     fflush (stdout);
-    if (tool->check_only)
+    if (s_options.check_only)
         s_print_check_summary (self, seconds);
     else
         s_print_summary (self, seconds);
@@ -420,17 +427,22 @@ s_report (const import_t *self, double seconds)
             "the target differs from the source, because one of them was written meanwhile or the target "
             "has evicted entries; stop the writers%s, check the target's memory limits, and run this "
             "command again with --replace",
-            tool->follow || self->source->address.olric ? "" : " or use --follow");
+            s_options.follow || self->source->address.olric ? "" : " or use --follow");
     return self->skipped || self->different || self->missing || self->incompatible ? EXIT_PARTLY : EXIT_DONE;
 }
 
-int
-command_import (tool_t *tool)
+COMMAND (import, HELP_MAPS + 6, 1, 1, "URL|FILE [--check] [--follow] [--replace [--yes]]",
+         "Copy the data of Redis, Valkey or Olric, or of an RDB file", .uses_map = true, .is_long = true,
+         .examples = "import redis://old-server:6379 --follow",
+         OPTIONS (FLAG ("yes", s_options.yes, "Skip the countdown before entries are deleted"),
+                  FLAG ("check", s_options.check_only, "List what will not work as before, and copy nothing"),
+                  FLAG ("follow", s_options.follow, "Keep copying changes until interrupted"),
+                  FLAG ("replace", s_options.replace, "Delete the keys that the source does not have")))
 {
-    import_t self = { .tool = tool };
+    import_t self = { .tool = tool, .follow = s_options.follow };
     double start = progress_now ();
     signal (SIGPIPE, SIG_IGN); // OpenSSL cannot suppress it when the source closes its connection
-    import_enter_stage (tool, IMPORT_CHECKING);
+    import_enter_stage (&self, IMPORT_CHECKING);
     bool good = s_import (&self);
     progress_end (&self.progress);
     int code = good ? s_report (&self, progress_now () - start) : s_report_failure (&self);

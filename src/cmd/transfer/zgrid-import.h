@@ -34,6 +34,7 @@ typedef struct {
     copy_target_t target;
     import_map_t *maps; // In the order of the source's keyspaces
     uint32_t map_count, map_room;
+    bool follow; // --follow was given
     bool removes_most; // --replace will delete most of a map
     bool following; // The passes must take the source's changes as they go
     source_changes_t changes;
@@ -103,7 +104,7 @@ typedef enum { IMPORT_CHECKING, IMPORT_COPYING, IMPORT_FOLLOWING, IMPORT_VERIFYI
 //  Sets what SIGINT and SIGTERM report about the copy before they end the process. With --follow, the first
 //  signal after IMPORT_CHECKING only asks the import to finish.
 void
-import_enter_stage (const tool_t *tool, import_stage_t stage);
+import_enter_stage (const import_t *import, import_stage_t stage);
 bool
 import_stop_requested (void);
 

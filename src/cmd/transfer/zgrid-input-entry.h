@@ -7,6 +7,13 @@
 #include "cmd/transfer/table/table_columns.h"
 #include "cmd/zgrid/zgrid-tool.h"
 
+//  The meaning of quotation marks around cells of a loaded table.
+typedef enum {
+    QUOTES_AUTO,  // Quoted by a spreadsheet, if only that is possible
+    QUOTES_KEEP,  // Part of the key or value
+    QUOTES_REMOVE // Quoted by a spreadsheet
+} quotes_t;
+
 #define INPUT_UNKNOWN_ENCODING                                                                               \
     "unknown character encoding; save the file as UTF-8, or name its encoding, as in --encoding windows-1252"
 #define INPUT_NUL_BYTE "found a NUL byte; the file is corrupt or is not text"

@@ -7,18 +7,26 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "host/clocks.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "zgrid-input-entry.h"
+#include "cmd/zgrid/zgrid-commands.h"
 #include "cmd/zgrid/zgrid-input-lines.h"
 #include "cmd/zgrid/zgrid-progress.h"
+#include "host/clocks.h"
+#include "zgrid-input-entry.h"
 #include "zgrid-target.h"
 
 #define BINARY_CONTROLS_MIN 16
 #define SHOWN_MAX 20              // Most errors that are printed one by one
 #define SAMPLE_BYTES (256u << 10) // The format and the layout are detected in this much text
 #define TRACKED_KEYS (1u << 20)   // Duplicates are detected among this many keys of a table
+
+static struct {
+    const char *key_column, *value_column, *header, *separator, *encoding;
+    unsigned format, quotes;
+} s_options;
+
+typedef enum { FORMAT_AUTO, FORMAT_CSV, FORMAT_JSONL, FORMAT_TSV } format_t; // In the order of --format
 
 typedef struct {
     const tool_t *tool;
@@ -265,7 +273,7 @@ s_parse_line (load_t *self, input_entry_t *entry)
         return input_entry_from_json (entry, &self->options, text);
     if (self->lines.odd_end)
         return "mixed line endings (CR LF and LF); save the file with one kind";
-    const char *error = input_entry_from_tsv (entry, self->tool->quotes, self->options.marked,
+    const char *error = input_entry_from_tsv (entry, s_options.quotes, self->options.marked,
                                               (zgrid_bytes_t) { text.data, text.size });
     return error || !self->options.marked ? error : s_check_first_entry (self, entry);
 }
@@ -474,12 +482,13 @@ s_examine (load_t *self)
     self->options.marked = text_input_is_marked (&self->lines.input);
     if (self->format == FORMAT_AUTO && s_explain_binary_file (text))
         return s_refuse_file (self, 1, bytes_str (s_explain_binary_file (text)));
-    if (self->format == FORMAT_AUTO && !tool->separator && input_entry_is_json (text))
+    if (self->format == FORMAT_AUTO && !s_options.separator && input_entry_is_json (text))
         self->format = FORMAT_JSONL;
     if (self->format != FORMAT_JSONL)
         return s_examine_table (self, text, last);
-    const char *const unused[] = { tool->header ? "header" : NULL, tool->separator ? "separator" : NULL,
-                                   tool->quotes != QUOTES_AUTO ? "quotes" : NULL };
+    const char *const unused[] = { s_options.header ? "header" : NULL,
+                                   s_options.separator ? "separator" : NULL,
+                                   s_options.quotes != QUOTES_AUTO ? "quotes" : NULL };
     for (size_t at = 0; at < sizeof unused / sizeof *unused; at++)
         if (unused[at])
             tool_warn (tool, "--%s has no effect on JSON Lines", unused[at]);
@@ -545,35 +554,50 @@ static bool
 s_parse_options (load_t *self)
 {
     const tool_t *tool = self->tool;
-    const char *header = tool->header ? tool->header : "auto", *separator = tool->separator;
+    const char *header = s_options.header ? s_options.header : "auto", *separator = s_options.separator;
     if (separator && (strcmp (separator, "tab") == 0 || strcmp (separator, "\\t") == 0))
         separator = "\t";
     self->options = (table_options_t) {
         .header = strcmp (header, "yes") == 0  ? TABLE_HEADER_YES
                   : strcmp (header, "no") == 0 ? TABLE_HEADER_NO
                                                : TABLE_HEADER_AUTO,
-        .key_column = tool->key_column,
-        .value_column = tool->value_column,
-        .csv = tool->format == FORMAT_CSV || (separator && tool->format != FORMAT_TSV),
-        .keep_quotes = tool->quotes == QUOTES_KEEP,
+        .key_column = s_options.key_column,
+        .value_column = s_options.value_column,
+        .csv = s_options.format == FORMAT_CSV || (separator && s_options.format != FORMAT_TSV),
+        .keep_quotes = s_options.quotes == QUOTES_KEEP,
     };
-    if (separator || tool->format == FORMAT_TSV)
+    if (separator || s_options.format == FORMAT_TSV)
         self->options.separator = *(separator ? separator : "\t");
     if (self->options.header == TABLE_HEADER_AUTO && strcmp (header, "auto") != 0)
         tool_complain (tool, "--header must be auto, yes or no, not %s", header);
     else if (separator && (strlen (separator) != 1 || strchr ("\"\r\n", *separator)))
         tool_complain (tool, "--separator must be one ASCII character other than a quote, or the word tab");
-    else if (tool->format == FORMAT_TSV && self->options.separator != '\t')
+    else if (s_options.format == FORMAT_TSV && self->options.separator != '\t')
         tool_complain (tool, "--format tsv is separated by tabs; use --format csv with --separator");
-    else if (tool->encoding && !lines_set_encoding (&self->lines, tool->encoding))
-        tool_complain (tool, "unknown encoding %s; `iconv --list` prints the known ones", tool->encoding);
+    else if (s_options.encoding && !lines_set_encoding (&self->lines, s_options.encoding))
+        tool_complain (tool, "unknown encoding %s; `iconv --list` prints the known ones", s_options.encoding);
     else
         return true;
     return false;
 }
 
-int
-command_load (tool_t *tool)
+COMMAND (load, HELP_MAPS + 4, 1, 1,
+         "FILE [--format auto|csv|jsonl|tsv] [--key-column COLUMN] [--value-column COLUMN] [--header "
+         "auto|yes|no] [--separator CHARACTER] [--encoding ENCODING] [--quotes auto|keep|remove]",
+         "Import entries from a CSV, JSON Lines or tab-separated file", .uses_map = true, .is_long = true,
+         .examples = "--map users load users.csv --key-column id",
+         OPTIONS (CHOICE ("format", "auto|csv|jsonl|tsv", s_options.format, "Input format"),
+                  CHOICE ("quotes", "auto|keep|remove", s_options.quotes, "How to treat quotes around cells"),
+                  STRING ("key-column", "COLUMN", s_options.key_column,
+                          "Name or number of the column or JSON field that holds the key"),
+                  STRING ("value-column", "COLUMN", s_options.value_column,
+                          "The same for the value; * stores the whole row as JSON"),
+                  STRING ("header", "auto|yes|no", s_options.header,
+                          "Whether the table has a row of column names"),
+                  STRING ("separator", "CHARACTER", s_options.separator,
+                          "Character between the cells of a CSV file, or the word tab"),
+                  STRING ("encoding", "ENCODING", s_options.encoding,
+                          "Character encoding of the file, such as windows-1252")))
 {
     load_t *self = calloc (1, sizeof *self);
     if (!self)
@@ -581,7 +605,7 @@ command_load (tool_t *tool)
     self->tool = tool;
     bool standard = strcmp (tool->operands[0], "-") == 0;
     self->file = standard ? "stdin" : tool->operands[0];
-    self->format = tool->format;
+    self->format = s_options.format;
     self->lines.file = standard ? stdin : fopen (self->file, "r");
     bool has_target = target_init (&self->target, tool->client, &self->error);
     self->target.mode = TARGET_LOAD;

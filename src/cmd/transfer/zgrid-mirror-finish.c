@@ -6,8 +6,9 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "host/clocks.h"
 #include "base/mem.h"
+#include "cmd/zgrid/zgrid-commands.h"
+#include "host/clocks.h"
 #include "watch/watch_cursor.h"
 #include "zgrid-mirror-jobs.h"
 #include "zgrid-mirror-leases.h"
@@ -367,8 +368,8 @@ s_promote (s_promotion_t *self)
     return good;
 }
 
-int
-command_promote (tool_t *tool)
+COMMAND (promote, HELP_MAPS + 8, 0, -1, "[MAP...]",
+         "Make a mirror's target take over after its source was lost", .examples = "promote users")
 {
     copy_error_t error = { .status = ZGRID_OK };
     s_promotion_t self = { tool, .maps = json_object () };

@@ -140,7 +140,7 @@ s_lock (mirror_map_t *self)
 {
     zgrid_bytes_t key = zgrid_str (self->name);
     uint64_t now = s_now ();
-    if (self->config->tool->finish)
+    if (self->config->finish)
         (void) s_take_finish_lock (self, MIRROR_LEASE_MS); // Without it, another mirror only warns
     int status = self->token ? zgrid_client_lease (self->target_client, MIRROR_STATE_MAP, key, self->token,
                                                    MIRROR_LEASE_MS)
@@ -202,7 +202,7 @@ s_check_not_finished (mirror_map_t *self)
     if (!mirror_is_finished_mark (zgrid_str ((const char *) self->cursor.data)))
         return true;
     s_unlock (self);
-    self->is_finished = self->checked || self->config->tool->finish;
+    self->is_finished = self->checked || self->config->finish;
     return !self->is_finished
            && copy_fail (&self->error, ZGRID_EXISTS,
                          "the target has taken over map %s; to overwrite it with this source again, "
@@ -401,7 +401,7 @@ s_open_watch (mirror_map_t *self, bool *resumed)
     *resumed = status == ZGRID_OK;
     bool foreign = status == ZGRID_CLUSTER_MISMATCH || status == ZGRID_MALFORMED;
     //  If the source has restarted without its data, the target may hold the only copy
-    if (foreign && !self->config->tool->replace)
+    if (foreign && !self->config->replace)
         return copy_fail (&self->error, status,
                           "map %s was mirrored from another cluster, or the source has lost its data; to "
                           "overwrite the target's copy with this source, add --replace",
@@ -428,7 +428,7 @@ s_check (mirror_map_t *self)
         || (size && !resumed && !target_scan (&self->target, self->name, false, s_count_extra_keys, self)))
         return false;
     const tool_t *tool = self->config->tool;
-    self->checked = self->extra_keys == 0 || self->cursor_version || tool->replace;
+    self->checked = self->extra_keys == 0 || self->cursor_version || self->config->replace;
     self->removes_most = removal_is_most (self->extra_keys, size);
     if (self->checked && self->extra_keys)
         removal_announce_at (tool, self->target_client, self->config->target.endpoints,
@@ -653,8 +653,7 @@ static bool
 s_is_switching_over (mirror_map_t *self)
 {
     int status = self->error.status;
-    if (status == ZGRID_LOCKED
-        && (self->config->tool->finish || s_take_finish_lock (self, 1) == ZGRID_LOCKED))
+    if (status == ZGRID_LOCKED && (self->config->finish || s_take_finish_lock (self, 1) == ZGRID_LOCKED))
         return true;
     return (status == ZGRID_LOCKED || status == ZGRID_MISMATCH) && s_load_cursor (self)
            && mirror_is_finished_mark (zgrid_str ((const char *) self->cursor.data));

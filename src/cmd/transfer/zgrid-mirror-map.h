@@ -27,6 +27,7 @@ typedef struct mirror_map mirror_map_t;
 typedef struct {
     const tool_t *tool;
     zgrid_client_options_t source, target;
+    bool finish, replace; // The options of these names
 } mirror_config_t;
 
 //  The configuration must outlive the map. Returns NULL if out of memory.

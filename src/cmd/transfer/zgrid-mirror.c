@@ -7,18 +7,19 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "host/clocks.h"
 #include "base/endpoint.h"
 #include "base/url.h"
-#include "wire/wire.h"
 #include "cmd/zgrid/zgrid-cluster.h"
+#include "cmd/zgrid/zgrid-commands.h"
+#include "cmd/zgrid/zgrid-progress.h"
+#include "cmd/zgrid/zgrid-removal.h"
+#include "cmd/zgrid/zgrid-server.h"
+#include "host/clocks.h"
+#include "wire/wire.h"
 #include "zgrid-metrics-server.h"
 #include "zgrid-mirror-finish.h"
 #include "zgrid-mirror-jobs.h"
 #include "zgrid-mirror-map.h"
-#include "cmd/zgrid/zgrid-progress.h"
-#include "cmd/zgrid/zgrid-removal.h"
-#include "cmd/zgrid/zgrid-server.h"
 #include "zgrid-target.h"
 
 #define MAPS_MAX 1024 // The default of limits.maps
@@ -27,6 +28,12 @@
 #define FINISH_WAIT_MS 3600000 // Unless --wait says otherwise
 #define WAITING_INTERVAL 10.0  // Seconds between the lines that say what --finish is waiting for
 #define LOG_INTERVAL 60.0      // Between progress lines that do not go to a terminal
+
+static struct {
+    bool yes, finish, replace;
+    const char *metrics;
+    uint64_t wait_ms;
+} s_options;
 
 typedef struct {
     tool_t *tool;
@@ -131,7 +138,7 @@ s_add_maps_with_cursors (void *arg, const copy_batch_t *cursors)
         if (status == ZGRID_OK)
             zgrid_watch_destroy (&watch);
         //  Other sources may be mirrored into the same target
-        bool resumes_finish = self->tool->finish
+        bool resumes_finish = s_options.finish
                               && mirror_is_finished_mark (
                                   (zgrid_bytes_t) { entry.value.data, entry.value.size });
         if ((resumes_finish || (status != ZGRID_CLUSTER_MISMATCH && status != ZGRID_MALFORMED))
@@ -221,7 +228,7 @@ s_has_foreign_scheme (const char *url)
 static bool
 s_check_metrics_address (mirror_t *self)
 {
-    const char *address = self->tool->metrics;
+    const char *address = s_options.metrics;
     char text[ENDPOINT_HOST_MAX + 32];
     endpoint_t endpoint;
     if (!address)
@@ -246,7 +253,7 @@ s_configure (mirror_t *self)
         return copy_fail (&self->error, ZGRID_MALFORMED, "invalid target: %s", invalid);
     zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
     options.timeout_ms = tool->timeout_ms;
-    self->config = (mirror_config_t) { tool, options, options };
+    self->config = (mirror_config_t) { tool, options, options, s_options.finish, s_options.replace };
     self->config.source.endpoints = server_is_in_key_file (tool->endpoint) ? NULL
                                                                            : server_address (tool->endpoint);
     self->config.source.cluster = server_cluster ();
@@ -281,7 +288,7 @@ s_prepare (mirror_t *self)
         good = mirror_map_check (self->maps[at], &self->error);
         removes_most |= mirror_map_removes_most (self->maps[at]);
     }
-    return good && (!removes_most || removal_count_down (self->tool, NULL, NULL));
+    return good && (!removes_most || removal_count_down (s_options.yes, NULL, NULL));
 }
 
 //  Starts the threads of new maps, waits a moment, and returns false if a thread has failed.
@@ -337,7 +344,8 @@ s_wait_until_complete (mirror_t *self)
 {
     const tool_t *tool = self->tool;
     double shown_at = progress_now () - WAITING_INTERVAL + 3,
-           deadline = progress_now () + (double) (tool->wait_ms ? tool->wait_ms : FINISH_WAIT_MS) / 1000;
+           deadline = progress_now ()
+                      + (double) (s_options.wait_ms ? s_options.wait_ms : FINISH_WAIT_MS) / 1000;
     for (const char *waits_for = NULL;;) {
         size_t count = self->count;
         if (!s_tick (self)
@@ -381,19 +389,28 @@ s_finish (mirror_t *self)
     return mirror_take_over (self->tool, &self->target, self->names, self->count, true, &self->lacks_data);
 }
 
-int
-command_mirror (tool_t *tool)
+COMMAND (mirror, HELP_MAPS + 7, 1, -1,
+         "TARGET [MAP...] [--replace] [--yes] [--metrics HOST:PORT] [--finish [--wait TIME]]",
+         "Keep the maps of a second cluster up to date, or switch over to it", .uses_map = true,
+         .examples = "mirror zgrid://standby users",
+         OPTIONS (WAIT (s_options.wait_ms),
+                  FLAG ("yes", s_options.yes, "Skip the countdown before entries are deleted"),
+                  FLAG ("finish", s_options.finish,
+                        "Wait until the target has everything, and then make it take over"),
+                  FLAG ("replace", s_options.replace, "Delete the keys that the source does not have"),
+                  STRING ("metrics", "HOST:PORT", s_options.metrics,
+                          "Serve Prometheus metrics at this address")))
 {
     mirror_t self = { .tool = tool };
     metrics_server_t *metrics = NULL;
     bool good = s_check_metrics_address (&self) && s_configure (&self) && s_prepare (&self);
-    if (good && tool->metrics) {
-        metrics = metrics_server_new (tool->metrics, s_write_metrics, &self, &self.error);
+    if (good && s_options.metrics) {
+        metrics = metrics_server_new (s_options.metrics, s_write_metrics, &self, &self.error);
         good = metrics;
     }
     if (good)
         tool_catch_stop_signals ();
-    good = good && (tool->finish ? s_finish (&self) : s_supervise (&self));
+    good = good && (s_options.finish ? s_finish (&self) : s_supervise (&self));
     metrics_server_destroy (&metrics);
     s_stop_threads (&self);
     for (size_t at = 0; at < self.count; at++)
@@ -401,10 +418,10 @@ command_mirror (tool_t *tool)
     target_close (&self.target);
     zgrid_client_destroy (&self.target_client);
     json_decref (self.seen);
-    if (!good && !tool->finish && self.started && !tool->json && isatty (STDERR_FILENO))
+    if (!good && !s_options.finish && self.started && !tool->json && isatty (STDERR_FILENO))
         fputc ('\n', stderr);
     if (!good)
-        return tool->finish ? mirror_report_failure (tool, &self.error)
-                            : tool_report (tool, self.error.status, self.error.text);
+        return s_options.finish ? mirror_report_failure (tool, &self.error)
+                                : tool_report (tool, self.error.status, self.error.text);
     return self.lacks_data ? EXIT_PARTLY : EXIT_DONE;
 }

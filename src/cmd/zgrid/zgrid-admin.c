@@ -10,6 +10,11 @@
 #include "zgrid-removal.h"
 #include "zgrid-commands.h"
 
+static struct {
+    bool all, refound, accept_data_loss;
+    const char *node;
+} s_options;
+
 int
 cluster_order (tool_t *self, const char *const *words, size_t count, zgrid_entry_t *entry)
 {
@@ -62,32 +67,35 @@ cluster_carry_out (tool_t *self, const char *const *words, size_t count)
     return s_carry_out (self, member_link_of (self->client), words, count);
 }
 
-bool
-commands_is_setting (const char *name)
+//  Redis users try `set KEY VALUE` first, so this takes precedence over other errors.
+static bool
+s_check_setting (const tool_t *tool)
 {
-    static const char *const names[] = { "copies", "replicas", "name", "on_lost", "voters" };
-    for (size_t at = 0; at < sizeof names / sizeof names[0]; at++)
-        if (strcmp (names[at], name) == 0)
-            return true;
-    return false;
+    if (!tool->operand_count || options_index ("copies|replicas|name|on_lost|voters", tool->operands[0]) >= 0)
+        return true;
+    return tool_reject (tool,
+                        "set changes cluster settings (copies, name, on_lost or voters), not %s; to store a "
+                        "value, use: zgrid put KEY VALUE",
+                        tool->operands[0]);
 }
 
-int
-command_set (tool_t *self)
+COMMAND (set, HELP_ADMIN + 2, 2, 2, "copies N | set name NAME | set on_lost refuse|wipe | set voters 1|3|5",
+         "Change a cluster setting (to store a value, use put)", .check_operands = s_check_setting,
+         .examples = "set copies 3")
 {
-    const char *name = self->operands[0], *value = self->operands[1];
+    const char *name = tool->operands[0], *value = tool->operands[1];
     int64_t number;
     if (strcmp (name, "replicas") == 0)
         name = "copies";
     if (strcmp (name, "copies") == 0 || strcmp (name, "voters") == 0) {
         if (!tool_integer (value, 1, 1000, &number))
-            return tool_complain (self, "%s must be %s, not %s", name, *name == 'c' ? "1 to 7" : "1, 3 or 5",
+            return tool_complain (tool, "%s must be %s, not %s", name, *name == 'c' ? "1 to 7" : "1, 3 or 5",
                                   value);
     } else if (strcmp (name, "on_lost") == 0) {
         if (strcmp (value, "refuse") && strcmp (value, "wipe"))
-            return tool_complain (self, "on_lost must be refuse or wipe, not %s", value);
+            return tool_complain (tool, "on_lost must be refuse or wipe, not %s", value);
     }
-    int code = cluster_carry_out (self, (const char *[]) { "set", name, value }, 3);
+    int code = cluster_carry_out (tool, (const char *[]) { "set", name, value }, 3);
     if (code == EXIT_DONE && strcmp (name, "name") == 0)
         fputs ("hint: set the same cluster.name on every member before its next restart\n", stderr);
     return code;
@@ -139,37 +147,45 @@ s_recover_all (tool_t *self)
     return EXIT_DONE;
 }
 
-int
-command_recover (tool_t *self)
+COMMAND (recover, HELP_ADMIN + 9, 0, 1,
+         "PARTITION --accept-data-loss | recover --all --accept-data-loss | recover --force-quorum "
+         "--accept-data-loss",
+         "Recover from lost partitions or a lost quorum", .examples = "recover 7 --accept-data-loss",
+         OPTIONS (FLAG ("all", s_options.all, "Recover all lost partitions"),
+                  FLAG ("force-quorum", s_options.refound,
+                        "Force a new quorum with this server as the only voter", .alias = "refound"),
+                  FLAG ("accept-data-loss", s_options.accept_data_loss,
+                        "Confirm that the lost replicas' data is discarded permanently")))
 {
-    if (self->refound + self->all + (self->operand_count == 1) != 1)
-        return tool_complain (self, "recover requires one of a partition number, --all and --force-quorum");
-    if (!self->accept_data_loss)
+    if (s_options.refound + s_options.all + (tool->operand_count == 1) != 1)
+        return tool_complain (tool, "recover requires one of a partition number, --all and --force-quorum");
+    if (!s_options.accept_data_loss)
         return tool_complain (
-            self,
+            tool,
             "this permanently discards the lost replicas' data; rerun with --accept-data-loss to confirm");
-    removal_announce (self, "recover will discard any entries that only the lost replicas had");
-    if (self->refound)
-        return cluster_carry_out (self, (const char *[]) { "refound", "accept-data-loss" }, 2);
-    if (self->all)
-        return s_recover_all (self);
+    removal_announce (tool, "recover will discard any entries that only the lost replicas had");
+    if (s_options.refound)
+        return cluster_carry_out (tool, (const char *[]) { "refound", "accept-data-loss" }, 2);
+    if (s_options.all)
+        return s_recover_all (tool);
     int64_t number;
-    if (!tool_integer (self->operands[0], 0, 16383, &number))
-        return tool_complain (self, "invalid partition number: %s", self->operands[0]);
-    return cluster_carry_out (self, (const char *[]) { "recover", self->operands[0], "accept-data-loss" }, 3);
+    if (!tool_integer (tool->operands[0], 0, 16383, &number))
+        return tool_complain (tool, "invalid partition number: %s", tool->operands[0]);
+    return cluster_carry_out (tool, (const char *[]) { "recover", tool->operands[0], "accept-data-loss" }, 3);
 }
 
 //  Connections belong to one member.
-int
-command_disconnect (tool_t *self)
+COMMAND (disconnect, HELP_MONITORING + 12, 1, 1, "CLIENT [--node MEMBER]",
+         "Close a connection listed by `zgrid clients`", .examples = "disconnect $id --node n1",
+         OPTIONS (STRING ("node", "MEMBER", s_options.node, "The member that has the connection")))
 {
-    const char *const words[] = { "disconnect", self->operands[0] };
+    const char *const words[] = { "disconnect", tool->operands[0] };
     all_stats_t members;
     int code = EXIT_NO;
-    if (!self->node)
-        return cluster_carry_out (self, words, 2);
-    if (all_stats_begin (&members, self, &code))
-        code = s_carry_out (self, all_stats_link (&members, 0), words, 2);
+    if (!s_options.node)
+        return cluster_carry_out (tool, words, 2);
+    if (all_stats_begin (&members, tool, s_options.node, &code))
+        code = s_carry_out (tool, all_stats_link (&members, 0), words, 2);
     all_stats_end (&members);
     return code;
 }

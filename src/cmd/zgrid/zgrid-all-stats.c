@@ -9,14 +9,14 @@
 
 //  Reports the members that do not answer.
 static void
-s_count_silent (all_stats_t *self, json_t *tree)
+s_count_silent (all_stats_t *self, json_t *tree, const char *node)
 {
     size_t index, answering = all_stats_count (self);
     json_t *members = json_object_get (tree, "members"), *member;
     json_array_foreach (members, index, member)
     {
         const char *name = cluster_text (member, "name");
-        bool found = self->tool->node && strcmp (name, self->tool->node) != 0;
+        bool found = node && strcmp (name, node) != 0;
         for (size_t at = 0; at < answering && !found; at++)
             found = strcmp (name, all_stats_name (self, at)) == 0;
         if (found)
@@ -33,7 +33,7 @@ s_count_silent (all_stats_t *self, json_t *tree)
 }
 
 bool
-all_stats_begin (all_stats_t *self, tool_t *tool, int *code)
+all_stats_begin (all_stats_t *self, tool_t *tool, const char *node, int *code)
 {
     *self = (all_stats_t) { .tool = tool, .clients.tool = tool };
     json_t *tree = cluster_read (tool, code);
@@ -41,15 +41,14 @@ all_stats_begin (all_stats_t *self, tool_t *tool, int *code)
         return false;
     member_clients_follow (&self->clients, tree);
     for (size_t at = self->clients.count; at-- > 0;)
-        if (!self->clients.ships[at].link.client
-            || (tool->node && strcmp (self->clients.ships[at].name, tool->node)))
+        if (!self->clients.ships[at].link.client || (node && strcmp (self->clients.ships[at].name, node)))
             member_clients_leave (&self->clients, at);
-    s_count_silent (self, tree);
+    s_count_silent (self, tree, node);
     json_decref (tree);
     if (all_stats_count (self))
         return true;
     if (self->silent == 0)
-        tool_complain (tool, "no member named %s; see zgrid members", tool->node ? tool->node : "anything");
+        tool_complain (tool, "no member named %s; see zgrid members", node ? node : "anything");
     *code = self->silent ? EXIT_UNREACHABLE : EXIT_NO;
     return false;
 }

@@ -13,10 +13,10 @@ typedef struct {
     size_t away;   // Those of them that other members do not hear either
 } all_stats_t;
 
-//  Connects to all members, or to the one of --node. False: there is none; reported, and *code is the exit
+//  Connects to all members, or only to `node`. False: there is none; reported, and *code is the exit
 //  code. To be ended in both cases.
 bool
-    all_stats_begin (all_stats_t *self, tool_t *tool, int *code);
+    all_stats_begin (all_stats_t *self, tool_t *tool, const char *node, int *code);
 void
     all_stats_end (all_stats_t *self);
 

@@ -8,11 +8,17 @@
 #include "cluster/sizes.h"
 #include "stats/warnings.h"
 #include "zgrid-cluster.h"
+#include "zgrid-commands.h"
 #include "zgrid-plugin.h"
 #include "zgrid-progress.h"
 
 #define TEXT_MAX 1024
 #define WARNINGS_TIMEOUT_MS 1000
+
+static struct {
+    bool orderly, capacity;
+    const char *warning, *critical;
+} s_options;
 
 __attribute__ ((format (printf, 2, 3))) static void
 s_find (json_t *findings, const char *format, ...)
@@ -226,23 +232,44 @@ s_print_check (tool_t *self, json_t *findings, json_t *hints)
     return code == EXIT_DONE && !healthy ? EXIT_NO : code;
 }
 
-int
-command_check (tool_t *self)
+static bool
+s_check_limits (tool_t *tool)
+{
+    return tool->nagios || (!s_options.warning && !s_options.critical)
+           || tool_reject (tool, "--warning and --critical require --nagios");
+}
+
+static int
+s_not_healthy (tool_t *tool, const char *reason)
+{
+    return tool->nagios ? tool_report (tool, ZGRID_TIMEOUT, reason)
+                        : s_print_check (tool, json_pack ("[s]", reason), json_array ());
+}
+
+COMMAND (check, HELP_STATE + 7, 0, 0, "[--nagios [--warning LIMITS] [--critical LIMITS]]",
+         "Run health checks and report any problems", .prepare = s_check_limits,
+         .while_starting = s_not_healthy, .examples = "check --nagios --critical members=2:",
+         OPTIONS (FLAG ("nagios", tool_globals.tool.nagios,
+                        "Use the output format and exit codes of a monitoring plugin"),
+                  STRING ("warning", "LIMITS", s_options.warning,
+                          "Warning ranges for members, short, lost, memory or answer"),
+                  STRING ("critical", "LIMITS", s_options.critical,
+                          "Critical ranges, such as members=2:,memory=8G")))
 {
     int code = EXIT_DONE;
     double begin = progress_now ();
-    json_t *tree = cluster_read_findings (self, &code);
+    json_t *tree = cluster_read_findings (tool, &code);
     if (!tree)
         return code;
     double took_ms = (progress_now () - begin) * 1000;
     json_t *findings = s_findings (tree);
-    if (self->nagios && findings) {
-        code = plugin_judge (self, tree, took_ms, findings);
+    if (tool->nagios && findings) {
+        code = plugin_judge (tool, tree, took_ms, findings, s_options.warning, s_options.critical);
         json_decref (findings);
     } else {
         json_t *hints = s_server_findings (tree, "hint");
-        s_find_application_hints (self, tree, hints);
-        code = s_print_check (self, findings, hints);
+        s_find_application_hints (tool, tree, hints);
+        code = s_print_check (tool, findings, hints);
     }
     json_decref (tree);
     return code;
@@ -266,16 +293,22 @@ s_answer (const tool_t *self, const char *name, bool yes, json_t *reasons)
     return code == EXIT_DONE && !yes ? EXIT_NO : code;
 }
 
-int
-command_ready (tool_t *self)
+static int
+s_not_ready (tool_t *tool, const char *reason)
+{
+    return s_answer (tool, "ready", false, json_pack ("[s]", reason));
+}
+
+COMMAND (ready, HELP_STATE + 8, 0, 0, "", "Check whether the server is serving requests",
+         .while_starting = s_not_ready)
 {
     int code = EXIT_DONE;
-    json_t *tree = cluster_read_findings (self, &code);
+    json_t *tree = cluster_read_findings (tool, &code);
     if (!tree)
         return code;
     bool yes = cluster_flag (tree, "ready");
     json_decref (tree);
-    return s_answer (self, "ready", yes, NULL);
+    return s_answer (tool, "ready", yes, NULL);
 }
 
 //  The findings that forbid stopping a member. An orderly stop does not need a second voter.
@@ -310,33 +343,30 @@ s_find_capacity (json_t *reasons, json_t *tree, bool required)
         s_find (reasons, "checking the capacity needs format level 4; see `zgrid upgrade`");
 }
 
-int
-command_safe (tool_t *self)
+static int
+s_not_safe (tool_t *tool, const char *reason)
+{
+    return s_answer (tool, "safe", false, json_pack ("[s]", reason));
+}
+
+COMMAND (safe, HELP_STATE + 9, 0, 0, "[--orderly] [--capacity]",
+         "Check whether any one member can stop without data loss", .while_starting = s_not_safe,
+         .examples = "safe --orderly",
+         OPTIONS (FLAG ("orderly", s_options.orderly, "Ask about a graceful shutdown instead of a crash"),
+                  FLAG ("capacity", s_options.capacity,
+                        "Also require memory to rebuild the replicas of any one member")))
 {
     int code = EXIT_DONE;
-    json_t *tree = cluster_read_findings (self, &code);
+    json_t *tree = cluster_read_findings (tool, &code);
     if (!tree)
         return code;
     //  Releases up to 0.2 have no "safe_orderly": their "safe" has that meaning
-    bool yes = cluster_flag (tree, "safe") || (self->orderly && cluster_flag (tree, "safe_orderly"));
-    json_t *reasons = yes ? json_array () : s_unsafe_findings (tree, self->orderly);
-    s_find_capacity (reasons, tree, self->capacity);
+    bool yes = cluster_flag (tree, "safe") || (s_options.orderly && cluster_flag (tree, "safe_orderly"));
+    json_t *reasons = yes ? json_array () : s_unsafe_findings (tree, s_options.orderly);
+    s_find_capacity (reasons, tree, s_options.capacity);
     json_decref (tree);
     if (!reasons)
-        return tool_fail (self, ZGRID_NOMEM, NULL);
-    yes = yes && !(self->capacity && json_array_size (reasons));
-    return s_answer (self, "safe", yes, reasons);
-}
-
-int
-check_report_waiting (tool_t *self, int (*command) (tool_t *), const char *reason)
-{
-    bool question = command == command_check || command == command_ready || command == command_safe;
-    if (!question || self->nagios)
-        return tool_report (self, ZGRID_TIMEOUT, reason);
-    json_t *findings = json_array ();
-    s_find (findings, "%s", reason);
-    if (command != command_check)
-        return s_answer (self, command == command_safe ? "safe" : "ready", false, findings);
-    return s_print_check (self, findings, json_array ());
+        return tool_fail (tool, ZGRID_NOMEM, NULL);
+    yes = yes && !(s_options.capacity && json_array_size (reasons));
+    return s_answer (tool, "safe", yes, reasons);
 }

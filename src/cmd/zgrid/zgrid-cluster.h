@@ -77,12 +77,7 @@ const char *
 
 //  Shows the progress of migrations until the process is ended (zgrid-moves.c).
 int
-    moves_watch (tool_t *self);
-
-//  Reports that the server is still starting, and why. For check, ready and safe that is a negative answer;
-//  for other commands it is a timeout. Returns the exit code.
-int
-    check_report_waiting (tool_t *self, int (*command) (tool_t *), const char *reason);
+    moves_watch (tool_t *self, uint64_t wait_ms);
 
 //  Returns false if the other members do not hear from this one. A slow member is SUSPECT, but still answers.
 bool

@@ -18,8 +18,7 @@
 #define PATIENCE_MS 500 // Somebody waits at a keyboard
 
 typedef struct {
-    tool_t tool; // With the general options of the line
-    const char *context;
+    tool_t *tool; // With the global options of the line
     const tool_command_t *command;
     const char *operands[WORDS_MAX];
     int count;
@@ -50,10 +49,10 @@ s_offer (const s_line_t *self, zgrid_bytes_t word, const char *about)
 static json_t *
 s_cluster (s_line_t *self)
 {
-    if (!context_apply (&self->tool, self->context))
+    if (!context_apply (self->tool, tool_globals.context))
         return NULL;
-    const char *invalid, *endpoint = server_of (self->tool.endpoint, &invalid),
-                         *key = server_key (self->tool.key);
+    const char *invalid, *endpoint = server_of (self->tool->endpoint, &invalid),
+                         *key = server_key (self->tool->key);
     if (invalid)
         return NULL;
     zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
@@ -62,9 +61,9 @@ s_cluster (s_line_t *self)
     options.key = key;
     options.timeout_ms = PATIENCE_MS;
     int status;
-    if (zgrid_client_new (&self->tool.client, &options) != ZGRID_OK)
+    if (zgrid_client_new (&self->tool->client, &options) != ZGRID_OK)
         return NULL;
-    return cluster_fetch (self->tool.client, "default", NULL, &status);
+    return cluster_fetch (self->tool->client, "default", NULL, &status);
 }
 
 static void
@@ -73,7 +72,7 @@ s_offer_names (s_line_t *self, bool maps)
     json_t *tree = s_cluster (self), *list = NULL, *one;
     size_t index;
     if (tree)
-        list = maps ? map_list (&self->tool, tree, NULL) : json_incref (json_object_get (tree, "members"));
+        list = maps ? map_list (self->tool, tree, NULL) : json_incref (json_object_get (tree, "members"));
     json_array_foreach (list, index, one)
     {
         zgrid_bytes_t name = zgrid_str (cluster_text (one, "name"));
@@ -82,13 +81,13 @@ s_offer_names (s_line_t *self, bool maps)
     }
     json_decref (list);
     json_decref (tree);
-    zgrid_client_destroy (&self->tool.client);
+    zgrid_client_destroy (&self->tool->client);
 }
 
 static void
 s_offer_contexts (const s_line_t *self)
 {
-    json_t *all = context_read (&self->tool), *one;
+    json_t *all = context_read (self->tool), *one;
     const char *name;
     json_object_foreach (json_object_get (all, "contexts"), name, one)
     {
@@ -101,8 +100,8 @@ s_offer_contexts (const s_line_t *self)
 static void
 s_offer_commands (const s_line_t *self)
 {
-    for (size_t at = 0; at < commands_count; at++)
-        s_offer (self, zgrid_str (commands_list[at].name), commands_list[at].about);
+    for (const tool_command_t *command = commands_list; command; command = command->next)
+        s_offer (self, zgrid_str (command->name), command->about);
 }
 
 //  What a word of a usage stands for: "lease|confirm|stale" for one of these, MAP for the name of a map.
@@ -150,32 +149,19 @@ s_next_token (const char **at, const char *end, char token[TOKEN_MAX], bool *rep
     return size > 0;
 }
 
-//  Fits what was typed to that word of a usage?
-static bool
-s_fits (const char *token, const char *typed)
-{
-    if (isupper ((unsigned char) *token))
-        return true;
-    size_t size = strlen (typed);
-    for (const char *at = token; (at = strstr (at, typed)) && size; at++)
-        if ((at == token || at[-1] == '|') && (!at[size] || at[size] == '|'))
-            return true;
-    return false;
-}
-
 //  Offers the next operand, if what was typed is this way to use the command.
 static void
-s_offer_operand (s_line_t *self, zgrid_bytes_t way, bool named)
+s_offer_operand (s_line_t *self, zgrid_bytes_t way)
 {
     const char *at = way.data, *end = at + way.size;
     char token[TOKEN_MAX], last[TOKEN_MAX] = "";
-    bool repeats;
+    bool repeats, named = at == self->command->usage;
     int place = 0;
     while (s_next_token (&at, end, token, &repeats)) {
         if (strcmp (token, "--") == 0)
             return;
         if (strncmp (token, "--", 2) == 0) {
-            const tool_option_t *option = options_find (token + 2, strlen (token + 2));
+            const tool_option_t *option = options_find_anywhere (self->command, token + 2);
             if (option && option->value)
                 s_next_token (&at, end, token, &repeats);
         } else if (!named)
@@ -186,49 +172,21 @@ s_offer_operand (s_line_t *self, zgrid_bytes_t way, bool named)
             if (place <= self->count)
                 s_offer_token (self, pairs ? last : token);
             return;
-        } else if (!s_fits (token, self->operands[place++]))
+        } else if (options_index (token, self->operands[place++]) < 0 && !isupper ((unsigned char) *token))
             return;
         memcpy (last, token, sizeof last);
     }
-}
-
-//  Values of an option: as the command's usage has them, or as all commands take them.
-static void
-s_offer_values (s_line_t *self, const tool_option_t *option)
-{
-    const char *at = self->command ? self->command->usage : "", *end = at + strlen (at);
-    char token[TOKEN_MAX];
-    bool repeats;
-    while (s_next_token (&at, end, token, &repeats))
-        if (strncmp (token, "--", 2) == 0 && strcmp (token + 2, option->name) == 0
-            && s_next_token (&at, end, token, &repeats)) {
-            s_offer_token (self, token);
-            return;
-        }
-    s_offer_token (self, option->value);
 }
 
 static void
 s_offer_options (const s_line_t *self)
 {
     char word[TOKEN_MAX];
-    for (size_t at = 0; at < options_count; at++) {
-        const tool_option_t *option = &options_list[at];
+    for (tool_option_t *option = NULL; (option = options_next (self->command, option));) {
         snprintf (word, sizeof word, "--%s", option->name);
-        bool always = option->general && (option->letter != 'm' || !self->command);
-        if (always || (self->command && strchr (self->command->options, option->letter)))
+        if (!self->command || self->command->uses_map || strcmp (option->name, "map") != 0)
             s_offer (self, zgrid_str (word), option->about);
     }
-}
-
-//  Keeps what decides which server is asked.
-static void
-s_accept_value (s_line_t *self, const tool_option_t *option, const char *value)
-{
-    const char **places[] = { &self->tool.endpoint, &self->tool.key, &self->context };
-    const char *found = strchr ("sKQ", option->letter);
-    if (found)
-        *places[found - "sKQ"] = value;
 }
 
 //  Reads the words before the last one. Returns the option whose value the last one is, or NULL. *over: what
@@ -240,18 +198,19 @@ s_read (s_line_t *self, const words_t *words, int last, bool *over)
     for (int at = 1; at < last; at++) {
         const char *word = words->words[at], *value = strchr (word, '=');
         if (option) {
-            s_accept_value (self, option, word);
+            if (option->text)
+                *option->text = word;
             option = NULL;
         } else if (strcmp (word, "--") == 0)
             *over = true;
         else if (strncmp (word, "--", 2) == 0) {
-            option = options_find (word + 2, strcspn (word + 2, "="));
-            if (option && option->value && value)
-                s_accept_value (self, option, value + 1);
+            option = options_find_anywhere (self->command, word + 2);
+            if (option && option->text && value)
+                *option->text = value + 1;
             if (!option || !option->value || value)
                 option = NULL;
         } else if (!self->command && strcmp (word, "-s") == 0)
-            option = options_find ("server", 6);
+            option = options_find (NULL, "server");
         else if (!self->command)
             self->command = commands_find (word);
         else
@@ -260,12 +219,19 @@ s_read (s_line_t *self, const words_t *words, int last, bool *over)
     return option;
 }
 
-int
-command_complete (tool_t *tool)
+static const char *
+s_effective_options (const tool_t *tool)
+{
+    return "server|key";
+}
+
+COMMAND (complete, HELP_OTHER + 3, 1, 1, "LINE", "Print completions for a command line (used by shells)",
+         .is_local = true, .effective_options = s_effective_options, .examples = "complete 'zgrid mem'")
 {
     words_t words;
-    s_line_t self = { .tool = *tool, .before = "", .typed = "" };
+    s_line_t self = { .tool = tool, .before = "", .typed = "" };
     bool over = false;
+    tool_globals.context = NULL; // Only a context in the line counts
     if (!words_split (&words, tool->operands[0]) || words.count == 0) {
         words_end (&words);
         return EXIT_NO;
@@ -275,7 +241,7 @@ command_complete (tool_t *tool)
     self.typed = words.more ? "" : words.words[last];
     const char *value = strncmp (self.typed, "--", 2) == 0 ? strchr (self.typed, '=') : NULL;
     if (!option && value) {
-        option = options_find (self.typed + 2, (size_t) (value - self.typed - 2));
+        option = options_find_anywhere (self.command, self.typed + 2);
         self.before = self.typed;
         self.before_size = (int) (value + 1 - self.typed);
         self.typed = value + 1;
@@ -283,18 +249,14 @@ command_complete (tool_t *tool)
     if (over || last == 0 || (value && !option))
         puts (":files");
     else if (option && option->value)
-        s_offer_values (&self, option);
+        s_offer_token (&self, option->value);
     else if (*self.typed == '-')
         s_offer_options (&self);
     else if (!self.command)
         s_offer_commands (&self);
-    else {
-        const char *at = self.command->usage, *next;
-        for (bool first = true; at; at = next, first = false) {
-            zgrid_bytes_t way = commands_way (at, &next);
-            s_offer_operand (&self, way, first);
-        }
-    }
+    else
+        for (const char *rest = self.command->usage; rest;)
+            s_offer_operand (&self, commands_next_usage (&rest));
     words_end (&words);
     return EXIT_DONE;
 }

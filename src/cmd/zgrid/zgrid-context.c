@@ -12,6 +12,7 @@
 #include "base/text_lines.h"
 #include "base/url.h"
 #include "host/secret_file.h"
+#include "zgrid-commands.h"
 #include "zgrid-server.h"
 
 bool
@@ -213,19 +214,30 @@ s_change (const tool_t *self, json_t *all, const char *word, const char *name)
     return -1;
 }
 
-int
-command_context (tool_t *self)
+static const char *
+s_effective_options (const tool_t *tool)
 {
-    const char *word = self->operand_count ? self->operands[0] : "list";
+    return tool->operand_count && strcmp (tool->operands[0], "add") == 0 ? "json|server|key|map" : "json";
+}
+
+COMMAND (context, HELP_OTHER + 1, 0, 2,
+         "[list] | --server ENDPOINT [--map MAP] context add NAME | context use CONTEXT | context remove "
+         "CONTEXT",
+         "Save and switch between named clusters", .is_local = true, .effective_options = s_effective_options,
+         .details = "To tie a context to one cluster, give its servers as a URL with ?cluster=NAME. "
+                    "Commands then fail unless the servers have that cluster.name.",
+         .examples = "-s 'zgrid://10.0.0.1/?cluster=prod' context add prod\ncontext use prod")
+{
+    const char *word = tool->operand_count ? tool->operands[0] : "list";
     bool list = strcmp (word, "list") == 0;
-    if (list ? self->operand_count > 1 : self->operand_count != 2)
-        return tool_complain (self, "usage: zgrid context list | add NAME | use NAME | remove NAME");
-    json_t *all = context_read (self);
+    if (list ? tool->operand_count > 1 : tool->operand_count != 2)
+        return tool_complain (tool, "usage: zgrid context list | add NAME | use NAME | remove NAME");
+    json_t *all = context_read (tool);
     if (!all)
         return EXIT_USAGE;
-    int code = list ? s_list (self, all) : s_change (self, all, word, self->operands[1]);
+    int code = list ? s_list (tool, all) : s_change (tool, all, word, tool->operands[1]);
     if (code < 0)
-        code = s_write (self, all);
+        code = s_write (tool, all);
     json_decref (all);
     return code;
 }

@@ -5,9 +5,14 @@
 #include <inttypes.h>
 
 #include "wire/wire.h"
+#include "zgrid-commands.h"
 #include "zgrid-progress.h"
 
 #define REQUEUE_STEP 1000 // Jobs between two checks for progress and signals
+
+static struct {
+    uint64_t count;
+} s_options;
 
 //  Reads a reply to JOBS up to its dead letters. Returns false if it has none, because the server is too old.
 static bool
@@ -49,10 +54,10 @@ s_print_letter (const tool_t *self, mp_reader_t *reader)
 }
 
 int
-dead_letters_print (const tool_t *self)
+dead_letters_print (const tool_t *self, uint64_t limit)
 {
     const zgrid_bytes_t key = zgrid_str (self->operands[1]);
-    uint64_t printed = 0, end = self->count ? self->count : UINT64_MAX;
+    uint64_t printed = 0, end = limit ? limit : UINT64_MAX;
     int code = EXIT_DONE;
     while (code == EXIT_DONE && printed < end && !ferror (stdout)) {
         char digits[24];
@@ -97,26 +102,28 @@ s_requeue (const tool_t *self, zgrid_bytes_t key, uint64_t wanted, uint64_t *mov
 }
 
 //  It counts the dead letters first, or else jobs that keep failing would keep it running.
-int
-command_requeue (tool_t *self)
+COMMAND (requeue, HELP_QUEUES + 2, 1, 1, "QUEUE [--count N]",
+         "Return the dead letters of a queue to its back", .uses_map = true,
+         .examples = "requeue mail --count 10", OPTIONS (COUNT (s_options.count, "Return at most N jobs")))
 {
-    const zgrid_bytes_t key = zgrid_str (self->operands[0]);
+    const zgrid_bytes_t key = zgrid_str (tool->operands[0]);
     zgrid_queue_stats_t stats;
-    int status = zgrid_queue_stats (self->client, self->map, key, &stats);
+    int status = zgrid_queue_stats (tool->client, tool->map, key, &stats);
     if (status != ZGRID_OK)
-        return tool_fail_client (self, status);
-    uint64_t moved = 0, wanted = self->count && self->count < stats.dead ? self->count : stats.dead;
+        return tool_fail_client (tool, status);
+    uint64_t moved = 0,
+             wanted = s_options.count && s_options.count < stats.dead ? s_options.count : stats.dead;
     tool_catch_stop_signals ();
-    status = s_requeue (self, key, wanted, &moved);
-    int code = status == ZGRID_OK ? EXIT_DONE : tool_fail_client (self, status);
+    status = s_requeue (tool, key, wanted, &moved);
+    int code = status == ZGRID_OK ? EXIT_DONE : tool_fail_client (tool, status);
     if (status != ZGRID_OK && moved == 0)
         return code;
     if (status != ZGRID_OK || (tool_stop_requested () && moved < wanted)) {
-        tool_warn (self, "stopped after %" PRIu64 " of %" PRIu64 " jobs; run the command again for the rest",
+        tool_warn (tool, "stopped after %" PRIu64 " of %" PRIu64 " jobs; run the command again for the rest",
                    moved, wanted);
         return EXIT_PARTLY;
     }
-    if (self->json)
+    if (tool->json)
         return tool_print_json (json_pack ("{s:I}", "requeued", (json_int_t) moved));
     printf ("%" PRIu64 "\n", moved);
     return EXIT_DONE;

@@ -7,6 +7,6 @@
 
 //  Prints the dead letters of the queue in the second operand, with their reasons. Returns the exit code.
 int
-dead_letters_print (const tool_t *self);
+dead_letters_print (const tool_t *self, uint64_t limit);
 
 #endif

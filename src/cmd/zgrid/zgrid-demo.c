@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "zgrid-cluster.h"
+#include "zgrid-commands.h"
 #include "zgrid-progress.h"
-#include "zgrid-tool.h"
 
 #define MEMBERS 3
 #define FLAGS 18
@@ -377,8 +377,8 @@ s_connect (s_demo_t *self)
     return EXIT_DONE;
 }
 
-int
-command_demo (tool_t *tool)
+COMMAND (demo, HELP_OTHER + 2, 0, 0, "", "Start a three-member demo cluster with a dashboard",
+         .is_local = true)
 {
     s_demo_t self = { .tool = tool };
     struct sigaction action = { .sa_handler = s_end };

@@ -5,7 +5,18 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "zgrid-commands.h"
 #include "zgrid-get-collection.h"
+
+static struct {
+    bool raw, if_absent, if_present;
+    const char *read;
+    uint64_t fence, count, ttl_ms;
+} s_options;
+
+#define S_FENCE                                                                                              \
+    NUMBER ("fence", "TOKEN", s_options.fence, INT64_MAX, "a lock token",                                    \
+            "Fail if the key was used with a newer fencing token")
 
 //  Reports a failed command on the key in the first operand. If that holds a collection, and `options` is not
 //  NULL, it prints the collection instead.
@@ -25,49 +36,40 @@ s_handle_failure (const tool_t *self, int status, const zgrid_options_t *options
     if (type == COPY_STRING)
         return tool_fail (self, status, text);
     if (options)
-        return get_collection (self, type, options);
+        return get_collection (self, type, options, s_options.count);
     snprintf (text, sizeof text, "the key holds a %s, not a string; show it with `zgrid get`%s",
-              type == COPY_ZSET ? "sorted set" : copy_types[type].name, self->raw ? " without --raw" : "");
+              type == COPY_ZSET ? "sorted set" : copy_types[type].name,
+              s_options.raw ? " without --raw" : "");
     return tool_report (self, status, text);
 }
 
-//  False: invalid, and reported.
-static bool
-s_read (const tool_t *self, int *read)
+COMMAND (get, HELP_ENTRIES + 1, 1, 1, "KEY [--raw] [--count N] [--read lease|confirm|stale] [--fence TOKEN]",
+         "Print the value of a key, or the elements of a collection", .uses_map = true,
+         .examples = "get greeting\nget photo --raw > photo.jpg",
+         OPTIONS (FLAG ("raw", s_options.raw, "Do not print a newline after the value",
+                        .overridden_by = "json"),
+                  STRING ("read", "lease|confirm|stale", s_options.read,
+                          "Read consistency (default: lease); stale reads from any replica"),
+                  S_FENCE, COUNT (s_options.count, "Print at most N elements")))
 {
-    static const char *const s_words[] = {
-        [ZGRID_READ_LEASE] = "lease", [ZGRID_READ_CONFIRM] = "confirm", [ZGRID_READ_STALE] = "stale"
-    };
-    for (int at = 0; self->read && at < 3; at++)
-        if (strcmp (self->read, s_words[at]) == 0) {
-            *read = at;
-            return true;
-        }
-    if (self->read)
-        tool_complain (self, "--read must be lease, confirm or stale, not %s", self->read);
-    return !self->read;
-}
-
-int
-command_get (tool_t *self)
-{
-    zgrid_bytes_t key = zgrid_str (self->operands[0]);
+    zgrid_bytes_t key = zgrid_str (tool->operands[0]);
     zgrid_options_t options = ZGRID_OPTIONS_INIT;
     int64_t age = -1;
-    options.want_ttl = self->json;
+    options.want_ttl = tool->json;
     options.age_ms = &age;
-    options.fence = self->fence;
-    if (!s_read (self, &options.read))
-        return EXIT_USAGE;
+    options.fence = s_options.fence;
+    options.read = s_options.read ? options_index ("lease|confirm|stale", s_options.read) : ZGRID_READ_LEASE;
+    if (options.read < 0)
+        return tool_complain (tool, "--read must be lease, confirm or stale, not %s", s_options.read);
     zgrid_entry_t entry;
-    int status = zgrid_client_get (self->client, self->map, key, &options, &entry);
+    int status = zgrid_client_get (tool->client, tool->map, key, &options, &entry);
     options.want_ttl = false;
     options.age_ms = NULL;
     if (status != ZGRID_OK)
-        return s_handle_failure (self, status, self->raw && !self->json ? NULL : &options);
-    if (!self->json) {
+        return s_handle_failure (tool, status, s_options.raw && !tool->json ? NULL : &options);
+    if (!tool->json) {
         terminal_write (stdout, entry.value);
-        if (!self->raw)
+        if (!s_options.raw)
             putchar ('\n');
         return EXIT_DONE;
     }
@@ -80,98 +82,113 @@ command_get (tool_t *self)
     if (good)
         return tool_print_json (object);
     json_decref (object);
-    return tool_fail (self, ZGRID_NOMEM, NULL);
+    return tool_fail (tool, ZGRID_NOMEM, NULL);
 }
 
-int
-command_put (tool_t *self)
+COMMAND (put, HELP_ENTRIES + 2, 2, 2, "KEY VALUE [--ttl TIME] [--nx | --xx] [--fence TOKEN]", "Store a value",
+         .uses_map = true, .examples = "put greeting hello --ttl 5m\nput photo - < photo.jpg",
+         OPTIONS (TIME ("ttl", s_options.ttl_ms, INT64_MAX, "Expire the entry after this time"),
+                  FLAG ("nx", s_options.if_absent, "Store only if the key does not exist", .excludes = "xx"),
+                  FLAG ("xx", s_options.if_present, "Store only if the key exists"), S_FENCE))
 {
     zgrid_bytes_t value;
     char *own;
-    if (!tool_value (self, self->operands[1], &value, &own))
+    if (!tool_value (tool, tool->operands[1], &value, &own))
         return EXIT_USAGE;
     zgrid_options_t options = ZGRID_OPTIONS_INIT;
-    options.ttl_ms = self->ttl_ms;
-    options.if_absent = self->if_absent;
-    options.if_present = self->if_present;
-    options.fence = self->fence;
+    options.ttl_ms = s_options.ttl_ms;
+    options.if_absent = s_options.if_absent;
+    options.if_present = s_options.if_present;
+    options.fence = s_options.fence;
     zgrid_entry_t entry;
-    int status = zgrid_client_put (self->client, self->map, zgrid_str (self->operands[0]), value, &options,
+    int status = zgrid_client_put (tool->client, tool->map, zgrid_str (tool->operands[0]), value, &options,
                                    &entry);
     free (own);
     if (status != ZGRID_OK)
-        return tool_fail_client (self, status);
-    if (!self->json)
+        return tool_fail_client (tool, status);
+    if (!tool->json)
         return EXIT_DONE;
     return tool_print_json (json_pack ("{s:s, s:I}", "status", "OK", "version", (json_int_t) entry.version));
 }
 
-int
-command_del (tool_t *self)
+COMMAND (del, HELP_ENTRIES + 3, 1, -1, "KEY...", "Delete keys and print how many existed", .uses_map = true,
+         .examples = "del user:1 user:2")
 {
-    size_t count = (size_t) self->operand_count;
+    size_t count = (size_t) tool->operand_count;
     zgrid_bytes_t *keys = calloc (count, sizeof *keys);
     if (!keys)
-        return tool_fail (self, ZGRID_NOMEM, NULL);
+        return tool_fail (tool, ZGRID_NOMEM, NULL);
     for (size_t at = 0; at < count; at++)
-        keys[at] = zgrid_str (self->operands[at]);
+        keys[at] = zgrid_str (tool->operands[at]);
     uint64_t removed = 0;
-    int status = zgrid_client_mdel (self->client, self->map, keys, count, &removed);
+    int status = zgrid_client_mdel (tool->client, tool->map, keys, count, &removed);
     free (keys);
-    if (self->json)
+    if (tool->json)
         tool_print_json (json_pack ("{s:I}", "removed", (json_int_t) removed));
     else
         printf ("%" PRIu64 "\n", removed);
     if (status != ZGRID_OK)
-        return tool_fail_client (self, status);
+        return tool_fail_client (tool, status);
     return removed ? EXIT_DONE : EXIT_NO;
 }
 
-int
-command_incr (tool_t *self)
+static int64_t s_delta = 1;
+
+static bool
+s_parse_delta (tool_t *tool)
 {
-    int64_t delta = 1, result = 0;
-    if (self->operand_count > 1)
-        (void) tool_integer (self->operands[1], INT64_MIN, INT64_MAX, &delta); // main has checked it
+    return tool->operand_count < 2 || tool_integer (tool->operands[1], INT64_MIN, INT64_MAX, &s_delta)
+           || tool_reject (tool, "not a 64-bit integer: %s", tool->operands[1]);
+}
+
+COMMAND (incr, HELP_ENTRIES + 4, 1, 2, "KEY [DELTA] [--initial-ttl TIME] [--fence TOKEN]",
+         "Add to an integer and print the result", .uses_map = true, .prepare = s_parse_delta,
+         .examples = "incr stock -5\nincr requests:ann --initial-ttl 1m",
+         OPTIONS (TIME ("initial-ttl", s_options.ttl_ms, INT64_MAX,
+                        "Set this TTL only if the counter is created"),
+                  S_FENCE))
+{
+    int64_t result = 0;
     zgrid_options_t options = ZGRID_OPTIONS_INIT;
-    options.fence = self->fence;
-    options.ttl_ms = self->ttl_ms;
-    options.ttl_if_new = self->ttl_ms != 0;
-    int status = zgrid_client_incr (self->client, self->map, zgrid_str (self->operands[0]), delta, &options,
+    options.fence = s_options.fence;
+    options.ttl_ms = s_options.ttl_ms;
+    options.ttl_if_new = s_options.ttl_ms != 0;
+    int status = zgrid_client_incr (tool->client, tool->map, zgrid_str (tool->operands[0]), s_delta, &options,
                                     &result);
     if (status != ZGRID_OK)
-        return s_handle_failure (self, status, NULL);
-    if (self->json)
+        return s_handle_failure (tool, status, NULL);
+    if (tool->json)
         return tool_print_json (json_pack ("{s:I}", "value", (json_int_t) result));
     printf ("%" PRId64 "\n", result);
     return EXIT_DONE;
 }
 
-int
-command_ttl (tool_t *self)
+COMMAND (ttl, HELP_ENTRIES + 5, 1, 1, "KEY",
+         "Print the milliseconds until a key expires, or -1 if it has no TTL", .uses_map = true,
+         .examples = "ttl session:42")
 {
     int64_t ttl_ms = 0;
-    int status = zgrid_client_ttl (self->client, self->map, zgrid_str (self->operands[0]), &ttl_ms);
+    int status = zgrid_client_ttl (tool->client, tool->map, zgrid_str (tool->operands[0]), &ttl_ms);
     if (status != ZGRID_OK)
-        return tool_fail_client (self, status);
-    if (self->json)
+        return tool_fail_client (tool, status);
+    if (tool->json)
         return tool_print_json (json_pack ("{s:I}", "ttl_ms", (json_int_t) ttl_ms));
     printf ("%" PRId64 "\n", ttl_ms);
     return EXIT_DONE;
 }
 
-int
-command_expire (tool_t *self)
+COMMAND (expire, HELP_ENTRIES + 6, 2, 2, "KEY TIME [--fence TOKEN]", "Set the TTL of a key", .uses_map = true,
+         .examples = "expire session:42 30m", OPTIONS (S_FENCE))
 {
     zgrid_options_t options = ZGRID_OPTIONS_INIT;
-    if (!tool_time (self->operands[1], 1, INT64_MAX, &options.ttl_ms))
-        return tool_complain (self, "invalid time: %s; expected at least 1 ms, such as 30s, 500ms or 500",
-                              self->operands[1]);
-    options.fence = self->fence;
-    int status = zgrid_client_expire (self->client, self->map, zgrid_str (self->operands[0]), &options);
+    if (!tool_time (tool->operands[1], 1, INT64_MAX, &options.ttl_ms))
+        return tool_complain (tool, "invalid time: %s; expected at least 1 ms, such as 30s, 500ms or 500",
+                              tool->operands[1]);
+    options.fence = s_options.fence;
+    int status = zgrid_client_expire (tool->client, tool->map, zgrid_str (tool->operands[0]), &options);
     if (status != ZGRID_OK)
-        return tool_fail_client (self, status);
-    return self->json ? tool_print_json (json_pack ("{s:s}", "status", "OK")) : EXIT_DONE;
+        return tool_fail_client (tool, status);
+    return tool->json ? tool_print_json (json_pack ("{s:s}", "status", "OK")) : EXIT_DONE;
 }
 
 //  Adds the step that starts at operand `at`. Returns its number of words, or 0 after reporting a mistake.
@@ -203,21 +220,22 @@ s_add_step (const tool_t *self, zgrid_transaction_t *transaction, int at, const 
     return 0;
 }
 
-int
-command_transact (tool_t *self)
+COMMAND (transact, HELP_ENTRIES + 7, 2, -1, "STEP...",
+         "Commit these steps atomically: if KEY VERSION, put KEY VALUE, del KEY, map MAP", .uses_map = true,
+         .examples = "transact if user:7 0 put user:7 ann map names put ann 7")
 {
-    zgrid_transaction_t *transaction = zgrid_transaction_new (self->client);
+    zgrid_transaction_t *transaction = zgrid_transaction_new (tool->client);
     if (!transaction)
-        return tool_fail (self, ZGRID_NOMEM, NULL);
-    const char *map = self->map;
+        return tool_fail (tool, ZGRID_NOMEM, NULL);
+    const char *map = tool->map;
     int words = 1;
-    for (int at = 0; words && at < self->operand_count; at += words)
-        words = s_add_step (self, transaction, at, &map);
+    for (int at = 0; words && at < tool->operand_count; at += words)
+        words = s_add_step (tool, transaction, at, &map);
     int status = words ? zgrid_transaction_commit (transaction, 0) : ZGRID_OK;
     zgrid_transaction_destroy (&transaction);
     if (!words)
         return EXIT_USAGE;
     if (status != ZGRID_OK)
-        return tool_fail_client (self, status);
-    return self->json ? tool_print_json (json_pack ("{s:s}", "status", "OK")) : EXIT_DONE;
+        return tool_fail_client (tool, status);
+    return tool->json ? tool_print_json (json_pack ("{s:s}", "status", "OK")) : EXIT_DONE;
 }

@@ -7,11 +7,16 @@
 #include <time.h>
 
 #include "zgrid-cluster.h"
+#include "zgrid-commands.h"
 #include "zgrid-member-clients.h"
 #include "zgrid-progress.h"
 
 #define LOOK_EVERY 2.0 // Seconds between checks of the members, and of their subscriptions
 #define WAIT_MS 200
+
+static struct {
+    uint64_t wait_ms, count;
+} s_options;
 
 //  The columns printed before the event.
 static bool
@@ -141,29 +146,34 @@ s_print_key (const tool_t *self, const zgrid_message_t *message)
     return ferror (stdout) ? EXIT_PARTLY : EXIT_DONE;
 }
 
-//  ------------------------------------------------------------------------------------------------
-
 int
-command_events (tool_t *self)
+tool_follow_key_events (const tool_t *self, uint64_t count, uint64_t wait_ms)
 {
-    if (self->map_named) {
-        char channel[300];
-        const char *name = channel;
-        snprintf (channel, sizeof channel, "zgrid.events.%s", self->map);
-        return tool_receive (self, &name, 1, s_print_key);
-    }
-    if (self->wait_ms || self->count)
-        return tool_complain (self, "--wait and --count require --map");
-    member_clients_t clients = { .tool = self };
+    char channel[300];
+    const receive_options_t options = { .count = count, .wait_ms = wait_ms };
+    snprintf (channel, sizeof channel, "zgrid.events.%s", self->map);
+    return tool_receive (self, &options, (const char *[]) { channel }, 1, s_print_key);
+}
+
+COMMAND (events, HELP_STATE + 5, 0, 0, "[--map MAP [--count N] [--wait TIME]]",
+         "Follow cluster events, or key changes in a map", .uses_map = true,
+         .examples = "events --map users --count 10",
+         OPTIONS (WAIT (s_options.wait_ms), COUNT (s_options.count, "Stop after N events")))
+{
+    if (tool->map_named)
+        return tool_follow_key_events (tool, s_options.count, s_options.wait_ms);
+    if (s_options.wait_ms || s_options.count)
+        return tool_complain (tool, "--wait and --count require --map");
+    member_clients_t clients = { .tool = tool };
     double look_at = 0;
     bool silent = false, warned = false;
     setvbuf (stdout, NULL, _IOLBF, BUFSIZ);
     while (!ferror (stdout)) {
         if (progress_now () >= look_at) {
-            int status = s_look (self, &clients, &warned);
+            int status = s_look (tool, &clients, &warned);
             if (status != ZGRID_OK && (clients.count == 0 || tool_exit_code (status) != EXIT_UNREACHABLE)) {
                 member_clients_end (&clients);
-                return tool_fail_client (self, status);
+                return tool_fail_client (tool, status);
             }
             if (silent != (status != ZGRID_OK))
                 fputs (silent ? "zgrid: reconnected to a member\n"

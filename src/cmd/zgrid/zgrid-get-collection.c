@@ -181,7 +181,7 @@ s_show (s_reader_t *self)
     int status = s_call (self, (const char *[]) { s_types[self->type].length, NULL }, &length);
     if (status != ZGRID_OK)
         return tool_fail_client (tool, status);
-    self->limit = MIN (tool->count ? tool->count : S_DEFAULT_COUNT, (uint64_t) length.integer);
+    self->limit = MIN (self->limit ? self->limit : S_DEFAULT_COUNT, (uint64_t) length.integer);
     if (!tool->json && terminal_is_attached (stdout))
         fprintf (stderr, "(%s, length %" PRId64 ")\n",
                  self->type == COPY_ZSET ? "sorted set" : copy_types[self->type].name, length.integer);
@@ -202,9 +202,9 @@ s_show (s_reader_t *self)
 }
 
 int
-get_collection (const tool_t *tool, copy_type_t type, const zgrid_options_t *options)
+get_collection (const tool_t *tool, copy_type_t type, const zgrid_options_t *options, uint64_t count)
 {
-    s_reader_t self = { .tool = tool, .options = options, .type = type };
+    s_reader_t self = { .tool = tool, .options = options, .type = type, .limit = count };
     self.position[0] = type == COPY_STREAM ? '-' : '0';
     if (tool->json && !(self.elements = json_array ()))
         return tool_fail (tool, ZGRID_NOMEM, NULL);

@@ -8,6 +8,6 @@
 
 //  Prints the first elements of the key in the first operand, up to --count. Returns the exit code.
 int
-get_collection (const tool_t *tool, copy_type_t type, const zgrid_options_t *options);
+get_collection (const tool_t *tool, copy_type_t type, const zgrid_options_t *options, uint64_t count);
 
 #endif

@@ -12,14 +12,15 @@
 #include <unistd.h>
 #include <zmq.h>
 
+#include "base/endpoint.h"
+#include "base/text.h"
 #include "host/certificate_make.h"
 #include "host/key_pair.h"
 #include "host/password.h"
 #include "host/secret_file.h"
 #include "host/sync_name.h"
-#include "base/endpoint.h"
-#include "base/text.h"
 #include "security/users.h"
+#include "zgrid-commands.h"
 #include "zgrid-context.h"
 
 #define S_CONFIG_DIR "/etc/zgrid"
@@ -30,6 +31,11 @@
 #define S_CLIENT_PORT "3320"
 #define S_PEER_PORT "3330"
 #define S_GROUP "zgrid"
+
+static struct {
+    bool password, z85;
+    const char *members, *folder;
+} s_options;
 
 //  ------------------------------------------------------------------------------------------------
 //  Files
@@ -139,12 +145,12 @@ s_endpoints (buf_t *why, const char *members, char endpoints[KEYS_ENDPOINTS_MAX 
 
 //  Those that --members names; else the same as in one's own key file.
 static bool
-s_find_endpoints (buf_t *why, const tool_t *self, char endpoints[KEYS_ENDPOINTS_MAX + 1])
+s_find_endpoints (buf_t *why, char endpoints[KEYS_ENDPOINTS_MAX + 1])
 {
     char path[S_PATH_MAX];
     client_key_t own;
-    if (self->members)
-        return s_endpoints (why, self->members, endpoints);
+    if (s_options.members)
+        return s_endpoints (why, s_options.members, endpoints);
     bool good = s_own_path (why, path, "default", false) && context_read_key (why, path, &own);
     if (good)
         memcpy (endpoints, own.endpoints, sizeof own.endpoints);
@@ -205,8 +211,8 @@ s_tls (tool_t *self, const char *folder)
 {
     buf_t why = BUF_INIT;
     char endpoints[KEYS_ENDPOINTS_MAX + 1];
-    if (!s_find_endpoints (&why, self, endpoints)
-        || !s_write_certificate (&why, folder, endpoints, self->members))
+    if (!s_find_endpoints (&why, endpoints)
+        || !s_write_certificate (&why, folder, endpoints, s_options.members))
         return s_fail (self, &why);
     if (self->json)
         return tool_print_json (json_pack ("{s:s}", "folder", folder));
@@ -336,7 +342,7 @@ s_new (tool_t *self, const char *folder)
     key_pair_new (&keys.server[0], &admin.server[0]);
     key_pair_new (&keys.member[0], &half);
     key_pair_new (&admin.secret, &half);
-    bool good = s_endpoints (&why, self->members ? self->members : "127.0.0.1", admin.endpoints)
+    bool good = s_endpoints (&why, s_options.members ? s_options.members : "127.0.0.1", admin.endpoints)
                 && (self->key ? s_copy_path (&why, path, self->key)
                               : s_own_path (&why, path, "default", true));
     if (good && access (path, F_OK) == 0) {
@@ -344,9 +350,9 @@ s_new (tool_t *self, const char *folder)
         good = false;
     }
     //  With a wildcard, the other hosts are not the complete list that cluster.seeds and cluster.expect need.
-    bool lists_members = self->members && !strstr (self->members, "*.");
+    bool lists_members = s_options.members && !strstr (s_options.members, "*.");
     good = good && s_make_folder (&why, folder, 0755)
-           && s_write_folder (&why, folder, &keys, &admin, self->members)
+           && s_write_folder (&why, folder, &keys, &admin, s_options.members)
            && s_write_client (&why, path, &admin)
            && (!lists_members || s_write_settings (&why, folder, admin.endpoints, settings));
     sodium_memzero (&keys, sizeof keys);
@@ -573,7 +579,7 @@ s_find_cluster (buf_t *why, const tool_t *self, const char *folder, client_key_t
     key->server_count = 1;
     keys_public (&keys.server[keys.server_count - 1], &key->server[0]);
     sodium_memzero (&keys, sizeof keys);
-    return s_find_endpoints (why, self, key->endpoints);
+    return s_find_endpoints (why, key->endpoints);
 }
 
 static int
@@ -586,7 +592,7 @@ s_user (tool_t *self, const char *folder)
         return tool_complain (self, "%s", wrong);
     if (!s_path (&why, users, folder, "users", ""))
         return s_fail (self, &why);
-    if (self->password) {
+    if (s_options.password) {
         if (!s_prove_password (&why, proof, sizeof proof) || !s_add_line (&why, users, proof, self))
             return s_fail (self, &why);
         if (self->json)
@@ -673,7 +679,7 @@ s_show (tool_t *self)
         || !context_read_key (&why, path, &key))
         return s_fail (self, &why);
     keys_public (&key.secret, &half);
-    int code = self->z85 ? s_show_z85 (self, &key, &half) : s_show_key (self, &key, &half);
+    int code = s_options.z85 ? s_show_z85 (self, &key, &half) : s_show_key (self, &key, &half);
     sodium_memzero (&key, sizeof key);
     return code;
 }
@@ -687,25 +693,56 @@ s_default_dir (void)
     return subdirectory ? S_KEYS_DIR : S_CONFIG_DIR;
 }
 
-int
-command_keys (tool_t *self)
+//  An operand overrides --dir and --key.
+static const char *
+s_effective_options (const tool_t *tool)
 {
-    const char *word = self->operands[0];
-    const char *folder = self->folder ? self->folder : s_default_dir ();
+    const char *verb = tool->operands[0];
+    bool has_operand = tool->operand_count > 1;
+    if (strcmp (verb, "new") == 0)
+        return has_operand ? "json|members|key" : "json|members|key|dir";
+    if (strcmp (verb, "user") == 0)
+        return s_options.password ? "json|password|dir" : "json|members|key|dir";
+    if (strcmp (verb, "show") == 0)
+        return has_operand ? "json|z85" : "json|z85|key";
+    if (strcmp (verb, "tls") == 0)
+        return has_operand ? "json|members" : "json|members|dir";
+    if (strcmp (verb, "server") == 0)
+        has_operand = tool->operand_count > 2 && strcmp (tool->operands[1], "update") != 0;
+    return has_operand ? "json" : "json|dir";
+}
+
+COMMAND (keys, HELP_SECURITY + 3, 1, -1,
+         "new [DIR] [--members HOST,...] | keys user NAME PERMISSION... [--password] [--dir DIR] | keys "
+         "show [FILE] [--z85] | keys tls [DIR] [--members HOST,...] | keys rotate [DIR] | keys server add "
+         "[DIR] | keys server update FILE... [--dir DIR] | keys server drop [DIR]",
+         "Create and manage credentials, users and TLS certificates", .is_local = true,
+         .effective_options = s_effective_options,
+         .examples = "keys new --members 10.0.0.1,10.0.0.2,10.0.0.3\nkeys user app read:catalog",
+         OPTIONS (STRING ("members", "HOST,...", s_options.members, "Hosts of the cluster's members"),
+                  STRING ("dir", "DIR", s_options.folder,
+                          "Key directory (default: /etc/zgrid/keys or /etc/zgrid)", .alias = "folder"),
+                  FLAG ("password", s_options.password,
+                        "Read a password from stdin instead of creating a key"),
+                  FLAG ("z85", s_options.z85,
+                        "Print the keys as ZeroMQ socket options, including the secret key")))
+{
+    const char *word = tool->operands[0];
+    const char *folder = s_options.folder ? s_options.folder : s_default_dir ();
     if (!key_pair_start ())
-        return tool_complain (self, "cannot get random bytes from the operating system");
-    if (strcmp (word, "new") == 0 && self->operand_count <= 2)
-        return s_new (self, self->operand_count == 2 ? self->operands[1] : folder);
-    if (strcmp (word, "user") == 0 && self->operand_count >= 2)
-        return s_user (self, folder);
-    if (strcmp (word, "show") == 0 && self->operand_count <= 2)
-        return s_show (self);
-    if (strcmp (word, "tls") == 0 && self->operand_count <= 2)
-        return s_tls (self, self->operand_count == 2 ? self->operands[1] : folder);
-    if (strcmp (word, "rotate") == 0 && self->operand_count <= 2)
-        return s_rotate (self, self->operand_count == 2 ? self->operands[1] : folder);
+        return tool_complain (tool, "cannot get random bytes from the operating system");
+    if (strcmp (word, "new") == 0 && tool->operand_count <= 2)
+        return s_new (tool, tool->operand_count == 2 ? tool->operands[1] : folder);
+    if (strcmp (word, "user") == 0 && tool->operand_count >= 2)
+        return s_user (tool, folder);
+    if (strcmp (word, "show") == 0 && tool->operand_count <= 2)
+        return s_show (tool);
+    if (strcmp (word, "tls") == 0 && tool->operand_count <= 2)
+        return s_tls (tool, tool->operand_count == 2 ? tool->operands[1] : folder);
+    if (strcmp (word, "rotate") == 0 && tool->operand_count <= 2)
+        return s_rotate (tool, tool->operand_count == 2 ? tool->operands[1] : folder);
     if (strcmp (word, "server") == 0)
-        return s_server (self, folder);
+        return s_server (tool, folder);
     return tool_complain (
-        self, "keys requires a subcommand: new, user, show, tls, rotate or server; see zgrid help keys");
+        tool, "keys requires a subcommand: new, user, show, tls, rotate or server; see zgrid help keys");
 }

@@ -13,14 +13,22 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "zgrid-commands.h"
 #include "zgrid-progress.h"
-#include "zgrid-tool.h"
 
 #define LEASE_MAX_MS 3600000
 #define TOKEN_VARIABLE "ZGRID_TOKEN="
 #define EXIT_NOT_RUN 126 // The exit code of env and nice
 #define EXIT_NOT_FOUND 127
 #define EXIT_SIGNAL 128 // Plus the signal's number
+
+static struct {
+    bool watch;
+    const char *identity;
+    uint64_t lease_ms, wait_ms, count;
+} s_options;
+
+#define S_LEASE TIME ("lease", s_options.lease_ms, 3600000, "How long the lock is held unless it is renewed")
 
 extern char **environ;
 
@@ -42,43 +50,44 @@ s_token (const tool_t *self, const char *text, uint64_t *token)
     return good;
 }
 
-int
-command_trylock (tool_t *self)
+COMMAND (trylock, HELP_LOCKS + 2, 1, 1, "KEY [--lease TIME]",
+         "Acquire a lock if it is free, and print its fencing token", .uses_map = true,
+         .examples = "trylock nightly --lease 30s", OPTIONS (S_LEASE))
 {
     uint64_t token;
-    int status = zgrid_client_trylock (self->client, self->map, zgrid_str (self->operands[0]), self->lease_ms,
-                                       &token);
+    int status = zgrid_client_trylock (tool->client, tool->map, zgrid_str (tool->operands[0]),
+                                       s_options.lease_ms, &token);
     if (status != ZGRID_OK)
-        return tool_fail_client (self, status);
-    if (self->json)
+        return tool_fail_client (tool, status);
+    if (tool->json)
         return tool_print_json (json_pack ("{s:I}", "token", (json_int_t) token));
     printf ("%" PRIu64 "\n", token);
     return EXIT_DONE;
 }
 
-int
-command_unlock (tool_t *self)
+COMMAND (unlock, HELP_LOCKS + 3, 2, 2, "KEY TOKEN", "Release a lock", .uses_map = true,
+         .examples = "unlock nightly $token")
 {
     uint64_t token;
-    if (!s_token (self, self->operands[1], &token))
+    if (!s_token (tool, tool->operands[1], &token))
         return EXIT_USAGE;
-    int status = zgrid_client_unlock (self->client, self->map, zgrid_str (self->operands[0]), token);
-    return status == ZGRID_OK ? s_print_done (self) : tool_fail_client (self, status);
+    int status = zgrid_client_unlock (tool->client, tool->map, zgrid_str (tool->operands[0]), token);
+    return status == ZGRID_OK ? s_print_done (tool) : tool_fail_client (tool, status);
 }
 
-int
-command_lease (tool_t *self)
+COMMAND (lease, HELP_LOCKS + 4, 3, 3, "KEY TOKEN TIME", "Renew the lease on a lock", .uses_map = true,
+         .examples = "lease nightly $token 30s")
 {
     uint64_t token;
     uint64_t lease_ms;
-    if (!s_token (self, self->operands[1], &token))
+    if (!s_token (tool, tool->operands[1], &token))
         return EXIT_USAGE;
-    if (!tool_time (self->operands[2], 1, LEASE_MAX_MS, &lease_ms))
-        return tool_complain (self, "invalid lease, expected 1 to %d ms (such as 30s, 500ms or 500): %s",
-                              LEASE_MAX_MS, self->operands[2]);
-    int status = zgrid_client_lease (self->client, self->map, zgrid_str (self->operands[0]), token,
+    if (!tool_time (tool->operands[2], 1, LEASE_MAX_MS, &lease_ms))
+        return tool_complain (tool, "invalid lease, expected 1 to %d ms (such as 30s, 500ms or 500): %s",
+                              LEASE_MAX_MS, tool->operands[2]);
+    int status = zgrid_client_lease (tool->client, tool->map, zgrid_str (tool->operands[0]), token,
                                      (uint32_t) lease_ms);
-    return status == ZGRID_OK ? s_print_done (self) : tool_fail_client (self, status);
+    return status == ZGRID_OK ? s_print_done (tool) : tool_fail_client (tool, status);
 }
 
 //  ----------------------------------------------------------------------------------------------
@@ -205,23 +214,24 @@ s_run_with (const tool_t *self, zgrid_lock_t *lock)
 }
 
 static zgrid_lock_options_t
-s_lock_options (const tool_t *self)
+s_lock_options (void)
 {
     zgrid_lock_options_t options = ZGRID_LOCK_OPTIONS_INIT;
-    options.lease_ms = self->lease_ms;
-    options.identity = self->identity;
-    if (self->wait_ms)
-        options.wait_ms = (int) self->wait_ms;
+    options.lease_ms = s_options.lease_ms;
+    options.identity = s_options.identity;
+    if (s_options.wait_ms)
+        options.wait_ms = (int) s_options.wait_ms;
     return options;
 }
 
-int
-command_lock (tool_t *self)
+COMMAND (lock, HELP_LOCKS + 1, 2, -1, "KEY [--lease TIME] [--wait TIME] -- PROGRAM...",
+         "Run a program while holding a lock", .uses_map = true,
+         .examples = "lock nightly --wait 1m -- ./report.sh", OPTIONS (S_LEASE, WAIT (s_options.wait_ms)))
 {
-    zgrid_lock_options_t options = s_lock_options (self);
+    zgrid_lock_options_t options = s_lock_options ();
     zgrid_lock_t *lock;
-    int status = zgrid_lock_acquire (&lock, self->client, self->map, zgrid_str (self->operands[0]), &options);
-    return status == ZGRID_OK ? s_run_with (self, lock) : tool_fail_client (self, status);
+    int status = zgrid_lock_acquire (&lock, tool->client, tool->map, zgrid_str (tool->operands[0]), &options);
+    return status == ZGRID_OK ? s_run_with (tool, lock) : tool_fail_client (tool, status);
 }
 
 //  ----------------------------------------------------------------------------------------------
@@ -234,16 +244,22 @@ s_election_map (const tool_t *self)
     return self->map_explicit ? self->map : NULL;
 }
 
-int
-command_elect (tool_t *self)
+COMMAND (elect, HELP_ELECTIONS + 1, 2, -1,
+         "NAME [--identity TEXT] [--lease TIME] [--wait TIME] -- PROGRAM...",
+         "Run a program while being the leader of an election", .uses_map = true,
+         .examples = "elect scheduler -- ./scheduler",
+         OPTIONS (S_LEASE,
+                  STRING ("identity", "TEXT", s_options.identity,
+                          "How this candidate appears to observers (default: host:pid)"),
+                  WAIT (s_options.wait_ms)))
 {
-    zgrid_lock_options_t options = s_lock_options (self);
+    zgrid_lock_options_t options = s_lock_options ();
     zgrid_lock_t *lock;
-    int status = zgrid_election_campaign (&lock, self->client, s_election_map (self), self->operands[0],
+    int status = zgrid_election_campaign (&lock, tool->client, s_election_map (tool), tool->operands[0],
                                           &options);
     if (status == ZGRID_LOCKED)
-        return tool_report (self, status, "another candidate is still the leader; see zgrid leader");
-    return status == ZGRID_OK ? s_run_with (self, lock) : tool_fail_client (self, status);
+        return tool_report (tool, status, "another candidate is still the leader; see zgrid leader");
+    return status == ZGRID_OK ? s_run_with (tool, lock) : tool_fail_client (tool, status);
 }
 
 static int
@@ -269,16 +285,16 @@ s_print_leader (const tool_t *self, const zgrid_leader_t *leader)
 static int
 s_follow_leader (const tool_t *self, zgrid_observer_t *observer)
 {
-    double until = progress_now () + (double) self->wait_ms / 1000;
-    for (uint64_t count = 0; !self->count || count < self->count; count++) {
+    double until = progress_now () + (double) s_options.wait_ms / 1000;
+    for (uint64_t count = 0; !s_options.count || count < s_options.count; count++) {
         double left_ms = (until - progress_now ()) * 1000;
         zgrid_leader_t leader;
         int status = zgrid_observer_next (observer, &leader,
-                                          !self->wait_ms ? -1
-                                          : left_ms > 0  ? (int) left_ms
-                                                         : 0);
+                                          !s_options.wait_ms ? -1
+                                          : left_ms > 0      ? (int) left_ms
+                                                             : 0);
         if (status == ZGRID_TIMEOUT)
-            return self->count ? EXIT_UNREACHABLE : EXIT_DONE;
+            return s_options.count ? EXIT_UNREACHABLE : EXIT_DONE;
         if (status != ZGRID_OK)
             return tool_fail_client (self, status);
         if (s_print_leader (self, &leader) != EXIT_DONE || fflush (stdout) != 0)
@@ -287,22 +303,24 @@ s_follow_leader (const tool_t *self, zgrid_observer_t *observer)
     return EXIT_DONE;
 }
 
-int
-command_leader (tool_t *self)
+COMMAND (leader, HELP_ELECTIONS + 2, 1, 1, "NAME [--watch [--count N] [--wait TIME]]",
+         "Show or follow the leader of an election", .uses_map = true, .examples = "leader scheduler --watch",
+         OPTIONS (WAIT (s_options.wait_ms), COUNT (s_options.count, "Stop after N updates"),
+                  FLAG ("watch", s_options.watch, "Keep showing changes until interrupted")))
 {
-    if (!self->watch && (self->count || self->wait_ms))
-        return tool_complain (self, "--count and --wait require --watch");
+    if (!s_options.watch && (s_options.count || s_options.wait_ms))
+        return tool_complain (tool, "--count and --wait require --watch");
     zgrid_observer_t *observer = NULL;
     zgrid_leader_t leader;
-    int status = self->watch
-                     ? zgrid_observer_new (&observer, self->client, s_election_map (self), self->operands[0])
-                     : zgrid_election_leader (self->client, s_election_map (self), self->operands[0],
+    int status = s_options.watch
+                     ? zgrid_observer_new (&observer, tool->client, s_election_map (tool), tool->operands[0])
+                     : zgrid_election_leader (tool->client, s_election_map (tool), tool->operands[0],
                                               &leader);
     if (status == ZGRID_NOTFOUND)
-        return tool_report (self, status, "the election has no leader");
+        return tool_report (tool, status, "the election has no leader");
     if (status != ZGRID_OK)
-        return tool_fail_client (self, status);
-    int code = self->watch ? s_follow_leader (self, observer) : s_print_leader (self, &leader);
+        return tool_fail_client (tool, status);
+    int code = s_options.watch ? s_follow_leader (tool, observer) : s_print_leader (tool, &leader);
     zgrid_observer_destroy (&observer);
     return code;
 }

@@ -132,7 +132,7 @@ s_matters (const s_impact_t *self, unsigned number)
                || map_change_is_stricter (self->before, self->after, MAP_SETTING_policy));
 }
 
-void
+bool
 map_impact_announce (const tool_t *tool, json_t *cluster, const char *map, const map_settings_t *before,
                      const map_settings_t *after)
 {
@@ -154,6 +154,5 @@ map_impact_announce (const tool_t *tool, json_t *cluster, const char *map, const
         } else if (self.entries)
             removes_most |= removal_is_most (s_announce (&self, number, setting), self.entries);
     }
-    if (removes_most)
-        removal_count_down (tool, NULL, NULL);
+    return removes_most;
 }

@@ -6,9 +6,9 @@
 #include "cluster/view.h"
 #include "zgrid-tool.h"
 
-//  Prints a warning for each setting that will affect the map's entries, and counts down if most of them
+//  Prints a warning for each setting that will affect the map's entries, and returns true if most of them
 //  would go. `cluster` is the reply to CLUSTER, or NULL if that is not available.
-void
+bool
 map_impact_announce (const tool_t *tool, json_t *cluster, const char *map, const map_settings_t *before,
                      const map_settings_t *after);
 

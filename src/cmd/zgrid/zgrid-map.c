@@ -6,8 +6,15 @@
 
 #include "cluster/map_change.h"
 #include "zgrid-cluster.h"
+#include "zgrid-commands.h"
 #include "zgrid-map-impact.h"
+#include "zgrid-removal.h"
 #include "zgrid-text-table.h"
+
+static struct {
+    bool yes, all;
+    const char *mode, *min_sync;
+} s_options;
 
 //  ------------------------------------------------------------------------------------------------
 //  Showing
@@ -118,7 +125,7 @@ s_show (tool_t *self, const char *name)
     if (!complete)
         tool_warn (self, "a member did not answer, so sizes are unknown and maps may be missing");
     size_t index;
-    for (index = json_array_size (list); !name && !self->all && index-- > 0;)
+    for (index = json_array_size (list); !name && !s_options.all && index-- > 0;)
         if (map_is_internal (zgrid_str (cluster_text (json_array_get (list, index), "name"))))
             json_array_remove (list, index);
     if (self->json) {
@@ -200,8 +207,10 @@ s_apply (tool_t *self, const char *const *words, size_t count)
     map_settings_t before, after;
     json_t *cluster = cluster_fetch (self->client, self->map, NULL, &status);
     bool is_valid = s_predict (cluster, words, count, &before, &after);
-    if (is_valid && before.mode == after.mode) // A map with entries cannot change its mode
-        map_impact_announce (self, cluster, words[1], &before, &after);
+    //  A map with entries cannot change its mode.
+    if (is_valid && before.mode == after.mode
+        && map_impact_announce (self, cluster, words[1], &before, &after))
+        removal_count_down (s_options.yes, NULL, NULL);
     json_decref (cluster);
     int code = cluster_carry_out (self, words, count);
     for (unsigned number = 0; is_valid && code == EXIT_DONE && number < MAP_SETTINGS; number++) {
@@ -235,31 +244,40 @@ s_set (tool_t *self, const char *name, const char *const *pairs, int count)
     return s_apply (self, words, 2 + (size_t) count);
 }
 
-int
-command_map (tool_t *self)
+COMMAND (map, HELP_ADMIN + 3, 1, -1,
+         "create MAP [--mode cp|ap] [--min-sync N] | map set MAP SETTING VALUE... [--yes] | map reset MAP |"
+         " map revert MAP | map list [--all] | map show MAP",
+         "Create, list and configure maps",
+         .examples = "map create cache --mode ap\nmap set sessions ttl 30m",
+         OPTIONS (FLAG ("yes", s_options.yes, "Skip the countdown before entries are deleted"),
+                  FLAG ("all", s_options.all, "Include internal maps"),
+                  STRING ("mode", "cp|ap", s_options.mode,
+                          "Prefer consistency (cp) or availability (ap) in a network partition"),
+                  STRING ("min-sync", "N", s_options.min_sync,
+                          "Reject writes while fewer than N replicas are in sync")))
 {
-    const char *verb = self->operands[0], *name = self->operand_count > 1 ? self->operands[1] : NULL;
-    bool create = strcmp (verb, "create") == 0, one = self->operand_count == 2;
-    if (!create && (self->mode || self->min_sync))
-        return tool_complain (self, "--mode and --min-sync are only valid with map create");
-    if (self->all && strcmp (verb, "list") != 0)
-        return tool_complain (self, "--all is only valid with map list");
-    if (self->yes && strcmp (verb, "set") != 0)
-        return tool_complain (self, "--yes is only valid with map set");
+    const char *verb = tool->operands[0], *name = tool->operand_count > 1 ? tool->operands[1] : NULL;
+    bool create = strcmp (verb, "create") == 0, one = tool->operand_count == 2;
+    if (!create && (s_options.mode || s_options.min_sync))
+        return tool_complain (tool, "--mode and --min-sync are only valid with map create");
+    if (s_options.all && strcmp (verb, "list") != 0)
+        return tool_complain (tool, "--all is only valid with map list");
+    if (s_options.yes && strcmp (verb, "set") != 0)
+        return tool_complain (tool, "--yes is only valid with map set");
     if (create && one) {
-        const char *pairs[] = { "mode", self->mode ? self->mode : "cp", "min_sync",
-                                self->min_sync ? self->min_sync : "1" };
-        return s_set (self, name, pairs, 4);
+        const char *pairs[] = { "mode", s_options.mode ? s_options.mode : "cp", "min_sync",
+                                s_options.min_sync ? s_options.min_sync : "1" };
+        return s_set (tool, name, pairs, 4);
     }
-    if (strcmp (verb, "set") == 0 && self->operand_count > 3)
-        return s_set (self, name, self->operands + 2, self->operand_count - 2);
+    if (strcmp (verb, "set") == 0 && tool->operand_count > 3)
+        return s_set (tool, name, tool->operands + 2, tool->operand_count - 2);
     if ((strcmp (verb, "reset") == 0 || strcmp (verb, "revert") == 0) && one)
-        return cluster_carry_out (self, (const char *[]) { "map", name, verb }, 3);
+        return cluster_carry_out (tool, (const char *[]) { "map", name, verb }, 3);
     if (strcmp (verb, "show") == 0 && one)
-        return s_show (self, name);
+        return s_show (tool, name);
     if (strcmp (verb, "list") == 0 && !name)
-        return s_show (self, NULL);
-    return tool_complain (self,
+        return s_show (tool, NULL);
+    return tool_complain (tool,
                           "usage: zgrid map create NAME [--mode cp|ap] [--min-sync N] | "
                           "set NAME SETTING VALUE... [--yes] | reset NAME | revert NAME | show NAME | list");
 }

@@ -8,12 +8,22 @@
 
 #include "cluster/view.h"
 #include "zgrid-cluster.h"
+#include "zgrid-commands.h"
 #include "zgrid-migration-progress.h"
 #include "zgrid-progress.h"
 #include "zgrid-text-table.h"
 
 #define SILENCE_MAX 60.0 // Seconds without an answer after which waiting ends
 #define SETTLE 5.0       // Seconds after which the server knows the coordinator's decision
+
+static struct {
+    bool no_wait, cancel, dry_run, pause, resume, unpin;
+    const char *rate;
+    uint64_t wait_ms;
+} s_options;
+
+#define S_NO_WAIT                                                                                            \
+    FLAG ("no-wait", s_options.no_wait, "Return without waiting for data to move", .excludes = "wait")
 
 //  Returns the exit code when it is finished; -1: not yet. `why` becomes the message.
 typedef int (judge_fn) (void *arg, json_t *tree, migration_progress_sample_t *sample, char *why, size_t room);
@@ -45,7 +55,7 @@ static bool
 s_request_again (const progress_wait_t *self, migration_progress_t *watch, double since, double until)
 {
     double now = progress_now ();
-    if ((self->tool->wait_ms && now >= until) || now - since > SILENCE_MAX)
+    if ((s_options.wait_ms && now >= until) || now - since > SILENCE_MAX)
         return false;
     migration_progress_sample_t sample = watch->last;
     snprintf (sample.waits, sizeof sample.waits, "a reply from the server");
@@ -61,7 +71,7 @@ s_wait (progress_wait_t *self, FILE *out)
     migration_progress_t watch;
     char why[512] = "";
     int code = -1, shown = EXIT_DONE;
-    double heard = progress_now (), until = heard + (double) tool->wait_ms / 1000;
+    double heard = progress_now (), until = heard + (double) s_options.wait_ms / 1000;
     migration_progress_begin (&watch, tool, out);
     while (code < 0 && shown == EXIT_DONE) {
         int status;
@@ -70,13 +80,13 @@ s_wait (progress_wait_t *self, FILE *out)
             heard = progress_now ();
             migration_progress_sample_t sample = migration_progress_sample (&watch, tree);
             code = self->judge (self->arg, tree, &sample, why, sizeof why);
-            if (code < 0 && tool->wait_ms && progress_now () >= until) {
+            if (code < 0 && s_options.wait_ms && progress_now () >= until) {
                 code = EXIT_UNREACHABLE;
                 snprintf (why, sizeof why,
                           sample.left ? "not finished after %" PRIu64
                                         " ms; migration continues in the background"
                                       : "stopped waiting after %" PRIu64 " ms; no migration is left",
-                          tool->wait_ms);
+                          s_options.wait_ms);
             }
             shown = migration_progress_show (&watch, &sample, code >= 0);
         } else if (tool_exit_code (status) != EXIT_UNREACHABLE
@@ -209,35 +219,37 @@ s_judge_drain (void *arg, json_t *tree, migration_progress_sample_t *sample, cha
     return EXIT_NO;
 }
 
-int
-command_drain (tool_t *self)
+COMMAND (drain, HELP_ADMIN + 4, 1, 1, "MEMBER [--no-wait | --wait TIME] | drain --cancel MEMBER",
+         "Move all data off a member and remove it from the cluster", .examples = "drain n3 --wait 10m",
+         OPTIONS (WAIT (s_options.wait_ms), S_NO_WAIT,
+                  FLAG ("cancel", s_options.cancel, "Cancel the drain and keep the member")))
 {
-    if (self->cancel && (self->no_wait || self->wait_ms))
-        return tool_complain (self, "--cancel cannot be used with --wait or --no-wait");
+    if (s_options.cancel && (s_options.no_wait || s_options.wait_ms))
+        return tool_complain (tool, "--cancel cannot be used with --wait or --no-wait");
     zgrid_entry_t entry;
-    drain_t drain = { .name = self->operands[0], .since = progress_now () };
+    drain_t drain = { .name = tool->operands[0], .since = progress_now () };
     int code = EXIT_DONE;
-    json_t *tree = cluster_read (self, &code);
+    json_t *tree = cluster_read (tool, &code);
     if (!tree)
         return code;
     char why[512];
     if (s_has_twins (tree, drain.name, why, sizeof why)) {
         json_decref (tree);
-        return s_print_result (self, EXIT_NO, why);
+        return s_print_result (tool, EXIT_NO, why);
     }
     bool stays = s_follow (&drain, tree) && !s_has_heir (tree, drain.id);
     json_decref (tree);
-    if (self->cancel)
-        return cluster_carry_out (self, (const char *[]) { "drain", drain.name, "cancel" }, 3);
+    if (s_options.cancel)
+        return cluster_carry_out (tool, (const char *[]) { "drain", drain.name, "cancel" }, 3);
     if (stays)
-        return s_print_result (self, EXIT_NO, "no other member can take over its data");
+        return s_print_result (tool, EXIT_NO, "no other member can take over its data");
     const char *words[] = { "drain", drain.name };
-    if (self->no_wait)
-        return cluster_carry_out (self, words, 2);
-    int status = cluster_order (self, words, 2, &entry);
+    if (s_options.no_wait)
+        return cluster_carry_out (tool, words, 2);
+    int status = cluster_order (tool, words, 2, &entry);
     if (status != ZGRID_OK)
-        return cluster_refused (self, status, &entry);
-    progress_wait_t wait = { self, s_judge_drain, &drain };
+        return cluster_refused (tool, status, &entry);
+    progress_wait_t wait = { tool, s_judge_drain, &drain };
     return s_wait (&wait, stderr);
 }
 
@@ -323,53 +335,60 @@ s_order (tool_t *self, const char *word, const char *value, int64_t *number)
     return EXIT_DONE;
 }
 
-int
-command_rebalance (tool_t *self)
+COMMAND (rebalance, HELP_ADMIN + 5, 0, 0,
+         "[--dry-run] | rebalance [--rate BYTES] [--pause | --resume] [--no-wait | --wait TIME]",
+         "Spread data evenly across the members", .examples = "rebalance --rate 8M",
+         OPTIONS (WAIT (s_options.wait_ms, .overridden_by = "pause"), S_NO_WAIT,
+                  FLAG ("dry-run", s_options.dry_run, "Print what would be done, and change nothing"),
+                  STRING ("rate", "BYTES", s_options.rate,
+                          "Rate limit in bytes per second per member (0: no limit)"),
+                  FLAG ("pause", s_options.pause, "Pause rebalancing"),
+                  FLAG ("resume", s_options.resume, "Resume rebalancing")))
 {
     int64_t number = 0;
-    bool orders = self->rate || self->pause || self->resume;
-    if (self->dry_run && (orders || self->no_wait || self->wait_ms))
-        return tool_complain (self, "--dry-run cannot be used with other rebalance options");
-    if (self->pause && self->resume)
-        return tool_complain (self, "--pause and --resume cannot be used together");
+    bool orders = s_options.rate || s_options.pause || s_options.resume;
+    if (s_options.dry_run && (orders || s_options.no_wait || s_options.wait_ms))
+        return tool_complain (tool, "--dry-run cannot be used with other rebalance options");
+    if (s_options.pause && s_options.resume)
+        return tool_complain (tool, "--pause and --resume cannot be used together");
     uint64_t rate = 0;
-    if (self->rate && !tool_size (self->rate, INT64_MAX, &rate))
+    if (s_options.rate && !tool_size (s_options.rate, INT64_MAX, &rate))
         return tool_complain (
-            self, "--rate must be in bytes per second (such as 8M or 8000000, or 0 for no limit), not %s",
-            self->rate);
+            tool, "--rate must be in bytes per second (such as 8M or 8000000, or 0 for no limit), not %s",
+            s_options.rate);
     char digits[24];
     snprintf (digits, sizeof digits, "%" PRIu64, rate);
-    if (self->dry_run)
-        return s_dry_run (self);
+    if (s_options.dry_run)
+        return s_dry_run (tool);
     rebalance_t rebalance = { .since = progress_now () };
     int code = EXIT_DONE;
-    json_t *tree = cluster_read (self, &code);
+    json_t *tree = cluster_read (tool, &code);
     if (!tree)
         return code;
     rebalance.version = cluster_number (tree, "version");
     bool paused = cluster_flag (json_object_get (tree, "moves"), "paused");
     json_decref (tree);
-    if (self->rate)
-        code = s_order (self, "rate", digits, &number);
-    if (code == EXIT_DONE && (self->pause || self->resume))
-        code = s_order (self, self->pause ? "pause" : "resume", NULL, &number);
+    if (s_options.rate)
+        code = s_order (tool, "rate", digits, &number);
+    if (code == EXIT_DONE && (s_options.pause || s_options.resume))
+        code = s_order (tool, s_options.pause ? "pause" : "resume", NULL, &number);
     if (code != EXIT_DONE)
         return code;
-    if (paused && !self->pause && !self->resume)
-        return s_print_result (self, EXIT_NO, "rebalancing is paused; use --resume to continue");
+    if (paused && !s_options.pause && !s_options.resume)
+        return s_print_result (tool, EXIT_NO, "rebalancing is paused; use --resume to continue");
     number = 0;
-    if (!self->pause)
-        code = s_order (self, NULL, NULL, &number);
+    if (!s_options.pause)
+        code = s_order (tool, NULL, NULL, &number);
     if (code != EXIT_DONE)
         return code;
-    if (self->pause || self->no_wait) {
-        if (self->json)
+    if (s_options.pause || s_options.no_wait) {
+        if (tool->json)
             return tool_print_json (json_pack ("{s:s, s:I}", "status", "OK", "moves", (json_int_t) number));
-        if (!self->pause)
+        if (!s_options.pause)
             printf ("%" PRId64 " moves\n", number);
         return EXIT_DONE;
     }
-    progress_wait_t wait = { self, s_judge_rebalance, &rebalance };
+    progress_wait_t wait = { tool, s_judge_rebalance, &rebalance };
     return s_wait (&wait, stderr);
 }
 
@@ -421,31 +440,35 @@ s_judge_move (void *arg, json_t *brief, migration_progress_sample_t *sample, cha
     return done ? EXIT_DONE : failed ? EXIT_NO : -1;
 }
 
-int
-command_move (tool_t *self)
+COMMAND (move, HELP_ADMIN + 6, 1, 3,
+         "PARTITION MEMBER MEMBER [--no-wait | --wait TIME] | move PARTITION --unpin",
+         "Move a partition's replica from one member to another", .examples = "move 7 n1 n3",
+         OPTIONS (WAIT (s_options.wait_ms),
+                  FLAG ("unpin", s_options.unpin, "Let rebalancing move the partition again"), S_NO_WAIT))
 {
-    move_t move = { .tool = self, .since = progress_now () };
-    if (!tool_integer (self->operands[0], 0, INT32_MAX, &move.partition))
-        return tool_complain (self, "the partition must be a number; `zgrid owner KEY` shows that of a key");
-    if (self->unpin ? self->operand_count != 1 || self->no_wait || self->wait_ms : self->operand_count != 3)
-        return tool_complain (self, "expected move PARTITION FROM TO, or move PARTITION --unpin");
-    if (self->unpin)
-        return cluster_carry_out (self, (const char *[]) { "unpin", self->operands[0] }, 2);
-    const char *words[] = { "move", self->operands[0], self->operands[1], self->operands[2] };
-    if (self->no_wait)
-        return cluster_carry_out (self, words, 4);
+    move_t move = { .tool = tool, .since = progress_now () };
+    if (!tool_integer (tool->operands[0], 0, INT32_MAX, &move.partition))
+        return tool_complain (tool, "the partition must be a number; `zgrid owner KEY` shows that of a key");
+    if (s_options.unpin ? tool->operand_count != 1 || s_options.no_wait || s_options.wait_ms
+                        : tool->operand_count != 3)
+        return tool_complain (tool, "expected move PARTITION FROM TO, or move PARTITION --unpin");
+    if (s_options.unpin)
+        return cluster_carry_out (tool, (const char *[]) { "unpin", tool->operands[0] }, 2);
+    const char *words[] = { "move", tool->operands[0], tool->operands[1], tool->operands[2] };
+    if (s_options.no_wait)
+        return cluster_carry_out (tool, words, 4);
     int code = EXIT_DONE;
-    json_t *tree = cluster_read (self, &code);
+    json_t *tree = cluster_read (tool, &code);
     if (!tree)
         return code;
     snprintf (move.from, sizeof move.from, "%s", cluster_text (s_find (tree, words[2]), "name"));
     snprintf (move.to, sizeof move.to, "%s", cluster_text (s_find (tree, words[3]), "name"));
     json_decref (tree);
     zgrid_entry_t entry;
-    int status = cluster_order (self, words, 4, &entry);
+    int status = cluster_order (tool, words, 4, &entry);
     if (status != ZGRID_OK)
-        return cluster_refused (self, status, &entry);
-    progress_wait_t wait = { self, s_judge_move, &move };
+        return cluster_refused (tool, status, &entry);
+    progress_wait_t wait = { tool, s_judge_move, &move };
     return s_wait (&wait, stderr);
 }
 
@@ -464,8 +487,9 @@ s_judge_never (void *arg, json_t *tree, migration_progress_sample_t *sample, cha
 }
 
 int
-moves_watch (tool_t *self)
+moves_watch (tool_t *self, uint64_t wait_ms)
 {
+    s_options.wait_ms = wait_ms;
     progress_wait_t wait = { self, s_judge_never, NULL };
     return s_wait (&wait, stdout);
 }

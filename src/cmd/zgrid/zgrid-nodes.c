@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "wire/slot.h"
 #include "zgrid-cluster.h"
+#include "zgrid-commands.h"
 #include "zgrid-context.h"
 #include "zgrid-migration-progress.h"
 #include "zgrid-progress.h"
@@ -18,28 +19,32 @@
 
 #define NOBODY 0xffff // Owner of a partition that has none
 
-int
-command_ping (tool_t *self)
+static struct {
+    bool watch;
+    uint64_t wait_ms;
+} s_options;
+
+COMMAND (ping, HELP_MONITORING + 1, 0, 0, "", "Measure the round-trip time to the server")
 {
     zgrid_bytes_t value = zgrid_str ("ping");
     zgrid_entry_t entry;
     double start = progress_now ();
-    int status = zgrid_client_call (self->client, "PING", self->map, NULL, &value, NULL, &entry);
+    int status = zgrid_client_call (tool->client, "PING", tool->map, NULL, &value, NULL, &entry);
     double took = (progress_now () - start) * 1000;
     if (status != ZGRID_OK)
-        return tool_fail_client (self, status);
+        return tool_fail_client (tool, status);
     if (!entry.has_value || entry.value.size != value.size
         || memcmp (entry.value.data, value.data, value.size))
-        return tool_report (self, ZGRID_WRONGTYPE,
+        return tool_report (tool, ZGRID_WRONGTYPE,
                             "invalid reply: PING did not echo the value that was sent");
     client_key_t key;
     buf_t why = BUF_INIT;
-    bool is_from_key = server_is_in_key_file (self->endpoint)
+    bool is_from_key = server_is_in_key_file (tool->endpoint)
                        && context_read_key (&why, server_key (NULL), &key) && *key.endpoints;
-    const char *endpoints = is_from_key ? key.endpoints : self->endpoint;
+    const char *endpoints = is_from_key ? key.endpoints : tool->endpoint;
     sodium_memzero (&key.secret, sizeof key.secret);
     buf_clear (&why);
-    if (self->json)
+    if (tool->json)
         return tool_print_json (json_pack ("{s:s, s:f}", "endpoint", endpoints, "ms", took));
     printf ("%s answered in %.3f ms\n", endpoints, took);
     return EXIT_DONE;
@@ -106,20 +111,19 @@ s_print_routes (json_t *tree, json_t *owners)
     text_table_print (&table, stdout);
 }
 
-int
-command_routes (tool_t *self)
+COMMAND (routes, HELP_MONITORING + 13, 0, 0, "", "List the endpoints that serve partitions")
 {
     int code = EXIT_DONE;
-    json_t *tree = s_request (self, "ROUTES", &code);
+    json_t *tree = s_request (tool, "ROUTES", &code);
     if (!tree)
         return code;
     json_t *owners = s_owners (tree);
     if (!owners) {
         json_decref (tree);
-        return tool_report (self, ZGRID_WRONGTYPE, "invalid reply: the routing table is missing");
+        return tool_report (tool, ZGRID_WRONGTYPE, "invalid reply: the routing table is missing");
     }
     json_object_set_new (tree, "owners", owners);
-    if (self->json)
+    if (tool->json)
         return tool_print_json (tree);
     s_print_routes (tree, owners);
     json_decref (tree);
@@ -151,15 +155,14 @@ s_has_status (json_t *tree, const char *name, const char *status)
     return false;
 }
 
-int
-command_members (tool_t *self)
+COMMAND (members, HELP_STATE + 1, 0, 0, "", "List the members of the cluster")
 {
     int code = EXIT_DONE;
-    json_auto_t *tree = cluster_read (self, &code);
+    json_auto_t *tree = cluster_read (tool, &code);
     if (!tree)
         return code;
     json_t *members = json_object_get (tree, "members"), *member;
-    if (self->json)
+    if (tool->json)
         return tool_print_json (json_incref (members));
     size_t index;
     text_table_t table = { 0 };
@@ -244,16 +247,15 @@ s_row_of (json_t *tree, json_int_t partition)
     return NULL;
 }
 
-int
-command_partitions (tool_t *self)
+COMMAND (partitions, HELP_STATE + 2, 0, 0, "", "List the primary and replicas of each partition")
 {
     int code = EXIT_DONE;
-    json_auto_t *tree = cluster_read (self, &code);
+    json_auto_t *tree = cluster_read (tool, &code);
     if (!tree)
         return code;
     json_t *rows = json_object_get (tree, "table"), *row;
     size_t names = strlen ("PRIMARY"), index;
-    if (self->json) {
+    if (tool->json) {
         json_t *list = json_array ();
         json_array_foreach (rows, index, row) json_array_append_new (list, s_row_json (tree, row));
         return tool_print_json (list);
@@ -274,25 +276,25 @@ command_partitions (tool_t *self)
     return EXIT_DONE;
 }
 
-int
-command_owner (tool_t *self)
+COMMAND (owner, HELP_STATE + 3, 1, 1, "KEY", "Show which member is the primary for a key",
+         .examples = "owner user:7")
 {
     int code = EXIT_DONE;
-    json_t *tree = cluster_read (self, &code);
+    json_t *tree = cluster_read (tool, &code);
     if (!tree)
         return code;
     json_int_t partitions = cluster_number (tree, "partitions");
     json_t *row = NULL;
     if (partitions >= 1 && partitions <= (json_int_t) SLOT_COUNT) {
-        bytes_t key = { (const uint8_t *) self->operands[0], strlen (self->operands[0]) };
+        bytes_t key = { (const uint8_t *) tool->operands[0], strlen (tool->operands[0]) };
         row = s_row_of (tree, (json_int_t) slot_partition (slot_of_key (key), (uint32_t) partitions));
     }
     if (!row) {
         json_decref (tree);
-        return tool_report (self, ZGRID_WRONGTYPE, "invalid reply: the key's partition is missing");
+        return tool_report (tool, ZGRID_WRONGTYPE, "invalid reply: the key's partition is missing");
     }
     const char *state = s_row_state (tree, row);
-    if (self->json)
+    if (tool->json)
         code = tool_print_json (s_row_json (tree, row));
     else {
         tool_print_escaped (zgrid_str (s_name_or_none (json_array_get (row, 2))));
@@ -362,18 +364,20 @@ s_print_status (json_t *tree)
     text_table_print (&table, stdout);
 }
 
-int
-command_status (tool_t *self)
+COMMAND (status, HELP_STATE + 4, 0, 0, "[--watch [--wait TIME]]", "Show a summary of the cluster",
+         .examples = "status --watch",
+         OPTIONS (WAIT (s_options.wait_ms),
+                  FLAG ("watch", s_options.watch, "Keep showing changes until interrupted")))
 {
     int code = EXIT_DONE;
-    if (self->wait_ms && !self->watch)
-        return tool_complain (self, "--wait requires --watch");
-    if (self->watch)
-        return moves_watch (self);
-    json_t *tree = cluster_read (self, &code);
+    if (s_options.wait_ms && !s_options.watch)
+        return tool_complain (tool, "--wait requires --watch");
+    if (s_options.watch)
+        return moves_watch (tool, s_options.wait_ms);
+    json_t *tree = cluster_read (tool, &code);
     if (!tree)
         return code;
-    if (self->json) {
+    if (tool->json) {
         //  Longer lists have their own commands
         json_object_del (tree, "table");
         json_object_del (tree, "unavailable");

@@ -176,15 +176,16 @@ s_print_text (const char *text)
 }
 
 int
-plugin_judge (tool_t *self, json_t *tree, double took_ms, const json_t *faults)
+plugin_judge (tool_t *self, json_t *tree, double took_ms, const json_t *faults, const char *warning_limits,
+              const char *critical_limits)
 {
     s_figure_t figures[S_FIGURES] = {
         [S_MEMBERS] = { .name = "members", .unit = "" }, [S_SHORT] = { .name = "short", .unit = "" },
         [S_LOST] = { .name = "lost", .unit = "" },       [S_MEMORY] = { .name = "memory", .unit = "B" },
         [S_ANSWER] = { .name = "answer", .unit = "ms" },
     };
-    if (!s_read_limits (self, figures, self->warning, false)
-        || !s_read_limits (self, figures, self->critical, true))
+    if (!s_read_limits (self, figures, warning_limits, false)
+        || !s_read_limits (self, figures, critical_limits, true))
         return PLUGIN_UNKNOWN;
     json_t *health = cluster_health (tree);
     figures[S_MEMBERS].value = s_members (tree);

@@ -4,11 +4,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "zgrid-input-lines.h"
+#include "zgrid-commands.h"
 #include "zgrid-dead-letters.h"
+#include "zgrid-input-lines.h"
 
 #define BATCH_JOBS 1000
 #define BATCH_BYTES 32768
+
+static struct {
+    bool raw;
+    const char *reason;
+    uint64_t lease_ms, delay_ms, max_attempts, wait_ms, count;
+} s_options;
 
 static zgrid_bytes_t
 s_key (const tool_t *self)
@@ -43,7 +50,7 @@ s_flush (const tool_t *self, push_batch_t *batch)
     if (batch->count == 0)
         return ZGRID_OK;
     int status = zgrid_push_delayed (self->client, self->map, s_key (self), batch->values, batch->count,
-                                     self->delay_ms, &batch->length);
+                                     s_options.delay_ms, &batch->length);
     if (status == ZGRID_OK)
         batch->pushed += batch->count;
     batch->count = batch->size = 0;
@@ -124,8 +131,8 @@ s_push (const tool_t *self)
     int code = EXIT_USAGE;
     if (valid) {
         uint64_t length;
-        int status = zgrid_push_delayed (self->client, self->map, s_key (self), values, count, self->delay_ms,
-                                         &length);
+        int status = zgrid_push_delayed (self->client, self->map, s_key (self), values, count,
+                                         s_options.delay_ms, &length);
         code = status == ZGRID_OK ? s_print_pushed (self, count, length) : tool_fail_client (self, status);
     }
     free (input);
@@ -141,8 +148,9 @@ s_take (const tool_t *self)
 {
     zgrid_job_t job;
     uint32_t attempts;
-    int status = zgrid_take_counted (self->client, self->map, s_key (self), self->lease_ms,
-                                     (int) self->wait_ms, (uint32_t) self->max_attempts, &job, &attempts);
+    int status = zgrid_take_counted (self->client, self->map, s_key (self), s_options.lease_ms,
+                                     (int) s_options.wait_ms, (uint32_t) s_options.max_attempts, &job,
+                                     &attempts);
     if (status == ZGRID_NOTFOUND)
         return tool_report (self, status, "the queue is empty");
     if (status != ZGRID_OK)
@@ -150,13 +158,14 @@ s_take (const tool_t *self)
     if (!self->json) {
         puts (job.receipt);
         terminal_write (stdout, job.value);
-        if (!self->raw)
+        if (!s_options.raw)
             putchar ('\n');
         return EXIT_DONE;
     }
     json_t *object = json_pack ("{s:s, s:I}", "receipt", job.receipt, "lease_ms", (json_int_t) job.lease_ms);
     if (object && json_set_bytes (object, "value", job.value)
-        && (!self->max_attempts || json_object_set_new (object, "attempts", json_integer (attempts)) == 0))
+        && (!s_options.max_attempts
+            || json_object_set_new (object, "attempts", json_integer (attempts)) == 0))
         return tool_print_json (object);
     json_decref (object);
     return tool_fail (self, ZGRID_NOMEM, NULL);
@@ -200,7 +209,7 @@ static int
 s_release (const tool_t *self)
 {
     return s_report (self, zgrid_release_failed (self->client, self->map, s_key (self), self->operands[2],
-                                                 self->delay_ms, self->reason));
+                                                 s_options.delay_ms, s_options.reason));
 }
 
 static int
@@ -242,36 +251,54 @@ s_stats (const tool_t *self)
     return EXIT_DONE;
 }
 
-int
-command_queue (tool_t *self)
+static int
+s_dead (const tool_t *self)
+{
+    return dead_letters_print (self, s_options.count);
+}
+
+COMMAND (
+    queue, HELP_QUEUES + 1, 1, -1,
+    "push KEY [VALUE...] [--delay TIME] | queue take KEY [--lease TIME] [--wait TIME] [--max-attempts "
+    "N] [--raw] | queue ack KEY RECEIPT | queue extend KEY RECEIPT TIME | queue release KEY RECEIPT "
+    "[--delay TIME] [--reason TEXT] | queue length KEY | queue stats KEY | queue dead KEY [--count N]",
+    "Push, take and acknowledge the jobs of a queue", .uses_map = true,
+    .examples = "queue push mail welcome:ann\nqueue take mail --wait 10s\nqueue ack mail $receipt",
+    OPTIONS (FLAG ("raw", s_options.raw, "Do not print a newline after the value", .overridden_by = "json"),
+             TIME ("lease", s_options.lease_ms, 3600000, "How long the job is held unless it is extended"),
+             TIME ("delay", s_options.delay_ms, INT64_MAX, "Keep the job from workers for this time"),
+             NUMBER ("max-attempts", "N", s_options.max_attempts, 65535, "1 to 65535",
+                     "Move the job to the dead-letter queue after N failed attempts"),
+             STRING ("reason", "TEXT", s_options.reason,
+                     "Why the job failed, which it keeps if it becomes a dead letter"),
+             WAIT (s_options.wait_ms), COUNT (s_options.count, "List at most N dead letters")))
 {
     static const struct {
         const char *name;
         int operands; // Including the name. The subcommand push accepts more
-        int (*run) (const tool_t *self);
-    } subcommands[] = { { "push", 2, s_push },       { "take", 2, s_take },
-                        { "ack", 3, s_ack },         { "extend", 4, s_extend },
-                        { "release", 3, s_release }, { "length", 2, s_length },
-                        { "stats", 2, s_stats },     { "dead", 2, dead_letters_print } };
+        int (*run) (const tool_t *tool);
+    } subcommands[] = { { "push", 2, s_push },     { "take", 2, s_take },       { "ack", 3, s_ack },
+                        { "extend", 4, s_extend }, { "release", 3, s_release }, { "length", 2, s_length },
+                        { "stats", 2, s_stats },   { "dead", 2, s_dead } };
     for (size_t at = 0; at < sizeof subcommands / sizeof subcommands[0]; at++) {
-        if (strcmp (self->operands[0], subcommands[at].name) != 0)
+        if (strcmp (tool->operands[0], subcommands[at].name) != 0)
             continue;
-        int extra = self->operand_count - subcommands[at].operands;
+        int extra = tool->operand_count - subcommands[at].operands;
         if (extra < 0 || (extra > 0 && subcommands[at].run != s_push))
-            return tool_complain (self, "wrong number of arguments for queue %s; see zgrid help queue",
+            return tool_complain (tool, "wrong number of arguments for queue %s; see zgrid help queue",
                                   subcommands[at].name);
         if (subcommands[at].run != s_take
-            && (self->lease_ms || self->wait_ms || self->max_attempts || self->raw))
-            return tool_complain (self, "only queue take accepts --lease, --wait, --max-attempts and --raw");
-        if (subcommands[at].run != s_push && subcommands[at].run != s_release && self->delay_ms)
-            return tool_complain (self, "only queue push and queue release accept --delay");
-        if (subcommands[at].run != s_release && self->reason)
-            return tool_complain (self, "only queue release accepts --reason");
-        if (subcommands[at].run != dead_letters_print && self->count)
-            return tool_complain (self, "only queue dead accepts --count");
-        return subcommands[at].run (self);
+            && (s_options.lease_ms || s_options.wait_ms || s_options.max_attempts || s_options.raw))
+            return tool_complain (tool, "only queue take accepts --lease, --wait, --max-attempts and --raw");
+        if (subcommands[at].run != s_push && subcommands[at].run != s_release && s_options.delay_ms)
+            return tool_complain (tool, "only queue push and queue release accept --delay");
+        if (subcommands[at].run != s_release && s_options.reason)
+            return tool_complain (tool, "only queue release accepts --reason");
+        if (subcommands[at].run != s_dead && s_options.count)
+            return tool_complain (tool, "only queue dead accepts --count");
+        return subcommands[at].run (tool);
     }
     return tool_complain (
-        self, "expected push, take, ack, extend, release, length, stats or dead after queue, not %s",
-        self->operands[0]);
+        tool, "expected push, take, ack, extend, release, length, stats or dead after queue, not %s",
+        tool->operands[0]);
 }

@@ -86,9 +86,9 @@ removal_announce_at (const tool_t *tool, zgrid_client_t *client, const char *url
 }
 
 bool
-removal_count_down (const tool_t *tool, removal_tick_fn *tick, void *arg)
+removal_count_down (bool yes, removal_tick_fn *tick, void *arg)
 {
-    if (tool->yes || !terminal_is_attached (stderr))
+    if (yes || !terminal_is_attached (stderr))
         return true;
     bool good = true;
     for (unsigned left = COUNTDOWN_SECONDS; good && left > 0; left--) {

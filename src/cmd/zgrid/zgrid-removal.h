@@ -26,7 +26,7 @@ removal_is_most (uint64_t removed, uint64_t entries)
 //  called once a second, and may be NULL. Returns false as soon as `tick` does.
 typedef bool (removal_tick_fn) (void *arg);
 bool
-removal_count_down (const tool_t *tool, removal_tick_fn *tick, void *arg);
+removal_count_down (bool yes, removal_tick_fn *tick, void *arg);
 
 //  Finds out whether a map that the user may write is protected. Returns a status.
 int

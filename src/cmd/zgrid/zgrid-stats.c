@@ -11,9 +11,18 @@
 #include "zgrid-activity.h"
 #include "zgrid-all-stats.h"
 #include "zgrid-cluster.h"
+#include "zgrid-commands.h"
 #include "zgrid-text-table.h"
 
 #define S_SLOW_ROWS 20 // That `zgrid slow` prints without --count
+
+static struct {
+    bool all;
+    const char *node;
+    uint64_t count;
+} s_options;
+
+#define S_NODE STRING ("node", "MEMBER", s_options.node, "Query only this member")
 
 //  Columns about a single member: such rows are not added up, but shown with the member's name.
 static bool
@@ -212,7 +221,7 @@ s_print_slow (const tool_t *tool, json_t *rows, size_t omitted)
     else
         puts ("no command has taken longer than stats.slow");
     fflush (stdout);
-    if (omitted && !tool->count)
+    if (omitted && !s_options.count)
         tool_warn (tool, "%zu older entries are not shown; use --count N to see more", omitted);
 }
 
@@ -224,10 +233,10 @@ s_show (tool_t *tool, s_table_t *table)
         s_keep_open_clients (table->rows);
     else if (table->which == TABLE_slow && !table->is_raw)
         omitted = activity_keep_newest (table->rows,
-                                        tool->count  ? tool->count
-                                        : tool->json ? SIZE_MAX
-                                                     : S_SLOW_ROWS,
-                                        !tool->count);
+                                        s_options.count ? s_options.count
+                                        : tool->json    ? SIZE_MAX
+                                                        : S_SLOW_ROWS,
+                                        !s_options.count);
     if (omitted)
         stats_table_more (table->sum);
     if (tool->json) {
@@ -353,21 +362,25 @@ s_tree (tool_t *tool, const char *word)
 //  ----------------------------------------------------------------------------------------------
 //  Commands
 
-int
-command_stats (tool_t *self)
+COMMAND (stats, HELP_MONITORING + 2, 0, 1,
+         "[--node MEMBER | --all] [process|operations|commands|latency|maps|partitions] | stats [--node "
+         "MEMBER | --all] [hot|big|slow|clients|storage|usage|queues|watchers]",
+         "Show the server's counters, or a statistics table", .examples = "stats --all maps",
+         OPTIONS (STRING ("node", "MEMBER", s_options.node, "Query only this member", .excludes = "all"),
+                  FLAG ("all", s_options.all, "Query all members")))
 {
-    const char *word = self->operand_count ? self->operands[0] : NULL;
-    bool tree = !word || strcmp (word, "process") == 0, crowded = self->all || self->node;
+    const char *word = tool->operand_count ? tool->operands[0] : NULL;
+    bool tree = !word || strcmp (word, "process") == 0, crowded = s_options.all || s_options.node;
     stats_table_id_t which = tree ? STATS_TABLE_NONE
                                   : stats_table_find ((bytes_t) { (const uint8_t *) word, strlen (word) });
     all_stats_t all_stats;
     int code = EXIT_DONE;
     if (!tree && which == STATS_TABLE_NONE)
-        return tool_complain (self, "no statistics table named %s; see zgrid help stats", word);
+        return tool_complain (tool, "no statistics table named %s; see zgrid help stats", word);
     if (!crowded)
-        return tree ? s_tree (self, word) : s_table (self, which, NULL, true);
-    if (all_stats_begin (&all_stats, self, &code))
-        code = tree ? s_trees (self, word, &all_stats) : s_table (self, which, &all_stats, true);
+        return tree ? s_tree (tool, word) : s_table (tool, which, NULL, true);
+    if (all_stats_begin (&all_stats, tool, s_options.node, &code))
+        code = tree ? s_trees (tool, word, &all_stats) : s_table (tool, which, &all_stats, true);
     all_stats_end (&all_stats);
     return code;
 }
@@ -378,56 +391,61 @@ s_of_all (tool_t *self, stats_table_id_t which)
 {
     all_stats_t all_stats;
     int code = EXIT_DONE;
-    if (all_stats_begin (&all_stats, self, &code))
-        code = s_table (self, which, &all_stats, self->all);
+    if (all_stats_begin (&all_stats, self, s_options.node, &code))
+        code = s_table (self, which, &all_stats, s_options.all);
     all_stats_end (&all_stats);
     return code;
 }
 
-int
-command_hot (tool_t *self)
+COMMAND (hot, HELP_MONITORING + 4, 0, 0, "[--node MEMBER] [--all]", "List the most frequently used keys",
+         .examples = "hot --node n1", OPTIONS (S_NODE, FLAG ("all", s_options.all, "Include internal maps")))
 {
-    return s_of_all (self, TABLE_hot);
+    return s_of_all (tool, TABLE_hot);
 }
 
-int
-command_big (tool_t *self)
+COMMAND (big, HELP_MONITORING + 5, 0, 0, "[--node MEMBER] [--all]",
+         "List the largest entries, with their type and length", .examples = "big --all",
+         OPTIONS (S_NODE, FLAG ("all", s_options.all, "Include internal maps")))
 {
-    return s_of_all (self, TABLE_big);
+    return s_of_all (tool, TABLE_big);
 }
 
-int
-command_slow (tool_t *self)
+COMMAND (slow, HELP_MONITORING + 6, 0, 0, "[--node MEMBER] [--count N]",
+         "List recent slow commands and scripts, and who sent them", .examples = "slow --count 5",
+         OPTIONS (COUNT (s_options.count, "List the newest N entries"), S_NODE))
 {
-    return s_of_all (self, TABLE_slow);
+    return s_of_all (tool, TABLE_slow);
 }
 
-int
-command_latency (tool_t *self)
+COMMAND (latency, HELP_MONITORING + 7, 0, 0, "[--node MEMBER]", "Show request latency by operation",
+         .examples = "latency --node n1", OPTIONS (S_NODE))
 {
-    return s_of_all (self, TABLE_latency);
+    return s_of_all (tool, TABLE_latency);
 }
 
-int
-command_clients (tool_t *self)
+COMMAND (clients, HELP_MONITORING + 8, 0, 0, "[--node MEMBER] [--all]", "List open client connections",
+         .examples = "clients --all",
+         OPTIONS (S_NODE,
+                  FLAG ("all", s_options.all, "Include closed and internal connections, and all columns")))
 {
-    return s_of_all (self, TABLE_clients);
+    return s_of_all (tool, TABLE_clients);
 }
 
-int
-command_storage (tool_t *self)
+COMMAND (storage, HELP_MONITORING + 9, 0, 0, "[--node MEMBER]", "Show disk status for each member",
+         .examples = "storage --node n1", OPTIONS (S_NODE))
 {
-    return s_of_all (self, TABLE_storage);
+    return s_of_all (tool, TABLE_storage);
 }
 
-int
-command_queues (tool_t *self)
+COMMAND (queues, HELP_MONITORING + 10, 0, 0, "[--node MEMBER]",
+         "List the largest queues, and whether workers are taking their jobs", .examples = "queues --json",
+         OPTIONS (S_NODE))
 {
-    return s_of_all (self, TABLE_queues);
+    return s_of_all (tool, TABLE_queues);
 }
 
-int
-command_watchers (tool_t *self)
+COMMAND (watchers, HELP_MONITORING + 11, 0, 0, "[--node MEMBER]", "List watchers and how far they are behind",
+         .examples = "watchers --node n1", OPTIONS (S_NODE))
 {
-    return s_of_all (self, TABLE_watchers);
+    return s_of_all (tool, TABLE_watchers);
 }

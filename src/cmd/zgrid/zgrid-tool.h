@@ -23,23 +23,7 @@ enum {
 //  `check --nagios`
 enum { PLUGIN_OK, PLUGIN_WARNING, PLUGIN_CRITICAL, PLUGIN_UNKNOWN };
 
-typedef enum {
-    FORMAT_AUTO,
-    FORMAT_JSONL,
-    FORMAT_TSV,
-    FORMAT_CSV,
-    FORMAT_RESP,
-    FORMAT_TEXT,
-    FORMAT_JSON
-} format_t;
-
-//  The meaning of quotation marks around cells of a loaded table.
-typedef enum {
-    QUOTES_AUTO,  // Quoted by a spreadsheet, if only that is possible
-    QUOTES_KEEP,  // Part of the key or value
-    QUOTES_REMOVE // Quoted by a spreadsheet
-} quotes_t;
-
+//  What every command receives. The values of its own options are in its own file.
 typedef struct {
     const char *endpoint;
     const char *context;  // The context that is in use, or NULL
@@ -48,55 +32,9 @@ typedef struct {
     bool map_named; // events: those of this map
     bool map_explicit; // --map is part of this command, and does not come from a context or the shell
     uint32_t timeout_ms;
-    bool json;                      // Answers and errors as JSON
-    bool values;                    // scan: values too
-    const char *regex;              // scan; NULL: not given
-    bool yes;                       // Confirms a removal
-    bool if_absent, if_present;     // put
-    bool raw;                       // get: no newline after the value
-    const char *read;               // get: lease, confirm or stale; NULL: not given
-    bool refound, accept_data_loss; // recover
-    uint64_t ttl_ms;                // put, incr; 0: none
-    uint64_t fence;                 // put, incr, expire; 0: none
-    uint32_t lease_ms;              // lock, trylock; 0: not given
-    uint64_t delay_ms;              // queue push, queue release
-    uint64_t max_attempts;          // queue take
-    const char *reason;             // queue release; NULL: not given
-    const char *mode, *min_sync;    // map create; NULL: not given
-    bool no_wait;                   // drain, rebalance: return at once
-    bool cancel;                    // drain: cancel it
-    bool dry_run, pause, resume;    // rebalance
-    const char *rate;               // rebalance; NULL: not given
-    uint64_t wait_ms;               // drain, rebalance, status, lock: timeout; 0: none
-    bool watch;                     // status, leader
-    const char *identity;           // elect; NULL: not given
-    bool snapshot;                  // watch
-    const char *prefix, *cursor, *cursor_file; // watch; NULL: not given
-    const char *node;               // stats and related commands: a member; NULL: not given
-    bool all;                       // stats: of all members
-    bool once;                      // top
-    uint64_t count, interval_ms;    // top, subscribe; 0: unlimited, the default
-    format_t format;                // load; subscribe
-    quotes_t quotes;                // load
-    const char *key_column, *value_column, *header, *separator, *encoding; // load; NULL: not given
-    bool check_only;                                                       // import
-    bool finish;                                                           // mirror
-    bool mark_queues;               // dump
-    bool follow, replace;           // import, mirror
-    const char *metrics;            // mirror; NULL: not given
-    bool pattern;                   // subscribe: operands are patterns
-    const char *pubsub;             // subscribe; NULL: not given
-    const char *members;            // keys: hosts of a new cluster's members; NULL: not given
-    const char *key;                // A key file; NULL: not given
-    const char *folder;             // keys: of the cluster's keys
-    bool password, z85;             // keys user, keys show
-    bool nagios;                    // check: as a plugin of monitoring systems
-    const char *warning, *critical; // check: limits; NULL: not given
-    bool verify, fast;              // backup
-    const char *keep, *keep_days;   // prune; NULL: not given
-    bool orderly, capacity;         // safe
-    bool unpin;                     // move
-    bool abort, merge;              // restore
+    const char *key; // A key file, or NULL
+    bool json;       // Results and errors are printed as JSON
+    bool nagios;     // They are printed as a monitoring plugin would
     const char **operands;
     int operand_count;
     zgrid_client_t *client;
@@ -191,22 +129,27 @@ void
     tree_print (json_t *tree);
 
 //  ----------------------------------------------------------------------------------------------
-//  Commands; each returns an exit code
-
-#define COMMAND(name, options, min, max, number, alone, usage, about) int command_##name (tool_t *self);
-#define GROUP(title)
-#include "command.def"
-#undef GROUP
-#undef COMMAND
+//  Events and messages
 
 //  zgrid-events.c: prints an event as a line of text or JSON.
 void
     tool_print_event (const tool_t *self, json_t *event);
 
+typedef struct {
+    uint64_t count, wait_ms; // Zero means no limit
+    bool pattern;            // The names are glob patterns
+    const char *pubsub;      // A proxy, or NULL
+} receive_options_t;
+
+//  zgrid-events.c: prints the key events of the tool's map. Returns the exit code.
+int
+tool_follow_key_events (const tool_t *self, uint64_t count, uint64_t wait_ms);
+
 //  zgrid-topics.c: subscribes and prints messages until there were enough, the time is over, or stdout is
 //  closed. Returns the exit code.
 typedef int (tool_message_fn) (const tool_t *self, const zgrid_message_t *message);
 int
-    tool_receive (const tool_t *self, const char *const *names, int count, tool_message_fn *print);
+tool_receive (const tool_t *self, const receive_options_t *receive, const char *const *names, int count,
+              tool_message_fn *print);
 
 #endif

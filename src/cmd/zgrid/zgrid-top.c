@@ -12,6 +12,7 @@
 #include "zgrid-activity.h"
 #include "zgrid-all-stats.h"
 #include "zgrid-cluster.h"
+#include "zgrid-commands.h"
 #include "zgrid-progress.h"
 #include "zgrid-screen.h"
 #include "zgrid-text-table.h"
@@ -20,6 +21,12 @@
 #define COMMANDS_MAX 10  // Rows of Redis commands
 #define SLOW_MAX 3       // Rows of the slow log
 #define SLOW_AGE_MAX 300 // Seconds for which such a row is shown
+
+static struct {
+    bool once;
+    const char *node;
+    uint64_t count, interval_ms;
+} s_options;
 
 //  A sample of a member's counters.
 typedef struct {
@@ -319,9 +326,9 @@ s_show (const s_picture_t *self)
 
 //  False: the user has quit.
 static bool
-s_pause (const tool_t *tool, screen_t *screen)
+s_pause (screen_t *screen)
 {
-    uint64_t interval = tool->interval_ms ? tool->interval_ms : INTERVAL_MS;
+    uint64_t interval = s_options.interval_ms ? s_options.interval_ms : INTERVAL_MS;
     if (screen)
         return screen_wait (screen, interval);
     const struct timespec pause = { .tv_sec = (time_t) (interval / 1000),
@@ -374,10 +381,10 @@ s_run (all_stats_t *all_stats, screen_t *screen)
 {
     const tool_t *tool = all_stats->tool;
     s_moment_t before[MEMBER_CLIENTS_MAX] = { 0 };
-    uint64_t rounds = tool->once ? 1 : tool->count;
+    uint64_t rounds = s_options.once ? 1 : s_options.count;
     int code = s_round (all_stats, before, screen, false);
     for (uint64_t round = 0; code != EXIT_REFUSED && (rounds == 0 || round < rounds); round++) {
-        if (!s_pause (tool, screen))
+        if (!s_pause (screen))
             break;
         if (round && !tool->json && !screen)
             putchar ('\n');
@@ -391,14 +398,18 @@ s_run (all_stats_t *all_stats, screen_t *screen)
     return code;
 }
 
-int
-command_top (tool_t *self)
+COMMAND (top, HELP_MONITORING + 3, 0, 0, "[--node MEMBER] [--once | --count N] [--interval TIME]",
+         "Show the load on each member, updated live", .examples = "top --interval 5s",
+         OPTIONS (COUNT (s_options.count, "Stop after N updates"),
+                  TIME ("interval", s_options.interval_ms, INT32_MAX, "Time between updates"),
+                  STRING ("node", "MEMBER", s_options.node, "Query only this member"),
+                  FLAG ("once", s_options.once, "Print once and exit", .excludes = "count")))
 {
     all_stats_t all_stats;
     int code = EXIT_DONE;
-    if (all_stats_begin (&all_stats, self, &code)) {
+    if (all_stats_begin (&all_stats, tool, s_options.node, &code)) {
         //  A single output is complete, for reading or for a file
-        screen_t *screen = !self->json && !self->once && isatty (STDOUT_FILENO) ? screen_new () : NULL;
+        screen_t *screen = !tool->json && !s_options.once && isatty (STDOUT_FILENO) ? screen_new () : NULL;
         code = s_run (&all_stats, screen);
         screen_destroy (&screen);
         code = code == EXIT_DONE && all_stats.silent ? EXIT_PARTLY : code;

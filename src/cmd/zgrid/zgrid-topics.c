@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "zgrid-commands.h"
 #include "zgrid-input-lines.h"
 #include "zgrid-progress.h"
 #include "zgrid-server.h"
-#include "zgrid-tool.h"
 
 #define LOOK_MS 1000 // Between two looks at where it listens
 
@@ -40,29 +40,29 @@ s_publish_lines (const tool_t *self, uint64_t *messages, uint64_t *receivers, co
     return status;
 }
 
-int
-command_publish (tool_t *self)
+COMMAND (publish, HELP_PUBSUB + 1, 1, 2, "CHANNEL [MESSAGE]", "Publish a message to a channel",
+         .examples = "publish news hello")
 {
     uint64_t messages = 0, receivers = 0;
     const char *wrong = NULL;
     int status;
-    if (self->operand_count > 1) {
+    if (tool->operand_count > 1) {
         zgrid_bytes_t message;
         char *own;
-        if (!tool_value (self, self->operands[1], &message, &own))
+        if (!tool_value (tool, tool->operands[1], &message, &own))
             return EXIT_USAGE;
-        status = s_publish (self, message, &receivers);
+        status = s_publish (tool, message, &receivers);
         messages = status == ZGRID_OK;
         free (own);
     } else
-        status = s_publish_lines (self, &messages, &receivers, &wrong);
+        status = s_publish_lines (tool, &messages, &receivers, &wrong);
     if (wrong)
-        return tool_complain (self, "stdin: %s", wrong);
+        return tool_complain (tool, "stdin: %s", wrong);
     if (status != ZGRID_OK) {
-        int code = tool_fail_client (self, status);
+        int code = tool_fail_client (tool, status);
         return messages ? EXIT_PARTLY : code;
     }
-    if (self->json)
+    if (tool->json)
         return tool_print_json (
             json_pack ("{s:I, s:I}", "messages", (json_int_t) messages, "receivers", (json_int_t) receivers));
     printf ("%" PRIu64 "\n", receivers);
@@ -109,12 +109,13 @@ s_print (const tool_t *self, const zgrid_message_t *message)
 }
 
 static int
-s_subscribe (const tool_t *self, zgrid_topic_t *topic, const char *const *names, int count)
+s_subscribe (const tool_t *self, const receive_options_t *receive, zgrid_topic_t *topic,
+             const char *const *names, int count)
 {
     for (int at = 0; at < count; at++) {
         zgrid_bytes_t name = zgrid_str (names[at]);
-        int status = self->pattern ? zgrid_topic_subscribe_pattern (topic, name)
-                                   : zgrid_topic_subscribe (topic, name);
+        int status = receive->pattern ? zgrid_topic_subscribe_pattern (topic, name)
+                                      : zgrid_topic_subscribe (topic, name);
         if (status != ZGRID_OK)
             return tool_fail (self, status, zgrid_topic_error (topic));
     }
@@ -137,14 +138,14 @@ s_follow (const zgrid_topic_t *topic, bool *connected)
 }
 
 static int
-s_receive (const tool_t *self, zgrid_topic_t *topic, tool_message_fn *print)
+s_receive (const tool_t *self, const receive_options_t *receive, zgrid_topic_t *topic, tool_message_fn *print)
 {
-    double until = progress_now () + (double) self->wait_ms / 1000;
+    double until = progress_now () + (double) receive->wait_ms / 1000;
     uint64_t count = 0;
     int code = EXIT_DONE;
     bool connected = true;
-    while (code == EXIT_DONE && (!self->count || count < self->count)) {
-        double left = self->wait_ms ? (until - progress_now ()) * 1000 : LOOK_MS;
+    while (code == EXIT_DONE && (!receive->count || count < receive->count)) {
+        double left = receive->wait_ms ? (until - progress_now ()) * 1000 : LOOK_MS;
         int wait = left >= LOOK_MS ? LOOK_MS : left > 0 ? (int) left + 1 : 0;
         zgrid_message_t message;
         int status = zgrid_topic_receive (topic, &message, wait);
@@ -152,7 +153,7 @@ s_receive (const tool_t *self, zgrid_topic_t *topic, tool_message_fn *print)
         if (status == ZGRID_TIMEOUT && left > 0)
             continue;
         if (status == ZGRID_TIMEOUT)
-            return self->count ? EXIT_UNREACHABLE : EXIT_DONE;
+            return receive->count ? EXIT_UNREACHABLE : EXIT_DONE;
         if (status != ZGRID_OK)
             return tool_fail (self, status, zgrid_topic_error (topic));
         code = print (self, &message);
@@ -164,53 +165,73 @@ s_receive (const tool_t *self, zgrid_topic_t *topic, tool_message_fn *print)
 }
 
 int
-tool_receive (const tool_t *self, const char *const *names, int count, tool_message_fn *print)
+tool_receive (const tool_t *self, const receive_options_t *receive, const char *const *names, int count,
+              tool_message_fn *print)
 {
     zgrid_topic_options_t options = ZGRID_TOPIC_OPTIONS_INIT;
     options.key = server_key (NULL);
     options.cluster = server_cluster ();
     options.endpoints = server_is_in_key_file (self->endpoint) ? NULL : server_address (self->endpoint);
     options.timeout_ms = self->timeout_ms;
-    options.pubsub = self->pubsub;
+    options.pubsub = receive->pubsub;
     zgrid_topic_t *topic;
     int status = zgrid_topic_new (&topic, &options);
-    if (status == ZGRID_MALFORMED && self->pubsub)
+    if (status == ZGRID_MALFORMED && receive->pubsub)
         return tool_complain (self, "invalid --pubsub: expected tcp://HOST:PORT or ipc://PATH");
     if (server_no_client (status))
         return tool_report (self, status, server_no_client (status));
     if (status != ZGRID_OK)
         return tool_fail (self, status, NULL);
-    int code = s_subscribe (self, topic, names, count);
+    int code = s_subscribe (self, receive, topic, names, count);
     if (code == EXIT_DONE)
-        code = s_receive (self, topic, print);
+        code = s_receive (self, receive, topic, print);
     zgrid_topic_destroy (&topic);
     return code;
 }
 
-int
-command_subscribe (tool_t *self)
+static receive_options_t s_options;
+static unsigned s_is_json;
+
+static bool
+s_apply_format (tool_t *tool)
 {
-    return tool_receive (self, self->operands, self->operand_count, s_print);
+    const char *format = options_find (commands_find ("subscribe"), "format")->given;
+    if (tool->json && format && strcmp (format, "text") == 0)
+        tool_warn (tool, "--format has no effect with --json");
+    tool->json |= s_is_json;
+    return true;
+}
+
+COMMAND (subscribe, HELP_PUBSUB + 2, 1, -1,
+         "CHANNEL... [--pattern] [--count N] [--wait TIME] [--format text|json] [--pubsub ENDPOINT]",
+         "Print the messages published to channels", .prepare = s_apply_format,
+         .examples = "subscribe 'news.*' --pattern",
+         OPTIONS (WAIT (s_options.wait_ms), CHOICE ("format", "text|json", s_is_json, "Output format"),
+                  FLAG ("pattern", s_options.pattern, "Treat the channels as glob patterns"),
+                  STRING ("pubsub", "ENDPOINT", s_options.pubsub, "Subscribe through this XPUB/XSUB proxy"),
+                  COUNT (s_options.count, "Stop after N messages")))
+{
+    return tool_receive (tool, &s_options, tool->operands, tool->operand_count, s_print);
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  Who listens
 
-int
-command_channels (tool_t *self)
+COMMAND (channels, HELP_PUBSUB + 3, 0, 1, "[MATCH]", "List the channels that have subscribers",
+         .examples = "channels 'news.*'")
 {
-    const char *match = self->operand_count ? self->operands[0] : NULL;
+    const char *match = tool->operand_count ? tool->operands[0] : NULL;
     const zgrid_bytes_t *channels;
     size_t count;
-    int status = zgrid_client_channels (self->client, match, &channels, &count);
+    int status = zgrid_client_channels (tool->client, match, &channels, &count);
     if (status != ZGRID_OK)
-        return tool_fail_client (self, status);
+        return tool_fail_client (tool, status);
     for (size_t at = 0; at < count; at++) {
-        if (self->json) {
+        if (tool->json) {
             json_t *object = json_object ();
             if (!object || !json_set_bytes (object, "channel", channels[at])) {
                 json_decref (object);
-                return tool_fail (self, ZGRID_NOMEM, NULL);
+                return tool_fail (tool, ZGRID_NOMEM, NULL);
             }
             tool_print_json (object);
         } else {
@@ -221,20 +242,20 @@ command_channels (tool_t *self)
     return EXIT_DONE;
 }
 
-int
-command_numsub (tool_t *self)
+COMMAND (numsub, HELP_PUBSUB + 4, 1, -1, "CHANNEL...", "Count the subscribers of channels",
+         .examples = "numsub news")
 {
-    size_t count = (size_t) self->operand_count;
+    size_t count = (size_t) tool->operand_count;
     zgrid_bytes_t *channels = calloc (count, sizeof *channels);
     uint64_t *counts = calloc (count, sizeof *counts);
     int status = channels && counts ? ZGRID_OK : ZGRID_NOMEM;
     for (size_t at = 0; status == ZGRID_OK && at < count; at++)
-        channels[at] = zgrid_str (self->operands[at]);
+        channels[at] = zgrid_str (tool->operands[at]);
     if (status == ZGRID_OK)
-        status = zgrid_client_numsub (self->client, channels, count, counts);
+        status = zgrid_client_numsub (tool->client, channels, count, counts);
     for (size_t at = 0; status == ZGRID_OK && at < count; at++) {
-        if (self->json)
-            tool_print_json (json_pack ("{s:s, s:I}", "channel", self->operands[at], "subscribers",
+        if (tool->json)
+            tool_print_json (json_pack ("{s:s, s:I}", "channel", tool->operands[at], "subscribers",
                                         (json_int_t) counts[at]));
         else {
             tool_print_escaped (channels[at]);
@@ -243,17 +264,16 @@ command_numsub (tool_t *self)
     }
     free (channels);
     free (counts);
-    return status == ZGRID_OK ? EXIT_DONE : tool_fail_client (self, status);
+    return status == ZGRID_OK ? EXIT_DONE : tool_fail_client (tool, status);
 }
 
-int
-command_numpat (tool_t *self)
+COMMAND (numpat, HELP_PUBSUB + 5, 0, 0, "", "Count the subscribed patterns")
 {
     uint64_t patterns;
-    int status = zgrid_client_numpat (self->client, &patterns);
+    int status = zgrid_client_numpat (tool->client, &patterns);
     if (status != ZGRID_OK)
-        return tool_fail_client (self, status);
-    if (self->json)
+        return tool_fail_client (tool, status);
+    if (tool->json)
         return tool_print_json (json_pack ("{s:I}", "patterns", (json_int_t) patterns));
     printf ("%" PRIu64 "\n", patterns);
     return EXIT_DONE;

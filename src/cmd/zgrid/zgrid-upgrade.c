@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "zgrid-cluster.h"
+#include "zgrid-commands.h"
 #include "zgrid-member-clients.h"
 #include "zgrid-progress.h"
 #include "zgrid-text-table.h"
@@ -184,18 +185,18 @@ s_finish (tool_t *self)
     }
 }
 
-int
-command_upgrade (tool_t *self)
+COMMAND (upgrade, HELP_ADMIN + 1, 0, 1, "[finish]", "Show each member's release, or finish a rolling upgrade",
+         .examples = "upgrade finish")
 {
-    if (self->operand_count) {
-        if (strcmp (self->operands[0], "finish"))
-            return tool_complain (self, "the only argument that upgrade accepts is finish, not %s",
-                                  self->operands[0]);
-        return s_finish (self);
+    if (tool->operand_count) {
+        if (strcmp (tool->operands[0], "finish"))
+            return tool_complain (tool, "the only argument that upgrade accepts is finish, not %s",
+                                  tool->operands[0]);
+        return s_finish (tool);
     }
     int code = EXIT_DONE;
-    json_t *tree = s_read (self, &code), *list = json_array (), *member;
-    if (tree && self->json) {
+    json_t *tree = s_read (tool, &code), *list = json_array (), *member;
+    if (tree && tool->json) {
         size_t index;
         json_array_foreach (json_object_get (tree, "members"), index, member)
             json_array_append_new (list, json_pack ("{s:s, s:s, s:I}", "name", cluster_text (member, "name"),

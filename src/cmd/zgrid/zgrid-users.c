@@ -7,28 +7,28 @@
 
 #include "zgrid-all-stats.h"
 #include "zgrid-cluster.h"
+#include "zgrid-commands.h"
 #include "zgrid-text-table.h"
 
 #define S_RELOAD_TIMEOUT_MS 10000
 #define S_REPLACED 3 // Seconds
 
-int
-command_whoami (tool_t *self)
+COMMAND (whoami, HELP_SECURITY + 1, 0, 0, "", "Show your user name and permissions")
 {
     zgrid_entry_t entry;
-    int status = zgrid_client_call (self->client, "HELLO", self->map, NULL, NULL, NULL, &entry);
+    int status = zgrid_client_call (tool->client, "HELLO", tool->map, NULL, NULL, NULL, &entry);
     if (status != ZGRID_OK)
-        return tool_fail_client (self, status);
+        return tool_fail_client (tool, status);
     json_t *tree = entry.has_value ? tree_to_json (entry.value) : NULL;
     if (!json_is_object (tree)) {
         json_decref (tree);
-        return tool_report (self, ZGRID_WRONGTYPE, "invalid reply to HELLO: expected a map");
+        return tool_report (tool, ZGRID_WRONGTYPE, "invalid reply to HELLO: expected a map");
     }
     const char *user = json_string_value (json_object_get (tree, "user"));
     const char *rights = json_string_value (json_object_get (tree, "rights"));
     const char *name = cluster_text (tree, "name");
     int code = EXIT_DONE;
-    if (self->json)
+    if (tool->json)
         code = tool_print_json (
             json_pack ("{s:s?, s:s, s:s?}", "user", user, "member", name, "rights", rights));
     else if (user)
@@ -132,34 +132,33 @@ s_reload_config (const tool_t *self, const char *name, member_link_t link, json_
     return good;
 }
 
-int
-command_reload (tool_t *self)
+COMMAND (reload, HELP_SECURITY + 2, 0, 0, "", "Make every member reload its configuration, keys and users")
 {
     all_stats_t all;
     int code = EXIT_DONE;
-    if (!all_stats_begin (&all, self, &code))
+    if (!all_stats_begin (&all, tool, NULL, &code))
         return code;
     //  A busy member can take longer to read its files than the second that it gets to report statistics.
-    for (size_t at = 0; at < all_stats_count (&all) && !self->timeout_ms; at++)
+    for (size_t at = 0; at < all_stats_count (&all) && !tool->timeout_ms; at++)
         all.clients.ships[at].link.timeout_ms = S_RELOAD_TIMEOUT_MS;
     json_t *changes = json_object ();
     bool configured = true, keys = false;
     for (size_t at = 0; at < all_stats_count (&all); at++)
-        configured &= s_reload_config (self, all_stats_name (&all, at), all_stats_link (&all, at), changes,
+        configured &= s_reload_config (tool, all_stats_name (&all, at), all_stats_link (&all, at), changes,
                                        &keys);
     const char *name;
     json_t *members = json_object (), *digest;
-    bool same = true, settled = true, whole = !keys || s_reload_all (self, &all, members, &same, &settled);
+    bool same = true, settled = true, whole = !keys || s_reload_all (tool, &all, members, &same, &settled);
     //  A new key of members (keys rotate) takes three steps, and each of them all members. Connections are
     //  replaced between the last two
     for (int step = 2; step <= 3 && whole && same && !settled; step++) {
         if (step == 3)
             sleep (S_REPLACED);
-        whole = s_reload_all (self, &all, members, &same, &settled);
+        whole = s_reload_all (tool, &all, members, &same, &settled);
     }
     all_stats_end (&all);
     whole = whole && all.silent == 0;
-    if (self->json)
+    if (tool->json)
         tool_print_json (
             json_pack ("{s:b, s:O, s:O}", "same", same && whole, "members", members, "settings", changes));
     else {
@@ -172,9 +171,9 @@ command_reload (tool_t *self)
     json_decref (members);
     json_decref (changes);
     if (!same)
-        tool_complain (self,
+        tool_complain (tool,
                        "the members have different keys or users; copy the key directory to every member");
     else if (!settled)
-        tool_complain (self, "the old member key is still accepted; run zgrid reload again");
+        tool_complain (tool, "the old member key is still accepted; run zgrid reload again");
     return configured && same && whole && settled ? EXIT_DONE : EXIT_NO;
 }

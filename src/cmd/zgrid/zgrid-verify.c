@@ -7,13 +7,19 @@
 
 #include "cluster/feature.h"
 #include "zgrid-cluster.h"
-#include "zgrid-removal.h"
+#include "zgrid-commands.h"
 #include "zgrid-progress.h"
+#include "zgrid-removal.h"
 
 #define WINDOW 512        // Partitions that are polled at a time
 #define PAUSE_MS 100      // Between two polls
 #define PATIENCE_MS 60000 // Without any progress, unless --wait is given
 #define COMPLETE 1000     // The progress of a finished partition
+
+static struct {
+    bool accept_data_loss;
+    uint64_t wait_ms;
+} s_options;
 
 typedef struct {
     json_t *reply;      // The latest one; NULL: none yet
@@ -161,8 +167,8 @@ s_total (const s_run_t *self, const char *name)
 static bool
 s_keeps_waiting (const s_run_t *self)
 {
-    double deadline = self->tool->wait_ms ? self->started + (double) self->tool->wait_ms / 1000
-                                          : self->advanced + PATIENCE_MS / 1000.0;
+    double deadline = s_options.wait_ms ? self->started + (double) s_options.wait_ms / 1000
+                                        : self->advanced + PATIENCE_MS / 1000.0;
     for (uint32_t at = self->first; at < self->end; at++)
         if (!self->partitions[at].finished)
             return progress_now () < deadline;
@@ -295,11 +301,12 @@ s_report (const s_run_t *self)
 //  ----------------------------------------------------------------------------------------------
 //  Commands
 
-int
-command_verify (tool_t *self)
+COMMAND (verify, HELP_ADMIN + 7, 0, 1, "[PARTITION] [--wait TIME]",
+         "Compare the replicas now, and repair those that a majority contradicts", .examples = "verify 7",
+         OPTIONS (WAIT (s_options.wait_ms)))
 {
     s_run_t run;
-    int code = s_open (&run, self);
+    int code = s_open (&run, tool);
     if (code == EXIT_DONE)
         code = s_wait (&run);
     return s_close (&run, code == EXIT_DONE ? s_report (&run) : code);
@@ -318,21 +325,25 @@ s_keep (s_run_t *self, const char *member)
 }
 
 //  It compares first, so that no replica is discarded because of a difference that no longer exists.
-int
-command_repair (tool_t *self)
+COMMAND (repair, HELP_ADMIN + 8, 2, 2, "PARTITION MEMBER --accept-data-loss [--wait TIME]",
+         "Keep one member's replica of a partition whose replicas differ",
+         .examples = "repair 7 n1 --accept-data-loss",
+         OPTIONS (WAIT (s_options.wait_ms),
+                  FLAG ("accept-data-loss", s_options.accept_data_loss,
+                        "Confirm that the lost replicas' data is discarded permanently")))
 {
-    if (!self->accept_data_loss)
-        return tool_complain (self, "this permanently discards the partition's other replicas; rerun with "
+    if (!s_options.accept_data_loss)
+        return tool_complain (tool, "this permanently discards the partition's other replicas; rerun with "
                                     "--accept-data-loss to confirm");
     s_run_t run;
-    int code = s_open (&run, self);
+    int code = s_open (&run, tool);
     if (code == EXIT_DONE)
         code = s_wait (&run);
     if (code == EXIT_DONE && run.first < run.end && s_is (&run.partitions[run.first], "different")) {
-        removal_announce (self,
+        removal_announce (tool,
                           "repair will discard the entries of partition %s that differ from those on %s",
-                          self->operands[0], self->operands[1]);
-        code = s_keep (&run, self->operands[1]);
+                          tool->operands[0], tool->operands[1]);
+        code = s_keep (&run, tool->operands[1]);
     }
     return s_close (&run, code == EXIT_DONE ? s_report (&run) : code);
 }

@@ -8,15 +8,22 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "host/clocks.h"
 #include "base/text_lines.h"
+#include "host/clocks.h"
 #include "zgrid-cluster.h"
+#include "zgrid-commands.h"
 #include "zgrid-progress.h"
 
 #define CURSOR_FILE_MAX (4u << 20) // Far more than the longest cursor
 #define LOOK_MS 200
 #define FIRST_LOOK_MS 5 // While it is not known yet whether the key exists
 #define SHOWN_MAX 1000  // Bytes of a value; more with --json
+
+static struct {
+    bool values, snapshot;
+    const char *prefix, *cursor, *cursor_file;
+    uint64_t wait_ms, count;
+} s_options;
 
 //  What was printed last.
 typedef struct {
@@ -93,7 +100,7 @@ static int
 s_watch_key (tool_t *self)
 {
     zgrid_near_cache_t near = ZGRID_NEAR_CACHE_INIT;
-    double until = progress_now () + (double) self->wait_ms / 1000;
+    double until = progress_now () + (double) s_options.wait_ms / 1000;
     s_seen_t seen = { 0 };
     uint64_t count = 0;
     bool silent = false;
@@ -110,10 +117,10 @@ s_watch_key (tool_t *self)
                           : "zgrid: the key's primary is responding again\n",
                    stderr);
         silent = failed;
-        if (self->count && count >= self->count)
+        if (s_options.count && count >= s_options.count)
             return EXIT_DONE;
-        if (self->wait_ms && progress_now () >= until)
-            return self->count ? EXIT_UNREACHABLE : EXIT_DONE;
+        if (s_options.wait_ms && progress_now () >= until)
+            return s_options.count ? EXIT_UNREACHABLE : EXIT_DONE;
         int soon = zgrid_client_timeout (self->client);
         struct pollfd ready = { .fd = zgrid_client_fd (self->client), .events = POLLIN };
         poll (&ready, 1, soon >= 0 && soon < LOOK_MS ? soon : LOOK_MS);
@@ -137,13 +144,6 @@ s_publishes_events (const tool_t *self, json_t *tree)
 }
 
 static int
-s_follow_events (tool_t *self)
-{
-    self->map_named = true;
-    return command_events (self);
-}
-
-static int
 s_fall_back (tool_t *self)
 {
     if (self->operand_count)
@@ -153,7 +153,7 @@ s_fall_back (tool_t *self)
     if (!tree)
         return code;
     if (s_publishes_events (self, tree))
-        return s_follow_events (self);
+        return tool_follow_key_events (self, s_options.count, s_options.wait_ms);
     char text[700];
     snprintf (text, sizeof text,
               "map %s does not publish events; enable them with: zgrid map set %s events all", self->map,
@@ -239,7 +239,7 @@ s_print_event (const tool_t *self, const zgrid_change_t *change)
                                            [ZGRID_CHANGE_EVICT] = "evicted",
                                            [ZGRID_CHANGE_COLLECTION] = NULL };
     bool is_collection = change->kind == ZGRID_CHANGE_COLLECTION;
-    bool with_value = self->values && change->kind == ZGRID_CHANGE_PUT;
+    bool with_value = s_options.values && change->kind == ZGRID_CHANGE_PUT;
     json_t *event = json_pack ("{s:s}", "event", zgrid_change_kind_name (change->kind));
     bool good = event && json_set_bytes (event, "map", zgrid_str (self->map))
                 && json_set_bytes (event, "key", change->key)
@@ -250,7 +250,7 @@ s_print_event (const tool_t *self, const zgrid_change_t *change)
                                                              self->json ? NULL : "-"))
                        == 0
                 && (!is_collection || json_set_bytes (event, "type", change->value))
-                && (!self->values || (!with_value && !is_collection) || change->ttl_ms < 0
+                && (!s_options.values || (!with_value && !is_collection) || change->ttl_ms < 0
                     || json_object_set_new (event, "ttl_ms", json_integer (change->ttl_ms)) == 0)
                 && (!with_value || json_set_bytes (event, "value", change->value));
     if (good)
@@ -281,7 +281,7 @@ s_print_change (s_watcher_t *self, const zgrid_change_t *change)
 static bool
 s_save_cursor (s_watcher_t *self)
 {
-    const char *path = self->tool->cursor_file, *cursor = zgrid_watch_cursor (self->watch);
+    const char *path = s_options.cursor_file, *cursor = zgrid_watch_cursor (self->watch);
     self->save_at = progress_now () + LOOK_MS / 1000.0;
     if (!path || (self->saved && strcmp (self->saved, cursor) == 0))
         return true;
@@ -320,8 +320,8 @@ static int
 s_fail (const tool_t *self, int status)
 {
     int code = tool_fail_client (self, status);
-    if (self->cursor_file && zgrid_cursor_expired (status))
-        tool_warn (self, "to start over, delete %s and use --snapshot", self->cursor_file);
+    if (s_options.cursor_file && zgrid_cursor_expired (status))
+        tool_warn (self, "to start over, delete %s and use --snapshot", s_options.cursor_file);
     return code;
 }
 
@@ -339,14 +339,14 @@ static int
 s_follow (s_watcher_t *self)
 {
     const tool_t *tool = self->tool;
-    double until = progress_now () + (double) tool->wait_ms / 1000;
+    double until = progress_now () + (double) s_options.wait_ms / 1000;
     int code = EXIT_DONE;
     zgrid_client_on_state (tool->client, s_on_state, NULL);
-    while (!s_stop_signal && (!tool->count || self->printed < tool->count)) {
+    while (!s_stop_signal && (!s_options.count || self->printed < s_options.count)) {
         if (progress_now () >= self->save_at && !s_save_cursor (self))
             return EXIT_PARTLY;
-        if (tool->wait_ms && progress_now () >= until) {
-            code = tool->count ? EXIT_UNREACHABLE : EXIT_DONE;
+        if (s_options.wait_ms && progress_now () >= until) {
+            code = s_options.count ? EXIT_UNREACHABLE : EXIT_DONE;
             break;
         }
         int status = s_receive (self);
@@ -364,18 +364,18 @@ s_watch (s_watcher_t *self)
 {
     tool_t *tool = self->tool;
     self->options.key = zgrid_str (tool->operand_count ? tool->operands[0] : NULL);
-    self->options.prefix = zgrid_str (tool->prefix);
-    self->options.cursor = tool->cursor ? tool->cursor : self->saved;
-    self->options.snapshot = tool->snapshot || tool->operand_count;
+    self->options.prefix = zgrid_str (s_options.prefix);
+    self->options.cursor = s_options.cursor ? s_options.cursor : self->saved;
+    self->options.snapshot = s_options.snapshot || tool->operand_count;
     self->state_unknown = tool->operand_count && !self->options.cursor;
-    self->plain = !tool->prefix && !tool->snapshot && !tool->cursor && !tool->cursor_file
-                  && (!tool->values || tool->operand_count);
+    self->plain = !s_options.prefix && !s_options.snapshot && !s_options.cursor && !s_options.cursor_file
+                  && (!s_options.values || tool->operand_count);
     //  Scripts rely on the fields and the filter of published events, which a watch does not have. A user who
     //  may not read the cluster's state gets a watch.
     int status = ZGRID_OK;
     if (self->plain && !tool->operand_count
         && s_publishes_events (tool, cluster_fetch (tool->client, tool->map, NULL, &status)))
-        return s_follow_events (tool);
+        return tool_follow_key_events (tool, s_options.count, s_options.wait_ms);
     if (tool_exit_code (status) == EXIT_UNREACHABLE)
         return tool_fail_client (tool, status);
     status = zgrid_watch_new (&self->watch, tool->client, tool->map, &self->options);
@@ -385,24 +385,35 @@ s_watch (s_watcher_t *self)
         return s_fail (tool, status);
     //  Saving the cursor before exiting means that the next run repeats nothing
     struct sigaction action = { .sa_handler = s_on_signal, .sa_flags = (int) SA_RESETHAND };
-    if (tool->cursor_file) {
+    if (s_options.cursor_file) {
         sigaction (SIGINT, &action, NULL);
         sigaction (SIGTERM, &action, NULL);
     }
     return s_follow (self);
 }
 
-int
-command_watch (tool_t *self)
+COMMAND (watch, HELP_STATE + 6, 0, 1,
+         "[KEY | --prefix TEXT] [--snapshot] [--values] [--cursor CURSOR | --cursor-file FILE] [--count N] "
+         "[--wait TIME]",
+         "Follow the changes to a key, a prefix or a map", .uses_map = true,
+         .examples = "watch --prefix config/ --snapshot --values",
+         OPTIONS (WAIT (s_options.wait_ms), FLAG ("values", s_options.values, "Print values as well as keys"),
+                  STRING ("prefix", "TEXT", s_options.prefix, "Only the keys that start with this text"),
+                  FLAG ("snapshot", s_options.snapshot, "Print the existing entries before the changes"),
+                  STRING ("cursor", "CURSOR", s_options.cursor, "Resume a watch from this cursor"),
+                  STRING ("cursor-file", "FILE", s_options.cursor_file,
+                          "Resume from the cursor in this file, and keep it up to date"),
+                  COUNT (s_options.count, "Stop after N changes")))
 {
-    s_watcher_t watcher = { .tool = self, .options = ZGRID_WATCH_OPTIONS_INIT };
+    s_watcher_t watcher = { .tool = tool, .options = ZGRID_WATCH_OPTIONS_INIT };
     int code;
-    if (self->operand_count && self->prefix)
-        code = tool_complain (self, "a key and --prefix cannot be used together");
-    else if (self->cursor && self->cursor_file)
-        code = tool_complain (self, "--cursor and --cursor-file cannot be used together");
-    else if (self->cursor_file && !s_load_cursor (self->cursor_file, &watcher.saved))
-        code = tool_complain (self, "cannot read the cursor in %s: %s", self->cursor_file, strerror (errno));
+    if (tool->operand_count && s_options.prefix)
+        code = tool_complain (tool, "a key and --prefix cannot be used together");
+    else if (s_options.cursor && s_options.cursor_file)
+        code = tool_complain (tool, "--cursor and --cursor-file cannot be used together");
+    else if (s_options.cursor_file && !s_load_cursor (s_options.cursor_file, &watcher.saved))
+        code = tool_complain (tool, "cannot read the cursor in %s: %s", s_options.cursor_file,
+                              strerror (errno));
     else
         code = s_watch (&watcher);
     zgrid_watch_destroy (&watcher.watch);

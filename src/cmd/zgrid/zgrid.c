@@ -6,7 +6,6 @@
 #include <string.h>
 #include <zgrid_version.h>
 
-#include "zgrid-cluster.h"
 #include "zgrid-commands.h"
 #include "zgrid-context.h"
 #include "zgrid-near.h"
@@ -17,282 +16,212 @@
 #define LONG_TIMEOUT_MS 30000 // For an answer to a long job
 
 typedef struct {
-    tool_t tool;
+    tool_t *tool;
     const tool_command_t *command;
-    //  The values of the options on the command line, by letter; "" for an option that takes none
-    const char *given[OPTION_LETTERS];
-    const tool_option_t *repeated; // An option that was given twice with different values, or NULL
-    const char *context;           // NULL: not given
-    bool help, version;
-} tool_plan_t;
+    bool is_after_command;
+    const tool_option_t *repeated; // An option that was given twice with different values
+    const tool_option_t *foreign;  // An option that only other commands take
+} s_parser_t;
 
-//  These return the positive value of an option, or 0 after reporting an invalid one.
-static uint64_t
-s_time (tool_plan_t *plan, const char *option, const char *text, uint64_t max)
+//  Like the other functions of the parser, this returns false after it has reported an error.
+static bool
+s_store (const tool_t *tool, const tool_option_t *option, const char *value)
 {
-    uint64_t time;
-    if (tool_time (text, 1, max, &time))
-        return time;
-    tool_complain (&plan->tool,
-                   "--%s must be a time from 1 ms to %llu ms (such as 30s, 500ms or 500), not %s", option,
-                   (unsigned long long) max, *text ? text : "an empty string");
-    return 0;
+    int64_t number = 0;
+    if (option->time_ms && !tool_time (value, 1, option->max, option->time_ms))
+        return tool_reject (
+            tool, "--%s must be a time from 1 ms to %llu ms (such as 30s, 500ms or 500), not %s",
+            option->name, (unsigned long long) option->max, *value ? value : "an empty string");
+    if (option->number && !tool_integer (value, 1, (int64_t) option->max, &number))
+        return tool_reject (tool, "--%s must be %s, not %s", option->name, option->expected, value);
+    if (option->number)
+        *option->number = (uint64_t) number;
+    else if (option->text)
+        *option->text = value;
+    else if (option->flag)
+        *option->flag = true;
+    return true;
 }
 
-static uint64_t
-s_number (tool_plan_t *plan, const char *option, const char *text, int64_t max, const char *expected)
+static const char *
+s_similar_option (const tool_command_t *command, const char *name)
 {
-    int64_t number;
-    if (tool_integer (text, 1, max, &number))
-        return (uint64_t) number;
-    tool_complain (&plan->tool, "--%s must be %s, not %s", option, expected, text);
-    return 0;
+    for (tool_option_t *option = NULL; (option = options_next (command, option));)
+        if (strncmp (name, "--", 2) == 0 && near_is (name + 2, option->name))
+            return option->name;
+    return NULL;
 }
 
 static bool
-s_quotes (tool_plan_t *plan, const char *name)
-{
-    static const char *const names[] = { "auto", "keep", "remove" };
-    for (quotes_t quotes = QUOTES_AUTO; quotes <= QUOTES_REMOVE; quotes++)
-        if (strcmp (names[quotes], name) == 0) {
-            plan->tool.quotes = quotes;
-            return true;
-        }
-    return tool_reject (&plan->tool, "--quotes must be auto, keep or remove, not %s", name);
-}
-
-static bool
-s_format (tool_plan_t *plan, const char *name)
-{
-    static const char *const names[] = { "auto", "jsonl", "tsv", "csv", "resp", "text", "json" };
-    for (format_t format = FORMAT_AUTO; format <= FORMAT_JSON; format++)
-        if (strcmp (names[format], name) == 0) {
-            plan->tool.format = format;
-            return true;
-        }
-    return tool_reject (
-        &plan->tool,
-        "--format must be auto, csv, jsonl or tsv for load, csv, jsonl or resp for dump, and text or "
-        "json for subscribe, not %s",
-        name);
-}
-
-//  False: invalid value, reported.
-static bool
-s_parse_value (tool_plan_t *plan, const tool_option_t *option, const char *value)
-{
-    const char **given = &plan->given[(int) option->letter];
-    if (option->value && *given && strcmp (*given, value) != 0)
-        plan->repeated = option;
-    *given = option->value ? value : "";
-    switch (option->letter) {
-#define FLAG(field) (plan->field = true)
-#define TEXT(field) (plan->field = value)
-#define TIME(field, max) (plan->field = (__typeof__ (plan->field)) s_time (plan, option->name, value, max))
-#define NUMBER(field, max, expected) (plan->field = s_number (plan, option->name, value, max, expected))
-#define CUSTOM(parse) parse (plan, value)
-#define OPTION(name, letter, value, general, store, about)                                                   \
-    case letter:                                                                                             \
-        return store;
-#include "option.def"
-#undef OPTION
-    }
-    return false;
-}
-
-static void
-s_unknown_option (const tool_plan_t *plan, const char *word)
+s_reject_option (const s_parser_t *self, const char *word)
 {
     char name[32];
     snprintf (name, sizeof name, "%.*s", (int) strcspn (word, "="), word);
-    for (size_t at = 0; at < options_count; at++)
-        if (strncmp (word, "--", 2) == 0 && near_is (name + 2, options_list[at].name)) {
-            bool flag = strcmp (name + 2, options_list[at].name) == 0;
-            tool_complain (&plan->tool,
-                           flag ? "%s: --%s does not take a value" : "no such option: %s; did you mean --%s?",
-                           word, options_list[at].name);
-            return;
-        }
-    tool_complain (&plan->tool, "no such option: %s", word);
+    const char *meant = s_similar_option (self->command, name);
+    for (const tool_command_t *other = commands_list; other && !meant; other = other->next)
+        meant = s_similar_option (other, name);
+    return tool_reject (self->tool, meant ? "no such option: %s; did you mean --%s?" : "no such option: %s",
+                        word, meant);
 }
 
-//  Finds the command, or handles --help and similar words. False: unknown, and reported.
+//  Accepts the command, or a word such as -h that takes its place.
 static bool
-s_accept_command (tool_plan_t *plan, const char *word)
+s_parse_command (s_parser_t *self, const char *word)
 {
-    const char *meant = near_command (word);
-    for (size_t index = 0; index < commands_count; index++) {
-        if (strcmp (commands_list[index].name, word) == 0)
-            plan->command = &commands_list[index];
-        if (!meant && near_is (word, commands_list[index].name))
-            meant = commands_list[index].name;
-    }
-    bool help = strcmp (word, "-h") == 0;
-    bool version = strcmp (word, "-V") == 0 || strcmp (word, "version") == 0;
-    plan->help |= help;
-    plan->version |= version;
-    if (plan->command || help || version)
+    bool help = strcmp (word, "-h") == 0, version = options_index ("-V|version", word) >= 0;
+    tool_globals.help |= help;
+    tool_globals.version |= version;
+    self->is_after_command = commands_find (word) != NULL;
+    if (self->is_after_command || help || version)
         return true;
     if (*word == '-')
-        s_unknown_option (plan, word);
-    else if (near_has_dash (word))
-        tool_complain (&plan->tool, "no such option: %s: %s", word, NEAR_DASH);
-    else if (meant)
-        tool_complain (&plan->tool, "no such command: %s; did you mean %s? See zgrid --help", word, meant);
-    else
-        tool_complain (&plan->tool, "no such command: %s; see zgrid --help", word);
-    return false;
+        return s_reject_option (self, word);
+    if (near_has_dash (word))
+        return tool_reject (self->tool, "no such option: %s: %s", word, NEAR_DASH);
+    const char *meant = near_command (word);
+    for (const tool_command_t *command = commands_list; command && !meant; command = command->next)
+        meant = near_is (word, command->name) ? command->name : NULL;
+    if (meant)
+        return tool_reject (self->tool, "no such command: %s; did you mean %s? See zgrid --help", word,
+                            meant);
+    return tool_reject (self->tool, "no such command: %s; see zgrid --help", word);
 }
 
-//  Parses an option and its value, which may be the next word; *at: its index. False: invalid, and reported.
+//  Parses the option at argv[*at], and advances *at if the next word is its value.
 static bool
-s_parse_option (tool_plan_t *plan, int argc, char **argv, int *at)
+s_parse_option (s_parser_t *self, int argc, char **argv, int *at)
 {
     const char *word = argv[*at], *name = word + 2, *value = strchr (name, '=');
-    bool option_s = word[1] == 's';
-    if (option_s) { // -s ENDPOINT, -sENDPOINT
+    if (word[1] == 's') { // -s ENDPOINT, -sENDPOINT
         value = *name ? name - (*name != '=') : NULL;
         name = "server";
     }
-    const tool_option_t *option = options_find (name, strcspn (name, "="));
-    if (!option || (value && !option->value)) {
-        s_unknown_option (plan, word);
-        return false;
-    }
+    tool_option_t *option = options_find_anywhere (self->command, name);
+    if (!option)
+        return s_reject_option (self, word);
+    if (value && !option->value)
+        return tool_reject (self->tool, "%s: --%s does not take a value", word, option->name);
     if (option->value && !value && ++*at == argc)
-        return tool_reject (&plan->tool, "--%s requires a value", option->name);
-    return s_parse_value (plan, option, value ? value + 1 : *at < argc ? argv[*at] : NULL);
+        return tool_reject (self->tool, "--%s requires a value", option->name);
+    value = value ? value + 1 : option->value ? argv[*at] : "";
+    if (option->given && strcmp (option->given, value) != 0)
+        self->repeated = option;
+    if (!self->foreign && !options_find (self->command, name))
+        self->foreign = option;
+    option->given = value;
+    return s_store (self->tool, option, value);
 }
 
-//  The options of an interactive session are defaults, like those of a context. They were not typed for this
-//  command, so they cause no warnings and do not select a map to back up or restore.
-static void
-s_end_defaults (tool_plan_t *plan)
+//  A command's options may come before its name, so the parser has to look ahead for it.
+static const tool_command_t *
+s_find_command (int argc, char **argv)
 {
-    for (size_t at = 0; at < options_count; at++)
-        if (options_list[at].general)
-            plan->given[(int) options_list[at].letter] = NULL;
-    plan->repeated = NULL;
-}
-
-//  Long options may be anywhere; -s only before the command, because after it "-5" is a number and "-" is
-//  stdin. False: an error, reported.
-static bool
-s_parse (tool_plan_t *plan, int argc, char **argv)
-{
-    bool operands_only = false;
     for (int at = 1; at < argc; at++) {
         const char *word = argv[at];
-        bool option_s = strncmp (word, "-s", 2) == 0 && !plan->command;
+        const tool_option_t *option = strncmp (word, "--", 2) == 0 ? options_find_anywhere (NULL, word + 2)
+                                                                   : NULL;
+        if (strcmp (word, "-s") == 0 || (option && option->value && !strchr (word, '=')))
+            at++;
+        else if (commands_find (word))
+            return commands_find (word);
+    }
+    return NULL;
+}
+
+//  Long options may be anywhere. -s must come before the command, because after it "-5" is a number.
+static bool
+s_parse (s_parser_t *self, int argc, char **argv)
+{
+    bool operands_only = false, good = true;
+    for (int at = 1; good && at < argc; at++) {
+        const char *word = argv[at];
+        bool is_short = strncmp (word, "-s", 2) == 0 && !self->is_after_command;
         if (!operands_only && strcmp (word, "--") == 0)
             operands_only = true;
-        else if (!operands_only && strcmp (word, SHELL_END_OF_DEFAULTS) == 0)
-            s_end_defaults (plan);
-        else if (!operands_only && (option_s || strncmp (word, "--", 2) == 0)) {
-            if (!s_parse_option (plan, argc, argv, &at))
-                return false;
-        } else if (!plan->command) {
-            if (!s_accept_command (plan, word))
-                return false;
-        } else
-            plan->tool.operands[plan->tool.operand_count++] = word;
+        else if (!operands_only && strcmp (word, SHELL_END_OF_DEFAULTS) == 0) {
+            //  The shell's options were not typed for this command, so they cause no warnings and do not
+            //  select a map to back up or restore.
+            for (tool_option_t *option = NULL; (option = options_next (NULL, option));)
+                option->given = NULL;
+            self->repeated = NULL;
+        } else if (!operands_only && (is_short || strncmp (word, "--", 2) == 0))
+            good = s_parse_option (self, argc, argv, &at);
+        else if (!self->is_after_command)
+            good = s_parse_command (self, word);
+        else
+            self->tool->operands[self->tool->operand_count++] = word;
     }
-    return true;
-}
-
-//  Prints the usage of a command, or an error.
-static void
-s_usage (const tool_t *tool, const tool_command_t *command)
-{
-    for (int at = 0; at < tool->operand_count; at++)
-        if (strcmp (tool->operands[at], "-s") == 0) {
-            tool_complain (tool, "-s must come before the command; --server can appear anywhere");
-            return;
-        }
-    tool_complain (tool, "usage: zgrid %s%s%s", command->name, *command->usage ? " " : "", command->usage);
+    return good;
 }
 
 static bool
-s_supports_format (const tool_command_t *command, format_t format)
+s_check (const s_parser_t *self)
 {
-    if (format == FORMAT_TEXT || format == FORMAT_JSON)
-        return command->run == command_subscribe;
-    if (format == FORMAT_RESP)
-        return command->run == command_dump;
-    if (format == FORMAT_TSV)
-        return command->run == command_load;
-    return format == FORMAT_AUTO || command->run == command_load || command->run == command_dump;
-}
-
-static bool
-s_check (tool_plan_t *plan)
-{
-    const tool_t *tool = &plan->tool;
-    const tool_command_t *command = plan->command;
+    const tool_t *tool = self->tool;
+    const tool_command_t *command = self->command;
     if (!command)
         return tool_reject (tool, "no command given; see zgrid --help");
-    int count = tool->operand_count;
-    //  Redis users try this first, so it is caught before connecting
-    if (command->run == command_set && count && !commands_is_setting (tool->operands[0]))
-        return tool_reject (
-            tool,
-            "set changes cluster settings (copies, name, on_lost or voters), not %s; to store a value, "
-            "use: zgrid put KEY VALUE",
-            tool->operands[0]);
-    if (count < command->min || (command->max >= 0 && count > command->max)) {
-        s_usage (tool, command);
+    if (command->check_operands && !command->check_operands (tool))
         return false;
+    const char *space = *command->usage ? " " : "";
+    if (tool->operand_count < command->min || (command->max >= 0 && tool->operand_count > command->max)) {
+        for (int at = 0; at < tool->operand_count; at++)
+            if (strcmp (tool->operands[at], "-s") == 0)
+                return tool_reject (tool, "-s must come before the command; --server can appear anywhere");
+        return tool_reject (tool, "usage: zgrid %s%s%s", command->name, space, command->usage);
     }
-    for (size_t at = 0; at < options_count; at++)
-        if (plan->given[(int) options_list[at].letter] && !options_list[at].general
-            && !strchr (command->options, options_list[at].letter))
-            return tool_reject (tool, "%s does not take --%s; usage: zgrid %s%s%s", command->name,
-                                options_list[at].name, command->name, *command->usage ? " " : "",
-                                command->usage);
-    int64_t number;
-    if (command->number && count > command->number
-        && !tool_integer (tool->operands[command->number], INT64_MIN, INT64_MAX, &number))
-        return tool_reject (tool, "not a 64-bit integer: %s", tool->operands[command->number]);
-    if (!s_supports_format (command, tool->format))
-        return tool_reject (tool, "usage: zgrid %s %s", command->name, command->usage);
-    if (tool->no_wait && tool->wait_ms)
-        return tool_reject (tool, "--no-wait and --wait cannot be used together");
-    if (tool->node && tool->all && plan->command->run == command_stats)
-        return tool_reject (tool, "--node and --all cannot be used together");
-    if (tool->once && tool->count)
-        return tool_reject (tool, "--once and --count cannot be used together");
-    if ((tool->warning || tool->critical) && !tool->nagios)
-        return tool_reject (tool, "--warning and --critical require --nagios");
-    if (tool->if_absent && tool->if_present)
-        return tool_reject (tool, "--nx and --xx cannot be used together");
+    if (self->foreign)
+        return tool_reject (tool, "%s does not take --%s; usage: zgrid %s%s%s", command->name,
+                            self->foreign->name, command->name, space, command->usage);
+    for (tool_option_t *option = NULL; (option = options_next (command, option));) {
+        if (option->given && option->excludes && options_find (command, option->excludes)->given)
+            return tool_reject (tool, "--%s and --%s cannot be used together", option->name,
+                                option->excludes);
+        if (!option->given || !option->choice || strcmp (option->given, "auto") == 0)
+            continue;
+        int index = options_index (option->value, option->given);
+        if (index < 0)
+            return tool_reject (tool, "--%s must be one of %s, not %s", option->name, option->value,
+                                option->given);
+        *option->choice = (unsigned) index;
+    }
+    if (command->selects_map && tool->map_explicit
+        && (!*tool->map || self->repeated == options_find (NULL, "map")))
+        return tool_reject (tool, "--map must name exactly one map; omit it for the whole cluster");
     return true;
 }
 
-//  What copies a whole map or cluster outlasts the loss of a member.
 static bool
-s_long (const tool_command_t *command)
+s_has_effect (const tool_t *tool, const tool_command_t *command, const char *name)
 {
-    return command->run == command_load || command->run == command_dump || command->run == command_backup
-           || command->run == command_restore || command->run == command_import;
+    if (command->effective_options)
+        return options_index (command->effective_options (tool), name) >= 0;
+    if (command->is_local)
+        return strcmp (name, "json") == 0 || !options_find (NULL, name);
+    return command->uses_map || strcmp (name, "map") != 0;
+}
+
+//  Ignored options are not errors, because scripts often pass the same global options to every command.
+static void
+s_warn (const s_parser_t *self)
+{
+    const tool_t *tool = self->tool;
+    const tool_command_t *command = self->command;
+    if (self->repeated)
+        tool_warn (tool, "--%s was given more than once; only its last value is used", self->repeated->name);
+    for (tool_option_t *option = NULL; (option = options_next (command, option));) {
+        tool_option_t *other = option->overridden_by ? options_find (command, option->overridden_by) : NULL;
+        if (option->given && other && *other->flag)
+            tool_warn (tool, "--%s has no effect with --%s", option->name, other->name);
+        else if (option->given && !s_has_effect (tool, command, option->name))
+            tool_warn (tool, "--%s has no effect on this `%s` command; see zgrid help %s", option->name,
+                       command->name, command->name);
+    }
 }
 
 static int
-s_run (tool_plan_t *plan)
+s_connect_and_run (tool_t *tool, const tool_command_t *command)
 {
-    tool_t *tool = &plan->tool;
-    bool selects_map = plan->command->run == command_backup || plan->command->run == command_restore;
-    if (selects_map && tool->map_explicit
-        && (!*tool->map || (plan->repeated && plan->repeated->letter == 'm')))
-        return tool_complain (tool, "--map must name exactly one map; omit it for the whole cluster");
-    if (plan->repeated)
-        tool_warn (tool, "--%s was given more than once; only its last value is used", plan->repeated->name);
-    options_warn_unused (tool, plan->command, plan->given);
-    tool->json = tool->json || tool->format == FORMAT_JSON;
-    if (plan->command->run == command_destroy && !tool->yes)
-        return tool_complain (tool, "this deletes every entry in map %s; rerun with --yes to confirm",
-                              tool->map);
-    if (plan->command->alone)
-        return tool_flush (plan->command->run (tool));
     const char *invalid;
     tool->endpoint = server_of (tool->endpoint, &invalid);
     if (invalid)
@@ -310,7 +239,7 @@ s_run (tool_plan_t *plan)
     options.cluster = server_cluster ();
     options.endpoints = named ? server_address (tool->endpoint) : NULL;
     options.key = key;
-    options.timeout_ms = tool->timeout_ms || !s_long (plan->command) ? tool->timeout_ms : LONG_TIMEOUT_MS;
+    options.timeout_ms = tool->timeout_ms || !command->is_long ? tool->timeout_ms : LONG_TIMEOUT_MS;
     int status = zgrid_client_new (&tool->client, &options);
     if (server_no_client (status))
         return tool_report (tool, status, server_no_client (status));
@@ -320,8 +249,8 @@ s_run (tool_plan_t *plan)
                             "authentication required: pass your key file with --key, or set ZGRID_KEY");
     //  The library may know the cause: a server that is still starting, or a name that does not resolve
     const char *cause = zgrid_client_error (NULL);
-    if (status == ZGRID_TIMEOUT && strstr (cause, ": this member is "))
-        return tool_flush (check_report_waiting (tool, plan->command->run, cause));
+    if (status == ZGRID_TIMEOUT && command->while_starting && strstr (cause, ": this member is "))
+        return command->while_starting (tool, cause);
     if (status != ZGRID_OK && strcmp (cause, zgrid_status_text (status)) != 0)
         return tool_report (tool, status, cause);
     if (status != ZGRID_OK) {
@@ -334,39 +263,47 @@ s_run (tool_plan_t *plan)
                          : "");
         return tool_fail (tool, status, detail);
     }
-    int code = plan->command->run (tool);
+    int code = command->run (tool);
     zgrid_client_destroy (&tool->client);
-    return tool_flush (code);
+    return code;
+}
+
+//  Returns the exit code, or -1 after reporting a usage error.
+static int
+s_run (tool_t *tool, int argc, char **argv)
+{
+    const tool_command_t *command = s_find_command (argc, argv);
+    s_parser_t parser = { .tool = tool, .command = command };
+    if (!s_parse (&parser, argc, argv))
+        return -1;
+    if (tool_globals.help)
+        help_print (command);
+    else if (tool_globals.version)
+        puts ("zgrid " ZGRID_VERSION);
+    if (tool_globals.help || tool_globals.version)
+        return EXIT_DONE;
+    tool->timeout_ms = (uint32_t) tool_globals.timeout_ms;
+    tool->map_named = tool->map != NULL;
+    tool->map_explicit = options_find (NULL, "map")->given != NULL;
+    if (command && !command->is_local && !context_apply (tool, tool_globals.context))
+        return -1;
+    tool->map = tool->map ? tool->map : "default";
+    if (!command && shell_wanted ())
+        return shell_run (argc, argv);
+    if (!s_check (&parser))
+        return -1;
+    s_warn (&parser);
+    if (command->prepare && !command->prepare (tool))
+        return -1;
+    return command->is_local ? command->run (tool) : s_connect_and_run (tool, command);
 }
 
 int
 main (int argc, char **argv)
 {
-    tool_plan_t plan = { .tool = { .endpoint = NULL } };
-    plan.tool.operands = calloc ((size_t) argc + 1, sizeof *plan.tool.operands);
-    if (!plan.tool.operands)
-        return tool_fail (&plan.tool, ZGRID_NOMEM, NULL);
-    int code = -1; // Not understood, and reported
-    bool parsed = s_parse (&plan, argc, argv);
-    bool alone = !plan.command || plan.command->alone || plan.help || plan.version;
-    plan.tool.map_named = plan.tool.map != NULL;
-    plan.tool.map_explicit = plan.given['m'] != NULL;
-    parsed = parsed && (alone || context_apply (&plan.tool, plan.context));
-    plan.tool.map = plan.tool.map ? plan.tool.map : "default";
-    if (parsed) {
-        if (plan.help || plan.version) {
-            if (plan.help && plan.command)
-                commands_help_on (plan.command);
-            else if (plan.help)
-                commands_help ();
-            else
-                puts ("zgrid " ZGRID_VERSION);
-            code = tool_flush (EXIT_DONE);
-        } else if (!plan.command && shell_wanted ())
-            code = shell_run (argc, argv);
-        else if (s_check (&plan))
-            code = s_run (&plan);
-    }
-    free (plan.tool.operands);
-    return code >= 0 ? code : plan.tool.nagios ? PLUGIN_UNKNOWN : EXIT_USAGE;
+    tool_t *tool = &tool_globals.tool;
+    tool->operands = calloc ((size_t) argc + 1, sizeof *tool->operands);
+    int code = tool->operands ? s_run (tool, argc, argv) : tool_fail (tool, ZGRID_NOMEM, NULL);
+    free (tool->operands);
+    return code >= 0 ? tool_flush (code) : tool->nagios ? PLUGIN_UNKNOWN : EXIT_USAGE;
 }
