@@ -27,66 +27,6 @@ static const char *const s_operation_names[OPERATION_LIMIT] = {
 static const char *const s_form_names[] = { "auto", "blocking", "future", "pipeline" };
 static const char *const s_distribution_names[] = { "uniform", "zipf", "sequential" };
 
-//  Numbers of options without a letter of their own
-enum {
-    OPTION_FIRST = 256,
-    EMBEDDED,
-    SET,
-    MAP,
-    MIX,
-    DISTRIBUTION,
-    THETA,
-    KEYS,
-    KEY_SIZE,
-    VALUE_SIZE,
-    MGET_KEYS,
-    TTL,
-    LOAD,
-    CONNECTIONS,
-    THREADS,
-    WINDOW,
-    BATCH,
-    FORM,
-    RATE,
-    SECONDS,
-    REQUESTS,
-    TIMEOUT,
-    SEED,
-    INDIRECT,
-    JSON
-};
-
-static const struct option s_options[] = {
-    { "server", required_argument, NULL, 's' },
-    { "embedded", no_argument, NULL, EMBEDDED },
-    { "set", required_argument, NULL, SET },
-    { "map", required_argument, NULL, MAP },
-    { "mix", required_argument, NULL, MIX },
-    { "distribution", required_argument, NULL, DISTRIBUTION },
-    { "theta", required_argument, NULL, THETA },
-    { "keys", required_argument, NULL, KEYS },
-    { "key-size", required_argument, NULL, KEY_SIZE },
-    { "value-size", required_argument, NULL, VALUE_SIZE },
-    { "mget-keys", required_argument, NULL, MGET_KEYS },
-    { "ttl", required_argument, NULL, TTL },
-    { "connections", required_argument, NULL, CONNECTIONS },
-    { "threads", required_argument, NULL, THREADS },
-    { "window", required_argument, NULL, WINDOW },
-    { "batch", required_argument, NULL, BATCH },
-    { "form", required_argument, NULL, FORM },
-    { "rate", required_argument, NULL, RATE },
-    { "seconds", required_argument, NULL, SECONDS },
-    { "requests", required_argument, NULL, REQUESTS },
-    { "load", no_argument, NULL, LOAD },
-    { "indirect", no_argument, NULL, INDIRECT },
-    { "timeout", required_argument, NULL, TIMEOUT },
-    { "seed", required_argument, NULL, SEED },
-    { "json", no_argument, NULL, JSON },
-    { "help", no_argument, NULL, 'h' },
-    { "version", no_argument, NULL, 'V' },
-    { NULL, 0, NULL, 0 },
-};
-
 static const char s_help[] =
     "usage: zgrid-bench [-s ENDPOINT | --embedded] [options]\n\n"
     "Measure the throughput and latency of a zgrid server or an embedded node.\n\n"
@@ -178,12 +118,6 @@ s_quantity (const char *name, const char *text, quantity_kind_t kind, uint64_t m
 }
 
 static bool
-s_number (const char *name, const char *text, uint64_t min, uint64_t max, uint64_t *number)
-{
-    return s_quantity (name, text, QUANTITY_COUNT, min, max, number);
-}
-
-static bool
 s_decimal (const char *name, const char *text, double min, double max, double *number)
 {
     char *end = NULL;
@@ -198,17 +132,17 @@ s_decimal (const char *name, const char *text, double min, double max, double *n
 
 //  A number without unit is in seconds.
 static bool
-s_seconds (const char *text, double *seconds)
+s_seconds (bench_plan_t *self, const char *text)
 {
     uint64_t ms = 0;
     size_t digits = strspn (text, "0123456789. ");
     if (text[digits] && quantity_read (bytes_str (text), QUANTITY_MS, &ms) == QUANTITY_OK && ms
         && ms <= 1000000000) {
-        *seconds = (double) ms / 1000;
+        self->seconds = (double) ms / 1000;
         return true;
     }
     if (!text[digits])
-        return s_decimal ("seconds", text, 0.001, 1e6, seconds);
+        return s_decimal ("seconds", text, 0.001, 1e6, &self->seconds);
     plan_complain (
         "--seconds: invalid value %s; expected a time from 1ms to 1000000s, such as 5, 0.5, 30s or 5m", text);
     return false;
@@ -216,13 +150,13 @@ s_seconds (const char *text, double *seconds)
 
 //  Operations per second; may be below one.
 static bool
-s_rate (const char *text, double *rate)
+s_rate (bench_plan_t *self, const char *text)
 {
     uint64_t whole = 0;
     if (quantity_read (bytes_str (text), QUANTITY_COUNT, &whole) != QUANTITY_OK || !whole
         || whole > 1000000000)
-        return s_decimal ("rate", text, 0.001, 1e9, rate);
-    *rate = (double) whole;
+        return s_decimal ("rate", text, 0.001, 1e9, &self->rate);
+    self->rate = (double) whole;
     return true;
 }
 
@@ -256,7 +190,7 @@ s_mix (bench_plan_t *self, const char *text)
         if (name < size) {
             char digits[16];
             snprintf (digits, sizeof digits, "%.*s", (int) (size - name - 1), text + name + 1);
-            if (!s_number ("mix", digits, 0, 1000000, &weight))
+            if (!s_quantity ("mix", digits, QUANTITY_COUNT, 0, 1000000, &weight))
                 return false;
         }
         self->mix[operation] += (unsigned) weight;
@@ -271,113 +205,59 @@ s_mix (bench_plan_t *self, const char *text)
 }
 
 static bool
-s_choice (const char *name, const char *text, const char *const *words, size_t count, int *choice)
+s_distribution (bench_plan_t *self, const char *text)
 {
-    *choice = s_word (name, text, strlen (text), words, count);
-    return *choice >= 0;
+    int index = s_word ("distribution", text, strlen (text), s_distribution_names, 3);
+    self->distribution = (keys_form_t) index;
+    return index >= 0;
+}
+
+static bool
+s_form (bench_plan_t *self, const char *text)
+{
+    int index = s_word ("form", text, strlen (text), s_form_names, 4);
+    self->form = (form_t) index;
+    return index >= 0;
+}
+
+static bool
+s_theta (bench_plan_t *self, const char *text)
+{
+    return s_decimal ("theta", text, 0.01, 10, &self->theta);
+}
+
+static bool
+s_setting (bench_plan_t *self, const char *text)
+{
+    if (self->setting_count == SETTINGS_MAX || !strchr (text, '=')) {
+        plan_complain ("--set: cannot use %s; expected NAME=VALUE, or --set was given too many times", text);
+        return false;
+    }
+    self->settings[self->setting_count++] = text;
+    return true;
 }
 
 //  ----------------------------------------------------------------------------------------------
 
-//  Options that describe the data.
-static bool
-s_parse_data (bench_plan_t *self, int option, const char *text, bool *known)
-{
-    int choice = 0;
-    *known = true;
-    switch (option) {
-        case MAP:
-            self->map = text;
-            return true;
-        case MIX:
-            return s_mix (self, text);
-        case DISTRIBUTION:
-            if (!s_choice ("distribution", text, s_distribution_names, 3, &choice))
-                return false;
-            self->distribution = (keys_form_t) choice;
-            return true;
-        case THETA:
-            return s_decimal ("theta", text, 0.01, 10, &self->theta);
-        case KEYS:
-            return s_number ("keys", text, 1, 1000000000000, &self->keys);
-        case KEY_SIZE:
-            return s_quantity ("key-size", text, QUANTITY_BYTES, 2, 65536, &self->key_size);
-        case VALUE_SIZE:
-            return s_quantity ("value-size", text, QUANTITY_BYTES, 0, 1u << 30, &self->value_size);
-        case MGET_KEYS:
-            return s_number ("mget-keys", text, 1, 10000, &self->mget_keys);
-        case TTL:
-            return s_quantity ("ttl", text, QUANTITY_MS, 1, UINT32_MAX * 1000ull, &self->ttl_ms);
-        case LOAD:
-            return self->load = true;
-        default:
-            *known = false;
-            return true;
-    }
-}
+typedef struct {
+    const char *name;
+    bool *given;
+    const char **text;
+    bool (*parse) (bench_plan_t *self, const char *text);
+    uint64_t *number, min, max;
+    quantity_kind_t kind;
+} s_option_t;
 
-//  Options that describe the load.
 static bool
-s_parse_load (bench_plan_t *self, int option, const char *text, bool *known)
+s_store (bench_plan_t *self, const s_option_t *option, const char *text)
 {
-    int choice = 0;
-    *known = true;
-    switch (option) {
-        case CONNECTIONS:
-            return s_number ("connections", text, 1, 10000, &self->connections);
-        case THREADS:
-            return s_number ("threads", text, 1, 1000, &self->threads);
-        case WINDOW:
-            return s_number ("window", text, 1, 1000000, &self->window);
-        case BATCH:
-            return s_number ("batch", text, 1, 65536, &self->batch);
-        case FORM:
-            if (!s_choice ("form", text, s_form_names, 4, &choice))
-                return false;
-            self->form = (form_t) choice;
-            return true;
-        case RATE:
-            return s_rate (text, &self->rate);
-        case SECONDS:
-            return s_seconds (text, &self->seconds);
-        case REQUESTS:
-            self->requests_given = true;
-            return s_number ("requests", text, 0, UINT64_MAX / 2, &self->requests);
-        case TIMEOUT:
-            return s_quantity ("timeout", text, QUANTITY_MS, 1, 86400000, &self->timeout_ms);
-        case SEED:
-            return s_number ("seed", text, 0, UINT64_MAX, &self->seed);
-        default:
-            *known = false;
-            return true;
-    }
-}
-
-//  Everything else.
-static bool
-s_parse_other (bench_plan_t *self, int option, const char *text)
-{
-    bool known;
-    if (!s_parse_data (self, option, text, &known) || (!known && !s_parse_load (self, option, text, &known)))
-        return false;
-    if (known)
-        return true;
-    if (option == 's')
-        self->server = text;
-    else if (option == EMBEDDED)
-        self->embedded = true;
-    else if (option == INDIRECT)
-        self->indirect = true;
-    else if (option == JSON)
-        self->json = true;
-    else if (option == SET && self->setting_count < SETTINGS_MAX && strchr (text, '='))
-        self->settings[self->setting_count++] = text;
-    else if (option == SET) {
-        plan_complain ("--set: cannot use %s; expected NAME=VALUE, or --set was given too many times", text);
-        return false;
-    } else
-        return false; // plan_parse reports the error
-    return true;
+    if (option->given)
+        *option->given = true;
+    if (option->text)
+        *option->text = text;
+    if (option->number)
+        return s_quantity (option->name, text, option->kind, option->min, option->max, option->number);
+    return !option->parse || option->parse (self, text);
 }
 
 //  Checks the options against each other.
@@ -420,6 +300,72 @@ s_settle (bench_plan_t *self)
     return !wrong;
 }
 
+static int
+s_parse (bench_plan_t *self, int argc, char **argv)
+{
+    const s_option_t options[] = {
+        { "server", .text = &self->server },
+        { "map", .text = &self->map },
+        { "embedded", .given = &self->embedded },
+        { "load", .given = &self->load },
+        { "indirect", .given = &self->indirect },
+        { "json", .given = &self->json },
+        { "set", .parse = s_setting },
+        { "mix", .parse = s_mix },
+        { "distribution", .parse = s_distribution },
+        { "theta", .parse = s_theta },
+        { "form", .parse = s_form },
+        { "rate", .parse = s_rate },
+        { "seconds", .parse = s_seconds },
+        { "keys", .number = &self->keys, 1, 1000000000000, QUANTITY_COUNT },
+        { "key-size", .number = &self->key_size, 2, 65536, QUANTITY_BYTES },
+        { "value-size", .number = &self->value_size, 0, 1u << 30, QUANTITY_BYTES },
+        { "mget-keys", .number = &self->mget_keys, 1, 10000, QUANTITY_COUNT },
+        { "ttl", .number = &self->ttl_ms, 1, UINT32_MAX * 1000ull, QUANTITY_MS },
+        { "connections", .number = &self->connections, 1, 10000, QUANTITY_COUNT },
+        { "threads", .number = &self->threads, 1, 1000, QUANTITY_COUNT },
+        { "window", .number = &self->window, 1, 1000000, QUANTITY_COUNT },
+        { "batch", .number = &self->batch, 1, 65536, QUANTITY_COUNT },
+        { "requests", .given = &self->requests_given, .number = &self->requests, 0, UINT64_MAX / 2,
+          QUANTITY_COUNT },
+        { "timeout", .number = &self->timeout_ms, 1, 86400000, QUANTITY_MS },
+        { "seed", .number = &self->seed, 0, UINT64_MAX, QUANTITY_COUNT },
+    };
+    enum { COUNT = sizeof options / sizeof *options, FIRST_CODE = 256 };
+    struct option known[COUNT + 3] = { { "help", no_argument, NULL, 'h' },
+                                       { "version", no_argument, NULL, 'V' } };
+    for (int at = 0; at < COUNT; at++) {
+        int argument = options[at].given && !options[at].number ? no_argument : required_argument;
+        known[at + 2] = (struct option) { options[at].name, argument, NULL, FIRST_CODE + at };
+    }
+    for (int at = 1; at < argc; at++)
+        s_json |= strcmp (argv[at], "--json") == 0;
+    opterr = 0; // getopt's messages would not be JSON
+    int option;
+    while ((option = getopt_long (argc, argv, ":s:hV", known, NULL)) != -1) {
+        if (option == 'h') {
+            fputs (s_help, stdout);
+            return 0;
+        }
+        if (option == 'V') {
+            puts ("zgrid-bench " ZGRID_VERSION);
+            return 0;
+        }
+        if (option == ':')
+            plan_complain ("%s requires a value; see --help", argv[optind - 1]);
+        if (option == '?')
+            plan_complain ("unknown option %s; see --help", argv[optind - 1]);
+        if (option == '?' || option == ':'
+            || !s_store (self, &options[option == 's' ? 0 : option - FIRST_CODE], optarg))
+            return EXIT_USAGE;
+    }
+    if (optind < argc) {
+        plan_complain ("unexpected argument %s; see --help", argv[optind]);
+        return EXIT_USAGE;
+    }
+    return s_settle (self) ? -1 : EXIT_USAGE;
+}
+
 int
 plan_parse (bench_plan_t *self, int argc, char **argv)
 {
@@ -436,29 +382,5 @@ plan_parse (bench_plan_t *self, int argc, char **argv)
                              .seconds = 5,
                              .seed = 1 };
     s_mix (self, "get=90,put=10");
-    for (int at = 1; at < argc; at++)
-        s_json |= strcmp (argv[at], "--json") == 0;
-    opterr = 0; // getopt's messages would not be JSON
-    int option;
-    while ((option = getopt_long (argc, argv, ":s:hV", s_options, NULL)) != -1) {
-        if (option == 'h') {
-            fputs (s_help, stdout);
-            return 0;
-        }
-        if (option == 'V') {
-            puts ("zgrid-bench " ZGRID_VERSION);
-            return 0;
-        }
-        if (option == ':')
-            plan_complain ("%s requires a value; see --help", argv[optind - 1]);
-        if (option == '?')
-            plan_complain ("unknown option %s; see --help", argv[optind - 1]);
-        if (option == '?' || option == ':' || !s_parse_other (self, option, optarg))
-            return EXIT_USAGE;
-    }
-    if (optind < argc) {
-        plan_complain ("unexpected argument %s; see --help", argv[optind]);
-        return EXIT_USAGE;
-    }
-    return s_settle (self) ? -1 : EXIT_USAGE;
+    return s_parse (self, argc, argv);
 }
