@@ -122,9 +122,8 @@ s_is_same_cluster (const backup_t *self, json_t *tree)
         tool_fail_client (self->tool, status);
         return false;
     }
-    json_t *hello = tree_to_json (reply.value);
+    json_auto_t *hello = tree_to_json (reply.value);
     bool same = strcmp (cluster_text (hello, "cluster"), cluster_text (tree, "cluster")) == 0;
-    json_decref (hello);
     return same
            || tool_reject (self->tool, "the backup is incomplete, because the servers restarted as a new "
                                        "cluster while it ran; restore an earlier backup if they lost data");
@@ -641,9 +640,9 @@ s_ap_map (backup_t *self, const char *map)
 static bool
 s_ap_maps (backup_t *self, json_t *maps, json_t *tree)
 {
-    size_t index, count = 0;
-    json_t *map;
-    json_array_foreach (maps, index, map) count += strcmp (cluster_text (map, "mode"), "ap") == 0;
+    size_t count = 0;
+    JSON_EACH (map, maps)
+        count += strcmp (cluster_text (map, "mode"), "ap") == 0;
     if (count == 0)
         return true;
     if (self->manifest.barrier && !self->tool->json)
@@ -653,11 +652,9 @@ s_ap_maps (backup_t *self, json_t *maps, json_t *tree)
     s_begin_source (self, ARCHIVE_AP);
     self->position = 0;
     bool good = s_begin_file (self, ARCHIVE_AP) && s_write_number (self, JOURNAL_MOMENT, 0);
-    json_array_foreach (maps, index, map)
-    {
+    JSON_EACH (map, maps)
         if (good && strcmp (cluster_text (map, "mode"), "ap") == 0)
             good = s_ap_map (self, cluster_text (map, "name"));
-    }
     return good && s_is_same_cluster (self, tree)
            && s_write_number (self, JOURNAL_WHOLE, self->part.row.entries) && s_end_file (self);
 }
@@ -668,10 +665,7 @@ s_ap_maps (backup_t *self, json_t *maps, json_t *tree)
 static void
 s_add_orders (archive_manifest_t *manifest, json_t *maps)
 {
-    size_t index;
-    json_t *map;
-    json_array_foreach (maps, index, map)
-    {
+    JSON_EACH (map, maps) {
         //  Older releases reject a setting that they do not know, even if it has its default value.
         bool is_protected = map_setting_value (map, MAP_SETTING_protected);
         wire_add_array (&manifest->orders, 2 + 2 * (MAP_SETTINGS - !is_protected));
@@ -733,10 +727,8 @@ s_record_time (const backup_t *self, json_t *tree)
 static json_t *
 s_covered (const backup_t *self, json_t *maps)
 {
-    json_t *covered = json_array (), *map;
-    size_t index;
-    json_array_foreach (maps, index, map)
-    {
+    json_t *covered = json_array ();
+    JSON_EACH (map, maps) {
         const char *name = json_string_value (json_object_get (map, "name"));
         if (self->manifest.map.size == 0 || bytes_equal (self->manifest.map, bytes_str (name)))
             json_array_append (covered, map);
@@ -763,13 +755,10 @@ s_check (const backup_t *self, json_t *tree, bool declared)
     if (cluster_has_finding (tree, "unavailable") && !self->only_ap)
         tool_warn (tool, "some partitions are unavailable, so the backup waits for them; see `zgrid check`");
     bool sizes_known;
-    json_t *all = map_list (tool, tree, &sizes_known), *maps = s_covered (self, all), *map;
-    size_t index;
-    json_array_foreach (maps, index, map)
-    {
+    json_t *all = map_list (tool, tree, &sizes_known), *maps = s_covered (self, all);
+    JSON_EACH (map, maps)
         bytes += (uint64_t) (cluster_number (map, "bytes")
                              + cluster_number (map, "entries") * SNAPSHOT_CHUNK_ENTRY_HEAD);
-    }
     json_decref (maps);
     json_decref (all);
     //  A map without entries still has bytes if jobs of its queues are leased.

@@ -133,13 +133,9 @@ s_is_only_tracked (json_t *map)
 static void
 s_choose_settings (const tool_t *tool, restore_plan_t *plan, json_t *saved, bytes_t order, uint64_t entries)
 {
-    size_t index;
-    json_t *map;
-    json_array_foreach (json_object_get (plan->cluster, "maps"), index, map)
-    {
+    JSON_EACH (map, json_object_get (plan->cluster, "maps"))
         if (s_is_named (map, tool->map) && !(s_is_only_tracked (map) && s_setting (saved, "mode") == MAP_CP))
             plan->settings = json_incref (map);
-    }
     if (!plan->settings && saved && entries == 0) {
         plan->settings = json_incref (saved);
         plan->order = order;
@@ -157,13 +153,9 @@ s_choose_settings (const tool_t *tool, restore_plan_t *plan, json_t *saved, byte
 static bool
 s_stays_cp (const tool_t *tool, const restore_plan_t *plan, uint64_t entries)
 {
-    size_t index;
-    json_t *map;
-    json_array_foreach (json_object_get (plan->cluster, "maps"), index, map)
-    {
+    JSON_EACH (map, json_object_get (plan->cluster, "maps"))
         if (s_is_named (map, tool->map))
             return s_setting (map, "mode") == MAP_CP;
-    }
     return entries > 0;
 }
 
@@ -205,10 +197,10 @@ static bool
 s_read_settings (const tool_t *tool, restore_plan_t *plan, s_contents_t *contents, uint64_t entries)
 {
     mp_reader_t reader = mp_of (buf_bytes (&plan->manifest->orders));
-    json_t *maps = json_copy (json_object_get (plan->cluster, "maps")), *map, *saved = NULL;
+    json_t *maps = json_copy (json_object_get (plan->cluster, "maps")), *saved = NULL;
     bytes_t order, saved_order = { NULL, 0 };
     for (uint32_t at = 0; at < plan->manifest->orders_count && mp_raw (&reader, &order); at++) {
-        map = s_settings_of_order (order);
+        json_t *map = s_settings_of_order (order);
         if (tool->map_explicit && s_is_named (map, tool->map)) {
             json_decref (saved);
             saved = json_incref (map);
@@ -221,10 +213,8 @@ s_read_settings (const tool_t *tool, restore_plan_t *plan, s_contents_t *content
     }
     if (tool->map_explicit && contents->found)
         s_choose_settings (tool, plan, saved, saved_order, entries);
-    size_t index;
     bool evicts = false;
-    json_array_foreach (maps, index, map)
-    {
+    JSON_EACH (map, maps) {
         evicts = evicts || s_evicts (map);
         plan->idles = plan->idles || s_setting (map, "idle");
     }
@@ -279,15 +269,13 @@ s_capacity (const tool_t *tool, json_t *cluster)
 {
     s_capacity_t capacity = { .evicts = false };
     member_clients_t clients = { .tool = tool };
-    json_t *members = json_object_get (cluster, "members"), *member;
-    size_t index;
+    json_t *members = json_object_get (cluster, "members");
     if (json_array_size (members) <= 1) {
         s_add_member (&capacity, member_link_of (tool->client));
         return capacity;
     }
     member_clients_follow (&clients, cluster);
-    json_array_foreach (members, index, member)
-    {
+    JSON_EACH (member, members) {
         member_link_t link = member_link_of (NULL);
         for (size_t at = 0; at < clients.count; at++)
             if (strcmp (clients.ships[at].name, cluster_text (member, "name")) == 0)
@@ -303,7 +291,7 @@ s_capacity (const tool_t *tool, json_t *cluster)
 static int
 s_check_permission (const tool_t *tool)
 {
-    json_t *hello = s_hello (tool->client);
+    json_auto_t *hello = s_hello (tool->client);
     const char *rights = json_string_value (json_object_get (hello, "rights"));
     bool allowed = !rights;
     //  The text has the form "read,write:PATTERN admin"
@@ -312,7 +300,6 @@ s_check_permission (const tool_t *tool)
         allowed = bytes_equal (bytes_of (at, size), bytes_str ("admin"));
         at += at[size] == ':' ? strcspn (at, " ") : size;
     }
-    json_decref (hello);
     return allowed
                ? EXIT_DONE
                : tool_fail (tool, ZGRID_DENIED,
@@ -323,11 +310,9 @@ s_check_permission (const tool_t *tool)
 static bool
 s_is_cluster_empty (const tool_t *tool, json_t *cluster)
 {
-    json_t *maps = map_list (tool, cluster, NULL), *map;
+    json_t *maps = map_list (tool, cluster, NULL);
     uint64_t sum = 0;
-    size_t index;
-    json_array_foreach (maps, index, map)
-    {
+    JSON_EACH (map, maps) {
         const char *name = cluster_text (map, "name");
         uint64_t entries = 0;
         if (!bytes_equal (bytes_str (name), intent_map ())

@@ -393,11 +393,9 @@ static bool
 s_count_ap (restore_t *self, uint64_t *entries)
 {
     int code = EXIT_DONE;
-    json_t *tree = cluster_read (self->tool, &code), *map;
-    size_t index;
+    json_auto_t *tree = cluster_read (self->tool, &code);
     bool good = tree != NULL;
-    json_array_foreach (json_object_get (tree, "maps"), index, map)
-    {
+    JSON_EACH (map, json_object_get (tree, "maps")) {
         uint64_t more = 0;
         if (!good || strcmp (cluster_text (map, "mode"), "ap"))
             continue;
@@ -405,7 +403,6 @@ s_count_ap (restore_t *self, uint64_t *entries)
         good = status == ZGRID_OK || s_fail (self, status, NULL);
         *entries += more;
     }
-    json_decref (tree);
     return good;
 }
 
@@ -504,12 +501,11 @@ s_clear (restore_t *self)
 static bool
 s_look (restore_t *self, int *code)
 {
-    json_t *tree = cluster_read (self->tool, code);
+    json_auto_t *tree = cluster_read (self->tool, code);
     if (!tree)
         return false;
     self->partitions = (uint32_t) cluster_number (tree, "partitions");
     self->level = (unsigned) cluster_number (tree, "level");
-    json_decref (tree);
     if (self->manifest.needs_level_5 && self->level < FEATURE_MANY_FENCES)
         return tool_reject (
             self->tool, "the backup needs format level 5; run `zgrid upgrade finish`. Nothing was restored");
@@ -531,17 +527,14 @@ s_abort (restore_t *self)
         return code;
     if (entry.value.size == 0)
         return EXIT_DONE;
-    json_t *tree = cluster_read (self->tool, &code), *map;
+    json_auto_t *tree = cluster_read (self->tool, &code);
     if (!tree)
         return code;
     bool complete;
     json_t *list = map_list (self->tool, tree, &complete);
-    json_decref (tree);
     if (!list)
         return tool_fail (self->tool, ZGRID_NOMEM, NULL);
-    size_t index;
-    json_array_foreach (list, index, map)
-    {
+    JSON_EACH (map, list) {
         int status = zgrid_client_destroy_map (self->tool->client, cluster_text (map, "name"), NULL);
         if (status != ZGRID_OK)
             s_fail (self, status, NULL);

@@ -131,14 +131,13 @@ s_print (dump_t *self, zgrid_bytes_t key, const zgrid_entry_t *entry)
     if (s_options.format == FORMAT_CSV)
         return s_print_csv (self, bytes_of (key.data, key.size),
                             bytes_of (entry->value.data, entry->value.size), entry->ttl_ms);
-    json_t *object = json_object ();
+    json_auto_t *object = json_object ();
     bool good = object && json_set_bytes (object, "key", key)
                 && json_set_bytes (object, "value", entry->value)
                 && (entry->ttl_ms < 0
                     || json_object_set_new (object, "ttl_ms", json_integer (entry->ttl_ms)) == 0);
     if (good)
-        return tool_print_json (object) == EXIT_DONE;
-    json_decref (object);
+        return tool_print_json (json_incref (object)) == EXIT_DONE;
     s_fail (self, ZGRID_NOMEM, NULL);
     return true;
 }

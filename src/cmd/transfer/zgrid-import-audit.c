@@ -62,11 +62,10 @@ s_count_target_databases (import_t *import, uint64_t *count)
     int status = zgrid_client_call (client, "HELLO", "default", NULL, NULL, NULL, &reply);
     if (status != ZGRID_OK)
         return copy_fail (&import->error, status, "the target: %s", zgrid_client_error (client));
-    json_t *hello = tree_to_json (reply.value);
+    json_auto_t *hello = tree_to_json (reply.value);
     if (!hello)
         return copy_out_of_memory (&import->error);
     *count = (uint64_t) cluster_number (hello, "gateway_databases");
-    json_decref (hello);
     return true;
 }
 

@@ -112,11 +112,10 @@ mirror_leases_read (zgrid_client_t *source, const copy_target_t *target, const c
 {
     s_reader_t self = { .target = target, .maps = maps, .count = count, .leases = leases };
     int status;
-    json_t *tree = cluster_fetch (source, maps[0], NULL, &status);
+    json_auto_t *tree = cluster_fetch (source, maps[0], NULL, &status);
     if (!tree)
         return s_fail (&self, status, zgrid_client_error (source));
     uint32_t partitions = (uint32_t) cluster_number (tree, "partitions");
-    json_decref (tree);
     //  A member answers a repeated ID from its previous snapshot, so each reading needs a new one.
     snapshots_t snapshots = { .client = source,
                               .keys = cluster_partition_keys (partitions),

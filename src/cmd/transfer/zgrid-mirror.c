@@ -85,8 +85,7 @@ static bool
 s_discover_maps (mirror_t *self, bool needs_answer)
 {
     int status;
-    size_t index;
-    json_t *tree = cluster_fetch (self->tool->client, self->tool->map, NULL, &status), *map;
+    json_auto_t *tree = cluster_fetch (self->tool->client, self->tool->map, NULL, &status);
     if (!tree)
         return !needs_answer
                || copy_fail (
@@ -96,8 +95,7 @@ s_discover_maps (mirror_t *self, bool needs_answer)
                    zgrid_client_error (self->tool->client));
     json_t *list = map_list (self->tool, tree, NULL);
     bool good = true;
-    json_array_foreach (list, index, map)
-    {
+    JSON_EACH (map, list) {
         const char *name = json_string_value (json_object_get (map, "name"));
         if (!name || strcmp (name, MIRROR_STATE_MAP) == 0 || strcmp (name, WIRE_INTENT_MAP) == 0
             || !s_is_new (self, name))
@@ -110,7 +108,6 @@ s_discover_maps (mirror_t *self, bool needs_answer)
             good = good && s_add_map (self, name);
     }
     json_decref (list);
-    json_decref (tree);
     return good;
 }
 

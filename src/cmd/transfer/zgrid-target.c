@@ -58,7 +58,7 @@ target_read_limits (copy_target_t *self)
     int status = zgrid_client_call (client, "HELLO", "default", NULL, NULL, NULL, &reply);
     if (status != ZGRID_OK)
         return copy_fail (error, status, "the target: %s", zgrid_client_error (client));
-    json_t *hello = tree_to_json (reply.value);
+    json_auto_t *hello = tree_to_json (reply.value);
     if (!hello)
         return copy_out_of_memory (error);
     const char *gateway_map = json_string_value (json_object_get (hello, "gateway_map"));
@@ -66,7 +66,6 @@ target_read_limits (copy_target_t *self)
     self->key_max = (uint64_t) cluster_number (hello, "key_max");
     self->value_max = (uint64_t) cluster_number (hello, "value_max");
     self->collections.value_max = self->value_max;
-    json_decref (hello);
     return (self->key_max && self->value_max)
            || copy_fail (error, ZGRID_WRONGTYPE,
                          "the target's reply to HELLO does not state its size limits");

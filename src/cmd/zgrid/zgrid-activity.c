@@ -71,10 +71,7 @@ activity_print_slow (FILE *out, json_t *rows)
 {
     text_table_t table = { .is_sparse = true };
     text_table_add (&table, "!TIME\t!TOOK\tMEMBER\t~ADDRESS\t~USER\t~NAME\tMAP\t!COMMAND\n");
-    json_t *row;
-    size_t index;
-    json_array_foreach (rows, index, row)
-    {
+    JSON_EACH (row, rows) {
         char when[ACTIVITY_TIME_SIZE] = "-", took[ACTIVITY_TIME_SIZE];
         time_t seconds = (time_t) (cluster_number (row, "at") / 1000);
         struct tm local;
@@ -106,10 +103,7 @@ activity_print_clients (FILE *out, json_t *rows)
     text_table_t table = { .is_sparse = true };
     text_table_add (
         &table, "!CLIENT\t~LISTENER\tADDRESS\t!MEMBER\tUSER\tNAME\t~AGE\tIDLE\tREQUESTS\tUNREAD\tCOMMAND\n");
-    json_t *row;
-    size_t index;
-    json_array_foreach (rows, index, row)
-    {
+    JSON_EACH (row, rows) {
         char age[ACTIVITY_TIME_SIZE], idle[ACTIVITY_TIME_SIZE];
         json_int_t age_ms = cluster_number (row, "age_ms"), idle_ms = cluster_number (row, "idle_ms");
         char unread[32] = "-";

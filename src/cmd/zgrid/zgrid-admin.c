@@ -105,12 +105,11 @@ COMMAND (set, HELP_ADMIN + 2, 2, 2, "copies N | set name NAME | set on_lost refu
 static json_int_t
 s_count_lost (tool_t *self, int *code)
 {
-    json_t *tree = cluster_read (self, code);
+    json_auto_t *tree = cluster_read (self, code);
     if (!tree)
         return -1;
     json_t *lost = json_object_get (cluster_health (tree), "lost");
     json_int_t count = json_is_integer (lost) ? json_integer_value (lost) : -1;
-    json_decref (tree);
     if (count < 0)
         *code = tool_report (self, ZGRID_UNAVAILABLE,
                              "this server has not joined a cluster yet; see `zgrid check`");

@@ -11,10 +11,9 @@
 static void
 s_count_silent (all_stats_t *self, json_t *tree, const char *node)
 {
-    size_t index, answering = all_stats_count (self);
-    json_t *members = json_object_get (tree, "members"), *member;
-    json_array_foreach (members, index, member)
-    {
+    size_t answering = all_stats_count (self);
+    json_t *members = json_object_get (tree, "members");
+    JSON_EACH (member, members) {
         const char *name = cluster_text (member, "name");
         bool found = node && strcmp (name, node) != 0;
         for (size_t at = 0; at < answering && !found; at++)
@@ -36,7 +35,7 @@ bool
 all_stats_begin (all_stats_t *self, tool_t *tool, const char *node, int *code)
 {
     *self = (all_stats_t) { .tool = tool, .clients.tool = tool };
-    json_t *tree = cluster_read (tool, code);
+    json_auto_t *tree = cluster_read (tool, code);
     if (!tree)
         return false;
     member_clients_follow (&self->clients, tree);
@@ -44,7 +43,6 @@ all_stats_begin (all_stats_t *self, tool_t *tool, const char *node, int *code)
         if (!self->clients.ships[at].link.client || (node && strcmp (self->clients.ships[at].name, node)))
             member_clients_leave (&self->clients, at);
     s_count_silent (self, tree, node);
-    json_decref (tree);
     if (all_stats_count (self))
         return true;
     if (self->silent == 0)

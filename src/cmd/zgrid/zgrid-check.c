@@ -36,10 +36,7 @@ s_find (json_t *findings, const char *format, ...)
 static void
 s_find_members (json_t *findings, json_t *tree)
 {
-    size_t index;
-    json_t *member;
-    json_array_foreach (json_object_get (tree, "members"), index, member)
-    {
+    JSON_EACH (member, json_object_get (tree, "members")) {
         const char *name = cluster_text (member, "name"), *status = cluster_text (member, "status");
         if (strcmp (status, "SUSPECT") == 0)
             s_find (findings, "%smember %s is unreachable", cluster_flag (member, "voter") ? "voting " : "",
@@ -52,13 +49,9 @@ s_find_members (json_t *findings, json_t *tree)
 static bool
 s_is_suspect (json_t *tree, const char *name)
 {
-    size_t index;
-    json_t *member;
-    json_array_foreach (json_object_get (tree, "members"), index, member)
-    {
+    JSON_EACH (member, json_object_get (tree, "members"))
         if (strcmp (cluster_text (member, "name"), name) == 0)
             return strcmp (cluster_text (member, "status"), "SUSPECT") == 0;
-    }
     return false;
 }
 
@@ -67,10 +60,7 @@ s_is_suspect (json_t *tree, const char *name)
 static void
 s_find_unreached (json_t *findings, json_t *tree)
 {
-    size_t index;
-    json_t *name;
-    json_array_foreach (json_object_get (tree, "unreached"), index, name)
-    {
+    JSON_EACH (name, json_object_get (tree, "unreached")) {
         if (json_is_string (name) && !s_is_suspect (tree, json_string_value (name)))
             s_find (
                 findings,
@@ -85,13 +75,10 @@ s_find_unreached (json_t *findings, json_t *tree)
 static json_t *
 s_server_findings (json_t *tree, const char *level)
 {
-    json_t *said = json_array (), *finding;
-    size_t index;
-    json_array_foreach (json_object_get (tree, "findings"), index, finding)
-    {
+    json_t *said = json_array ();
+    JSON_EACH (finding, json_object_get (tree, "findings"))
         if (strcmp (cluster_text (finding, "level"), level) == 0)
             s_find (said, "%s", cluster_text (finding, "text"));
-    }
     return said;
 }
 
@@ -179,12 +166,9 @@ s_find_application_hints (const tool_t *self, json_t *tree, json_t *hints)
     bool asks_others = true;
     for (size_t at = 0; cluster_flag (tree, "ready") && at < sizeof tables / sizeof *tables; at++) {
         stats_table_t *table = stats_table_new (tables[at], UINT32_MAX);
-        size_t index;
-        json_t *member;
         if (!table)
             return;
-        json_array_foreach (json_object_get (tree, "members"), index, member)
-        {
+        JSON_EACH (member, json_object_get (tree, "members")) {
             const char *name = cluster_text (member, "name");
             if ((asks_others || strcmp (name, cluster_text (tree, "name")) == 0)
                 && strcmp (cluster_text (member, "status"), "UP") == 0 && !cluster_flag (member, "witness"))
@@ -198,10 +182,7 @@ s_find_application_hints (const tool_t *self, json_t *tree, json_t *hints)
 static void
 s_print (FILE *out, const char *before, json_t *sentences)
 {
-    size_t index;
-    json_t *sentence;
-    json_array_foreach (sentences, index, sentence)
-    {
+    JSON_EACH (sentence, sentences) {
         fputs (before, out);
         tool_write_escaped (out, zgrid_str (json_string_value (sentence)));
         putc ('\n', out);
@@ -258,7 +239,7 @@ COMMAND (check, HELP_STATE + 7, 0, 0, "[--nagios [--warning LIMITS] [--critical 
 {
     int code = EXIT_DONE;
     double begin = progress_now ();
-    json_t *tree = cluster_read_findings (tool, &code);
+    json_auto_t *tree = cluster_read_findings (tool, &code);
     if (!tree)
         return code;
     double took_ms = (progress_now () - begin) * 1000;
@@ -271,7 +252,6 @@ COMMAND (check, HELP_STATE + 7, 0, 0, "[--nagios [--warning LIMITS] [--critical 
         s_find_application_hints (tool, tree, hints);
         code = s_print_check (tool, findings, hints);
     }
-    json_decref (tree);
     return code;
 }
 
@@ -303,11 +283,10 @@ COMMAND (ready, HELP_STATE + 8, 0, 0, "", "Check whether the server is serving r
          .while_starting = s_not_ready)
 {
     int code = EXIT_DONE;
-    json_t *tree = cluster_read_findings (tool, &code);
+    json_auto_t *tree = cluster_read_findings (tool, &code);
     if (!tree)
         return code;
     bool yes = cluster_flag (tree, "ready");
-    json_decref (tree);
     return s_answer (tool, "ready", yes, NULL);
 }
 
@@ -315,10 +294,8 @@ COMMAND (ready, HELP_STATE + 8, 0, 0, "", "Check whether the server is serving r
 static json_t *
 s_unsafe_findings (json_t *tree, bool orderly)
 {
-    json_t *said = json_array (), *finding;
-    size_t index;
-    json_array_foreach (json_object_get (tree, "findings"), index, finding)
-    {
+    json_t *said = json_array ();
+    JSON_EACH (finding, json_object_get (tree, "findings")) {
         bool excused = orderly && strcmp (cluster_text (finding, "name"), "single voter") == 0;
         if (cluster_flag (finding, "unsafe") && !excused)
             s_find (said, "%s", cluster_text (finding, "text"));
@@ -330,10 +307,7 @@ s_unsafe_findings (json_t *tree, bool orderly)
 static void
 s_find_capacity (json_t *reasons, json_t *tree, bool required)
 {
-    size_t index;
-    json_t *finding;
-    json_array_foreach (json_object_get (tree, "findings"), index, finding)
-    {
+    JSON_EACH (finding, json_object_get (tree, "findings")) {
         const char *name = cluster_text (finding, "name");
         if (strcmp (name, "capacity") == 0 || strcmp (name, "memory missing") == 0
             || (required && strcmp (name, "capacity unknown") == 0))
@@ -357,14 +331,13 @@ COMMAND (safe, HELP_STATE + 9, 0, 0, "[--orderly] [--capacity]",
                         "Also require memory to rebuild the replicas of any one member")))
 {
     int code = EXIT_DONE;
-    json_t *tree = cluster_read_findings (tool, &code);
+    json_auto_t *tree = cluster_read_findings (tool, &code);
     if (!tree)
         return code;
     //  Releases up to 0.2 have no "safe_orderly": their "safe" has that meaning
     bool yes = cluster_flag (tree, "safe") || (s_options.orderly && cluster_flag (tree, "safe_orderly"));
     json_t *reasons = yes ? json_array () : s_unsafe_findings (tree, s_options.orderly);
     s_find_capacity (reasons, tree, s_options.capacity);
-    json_decref (tree);
     if (!reasons)
         return tool_fail (tool, ZGRID_NOMEM, NULL);
     yes = yes && !(s_options.capacity && json_array_size (reasons));

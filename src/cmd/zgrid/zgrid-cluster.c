@@ -96,13 +96,9 @@ cluster_health (json_t *tree)
 bool
 cluster_has_finding (json_t *tree, const char *name)
 {
-    size_t index;
-    json_t *finding;
-    json_array_foreach (json_object_get (tree, "findings"), index, finding)
-    {
+    JSON_EACH (finding, json_object_get (tree, "findings"))
         if (strcmp (cluster_text (finding, "name"), name) == 0)
             return true;
-    }
     return false;
 }
 
@@ -128,6 +124,13 @@ const char *
 cluster_text (json_t *map, const char *name)
 {
     const char *text = json_string_value (json_object_get (map, name));
+    return text && *text ? text : "-";
+}
+
+const char *
+cluster_text_at (json_t *array, size_t index)
+{
+    const char *text = json_string_value (json_array_get (array, index));
     return text && *text ? text : "-";
 }
 

@@ -70,6 +70,8 @@ bool
     cluster_flag (json_t *map, const char *name);
 const char *
     cluster_text (json_t *map, const char *name);
+const char *
+cluster_text_at (json_t *array, size_t index);
 
 //  The release of a member: "unknown" for 0.1, which does not report it.
 const char *

@@ -69,12 +69,10 @@ s_cluster (s_line_t *self)
 static void
 s_offer_names (s_line_t *self, bool maps)
 {
-    json_t *tree = s_cluster (self), *list = NULL, *one;
-    size_t index;
+    json_t *tree = s_cluster (self), *list = NULL;
     if (tree)
         list = maps ? map_list (self->tool, tree, NULL) : json_incref (json_object_get (tree, "members"));
-    json_array_foreach (list, index, one)
-    {
+    JSON_EACH (one, list) {
         zgrid_bytes_t name = zgrid_str (cluster_text (one, "name"));
         if (!maps || !map_is_internal (name) || map_is_internal (zgrid_str (self->typed)))
             s_offer (self, name, maps ? "map" : cluster_text (one, "status"));

@@ -45,11 +45,10 @@ s_print_letter (const tool_t *self, mp_reader_t *reader)
         putchar ('\n');
         return EXIT_DONE;
     }
-    json_t *object = json_object ();
+    json_auto_t *object = json_object ();
     if (object && json_set_bytes (object, "value", value)
         && (reason.size == 0 || json_set_bytes (object, "reason", reason)))
-        return tool_print_json (object);
-    json_decref (object);
+        return tool_print_json (json_incref (object));
     return tool_fail (self, ZGRID_NOMEM, NULL);
 }
 
@@ -123,8 +122,5 @@ COMMAND (requeue, HELP_QUEUES + 2, 1, 1, "QUEUE [--count N]",
                    moved, wanted);
         return EXIT_PARTLY;
     }
-    if (tool->json)
-        return tool_print_json (json_pack ("{s:I}", "requeued", (json_int_t) moved));
-    printf ("%" PRIu64 "\n", moved);
-    return EXIT_DONE;
+    return tool_finish_integer (tool, status, "requeued", (int64_t) moved);
 }

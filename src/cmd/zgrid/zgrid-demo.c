@@ -336,11 +336,8 @@ static bool
 s_is_safe (const s_demo_t *self)
 {
     int status;
-    json_t *tree = cluster_fetch (self->client, self->tool->map, NULL, &status);
-    bool is_safe = cluster_flag (tree, "safe")
-                   && json_array_size (json_object_get (tree, "members")) == MEMBERS;
-    json_decref (tree);
-    return is_safe;
+    json_auto_t *tree = cluster_fetch (self->client, self->tool->map, NULL, &status);
+    return cluster_flag (tree, "safe") && json_array_size (json_object_get (tree, "members")) == MEMBERS;
 }
 
 //  The dashboard would open with a warning while partitions are still moving to the new members.

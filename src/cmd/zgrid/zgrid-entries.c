@@ -73,15 +73,14 @@ COMMAND (get, HELP_ENTRIES + 1, 1, 1, "KEY [--raw] [--count N] [--read lease|con
             putchar ('\n');
         return EXIT_DONE;
     }
-    json_t *object = json_object ();
+    json_auto_t *object = json_object ();
     bool good = object && json_set_bytes (object, "key", key) && json_set_bytes (object, "value", entry.value)
                 && json_object_set_new (object, "version", json_integer ((json_int_t) entry.version)) == 0
                 && (entry.ttl_ms < 0
                     || json_object_set_new (object, "ttl_ms", json_integer (entry.ttl_ms)) == 0)
                 && (age < 0 || json_object_set_new (object, "age_ms", json_integer (age)) == 0);
     if (good)
-        return tool_print_json (object);
-    json_decref (object);
+        return tool_print_json (json_incref (object));
     return tool_fail (tool, ZGRID_NOMEM, NULL);
 }
 
@@ -123,10 +122,7 @@ COMMAND (del, HELP_ENTRIES + 3, 1, -1, "KEY...", "Delete keys and print how many
     uint64_t removed = 0;
     int status = zgrid_client_mdel (tool->client, tool->map, keys, count, &removed);
     free (keys);
-    if (tool->json)
-        tool_print_json (json_pack ("{s:I}", "removed", (json_int_t) removed));
-    else
-        printf ("%" PRIu64 "\n", removed);
+    tool_finish_integer (tool, ZGRID_OK, "removed", (int64_t) removed);
     if (status != ZGRID_OK)
         return tool_fail_client (tool, status);
     return removed ? EXIT_DONE : EXIT_NO;
@@ -157,10 +153,7 @@ COMMAND (incr, HELP_ENTRIES + 4, 1, 2, "KEY [DELTA] [--initial-ttl TIME] [--fenc
                                     &result);
     if (status != ZGRID_OK)
         return s_handle_failure (tool, status, NULL);
-    if (tool->json)
-        return tool_print_json (json_pack ("{s:I}", "value", (json_int_t) result));
-    printf ("%" PRId64 "\n", result);
-    return EXIT_DONE;
+    return tool_finish_integer (tool, status, "value", result);
 }
 
 COMMAND (ttl, HELP_ENTRIES + 5, 1, 1, "KEY",
@@ -169,12 +162,7 @@ COMMAND (ttl, HELP_ENTRIES + 5, 1, 1, "KEY",
 {
     int64_t ttl_ms = 0;
     int status = zgrid_client_ttl (tool->client, tool->map, zgrid_str (tool->operands[0]), &ttl_ms);
-    if (status != ZGRID_OK)
-        return tool_fail_client (tool, status);
-    if (tool->json)
-        return tool_print_json (json_pack ("{s:I}", "ttl_ms", (json_int_t) ttl_ms));
-    printf ("%" PRId64 "\n", ttl_ms);
-    return EXIT_DONE;
+    return tool_finish_integer (tool, status, "ttl_ms", ttl_ms);
 }
 
 COMMAND (expire, HELP_ENTRIES + 6, 2, 2, "KEY TIME [--fence TOKEN]", "Set the TTL of a key", .uses_map = true,
@@ -186,9 +174,7 @@ COMMAND (expire, HELP_ENTRIES + 6, 2, 2, "KEY TIME [--fence TOKEN]", "Set the TT
                               tool->operands[1]);
     options.fence = s_options.fence;
     int status = zgrid_client_expire (tool->client, tool->map, zgrid_str (tool->operands[0]), &options);
-    if (status != ZGRID_OK)
-        return tool_fail_client (tool, status);
-    return tool->json ? tool_print_json (json_pack ("{s:s}", "status", "OK")) : EXIT_DONE;
+    return tool_finish (tool, status);
 }
 
 //  Adds the step that starts at operand `at`. Returns its number of words, or 0 after reporting a mistake.
@@ -235,7 +221,5 @@ COMMAND (transact, HELP_ENTRIES + 7, 2, -1, "STEP...",
     zgrid_transaction_destroy (&transaction);
     if (!words)
         return EXIT_USAGE;
-    if (status != ZGRID_OK)
-        return tool_fail_client (tool, status);
-    return tool->json ? tool_print_json (json_pack ("{s:s}", "status", "OK")) : EXIT_DONE;
+    return tool_finish (tool, status);
 }

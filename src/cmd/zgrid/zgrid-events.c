@@ -90,16 +90,13 @@ static int
 s_look (tool_t *self, member_clients_t *clients, bool *warned)
 {
     int status;
-    json_t *tree = cluster_fetch (self->client, self->map, "moves", &status), *member;
+    json_auto_t *tree = cluster_fetch (self->client, self->map, "moves", &status);
     if (!tree)
         return status;
     const char *connected = "";
-    size_t index;
-    json_array_foreach (json_object_get (tree, "members"), index, member)
-    {
+    JSON_EACH (member, json_object_get (tree, "members"))
         if (json_equal (json_object_get (member, "id"), json_object_get (tree, "node")))
             connected = cluster_text (member, "name");
-    }
     member_clients_follow (clients, tree);
     for (size_t at = 0; at < clients->count; at++) {
         member_link_t link = clients->ships[at].link;
@@ -112,7 +109,6 @@ s_look (tool_t *self, member_clients_t *clients, bool *warned)
             *warned = true;
         }
     }
-    json_decref (tree);
     return ZGRID_OK;
 }
 

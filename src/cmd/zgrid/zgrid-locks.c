@@ -32,12 +32,6 @@ static struct {
 
 extern char **environ;
 
-static int
-s_print_done (const tool_t *self)
-{
-    return self->json ? tool_print_json (json_pack ("{s:s}", "status", "OK")) : EXIT_DONE;
-}
-
 //  False: invalid, and reported.
 static bool
 s_token (const tool_t *self, const char *text, uint64_t *token)
@@ -72,7 +66,7 @@ COMMAND (unlock, HELP_LOCKS + 3, 2, 2, "KEY TOKEN", "Release a lock", .uses_map 
     if (!s_token (tool, tool->operands[1], &token))
         return EXIT_USAGE;
     int status = zgrid_client_unlock (tool->client, tool->map, zgrid_str (tool->operands[0]), token);
-    return status == ZGRID_OK ? s_print_done (tool) : tool_fail_client (tool, status);
+    return tool_finish (tool, status);
 }
 
 COMMAND (lease, HELP_LOCKS + 4, 3, 3, "KEY TOKEN TIME", "Renew the lease on a lock", .uses_map = true,
@@ -87,7 +81,7 @@ COMMAND (lease, HELP_LOCKS + 4, 3, 3, "KEY TOKEN TIME", "Renew the lease on a lo
                               LEASE_MAX_MS, tool->operands[2]);
     int status = zgrid_client_lease (tool->client, tool->map, zgrid_str (tool->operands[0]), token,
                                      (uint32_t) lease_ms);
-    return status == ZGRID_OK ? s_print_done (tool) : tool_fail_client (tool, status);
+    return tool_finish (tool, status);
 }
 
 //  ----------------------------------------------------------------------------------------------

@@ -54,10 +54,8 @@ s_evicts (const s_impact_t *self)
     zgrid_entry_t reply;
     if (zgrid_client_call (self->tool->client, "STATS", self->map, NULL, NULL, NULL, &reply) != ZGRID_OK)
         return true;
-    json_t *stats = tree_to_json (reply.value);
-    bool evicts = !stats || cluster_number (stats, "evicting");
-    json_decref (stats);
-    return evicts;
+    json_auto_t *stats = tree_to_json (reply.value);
+    return !stats || cluster_number (stats, "evicting");
 }
 
 //  Returns false if the size of the keys and values is unknown.
@@ -65,13 +63,10 @@ static bool
 s_read_bytes (const s_impact_t *self, uint64_t *bytes)
 {
     bool is_known = false;
-    size_t index;
-    json_t *maps = self->cluster ? map_list (self->tool, self->cluster, &is_known) : NULL, *map;
-    json_array_foreach (maps, index, map)
-    {
+    json_t *maps = self->cluster ? map_list (self->tool, self->cluster, &is_known) : NULL;
+    JSON_EACH (map, maps)
         if (strcmp (cluster_text (map, "name"), self->map) == 0)
             *bytes = (uint64_t) cluster_number (map, "bytes");
-    }
     json_decref (maps);
     return is_known;
 }

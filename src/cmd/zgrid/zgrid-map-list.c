@@ -25,12 +25,13 @@ s_add_sizes (stats_table_t *sum, member_link_t link)
 static bool
 s_ask_members (const tool_t *tool, json_t *tree, stats_table_t *sum)
 {
-    json_t *members = json_object_get (tree, "members"), *member;
+    json_t *members = json_object_get (tree, "members");
     if (json_array_size (members) == 1)
         return s_add_sizes (sum, member_link_of (tool->client));
     member_clients_t clients = { .tool = tool };
-    size_t index, expected = 0, answered = 0;
-    json_array_foreach (members, index, member) expected += cluster_member_responds (member);
+    size_t expected = 0, answered = 0;
+    JSON_EACH (member, members)
+        expected += cluster_member_responds (member);
     member_clients_follow (&clients, tree);
     for (size_t at = 0; at < clients.count; at++)
         answered += s_add_sizes (sum, clients.ships[at].link);
@@ -83,9 +84,9 @@ map_is_internal (zgrid_bytes_t name)
 json_t *
 map_list (const tool_t *tool, json_t *tree, bool *complete)
 {
-    json_t *list = json_array (), *map;
-    size_t index;
-    json_array_foreach (json_object_get (tree, "maps"), index, map) json_array_append (list, map);
+    json_t *list = json_array ();
+    JSON_EACH (map, json_object_get (tree, "maps"))
+        json_array_append (list, map);
     bool whole = s_add_known (tool, tree, list);
     if (complete)
         *complete = whole;

@@ -61,20 +61,17 @@ static void
 s_print_list (json_t *list)
 {
     text_table_t table = { 0 };
-    size_t index;
-    json_t *map;
     for (unsigned number = 0; number < MAP_SETTINGS; number++) {
         const char *name = map_settings_list[number].name;
         bool is_set = false;
-        json_array_foreach (list, index, map)
+        JSON_EACH (map, list)
             is_set |= map_setting_value (map, number) != map_settings_list[number].usual;
         if (s_has_column (number))
             text_table_add (&table, "%s%s:%zu", is_set ? "" : "~", name,
                             strlen (name) < 8 ? 8 : strlen (name));
     }
     text_table_add (&table, "!>entries:10\t!>bytes:10\t!name\n");
-    json_array_foreach (list, index, map)
-    {
+    JSON_EACH (map, list) {
         char text[MAP_WORD_MAX];
         for (unsigned number = 0; number < MAP_SETTINGS; number++)
             if (s_has_column (number))
@@ -104,10 +101,9 @@ s_print_one (json_t *map)
 static json_t *
 s_declared (json_t *tree, const char *name)
 {
-    size_t index;
-    json_t *map;
-    json_array_foreach (json_object_get (tree, "maps"), index,
-                        map) if (strcmp (cluster_text (map, "name"), name) == 0) return json_incref (map);
+    JSON_EACH (map, json_object_get (tree, "maps"))
+        if (strcmp (cluster_text (map, "name"), name) == 0)
+            return json_incref (map);
     return json_pack ("{s:s}", "name", name);
 }
 

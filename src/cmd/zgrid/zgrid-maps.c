@@ -83,12 +83,8 @@ COMMAND (scan, HELP_MAPS + 1, 0, 1, "[MATCH] [--regex REGEX] [--values]", "List 
 static int
 s_print_count (tool_t *self, const char *name, uint64_t count, int status)
 {
-    if (status == ZGRID_OK || status == ZGRID_PARTIAL) {
-        if (self->json)
-            tool_print_json (json_pack ("{s:I}", name, (json_int_t) count));
-        else
-            printf ("%" PRIu64 "\n", count);
-    }
+    if (status == ZGRID_OK || status == ZGRID_PARTIAL)
+        tool_finish_integer (self, ZGRID_OK, name, (int64_t) count);
     return status == ZGRID_OK ? EXIT_DONE : tool_fail_client (self, status);
 }
 

@@ -38,10 +38,9 @@ s_connect (const member_clients_t *self, member_clients_ship_t *ship, const char
     options.indirect = true; // It must not switch to another member
     if (zgrid_client_new (&ship->link.client, &options) != ZGRID_OK)
         return false;
-    json_t *hello = member_link_fetch (ship->link, "HELLO", NULL);
+    json_auto_t *hello = member_link_fetch (ship->link, "HELLO", NULL);
     if (strcmp (cluster_text (hello, "cluster"), cluster) != 0)
         s_disconnect (ship);
-    json_decref (hello);
     return ship->link.client != NULL;
 }
 
@@ -85,13 +84,9 @@ s_is_at (json_t *member, const char *endpoint)
 static bool
 s_has (json_t *members, const char *endpoint)
 {
-    size_t index;
-    json_t *member;
-    json_array_foreach (members, index, member)
-    {
+    JSON_EACH (member, members)
         if (s_is_at (member, endpoint))
             return true;
-    }
     return false;
 }
 
@@ -126,12 +121,12 @@ member_clients_leave (member_clients_t *self, size_t at)
 void
 member_clients_follow (member_clients_t *self, json_t *tree)
 {
-    json_t *members = json_object_get (tree, "members"), *member;
-    size_t index;
+    json_t *members = json_object_get (tree, "members");
     for (size_t at = self->count; at-- > 0;)
         if (!s_has (members, self->ships[at].endpoint))
             member_clients_leave (self, at);
-    json_array_foreach (members, index, member) s_add (self, member);
+    JSON_EACH (member, members)
+        s_add (self, member);
     for (size_t at = 0; at < self->count; at++)
         s_open (self, &self->ships[at], cluster_text (tree, "cluster"));
 }
@@ -140,10 +135,7 @@ static double
 s_parts (json_t *moves)
 {
     double parts = 0;
-    size_t index;
-    json_t *move;
-    json_array_foreach (json_object_get (moves, "active"), index, move)
-    {
+    JSON_EACH (move, json_object_get (moves, "active")) {
         double bytes = (double) cluster_number (move, "bytes");
         double total = (double) cluster_number (move, "total");
         parts += total > 0 ? (bytes < total ? bytes / total : 1) : 0;

@@ -39,10 +39,8 @@ migration_progress_size (double bytes, char *text, size_t room)
 static bool
 s_suspects (json_t *tree, char *names, size_t room)
 {
-    size_t index, used = 0;
-    json_t *member;
-    json_array_foreach (json_object_get (tree, "members"), index, member)
-    {
+    size_t used = 0;
+    JSON_EACH (member, json_object_get (tree, "members")) {
         const char *name = cluster_text (member, "name");
         if (strcmp (cluster_text (member, "status"), "SUSPECT") == 0 && used + strlen (name) + 3 < room)
             used += (size_t) snprintf (names + used, room - used, "%s%s", used ? ", " : "", name);
@@ -60,13 +58,9 @@ s_suspects (json_t *tree, char *names, size_t room)
 static bool
 s_without_majority (json_t *tree)
 {
-    size_t index;
-    json_t *member;
-    json_array_foreach (json_object_get (tree, "members"), index, member)
-    {
+    JSON_EACH (member, json_object_get (tree, "members"))
         if (strcmp (cluster_text (member, "id"), cluster_text (tree, "node")) == 0)
             return strcmp (cluster_text (member, "status"), "UP") == 0 && !cluster_flag (tree, "ready");
-    }
     return false;
 }
 

@@ -117,14 +117,10 @@ typedef struct {
 static bool
 s_has_heir (json_t *tree, const char *id)
 {
-    size_t index;
-    json_t *member;
-    json_array_foreach (json_object_get (tree, "members"), index, member)
-    {
+    JSON_EACH (member, json_object_get (tree, "members"))
         if (strcmp (cluster_text (member, "id"), id) && !cluster_flag (member, "witness")
             && strcmp (cluster_text (member, "status"), "UP") == 0)
             return true;
-    }
     return false;
 }
 
@@ -132,10 +128,8 @@ s_has_heir (json_t *tree, const char *id)
 static json_t *
 s_find (json_t *tree, const char *name)
 {
-    size_t index;
-    json_t *member, *found = NULL;
-    json_array_foreach (json_object_get (tree, "members"), index, member)
-    {
+    json_t *found = NULL;
+    JSON_EACH (member, json_object_get (tree, "members")) {
         bool named = strcmp (cluster_text (member, "name"), name) == 0;
         bool up = strcmp (cluster_text (member, "status"), "UP") == 0;
         if ((named && (up || !found)) || (!found && strcmp (cluster_text (member, "id"), name) == 0))
@@ -149,13 +143,12 @@ s_find (json_t *tree, const char *name)
 static bool
 s_has_twins (json_t *tree, const char *name, char *why, size_t room)
 {
-    json_t *members = json_object_get (tree, "members"), *member;
+    json_t *members = json_object_get (tree, "members");
     for (int suspects = 0; suspects < 2; suspects++) {
-        size_t index, count = 0;
+        size_t count = 0;
         size_t used = (size_t) snprintf (why, room,
                                          "several members are named %s; use one of these IDs instead:", name);
-        json_array_foreach (members, index, member)
-        {
+        JSON_EACH (member, members) {
             const char *status = cluster_text (member, "status");
             if (strcmp (cluster_text (member, "name"), name) || (strcmp (status, "SUSPECT") == 0) != suspects)
                 continue;
@@ -229,16 +222,13 @@ COMMAND (drain, HELP_ADMIN + 4, 1, 1, "MEMBER [--no-wait | --wait TIME] | drain 
     zgrid_entry_t entry;
     drain_t drain = { .name = tool->operands[0], .since = progress_now () };
     int code = EXIT_DONE;
-    json_t *tree = cluster_read (tool, &code);
+    json_auto_t *tree = cluster_read (tool, &code);
     if (!tree)
         return code;
     char why[512];
-    if (s_has_twins (tree, drain.name, why, sizeof why)) {
-        json_decref (tree);
+    if (s_has_twins (tree, drain.name, why, sizeof why))
         return s_print_result (tool, EXIT_NO, why);
-    }
     bool stays = s_follow (&drain, tree) && !s_has_heir (tree, drain.id);
-    json_decref (tree);
     if (s_options.cancel)
         return cluster_carry_out (tool, (const char *[]) { "drain", drain.name, "cancel" }, 3);
     if (stays)
@@ -264,13 +254,6 @@ s_plan_row (json_t *row)
                       json_array_get (row, 3));
 }
 
-static const char *
-s_text_of (json_t *row, size_t index)
-{
-    const char *text = json_string_value (json_array_get (row, index));
-    return text && *text ? text : "-";
-}
-
 //  Pending migrations, without starting them.
 static int
 s_dry_run (tool_t *self)
@@ -292,7 +275,7 @@ s_dry_run (tool_t *self)
     text_table_add (&table, "!>PARTITION\tKIND:7\t!FROM -> TO\n");
     json_array_foreach (plan, index, row)
         text_table_add (&table, "%lld\t%s\t%s -> %s\n", json_integer_value (json_array_get (row, 0)),
-                        s_text_of (row, 1), s_text_of (row, 2), s_text_of (row, 3));
+                        cluster_text_at (row, 1), cluster_text_at (row, 2), cluster_text_at (row, 3));
     text_table_print (&table, stdout);
     printf ("%zu moves\n", json_array_size (plan));
     return EXIT_DONE;
@@ -362,12 +345,11 @@ COMMAND (rebalance, HELP_ADMIN + 5, 0, 0,
         return s_dry_run (tool);
     rebalance_t rebalance = { .since = progress_now () };
     int code = EXIT_DONE;
-    json_t *tree = cluster_read (tool, &code);
+    json_auto_t *tree = cluster_read (tool, &code);
     if (!tree)
         return code;
     rebalance.version = cluster_number (tree, "version");
     bool paused = cluster_flag (json_object_get (tree, "moves"), "paused");
-    json_decref (tree);
     if (s_options.rate)
         code = s_order (tool, "rate", digits, &number);
     if (code == EXIT_DONE && (s_options.pause || s_options.resume))
@@ -406,13 +388,9 @@ typedef struct {
 static bool
 s_holds (json_t *row, const char *name)
 {
-    size_t index;
-    json_t *holder;
-    json_array_foreach (json_array_get (row, 3), index, holder)
-    {
+    JSON_EACH (holder, json_array_get (row, 3))
         if (json_is_string (holder) && strcmp (json_string_value (holder), name) == 0)
             return true;
-    }
     return false;
 }
 
@@ -423,12 +401,11 @@ s_judge_move (void *arg, json_t *brief, migration_progress_sample_t *sample, cha
     move_t *self = arg;
     int status;
     (void) brief;
-    json_t *tree = cluster_fetch (self->tool->client, self->tool->map, NULL, &status);
+    json_auto_t *tree = cluster_fetch (self->tool->client, self->tool->map, NULL, &status);
     json_t *row = json_array_get (json_object_get (tree, "table"), (size_t) self->partition);
     bool arrived = s_holds (row, self->to), done = arrived && !s_holds (row, self->from);
-    bool running = arrived || strcmp (s_text_of (row, 4), self->to) == 0;
+    bool running = arrived || strcmp (cluster_text_at (row, 4), self->to) == 0;
     bool failed = row && !running && (self->begun || progress_now () - self->since >= SETTLE);
-    json_decref (tree);
     self->begun |= running;
     sample->total = 1;
     sample->left = !done;
@@ -458,12 +435,11 @@ COMMAND (move, HELP_ADMIN + 6, 1, 3,
     if (s_options.no_wait)
         return cluster_carry_out (tool, words, 4);
     int code = EXIT_DONE;
-    json_t *tree = cluster_read (tool, &code);
+    json_auto_t *tree = cluster_read (tool, &code);
     if (!tree)
         return code;
     snprintf (move.from, sizeof move.from, "%s", cluster_text (s_find (tree, words[2]), "name"));
     snprintf (move.to, sizeof move.to, "%s", cluster_text (s_find (tree, words[3]), "name"));
-    json_decref (tree);
     zgrid_entry_t entry;
     int status = cluster_order (tool, words, 4, &entry);
     if (status != ZGRID_OK)

@@ -114,19 +114,16 @@ s_print_routes (json_t *tree, json_t *owners)
 COMMAND (routes, HELP_MONITORING + 13, 0, 0, "", "List the endpoints that serve partitions")
 {
     int code = EXIT_DONE;
-    json_t *tree = s_request (tool, "ROUTES", &code);
+    json_auto_t *tree = s_request (tool, "ROUTES", &code);
     if (!tree)
         return code;
     json_t *owners = s_owners (tree);
-    if (!owners) {
-        json_decref (tree);
+    if (!owners)
         return tool_report (tool, ZGRID_WRONGTYPE, "invalid reply: the routing table is missing");
-    }
     json_object_set_new (tree, "owners", owners);
     if (tool->json)
-        return tool_print_json (tree);
+        return tool_print_json (json_incref (tree));
     s_print_routes (tree, owners);
-    json_decref (tree);
     return EXIT_DONE;
 }
 
@@ -147,11 +144,10 @@ s_join (json_t *names)
 static bool
 s_has_status (json_t *tree, const char *name, const char *status)
 {
-    size_t index;
-    json_t *member;
-    json_array_foreach (json_object_get (tree, "members"), index,
-                        member) if (strcmp (cluster_text (member, "name"), name) == 0
-                                    && strcmp (cluster_text (member, "status"), status) == 0) return true;
+    JSON_EACH (member, json_object_get (tree, "members"))
+        if (strcmp (cluster_text (member, "name"), name) == 0
+            && strcmp (cluster_text (member, "status"), status) == 0)
+            return true;
     return false;
 }
 
@@ -161,15 +157,13 @@ COMMAND (members, HELP_STATE + 1, 0, 0, "", "List the members of the cluster")
     json_auto_t *tree = cluster_read (tool, &code);
     if (!tree)
         return code;
-    json_t *members = json_object_get (tree, "members"), *member;
+    json_t *members = json_object_get (tree, "members");
     if (tool->json)
         return tool_print_json (json_incref (members));
-    size_t index;
     text_table_t table = { 0 };
     text_table_add (
         &table, "!NAME\t!STATUS:7\tROLE:7\t~ZONE\tROUTER\t?~REDIS\t~RELEASE:7\t!>PRIMARIES\t!>COPIES\t~ID\n");
-    json_array_foreach (members, index, member)
-    {
+    JSON_EACH (member, members) {
         const char *role = cluster_flag (member, "voter") ? "voter" : "-";
         text_table_add (&table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%lld\t%lld\t%s\n", cluster_text (member, "name"),
                         cluster_text (member, "status"), cluster_flag (member, "witness") ? "witness" : role,
@@ -202,10 +196,9 @@ s_is_unavailable (json_t *tree, json_t *row)
 static const char *
 s_row_state (json_t *tree, json_t *row)
 {
-    json_t *reps = json_array_get (row, 3), *name;
-    size_t index, alive = 0;
-    json_array_foreach (reps, index, name)
-    {
+    json_t *reps = json_array_get (row, 3);
+    size_t alive = 0;
+    JSON_EACH (name, reps) {
         const char *text = json_string_value (name);
         alive += text && (s_has_status (tree, text, "UP") || s_has_status (tree, text, "LEAVING"));
     }
@@ -228,22 +221,13 @@ s_row_json (json_t *tree, json_t *row)
                       s_row_state (tree, row));
 }
 
-static const char *
-s_name_or_none (json_t *name)
-{
-    const char *text = json_string_value (name);
-    return text && *text ? text : "-";
-}
-
 //  A partition's row; NULL: none.
 static json_t *
 s_row_of (json_t *tree, json_int_t partition)
 {
-    size_t index;
-    json_t *row;
-    json_array_foreach (json_object_get (tree, "table"), index,
-                        row) if (json_is_array (row)
-                                 && json_integer_value (json_array_get (row, 0)) == partition) return row;
+    JSON_EACH (row, json_object_get (tree, "table"))
+        if (json_is_array (row) && json_integer_value (json_array_get (row, 0)) == partition)
+            return row;
     return NULL;
 }
 
@@ -253,25 +237,25 @@ COMMAND (partitions, HELP_STATE + 2, 0, 0, "", "List the primary and replicas of
     json_auto_t *tree = cluster_read (tool, &code);
     if (!tree)
         return code;
-    json_t *rows = json_object_get (tree, "table"), *row;
-    size_t names = strlen ("PRIMARY"), index;
+    json_t *rows = json_object_get (tree, "table");
+    size_t names = strlen ("PRIMARY");
     if (tool->json) {
         json_t *list = json_array ();
-        json_array_foreach (rows, index, row) json_array_append_new (list, s_row_json (tree, row));
+        JSON_EACH (row, rows)
+            json_array_append_new (list, s_row_json (tree, row));
         return tool_print_json (list);
     }
-    json_array_foreach (json_object_get (tree, "members"), index, row)
+    JSON_EACH (row, json_object_get (tree, "members"))
         names = MAX (names, strlen (cluster_text (row, "name")));
     size_t states = strlen (json_array_size (json_object_get (tree, "unavailable")) ? "unavailable"
                                                                                     : "moving");
     text_table_t table = { 0 };
     text_table_add (&table, "!>PARTITION\t~>EPOCH:5\t!STATE:%zu\t!PRIMARY:%zu\t~LEARNER:%zu\tCOPIES\n",
                     states, names, names);
-    json_array_foreach (rows, index, row)
+    JSON_EACH (row, rows)
         text_table_add (&table, "%lld\t%lld\t%s\t%s\t%s\t%s\n", json_integer_value (json_array_get (row, 0)),
                         json_integer_value (json_array_get (row, 1)), s_row_state (tree, row),
-                        s_name_or_none (json_array_get (row, 2)), s_name_or_none (json_array_get (row, 4)),
-                        s_join (json_array_get (row, 3)));
+                        cluster_text_at (row, 2), cluster_text_at (row, 4), s_join (json_array_get (row, 3)));
     text_table_print (&table, stdout);
     return EXIT_DONE;
 }
@@ -280,7 +264,7 @@ COMMAND (owner, HELP_STATE + 3, 1, 1, "KEY", "Show which member is the primary f
          .examples = "owner user:7")
 {
     int code = EXIT_DONE;
-    json_t *tree = cluster_read (tool, &code);
+    json_auto_t *tree = cluster_read (tool, &code);
     if (!tree)
         return code;
     json_int_t partitions = cluster_number (tree, "partitions");
@@ -289,15 +273,13 @@ COMMAND (owner, HELP_STATE + 3, 1, 1, "KEY", "Show which member is the primary f
         bytes_t key = { (const uint8_t *) tool->operands[0], strlen (tool->operands[0]) };
         row = s_row_of (tree, (json_int_t) slot_partition (slot_of_key (key), (uint32_t) partitions));
     }
-    if (!row) {
-        json_decref (tree);
+    if (!row)
         return tool_report (tool, ZGRID_WRONGTYPE, "invalid reply: the key's partition is missing");
-    }
     const char *state = s_row_state (tree, row);
     if (tool->json)
         code = tool_print_json (s_row_json (tree, row));
     else {
-        tool_print_escaped (zgrid_str (s_name_or_none (json_array_get (row, 2))));
+        tool_print_escaped (zgrid_str (cluster_text_at (row, 2)));
         printf (": partition %lld, epoch %lld, %s, copies: ",
                 (long long) json_integer_value (json_array_get (row, 0)),
                 (long long) json_integer_value (json_array_get (row, 1)), state);
@@ -306,7 +288,6 @@ COMMAND (owner, HELP_STATE + 3, 1, 1, "KEY", "Show which member is the primary f
     }
     if (code == EXIT_DONE && (strcmp (state, "lost") == 0 || strcmp (state, "unavailable") == 0))
         code = EXIT_NO;
-    json_decref (tree);
     return code;
 }
 
@@ -314,9 +295,8 @@ COMMAND (owner, HELP_STATE + 3, 1, 1, "KEY", "Show which member is the primary f
 static size_t
 s_count (json_t *tree, const char *status)
 {
-    size_t index, count = 0;
-    json_t *member;
-    json_array_foreach (json_object_get (tree, "members"), index, member)
+    size_t count = 0;
+    JSON_EACH (member, json_object_get (tree, "members"))
         count += strcmp (cluster_text (member, "status"), status) == 0;
     return count;
 }
@@ -374,16 +354,15 @@ COMMAND (status, HELP_STATE + 4, 0, 0, "[--watch [--wait TIME]]", "Show a summar
         return tool_complain (tool, "--wait requires --watch");
     if (s_options.watch)
         return moves_watch (tool, s_options.wait_ms);
-    json_t *tree = cluster_read (tool, &code);
+    json_auto_t *tree = cluster_read (tool, &code);
     if (!tree)
         return code;
     if (tool->json) {
         //  Longer lists have their own commands
         json_object_del (tree, "table");
         json_object_del (tree, "unavailable");
-        return tool_print_json (tree);
+        return tool_print_json (json_incref (tree));
     }
     s_print_status (tree);
-    json_decref (tree);
     return EXIT_DONE;
 }

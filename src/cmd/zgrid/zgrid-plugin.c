@@ -113,9 +113,8 @@ s_memory (const tool_t *tool, json_t *tree)
 static double
 s_members (json_t *tree)
 {
-    size_t index, up = 0;
-    json_t *member;
-    json_array_foreach (json_object_get (tree, "members"), index, member)
+    size_t up = 0;
+    JSON_EACH (member, json_object_get (tree, "members"))
         up += strcmp (cluster_text (member, "status"), "UP") == 0;
     return json_object_get (tree, "members") ? (double) up : NAN;
 }
@@ -146,10 +145,7 @@ s_is_grave (json_t *tree)
                                          "memory.limit", "memory.entries", "no memory",      "map full",
                                          "limits.maps",  "min_sync",       "disk",           "unavailable",
                                          "unusable",     "electing",       "commit waiting", "stalled" };
-    size_t index;
-    json_t *finding;
-    json_array_foreach (json_object_get (tree, "findings"), index, finding)
-    {
+    JSON_EACH (finding, json_object_get (tree, "findings")) {
         for (size_t at = 0; at < sizeof names / sizeof *names; at++)
             if (strcmp (cluster_text (finding, "name"), names[at]) == 0
                 && strcmp (cluster_text (finding, "level"), "fault") == 0)

@@ -162,12 +162,12 @@ s_take (const tool_t *self)
             putchar ('\n');
         return EXIT_DONE;
     }
-    json_t *object = json_pack ("{s:s, s:I}", "receipt", job.receipt, "lease_ms", (json_int_t) job.lease_ms);
+    json_auto_t *object = json_pack ("{s:s, s:I}", "receipt", job.receipt, "lease_ms",
+                                     (json_int_t) job.lease_ms);
     if (object && json_set_bytes (object, "value", job.value)
         && (!s_options.max_attempts
             || json_object_set_new (object, "attempts", json_integer (attempts)) == 0))
-        return tool_print_json (object);
-    json_decref (object);
+        return tool_print_json (json_incref (object));
     return tool_fail (self, ZGRID_NOMEM, NULL);
 }
 
@@ -178,9 +178,7 @@ s_report (const tool_t *self, int status)
     if (status == ZGRID_NOTFOUND)
         return tool_report (self, status,
                             "no job is leased with this receipt; if its lease has ended, it may run again");
-    if (status != ZGRID_OK)
-        return tool_fail_client (self, status);
-    return self->json ? tool_print_json (json_pack ("{s:s}", "status", "OK")) : EXIT_DONE;
+    return tool_finish (self, status);
 }
 
 //  Acknowledges the job, or extends its lease if lease_ms is not 0. The library's functions keep trying for
@@ -225,14 +223,9 @@ s_extend (const tool_t *self)
 static int
 s_length (const tool_t *self)
 {
-    uint64_t length;
+    uint64_t length = 0;
     int status = zgrid_queue_length (self->client, self->map, s_key (self), &length);
-    if (status != ZGRID_OK)
-        return tool_fail_client (self, status);
-    if (self->json)
-        return tool_print_json (json_pack ("{s:I}", "length", (json_int_t) length));
-    printf ("%" PRIu64 "\n", length);
-    return EXIT_DONE;
+    return tool_finish_integer (self, status, "length", (int64_t) length);
 }
 
 static int

@@ -37,13 +37,12 @@ s_announce (const tool_t *tool, zgrid_client_t *client, const char *address, con
         url_hide_secrets (safe);
     snprintf (shown, sizeof shown, "%s", safe ? safe : "?");
     free (safe);
-    json_t *hello = s_hello (client, &status);
+    json_auto_t *hello = s_hello (client, &status);
     const char *name = json_string_value (json_object_get (hello, "cluster_name"));
     if (name && *name)
         tool_warn (tool, "in cluster \"%s\" at %s, %s", name, shown, text);
     else
         tool_warn (tool, "in the cluster at %s, %s", shown, text);
-    json_decref (hello);
 }
 
 //  A key file that supplies the endpoints is easily forgotten, so the warning spells them out.
@@ -107,14 +106,10 @@ int
 removal_check_protection (zgrid_client_t *client, const char *map, bool *is_protected)
 {
     int status;
-    size_t index;
-    json_t *hello = s_hello (client, &status), *name;
+    json_auto_t *hello = s_hello (client, &status);
     *is_protected = false;
-    json_array_foreach (json_object_get (hello, "protected"), index, name)
-    {
+    JSON_EACH (name, json_object_get (hello, "protected"))
         *is_protected |= json_is_string (name) && strcmp (json_string_value (name), map) == 0;
-    }
     status = status == ZGRID_OK && !hello ? ZGRID_NOMEM : status;
-    json_decref (hello);
     return status;
 }

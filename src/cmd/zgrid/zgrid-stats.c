@@ -347,15 +347,12 @@ s_tree (tool_t *tool, const char *word)
     int status = all_stats_request (member_link_of (tool->client), word, &entry);
     if (status != ZGRID_OK)
         return tool_fail (tool, status, zgrid_client_error (tool->client));
-    json_t *tree = tree_to_json (entry.value);
-    if (!json_is_object (tree)) {
-        json_decref (tree);
+    json_auto_t *tree = tree_to_json (entry.value);
+    if (!json_is_object (tree))
         return tool_report (tool, ZGRID_WRONGTYPE, "invalid reply: expected a map");
-    }
     if (tool->json)
-        return tool_print_json (tree);
+        return tool_print_json (json_incref (tree));
     tree_print (tree);
-    json_decref (tree);
     return EXIT_DONE;
 }
 

@@ -137,6 +137,23 @@ tool_print_json (json_t *value)
 }
 
 int
+tool_finish (const tool_t *self, int status)
+{
+    if (status != ZGRID_OK)
+        return tool_fail_client (self, status);
+    return self->json ? tool_print_json (json_pack ("{s:s}", "status", "OK")) : EXIT_DONE;
+}
+
+int
+tool_finish_integer (const tool_t *self, int status, const char *name, int64_t value)
+{
+    if (status != ZGRID_OK)
+        return tool_fail_client (self, status);
+    return tool_print_json (self->json ? json_pack ("{s:I}", name, (json_int_t) value)
+                                       : json_integer (value));
+}
+
+int
 tool_flush (int code)
 {
     bool before = ferror (stdout); // Then errno belongs to another error

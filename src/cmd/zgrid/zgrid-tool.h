@@ -71,6 +71,13 @@ void
 int
     tool_print_json (json_t *value);
 
+//  These end a command with the status of its request. They report a failure, or else print the result, and
+//  return the exit code. `name` labels the integer in JSON.
+int
+tool_finish (const tool_t *self, int status);
+int
+tool_finish_integer (const tool_t *self, int status, const char *name, int64_t value);
+
 //  Flushes stdout. Returns code, or EXIT_PARTLY on failure.
 int
     tool_flush (int code);
@@ -112,6 +119,11 @@ void
 //  False without memory.
 bool
     json_set_bytes (json_t *object, const char *name, zgrid_bytes_t bytes);
+
+//  Loops over a JSON array, which may be NULL. It declares `item`.
+#define JSON_EACH(item, array)                                                                               \
+    for (size_t item##_at = 0, item##_once = 1; item##_once; item##_once = 0)                                \
+        for (json_t *item; (item = json_array_get (array, item##_at)); item##_at++)
 
 //  Returns a string for text, {"base64":...} for other data, or NULL if out of memory.
 json_t *

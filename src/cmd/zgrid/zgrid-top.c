@@ -60,14 +60,14 @@ s_request (member_link_t link, const s_moment_t *before, s_moment_t *moment)
     moment->at = progress_now ();
     if (before->commands || before->at <= 0)
         moment->commands = all_stats_table (link, TABLE_commands, &status);
-    json_t *process = all_stats_request (link, "process", &entry) == ZGRID_OK ? tree_to_json (entry.value)
-                                                                              : NULL;
+    json_auto_t *process = all_stats_request (link, "process", &entry) == ZGRID_OK
+                               ? tree_to_json (entry.value)
+                               : NULL;
     if (!process)
         return false;
     moment->cpu_ms = (uint64_t) (cluster_number (process, "cpu_user_ms")
                                  + cluster_number (process, "cpu_system_ms"));
     moment->rss_bytes = (uint64_t) cluster_number (process, "rss_bytes");
-    json_decref (process);
     return true;
 }
 

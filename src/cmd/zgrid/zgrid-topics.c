@@ -76,7 +76,7 @@ COMMAND (publish, HELP_PUBSUB + 1, 1, 2, "CHANNEL [MESSAGE]", "Publish a message
 static int
 s_print_json (const zgrid_message_t *message)
 {
-    json_t *object = json_object ();
+    json_auto_t *object = json_object ();
     bool good = object && json_set_bytes (object, "channel", message->channel)
                 && (!message->pattern.data || json_set_bytes (object, "pattern", message->pattern))
                 && json_set_bytes (object, "message", message->message)
@@ -84,8 +84,7 @@ s_print_json (const zgrid_message_t *message)
                     || json_object_set_new (object, "lost", json_integer ((json_int_t) message->lost)) == 0)
                 && (!message->gap || json_object_set_new (object, "gap", json_true ()) == 0);
     if (good)
-        return tool_print_json (object);
-    json_decref (object);
+        return tool_print_json (json_incref (object));
     return EXIT_PARTLY;
 }
 
@@ -269,12 +268,7 @@ COMMAND (numsub, HELP_PUBSUB + 4, 1, -1, "CHANNEL...", "Count the subscribers of
 
 COMMAND (numpat, HELP_PUBSUB + 5, 0, 0, "", "Count the subscribed patterns")
 {
-    uint64_t patterns;
+    uint64_t patterns = 0;
     int status = zgrid_client_numpat (tool->client, &patterns);
-    if (status != ZGRID_OK)
-        return tool_fail_client (tool, status);
-    if (tool->json)
-        return tool_print_json (json_pack ("{s:I}", "patterns", (json_int_t) patterns));
-    printf ("%" PRIu64 "\n", patterns);
-    return EXIT_DONE;
+    return tool_finish_integer (tool, status, "patterns", (int64_t) patterns);
 }

@@ -18,25 +18,20 @@
 static json_t *
 s_read (tool_t *self, int *code)
 {
-    json_t *tree = cluster_read (self, code), *member;
+    json_t *tree = cluster_read (self, code);
     member_clients_t clients = { .tool = self };
     member_clients_follow (&clients, tree);
     for (size_t at = 0; at < clients.count; at++) {
         json_t *own = member_link_fetch (clients.ships[at].link, "CLUSTER", "moves"), *report = NULL;
-        size_t index;
-        json_array_foreach (json_object_get (own, "members"), index, member)
-        {
+        JSON_EACH (member, json_object_get (own, "members"))
             if (json_equal (json_object_get (member, "id"), json_object_get (own, "node")))
                 report = member;
-        }
-        json_array_foreach (json_object_get (tree, "members"), index, member)
-        {
+        JSON_EACH (member, json_object_get (tree, "members"))
             if (json_equal (json_object_get (member, "id"), json_object_get (report, "id")))
                 json_object_update_new (member,
                                         json_pack ("{s:b, s:I, s:s}", "confirmed", true, "level_known",
                                                    cluster_number (report, "level_known"), "release",
                                                    cluster_text (report, "release")));
-        }
         json_decref (own);
     }
     member_clients_end (&clients);
@@ -48,10 +43,7 @@ static json_int_t
 upgrade_level (json_t *tree)
 {
     json_int_t level = cluster_number (tree, "level"), least = cluster_number (tree, "level_known");
-    size_t index;
-    json_t *member;
-    json_array_foreach (json_object_get (tree, "members"), index, member)
-    {
+    JSON_EACH (member, json_object_get (tree, "members")) {
         json_int_t known = cluster_number (member, "level_known");
         least = known < least ? known : least;
     }
@@ -68,8 +60,6 @@ upgrade_release (json_t *member)
 static void
 s_print (json_t *tree)
 {
-    size_t index;
-    json_t *member;
     json_int_t level = cluster_number (tree, "level"), known = cluster_number (tree, "level_known");
     if (level == 0) {
         puts ("this server runs release 0.1, which does not report format levels; connect to a newer member");
@@ -79,8 +69,7 @@ s_print (json_t *tree)
             (long long) known);
     text_table_t table = { 0 };
     text_table_add (&table, ":16\t:10\t\n");
-    json_array_foreach (json_object_get (tree, "members"), index, member)
-    {
+    JSON_EACH (member, json_object_get (tree, "members")) {
         text_table_add (&table, "%s\t%s", cluster_text (member, "name"), upgrade_release (member));
         json_int_t least = cluster_number (member, "level_known");
         if (least)
@@ -111,10 +100,7 @@ static s_survey_t
 s_survey (json_t *tree)
 {
     s_survey_t survey = { .level = cluster_number (tree, "level") };
-    size_t index;
-    json_t *member;
-    json_array_foreach (json_object_get (tree, "members"), index, member)
-    {
+    JSON_EACH (member, json_object_get (tree, "members")) {
         char *names = cluster_flag (member, "confirmed") ? survey.behind : survey.silent;
         size_t used = strlen (names);
         if (cluster_number (member, "level_known") > survey.level)
@@ -195,10 +181,9 @@ COMMAND (upgrade, HELP_ADMIN + 1, 0, 1, "[finish]", "Show each member's release,
         return s_finish (tool);
     }
     int code = EXIT_DONE;
-    json_t *tree = s_read (tool, &code), *list = json_array (), *member;
+    json_t *tree = s_read (tool, &code), *list = json_array ();
     if (tree && tool->json) {
-        size_t index;
-        json_array_foreach (json_object_get (tree, "members"), index, member)
+        JSON_EACH (member, json_object_get (tree, "members"))
             json_array_append_new (list, json_pack ("{s:s, s:s, s:I}", "name", cluster_text (member, "name"),
                                                     "release", upgrade_release (member), "level_known",
                                                     cluster_number (member, "level_known")));

@@ -19,11 +19,9 @@ COMMAND (whoami, HELP_SECURITY + 1, 0, 0, "", "Show your user name and permissio
     int status = zgrid_client_call (tool->client, "HELLO", tool->map, NULL, NULL, NULL, &entry);
     if (status != ZGRID_OK)
         return tool_fail_client (tool, status);
-    json_t *tree = entry.has_value ? tree_to_json (entry.value) : NULL;
-    if (!json_is_object (tree)) {
-        json_decref (tree);
+    json_auto_t *tree = entry.has_value ? tree_to_json (entry.value) : NULL;
+    if (!json_is_object (tree))
         return tool_report (tool, ZGRID_WRONGTYPE, "invalid reply to HELLO: expected a map");
-    }
     const char *user = json_string_value (json_object_get (tree, "user"));
     const char *rights = json_string_value (json_object_get (tree, "rights"));
     const char *name = cluster_text (tree, "name");
@@ -37,7 +35,6 @@ COMMAND (whoami, HELP_SECURITY + 1, 0, 0, "", "Show your user name and permissio
     else
         terminal_printf (stdout, "anonymous on %s: authentication is off, so every client has full access\n",
                          name);
-    json_decref (tree);
     return code;
 }
 
@@ -114,7 +111,7 @@ s_reload_config (const tool_t *self, const char *name, member_link_t link, json_
 {
     zgrid_entry_t entry;
     int status = member_link_order (link, self->map, (const char *[]) { "reload", "config" }, 2, &entry);
-    json_t *tree = status == ZGRID_OK && entry.has_value ? tree_to_json (entry.value) : NULL;
+    json_auto_t *tree = status == ZGRID_OK && entry.has_value ? tree_to_json (entry.value) : NULL;
     const char *error = tree ? json_string_value (json_object_get (tree, "error"))
                              : zgrid_client_error (link.client);
     bool old = status == ZGRID_MALFORMED, good = old || (tree && (!error || !*error));
@@ -128,7 +125,6 @@ s_reload_config (const tool_t *self, const char *name, member_link_t link, json_
         json_object_set (changes, name, json_object_get (tree, "settings"));
     if (!self->json)
         s_print_changes (name, json_object_get (tree, "settings"));
-    json_decref (tree);
     return good;
 }
 

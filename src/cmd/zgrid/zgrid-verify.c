@@ -49,13 +49,12 @@ s_open (s_run_t *self, tool_t *tool)
 {
     int code = EXIT_DONE;
     *self = (s_run_t) { .tool = tool, .started = progress_now () };
-    json_t *tree = cluster_read (tool, &code);
+    json_auto_t *tree = cluster_read (tool, &code);
     if (!tree)
         return code;
     uint32_t count = (uint32_t) cluster_number (tree, "partitions");
     json_int_t level = cluster_number (tree, "level");
     self->copies = (uint32_t) cluster_number (tree, "copies_now");
-    json_decref (tree);
     int64_t number = 0;
     if (level < FEATURE_VERIFY)
         return tool_report (tool, ZGRID_BADOP,
