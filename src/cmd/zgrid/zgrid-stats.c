@@ -90,8 +90,10 @@ s_print_table (stats_table_t *merged)
 {
     stats_table_info_t info = stats_table_info (stats_table_which (merged));
     text_table_t table = { 0 };
-    for (unsigned at = 0; at < info.columns_count; at++)
-        text_table_add (&table, "%s%s", s_is_text (&info.columns[at]) ? "" : ">", info.columns[at].name);
+    for (const column_t *column = info.columns; column < info.columns + info.columns_count; column++) {
+        bool is_detail = options_index ("key_size|tag|error", column->name) >= 0;
+        text_table_add (&table, "%s%s%s", is_detail ? "~" : "", s_is_text (column) ? "" : ">", column->name);
+    }
     text_table_end_row (&table);
     for (uint32_t row = 0, rows = stats_table_settle (merged); row < rows; row++) {
         const cell_t *cells = stats_table_row (merged, row);
