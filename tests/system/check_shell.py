@@ -9,6 +9,7 @@ import os
 import pty
 import re
 import select
+import shlex
 import shutil
 import struct
 import subprocess
@@ -78,6 +79,15 @@ def check_help():
     assert described == offers("zgrid ") and "\n Locks\n" in overview, overview
     for text in [overview] + [tool("help", command) for command in described]:
         assert max(map(len, text.splitlines())) <= 100, text
+    assert "--ttl" not in overview.partition("Commands:")[2] and "?cluster=" in tool("help", "context")
+    takes_value = {}
+    for command in described:
+        text = tool("help", command)
+        for option, value in re.findall(r"^  (--\S+)( \S+)?  +[A-Z]", text, re.M):
+            assert takes_value.setdefault(option, bool(value)) == bool(value), option + " is a flag in only some commands"
+        for example in re.findall(r"^  \$ zgrid (.*)", text, re.M):
+            assert tool("--help", *shlex.split(example)) == text, example
+    assert tool("--regex", "get", "scan", "--help") == tool("help", "scan"), "a value was taken for the command"
 
 
 def offers(line, *words):

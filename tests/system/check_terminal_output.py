@@ -10,6 +10,8 @@ import os
 import pty
 import subprocess
 import tempfile
+import termios
+import unicodedata
 
 from cluster import BUILD, Cluster, check, main, wait, zgp
 
@@ -27,9 +29,10 @@ def piped(node, *words):
     return subprocess.run(command(node, *words), stdout=subprocess.PIPE, timeout=60, check=True).stdout
 
 
-def on_terminal(node, *words, meanwhile=None):
+def on_terminal(node, *words, meanwhile=None, columns=0):
     """Returns what the terminal receives on stdout and stderr."""
     ours, theirs = pty.openpty()
+    termios.tcsetwinsize(theirs, (24, columns))
     shown = b""
     with subprocess.Popen(command(node, *words), stdin=subprocess.DEVNULL, stdout=theirs, stderr=theirs) as process:
         os.close(theirs)
@@ -75,6 +78,24 @@ def try_exact_output(node):
         check("\u202e\u2066".encode() in piped(node, *words), "%s escapes direction marks in a pipe" % words[0])
 
 
+def width_of(line):
+    return sum(0 if unicodedata.combining(one) else 2 if unicodedata.east_asian_width(one) == "W" else 1 for one in line)
+
+
+def try_tables(node):
+    key = "語e\u0301" * 15 + TEXT
+    piped(node, "--map", "語" * 40, "queue", "push", key, "job")
+    for columns in 40, 60, 80, 200:
+        for line in ("members", "partitions", "status", "storage", "stats", "stats maps", "big", "latency", "clients",
+                     "clients --all", "queues", "map list", "top --once --interval 10ms", "rebalance --help"):
+            shown = on_terminal(node, *line.split(), columns=columns)
+            check(max(map(width_of, shown.splitlines())) <= columns, "%s exceeds %d columns:\n%s" % (line, columns, shown))
+            check(not any(danger in shown for danger in DANGEROUS), "%s shows %r" % (line, shown))
+        check(on_terminal(node, "map", "list", columns=columns).count("語") == 40, "wrapping loses text")
+    check("ID" in on_terminal(node, "members", columns=60).partition("use a pipe")[2], "a column is hidden silently")
+    check(len(set(map(width_of, on_terminal(node, "stats", "maps").splitlines()))) == 1, "columns are not aligned")
+
+
 def scenario():
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="zgrid-terminal-") as scratch:
         cluster.add("n1")
@@ -86,6 +107,7 @@ def scenario():
         piped(node, "--map", "jobs", "queue", "push", "q", TEXT, TEXT, TEXT)
         try_every_command(node, scratch)
         try_exact_output(node)
+        try_tables(node)
 
 
 main("output on a terminal", scenario)
