@@ -9,7 +9,7 @@
 //  Judges a reply to CLUSTER that came after that time. faults: sentences of the server. Prints the line, and
 //  returns an exit code of the plugin's.
 int
-    plugin_judge (tool_t *self, json_t *tree, double took_ms, const json_t *faults, const char *warning_limits,
-                  const char *critical_limits);
+    plugin_judge (tool_t *self, json_t *tree, double took_ms, const json_t *faults,
+                  const char *warning_limits, const char *critical_limits);
 
 #endif
