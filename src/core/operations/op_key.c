@@ -97,11 +97,11 @@ s_needs_string (const op_context_t *call)
     }
 }
 
-//  GETEX uses the option `type` to change the TTL only of a string.
+//  GETEX uses the option `type` to change the TTL only of a string. A WAIT waits for its type instead.
 static bool
 s_has_wanted_type (const op_context_t *call)
 {
-    if (!(call->options.given & OPT_type))
+    if (!(call->options.given & OPT_type) || call->request->op == OP_WAIT)
         return true;
     bool is_collection = entry_is_collection (call->place.entry);
     return bytes_is (call->options.type, is_collection ? collection_type_name (call_type (call)) : "string");

@@ -169,6 +169,7 @@ TEST (a_check_that_finds_another_type_does_not_end_the_wait)
     redis_rig_words (&s_rig, "SADD q member", ":1");
     s_pass (13000);
     s_expect (1, "");
+    ck_assert_uint_eq (storage_stats (s_rig.storage)->key_waiters, 1);
     s_send (0, "DEL q\r\nRPUSH q a");
     s_pass (200);
     s_expect (1, S_POPPED ("a"));
