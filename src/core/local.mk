@@ -280,35 +280,34 @@ libzgrid_core_la_SOURCES += src/core/capture/archive.c src/core/capture/archive.
 libzgrid_core_la_SOURCES += src/core/transactions/claims.c src/core/transactions/claims.h src/core/transactions/intents.c \
     src/core/transactions/intents.h src/core/transactions/transactions_impl.h src/core/transactions/write_set.c \
     src/core/transactions/write_set.h
-libzgrid_core_la_SOURCES += src/core/companion/companion_due.c src/core/companion/companion_due.h \
-    src/core/companion/companions.h src/core/companion/draft.c src/core/companion/draft.h src/core/companion/job_lease.c \
-    src/core/companion/job_lease.h src/core/companion/past_versions.c src/core/companion/past_versions.h
+libzgrid_core_la_SOURCES += src/core/companion/companion_due.c src/core/companion/companions.h src/core/companion/draft.c \
+    src/core/companion/draft.h src/core/companion/job_lease.c src/core/companion/job_lease.h \
+    src/core/companion/past_versions.c src/core/companion/past_versions.h
 libzgrid_core_la_SOURCES += src/core/log/barrier.c src/core/log/barrier.h src/core/log/fence_expiry.c \
     src/core/log/fence_expiry.h src/core/log/held_replies.c src/core/log/held_replies.h src/core/log/log_journal.c \
     src/core/log/log_journal.h src/core/log/min_sync.c src/core/log/min_sync.h src/core/log/replica_intents.c \
     src/core/log/replica_lock.c src/core/log/replica_lock.h src/core/log/replicated_log.c src/core/log/replicated_log.h
 libzgrid_core_la_SOURCES += src/core/limits/companion_sweep.c src/core/limits/companion_sweep.h src/core/limits/eviction.c \
     src/core/limits/eviction.h src/core/limits/footprint.c src/core/limits/footprint.h src/core/limits/limits_impl.h \
-    src/core/limits/map_review.c src/core/limits/map_review.h src/core/limits/metadata_memory.c \
-    src/core/limits/metadata_memory.h src/core/limits/replica_room.c src/core/limits/replica_room.h \
-    src/core/limits/sessions.c src/core/limits/sessions.h src/core/limits/storage_limits.c src/core/limits/storage_limits.h \
-    src/core/limits/storage_maps.c src/core/limits/storage_maps.h
+    src/core/limits/map_review.c src/core/limits/metadata_memory.c src/core/limits/metadata_memory.h \
+    src/core/limits/replica_room.c src/core/limits/replica_room.h src/core/limits/sessions.c src/core/limits/sessions.h \
+    src/core/limits/storage_limits.c src/core/limits/storage_limits.h src/core/limits/storage_maps.c \
+    src/core/limits/storage_maps.h
 libzgrid_core_la_SOURCES += src/core/calls/collection_call.c src/core/calls/collection_call.h \
     src/core/calls/command_buffers.h src/core/calls/load_ticket.c src/core/calls/load_ticket.h src/core/calls/op_context.c \
     src/core/calls/op_context.h src/core/calls/string_write.c src/core/calls/string_write.h src/core/calls/watch_notes.c \
     src/core/calls/watch_notes.h
 libzgrid_core_la_SOURCES += src/core/queues/dead_letter.c src/core/queues/dead_letter.h src/core/queues/exec_jobs.c \
-    src/core/queues/exec_jobs.h src/core/queues/job_grace.c src/core/queues/job_grace.h src/core/queues/job_move.c \
-    src/core/queues/job_move.h src/core/queues/job_schedule.c src/core/queues/job_schedule.h src/core/queues/op_jobs.c \
-    src/core/queues/op_queue.c src/core/queues/op_wait.c src/core/queues/op_wait.h src/core/queues/queue_mark.c \
-    src/core/queues/queue_mark.h src/core/queues/queue_report.c src/core/queues/queue_tracker.c \
-    src/core/queues/queue_tracker.h src/core/queues/queues_impl.h src/core/queues/tickets.c src/core/queues/tickets.h
+    src/core/queues/exec_jobs.h src/core/queues/job_grace.c src/core/queues/job_grace.h src/core/queues/job_schedule.c \
+    src/core/queues/job_schedule.h src/core/queues/op_jobs.c src/core/queues/op_queue.c src/core/queues/op_wait.c \
+    src/core/queues/op_wait.h src/core/queues/queue_mark.c src/core/queues/queue_mark.h src/core/queues/queue_report.c \
+    src/core/queues/queue_tracker.c src/core/queues/queue_tracker.h src/core/queues/queues_impl.h src/core/queues/tickets.c \
+    src/core/queues/tickets.h
 libzgrid_core_la_SOURCES += src/core/operations/ap_execute.c src/core/operations/ap_execute.h \
-    src/core/operations/exec_guards.c src/core/operations/exec_guards.h src/core/operations/exec_room.c \
-    src/core/operations/exec_room.h src/core/operations/history_end.c src/core/operations/history_end.h \
-    src/core/operations/in_place.c src/core/operations/in_place.h src/core/operations/in_place_exec.c \
-    src/core/operations/in_place_impl.h src/core/operations/in_place_ops.c src/core/operations/in_place_scope.c \
-    src/core/operations/op_bye.c src/core/operations/op_collection.c src/core/operations/op_collection.h \
+    src/core/operations/exec_guards.c src/core/operations/exec_room.c src/core/operations/history_end.c \
+    src/core/operations/history_end.h src/core/operations/in_place.c src/core/operations/in_place.h \
+    src/core/operations/in_place_exec.c src/core/operations/in_place_impl.h src/core/operations/in_place_ops.c \
+    src/core/operations/in_place_scope.c src/core/operations/op_bye.c src/core/operations/op_collection.c \
     src/core/operations/op_copy.c src/core/operations/op_exec.c src/core/operations/op_key.c src/core/operations/op_lock.c \
     src/core/operations/op_number.c src/core/operations/op_outcome.c src/core/operations/op_poll.c \
     src/core/operations/op_scan.c src/core/operations/op_sequence.c src/core/operations/operations.h
@@ -317,17 +316,16 @@ libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/ba
     src/core/replication/former_replicas.c src/core/replication/former_replicas.h src/core/replication/learner.c \
     src/core/replication/leave.c src/core/replication/leave.h src/core/replication/link_monitor.c \
     src/core/replication/log_check.c src/core/replication/log_check.h src/core/replication/log_range.c \
-    src/core/replication/log_range.h src/core/replication/log_times.c src/core/replication/migration_frame.c \
-    src/core/replication/migration_frame.h src/core/replication/op_archive.c src/core/replication/op_verify.c \
-    src/core/replication/outbox.c src/core/replication/pace.c src/core/replication/pace.h src/core/replication/primary.c \
-    src/core/replication/replica.c src/core/replication/replica.h src/core/replication/replica_ap.c \
-    src/core/replication/replica_journal.c src/core/replication/replica_migration.c src/core/replication/replica_restore.c \
-    src/core/replication/replica_view.c src/core/replication/replication.c src/core/replication/replication.h \
-    src/core/replication/snapshot_sender.c src/core/replication/verifier.c src/core/replication/verifier.h \
-    src/core/replication/verifier_backup.c src/core/replication/verifier_impl.h src/core/replication/verifier_pass.c \
-    src/core/replication/verifier_repair.c
+    src/core/replication/log_times.c src/core/replication/migration_frame.c src/core/replication/migration_frame.h \
+    src/core/replication/op_archive.c src/core/replication/op_verify.c src/core/replication/outbox.c \
+    src/core/replication/pace.c src/core/replication/pace.h src/core/replication/primary.c src/core/replication/replica.c \
+    src/core/replication/replica.h src/core/replication/replica_ap.c src/core/replication/replica_journal.c \
+    src/core/replication/replica_migration.c src/core/replication/replica_restore.c src/core/replication/replica_view.c \
+    src/core/replication/replication.c src/core/replication/replication.h src/core/replication/snapshot_sender.c \
+    src/core/replication/verifier.c src/core/replication/verifier.h src/core/replication/verifier_backup.c \
+    src/core/replication/verifier_impl.h src/core/replication/verifier_pass.c src/core/replication/verifier_repair.c
 libzgrid_core_la_SOURCES += src/core/storage/execute.c src/core/storage/housekeeping_impl.h \
     src/core/storage/intent_monitor.c src/core/storage/intent_monitor.h src/core/storage/resume.c \
     src/core/storage/storage.c src/core/storage/storage.h src/core/storage/storage_housekeeping.c \
     src/core/storage/storage_reader.c src/core/storage/storage_reader.h src/core/storage/storage_stats.c \
-    src/core/storage/table_limits.c src/core/storage/table_limits.h
+    src/core/storage/table_limits.c

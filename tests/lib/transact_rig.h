@@ -172,8 +172,8 @@ static inline void
 s_open_with (const storage_config_t *config)
 {
     ck_assert (rig_open_with (&s_rig, config, NULL));
-    s_open_router (s_one, TRANSACT_LEVEL);
-    s_open_router (s_two, TRANSACT_LEVEL);
+    s_open_router (s_one, FEATURE_TRANSACT);
+    s_open_router (s_two, FEATURE_TRANSACT);
     s_clear ();
 }
 

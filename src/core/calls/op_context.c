@@ -835,8 +835,7 @@ s_announce (op_context_t *call, bool is_new, uint32_t before)
         s_feed (call, CHANGE_FEED_PUT);
     if (parking_has_key_waits (self)) {
         uint32_t after = entry_elements (call->place.entry);
-        parking_signal (self, parking_key_topic (self, call->request->map, call->request->key),
-                        after > before ? after - before : 0);
+        parking_signal (self, call_topic (call), after > before ? after - before : 0);
     }
 }
 
@@ -936,8 +935,7 @@ call_erase (op_context_t *call, tree_draft_t *draft, uint64_t *version_p)
     if (call->storage->feeding)
         s_feed (call, CHANGE_FEED_REMOVE);
     if (!call->storage->write_set->is_trial && call->storage->waiting[WAIT_KEY])
-        parking_signal (call->storage,
-                        parking_key_topic (call->storage, call->request->map, call->request->key), 0);
+        parking_signal (call->storage, call_topic (call), 0);
     if (call->storage->archive && call->place.entry)
         archive_keep (call->storage, call->store, call->place.entry);
     if (call->place.entry)

@@ -1,7 +1,5 @@
-//  companion_due: see companion_due.h.
+//  companion_due: see companions.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "companion_due.h"
-
 #include "state/map.h"
 #include "companions.h"
 

@@ -1,4 +1,4 @@
-//  companion_sweep: works through the lists of companion_due.h.
+//  companion_sweep: works through the lists of companions.h.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef COMPANION_SWEEP_H_INCLUDED
 #define COMPANION_SWEEP_H_INCLUDED

@@ -5,8 +5,8 @@
 
 #include "eviction.h"
 #include "footprint.h"
-#include "map_review.h"
 #include "metadata_memory.h"
+#include "storage_maps.h"
 
 struct limits {
     eviction_t eviction;   // The node's

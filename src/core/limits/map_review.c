@@ -1,7 +1,5 @@
-//  map_review: see map_review.h.
+//  map_review: see storage_maps.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "map_review.h"
-
 #include "collection/companion_name.h"
 #include "limits_impl.h"
 #include "storage_maps.h"

@@ -79,18 +79,10 @@ s_raise_floor (storage_t *self, partition_t *part, uint32_t era, uint64_t now)
 {
     if (part->role != ROLE_PRIMARY || !replica_serves (self, part) || replica_full (self, part))
         return false;
-    if (primary_logs_writes (&part->primary)) {
-        if (!oplog_open (&part->log, LOG_ENTRY_HEAD + LOG_ENTRY_CHANGE_HEAD))
-            return false;
-        buf_t *out = oplog_bytes (&part->log);
-        size_t begin = log_entry_begin (out);
-        bytes_t none = bytes_of (NULL, 0);
-        log_entry_change (out, CHANGE_FLOOR, none, none, none, none, era);
-        log_entry_end (out, begin);
-        oplog_close (&part->log);
-        replica_touch (self, part);
-    }
-    part->sequence++;
+    if (!primary_logs_writes (&part->primary))
+        part->sequence++;
+    else if (!replica_append (self, part, &(change_t) { .kind = CHANGE_FLOOR, .left = era }))
+        return false;
     dedup_raise_floor (&part->sessions, era);
     replica_advance (self, part, now);
     return true;

@@ -41,11 +41,16 @@ replica_reads_locally (const storage_t *self, const partition_t *part, uint64_t 
 }
 
 bool
-replica_append_empty (storage_t *self, partition_t *part)
+replica_append (storage_t *self, partition_t *part, const change_t *change)
 {
-    if (!oplog_open (&part->log, LOG_ENTRY_HEAD))
+    if (!oplog_open (&part->log, change ? log_entry_size (change->map, 0, 0) : LOG_ENTRY_HEAD))
         return false;
-    log_entry_end (oplog_bytes (&part->log), log_entry_begin (oplog_bytes (&part->log)));
+    buf_t *out = oplog_bytes (&part->log);
+    size_t begin = log_entry_begin (out);
+    bytes_t none = bytes_of (NULL, 0);
+    if (change)
+        log_entry_change (out, change->kind, change->map, none, none, none, change->left);
+    log_entry_end (out, begin);
     oplog_close (&part->log);
     part->sequence++;
     replica_touch (self, part);

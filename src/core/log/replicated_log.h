@@ -40,9 +40,9 @@ log_range_is_exhausted (const partition_t *part)
 //  ------------------------------------------------------------------------------------------------
 //  Appending and committing
 
-//  Appends a log entry without changes. Returns false if memory runs out.
+//  Appends a log entry with one change that has no key, or with none. Returns false if memory runs out.
 bool
-replica_append_empty (storage_t *self, partition_t *part);
+replica_append (storage_t *self, partition_t *part, const change_t *change);
 //  Removes an entry without a request, and counts the reason. False: it must stay for now.
 bool
 replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reason, uint64_t now);

@@ -1,7 +1,5 @@
-//  exec_guards: see exec_guards.h.
+//  exec_guards: see operations.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "exec_guards.h"
-
 #include "transactions/claims.h"
 #include "operations.h"
 

@@ -1,11 +1,10 @@
-//  exec_room: see exec_room.h.
+//  exec_room: see operations.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "exec_room.h"
-
 #include "base/key_index.h"
 #include "collection/string_commands.h"
 #include "commit/intent.h"
 #include "limits/storage_limits.h"
+#include "operations.h"
 
 #define S_NUMBER_SIZE 24 // The most bytes that a number takes as a value
 

@@ -8,7 +8,6 @@
 #include "transactions/write_set.h"
 #include "wire/wire_impl.h"
 #include "in_place_impl.h"
-#include "op_collection.h"
 #include "operations.h"
 
 #define S_OPERATIONS_MAX 4096

@@ -1,7 +1,5 @@
 //  op_collection: QUERY and UPDATE, and the stored form of collections for the sandboxes of scripts.
 //  SPDX-License-Identifier: MPL-2.0
-#include "op_collection.h"
-
 #include "calls/collection_call.h"
 #include "calls/command_buffers.h"
 #include "calls/string_write.h"
@@ -14,6 +12,7 @@
 #include "queues/op_wait.h"
 #include "queues/queue_mark.h"
 #include "stats/stats.h"
+#include "operations.h"
 
 #define S_RADIUS_MAX 4096
 #define S_NEIGHBORS_MAX (1u << 18) // Lookups within all radii of one request; the radius is only a hint

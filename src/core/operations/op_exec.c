@@ -18,7 +18,6 @@
 #include "transactions/write_set.h"
 #include "wire/op_options.h"
 #include "wire/slot.h"
-#include "exec_guards.h"
 #include "operations.h"
 
 #define S_ITEMS_MAX (EXEC_RECORDS_LARGE + 2) // Leaves room for the records on an intent and a reservation
@@ -43,7 +42,7 @@ typedef struct {
     bool ends;           // Its first record ends an intent
     bool writes_intent;  // Any of its records changes an intent
     bool brief;          // It has the option `result`
-    bool has_guards;     // See exec_guards.h
+    bool has_guards;     // See operations.h
     bool needs_room;     // A record did not fit into the log entry beside values that were added for watchers
     bytes_t reservation; // The key of the reservation whose locks it takes over, or empty
 } s_exec_t;

@@ -8,7 +8,6 @@
 #include "queues/queue_mark.h"
 #include "stats/stats.h"
 #include "transactions/write_set.h"
-#include "op_collection.h"
 #include "operations.h"
 
 //  Remaining milliseconds, -1 without a TTL. A key that an intent has locked may outlive its deadline.

@@ -5,7 +5,6 @@
 #include "limits/sessions.h"
 #include "partition/session_id.h"
 #include "transactions/write_set.h"
-#include "exec_guards.h"
 #include "operations.h"
 
 //  A prepared intent can outlast a session, or be restored into another cluster.

@@ -33,4 +33,43 @@ call_fence (op_context_t *call);
 bool
 call_fence_key (op_context_t *call, bytes_t map, bytes_t key);
 
+//  exec_guards.c: the records that decide whether an EXEC may run at all: HELD, OUTCOME and CLAIM. All these
+//  functions return false after replying.
+static inline bool
+op_is_guard (unsigned op)
+{
+    return op == OP_HELD || op == OP_OUTCOME || op == OP_CLAIM;
+}
+
+//  Checks the guards among the records. It may add log entries, so no write set may be open.
+bool
+exec_check_guards (op_context_t *call, const exec_item_t *records, uint32_t count);
+
+//  op_outcome.c: checks that the session of the call's OUTCOME can take its result.
+bool
+call_check_outcome (op_context_t *call);
+
+//  Reserves memory for the results, because they are stored when the write set can no longer be rolled back.
+bool
+call_reserve_outcomes (op_context_t *call, const exec_item_t *records, uint32_t count);
+
+//  exec_room.c: makes room for everything that a transaction will store, before any of it is executed.
+//  Adds the estimated growth to *promise. Returns NULL, or the limit that prevents it. Changes call->request.
+const char *
+exec_make_room (op_context_t *call, const exec_item_t *records, uint32_t count, bool is_slice,
+                promise_t *promise);
+
+//  op_collection.c: QUERY and UPDATE for a caller that has its own draft, and has set op->reply. The first
+//  command runs on the call's place, and further ones on the draft. Storing needs the same place again.
+bool
+call_begin_draft (op_context_t *call, collection_op_t *op, tree_draft_t *draft);
+bool
+call_continue_draft (op_context_t *call, collection_op_t *op);
+bool
+call_store_draft (op_context_t *call, const collection_op_t *op);
+
+//  Answers a GET with the option `nodes`, for a collection.
+void
+call_export_collection (op_context_t *call, const meta_t *meta);
+
 #endif

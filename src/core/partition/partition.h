@@ -164,7 +164,7 @@ typedef struct partition {
     bool standby; // Primary: its standby is electable. Otherwise: this is that standby
     replica_condition_t state;
     uint64_t sequence; // Last log entry; also the version of what it wrote
-    uint64_t hard_limit; // A primary accepts no write beyond this position (log_range.h); 0 without a view
+    uint64_t hard_limit; // A primary accepts no write beyond this position (replica.h); 0 without a view
     uint64_t commit;
     uint64_t removed;       // Last log entry that removed something
     uint64_t reads, writes; // Records with a key of this partition

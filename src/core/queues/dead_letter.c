@@ -8,7 +8,6 @@
 #include "limits/storage_limits.h"
 #include "transactions/intents.h"
 #include "transactions/write_set.h"
-#include "job_move.h"
 #include "job_schedule.h"
 
 //  ------------------------------------------------------------------------------------------------

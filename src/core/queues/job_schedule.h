@@ -7,6 +7,7 @@
 #define JOB_SCHEDULE_H_INCLUDED
 
 #include "calls/op_context.h"
+#include "collection/job_list.h"
 #include "wire/queue_keys.h"
 
 //  Checks that the cluster has FEATURE_JOBS.
@@ -42,5 +43,12 @@ call_may_hold_jobs (const op_context_t *call)
 
 void
 job_schedule_close (storage_t *storage);
+
+//  Moves jobs from a queue's schedule or dead letters to the back of the queue.
+//  Runs `pop` on the source, and `push` on the queue with the pop's reply as its argument. The call must have
+//  a write set. Returns false after replying with an error.
+bool
+job_move (op_context_t *call, const request_t *source, const request_t *queue, collection_op_t *pop,
+          job_command_id_t push);
 
 #endif

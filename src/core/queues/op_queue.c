@@ -11,7 +11,6 @@
 #include "transactions/intents.h"
 #include "transactions/write_set.h"
 #include "dead_letter.h"
-#include "job_move.h"
 #include "job_schedule.h"
 #include "op_wait.h"
 #include "queue_mark.h"

@@ -42,16 +42,10 @@ s_resume_one_per_element (storage_t *storage, wait_line_t *line, uint64_t now)
 static const wait_rules_t s_for_element = { WAIT_KEY, .serve = s_resume_one_per_element,
                                             .on_leave = s_recheck };
 
-static uint64_t
-s_topic (const op_context_t *call)
-{
-    return parking_key_topic (call->storage, call->request->map, call->request->key);
-}
-
 void
 op_wait_reschedule (const op_context_t *call)
 {
-    const wait_line_t *line = parking_find_line (call->storage, &s_for_element, s_topic (call));
+    const wait_line_t *line = parking_find_line (call->storage, &s_for_element, call_topic (call));
     parking_wake_at (call->storage, s_first_taker (line), 0);
 }
 
@@ -69,7 +63,7 @@ s_describe (const options_t *options)
 static void
 s_park (op_context_t *call, const key_waiter_t *waiter, uint64_t ms, uint64_t due)
 {
-    const wait_for_t wait = { &s_for_element, s_topic (call), ms, sizeof *waiter };
+    const wait_for_t wait = { &s_for_element, call_topic (call), ms, sizeof *waiter };
     parked_t *parked = call->options.given & OPT_ticket ? tickets_wait (call, ms) : call_wait (call, &wait);
     if (!parked) {
         call_refuse_wait (call);

@@ -38,10 +38,10 @@ bool
 queue_mark_request (op_context_t *call)
 {
     storage_t *storage = call->storage;
-    if (storage_level (storage) >= QUEUE_MARK_LEVEL)
+    if (storage_level (storage) >= FEATURE_QUEUE_MARK)
         return true;
     if (!s_alarm (storage)->stands && s_has_cache_settings (storage, call->request->map)) {
-        alarms_raise (&storage->alarms, FINDING_QUEUE_IN_CACHE, 0, QUEUE_MARK_LEVEL, call->request->map,
+        alarms_raise (&storage->alarms, FINDING_QUEUE_IN_CACHE, 0, FEATURE_QUEUE_MARK, call->request->map,
                       call->moment.now);
         alarms_stand (&storage->alarms, FINDING_QUEUE_IN_CACHE, true);
     }
@@ -54,7 +54,7 @@ queue_mark_review_alarm (storage_t *storage)
     const alarm_t *alarm = s_alarm (storage);
     if (alarm->stands)
         alarms_stand (&storage->alarms, FINDING_QUEUE_IN_CACHE,
-                      storage_level (storage) < QUEUE_MARK_LEVEL
+                      storage_level (storage) < FEATURE_QUEUE_MARK
                           && s_has_cache_settings (storage, bytes_str (alarm->map)));
 }
 
@@ -153,7 +153,7 @@ queue_mark_apply (op_context_t *call, const collection_op_t *op, bool marks)
     pages_t *pages = op->pages;
     uint64_t deadline = call_kept_deadline (call);
     if (!op->changed || op->emptied || pages_type (pages) != COLLECTION_LIST
-        || call->storage->sandbox.read_node || storage_level (call->storage) < QUEUE_MARK_LEVEL)
+        || call->storage->sandbox.read_node || storage_level (call->storage) < FEATURE_QUEUE_MARK)
         return deadline;
     if (!(marks || pages_head (pages)[HEAD_FLAGS] & HEAD_QUEUE || (!entry && s_has_placeholder (call)))) {
         if (call->request->op == OP_UPDATE && call->options.given & OPT_TTLS)
@@ -175,7 +175,7 @@ queue_mark_explicit_ttl (op_context_t *call, collection_op_t *op)
     entry_t *entry = call->place.entry;
     if (!entry_is_collection (entry) || head_type (entry_value (entry)) != COLLECTION_LIST
         || head_list_flags (entry_value (entry)) & (HEAD_QUEUE | HEAD_EXPLICIT_TTL)
-        || storage->sandbox.read_node || storage_level (storage) < QUEUE_MARK_LEVEL)
+        || storage->sandbox.read_node || storage_level (storage) < FEATURE_QUEUE_MARK)
         return false;
     page_view_t head = draft_view (entry);
     *op = (collection_op_t) { .pages = &storage->companions->draft.pages, .changed = true };

@@ -9,9 +9,7 @@
 
 #include "calls/op_context.h"
 
-#define QUEUE_MARK_LEVEL FEATURE_QUEUE_MARK // The format level that introduced the mark
-
-//  True if the call may turn its list into a queue. Below QUEUE_MARK_LEVEL it may not, and this raises an
+//  True if the call may turn its list into a queue. Below FEATURE_QUEUE_MARK it may not, and this raises an
 //  alarm if the map has cache settings.
 bool
 queue_mark_request (op_context_t *call);

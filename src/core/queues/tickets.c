@@ -99,12 +99,6 @@ s_forget (storage_t *storage, wait_line_t *line, parked_t *parked, unsigned reas
 static const wait_rules_t s_rules[] = { { WAIT_TICKET, sizeof (ticket_line_t), s_call, s_forget },
                                         { WAIT_TICKET, sizeof (ticket_line_t), s_call, s_forget } };
 
-static uint64_t
-s_topic (const op_context_t *call)
-{
-    return parking_key_topic (call->storage, call->request->map, call->request->key);
-}
-
 static uint32_t
 s_wanted (const options_t *options)
 {
@@ -117,7 +111,7 @@ tickets_wait (op_context_t *call, uint64_t ms)
 {
     const options_t *options = &call->options;
     bool is_sorted = options->given & OPT_type && bytes_is (options->type, "zset");
-    const wait_for_t wait = { &s_rules[is_sorted], s_topic (call), ms, sizeof (wait_ticket_t) };
+    const wait_for_t wait = { &s_rules[is_sorted], call_topic (call), ms, sizeof (wait_ticket_t) };
     parked_t *parked = call_wait (call, &wait);
     if (!parked)
         return NULL;
@@ -147,7 +141,7 @@ tickets_is_called (const op_context_t *call)
 bool
 tickets_remove (op_context_t *call)
 {
-    parked_t *parked = parking_find_ticket (call->storage, s_topic (call), call->options.ticket);
+    parked_t *parked = parking_find_ticket (call->storage, call_topic (call), call->options.ticket);
     if (!parked)
         return false;
     parking_dismiss (call->storage, parked, call->moment.now);
@@ -157,7 +151,7 @@ tickets_remove (op_context_t *call)
 bool
 tickets_have_line (const op_context_t *call)
 {
-    uint64_t topic = s_topic (call);
+    uint64_t topic = call_topic (call);
     return parking_find_line (call->storage, &s_rules[0], topic)
            || parking_find_line (call->storage, &s_rules[1], topic);
 }

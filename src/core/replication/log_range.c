@@ -1,9 +1,8 @@
-//  log_range: see log_range.h.
+//  log_range: see replica.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "log_range.h"
-
 #include "cluster/start_number.h"
 #include "stats/stats.h"
+#include "replica.h"
 
 #define S_STARTS_MAX ((UINT64_C (1) << (64 - MEMBER_STARTS_SHIFT)) / START_NUMBER_BLOCK)
 #define S_REBUILD "move the data to a new cluster with `zgrid dump` and `zgrid load`"

@@ -268,7 +268,7 @@ s_confirm_read (storage_t *self, reply_dep_t *mark, uint64_t now)
     if (part->primary.confirmed_message != self->cluster.late_messages) {
         bool commits = replica_serves (self, part) && primary_logs_writes (&part->primary)
                        && !self->cluster.halt && !part->primary.barrier.holds && !replica_full (self, part);
-        if (!commits || !replica_append_empty (self, part))
+        if (!commits || !replica_append (self, part, NULL))
             return false;
         part->primary.confirmed_message = self->cluster.late_messages;
     }

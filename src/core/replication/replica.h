@@ -296,4 +296,11 @@ replica_ap_cut (storage_t *self, uint32_t place);
 bool
 replica_ap_cut_next (storage_t *self, buf_t *out);
 
+//  log_range.c: keeps each primary's log within the range of its epoch (cluster/numbering.h), and reports how
+//  close the node is to the limits on epochs, log numbers and starts.
+//  Asks for higher epochs where logs are running out of numbers, and updates the gauges and alarms. Call it
+//  about twice a second.
+void
+log_range_tick (storage_t *self, uint64_t now);
+
 #endif

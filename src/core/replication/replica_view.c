@@ -159,7 +159,7 @@ static void
 s_end_log (storage_t *self, partition_t *part)
 {
     uint32_t local = (uint32_t) (part - self->partitions);
-    replica_append_empty (self, part);
+    replica_append (self, part, NULL);
     replica_write (self, &local, 1);
 }
 
@@ -445,7 +445,7 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
     //  both.
     bool jumped = start >= S_JUMPS || (starts_empty && part->sequence > 0);
     if ((jumped && self->config.member) || joined)
-        replica_append_empty (self, part);
+        replica_append (self, part, NULL);
     s_end_unreliable_history (self, part, start, now);
     s_settle (self, part);
     if (row->learner && part->primary.move.state == MIGRATION_NONE)

@@ -14,7 +14,7 @@
 #include "wire/status.h"
 #include "former_replicas.h"
 #include "log_check.h"
-#include "log_range.h"
+#include "replica.h"
 #include "verifier.h"
 
 //  ------------------------------------------------------------------------------------------------

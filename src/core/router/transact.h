@@ -9,7 +9,6 @@
 #include "forward.h"
 #include "handoff.h"
 
-#define TRANSACT_LEVEL FEATURE_TRANSACT
 
 typedef struct transact transact_t;
 

@@ -4,13 +4,27 @@
 #define HOUSEKEEPING_IMPL_H_INCLUDED
 
 #include "store/memory_release.h"
-#include "table_limits.h"
+#include "storage.h"
 
 //  A cursor over all stores, map by map, partition by partition.
 typedef struct {
     uint32_t map, partition; // The next one
     bool wrapped;            // The last step ended a round
 } store_cursor_t;
+
+//  table_limits.c: warns before one of a storage actor's bounded tables of waiting requests or locks is full.
+typedef struct {
+    uint64_t due_at;
+    bool is_near; // A table is more than half full, so the reviews must continue even if the actor is idle
+} table_limits_t;
+
+//  Raises FINDING_NEAR_LIMIT for each table that is nearly full. Call it once a tick.
+void
+table_limits_review (struct storage *storage, uint64_t now);
+
+//  Sets the gauges of the bounded tables.
+void
+table_limits_report (const struct storage *storage, stats_t *stats);
 
 struct housekeeping {
     memory_release_t release;

@@ -6,7 +6,6 @@
 #include "companion/companions.h"
 #include "companion/job_lease.h"
 #include "limits/companion_sweep.h"
-#include "limits/map_review.h"
 #include "limits/metadata_memory.h"
 #include "limits/replica_room.h"
 #include "limits/sessions.h"

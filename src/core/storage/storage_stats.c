@@ -14,7 +14,7 @@
 #include "stats/stats.h"
 #include "waiting/parking.h"
 #include "wire/status.h"
-#include "table_limits.h"
+#include "housekeeping_impl.h"
 
 #define S_STORES_MAX 16384 // Approximate number of stores examined for one page of maps
 

@@ -1,7 +1,5 @@
-//  table_limits: see table_limits.h.
+//  table_limits: see housekeeping_impl.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "table_limits.h"
-
 #include "cluster/feature.h"
 #include "limits/metadata_memory.h"
 #include "limits/storage_limits.h"

@@ -343,7 +343,7 @@ bool
 call_wait_for_key (op_context_t *call, uint64_t ms, const void *state, size_t state_size)
 {
     static const wait_rules_t rules = { .kind = WAIT_KEY };
-    uint64_t topic = parking_key_topic (call->storage, call->request->map, call->request->key);
+    uint64_t topic = call_topic (call);
     if (ms == 0 || call->grouped || !call_can_wait (call, WAIT_KEY))
         return false;
     parked_t *parked = call_wait (call, &(wait_for_t) { &rules, topic, ms, state_size });

@@ -106,6 +106,12 @@ parking_key_topic (const storage_t *storage, bytes_t map, bytes_t key)
     return hash_key (&storage->secret, key) ^ hash_mix (hash_key (&storage->secret, map));
 }
 
+static inline uint64_t
+call_topic (const op_context_t *call)
+{
+    return parking_key_topic (call->storage, call->request->map, call->request->key);
+}
+
 static inline bool
 parking_has_key_waits (const storage_t *storage)
 {

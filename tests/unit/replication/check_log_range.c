@@ -4,7 +4,7 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "replication/diverged.h"
-#include "replication/log_range.h"
+#include "replication/replica.h"
 
 #define WRAP (UINT64_C (1) << 40)
 #define BITS 6

@@ -145,7 +145,7 @@ TEST_LOOP (a_map_beyond_the_limit_prevents_all, 0, 2)
 TEST (a_cluster_has_to_finish_its_upgrade)
 {
     s_close_router (s_one);
-    s_open_router (s_one, TRANSACT_LEVEL - 1);
+    s_open_router (s_one, FEATURE_TRANSACT - 1);
     s_put_all ("1");
     s_expect_error (ZGRID_BADOP, "zgrid upgrade finish");
 }
@@ -290,7 +290,7 @@ static void
 s_remove_second_member (void)
 {
     buf_t report = BUF_INIT;
-    s_set_view (s_one, 1, TRANSACT_LEVEL);
+    s_set_view (s_one, 1, FEATURE_TRANSACT);
     storage_t *storage = s_rig.storage[0];
     for (uint32_t at = 0; at < S_PARTITIONS; at++)
         lock_index_visit (intents_index (storage, &storage->partitions[at]), s_report_orphan, &report);

@@ -127,7 +127,7 @@ cmd_bitfield (redis_request_t *request)
     else if (collection_can_query_strings (request))
         collection_send (request, COLLECTION_BITFIELD_RO);
     else if (request_keep (request))
-        request_read (request, request_arg (request, 1), false, s_read, 0);
+        request_read (request, request_arg (request, 1), s_read, 0);
 }
 
 void

@@ -357,7 +357,7 @@ s_encoding (redis_request_t *request, const reply_t *reply, uint64_t mark)
 void
 cmd_object_encoding (redis_request_t *request)
 {
-    request_read (request, request_arg (request, 2), false, s_encoding, 0);
+    request_read (request, request_arg (request, 2), s_encoding, 0);
 }
 
 //  Sends an operation that does not count as an access.
@@ -466,7 +466,7 @@ cmd_memory_usage (redis_request_t *request)
     else if (count == 5 && samples < 0)
         request_fail_syntax (request);
     else if (request_keep (request))
-        request_read (request, request_arg (request, 2), false, s_usage, request_arg (request, 2).size);
+        request_read (request, request_arg (request, 2), s_usage, request_arg (request, 2).size);
 }
 
 void

@@ -75,7 +75,7 @@ cmd_hget (redis_request_t *request)
     if (request_has_collections (request))
         cmd_collection (request);
     else if (request_keep (request))
-        request_read (request, request_arg (request, 1), false, s_got, 0);
+        request_read (request, request_arg (request, 1), s_got, 0);
 }
 
 void
@@ -84,7 +84,7 @@ cmd_hexists (redis_request_t *request)
     if (request_has_collections (request))
         cmd_collection (request);
     else if (request_keep (request))
-        request_read (request, request_arg (request, 1), false, s_got, 1);
+        request_read (request, request_arg (request, 1), s_got, 1);
 }
 
 //  ------------------------------------------------------------------------------------------------

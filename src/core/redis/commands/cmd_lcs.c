@@ -216,6 +216,6 @@ cmd_lcs (redis_request_t *request)
         return;
     lcs->left = 2;
     for (uint32_t at = 0; at < 2 && !request_is_done (request); at++)
-        if (!request_read (request, request_arg (request, at + 1), false, s_value, at))
+        if (!request_read (request, request_arg (request, at + 1), s_value, at))
             return;
 }

@@ -32,7 +32,7 @@ s_send_separately (redis_request_t *request, const s_keys_t *keys, bytes_t map)
     for (uint32_t at = 0; at < keys->count && !request_is_done (request); at++) {
         grid_request_t record = s_record (request, keys, map, at);
         if (keys->op == OP_GET && !request_is_atomic (request)
-                ? !request_read (request, record.key, false, keys->then, at)
+                ? !request_read (request, record.key, keys->then, at)
                 : !request_send (request, &record, keys->then, at))
             return;
     }

@@ -56,7 +56,7 @@ s_read (redis_request_t *request, const reply_t *reply, uint64_t mark)
 void
 cmd_get (redis_request_t *request)
 {
-    request_read (request, request_arg (request, 1), false, s_read, 0);
+    request_read (request, request_arg (request, 1), s_read, 0);
 }
 
 void
@@ -93,7 +93,7 @@ cmd_strlen (redis_request_t *request)
     if (collection_can_query_strings (request))
         collection_send (request, COLLECTION_STRLEN);
     else
-        request_read (request, request_arg (request, 1), false, s_length, 0);
+        request_read (request, request_arg (request, 1), s_length, 0);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -133,7 +133,7 @@ cmd_getrange (redis_request_t *request)
         || !word_int (request_arg (request, 3), &range->end))
         request_fail_integer (request);
     else
-        request_read (request, request_arg (request, 1), false, s_part, 0);
+        request_read (request, request_arg (request, 1), s_part, 0);
 }
 
 void
@@ -415,7 +415,7 @@ cmd_getex (redis_request_t *request)
     uint32_t count = request_count (request);
     uint64_t unit = count == 4 ? s_unit (request_arg (request, 2)) : 0;
     if (count == 2) {
-        request_read (request, request_arg (request, 1), false, s_read, 0);
+        request_read (request, request_arg (request, 1), s_read, 0);
         return;
     }
     if (count == 3 && word_is (request_arg (request, 2), "PERSIST")) {
@@ -548,7 +548,7 @@ s_counted_float (redis_request_t *request, const reply_t *reply, uint64_t mark)
     if (reply_found_collection (reply))
         request_fail_status (request, reply);
     else if (reply->status == ZGRID_WRONGTYPE && !request_in_multi (request))
-        request_read (request, request_arg (request, 1), false, s_found_infinite, false);
+        request_read (request, request_arg (request, 1), s_found_infinite, false);
     else if (reply->status == ZGRID_OVERFLOW)
         s_fail_float (request, true);
     else if (reply->status == ZGRID_MALFORMED || reply->status == ZGRID_WRONGTYPE)
@@ -570,7 +570,7 @@ cmd_incrbyfloat (redis_request_t *request)
     if (s_is_infinite (delta) && request_in_multi (request))
         s_fail_float (request, true);
     else if (s_is_infinite (delta))
-        request_read (request, request_arg (request, 1), false, s_found_infinite, true);
+        request_read (request, request_arg (request, 1), s_found_infinite, true);
     else
         request_send_key (request, OP_INCRBYFLOAT, value_bytes (delta), NULL, s_counted_float);
 }

@@ -29,7 +29,6 @@ typedef struct {
     bytes_t key;
     redis_reply_fn *then;
     uint64_t mark;
-    bool withttl;
 } read_t;
 
 //  CLIENT PAUSE delays the commands of all connections, or only those that write.

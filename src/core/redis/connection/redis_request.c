@@ -703,12 +703,9 @@ request_send_as_server (redis_request_t *request, const grid_request_t *record, 
 }
 
 static bool
-s_send_get (redis_request_t *request, bytes_t key, bool withttl, redis_reply_fn *then, uint64_t mark)
+s_send_get (redis_request_t *request, bytes_t key, redis_reply_fn *then, uint64_t mark)
 {
-    options_t options = { .given = OPT_withttl
-                                   | (gateway_has_collections (request->gateway) ? OPT_nodes : 0) };
-    grid_request_t record = { OP_GET, request_map (request), key,
-                              true,   value_nil (),          withttl ? &options : NULL };
+    grid_request_t record = { OP_GET, request_map (request), key, true, value_nil (), NULL };
     return request_send (request, &record, then, mark);
 }
 
@@ -751,7 +748,7 @@ s_read (gateway_t *gateway, const read_t *reads, uint32_t count)
         else if (found[at].status == GATEWAY_READ_REMOTE
                  || ((unreadable || request->connection->order.sent_reads)
                      && !order_may_read_locally (request->connection, reads[at].key, unreadable)))
-            s_send_get (request, reads[at].key, reads[at].withttl, reads[at].then, reads[at].mark);
+            s_send_get (request, reads[at].key, reads[at].then, reads[at].mark);
         else
             s_found (&reads[at], &found[at], &gateway->copy);
     }
@@ -819,7 +816,7 @@ request_read_snapshot (redis_request_t *request, const bytes_t *keys, uint32_t c
 }
 
 bool
-request_read (redis_request_t *request, bytes_t key, bool withttl, redis_reply_fn *then, uint64_t mark)
+request_read (redis_request_t *request, bytes_t key, redis_reply_fn *then, uint64_t mark)
 {
     gateway_t *gateway = request->gateway;
     grid_request_t record = { .op = OP_GET, .map = request_map (request), .key = key };
@@ -829,8 +826,8 @@ request_read (redis_request_t *request, bytes_t key, bool withttl, redis_reply_f
         request_flush_reads (gateway);
     if (!gateway->port.read || request->connection->writes || request->in_multi
         || gateway->reads_count == GATEWAY_READS_MAX)
-        return s_send_get (request, key, withttl, then, mark);
-    gateway->reads[gateway->reads_count++] = (read_t) { request, key, then, mark, withttl };
+        return s_send_get (request, key, then, mark);
+    gateway->reads[gateway->reads_count++] = (read_t) { request, key, then, mark };
     request->pending++;
     return true;
 }

@@ -129,11 +129,9 @@ request_send_key (redis_request_t *request, op_t op, value_t value, const option
 }
 
 //  Reads an entry, directly from memory if possible and if this connection has no write in flight, otherwise
-//  through the grid. `then` is called once with a reply of GET (with meta.ttl, and
-//  the option `nodes`, if withttl), maybe before this
-//  returns, maybe at the end of the turn.
+//  through the grid. `then` is called once with a reply of GET, before this returns or later.
 bool
-request_read (redis_request_t *request, bytes_t key, bool withttl, redis_reply_fn *then, uint64_t mark);
+request_read (redis_request_t *request, bytes_t key, redis_reply_fn *then, uint64_t mark);
 
 //  Reads keys from this node's memory as they were at one moment, and calls `then` with the index of each.
 //  Returns false, having done nothing, if that is not possible now.
