@@ -17,6 +17,9 @@ libzgrid_la_LDFLAGS = $(AM_LDFLAGS) -version-info 0:0:0 -no-undefined -Wl,-z,nod
 libzgrid_la_LIBADD = libzgrid-inner.la
 libzgrid_la_SOURCES =
 
+#  Only C files have to be listed. Headers and tables are distributed automatically.
+EXTRA_DIST += $(wildcard $(foreach level,* */* */*/*,$(srcdir)/src/$(level)/*.h $(srcdir)/src/$(level)/*.def))
+
 #  src/actors
 include src/actors/local.mk
 #  src/host

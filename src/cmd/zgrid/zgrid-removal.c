@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "base/url.h"
-#include "zgrid-cluster.h"
 #include "zgrid-context.h"
 #include "zgrid-progress.h"
 #include "zgrid-server.h"

@@ -2,7 +2,6 @@
 //  version, so it does no harm to read one twice. record_put tells the disk of changes.
 //  SPDX-License-Identifier: MPL-2.0
 #include "journal/journal_block.h"
-#include "wire/wire.h"
 #include "ap_impl.h"
 
 #define S_CUT_STEPS 4096 // Buckets read for one piece of a snapshot

@@ -7,7 +7,6 @@
 #include "collection/companion_name.h"
 #include "eventual/ap.h"
 #include "limits_impl.h"
-#include "storage_maps.h"
 
 #define S_INTERVAL_MS 50
 #define S_STORES_PER_MS 2000 // With very many maps and partitions, measurements become less frequent

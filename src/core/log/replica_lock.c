@@ -8,7 +8,6 @@
 #include "stats/stats.h"
 #include "transactions/intents.h"
 #include "waiting/parking.h"
-#include "wire/status.h"
 #include "fence_expiry.h"
 #include "held_replies.h"
 #include "min_sync.h"

@@ -4,7 +4,6 @@
 #include <assert.h>
 
 #include "stats/stats.h"
-#include "wire/status.h"
 #include "log_check.h"
 #include "verifier.h"
 

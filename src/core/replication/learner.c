@@ -11,7 +11,6 @@
 #include "log/replica_lock.h"
 #include "stats/stats.h"
 #include "watch/history_chunk.h"
-#include "wire/status.h"
 #include "replica.h"
 
 #define S_TOMBS_MAX (64u << 20) // Bytes of tombstones

@@ -4,7 +4,6 @@
 
 #include "capture/range_sums.h"
 #include "cluster/feature.h"
-#include "wire/status.h"
 #include "former_replicas.h"
 
 static bool

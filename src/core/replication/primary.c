@@ -3,7 +3,6 @@
 #include "log/held_replies.h"
 #include "stats/stats.h"
 #include "wire/slot.h"
-#include "wire/status.h"
 #include "replica.h"
 
 //  This leaves time for a quarantine, which is the better remedy if the backup's whole member is stuck.

@@ -11,7 +11,6 @@
 #include "log/log_journal.h"
 #include "log/replica_lock.h"
 #include "stats/stats.h"
-#include "wire/status.h"
 #include "former_replicas.h"
 #include "log_check.h"
 #include "replica.h"

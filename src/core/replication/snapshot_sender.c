@@ -6,7 +6,6 @@
 #include "capture/snapshot_chunk.h"
 #include "capture/snapshot_reader.h"
 #include "cluster/feature.h"
-#include "wire/status.h"
 #include "replica.h"
 
 #define S_HEAD 128         // Upper bound for a message header

@@ -13,7 +13,6 @@
 #include "queues/queue_tracker.h"
 #include "stats/stats.h"
 #include "waiting/parking.h"
-#include "wire/status.h"
 #include "housekeeping_impl.h"
 
 #define S_STORES_MAX 16384 // Approximate number of stores examined for one page of maps

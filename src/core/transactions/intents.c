@@ -8,8 +8,6 @@
 #include "intents.h"
 
 #include "base/fault_rules.h"
-#include "base/key_index.h"
-#include "commit/intent.h"
 #include "stats/stats.h"
 #include "waiting/parking.h"
 #include "transactions_impl.h"
