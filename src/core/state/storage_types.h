@@ -12,7 +12,6 @@
 #include "wire/wire.h"
 
 typedef struct storage storage_t;
-typedef struct stats stats_t;
 typedef struct map map_t;
 
 #define REPLICA_MESSAGE_MAX (256u << 10) // Bytes of entries in one message; larger entries are sent in parts

@@ -1,10 +1,11 @@
-//  stats: the counters and gauges of stat.def. Headers should only declare stats_t, so that a new counter
+//  stats: the counters and gauges of stat.def. Headers use stats_table.h instead, so that a new counter
 //  rebuilds few files.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef STATS_H_INCLUDED
 #define STATS_H_INCLUDED
 
 #include "base/buf.h"
+#include "stats_table.h"
 
 //  Statistics of one storage actor; the fields are those of stat.def.
 struct stats {
@@ -12,7 +13,6 @@ struct stats {
 #include "stat.def"
 #undef STAT
 };
-typedef struct stats stats_t;
 
 //  Adds all fields.
 void

@@ -86,6 +86,7 @@ typedef struct {
 } cell_t;
 
 typedef struct stats_table stats_table_t;
+typedef struct stats stats_t; // Defined in stats.h
 
 //  most: maximum number of rows; 0: the limit in stats_table.def; UINT32_MAX: all. NULL if out of memory.
 stats_table_t *
