@@ -230,7 +230,8 @@ static options_t
 s_options (copies_t *self, const copies_ask_t *ask, uint8_t session[SESSION_SIZE])
 {
     options_t options = { .given = (ask->ifversion ? OPT_ifversion : 0) | (ask->park ? OPT_park : 0)
-                                   | (ask->track ? OPT_track : 0),
+                                   | (ask->track ? OPT_track : 0) | (ask->ticket ? OPT_ticket : 0),
+                          .ticket = ask->ticket,
                           .ifversion = ask->ifversion };
     if (ask->session) {
         s_session (self, session, ask);
@@ -250,7 +251,7 @@ s_options (copies_t *self, const copies_ask_t *ask, uint8_t session[SESSION_SIZE
         options.given |= OPT_read;
         options.read = bytes_str (ask->read);
     }
-    if (ask->op == OP_LOCK) {
+    if (ask->op == OP_LOCK || ask->wait) {
         options.given |= OPT_wait;
         options.wait = ask->wait;
     }

@@ -97,7 +97,8 @@ typedef struct {
     uint64_t px;
     uint64_t ifversion; // 0: none
     const char *read;
-    uint64_t wait;  // LOCK; 0: not at all
+    uint64_t ticket;
+    uint64_t wait;  // 0: the default, but LOCK does not wait
     uint64_t fence; // 0: none
     uint64_t token; // UNLOCK, LEASE: the value; 0: none
     bool park, track;

@@ -523,6 +523,7 @@ storage_set_view (storage_t *self, const view_t *view, uint64_t now)
         self->config.slow_wait = copy->agreed.slow_wait;
     }
     replica_feed_view (self);
+    parking_require_renewal (self, now);
     storage_apply_settings (self);
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         partition_t *part = &self->partitions[local];

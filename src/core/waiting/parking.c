@@ -182,6 +182,16 @@ parking_redirect (storage_t *storage, const partition_t *part, uint64_t now)
 }
 
 void
+parking_require_renewal (storage_t *storage, uint64_t now)
+{
+    for (parked_t *parked = s_next (storage, NULL); parked; parked = s_next (storage, parked))
+        if (parked->op == OP_WAIT) {
+            parked->until = sooner (parked->until, now + WIRE_WAIT_MAX);
+            parking_wake_at (storage, parked, parked->until);
+        }
+}
+
+void
 parking_check_connections (storage_t *storage, parking_connected_fn *is_connected, void *arg, uint64_t now)
 {
     for (parked_t *parked = s_next (storage, NULL), *next; parked; parked = next) {

@@ -179,6 +179,9 @@ parking_is_empty (const storage_t *storage);
 //  Sends a partition's requests to its new primary.
 void
 parking_redirect (storage_t *storage, const partition_t *part, uint64_t now);
+//  Ends long WAITs soon. Live gateways renew them, and those of a member that has gone silent expire.
+void
+parking_require_renewal (storage_t *storage, uint64_t now);
 //  These two end the requests whose client has gone or has lost its permission. The callbacks receive the
 //  first frame of request_batch_t.before.
 typedef bool (parking_connected_fn) (void *arg, bytes_t route);

@@ -140,6 +140,15 @@ TEST_LOOP (abandoned_waits_do_not_pile_up, 0, 2)
     }
 }
 
+TEST (a_reader_that_waited_long_is_soon_no_longer_counted)
+{
+    s_send (1, "XREAD BLOCK 33000 STREAMS q 0");
+    s_pass (33100);
+    s_expect (1, "*-1\r\n");
+    s_pass (4000);
+    ck_assert_uint_eq (storage_stats (s_rig.storage)->key_waiters, 0);
+}
+
 TEST (a_lost_release_is_repeated)
 {
     s_send (1, "BLPOP q 0.1");

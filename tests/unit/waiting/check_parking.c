@@ -81,6 +81,21 @@ TEST (a_member_without_a_lease_never_reports_an_empty_queue)
     ck_assert_int_eq (s_status (2), ZGRID_UNAVAILABLE);
 }
 
+TEST (a_new_view_removes_the_tickets_that_are_not_renewed)
+{
+    for (uint64_t id = 1; id <= 3; id++)
+        s_ask ((copies_ask_t) { .op = OP_WAIT, .id = id, .ticket = id << 32, .wait = WIRE_GATEWAY_WAIT_MAX });
+    copies_run (&s_copies, WIRE_WAIT_MAX);
+    ck_assert_int_eq (s_status (1), -1);
+    copies_publish (&s_copies, -1);
+    copies_run (&s_copies, WIRE_WAIT_MAX);
+    ck_assert_int_eq (s_status (1), ZGRID_NOTFOUND);
+    s_ask ((copies_ask_t) { .op = OP_WAIT, .id = 4, .ticket = 2ULL << 32, .wait = WIRE_GATEWAY_WAIT_MAX });
+    copies_run (&s_copies, WIRE_WAIT_MAX);
+    ck_assert_int_eq (s_status (4), -1);
+    ck_assert_uint_eq (s_copies.storage[0]->waiting[WAIT_TICKET], 1);
+}
+
 static bool
 s_is_never_connected (void *arg, bytes_t route)
 {

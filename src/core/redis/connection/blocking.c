@@ -19,6 +19,9 @@
 #define S_ROUND_MS 64   // The pause between batches of checks. Renewals are aligned to it as well
 #define S_ROUND_SHARE 8 // A batch takes at most this fraction of the gateway's window
 
+//  A shared WAIT reports the number of its clients, so it is renewed instead of being checked.
+#define S_SHARED_MS (S_CHECK_MS - S_ALIGN_MS - S_ROUND_MS)
+
 //  These keep a wait's requests from queueing behind those of its client, or behind each other.
 #define S_PARKED_LANE (1U << 29)
 #define S_IMMEDIATE_LANE (1U << 28)
@@ -97,8 +100,7 @@ s_options (const s_wait_t *self, s_purpose_t purpose)
         options.given |= OPT_plain | (self->has_version ? OPT_ifversion : 0);
     if (purpose == S_PARK && !self->ticket) {
         //  A shared WAIT cannot be cancelled. Its length grows with its age, or abandoned ones would pile up.
-        options.wait = sooner (WIRE_WAIT_MAX + self->asker.gateway->moment.now - self->began,
-                               WIRE_GATEWAY_WAIT_MAX);
+        options.wait = sooner (WIRE_WAIT_MAX + self->asker.gateway->moment.now - self->began, S_SHARED_MS);
         for (; place && self->has_version; place = TAILQ_NEXT (place, link))
             options.count++;
         options.given |= options.count > 1 ? OPT_count : 0; // For the table `queues`
