@@ -48,7 +48,8 @@ def problems(entry: Any, suites: dict[str, str], default_run: list[str]) -> Iter
 
 def main() -> int:
     cases = json.loads(read("clients/cases.json"))
-    default_run = subprocess.check_output(["make", "-s", "-o", "Makefile", "print-GROUP_PLAIN"], text=True,
+    groups = ["print-DEFAULT_TESTS", "print-UPGRADE_TESTS"]  # Only the step `upgrades` builds the old servers.
+    default_run = subprocess.check_output(["make", "-s", "-o", "Makefile", *groups], text=True,
                                           cwd=os.environ.get("ZGRID_BUILD", "."), env=dict(os.environ, MAKEFLAGS="")).split()
     found = ["%s, %s: %s" % (situation["id"], client, problem) for situation in cases["situations"] for client in CLIENTS
              for problem in problems(situation.get(client), cases["suites"], default_run)]
