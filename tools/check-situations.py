@@ -1,6 +1,6 @@
 #!/usr/bin/python3 -B
-"""check-situations: for each situation in clients/cases.json, every client names tests that ./runtests runs by default,
-or gives the reason why the situation cannot arise.
+"""check-situations: for each situation in clients/cases.json, every client names tests that ./runtests runs by default
+or in its step `upgrades`, or gives the reason why the situation cannot arise.
 
 SPDX-License-Identifier: MPL-2.0
 """
