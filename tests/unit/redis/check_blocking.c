@@ -115,8 +115,8 @@ TEST_LOOP (a_lost_wait_or_reply_delays_a_client_by_seconds_only, 0, 4)
 {
     bool reads = _i / 2, loses_reply = _i % 2;
     s_send (1, reads ? "XREAD BLOCK 0 STREAMS q 0" : "BLPOP q 0");
-    s_pass (reads ? 61500 : 59500);
-    s_rig.loses_waits = !loses_reply; // The WAIT is about to be renewed for a minute
+    s_pass ((reads ? WIRE_WAIT_MAX : WIRE_GATEWAY_WAIT_MAX) - 500);
+    s_rig.loses_waits = !loses_reply; // The WAIT is about to be renewed
     s_pass (1000);
     s_rig.loses_released = loses_reply;
     s_send (0, reads ? "XADD q 1 f v" : "RPUSH q a");
