@@ -8,7 +8,7 @@
 
 static uint64_t s_buckets[3][STATS_TABLE_ROOM];
 static histogram_t s_counted[3];
-static const char *const s_ops[] = { "GET", "PUT", "LOCK" };
+static const char *s_ops[] = { "GET", "PUT", "LOCK" };
 static history_t *s_history;
 
 static void
@@ -57,9 +57,10 @@ s_is (const char *text)
 
 TEST_CASE ("history", .setup = s_set_up, .teardown = s_tear_down);
 
-//  A wait for a lock is no slow answer.
-TEST (a_sample_is_what_happened_since_the_one_before)
+//  Waiting for a lock or a job does not count as latency.
+TEST_LOOP (a_sample_is_what_happened_since_the_one_before, 0, 2)
 {
+    s_ops[2] = _i ? "WAIT" : "LOCK";
     histogram_add_many (&s_counted[0], 900000000, 1000);
     s_add (1000);
     s_is ("\"step_ms\":5000,\"reads\":[],\"writes\":[],\"p50_ns\":[],\"p99_ns\":[]");
