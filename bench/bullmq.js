@@ -1,4 +1,4 @@
-// bullmq.js PORT PREFIX SECONDS: adds empty BullMQ jobs and processes them, and prints how many complete per second.
+// bullmq.js PORT PREFIX SECONDS [PASSWORD [USER]]: runs empty BullMQ jobs, and prints how many complete per second.
 // SPDX-License-Identifier: MPL-2.0
 'use strict';
 const { setTimeout: sleep } = require('node:timers/promises');
@@ -13,8 +13,8 @@ function fail(error) {
   process.exit(1);
 }
 
-async function main(port, prefix, seconds) {
-  const options = { connection: { host: '127.0.0.1', port: Number(port) }, prefix };
+async function main(port, prefix, seconds, password, username) {
+  const options = { connection: { host: '127.0.0.1', port: Number(port), password, username }, prefix };
   const name = `bench-${process.pid}`;
   const queue = new Queue(name, options).on('error', fail);
   const add = () => queue.add('job', { text: 'v'.repeat(100) }).catch(fail);

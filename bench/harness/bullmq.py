@@ -1,4 +1,4 @@
-#  bullmq: BullMQ jobs per second on one node and on three members, against one Valkey without a replica.
+#  bullmq: BullMQ jobs per second on one node and on three members, against Valkey.
 #  SPDX-License-Identifier: MPL-2.0
 import os
 from functools import cache, partial
@@ -6,22 +6,45 @@ from functools import cache, partial
 from . import processes, servers
 from .bench import Bench
 from .lines import Line, Unit
+from .load import Target
 
 SOURCE = os.path.dirname (os.path.dirname (os.path.dirname (os.path.realpath (__file__))))
 JOBS = Unit ('jobs/s', digits=0)
 
 
-def bullmq (bench: Bench) -> list [Line]:
-    @cache
-    def modules () -> str:
-        directory = os.path.join (bench.options.build, 'redis-recipes', 'queues', 'node')
-        tests = os.path.join (SOURCE, 'tests', 'redis')
-        processes.output (['sh', os.path.join (tests, 'node', 'install.sh'), directory, os.path.join (tests, 'queues', 'node')])
-        return os.path.join (directory, 'node_modules')
+@cache
+def _modules (build: str) -> str:
+    directory = os.path.join (build, 'redis-recipes', 'queues', 'node')
+    tests = os.path.join (SOURCE, 'tests', 'redis')
+    processes.output (['sh', os.path.join (tests, 'node', 'install.sh'), directory, os.path.join (tests, 'queues', 'node')])
+    return os.path.join (directory, 'node_modules')
 
-    def rate (port: int, prefix: str) -> float:
-        program = ['env', f'NODE_PATH={modules ()}', 'node', os.path.join (SOURCE, 'bench', 'bullmq.js')]
-        return float (processes.output_json ([*program, str (port), prefix, str (bench.options.seconds)]) ['per_second'])
+
+def _rate (bench: Bench, port: int, prefix: str, flags: tuple [str, ...] = ()) -> float:
+    program = ['env', f'NODE_PATH={_modules (bench.options.build)}', 'node', os.path.join (SOURCE, 'bench', 'bullmq.js')]
+    login = [flags [flags.index (flag) + 1] for flag in ('-a', '-u') if flag in flags]
+    return float (processes.output_json ([*program, str (port), prefix, str (bench.options.seconds), *login]) ['per_second'])
+
+
+def synced (bench: Bench) -> list [Line]:
+    """Both sides replicate, authenticate and sync every write. BullMQ does not wait for Valkey's replica."""
+    partitioned = cache (partial (servers.Zgrid, bench, members=3, synced=True, authenticated=True))
+    primary = cache (partial (servers.one_partition, bench, synced=True, authenticated=True))
+    valkey = cache (partial (servers.redis, bench, bench.options.valkey, replica=True, synced=True, authenticated=True))
+
+    def rate (target: Target, prefix: str = 'bull') -> float:
+        return _rate (bench, target.port, prefix, target.flags)
+
+    peer = {f'{servers.release_name (bench.options.valkey)}, `appendfsync always`': lambda: rate (valkey ())}
+    setup = 'BullMQ, 3 members synced and authenticated'
+    return [Line (f'{setup}, with a hash tag, at another member', JOBS,
+                  lambda: rate (partitioned ().target ('redis'), partitioned ().hash_tag (False)), peer),
+            Line (f'{setup}, 1 partition, at the primary', JOBS, lambda: rate (primary ().target ('redis')), peer)]
+
+
+def bullmq (bench: Bench) -> list [Line]:
+    """Nothing is written to disk, and Valkey has no replica."""
+    rate = partial (_rate, bench)
 
     @cache
     def zgrid (members: int) -> servers.Zgrid:

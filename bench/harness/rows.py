@@ -24,7 +24,7 @@ COLLECTIONS: dict [str, Row] = {
     'collection-commands': datatypes.commands, 'collection-growth': datatypes.growth,
     'collection-memory': datatypes.memory, 'collection-removal': datatypes.removal, 'bullmq': bullmq.bullmq,
     'several-keys': several_keys.several_keys, 'pipelines': pipelines.pipelines,
-    'small-collections': datatypes.small_memory}
+    'small-collections': datatypes.small_memory, 'bullmq-synced': bullmq.synced}
 COUNTS: dict [str, Row] = {'instructions': instructions.instructions, 'round-trips': round_trips.round_trips}
 
 GROUPS = {'deployments': DEPLOYMENTS, 'basics': BASICS, 'extras': EXTRAS, 'collections': COLLECTIONS, 'counts': COUNTS}
@@ -35,6 +35,6 @@ TABLE: dict [str, list [str]] = {
     'authenticated': ['Redis', 'in flight'], 'authenticated-primary': ['Redis'], 'failover': [],
     'replicated': ['1 connection, Redis', 'connections, Redis'], 'one-partition': ['Redis'], 'in-memory': ['Redis'],
     'tail': ['GET'], 'pipelines': ['x 16'], 'several-keys': [],
-    'bullmq': ['standalone', 'another member', 'memory, without'],
+    'bullmq': ['standalone', 'another member', 'memory, without'], 'bullmq-synced': [],
     'pipelined': ['GET'], 'embedded': ['Embedded GET'], 'memory': ['resident'], 'small-collections': [],
     'collection-memory': ['resident']}
