@@ -84,15 +84,9 @@ s_needs_string (const op_context_t *call)
         case OP_PUT:
         case OP_DEL:
             return entry_is_collection (call->place.entry) && call->options.given & (OPT_get | OPT_ifeq);
-        case OP_INCR:
-        case OP_DECR:
-        case OP_INCRBYFLOAT:
-        case OP_GETPUT:
-        case OP_GETDEL:
-        case OP_CAS:
-            return entry_is_collection (call->place.entry);
         default:
-            return false;
+            return entry_is_collection (call->place.entry)
+                   && op_info (call->request->op)->traits & TRAIT_STRING;
     }
 }
 

@@ -129,9 +129,7 @@ uint64_t
 call_missing_id (const op_context_t *call);
 
 //  op_*.c: the handlers of op.def.
-#define OP(name, number, routing, writes, repeatable, handler, answer, right, arguments, reply, statuses,    \
-           purpose)                                                                                          \
-    op_fn handler;
+#define OP(name, number, routing, writes, repeatable, handler, ...) op_fn handler;
 #include "wire/op.def"
 #undef OP
 

@@ -29,9 +29,7 @@
 
 //  By operation: its handler in op.def. NULL: an unused number.
 static op_fn *const s_handlers[OP_LIMIT] = {
-#define OP(name, number, routing, writes, repeatable, handler, answer, right, arguments, reply, statuses,    \
-           purpose)                                                                                          \
-    [number] = handler,
+#define OP(name, number, routing, writes, repeatable, handler, ...) [number] = handler,
 #include "wire/op.def"
 #undef OP
 };

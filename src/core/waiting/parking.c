@@ -234,7 +234,8 @@ s_copy_request (const op_context_t *call, const wait_for_t *wait)
     const request_batch_t *batch = call->batch;
     const request_t *request = call->request;
     wait_kind_t kind = wait->rules->kind;
-    bool has_attachment = batch->attachment_count && request->op != OP_WAIT && request->op != OP_POLL;
+    bool has_attachment = batch->attachment_count && !op_waits_for_key (request->op)
+                          && request->op != OP_POLL;
     bool needs_message = batch->options || has_attachment || call->options.given & OPT_track;
     bytes_t record = needs_message ? bytes_of (NULL, 0) : request->raw;
     size_t state_units = (wait->state_size + sizeof (max_align_t) - 1) / sizeof (max_align_t);

@@ -35,9 +35,7 @@ wire_id_is_in_order (uint64_t id)
 
 typedef enum {
     OP_NONE = 0, // Unknown
-#define OP(name, number, routing, writes, repeatable, handler, answer, right, arguments, reply, statuses,    \
-           purpose)                                                                                          \
-    OP_##name = number,
+#define OP(name, number, ...) OP_##name = number,
 #include "op.def"
 #undef OP
     OP_LIMIT // The largest number plus 1
@@ -48,12 +46,20 @@ typedef enum { ROUTING_KEY, ROUTING_PART, ROUTING_NODE } routing_t;
 //  Type of the value in a reply with status OK.
 typedef enum { ANSWER_ANY, ANSWER_BYTES, ANSWER_BYTES_OR_NIL, ANSWER_INT, ANSWER_TREE } answer_kind_t;
 
+enum {
+    TRAIT_WAITS = 1,    // It may wait for a change of its key
+    TRAIT_STRING = 2,   // It rejects a collection with WRONGTYPE, whatever its options are
+    TRAIT_OPERATOR = 4, // It is documented for operators
+    TRAIT_INTERNAL = 8  // Only members send it
+};
+
 typedef struct {
     const char *name; // NULL for unused numbers
     size_t name_size;
     routing_t routing;
     bool writes;
     bool repeatable;
+    uint8_t traits;
     answer_kind_t answer;
     uint32_t rights; // RIGHT_… bits
     const char *arguments, *reply, *statuses, *purpose;
@@ -61,19 +67,19 @@ typedef struct {
 
 extern const op_info_t op_infos[OP_LIMIT];
 
-//  These operations may wait for a change of their key. Clients and routers therefore send them alone, give
-//  them more time, and let other requests overtake them.
-static inline bool
-op_waits_for_key (unsigned op)
-{
-    return op == OP_WAIT;
-}
-
 //  Never NULL; unknown numbers give the entry of OP_NONE.
 static inline const op_info_t *
 op_info (unsigned op)
 {
     return &op_infos[op < OP_LIMIT ? op : OP_NONE];
+}
+
+//  These operations may wait for a change of their key. Clients and routers therefore send them alone, give
+//  them more time, and let other requests overtake them.
+static inline bool
+op_waits_for_key (unsigned op)
+{
+    return op_info (op)->traits & TRAIT_WAITS;
 }
 
 //  They name a partition by any of its keys.

@@ -593,10 +593,9 @@ options_encode (buf_t *out, const options_t *options)
 #define NODE ROUTING_NODE
 
 const op_info_t op_infos[OP_LIMIT] = {
-#define OP(name, number, routing, writes, repeatable, handler, answer, right, arguments, reply, statuses,    \
-           purpose)                                                                                          \
-    [number] = { #name,         sizeof #name - 1, routing, writes,   repeatable, ANSWER_##answer,            \
-                 RIGHT_##right, arguments,        reply,   statuses, purpose },
+#define OP(name, number, routing, writes, repeatable, handler, answer, right, traits, options, ...)          \
+    [number] = { #name,  sizeof #name - 1, routing,       writes,     repeatable,                            \
+                 traits, ANSWER_##answer,  RIGHT_##right, __VA_ARGS__ },
 #include "op.def"
 #undef OP
 };
