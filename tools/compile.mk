@@ -23,11 +23,14 @@ OBJECT_FILES := $(sort $(foreach list,$(filter am_%_OBJECTS,$(.VARIABLES)),$($(l
 DEPENDENCY_FILES := $(wildcard $(OBJECT_FILES:=.dep))
 include $(DEPENDENCY_FILES)
 
-#  Reads and writes do not pass through this code, so ./quickstart optimizes it less with COLD_CFLAGS. It is the
-#  command-line tool, startup, settings, the dashboard, and the cluster's control plane.
+#  Reads and writes do not pass through this code, so COLD_CFLAGS can save time by optimizing it less. It is the
+#  command-line tool, startup, settings, the dashboard, administration, and the cluster's control plane.
 COLD_PREFIXES = src/cmd/ src/node/node src/node/settings src/core/http/ src/core/checkup/ src/actors/http/ \
-    src/actors/beacon/ $(addprefix src/core/cluster/,admin bootstrap consensus coordinator health map_admin \
-    recovery settings_ slow_members survey swim)
+    src/actors/beacon/ $(addprefix src/core/cluster/,about admin agreed_settings bootstrap cluster consensus \
+    coordinator event forks health heartbeat map_admin map_change map_settings_text planned_stop quarantine recovery \
+    second_opinion settings_ slow_members standby survey swim voters) \
+    $(addprefix src/core/redis/control/,cmd_acl cmd_config cmd_info cmd_latency cmd_olric_stats cmd_sentinel \
+    cmd_slowlog info) $(addprefix src/host/,certificate key_pair keyring resolver secret_file)
 COLD_EXCEPTIONS = src/cmd/bench/% src/node/node_topic.lo
 $(filter-out $(COLD_EXCEPTIONS),$(filter $(COLD_PREFIXES:=%),$(OBJECT_FILES))): override CFLAGS += $(COLD_CFLAGS)
 
