@@ -23,7 +23,7 @@ enum {
 //  `check --nagios`
 enum { PLUGIN_OK, PLUGIN_WARNING, PLUGIN_CRITICAL, PLUGIN_UNKNOWN };
 
-//  What every command receives. The values of its own options are in its own file.
+//  What every command receives. Each command keeps the values of its options in its source file.
 typedef struct {
     const char *endpoint;
     const char *context;  // The context that is in use, or NULL

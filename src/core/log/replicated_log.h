@@ -8,7 +8,7 @@
 #include "state/call.h"
 
 #define REPLICA_GATHER_MS 2    // Entries wait so long for the journal, if no reply waits for them,
-#define REPLICA_GATHER_BYTES 32768 // or until a partition has so many
+#define REPLICA_GATHER_BYTES 32768 // or until a partition has this many bytes
 
 //  ------------------------------------------------------------------------------------------------
 //  What this member may do

@@ -142,7 +142,7 @@ storage_cut_next (storage_t *self, buf_t *out, uint64_t now);
 void
 storage_cut_end (storage_t *self);
 
-//  Called before the first record is read back, for maps in ap mode: the present time, and when the folder
+//  Called before the first record is read back, for maps in ap mode: the present time, and when the directory
 //  was last written, in milliseconds of the wall clock.
 void
 storage_return (storage_t *self, timestamps_t moment, uint64_t left);
@@ -158,7 +158,7 @@ storage_restore (storage_t *self, const struct journal_record *record, const res
 //  Prefetches what that will read. Called some records in advance, on the same thread.
 void
 storage_restore_ahead (storage_t *self, const struct journal_record *record);
-//  Optional: so many bytes of the folder have been read, by which the final size of tables is estimated.
+//  Optionally reports how many bytes have been loaded, so that the final size of tables can be estimated.
 void
 storage_restore_progress (storage_t *self, uint64_t done, uint64_t total);
 //  After the last one. False: a copy is not what it was.

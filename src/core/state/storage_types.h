@@ -61,7 +61,7 @@ typedef struct {
     uint64_t verify_step;     // Entries that one step of a comparison reads; 0: 2,048
     uint8_t durable;         // durable_t
     bool member;             // Of a cluster: other members' partitions are kept on disk as well
-    bool returns;            // And what is read back was kept by this member, not by a node alone
+    bool returns;            // The loaded data was written by this member, not by a standalone node
     //  And may lack the last of what it had acknowledged: as in cluster_config_t. Must live until
     //  storage_restored
     const uint64_t *sound_to;
