@@ -54,9 +54,9 @@ typedef enum { FOR_CLIENTS, FOR_OPERATORS, FOR_MEMBERS } audience_t;
 static audience_t
 s_audience (unsigned op)
 {
-    if (op == OP_POLL || op == OP_RUN || op == OP_SEQUENCE || op == OP_RELEASE || op == OP_OUTCOME)
+    if (op_info (op)->traits & TRAIT_INTERNAL)
         return FOR_MEMBERS;
-    if (op == OP_STATS || op == OP_CLUSTER || op == OP_ADMIN || op_is_archive (op))
+    if (op_info (op)->traits & TRAIT_OPERATOR)
         return FOR_OPERATORS;
     return FOR_CLIENTS;
 }
@@ -78,6 +78,12 @@ static bool
 s_is_not_repeatable (unsigned op)
 {
     return !op_info (op)->repeatable;
+}
+
+static bool
+s_is_read_only (unsigned op)
+{
+    return !op_info (op)->writes;
 }
 
 //  Prints a list item with the operations that have a property, or nothing if there are none.
@@ -116,6 +122,7 @@ s_operations (audience_t audience)
     printf ("\n* A map and a key are required, except as follows.\n");
     s_operations_with (audience, "  * Only a map:", s_needs_only_map);
     s_operations_with (audience, "  * No map, and a key only where the table shows one:", s_needs_no_map);
+    s_operations_with (audience, "* Never changes an entry:", s_is_read_only);
     s_operations_with (audience, "* Not repeatable:", s_is_not_repeatable);
 }
 

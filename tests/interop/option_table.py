@@ -9,9 +9,6 @@ COMMON = {"session", "ack", "deadline", "attach", "must"}
 TTLS = {"ex", "px", "exat", "pxat"}
 EXPIRY = TTLS | {"keepttl", "newttl"}
 CRITICAL = EXPIRY | set("nx xx gt lt ifversion ifeq load fence match regex type prefix delay attempts offset into".split())
-KEY_READS = set("GET EXISTS TTL TOUCH IDLE QUERY WAIT JOBS".split())
-READS = KEY_READS | set("SCAN SIZE HELLO ROUTES PING CHANNELS NUMSUB NUMPAT CHANGES".split())
-UNFENCED = READS - KEY_READS | set("DESTROY BYE WITH LOCK TRYLOCK UNLOCK LEASE PUBLISH HELD PREVIEW CLAIM".split())
 #  The critical options that cannot change the result of these writes
 HARMLESS = {
     "DEL": EXPIRY | {"xx"},
@@ -28,14 +25,26 @@ HARMLESS = {
 }
 
 
-def rows(table: str) -> dict[str, list[str]]:
-    """The other cells of each row, by the name in its first cell."""
+def section(table: str) -> str:
     path = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "doc", "reference", "protocol.md")
     with open(path, encoding="utf-8") as file:
-        text = file.read().split("<!-- table %s -->" % table)[1].split("<!--")[0]
-    return {name: rest.split(" | ") for name, rest in re.findall(r"^\| `(\w+)` \| (.*)", text, re.M)}
+        return file.read().split("<!-- table %s -->" % table)[1].split("<!--")[0]
 
 
+def rows(table: str) -> dict[str, list[str]]:
+    """The other cells of each row, by the name in its first cell."""
+    return {name: rest.split(" | ") for name, rest in re.findall(r"^\| `(\w+)` \| (.*)", section(table), re.M)}
+
+
+def listed(label: str) -> set[str]:
+    """The operations in a list item below their table."""
+    return set(re.findall(r"`(\w+)`", section("operations").split("* " + label)[1].splitlines()[0]))
+
+
+#  These four change nothing themselves, but serve writes, so they refuse options as a write does.
+READS = listed("Never changes") - {"WITH", "HELD", "PREVIEW", "CLAIM"}
+KEY_READS = READS - listed("Only a map") - listed("No map")
+UNFENCED = READS - KEY_READS | set("DESTROY BYE WITH LOCK TRYLOCK UNLOCK LEASE PUBLISH HELD PREVIEW CLAIM".split())
 TYPES = {name: cells[0] for name, cells in rows("options").items()}
 
 

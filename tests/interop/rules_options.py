@@ -12,9 +12,9 @@ from zgp import FENCED, MALFORMED, MISMATCH, NOTFOUND, OK, Peer, Reply, check, r
 KEY, OTHER = b"{t}k", b"{t}other"
 LATER = 4000000000  # Unix time in seconds
 LIST_OPS = ("QUERY", "UPDATE", "TAKE", "ACK", "WAIT", "JOBS", "REQUEUE")
-LEVEL_5_OPS = ("REQUEUE", "HELD", "PREVIEW")
+WAITING = {op for op, options in HONORED.items() if "wait" in options}
 LEASE_OPS = ("LOCK", "TRYLOCK", "LEASE", "TAKE", "ACK")
-IN_EXEC = HONORED.keys() - UNFENCED - {"EXEC", "TRANSACT", "TAKE", "ACK", "WAIT", "JOBS", "REQUEUE"}
+IN_EXEC = HONORED.keys() - UNFENCED - WAITING - {"EXEC", "TRANSACT", "TAKE", "ACK", "JOBS", "REQUEUE"}
 #  The entry exists, has no TTL and has seen a larger fence, so these conditions fail.
 FAILING = {"ifversion": 2**62, "ifeq": b"other", "fence": 1, "gt": True, "type": b"zset"}
 SAMPLES = dict(FAILING, ex=100, px=100000, exat=LATER, pxat=LATER * 1000, read=b"lease", cursor=0, wait=0, match=b"*", regex=b"k")
@@ -27,7 +27,9 @@ def request_for(op: str, name: str) -> tuple[Any, Any, dict[str, Any]]:
     values.update(EXPIRE=100, PEXPIRE=100000, EXPIREAT=LATER, PEXPIREAT=LATER * 1000)
     values.update(PREVIEW=transaction, RENAME=OTHER, COPY=OTHER, ACK="0" * 15 + "1")
     values.update(EXEC=transaction, TRANSACT=transaction, QUERY=["LLEN"], UPDATE=["RPUSH", "x"], NUMSUB=["c"])
-    needed = {"CAS": {"ifeq": b"1"}, "LOCK": {"wait": 0}, "BYE": {"partition": 0, "session": bytes(16)}}.get(op, {})
+    needed = {"CAS": {"ifeq": b"1"}, "BYE": {"partition": 0, "session": bytes(16)}}.get(op, {})
+    if op in WAITING:
+        needed["wait"] = 0
     return b"{t}lock" if "LOCK" in op else KEY, values.get(op), needed
 
 
@@ -68,7 +70,8 @@ def every_option(server: Any) -> None:
     check(len(HONORED) > 40 and len(TYPES) > 40, "the tables cannot be read")
     level = peer.ask("HELLO").value.get("level", 0)
     for op in HONORED:
-        if op == "CLAIM" or (op in LEVEL_5_OPS and level < 5):  # CLAIM is only valid as a record of TRANSACT
+        #  CLAIM is only valid as a record of TRANSACT. Older servers lack the operations that were added after BYE.
+        if op == "CLAIM" or (level < 5 and list(HONORED).index(op) > list(HONORED).index("BYE")):
             continue
         for option in sorted(TYPES.keys() - COMMON):
             if op == "HELLO" and option in HONORED[op]:  # The pushes would disturb this connection
