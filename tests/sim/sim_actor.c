@@ -104,6 +104,9 @@ s_moved (void *arg, const migration_info_t *move)
     migration_state_t *before = &self->moves[move->partition];
     if (move->state == MOVE_ABORTED)
         sim->totals.ended[*before]++;
+    else if (move->state != MOVE_DONE
+             && move->epoch < storage_partition_state (self->storage, move->partition).epoch)
+        sim_fail (sim, "the migration of p%" PRIu32 " continued in a later epoch", move->partition);
     sim->totals.entered[move->state]++;
     *before = move->state;
     TRACE (sim, "n%" PRIu32 " p%" PRIu32 " move to %" PRIx64 ": %s, %" PRIu64 " of %" PRIu64 " bytes",
