@@ -67,7 +67,7 @@ def entries(peer, name):
 
 
 def same(one, other, what, versions=True, transit=0):
-    """`transit` is the most seconds that an entry can have spent on its way to a disk or a replica. Those receive the
+    """`transit` is the most seconds that an entry can have spent on its way to a disk or a server. Those receive the
     remaining TTL, so the entry may expire that much later, but never earlier."""
     check(one.keys() == other.keys(), "%s: %d entries, not %d" % (what, len(other), len(one)))
     for key, (value, version, at) in one.items():
@@ -88,9 +88,11 @@ def one_map(cluster, peer, directory, still, near):
         #  Entries without a TTL must not get the default one
         cluster.admin("map", name, "ttl", str(TTL_MS))
         peer.ask("DESTROY", name)
+        began = time.monotonic()
         said = tool(cluster, "--map", name, "restore", directory + name)
+        transit = time.monotonic() - began
         check("keeps its current ttl" in said, said)
-        same(wanted, entries(peer, name), name, versions=False)
+        same(wanted, entries(peer, name), name, versions=False, transit=transit)
         changed, deleted = sorted(wanted)[:2]
         peer.ask("PUT", name, changed, b"newer")
         peer.ask("DEL", name, deleted)

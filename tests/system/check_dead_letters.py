@@ -9,7 +9,7 @@ import os
 import subprocess
 import tempfile
 
-from cluster import BUILD, PATIENCE, Cluster, check, main, zgp
+from cluster import BUILD, PATIENCE, Cluster, check, main, wait, zgp
 
 JOBS = int(os.environ.get("JOBS", "2500"))
 DEAD = b"{q}.dead"
@@ -73,15 +73,35 @@ def restore_and_requeue(cluster, backup, receipt):
     with connect(node) as peer:
         check(peer.ask("QUERY", "default", b"q", ["LRANGE", "0", "-1"]).value == [b"%d" % n for n in range(JOBS)], "wrong order")
         peer.ask("DEL", "default", b"q")
-        largest = b"x" * peer.ask("HELLO").value["value_max"]
-        peer.ask("UPDATE", "default", b"q", ["RPUSH", largest])
-        fail_jobs(peer, 1, lambda job: "y" * 2000)
-        job = peer.ask("TAKE", "default", DEAD, None, {"ex": 600})
-        check(job.value[1] == largest and job.meta["reason"] == "y" * 1024, "the largest job has changed")
-        peer.ask("ACK", "default", DEAD, job.value[0], {"release": True})
-        once = peer.request("REQUEUE", "default", b"q", None, {"session": peer.ask("HELLO").value["session"], "ack": 1})
-        for _ in range(2):
-            check(peer.raw(zgp.body(once), once[0])[0].value == [1, 0], "a repeated REQUEUE has another result")
+        requeue_largest(peer)
+
+
+def requeue_largest(peer):
+    hello = peer.ask("HELLO").value
+    largest = b"x" * hello["value_max"]
+
+    def request(op, key, value=None, **options):
+        return peer.request(op, "default", key, value, dict(options, session=hello["session"], ack=1))
+
+    def execute(record):
+        """A slow disk needs so long for this job that the server asks for a retry, which the session makes safe."""
+        def attempt():
+            reply = peer.raw(zgp.body(record), record[0])[0]
+            return reply.status not in (zgp.MAYBE, zgp.BUSY, zgp.UNAVAILABLE, zgp.TRYAGAIN) and reply
+
+        reply = wait("the disk accepts " + record[1], attempt, 120)
+        check(reply.status == zgp.OK, "%s fails: %r" % (record[1], reply))
+        return reply
+
+    execute(request("UPDATE", b"q", ["RPUSH", largest]))
+    job = execute(request("TAKE", b"q", attempts=1, ex=600))
+    execute(request("ACK", b"q", [job.value[0], "y" * 2000], release=True))
+    job = execute(request("TAKE", DEAD, ex=600))
+    check(job.value[1] == largest and job.meta["reason"] == "y" * 1024, "the largest job has changed")
+    execute(request("ACK", DEAD, job.value[0], release=True))
+    once = request("REQUEUE", b"q")
+    for _ in range(2):
+        check(execute(once).value == [1, 0], "a repeated REQUEUE has another result")
 
 
 def fill(cluster):
