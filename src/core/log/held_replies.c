@@ -13,7 +13,8 @@ s_replace (void *arg, const reply_dep_t *mark, buf_t *out)
     //  The next owner may still commit it, so it must not look refused. Within a session a retry with the
     //  same id returns the outcome
     if (mark->kind != REPLY_DEP_READ) {
-        wire_reply_error (out, mark->id, ZGRID_MAYBE, "the primary changed before the write was committed");
+        wire_reply_error (out, mark->id, ZGRID_MAYBE,
+                          "the primary changed, or its disk stalled, before the write was committed");
         return;
     }
     meta_t meta = { .given = META_retry, .retry = 10 };
