@@ -145,6 +145,15 @@ def reach_limits():
         check(node.leave() == 0, "a node with an endless script does not stop")
 
 
+def reach_key_limit():
+    with servers.one_node(**{"gateway.deadline": 60000}) as grid:
+        client = redis.Redis(*grid.up().address)
+        expect_error(start(client, "MSETNX", *range(2 * 200001)), "200,000")
+        check(client.dbsize() == 0, "a transaction with too many keys was applied in part")
+        client.pipeline().mset(dict.fromkeys(range(200000), 1)).execute()
+        check(client.dbsize() == 200000, "the largest transaction is incomplete")
+
+
 def read_and_remove_ranges():
     """With a small limits.value_max, these ranges need many pages to read, and are much larger than a log entry."""
     chance = random.Random(1)
@@ -339,6 +348,7 @@ def exercise(url):
 
 def scenario():
     reach_limits()
+    reach_key_limit()
     read_and_remove_ranges()
     combine_in_windows()
     copy_mixed_elements()
