@@ -23,9 +23,12 @@ GROUP_VARIANTS = \
     tests/redis/check_redis_bit_failures.py \
     tests/redis/check_redis_full_queue.py \
     tests/redis/check_redis_in_place.py \
+    tests/redis/check_redis_isolation.py \
     tests/redis/check_redis_mirror_changes.py \
+    tests/redis/check_redis_node_redis.py \
     tests/redis/check_redis_one_partition.py \
     tests/redis/check_redis_queue_kills.py \
+    tests/redis/check_redis_recipes.py \
     tests/redis/check_redis_sentinel_apps.py \
     tests/redis/check_redis_sentinel_growth.py \
     tests/redis/check_redis_stream_kills.py \
@@ -38,11 +41,13 @@ GROUP_VARIANTS = \
     tests/system/check_client_service.py \
     tests/system/check_cluster_kill_two.py \
     tests/system/check_cluster_progress.py \
+    tests/system/check_cluster_scan.py \
     tests/system/check_conformance.py \
     tests/system/check_contention_hint.py \
     tests/system/check_default_threads.py \
     tests/system/check_distant_members.py \
     tests/system/check_exactly_once.py \
+    tests/system/check_fence_expiry.py \
     tests/system/check_keys_on.py \
     tests/system/check_many_fences.py \
     tests/system/check_moves_grow.py \
@@ -52,6 +57,7 @@ GROUP_VARIANTS = \
     tests/system/check_sessions.py \
     tests/system/check_slow_member.py \
     tests/system/check_storage_numbers.py \
+    tests/system/check_storage_power_cluster.py \
     tests/system/check_storage_power_later.py \
     tests/system/check_stuck_threads.py \
     tests/system/check_tools_in_between.py \
