@@ -822,19 +822,6 @@ s_needs_no_locks (const commit_t *self, const commit_request_t *request)
                || request->conditions.count + request->records.count <= EXEC_RECORDS_LARGE / 2);
 }
 
-//  Returns false if out of memory.
-static bool
-s_find_strictest_map (commit_t *self, const view_t *view)
-{
-    const map_settings_t *strictest = NULL;
-    for (uint32_t at = 0; view && self->parts.writes && at < self->parts.count; at++)
-        intent_find_strictest_map (view, bytes_of (NULL, 0), buf_bytes (&self->parts.items[at].records),
-                                   &strictest);
-    if (strictest)
-        buf_add (&self->strictest_map, strictest->name, strlen (strictest->name));
-    return !self->strictest_map.failed;
-}
-
 //  Another attempt may be part of a shared commit. Its keys at the home usually keep this one from deciding
 //  meanwhile, but a home that has only a HELD has none. Returns false if out of memory.
 static bool
@@ -872,7 +859,8 @@ commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *
         *request->parts = (commit_parts_t) { 0 };
     }
     if ((!request->parts && !commit_parts_divide (&self->parts, request, port->partitions))
-        || !s_find_strictest_map (self, request->view) || !s_guard_outcome (self)) {
+        || !commit_parts_strictest_map (&self->parts, request->view, &self->strictest_map)
+        || !s_guard_outcome (self)) {
         commit_destroy (&self);
         return NULL;
     }
@@ -952,15 +940,6 @@ commit_next_leftover (const commit_t *self, uint32_t *position, bytes_t *key)
     return false;
 }
 
-static bool
-s_has_lost_replies (const commit_t *self)
-{
-    for (const commit_part_t *part = self->parts.items; part < self->parts.items + self->parts.count; part++)
-        if (part->records_count && part->replies.size == 0)
-            return true;
-    return false;
-}
-
 reply_t
 commit_outcome (commit_t *self, buf_t *room)
 {
@@ -968,7 +947,8 @@ commit_outcome (commit_t *self, buf_t *room)
                         .meta = buf_bytes (&self->meta) };
     buf_reset (room);
     //  A transaction that only reads has no effect to be in doubt about, so it is safe to repeat as a whole
-    if (!self->parts.writes && (self->committed ? s_has_lost_replies (self) : self->status == ZGRID_MAYBE))
+    if (!self->parts.writes
+        && (self->committed ? commit_parts_lack_replies (&self->parts) : self->status == ZGRID_MAYBE))
         return (reply_t) { .status = ZGRID_TIMEOUT };
     if (self->partial || (self->is_unconfirmed && !LEFT_OUT (min_sync_outcome)))
         return (reply_t) { .status = ZGRID_MAYBE };
@@ -978,17 +958,7 @@ commit_outcome (commit_t *self, buf_t *room)
     }
     if (!self->committed || !self->keeps_replies)
         return outcome;
-    for (uint32_t at = 0; at < self->parts.count; at++)
-        self->parts.items[at].reader = mp_of (buf_bytes (&self->parts.items[at].replies));
-    wire_add_array (room, self->parts.records);
-    for (uint32_t at = 0; at < self->parts.records; at++) {
-        mp_reader_t *reader = &self->parts.items[self->parts.places[at]].reader;
-        const uint8_t *begin = reader->at;
-        if (mp_skip (reader))
-            buf_add (room, begin, (size_t) (reader->at - begin));
-        else
-            wire_reply (room, at + 1, ZGRID_MAYBE, value_nil (), 0, NULL);
-    }
+    commit_parts_merge_replies (&self->parts, room);
     outcome.meta = bytes_of (NULL, 0);
     outcome.value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (room) };
     return outcome;

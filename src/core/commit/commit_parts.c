@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "wire/status.h"
 #include "wire/slot.h"
 
 #define S_RELEASE_BYTES (2 << 20)
@@ -172,4 +173,41 @@ commit_parts_clear (commit_parts_t *self)
     }
     mem_free (self->items);
     mem_free (self->places);
+}
+
+bool
+commit_parts_strictest_map (const commit_parts_t *self, const view_t *view, buf_t *name)
+{
+    const map_settings_t *strictest = NULL;
+    for (uint32_t at = 0; view && self->writes && at < self->count; at++)
+        intent_find_strictest_map (view, bytes_of (NULL, 0), buf_bytes (&self->items[at].records),
+                                   &strictest);
+    if (strictest)
+        buf_add (name, strictest->name, strlen (strictest->name));
+    return !name->failed;
+}
+
+bool
+commit_parts_lack_replies (const commit_parts_t *self)
+{
+    for (const commit_part_t *part = self->items; part < self->items + self->count; part++)
+        if (part->records_count && part->replies.size == 0)
+            return true;
+    return false;
+}
+
+void
+commit_parts_merge_replies (commit_parts_t *self, buf_t *out)
+{
+    for (uint32_t at = 0; at < self->count; at++)
+        self->items[at].reader = mp_of (buf_bytes (&self->items[at].replies));
+    wire_add_array (out, self->records);
+    for (uint32_t at = 0; at < self->records; at++) {
+        mp_reader_t *reader = &self->items[self->places[at]].reader;
+        const uint8_t *begin = reader->at;
+        if (mp_skip (reader))
+            buf_add (out, begin, (size_t) (reader->at - begin));
+        else
+            wire_reply (out, at + 1, ZGRID_MAYBE, value_nil (), 0, NULL);
+    }
 }

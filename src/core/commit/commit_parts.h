@@ -50,4 +50,15 @@ commit_parts_divide (commit_parts_t *self, const commit_request_t *request, uint
 void
 commit_parts_clear (commit_parts_t *self);
 
+//  Appends the name of the written map with the largest min_sync above 1. Returns false if out of memory.
+bool
+commit_parts_strictest_map (const commit_parts_t *self, const view_t *view, buf_t *name);
+
+bool
+commit_parts_lack_replies (const commit_parts_t *self);
+
+//  Appends an array with the replies of all parts, in the order of the transaction's records.
+void
+commit_parts_merge_replies (commit_parts_t *self, buf_t *out);
+
 #endif
