@@ -249,12 +249,13 @@ replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reas
     }
     if (!replica_serves (self, part))
         return false;
-    if (self->intents && !LEFT_OUT (intent_expiry) && intents_lock (self, part, entry_key (place->entry)))
+    bytes_t key = entry_key (place->entry);
+    if (self->intents && !LEFT_OUT (intent_expiry) && intents_lock (self, part, key))
         return false;
     //  Nodes that are restored after their head has gone would never be freed.
     if (self->cluster.restoring && draft_has_nodes (place->entry))
         return false;
-    bytes_t map = map_name (store->map), key = entry_key (place->entry);
+    bytes_t map = map_name (store->map);
     bool watched = replica_history (self, part, map) != NULL;
     tree_draft_t *draft = draft_has_nodes (place->entry) && !self->sandbox.read_node
                               ? &self->companions->cleanup
