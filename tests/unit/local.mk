@@ -126,6 +126,7 @@ CORE_TESTS += tests/unit/pubsub/check_topics
 CORE_TESTS += tests/unit/redis/check_client_info
 CORE_TESTS += tests/unit/redis/check_redis_batch
 CORE_TESTS += tests/unit/redis/check_blocking
+CORE_TESTS += tests/unit/redis/check_claimed_keys
 CORE_TESTS += tests/unit/redis/check_cmd_acl
 CORE_TESTS += tests/unit/redis/check_cmd_collection
 CORE_TESTS += tests/unit/redis/check_element_sort

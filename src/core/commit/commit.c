@@ -24,6 +24,7 @@ typedef enum {
     S_VALIDATING,
     S_SCREENING, // See commit_mode_t
     S_CLAIMING,
+    S_DEFERRING, // It waits, without locks, for another transaction's claim to end
     S_PREPARING,
     S_COMMITTING,
     S_WITHDRAWING, // The home no longer knows the request, so its intent has to show what happened
@@ -53,8 +54,11 @@ struct commit {
     request_key_t request_key;
     uint64_t options, fence, ticket;
     uint64_t *contended_until;
-    bool recorded;  // The outcome is the one that the home has recorded
-    bool duplicate; // Another attempt has committed
+    uint64_t defers_until;  // It ignores claims after this time; 0: it does not defer
+    uint64_t defer_ms;      // The limit of the current wait
+    commit_part_t *claimed; // This part has met a claim
+    bool recorded;          // The outcome is the one that the home has recorded
+    bool duplicate;         // Another attempt has committed
     bool keeps_replies;
     bool partial; // Otherwise, a record has failed after the decision
     buf_t keys;   // Of all intents, encoded
@@ -111,7 +115,8 @@ s_send (commit_t *self, const commit_part_t *part, const uint64_t *result)
     options_t options;
     options.given = 0;
     bool urgent = self->phase <= S_PREPARING;
-    commit_ask_t ask = { .op = self->phase == S_SCREENING ? OP_PREVIEW : OP_EXEC,
+    commit_ask_t ask = { .op = self->phase == S_SCREENING || self->phase == S_DEFERRING ? OP_PREVIEW
+                                                                                        : OP_EXEC,
                          .key = bytes_str (part->key),
                          .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&self->value) },
                          .until = urgent ? self->until : 0,
@@ -125,7 +130,9 @@ s_send (commit_t *self, const commit_part_t *part, const uint64_t *result)
         ask.id = self->has_session ? self->request_key.id : 0;
     }
     if (self->options && urgent) {
-        options.given |= self->phase == S_SCREENING ? self->options & OPT_ticket : self->options;
+        options.given |= ask.op == OP_PREVIEW ? self->options & (OPT_ticket | OPT_deadline)
+                                              : self->options & ~OPT_deadline;
+        options.deadline = self->defer_ms;
         options.ticket = self->ticket;
         options.fence = self->fence;
         ask.options = &options;
@@ -493,7 +500,10 @@ s_prepared (commit_t *self, commit_part_t *part, const reply_t *reply, uint64_t 
         part->version = first.version;
     } else if (opened && first.status == ZGRID_TOOBIG) // The intent exceeds limits.value_max
         s_refuse (self, first.status, &first);
-    else if (reply->status == ZGRID_LOCKED && !self->parts.takes_over && !s_is_claimed (reply)) {
+    else if (reply->status == ZGRID_LOCKED && !self->parts.takes_over
+             && (self->defers_until || !s_is_claimed (reply))) {
+        if (s_is_claimed (reply))
+            self->claimed = part;
         self->taken = part->is_contended = true;
         if (self->contended_until)
             self->contended_until[part->partition] = now + S_CONTENDED_MS;
@@ -647,6 +657,19 @@ s_may_hide_mismatch (const commit_t *self)
 }
 
 static void
+s_defer (commit_t *self, uint64_t now)
+{
+    commit_part_t *part = self->claimed;
+    self->claimed = NULL;
+    self->phase = S_DEFERRING;
+    self->options |= OPT_deadline;
+    self->defer_ms = self->defers_until - now;
+    if (now < self->defers_until && commit_probes_for_claims (part))
+        (void) s_exec_plain (self, part, (intent_list_t) { 0 }, s_list (part->probes_count, &part->probes),
+                             NULL);
+}
+
+static void
 s_after_release (commit_t *self, uint64_t now)
 {
     if (self->duplicate)
@@ -654,7 +677,7 @@ s_after_release (commit_t *self, uint64_t now)
     else if (s_may_hide_mismatch (self))
         s_screen (self);
     else if (!self->status && !self->yields && now < self->until && ++self->attempts < COMMIT_ATTEMPTS)
-        s_begin (self);
+        self->claimed ? s_defer (self, now) : s_begin (self);
     else {
         self->status = self->status ? self->status : self->yields ? ZGRID_LOCKED : ZGRID_TIMEOUT;
         if (s_must_record (self))
@@ -725,6 +748,11 @@ s_go_on (commit_t *self, uint64_t now)
             else
                 s_send_part (self, &self->parts.items[self->asked++], NULL);
             break;
+        case S_DEFERRING:
+            if (now >= self->defers_until)
+                self->options &= ~OPT_ticket;
+            s_begin (self);
+            break;
         case S_COMMITTING:
             s_after_decision (self);
             break;
@@ -783,6 +811,8 @@ commit_reply (commit_t *self, const reply_t *reply, uint32_t mark, uint64_t now)
         case S_CLAIMING:
             if (reply->status != ZGRID_OK)
                 s_refuse (self, reply->status == ZGRID_MAYBE ? ZGRID_TIMEOUT : reply->status, reply);
+            break;
+        case S_DEFERRING: // Only the delay matters
             break;
         case S_EXECUTING:
             (self->brief ? s_adopt : s_executed) (self, reply);
@@ -866,6 +896,11 @@ commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *
     }
     for (uint32_t at = 0; self->contended_until && at < self->parts.count; at++)
         self->parts.items[at].is_contended = now < self->contended_until[self->parts.items[at].partition];
+    if (request->defers && self->allowance && self->parts.writes && !self->parts.takes_over
+        && !self->parts.items->slice) {
+        self->options |= OPT_ticket; // Ticket 0 asks the primaries to report claims
+        self->defers_until = now + self->allowance / 2;
+    }
     if (request->is_stale) {
         s_name (self);
         self->status = ZGRID_MISMATCH;

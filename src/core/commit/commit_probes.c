@@ -50,3 +50,16 @@ commit_probes_accept (commit_part_t *part, const reply_t *reply)
     part->probes = conditions;
     return ok && !conditions.failed && !part->replies.failed;
 }
+
+bool
+commit_probes_for_claims (commit_part_t *part)
+{
+    buf_reset (&part->probes);
+    part->probes_count = 0;
+    mp_reader_t reader = mp_of (buf_bytes (&part->records));
+    for (request_t record; wire_next_request (&reader, &record) == WIRE_RECORD;)
+        if (op_info (record.op)->writes)
+            wire_request (&part->probes, ++part->probes_count, OP_PERSIST, record.map, &record.key, NULL,
+                          NULL);
+    return !part->probes.failed;
+}

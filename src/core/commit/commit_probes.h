@@ -19,4 +19,9 @@ commit_probes_prepare (commit_part_t *part);
 bool
 commit_probes_accept (commit_part_t *part, const reply_t *reply);
 
+//  Sets the part's probes to a cheap write for each key that it changes. A PREVIEW of these waits for the
+//  claims on those keys. Returns false if out of memory.
+bool
+commit_probes_for_claims (commit_part_t *part);
+
 #endif

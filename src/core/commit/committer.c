@@ -263,6 +263,9 @@ s_begin (run_t *run, uint64_t now)
         request.contended_until = self->contended_until;
         request.has_session = false;
     }
+    //  Ticket 0 asks the primaries to report claims. A series of claims must not use up all of its time.
+    if (request.is_native && now < run->defers_until)
+        request.options |= OPT_ticket;
     request.view = self->has_strict_maps ? self->view : NULL;
     request.may_probe = !self->view || self->view->level >= FEATURE_MISSING_KEY_VERSIONS;
     for (run_t *member = run; member; member = member->next_joined) {
@@ -431,6 +434,8 @@ s_settle (run_t *run, uint64_t now)
         reply_t outcome = commit_outcome (run->commit, &self->outcome);
         if (self->outcome.failed) // It was executed, but the replies are lost
             outcome = (reply_t) { .status = ZGRID_MAYBE };
+        self->is_stalled = outcome.status == ZGRID_TIMEOUT || outcome.status == ZGRID_UNAVAILABLE
+                           || outcome.status == ZGRID_MAYBE;
         s_report (run, &outcome, now);
         buf_trim (&self->outcome, S_KEEP);
     }
@@ -471,7 +476,7 @@ s_begin_ready (committer_t *self, uint64_t now)
 {
     while (!TAILQ_EMPTY (&self->ready)) {
         run_t *run = TAILQ_FIRST (&self->ready);
-        bool expired = run->job.expires && now >= run->job.request.until;
+        bool expired = (run->job.expires || self->is_stalled) && now >= run->job.request.until;
         TAILQ_REMOVE (&self->ready, run, in_ready);
         s_count_wait (run, now);
         if (s_may_move (run) && s_move (run)) {
@@ -531,6 +536,7 @@ committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
     if (!run)
         return false;
     *run = (run_t) { .link.hash = s_next_number (self), .committer = self, .job = *job, .queued_at = now };
+    run->defers_until = now / 2 + job->request.until / 2;
     hash_table_add (&self->runs, &run->link);
     uint64_t request_hash = s_request_hash (&job->request);
     if (request_hash && hash_table_reserve (&self->requests)) {

@@ -46,6 +46,7 @@ struct run {
     run_t *next_joined;
     contention_t contention;
     uint64_t queued_at; // 0 once its wait has been counted
+    uint64_t defers_until; // A native transaction ignores claims after this time
     bool answered;
     bool is_yielding;   // Its commit gives up after a conflict, so that it can move to another router
     uint8_t yields;     // How often that has happened
@@ -71,6 +72,7 @@ struct committer {
     TAILQ_HEAD (, run) ready; // They have reached the front of all their queues
     uint64_t last_number;
     uint32_t large_runs; // Those that may lock keys by which they are not queued
+    bool is_stalled; // The last commit ran out of time, so overdue ones would only wait in vain, one by one
     buf_t outcome;
 };
 

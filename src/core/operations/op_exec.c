@@ -640,22 +640,22 @@ s_preview (s_exec_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  The request as a whole
 
-//  A request that holds locks elsewhere must not wait for a claim, because the claimant may need them. A
-//  native transaction releases them and then waits with a PREVIEW. Those of Redis clients pass. Returns false
-//  after replying.
+//  A request that holds locks elsewhere must not wait for a claim, because the claimant may need them. It
+//  releases them and then waits with a PREVIEW. One that cannot do so, or has waited long enough, comes
+//  without a ticket and passes. Returns false after replying.
 static bool
 s_respect_claims (const s_exec_t *self)
 {
     op_context_t *call = self->call;
     bool is_read = self->asked->op == OP_PREVIEW && !bytes_equal (self->asked->map, intent_map ());
-    if (!call->storage->has_claims || is_read || (self->writes_intent && !self->is_native))
+    if (!call->storage->has_claims || is_read || (self->writes_intent && !(call->options.given & OPT_ticket)))
         return true;
     uint64_t ticket = call->options.given & OPT_ticket ? call->options.ticket : 0;
     const exec_item_t *end = self->items + self->conditions + self->records + self->later;
     for (const exec_item_t *item = self->items + self->conditions; item < end; item++)
         if (claims_delay (call, &item->request, ticket))
-            return self->is_native ? call_refuse (call, ZGRID_LOCKED, INTENT_KEY_IS_CLAIMED)
-                                   : intents_wait (call);
+            return self->writes_intent ? call_refuse (call, ZGRID_LOCKED, INTENT_KEY_IS_CLAIMED)
+                                       : intents_wait (call);
     for (const exec_item_t *item = self->items; ticket && self->asked->op == OP_EXEC && item < end; item++)
         if (item < self->items + self->conditions || op_info (item->request.op)->writes)
             claims_end (call, &item->request, ticket);

@@ -130,3 +130,15 @@ TEST (ap_maps_are_still_served)
                                           { "SELECT 0", "+OK" }, { "GET k", S_DOWN } };
     REDIS_PLAY (&s_rig, lines);
 }
+
+TEST (queued_transactions_do_not_wait_for_one_deadline_each)
+{
+    s_rig.hold = OP_EXEC;
+    for (unsigned talk = 0; talk < REDIS_RIG_TALKS; talk++)
+        redis_rig_send (&s_rig, talk, bytes_str ("MULTI\r\nINCR a\r\nINCR b\r\nEXEC\r\n"));
+    s_isolate ();
+    for (uint64_t ms = 0; ms < s_rig.config.deadline + 500; ms += 10)
+        redis_rig_pass (&s_rig, 10);
+    for (unsigned talk = 0; talk < REDIS_RIG_TALKS; talk++)
+        ck_assert (s_has_said (talk, S_DOWN));
+}

@@ -339,6 +339,21 @@ TEST (writers_wait_for_a_claimant_and_readers_do_not)
     s_expect_orders (2);
 }
 
+TEST (a_series_of_claims_does_not_make_a_writer_time_out)
+{
+    for (uint64_t id = 1; id <= 5; id++) {
+        s_clear ();
+        s_add (OP_CLAIM, id % 2 ? "b" : "c", "300", "px=1300");
+        s_submit_ticket (id, id);
+        if (id == 1) {
+            s_order (9);
+            s_submit (s_one, 9);
+        }
+        s_pass (900);
+    }
+    ck_assert_uint_eq (s_one->statuses[9], ZGRID_OK);
+}
+
 TEST (the_oldest_claimant_goes_next)
 {
     s_claim (1, 1, "300", "px=1000");

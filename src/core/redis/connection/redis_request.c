@@ -502,13 +502,14 @@ request_fail_status (redis_request_t *request, const reply_t *reply)
         order_note_timeout (request);
     if (reply->status == ZGRID_NOMEM)
         request->gateway->full_until = request->gateway->moment.now + GATEWAY_FULL_MS;
+    wire_reply_text (reply, text);
+    const char *code = reply->status == ZGRID_UNAVAILABLE ? s_unavailable_code (text) : NULL;
     //  The command began before the member counted as isolated. After MAYBE, the next one is refused.
-    if (request->gateway->isolated && reply->status == ZGRID_TIMEOUT) {
+    if (request->gateway->isolated
+        && (reply->status == ZGRID_TIMEOUT || (reply->status == ZGRID_UNAVAILABLE && !code))) {
         request_fail_and_close (request, ISOLATION_ERROR);
         return;
     }
-    wire_reply_text (reply, text);
-    const char *code = reply->status == ZGRID_UNAVAILABLE ? s_unavailable_code (text) : NULL;
     if (code) {
         info_count_errors (&request->gateway->error_codes, code, 1);
         resp_write_errorf (request_writer (request), "%s Writes are rejected: %s", code, text);
