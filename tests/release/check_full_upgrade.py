@@ -14,6 +14,7 @@ from cluster import BUILD, check, main, say, wait, zgp
 OLD = build("0.4")
 LIMIT = 4 << 20
 BATCH = 200
+SHOWN = "evicted nomem entries used_bytes index_bytes fence_bytes allowance_bytes".split()
 
 
 def stats(node):
@@ -26,8 +27,9 @@ def key(number):
 
 
 def fill(cluster):
+    """The index takes up to 6.5% of the limit, and later keys 2.2%. A replica rightly asks for evictions in the last 1/32."""
     count = 0
-    while max(one["used_bytes"] + one["index_bytes"] for one in map(stats, cluster.living)) < 0.93 * LIMIT:
+    while max(one["used_bytes"] for one in map(stats, cluster.living)) < 0.86 * LIMIT:
         count = add_keys(cluster, count)
     return count
 
@@ -35,7 +37,8 @@ def fill(cluster):
 def verify(cluster, count, when):
     def is_complete():
         members = [stats(node) for node in cluster.living]
-        check(not any(one["evicted"] or one["nomem"] for one in members), "data was evicted or refused " + when)
+        shown = [{name: one.get(name) for name in SHOWN} for one in members]
+        check(not any(one["evicted"] or one["nomem"] for one in members), "data was evicted or refused %s: %r" % (when, shown))
         return all(sum(one[name] for one in members) == count * min(2, cluster.size) for name in ("entries", "lock_floors"))
     with cluster.peer() as peer:
         requests = [("PUT", "m", key(number), b"stale", {"fence": 4}) for number in range(0, count, 50)]
