@@ -12,6 +12,7 @@
 #include "wire/status.h"
 #include "sim_intents.h"
 #include "sim_wraps.h"
+#include "state/storage_state.h"
 #include "stats/stats.h"
 
 #define S_WALL UINT64_C (1700000000000)
@@ -104,9 +105,6 @@ s_moved (void *arg, const migration_info_t *move)
     migration_state_t *before = &self->moves[move->partition];
     if (move->state == MOVE_ABORTED)
         sim->totals.ended[*before]++;
-    else if (move->state != MOVE_DONE
-             && move->epoch < storage_partition_state (self->storage, move->partition).epoch)
-        sim_fail (sim, "the migration of p%" PRIu32 " continued in a later epoch", move->partition);
     sim->totals.entered[move->state]++;
     *before = move->state;
     TRACE (sim, "n%" PRIu32 " p%" PRIu32 " move to %" PRIx64 ": %s, %" PRIu64 " of %" PRIu64 " bytes",
@@ -116,6 +114,17 @@ s_moved (void *arg, const migration_info_t *move)
         sim->on_move (sim, process, move);
     else
         nemesis_on_move (sim, process, move);
+}
+
+//  A migration that outlives its epoch loses no data, so no history would reveal it.
+static void
+s_check_migrations (const actor_t *self)
+{
+    for (uint32_t local = 0; local < self->storage->local_partitions; local++) {
+        const partition_t *part = &self->storage->partitions[local];
+        if (part->primary.move.state != MIGRATION_NONE && part->primary.move.epoch < part->epoch)
+            sim_fail (self->process->sim, "the migration of p%" PRIu32 " has outlived its epoch", part->id);
+    }
 }
 
 static buf_t *
@@ -261,6 +270,7 @@ s_take (actor_t *self, const event_t *item)
                 self->view = item->view;
                 bool set = storage_set_view (self->storage, item->view, local);
                 assert (set);
+                s_check_migrations (self);
             }
             break;
         case ITEM_HAND_OVER:
