@@ -281,8 +281,8 @@ replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reas
                       (change_feed_change_t) { .kind = CHANGE_FEED_REMOVE,
                                                .reason = (uint8_t) reason,
                                                .version = part->sequence,
-                                               .map = map_name (store->map),
-                                               .key = entry_key (place->entry) });
+                                               .map = map,
+                                               .key = key });
     ++*counter;
     ++*of_map;
     //  A backup that has the nodes of an expired collection needs its head too, or nothing would free them.
