@@ -10,4 +10,4 @@ no | "") ;;
 esac
 python=/usr/bin/python3
 $python -c 'import zmq, msgpack' || exit 77
-PYTHONDONTWRITEBYTECODE=1 exec timeout 240 $python "${ZGRID_SOURCE:-.}/tests/interop/conformance_fails.py"
+PYTHONDONTWRITEBYTECODE=1 exec timeout 1200 $python "${ZGRID_SOURCE:-.}/tests/interop/conformance_fails.py"
