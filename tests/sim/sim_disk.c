@@ -580,9 +580,12 @@ disk_read (process_t *process)
     if (reader.damages && !self->harmed_at)
         sim_fail (process->sim, "n%" PRIu32 ": the log has lost what was synced at %" PRIu64, process->slot,
                   reader.damaged);
-    round.clock = clocks_disk_time (process, round.clock, reader.clock);
+    uint64_t present = round.clock;
+    round.clock = clocks_disk_time (process, present, reader.clock);
     for (uint32_t at = 0; at < process->actors_count; at++) {
         timestamps_t moment = actor_moment (&process->actors[at]);
+        //  As in journal_load.c, AP maps get the time that the load assumes, and not the machine's.
+        moment.wall += round.clock - present - (uint64_t) clocks_error (process);
         storage_return (process->actors[at].storage, moment, moment.wall - (round.clock - reader.clock));
     }
     for (uint32_t at = 0; at < self->parts_count; at++)
