@@ -2,8 +2,8 @@
 #  check-tidy.sh [FILE.c...]: clang-tidy, configured by .clang-tidy, finds nothing in the given files. Without
 #  arguments it checks every C file that lint-exempt.txt does not list, tests included. New headers are
 #  checked through the files that include them. ZGRID_BUILD is a build directory, for the generated headers.
-#  With TEST_SIZE=short, the static analyzer follows fewer paths in each function, and the search for reserved
-#  identifiers is left out, because it spends a long time in the system headers.
+#  TEST_SIZE=short leaves out the two slowest parts: the static analyzer, and the search for reserved
+#  identifiers. `./runtests analyzer` includes them.
 #  SPDX-License-Identifier: MPL-2.0
 tool=${CLANG_TIDY:-clang-tidy}
 if ! command -v "$tool" >/dev/null 2>&1; then
@@ -29,9 +29,10 @@ libraries=$(sed -nE 's/^(CZMQ|ZMQ|MSGPACK|LUA|LZ4|PCRE2|OPENSSL|EDIT|HIREDIS)_CF
 flags="-std=gnu11 -D_GNU_SOURCE -Isrc -Isrc/core -Iinclude -Itests $libraries
     -I$build/include -I$build/src/core"
 omitted=
+expected=clang-analyzer-unix.Malloc
 if [ "$TEST_SIZE" = short ]; then
-    flags="$flags -Xclang -analyzer-config -Xclang max-nodes=2500"
-    omitted=-bugprone-reserved-identifier
+    omitted='-clang-analyzer-*,-bugprone-reserved-identifier'
+    expected=cert-err33-c
 fi
 headers=$(new_files '*.h' | sed 's|.*/||; s|\.|\\.|g' | paste -sd '|')
 
@@ -49,14 +50,13 @@ if [ $# -gt 0 ]; then
     exit 0
 fi
 
-#  A configuration that checks nothing would pass silently, so first try it on a known bug
+#  A configuration that checks nothing would pass silently, so first try it on known bugs.
 scratch=$(mktemp -d) || exit 1
 trap 'rm -rf "$scratch"' EXIT
-printf '#include <stdlib.h>\nvoid twice (void *p) { free (p); free (p); }\n' > "$scratch/bug.c"
-if echo "$scratch/bug.c" | tidy > "$scratch/out" 2>&1 || ! grep -q clang-analyzer-unix.Malloc "$scratch/out"
-then
+printf '#include <stdlib.h>\nvoid bugs (void *p) { free (p); free (p); malloc (1); }\n' > "$scratch/bug.c"
+if echo "$scratch/bug.c" | tidy > "$scratch/out" 2>&1 || ! grep -q "$expected" "$scratch/out"; then
     cat "$scratch/out"
-    echo "clang-tidy did not report a double free: check .clang-tidy"
+    echo "clang-tidy did not report $expected: check .clang-tidy"
     exit 1
 fi
 new_files '*.c' | tidy || exit 1
