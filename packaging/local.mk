@@ -45,6 +45,10 @@ install-exec-hook:
 	@test -n '$(DESTDIR)' || PATH="$$PATH:/usr/sbin:/sbin" ldconfig 2> /dev/null \
 	    || echo "For programs to find the library in $(libdir), run as root: ldconfig"
 
+#  `make install prefix=DIRECTORY` overrides the prefix that configure wrote into this file.
+install-data-hook:
+	sed -i 's|^prefix=.*|prefix=$(prefix)|' '$(DESTDIR)$(pkgconfigdir)/zgrid.pc'
+
 EXTRA_DIST += $(DEBIAN) .dockerignore packaging/container/Containerfile packaging/container/entrypoint.sh \
     packaging/kubernetes/zgrid.yaml \
     packaging/zgridd.service.in packaging/zgridd-prepare.service.in packaging/zgrid-backup.service.in \

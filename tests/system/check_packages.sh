@@ -34,6 +34,10 @@ if [ -e "$library" ] && [ -w "$ZGRID_BUILD" ]; then
         done
         is "packages of $file" 1 "$(echo "$packages" | wc -w)"
     done < "$folder/files"
+
+    run env -u MAKEFLAGS -u MAKELEVEL make -C "$ZGRID_BUILD" install "DESTDIR=$folder/moved" prefix=/opt/zgrid
+    is "pkg-config follows the prefix of make install" /opt/zgrid/lib \
+        "$(pkg-config --variable=libdir "$folder/moved/opt/zgrid/lib/pkgconfig/zgrid.pc")"
 fi
 
 #  ---- The configuration
