@@ -3,6 +3,7 @@
     with DistantSite(round_trip=0.1) as site:
         site.serve()
         site.net.round_trip = 0.2       # It can be changed at any time
+        site.net.bandwidth = 12.5e6     # Bytes per second that each member can receive
 
 Each member advertises the ports of delaying proxies for all five channels between members. Clients connect without
 delay, and so does a member's first contact with its seeds. A proxy keeps accepting connections while its member is down,
@@ -11,6 +12,7 @@ so the others notice a crash only by its silence, as if the whole machine had fa
 SPDX-License-Identifier: MPL-2.0
 """
 import asyncio
+import collections
 import contextlib
 import functools
 import threading
@@ -25,6 +27,7 @@ CHANNELS = {"node.storage_peer": (14100, True), "node.forward_peer": (14200, Tru
 PROXY_OFFSET = 1000
 PEER_PROXY = 15000
 CHUNK_BYTES, CHUNKS_IN_FLIGHT = 65536, 1024
+BURST_SECONDS = 0.02
 
 
 class DelayedNetwork:
@@ -32,6 +35,9 @@ class DelayedNetwork:
 
     def __init__(self, round_trip):
         self.round_trip = round_trip
+        self.bandwidth = None
+        self.busy_until = collections.defaultdict(float)
+        self.traffic = collections.Counter()  # Bytes sent to each listen port
         #  No other test can get this port, so the loopback subnet that is named after it is free for fixed ports.
         self.subnet = "127.%d.%d." % divmod(free_ports("127.0.0.1", 1)[0], 256)
         self.hosts, self.settings, self.servers = {}, {}, []
@@ -88,12 +94,22 @@ class DelayedNetwork:
             caller_writer.close()
             return
         there, back = asyncio.Queue(CHUNKS_IN_FLIGHT), asyncio.Queue(CHUNKS_IN_FLIGHT)
-        await asyncio.gather(self._receive(caller_reader, there), self._deliver(there, member_writer),
+        await asyncio.gather(self._receive(caller_reader, there, (host, port)), self._deliver(there, member_writer),
                              self._receive(member_reader, back), self._deliver(back, caller_writer))
 
-    async def _receive(self, reader, in_flight):
+    async def _transmit(self, size, host, port):
+        self.traffic[port] += size
+        if self.bandwidth:
+            now = time.monotonic()
+            #  A short burst makes up for the time by which earlier sleeps were late.
+            self.busy_until[host] = max(self.busy_until[host], now - BURST_SECONDS) + size / self.bandwidth
+            await asyncio.sleep(self.busy_until[host] - now)
+
+    async def _receive(self, reader, in_flight, destination=None):
         with contextlib.suppress(OSError):
             while chunk := await reader.read(CHUNK_BYTES):
+                if destination:
+                    await self._transmit(len(chunk), *destination)
                 await in_flight.put((time.monotonic() + self.round_trip / 2, chunk))
         await in_flight.put(None)
 

@@ -191,6 +191,7 @@ CORE_TESTS += tests/unit/log/check_replica_intents
 CORE_TESTS += tests/unit/capture/check_log_tail
 CORE_TESTS += tests/unit/replication/check_replica_journal
 CORE_TESTS += tests/unit/replication/check_replica_restore
+CORE_TESTS += tests/unit/replication/check_retransmission
 CORE_TESTS += tests/unit/partition/check_replica_state
 CORE_TESTS += tests/unit/partition/check_session_id
 CORE_TESTS += tests/unit/partition/check_session_table

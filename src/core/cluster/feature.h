@@ -30,6 +30,7 @@ enum {
     FEATURE_RELAYED_USERS = 5,    // A request that is relayed to another member names its user
     FEATURE_SHARED_COMMITS = 5,   // HELD, PREVIEW, CLAIM and OUTCOME; increments and collections in TRANSACT
     FEATURE_DEAD_REASONS = 5,     // A dead letter records why it failed, and REQUEUE returns it
+    FEATURE_GAP_REPORTS = 5,      // Log entries are resent only if the replica reports a gap
 };
 
 #endif

@@ -30,9 +30,10 @@ typedef struct {
     uint64_t commit_sent;     // Commit position sent to it, and the one it has applied
     uint64_t commit_has;
     uint64_t progress_at; // When ack last grew, or nothing was outstanding
-    uint64_t last_heard_at, sent_at;
+    uint64_t last_heard_at, sent_at, resent_at;
     stall_timer_t stall; // How long it has answered without making progress (commit_stalls.c)
     bool declined; // It has said that it cannot store entries, or lacks some that the log has dropped
+    bool has_gap;      // It has reported that some of the data sent to it did not arrive
     bool mismatched;   // It has said that its log does not fit the primary's
     bool compared;     // It has told a candidate where its log ends (log_check.h)
     log_end_msg_t end; // That answer
@@ -90,6 +91,7 @@ typedef struct {
     uint64_t heard_at;      // When it last received a message from the primary
     uint64_t acked_at;      // When it last sent an acknowledgement
     bool ack_due;           // More of its log is on disk than the primary knows
+    bool has_gap;           // The primary's last message began beyond the data received so far
     bool by_number;         // Learner: it remembers removed entries by the numbers of their maps
     receiver_t *receiver;   // Learner: receives the snapshot
     buf_t partial;          // A large entry that is arriving in parts

@@ -3,6 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <assert.h>
 
+#include "cluster/feature.h"
 #include "stats/stats.h"
 #include "log_check.h"
 #include "verifier.h"
@@ -52,9 +53,10 @@ replica_send_ack (storage_t *self, partition_t *part)
         kept = sooner (kept, part->commit);
         bytes = 0;
     }
+    bool has_gap = part->follower.has_gap && self->cluster.view->level >= FEATURE_GAP_REPORTS;
     if (!replica_reply (self, part,
                         PEER_MESSAGE (REPL_ACK, .snapshot = replica_learn_id (&part->follower), .last = kept,
-                                      .bytes = bytes, .commit = part->commit)))
+                                      .bytes = bytes, .commit = part->commit, .has_gap = has_gap, .gap = 1)))
         return;
     part->follower.ack_due = false;
     part->follower.acked_at = self->cluster.now;
@@ -212,6 +214,7 @@ replica_entries (storage_t *self, partition_t *part, const repl_msg_t *message)
 {
     bytes_t entries = message->entries;
     replica_touch (self, part); // Always acknowledge
+    part->follower.has_gap = message->first > part->follower.matched + 1;
     for (uint64_t at = 0; at < message->count; at++) {
         log_entry_t decoded;
         if (!log_entry_open (entries, &decoded)) {
@@ -239,6 +242,7 @@ void
 replica_part (storage_t *self, partition_t *part, const repl_part_msg_t *message)
 {
     replica_touch (self, part);
+    part->follower.has_gap = message->seq > part->follower.matched + 1;
     if (message->seq != part->follower.matched + 1 || message->bytes.size > message->total
         || message->offset > message->total - message->bytes.size)
         return;
@@ -251,6 +255,7 @@ replica_part (storage_t *self, partition_t *part, const repl_part_msg_t *message
         part->follower.partial_seq = message->seq;
         part->follower.partial_size = message->total;
     }
+    part->follower.has_gap = message->offset > part->follower.partial.size;
     if (message->offset == part->follower.partial.size)
         buf_add (&part->follower.partial, message->bytes.data, message->bytes.size);
     if (part->follower.partial.failed) { // Start over when there is memory

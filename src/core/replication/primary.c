@@ -1,5 +1,6 @@
 //  primary: the sending side of replication: sends log entries and processes the copies' acknowledgements.
 //  SPDX-License-Identifier: MPL-2.0
+#include "cluster/feature.h"
 #include "log/held_replies.h"
 #include "stats/stats.h"
 #include "wire/slot.h"
@@ -26,6 +27,16 @@ s_send_entries (storage_t *self, partition_t *part, copy_t *copy, uint32_t count
                                 .commit = part->commit, .entries = slice));
 }
 
+static bool
+s_send_part (storage_t *self, partition_t *part, copy_t *copy, bytes_t entry, size_t size)
+{
+    uint64_t snapshot = s_is_learner (part, copy) ? replica_snapshot_id (&part->primary) : 0;
+    return replica_post (self, part, copy->id, copy->actor,
+                         PEER_MESSAGE (REPL_PART, .snapshot = snapshot, .seq = copy->sent + 1,
+                                       .offset = copy->part_sent, .total = entry.size, .commit = part->commit,
+                                       .bytes = bytes_of (entry.data + copy->part_sent, size)));
+}
+
 //  Sends a large entry in parts, a few ahead of acknowledgements. False: continue after the next one.
 static bool
 s_send_parts (storage_t *self, partition_t *part, copy_t *copy, bytes_t entry)
@@ -37,19 +48,15 @@ s_send_parts (storage_t *self, partition_t *part, copy_t *copy, bytes_t entry)
            && copy->part_sent - acknowledged < REPLICA_PARTS * REPLICA_MESSAGE_MAX) {
         size_t left = entry.size - copy->part_sent;
         size_t size = left < REPLICA_MESSAGE_MAX ? left : REPLICA_MESSAGE_MAX;
-        uint64_t snapshot = s_is_learner (part, copy) ? replica_snapshot_id (&part->primary) : 0;
-        if (!replica_post (self, part, copy->id, copy->actor,
-                           PEER_MESSAGE (REPL_PART, .snapshot = snapshot, .seq = copy->sent + 1,
-                                         .offset = copy->part_sent, .total = entry.size,
-                                         .commit = part->commit,
-                                         .bytes = bytes_of (entry.data + copy->part_sent, size))))
+        if (!s_send_part (self, part, copy, entry, size))
             return false;
         copy->part_sent += size;
     }
     return copy->part_sent == entry.size;
 }
 
-//  Sends all new entries; if there are none, only the commit position, if `even_empty`.
+//  Sends all new entries. If none can be sent and `even_empty` is set, it sends a message without data, which
+//  carries the commit position and lets the replica notice a gap.
 static void
 s_send_to (storage_t *self, partition_t *part, copy_t *copy, bool even_empty, uint64_t now)
 {
@@ -57,12 +64,10 @@ s_send_to (storage_t *self, partition_t *part, copy_t *copy, bool even_empty, ui
         copy->sent = copy->ack;
     if (copy->sent < part->log.base)
         return;
-    uint64_t last = oplog_last (&part->log);
-    bool any = false;
+    uint64_t last = oplog_last (&part->log), sent = copy->sent, part_sent = copy->part_sent;
     while (copy->sent < last) {
         bytes_t slice;
         uint32_t count = oplog_slice (&part->log, copy->sent + 1, REPLICA_MESSAGE_MAX, &slice);
-        any = true;
         if (slice.size > REPLICA_MESSAGE_MAX) {
             if (!s_send_parts (self, part, copy, slice))
                 break;
@@ -71,8 +76,12 @@ s_send_to (storage_t *self, partition_t *part, copy_t *copy, bool even_empty, ui
         copy->sent += count;
         copy->part_sent = 0;
     }
-    if (!any && even_empty)
+    bool any = copy->sent != sent || copy->part_sent != part_sent;
+    if (!any && even_empty) {
         s_send_entries (self, part, copy, 0, bytes_of (NULL, 0));
+        if (copy->sent < last)
+            s_send_part (self, part, copy, oplog_entry (&part->log, copy->sent + 1), 0);
+    }
     if (any || even_empty) {
         copy->sent_at = now;
         copy->commit_sent = part->commit;
@@ -139,6 +148,7 @@ replica_ack (storage_t *self, partition_t *part, copy_t *copy, const repl_ack_ms
             : !copy->synced && !LEFT_OUT (ack_epoch))
         return;
     copy->last_heard_at = now;
+    copy->has_gap = ack->gap != 0;
     copy->declined = copy->declined && ack->last < part->sequence;
     if (ack->commit > copy->commit_has)
         copy->commit_has = ack->commit;
@@ -182,7 +192,8 @@ s_idle_due (storage_t *self, const partition_t *part, const copy_t *copy, uint64
     return passed >= REPLICA_IDLE * 3 / 4 && now - self->cluster.idle_at <= REPLICA_IDLE / 4;
 }
 
-//  Resends what was not acknowledged in time. True if something is in progress.
+//  Resends lost entries, and returns true if something is in progress. A late acknowledgement does not prove
+//  a loss, and duplicates would slow a congested link down further (replication 5, rule 11).
 static bool
 s_tick_copy (storage_t *self, partition_t *part, copy_t *copy, uint64_t now)
 {
@@ -195,13 +206,21 @@ s_tick_copy (storage_t *self, partition_t *part, copy_t *copy, uint64_t now)
     bool behind = copy->ack < part->sequence;
     if (!behind)
         copy->progress_at = now;
-    if (behind && now - copy->sent_at >= resend + s_patience (part)) {
+    uint64_t timeout = resend + s_patience (part);
+    bool is_late = behind && now - copy->sent_at >= timeout;
+    bool is_lost = self->cluster.view->level >= FEATURE_GAP_REPORTS
+                       ? behind && copy->has_gap && now - copy->resent_at >= timeout
+                       : is_late;
+    if (is_lost) {
         copy->sent = copy->ack;
         copy->part_sent = 0;
-        s_send_to (self, part, copy, false, now);
-    } else if (copy->commit_sent < part->commit ? now - copy->sent_at >= resend / 2
-                                                : s_idle_due (self, part, copy, now))
-        s_send_to (self, part, copy, true, now); // Only the commit position
+        copy->has_gap = false;
+        copy->resent_at = now;
+    }
+    if (is_lost || is_late
+        || (copy->commit_sent < part->commit ? now - copy->sent_at >= resend / 2
+                                             : s_idle_due (self, part, copy, now)))
+        s_send_to (self, part, copy, true, now);
     return behind || copy->commit_has < part->commit;
 }
 
