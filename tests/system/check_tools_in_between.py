@@ -97,16 +97,26 @@ def succeeded(results):
     return {line for line, (status, _) in results.items() if status == 0}
 
 
-def restart_after(operation, before, after):
-    """A relay that behaves like a member that restarts once it has answered this operation."""
-    return Switchboard(lambda history: after if operation in history[:-1] else before)
+def replace(value, endpoints, replacement):
+    """Replaces these endpoints wherever they occur in a reply."""
+    if isinstance(value, (dict, list)):
+        for key, item in value.items() if isinstance(value, dict) else enumerate(value):
+            value[key] = replace(item, endpoints, replacement)
+    return replacement if value in endpoints else value
 
 
-def try_starting(serving, starting, scratch, other):
+def restart_after(operation, before, after, members=()):
+    """A relay that behaves like a member that restarts once it has answered this operation. It hides the endpoints in
+    `members`, because the tool switches to another member after a second of refusals."""
+    return Switchboard(lambda history: after if operation in history[:-1] else before,
+                       lambda record: replace(record, members, after))
+
+
+def try_starting(members, starting, scratch, other):
     results = run_all(starting, scratch, other, 300)
     check(not succeeded(results), "a starting member serves: %s" % succeeded(results))
     say("starting")
-    with restart_after("ROUTES", serving, starting) as relay:
+    with restart_after("ROUTES", members[0], starting, members) as relay:
         results = run_all(relay.endpoint, scratch, other, 1000)
     for line in "backup {tmp}/all --fast --verify", "members", "status", "map list", "upgrade", "stats --all":
         status, output = results[line]
@@ -190,7 +200,7 @@ def scenario():
         cluster.up(3)
         fill(cluster, scratch)
         serving = cluster.nodes["n1"].endpoint
-        try_starting(serving, starting, scratch, standalone.endpoint)
+        try_starting([node.endpoint for node in cluster.nodes.values()], starting, scratch, standalone.endpoint)
         try_restart_during_backup(serving, standalone.endpoint, scratch)
         try_upgrade_after_restart(serving)
         try_restart_during_drain(cluster, starting)
