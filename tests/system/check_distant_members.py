@@ -4,10 +4,11 @@ survives a crash and takes the member back. Distance alone is not reported as a 
 
 SPDX-License-Identifier: MPL-2.0
 """
+import os
 import time
 
 from cluster import check, main, say, wait
-from distant import DistantSite
+from distant import CHANNELS, DistantSite
 from every_write import EveryWrite
 from progress_clients import plain
 
@@ -39,12 +40,27 @@ def check_delays(site, writes):
         check(message == [b"message", b"news", b"hello"], "the subscriber got %r" % message)
 
 
+def check_slow_link(site, writes):
+    """A value that takes many resend intervals to arrive must cross the link only once."""
+    value = os.urandom(1 << 20)
+    first_port, _ = CHANNELS["node.storage_peer"]
+    with writes.connect(site.names.index(site.primary(b"large").name)) as wire:
+        site.net.traffic.clear()
+        site.net.bandwidth = 2.5e6
+        check(wire.value("SET", "large", value) == b"OK", "SET has failed")
+        check(wire.value("DEL", "large") == 1, "DEL has failed")
+        site.net.bandwidth = None
+    copies = sum(site.net.traffic[first_port + actor] for actor in range(site.actors)) / len(value)
+    check(1 <= copies < 1.5, "the value was sent %.1f times" % copies)
+
+
 def scenario():
     with DistantSite(ROUND_TRIP, sets={"cluster.partitions": 6}) as site:
         site.serve()
         with EveryWrite(site) as writes:
             writes.write(2)
             check_delays(site, writes)
+            check_slow_link(site, writes)
             site.tool("check")
             with writes.running(pause=0.5):
                 victim = site.coordinator()
