@@ -38,7 +38,11 @@ func TestFeatures(t *testing.T) {
 		}()
 	}
 	all.Wait()
-	checkFailover(ctx, t, member(t))
+	fmt.Println("ready")
+	must(bufio.NewReader(os.Stdin).ReadString('\n'))
+	failoverCtx, cancelFailover := context.WithTimeout(context.Background(), 90*time.Second)
+	defer cancelFailover()
+	checkFailover(failoverCtx, t, member(t))
 }
 
 func member(t *testing.T) *Grid {

@@ -2,8 +2,9 @@
 """check_client_features: watches, transactions, elections and loaders of the Python, Node.js, Go and Java clients,
 against three members with persistence and authentication.
 
-Each client's program gets the URL of one member and that of an unrelated server. It runs its checks, prints "kill" once
-it is in the middle of a watch and a transaction, and continues when it reads a line that says the member is dead.
+Each client's program gets the URL of one member and that of an unrelated server. It runs its checks and prints
+"ready". It then starts the failover check, and prints "kill" once it is in the middle of a watch and a transaction. After each
+of these words it waits for a line, so that a fast program's failover check does not time out waiting for a slow program.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -41,6 +42,18 @@ def running(command):
             program.kill()
 
 
+def await_word(programs, word):
+    for program in programs:
+        while (line := program.stdout.readline()) != word + "\n":
+            check(line, "%s ended early" % program.args[-3])
+            print(line, end="")
+
+
+def resume(programs):
+    for program in programs:
+        print("continue", file=program.stdin, flush=True)
+
+
 def scenario():
     with contextlib.ExitStack() as stack:
         installed = list(commands(stack.enter_context(tempfile.TemporaryDirectory())))
@@ -52,14 +65,12 @@ def scenario():
         victim, other = site.nodes["n1"], stack.enter_context(sealed("monitor"))
         url = site.url(victim.name, options="&timeout=%d" % (20 * PATIENCE))
         programs = [stack.enter_context(running([*command, url, other.url])) for command in installed]
-        for program in programs:
-            while (line := program.stdout.readline()) != "kill\n":
-                check(line, "%s ended early" % program.args[-3])
-                print(line, end="")
+        await_word(programs, "ready")
+        resume(programs)
+        await_word(programs, "kill")
         say("kill -9 %s" % victim.name)
         victim.kill()
-        for program in programs:
-            print("killed", file=program.stdin, flush=True)
+        resume(programs)
         for program in programs:
             print(program.communicate(timeout=90 * PATIENCE)[0], end="")
         check(all(program.returncode == 0 for program in programs), "a client's checks failed")

@@ -448,8 +448,11 @@ process.removeAllListeners('warning'); // A state callback fails on purpose.
 //  checks that need their renewals to be on time therefore run afterward.
 const renewing = [checks.election, checks.renewal, checks.slowRenewal, checks.lostLock, checks.holderCutOff, checks.loader];
 const results = [];
-for (const group of [Object.values(checks).filter((check) => !renewing.includes(check)), renewing, [failover]])
+for (const group of [Object.values(checks).filter((check) => !renewing.includes(check)), renewing])
   results.push(...await Promise.all(group.map(run)));
+console.log('ready');
+await once(process.stdin, 'data');
+results.push(await run(failover));
 const failed = results.filter((passed) => !passed).length;
 console.log(`Node.js: ${results.length - failed} passed, ${failed} failed`);
 process.exit(failed ? 1 : 0);

@@ -334,4 +334,5 @@ for (const [name, run] of Object.entries(checks)) {
   }
 }
 console.log(`server: ${Object.keys(checks).length - failed} passed, ${failed} failed`);
-process.exitCode = failed ? 1 : 0; // It ends by itself: nothing is left open
+//  A failed check may leave a client open. Otherwise the process must end by itself.
+if (failed) process.exit(1);

@@ -621,7 +621,10 @@ def run(check):
 def main():
     logging.getLogger("zgrid").disabled = True  # Some state callbacks fail on purpose.
     checks = [check for name, check in globals().items() if name.startswith("check_") and check is not check_failover]
-    results = list(pool.map(run, checks)) + [run(check_failover)]
+    results = list(pool.map(run, checks))
+    print("ready", flush=True)
+    sys.stdin.readline()
+    results.append(run(check_failover))
     print("Python: %d passed, %d failed" % (results.count(True), results.count(False)), flush=True)
     os._exit(0 if all(results) else 1)  # A failed check may have left threads behind.
 

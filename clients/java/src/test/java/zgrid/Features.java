@@ -58,6 +58,8 @@ final class Features {
             Features::collections, Features::loneCaller, Features::pipelines, Features::closedWatch,
             Features::subscriberChecksCluster);
         for (Future<?> one : checks.stream().map(Features::start).toList()) result(one);
+        System.out.println("ready");
+        new Scanner(System.in).nextLine();
         result(start(Features::failover));
         System.out.printf("Java: %d checks passed%n", checks.size() + 1);
     }
