@@ -13,7 +13,9 @@ from job_queues import HOSTS, JobSite, tool
 from servers import check, wait
 from wire import Wire
 
-SCRIPT = "local n = 0 for i = 1, 300000 do n = n + #tostring(i) end return redis.call('incrby', KEYS[1], n)"
+#  Under a sanitizer, the longer loop can exceed a script's limit on CPU time.
+ROUNDS = 50000 if servers.cluster.SANITIZED else 300000
+SCRIPT = "local n = 0 for i = 1, %d do n = n + #tostring(i) end return redis.call('incrby', KEYS[1], n)" % ROUNDS
 DIGEST = hashlib.sha1(SCRIPT.encode()).hexdigest()
 
 
@@ -34,9 +36,11 @@ def rows(site, *words):
 
 
 def check_culprits(site, app, admin):
-    app.value("EVAL", SCRIPT, "1", "total", "private")
-    for words in ("MULTI",), ("SET", "a", "private"), ("EVALSHA", DIGEST, "1", "b"), ("EXEC",):
+    total = app.value("EVAL", SCRIPT, "1", "total", "private")
+    for words in ("MULTI",), ("SET", "a", "private"), ("EVALSHA", DIGEST, "1", "b"):
         app.value(*words)
+    replies = app.value("EXEC")
+    check(replies == [b"OK", total], replies)
     found = {row["op"]: row for row in rows(site, "slow")}
     script = found["EVAL"]
     check((script["node"], script["user"], script["name"], script["key"]) == ("n2", "jobs", "billing", "total"), script)

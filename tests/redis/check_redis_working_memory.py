@@ -43,6 +43,15 @@ def roll_back_edits(grid, client):
     check_peak(grid.living[0], script)
 
 
+def collect_replies(wires, calls):
+    """A sanitizer makes these scripts slow, and a member admits only 16 slow scripts at a time."""
+    for wire, call, reply in zip(wires, calls, [wire.reply()[1] for wire in wires]):
+        if servers.cluster.SANITIZED and reply.startswith(b"BUSY"):
+            wire.send(call)
+            reply = wire.reply()[1]
+        yield reply
+
+
 def scenario():
     settings = {"node.routers": 3, "gateway.deadline": 60000}
     if not servers.cluster.SANITIZED:
@@ -56,10 +65,11 @@ def scenario():
         for clients, script, keys, wanted in LOADS:
             with contextlib.ExitStack() as stack:
                 wires = [stack.enter_context(Wire(grid.address, 120)) for _ in range(clients)]
-                for number, wire in enumerate(wires):
-                    wire.send(request("EVAL", SANDBOX + script, 1 + len(keys), "own%d" % number, *keys))
+                calls = [request("EVAL", SANDBOX + script, 1 + len(keys), "own%d" % number, *keys) for number in range(clients)]
+                for wire, call in zip(wires, calls):
+                    wire.send(call)
                 wires.pop().close()  # A client that stops waiting must not block the others
-                replies = {wire.reply()[1] for wire in wires}
+                replies = set(collect_replies(wires, calls))
                 check(replies == {b"%d" % wanted}, "%s: %r" % (script, replies))
             check_peak(grid.living[0], script)
 
