@@ -794,11 +794,14 @@ static bool
 s_is_in_use (cluster_t *self, peer_t *peer, const meeting_t *meeting)
 {
     uint64_t starts = member_starts (&meeting->member), heartbeat = cluster_heartbeat (self);
-    if (peer->liveness.later != starts) {
+    //  The proof expires, because the original's next start has the same number as a rejected copy's.
+    if (peer->liveness.later != starts
+        || self->now - peer->liveness.later_at > 4 * self->config.timing.lease) {
+        peer->liveness.earlier_runs = false;
         peer->liveness.later = starts;
         peer->liveness.later_at = self->now;
     }
-    if (peer->liveness.lives_at > peer->liveness.later_at + 2 * heartbeat)
+    if (peer->liveness.earlier_runs)
         s_refuse (
             self, peer->id, meeting->endpoint,
             "CLUSTER_MISMATCH: this data directory is a copy of a running member's; add --new-member "

@@ -118,6 +118,7 @@ typedef struct {
     uint64_t loading_since, loading_at; // Its first and latest LOADING since it last ran, or 0
     uint64_t reloading_at;        // When it last announced that it will reload its data, or 0
     uint64_t later, later_at;     // A later start of its data directory, and when we first heard of that
+    bool earlier_runs;            // A process of an earlier start has proved that it was alive after that
     uint64_t missed_since;        // Since when heartbeats with it have been failing, or 0
     uint64_t missed_elsewhere_at; // When another voter last reported the same, or 0
     uint64_t renewed_at;          // This node has not renewed its lease since then (renewals.h)

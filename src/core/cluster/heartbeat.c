@@ -414,6 +414,10 @@ heartbeat_on_hb (cluster_t *self, node_id_t from, const peer_message_t *message)
     peer->liveness.gone_at = 0;
     if (hb->generation)
         peer->liveness.lives_at = self->now;
+    //  A heartbeat can arrive after its process has ended, so only the echo of our clock dates it.
+    if (hb->generation && hb->generation >> MEMBER_STARTS_SHIFT < peer->liveness.later
+        && hb->echo > peer->liveness.later_at && hb->echo <= self->now)
+        peer->liveness.earlier_runs = true;
     peer->known_version = hb->known_version;
     peer->liveness.deaf = hb->deaf;
     if (hb->echo > peer->liveness.fresh_at && hb->echo <= self->now)

@@ -269,7 +269,31 @@ TEST (a_copy_does_not_take_the_place_of_a_member_that_lives)
         ck_assert_ptr_nonnull (strstr (cluster_why (at->cluster), "a copy of a running member's"));
         ck_assert_int_eq (cluster_state (s_grid.nodes[original].cluster), CLUSTER_MEMBER);
         ck_assert (grid_leased (&s_grid, original));
+        grid_kill (&s_grid, copy);
+        grid_kill (&s_grid, original);
+        grid_return (&s_grid, original);
+        grid_run (&s_grid, 5000);
+        ck_assert (grid_leased (&s_grid, original));
     }
+}
+
+//  The heartbeat is a late one from the previous process, or one from the new process that overtakes a MEET.
+TEST_LOOP (a_member_is_not_mistaken_for_a_copy_of_itself, 0, 2)
+{
+    //  Without a quorum, the view stays as it is, and the returning member keeps sending MEET.
+    s_grid.config.voters_max = 5;
+    grid_begin (&s_grid, 5);
+    uint64_t generation = (member_starts (s_member (1)) + (uint64_t) _i) << MEMBER_STARTS_SHIFT;
+    uint64_t killed_at = s_grid.now;
+    for (unsigned node = 1; node < 5; node++)
+        grid_kill (&s_grid, node);
+    grid_return (&s_grid, 1);
+    grid_run (&s_grid, 2000);
+    ck_assert (heartbeat_on_hb (
+        s_grid.nodes[0].cluster, grid_id (&s_grid, 1),
+        PEER_MESSAGE (HB, .generation = generation, .echo = _i ? s_grid.now - 500 : killed_at)));
+    grid_run (&s_grid, 5000);
+    ck_assert_int_ne (cluster_state (s_grid.nodes[1].cluster), CLUSTER_REFUSED);
 }
 
 TEST (a_folder_of_another_cluster_is_told)
