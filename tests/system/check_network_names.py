@@ -15,6 +15,7 @@ from storage import Site
 
 ZGRID = os.path.join(BUILD, "zgrid")
 KEYS = ["key%d" % number for number in range(8)]
+DETECTION = 16
 
 
 class Grid:
@@ -55,7 +56,8 @@ class Grid:
         for node in self.nodes:
             node.ready()
         for at, node in enumerate(self.nodes):
-            wait("%s is safe" % node.name, lambda node=node: self.succeeds(node, "safe"), 30)
+            #  A member whose name takes over 3 s to resolve may be quarantined, for twice the detection time.
+            wait("%s is safe" % node.name, lambda node=node: self.succeeds(node, "safe"), 2 * DETECTION + 30)
             wait("%s accepts writes" % node.name, lambda node=node: self.accepts_writes(node), 10)
             wait("%s publishes" % node.name, lambda at=at: self.delivers(self.nodes[at], self.nodes[at - 1]), 10)
 
@@ -71,7 +73,7 @@ def check_tool_timeout(grid):
 def scenario():
     #  Failure detection is so slow that only a refused connection can get a member suspected in time.
     #  Primaries then still wait a quarter of that for a suspected backup.
-    with Site(sets={"storage.actors": 1, "cluster.detection": "16s"}, profile="lan") as site:
+    with Site(sets={"storage.actors": 1, "cluster.detection": "%ds" % DETECTION}, profile="lan") as site:
         grid = Grid(site)
         for node in grid.nodes:
             grid.start(node)

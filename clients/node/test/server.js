@@ -334,5 +334,5 @@ for (const [name, run] of Object.entries(checks)) {
   }
 }
 console.log(`server: ${Object.keys(checks).length - failed} passed, ${failed} failed`);
-//  A failed check may leave a client open. Otherwise the process must end by itself.
+//  A failed check may leave a client open. Otherwise nothing may keep the process alive.
 if (failed) process.exit(1);
