@@ -33,7 +33,8 @@ function sentinels(): array
 function predisOptions(): array
 {
     return ['replication' => 'sentinel', 'service' => 'mymaster',
-            'parameters' => ['scheme' => 'tls', 'username' => 'jobs', 'password' => getenv('SENTINEL_PASSWORD')]];
+            'parameters' => ['scheme' => 'tls', 'username' => 'jobs', 'password' => getenv('SENTINEL_PASSWORD'),
+                             'read_write_timeout' => 10]];
 }
 
 /** An instance has new connections, as each request to a PHP application does. */
@@ -96,6 +97,8 @@ class SymfonyRequest implements Request
     public function __construct()
     {
         $redis = new Predis\Client(sentinels(), predisOptions());
+        // If a pipeline is interrupted, Predis reconnects and waits for replies to commands that it has not resent.
+        $redis->getConnection()->setRetryLimit(2);
         $this->cache = new RedisTagAwareAdapter($redis, 'symfony', 3600);
         $this->cache->setLogger(new ThrowingLogger());
         $this->locks = new LockFactory(new RedisLockStore($redis));
