@@ -29,11 +29,14 @@ GROUP_VARIANTS = \
     tests/redis/check_redis_one_partition.py \
     tests/redis/check_redis_queue_kills.py \
     tests/redis/check_redis_recipes.py \
+    tests/redis/check_redis_routes.py \
+    tests/redis/check_redis_script_pipelines.py \
     tests/redis/check_redis_sentinel_apps.py \
     tests/redis/check_redis_sentinel_growth.py \
     tests/redis/check_redis_stream_kills.py \
     tests/redis/check_redis_sums.py \
     tests/redis/check_redis_working_memory.py \
+    tests/system/check_application.py \
     tests/system/check_bank.py \
     tests/system/check_c_order.py \
     tests/system/check_churn.py \
@@ -53,15 +56,18 @@ GROUP_VARIANTS = \
     tests/system/check_moves_grow.py \
     tests/system/check_moves_odd.py \
     tests/system/check_network_clients.py \
+    tests/system/check_network_names.py \
     tests/system/check_remote_tool.py \
     tests/system/check_sessions.py \
     tests/system/check_slow_member.py \
     tests/system/check_storage_numbers.py \
     tests/system/check_storage_power_cluster.py \
     tests/system/check_storage_power_later.py \
+    tests/system/check_storage_space.py \
     tests/system/check_stuck_threads.py \
     tests/system/check_tools_in_between.py \
-    tests/system/check_watch_cost.py
+    tests/system/check_watch_cost.py \
+    tests/system/check_zeromq.py
 
 #  The step `upgrades` has these, and repeats the client tests that use every release that has been built.
 UPGRADE_TESTS = \
@@ -76,27 +82,27 @@ GROUP_UPGRADES = $(UPGRADE_TESTS) $(CLIENT_RELEASE_TESTS)
 GROUP_MUTANTS = tests/sim/check_mutants.sh
 
 #  -------------------------------------------------------------------------------------------------------------
-#  The default run has each of the other tests in one build: unit tests under ASan and UBSan, actor tests under
-#  TSan, and the rest in the plain build. The next two lists are the exceptions.
+#  The default run has each of the other tests in one build: single-threaded unit tests under ASan and UBSan,
+#  and the rest in the plain build. The next two lists are the exceptions.
 
 DEFAULT_TESTS = $(filter-out $(GROUP_LONG) $(GROUP_VARIANTS) $(UPGRADE_TESTS) $(GROUP_MUTANTS) $(APPLICATION_TESTS),$(TESTS))
 
 #  These take too long under a sanitizer. A unit test matches in any directory.
 SLOW_WHEN_SANITIZED = \
-    tests/actor/check_borrow \
-    tests/actor/check_client_locks \
-    tests/actor/check_client_order \
-    tests/actor/check_near_cache \
-    tests/actor/check_node \
     tests/unit/%/check_byte_balance \
     tests/unit/%/check_cmd_multi \
     tests/unit/%/check_collection \
+    tests/unit/%/check_consensus \
     tests/unit/%/check_coordinator \
+    tests/unit/%/check_evaluation \
+    tests/unit/%/check_house \
     tests/unit/%/check_journal_faults \
     tests/unit/%/check_limits \
     tests/unit/%/check_model \
     tests/unit/%/check_op_collection \
+    tests/unit/%/check_plan \
     tests/unit/%/check_resident \
+    tests/unit/%/check_session_table \
     tests/unit/%/check_storage_limits \
     tests/unit/%/check_storage_maps \
     tests/unit/%/check_tree_edit \
@@ -125,11 +131,10 @@ THREADED_TESTS = $(filter $(THREADED_UNITS) tests/actor/%,$(TESTS))
 #  System tests start real servers and mostly wait.
 SERVER_TESTS = $(filter tests/system/% tests/redis/% tests/interop/% tests/conformance/% examples/%,$(TESTS))
 
-GROUP_TSAN = $(filter-out $(SLOW_WHEN_SANITIZED),$(THREADED_TESTS))
 GROUP_ASAN_BATCH = $(filter-out $(SLOW_WHEN_SANITIZED),$(filter tests/unit/% tests/fuzz/%,$(BATCH_TESTS)))
-GROUP_ASAN_TIMED = $(filter-out $(GROUP_TSAN),$(TIMED_UNITS)) $(SYSTEM_TESTS_IN_ASAN)
+GROUP_ASAN_TIMED = $(filter-out $(THREADED_TESTS),$(TIMED_UNITS)) $(SYSTEM_TESTS_IN_ASAN)
 DEFAULT_ASAN = $(GROUP_ASAN_BATCH) $(GROUP_ASAN_TIMED)
-DEFAULT_PLAIN = $(filter-out $(DEFAULT_ASAN) $(GROUP_TSAN),$(DEFAULT_TESTS))
+DEFAULT_PLAIN = $(filter-out $(DEFAULT_ASAN),$(DEFAULT_TESTS))
 
 #  These run first, so that the most common failures show early.
 GROUP_SOURCE = $(filter-out tools/check-tidy.sh,$(CHECKS)) tests/system/check_client_sources.sh
@@ -142,8 +147,6 @@ GROUP_TIMED = $(filter-out $(GROUP_SOURCE) $(GROUP_BATCH) $(GROUP_SYSTEM),$(DEFA
 #  The steps that run the same tests in other builds
 
 QUICK_TESTS = $(filter-out $(SLOW_TESTS) $(CHECKS),$(TESTS))
-GROUP_PLAIN_REST = $(DEFAULT_ASAN) $(GROUP_TSAN)
-GROUP_TSAN_REST = $(filter-out $(GROUP_TSAN),$(THREADED_TESTS))
 GROUP_ASAN_REST = $(filter-out $(DEFAULT_ASAN) $(GROUP_MUTANTS),$(sort $(QUICK_TESTS) $(BATCH_TESTS)))
 GROUP_ASAN_SYSTEM = $(filter-out $(DEFAULT_ASAN) $(GROUP_SOURCE) $(GROUP_LONG) $(APPLICATION_TESTS),$(SERVER_TESTS))
 GROUP_ASAN_LONG = $(GROUP_LONG) $(APPLICATION_TESTS)

@@ -40,7 +40,7 @@ jobs:
         with:
           go-version: stable
           cache: false
-      - run: ./runtests
+      - run: ./runtests default tsan
       - name: Save the logs
         if: failure()
         uses: actions/upload-artifact@v4
