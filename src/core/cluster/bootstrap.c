@@ -794,20 +794,22 @@ static bool
 s_is_in_use (cluster_t *self, peer_t *peer, const meeting_t *meeting)
 {
     uint64_t starts = member_starts (&meeting->member), heartbeat = cluster_heartbeat (self);
-    //  The proof expires, because the original's next start has the same number as a rejected copy's.
+    //  The proof expires, because a later, valid start can have the same number as a rejected copy's.
     if (peer->liveness.later != starts
         || self->now - peer->liveness.later_at > 4 * self->config.timing.lease) {
         peer->liveness.earlier_runs = false;
         peer->liveness.later = starts;
         peer->liveness.later_at = self->now;
     }
-    if (peer->liveness.earlier_runs)
+    bool is_running = peer->id == self->id
+                      || (peer->liveness.lives_at
+                          && self->now - peer->liveness.lives_at <= heartbeat * 3 / 2);
+    if (is_running && peer->liveness.earlier_runs)
         s_refuse (
             self, peer->id, meeting->endpoint,
             "CLUSTER_MISMATCH: this data directory is a copy of a running member's; add --new-member "
             "only if this node should join that member's cluster, and otherwise use an empty directory");
-    return peer->id == self->id
-           || (peer->liveness.lives_at && self->now - peer->liveness.lives_at <= heartbeat * 3 / 2);
+    return is_running;
 }
 
 //  A member of the same cluster has started again, maybe elsewhere.

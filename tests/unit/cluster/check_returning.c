@@ -251,19 +251,27 @@ TEST_LOOP (moved_directories_regain_their_leases, 1, 4)
         ck_assert (grid_leased (&s_grid, node));
 }
 
+static unsigned
+s_start_copy (unsigned original)
+{
+    unsigned copy = s_grid.count++;
+    grid_node_t *at = &s_grid.nodes[copy];
+    *at = s_grid.nodes[original];
+    at->cluster = NULL;
+    at->vote.view = at->kept = view_copy (at->kept);
+    at->member.beacon_port += 100;
+    grid_return (&s_grid, copy);
+    return copy;
+}
+
 //  Somebody has adopted a copy of a folder whose original is in use.
 TEST (a_copy_does_not_take_the_place_of_a_member_that_lives)
 {
     unsigned coordinator = grid_begin (&s_grid, 3);
     for (unsigned node = 0; node < 2; node++) {
-        unsigned original = (coordinator + node) % 3, copy = s_grid.count++;
-        grid_node_t *at = &s_grid.nodes[copy];
         grid_run (&s_grid, 1000);
-        *at = s_grid.nodes[original];
-        at->cluster = NULL;
-        at->vote.view = at->kept = view_copy (at->kept);
-        at->member.beacon_port += 100;
-        grid_return (&s_grid, copy);
+        unsigned original = (coordinator + node) % 3, copy = s_start_copy (original);
+        grid_node_t *at = &s_grid.nodes[copy];
         grid_run (&s_grid, 5000);
         ck_assert_int_eq (cluster_state (at->cluster), CLUSTER_REFUSED);
         ck_assert_ptr_nonnull (strstr (cluster_why (at->cluster), "a copy of a running member's"));
@@ -275,6 +283,23 @@ TEST (a_copy_does_not_take_the_place_of_a_member_that_lives)
         grid_run (&s_grid, 5000);
         ck_assert (grid_leased (&s_grid, original));
     }
+}
+
+TEST (a_rejected_copy_does_not_block_the_next_start)
+{
+    unsigned original = (grid_begin (&s_grid, 3) + 1) % 3;
+    grid_run (&s_grid, 1000);
+    unsigned copy = s_start_copy (original);
+    for (int step = 0; cluster_state (s_grid.nodes[copy].cluster) != CLUSTER_REFUSED; step++) {
+        ck_assert_int_lt (step, 500);
+        grid_run (&s_grid, 10);
+    }
+    grid_kill (&s_grid, copy);
+    grid_kill (&s_grid, original);
+    grid_run (&s_grid, 1000);
+    grid_return (&s_grid, original);
+    grid_run (&s_grid, 5000);
+    ck_assert (grid_leased (&s_grid, original));
 }
 
 //  The heartbeat is a late one from the previous process, or one from the new process that overtakes a MEET.
