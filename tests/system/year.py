@@ -152,6 +152,12 @@ class Year:
         for _ in range(2):
             self.rest(HOUR)
 
+    def await_reclamation(self):
+        """Deleted entries are freed at the next tick. Without this wait, the figures would depend on the sampling rate."""
+        for node in self.site.living:
+            wait("%s frees its deleted entries" % node.name,
+                 lambda node=node: node.ask(TIMEOUT, "STATS").value["retired_bytes"] == 0, TIMEOUT)
+
     def measure(self):
         """Disk use and the history rise and fall, so this samples them over several compactions. The first ones replace the
         snapshots that were taken under load, and are left out."""
@@ -164,6 +170,7 @@ class Year:
                 grid.map("archive-0").set_many(FILLER)
                 grid.map("archive-0").delete_many(FILLER)
                 self.churn.keep_alive()
+                self.await_reclamation()
                 samples.append(footprint.measure(self.site))
         return samples[20:]
 
