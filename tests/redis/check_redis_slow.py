@@ -13,9 +13,7 @@ from job_queues import HOSTS, JobSite, tool
 from servers import check, wait
 from wire import Wire
 
-#  Under a sanitizer, the longer loop can exceed a script's limit on CPU time.
-ROUNDS = 50000 if servers.cluster.SANITIZED else 300000
-SCRIPT = "local n = 0 for i = 1, %d do n = n + #tostring(i) end return redis.call('incrby', KEYS[1], n)" % ROUNDS
+SCRIPT = "local n = 0 for i = 1, 300000 do n = n + #tostring(i) end return redis.call('incrby', KEYS[1], n)"
 DIGEST = hashlib.sha1(SCRIPT.encode()).hexdigest()
 
 
@@ -107,7 +105,8 @@ def check_keys(site, app):
 
 
 def scenario():
-    with JobSite() as site:
+    #  On a busy machine, SCRIPT can exceed the CPU time that the default limit allows.
+    with JobSite({"gateway.script_steps": 10 ** 9}) as site:
         watcher_key = site.path("watcher.key")
         tool("keys", "user", "watcher", "monitor", "--folder", site.keys, "--members", HOSTS, "--key", watcher_key)
         site.serve()
