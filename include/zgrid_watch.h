@@ -106,7 +106,7 @@ zgrid_watch_next_batch (zgrid_watch_t *self, const zgrid_change_t **changes, siz
 ZGRID_EXPORT const char *
 zgrid_watch_cursor (const zgrid_watch_t *self);
 
-//  Returns true until the whole snapshot has been received.
+//  Returns true until the whole snapshot has been received, including the changes made while it ran.
 ZGRID_EXPORT bool
 zgrid_watch_in_snapshot (const zgrid_watch_t *self);
 

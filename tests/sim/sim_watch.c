@@ -7,11 +7,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/mem.h"
 #include "base/string_patch.h"
 #include "replication/replica.h"
 #include "router/forward_impl.h"
 #include "sim.h"
 #include "state/map.h"
+#include "watch/watch_cursor.h"
 #include "wire/slot.h"
 #include "wire/status.h"
 #include "limits/storage_maps.h"
@@ -371,6 +373,20 @@ s_apply (sim_t *sim, s_watcher_t *watcher, mp_reader_t *reader)
     sim->totals.watch_changes++;
 }
 
+//  A snapshot scans the entries, and then catches up with the changes that were made in the meantime.
+static bool
+s_is_scanning (bytes_t text)
+{
+    watch_cursor_t *cursor;
+    unsigned status = watch_cursor_decode (text, &cursor);
+    assert (status == ZGRID_OK);
+    bool is_scanning = false;
+    for (uint32_t at = 0; at < cursor->count; at++)
+        is_scanning |= cursor->spans[at].in_snapshot != 0;
+    mem_free (cursor);
+    return is_scanning;
+}
+
 //  Returns the microseconds until the next request.
 static uint64_t
 s_accept (sim_t *sim, s_watcher_t *watcher, bytes_t value)
@@ -392,7 +408,7 @@ s_accept (sim_t *sim, s_watcher_t *watcher, bytes_t value)
     }
     valid = mp_map (&reader, &count) && mp_bytes (&reader, &name) && mp_next (&reader, &snapshot);
     assert (valid && bytes_equal (name, bytes_str ("snapshot")));
-    watcher->in_snapshot = snapshot.integer;
+    watcher->in_snapshot = snapshot.integer && s_is_scanning (cursor);
     buf_reset (&watcher->cursor);
     buf_add (&watcher->cursor, cursor.data, cursor.size);
     if (sim->now < sim->plan.quiet && chance_of (&sim->chance, 0.03))

@@ -265,7 +265,11 @@ s_read_changes (s_poll_t *self, const partition_t *part, const map_history_t *hi
             return;
         }
         history_change_t change = history_record_change (history_record (history, next));
+        uint64_t seen = span->seen;
         watch_span_advance (span, history_position (history, next + 1));
+        //  One log entry can change several keys, and the snapshot needs all of them.
+        if (next + 1 < history->count && history_record (history, next + 1)->seq == seen)
+            span->seen = seen;
         moved = !s_select (self, &change);
         if (moved)
             self->steps -= self->steps > 0;

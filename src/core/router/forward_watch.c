@@ -60,6 +60,7 @@ struct watcher {
     buf_t text;                   // The cursor of the last reply
     polls_t sent, answered;
     bool opening, in_snapshot;
+    bool omits_keys;    // As of the client's cursor; see s_summary_t
     bool has_skipped;   // Since the last reply, a parked poll has moved the cursor past changes of other keys
     uint64_t poll_at;   // No poll is sent before this time
     uint64_t gather_at; // A request that may wait does nothing before this time
@@ -520,6 +521,7 @@ s_take_changes (forward_t *self, watcher_t *watcher, uint64_t now, buf_t *out)
 typedef struct {
     bool opened, checked;     // All partitions
     bool in_snapshot, behind; // Any partition
+    bool omits_keys;          // The snapshot skipped keys that changed, and those changes are still to come
 } s_summary_t;
 
 static s_summary_t
@@ -529,6 +531,7 @@ s_summarize (const watcher_t *watcher)
     for (uint32_t at = 0; at < watcher->cursor->count; at++) {
         summary.opened &= watcher->cursor->spans[at].seq != 0;
         summary.in_snapshot |= watcher->cursor->spans[at].in_snapshot != 0;
+        summary.omits_keys |= watcher->cursor->spans[at].seen != 0;
         summary.checked &= (watcher->states[at] & S_CHECKED) != 0;
         summary.behind |= (watcher->states[at] & S_BEHIND) != 0;
     }
@@ -550,7 +553,10 @@ s_reply (forward_t *self, watcher_t *watcher, uint64_t now)
     buf_reset (changes);
     uint32_t count = s_take_changes (self, watcher, now, changes);
     s_summary_t summary = s_summarize (watcher);
-    bool more = summary.in_snapshot || summary.behind || !TAILQ_EMPTY (&watcher->answered);
+    bool is_incomplete = summary.in_snapshot || summary.omits_keys;
+    //  Partitions that finished their snapshots early have not been polled since.
+    bool more = is_incomplete || summary.behind || !TAILQ_EMPTY (&watcher->answered)
+                || (watcher->in_snapshot && !summary.checked);
     buf_reset (&watcher->text);
     watch_cursor_encode (watcher->cursor, &watcher->text);
     if (changes->failed || watcher->text.failed) {
@@ -567,7 +573,7 @@ s_reply (forward_t *self, watcher_t *watcher, uint64_t now)
     buf_add (out, changes->data, changes->size);
     wire_add_map (out, 2);
     wire_add_text (out, "snapshot");
-    s_add_code (out, summary.in_snapshot ? S_TRUE : S_FALSE);
+    s_add_code (out, is_incomplete ? S_TRUE : S_FALSE);
     wire_add_text (out, "more");
     s_add_code (out, more ? S_TRUE : S_FALSE);
     wire_add_uint (out, 0);
@@ -580,6 +586,7 @@ s_reply (forward_t *self, watcher_t *watcher, uint64_t now)
     watcher->gather_at = gathers ? now + s_gather_ms (count) : 0;
     watcher->opening = watcher->has_skipped = false;
     watcher->in_snapshot = summary.in_snapshot;
+    watcher->omits_keys = summary.omits_keys;
     s_end_request (self, watcher, true, now);
 }
 
@@ -597,7 +604,8 @@ s_can_reply (const watcher_t *watcher, uint64_t now)
                || (watcher->has_progress && !watcher->failure && now >= watcher->since + S_PROGRESS_MS);
     //  The cursor that the client has saved could expire before the wait ends.
     bool refreshes = watcher->wants_checkpoints && watcher->has_skipped;
-    return summary.checked && (now >= watcher->until || refreshes);
+    bool completes_snapshot = watcher->omits_keys && !summary.omits_keys;
+    return summary.checked && (now >= watcher->until || refreshes || completes_snapshot);
 }
 
 //  Replies to the watcher's request if possible. Otherwise it sends the missing polls, and sets the timer.
@@ -835,7 +843,9 @@ s_open_watcher (forward_t *self, const request_t *request, const options_t *opti
         return ZGRID_NOMEM;
     (*watcher_p)->opening = opens;
     (*watcher_p)->wants_notes = wants_notes;
-    (*watcher_p)->in_snapshot = !opens && s_summarize (*watcher_p).in_snapshot;
+    s_summary_t summary = s_summarize (*watcher_p);
+    (*watcher_p)->in_snapshot = !opens && summary.in_snapshot;
+    (*watcher_p)->omits_keys = summary.omits_keys;
     return ZGRID_OK;
 }
 

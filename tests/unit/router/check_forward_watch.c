@@ -273,6 +273,27 @@ s_put_many (const char *prefix, unsigned count)
     }
 }
 
+//  Writes two keys in one log entry.
+static void
+s_put_both (const char *first, const char *second, const char *text)
+{
+    const bytes_t keys[] = { bytes_str (first), bytes_str (second) };
+    value_t value = value_bytes (bytes_str (text));
+    buf_t records = BUF_INIT, body = BUF_INIT;
+    wire_add_array (&records, 2);
+    wire_add_array (&records, 0);
+    wire_add_array (&records, 2);
+    for (unsigned at = 0; at < 2; at++)
+        wire_request (&records, at + 1, OP_PUT, bytes_str ("m"), &keys[at], &value, NULL);
+    value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&records) };
+    wire_begin (&body);
+    wire_request (&body, 1, OP_EXEC, bytes_str ("m"), &keys[0], &value, NULL);
+    s_execute (0, buf_bytes (&body));
+    buf_reset (&s_replies);
+    buf_clear (&records);
+    buf_clear (&body);
+}
+
 TEST_CASE ("watch", .setup = s_setup, .teardown = s_teardown, .timeout = TEST_TIMEOUT);
 
 TEST_LOOP (elements_are_reported_only_on_request_and_from_level_4, 3, 5)
@@ -389,6 +410,46 @@ TEST (a_snapshot_resumes_after_any_entry_and_omits_changed_keys)
             ZGRID_OK);
     }
     ck_assert_uint_eq (count, 199);
+}
+
+TEST (a_snapshot_is_incomplete_without_the_keys_that_changed_during_it)
+{
+    s_put ("{t}a", "old");
+    s_put ("{t}b", "old");
+    s_open (NULL, OPT_snapshot);
+    s_put_both ("{t}a", "{t}b", "new");
+    unsigned count = 0;
+    while (s_got.snapshot) {
+        ck_assert_int_eq (s_next (5000, 1), ZGRID_OK);
+        count += strstr (s_got.changes, "=new") != NULL;
+    }
+    ck_assert_uint_eq (count, 2);
+}
+
+//  In the second case, the router forgets the watcher between the requests.
+TEST_LOOP (changes_of_other_keys_do_not_delay_the_end_of_a_snapshot, 0, 2)
+{
+    s_open ("{t}a", OPT_snapshot);
+    s_put ("{t}b", "v");
+    while (s_got.snapshot) {
+        s_run (_i ? 6000 : 0);
+        ck_assert_int_eq (s_next (5000, 10), ZGRID_OK);
+    }
+    ck_assert (!s_got.more && !s_got.changes[0]);
+}
+
+TEST_LOOP (the_end_of_a_snapshot_does_not_hide_a_later_write, 2, 8)
+{
+    char first[16];
+    s_put_many ("k", (unsigned) _i);
+    s_open (NULL, OPT_snapshot);
+    s_next (0, 1);
+    ck_assert_int_eq (sscanf (s_got.changes, "put %15[^=]", first), 1);
+    s_put (first, "new");
+    while (!strstr (s_got.changes, "=new")) {
+        ck_assert_int_eq (s_next (0, 1), ZGRID_OK);
+        ck_assert (s_got.changes[0] || s_got.more);
+    }
 }
 
 TEST (the_snapshot_of_a_missing_key_ends_at_once)
