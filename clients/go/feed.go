@@ -85,7 +85,7 @@ func (f *feed) accept(r *request) error {
 		f.cursor = f.options.cursor
 	}
 	cursor, inSnapshot := textOf(parts[0]), flags["snapshot"] == true
-	f.inSnapshot, f.behind = f.inSnapshot || inSnapshot, flags["more"] == true
+	f.inSnapshot, f.behind = f.inSnapshot || inSnapshot || flags["completes"] == true, flags["more"] == true
 	var marked strings.Builder // The cursors share its memory
 	marked.WriteString(f.end())
 	for _, change := range changes {

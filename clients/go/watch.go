@@ -43,7 +43,7 @@ func (snapshotOption) watchOption(w *watchOptions) { w.snapshot = true }
 // ChangeKind says what happened to an entry.
 type ChangeKind string
 
-// The kinds of change. A change of only the TTL is a ChangePut, and so is every entry of a snapshot. For a
+// The kinds of change. A change of only the TTL is a ChangePut, and so is an entry that a snapshot finds. For a
 // hash, list, set, sorted set or stream, ChangeCollection takes the place of ChangePut.
 const (
 	ChangePut        ChangeKind = "put"

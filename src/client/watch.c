@@ -29,7 +29,7 @@ typedef struct {
     buf_t marks;   // Array of watch_mark_t
     size_t count, taken;
     bytes_t cursor; // The position after the whole batch
-    bool snapshot, more;
+    bool snapshot, more, completes;
     bool unread; // The program has not reached the end of the batch, which may be empty
 } watch_batch_t;
 
@@ -185,7 +185,7 @@ static bool
 s_parse_state (mp_reader_t *reader, watch_batch_t *batch)
 {
     uint32_t pairs;
-    batch->snapshot = batch->more = false;
+    batch->snapshot = batch->more = batch->completes = false;
     if (!mp_map (reader, &pairs))
         return false;
     while (pairs--) {
@@ -197,6 +197,8 @@ s_parse_state (mp_reader_t *reader, watch_batch_t *batch)
             batch->snapshot = is_true;
         else if (bytes_equal (name, bytes_str ("more")))
             batch->more = is_true;
+        else if (bytes_equal (name, bytes_str ("completes")))
+            batch->completes = is_true;
     }
     return true;
 }
@@ -262,7 +264,7 @@ s_accept_reply (zgrid_watch_t *self)
     self->has_key = false;
     self->options.given = (self->options.given & (OPT_count | OPT_elements)) | OPT_wait | OPT_checkpoints;
     self->options.wait = self->heartbeat_ms;
-    self->in_snapshot = self->in_snapshot || batch->snapshot;
+    self->in_snapshot = self->in_snapshot || batch->snapshot || batch->completes;
     if (batch->count == 0)
         s_move_to_end (self);
 }

@@ -42,6 +42,23 @@ s_expect (zgrid_watch_t *watch, int kind, const char *key, const char *value)
     return change;
 }
 
+TEST_LOOP (a_resumed_snapshot_lasts_until_its_last_entry, 0, 2)
+{
+    zgrid_client_t *client = one_node_clients[_i];
+    s_put (client, "a", "1");
+    zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
+    options.key = zgrid_str ("a");
+    options.snapshot = true;
+    zgrid_watch_t *first = s_open (client, &options);
+    options.cursor = zgrid_watch_cursor (first);
+    zgrid_watch_t *resumed = s_open (client, &options);
+    ck_assert (zgrid_watch_in_snapshot (resumed));
+    s_expect (resumed, ZGRID_CHANGE_PUT, "a", "1");
+    ck_assert (!zgrid_watch_in_snapshot (resumed));
+    zgrid_watch_destroy (&resumed);
+    zgrid_watch_destroy (&first);
+}
+
 TEST_LOOP (a_snapshot_is_followed_by_the_changes_to_the_prefix, 0, 2)
 {
     zgrid_client_t *client = one_node_clients[_i];

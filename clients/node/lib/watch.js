@@ -72,9 +72,9 @@ class Watch extends Stream {
     }
   }
 
-  receive([cursor, changes, { snapshot = false }]) {
+  receive([cursor, changes, { snapshot = false, completes = false }]) {
     this.#final = { cursor, inSnapshot: snapshot };
-    this.inSnapshot ||= snapshot;
+    this.inSnapshot ||= snapshot || completes;
     this.#pending = [...changes].reverse();
     if (!changes.length) Object.assign(this, this.#final);
   }

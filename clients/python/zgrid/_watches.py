@@ -66,7 +66,7 @@ class WatchState:
     def receive(self, reply: List[Any]) -> None:
         cursor, changes, state = reply[:3]
         self.final = cursor, bool(state.get("snapshot"))
-        self.in_snapshot = self.in_snapshot or self.final[1]
+        self.in_snapshot = self.in_snapshot or self.final[1] or bool(state.get("completes"))
         self.pending.extend(changes)
         if not changes:
             self.cursor, self.in_snapshot = self.final

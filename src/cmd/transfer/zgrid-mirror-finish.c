@@ -217,7 +217,7 @@ s_is_past_snapshot (bytes_t text)
     watch_cursor_t *cursor;
     bool is_past = watch_cursor_decode (text, &cursor) == ZGRID_OK;
     for (uint32_t at = 0; is_past && at < cursor->count; at++)
-        is_past = !cursor->spans[at].in_snapshot;
+        is_past = watch_span_is_past_snapshot (&cursor->spans[at]);
     mem_free (cursor);
     return is_past;
 }

@@ -15,6 +15,7 @@
 
 #define S_STEPS 16384  // Records or buckets that one poll examines, so that other requests wait little
 #define S_HOLD_MS 2000 // A history outlives each poll by this long, since a router may be about to repeat it
+#define S_LOOK_BACK 1024    // Recent changes of a partition that a snapshot searches for watched keys
 #define S_KEEP (256u << 10) // Buffer size that is kept between polls
 
 typedef struct {
@@ -194,6 +195,8 @@ s_scan_stores (s_poll_t *self, store_t *store, s_scan_t *scan, watch_span_t *spa
         lookup_t place = store_find (store, hash_key (&self->storage->secret, filter->key), filter->key);
         if (place.entry)
             s_collect (scan, place.slot, place.entry, place.hash);
+        if (scan->found.size) // The only key is unchanged, so nothing is omitted
+            span->seen = 0;
         span->in_snapshot = !s_add_found (self, &scan->found, span, INDEX_END);
         return;
     }
@@ -210,8 +213,21 @@ s_scan_stores (s_poll_t *self, store_t *store, s_scan_t *scan, watch_span_t *spa
     }
 }
 
+//  Returns the last log entry that may have changed a watched key since the watch was opened, or 0.
+static uint64_t
+s_last_watched_change (const s_poll_t *self, const map_history_t *history, uint32_t next)
+{
+    for (uint32_t end = history->count; end > next; end--) {
+        bytes_t key = history_record_change (history_record (history, end - 1)).key;
+        if (history->count - end == S_LOOK_BACK || watch_filter_matches (&self->request->filter, key))
+            return history_record (history, end - 1)->seq;
+    }
+    return 0;
+}
+
 static void
-s_read_snapshot (s_poll_t *self, partition_t *part, const map_history_t *history, watch_span_t *span)
+s_read_snapshot (s_poll_t *self, partition_t *part, const map_history_t *history, uint32_t next,
+                 watch_span_t *span)
 {
     storage_t *storage = self->storage;
     if (s_is_full (self)) {
@@ -221,7 +237,7 @@ s_read_snapshot (s_poll_t *self, partition_t *part, const map_history_t *history
     store_t *store = map_find_store (storage, part, self->map);
     uint64_t last = history_position (history, history->count).seq;
     s_scan_t scan = { .poll = self, .span = span };
-    span->seen = last > span->seq ? last : 0;
+    span->seen = s_last_watched_change (self, history, next);
     scan.leases = self->request->wants_notes ? companion_store (storage, part, self->map) : NULL;
     if (store || scan.leases)
         s_scan_stores (self, store, &scan, span);
@@ -311,7 +327,7 @@ s_read_partition (s_poll_t *self, watch_span_t *span, bool moved)
     }
     s_note_reader (self, part, history);
     if (span->in_snapshot)
-        s_read_snapshot (self, part, history, span);
+        s_read_snapshot (self, part, history, next, span);
     else
         s_read_changes (self, part, history, next, span, moved);
 }

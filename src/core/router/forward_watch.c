@@ -554,9 +554,10 @@ s_reply (forward_t *self, watcher_t *watcher, uint64_t now)
     uint32_t count = s_take_changes (self, watcher, now, changes);
     s_summary_t summary = s_summarize (watcher);
     bool is_incomplete = summary.in_snapshot || summary.omits_keys;
-    //  Partitions that finished their snapshots early have not been polled since.
+    bool completes = (watcher->in_snapshot || watcher->omits_keys) && !is_incomplete;
+    //  Partitions that finished their snapshots early have not been polled since, which R90 would require.
     bool more = is_incomplete || summary.behind || !TAILQ_EMPTY (&watcher->answered)
-                || (watcher->in_snapshot && !summary.checked);
+                || (completes && count == 0 && watcher->until == watcher->since && !summary.checked);
     buf_reset (&watcher->text);
     watch_cursor_encode (watcher->cursor, &watcher->text);
     if (changes->failed || watcher->text.failed) {
@@ -571,11 +572,15 @@ s_reply (forward_t *self, watcher_t *watcher, uint64_t now)
     wire_add_str (out, buf_bytes (&watcher->text));
     wire_add_array (out, count);
     buf_add (out, changes->data, changes->size);
-    wire_add_map (out, 2);
+    wire_add_map (out, completes ? 3 : 2);
     wire_add_text (out, "snapshot");
     s_add_code (out, is_incomplete ? S_TRUE : S_FALSE);
     wire_add_text (out, "more");
     s_add_code (out, more ? S_TRUE : S_FALSE);
+    if (completes) {
+        wire_add_text (out, "completes");
+        s_add_code (out, S_TRUE);
+    }
     wire_add_uint (out, 0);
     s_add_code (out, S_NIL);
     wire_add_ignored (out, from, watcher->id, buf_bytes (&watcher->ignored));

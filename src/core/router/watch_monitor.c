@@ -331,7 +331,7 @@ static bool
 s_is_in_snapshot (const watch_cursor_t *cursor)
 {
     for (uint32_t at = 0; at < cursor->count; at++)
-        if (cursor->spans[at].in_snapshot)
+        if (!watch_span_is_past_snapshot (&cursor->spans[at]))
             return true;
     return false;
 }

@@ -59,6 +59,12 @@ watch_span_position (const watch_span_t *self)
     return (history_position_t) { self->seq, self->index };
 }
 
+static inline bool
+watch_span_is_past_snapshot (const watch_span_t *self)
+{
+    return !self->in_snapshot && !self->seen;
+}
+
 static inline void
 watch_span_advance (watch_span_t *self, history_position_t position)
 {

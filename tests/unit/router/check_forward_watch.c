@@ -426,11 +426,25 @@ TEST (a_snapshot_is_incomplete_without_the_keys_that_changed_during_it)
     ck_assert_uint_eq (count, 2);
 }
 
-//  In the second case, the router forgets the watcher between the requests.
+//  A program that blocks for the next change while the snapshot is incomplete would hang otherwise.
+TEST_LOOP (changes_of_other_keys_do_not_extend_a_snapshot, 0, 2)
+{
+    s_put ("{t}a", "v");
+    s_open ("{t}a", OPT_snapshot | (_i ? OPT_prefix : 0));
+    s_put ("{t}b", "v");
+    s_expect ("put {t}a=v");
+    ck_assert (!s_got.snapshot);
+}
+
+//  There are too many changes to search. In the second case, the router forgets the watcher between requests.
 TEST_LOOP (changes_of_other_keys_do_not_delay_the_end_of_a_snapshot, 0, 2)
 {
+    s_stop ();
+    s_config.history_bytes = 1 << 20;
+    s_start (bytes_of (NULL, 0), false);
     s_open ("{t}a", OPT_snapshot);
-    s_put ("{t}b", "v");
+    s_put_many ("{t}b", 2000);
+    ck_assert (s_next (5000, 10) == ZGRID_OK && s_got.snapshot);
     while (s_got.snapshot) {
         s_run (_i ? 6000 : 0);
         ck_assert_int_eq (s_next (5000, 10), ZGRID_OK);

@@ -17,7 +17,7 @@ import java.time.Duration;
  */
 public record Change<K, V>(Kind kind, K key, V value, long version, Duration ttl, String type) {
     /**
-     * What happened to an entry. A change of only the TTL is a PUT, and so is every entry of a snapshot. For a hash,
+     * What happened to an entry. A change of only the TTL is a PUT, as is an entry found by a snapshot. For a hash,
      * list, set, sorted set or stream, COLLECTION takes the place of PUT.
      */
     public enum Kind { PUT, DELETE, EXPIRE, EVICT, COLLECTION }

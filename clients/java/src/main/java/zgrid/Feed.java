@@ -41,7 +41,7 @@ final class Feed {
         delivered = 0;
         nextInSnapshot = Boolean.TRUE.equals(flags.get("snapshot"));
         behind = Boolean.TRUE.equals(flags.get("more"));
-        inSnapshot |= nextInSnapshot;
+        inSnapshot |= nextInSnapshot || Boolean.TRUE.equals(flags.get("completes"));
         settle();
     }
 
