@@ -268,6 +268,19 @@ def reports_what_is_missing(source, target):
     Mirror(source, target, "cache", "--finish").ends(1, "EXISTS", "zgrid promote")
 
 
+def reports_keys_that_the_snapshot_skipped(source, target):
+    """Both keys change before the scan reaches them. The cursor is past the scan, but before the second change."""
+    writes = [("DM.PUT", "changing", key, "value") for key in ("a", "b")]
+    source.send(writes)
+    with zgrid.connect(source.url) as grid:
+        entries = grid.map("changing", codec="bytes")
+        with entries.watch(snapshot=True) as watch:
+            source.send(writes)
+            check(watch.poll(60), "the first key arrives")
+            target.tool("--map", "zgrid.mirror", "put", "changing", watch.cursor)
+    Tool("-s", target.endpoint, "--key", target.admin, "promote", "changing").ends(6, None, "map changing lacks keys")
+
+
 def keeps_delayed_jobs_that_the_queue_refuses(source, target):
     with zgrid.connect(source.url) as grid, Mirror(source, target, "full") as mirror:
         queue = grid.map("full").queue("jobs")
@@ -290,6 +303,7 @@ def scenario():
             repeats_changes(source, target, mirror)
             mirror.stop()
         for test in (keeps_a_busy_list_whole, switches_over, waits_quietly_for_finish, reports_what_is_missing,
+                     reports_keys_that_the_snapshot_skipped,
                      returns_jobs_to_their_places, returns_what_blocking_pops_hold, returns_each_job_once_after_a_failure,
                      reports_oversized_jobs, keeps_delayed_jobs_that_the_queue_refuses, imports_a_busy_list_whole):
             say(test.__name__)

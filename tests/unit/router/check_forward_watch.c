@@ -858,6 +858,20 @@ TEST (a_slow_reader_is_behind_until_it_catches_up)
     ck_assert (s_lag.rows == 1 && s_lag.lag_ms == 0 && s_lag.expiry == 0);
 }
 
+TEST (a_reader_is_in_its_snapshot_until_it_has_the_keys_that_changed_during_it)
+{
+    s_put_many ("k", 30);
+    s_open (NULL, OPT_snapshot);
+    s_put_many ("k", 30);
+    while (!s_got.changes[0])
+        ck_assert_int_eq (s_next (0, 1), ZGRID_OK);
+    ck_assert_str_eq (s_measure (8000, true), "snapshot");
+    while (s_got.snapshot)
+        ck_assert_int_eq (s_next (0, 100), ZGRID_OK);
+    ck_assert_int_eq (s_next (5000, 100), -1);
+    ck_assert_str_eq (s_measure (1000, true), "current");
+}
+
 TEST (changes_of_other_keys_are_no_lag_but_bring_expiry_closer)
 {
     s_open ("mine", OPT_prefix);
