@@ -27,6 +27,7 @@ s_node (const char *name, const char *seed)
                                   { "storage.actors", "2" },
                                   { "cluster.partitions", "16" },
                                   { "log.level", "error" },
+                                  { "limits.drain", "60s" },
                                   { "cluster.seeds", seed } };
     size_t count = sizeof settings / sizeof settings[0] - !seed;
     zgrid_node_t *node = zgrid_node_new ();
@@ -471,7 +472,8 @@ TEST (a_node_with_a_line_ends_promptly)
     }
     uint64_t begin = wait_clock ();
     zgrid_node_destroy (&node);
-    ck_assert_uint_lt (wait_clock () - begin, 4000); // It gives what is in flight 5,000 milliseconds
+    //  A node that waited for these requests would take a minute, which is their timeout and its limits.drain.
+    ck_assert_uint_lt (wait_clock () - begin, S_LONG / 2);
     for (int which = 0; which < 2; which++) {
         zgrid_client_destroy (&clients[which]);
         for (int at = 0; at < 100; at++)
