@@ -472,7 +472,7 @@ TEST (a_node_with_a_line_ends_promptly)
     }
     uint64_t begin = wait_clock ();
     zgrid_node_destroy (&node);
-    //  A node that waited for these requests would take a minute, which is their timeout and its limits.drain.
+    //  Waiting for these requests would take a minute, which is both their timeout and limits.drain.
     ck_assert_uint_lt (wait_clock () - begin, S_LONG / 2);
     for (int which = 0; which < 2; which++) {
         zgrid_client_destroy (&clients[which]);
