@@ -22,7 +22,7 @@ from .codecs import Codec
 from .errors import (Cancelled, Closed, ClusterMismatch, CodecError, Conflict, CursorExpired, Error, Fenced, Full,
                      InvalidCursor, LeaseLost, Locked, LockLost, Maybe, Refused, ServerTooOld, Timeout, Unavailable)
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 #  List and Set are left out, so that `from zgrid import *` does not hide those of the typing module.
 __all__ = ["Cancelled", "Change", "Closed", "ClusterMismatch", "Codec", "CodecError", "Conflict", "CursorExpired",
            "Election", "Entry", "Error", "Fence", "Fenced", "Full", "Grid", "Hash", "InvalidCursor", "Job", "Leader",
