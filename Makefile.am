@@ -120,7 +120,7 @@ quick-distcheck:
 	$(MAKE) distcheck AM_MAKEFLAGS='TESTS="$(TARBALL_TESTS)"' DISTCHECK_CONFIGURE_FLAGS='$(QUICK_FLAGS)'
 
 format:
-	$(SHELL) $(srcdir)/tools/check-format.sh --fix
+	srcdir='$(abs_top_srcdir)' $(SHELL) $(srcdir)/tools/check-format.sh --fix
 
 lint:
 	@srcdir='$(abs_top_srcdir)' BASE='$(BASE)' CC='$(CC)' CXX='$(CXX)' $(SHELL) $(srcdir)/tools/lint.sh

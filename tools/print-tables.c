@@ -187,7 +187,7 @@ s_options (bool internal)
         bool internal;
         const char *purpose;
     } s_list[] = {
-#define OPTION(name, bit, type, purpose) { #name, type, (OPT_##name & OPT_INTERNAL) != 0, purpose },
+#define OPTION(name, type, purpose) { #name, type, (OPT_##name & OPT_INTERNAL) != 0, purpose },
 #include "wire/option.def"
 #undef OPTION
     };

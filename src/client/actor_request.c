@@ -25,12 +25,12 @@ typedef enum { S_FLAG, S_UINT, S_BYTES, S_VALUE, S_NUMBER, S_LIST } option_type_
 
 typedef struct {
     const char *name;
-    uint64_t bit;
+    option_set_t bit;
     option_type_t type;
 } option_info_t;
 
 static const option_info_t s_options[] = {
-#define OPTION(name, bit, type, purpose) { #name, OPT_##name, S_##type },
+#define OPTION(name, type, purpose) { #name, OPT_##name, S_##type },
 #include "wire/option.def"
 #undef OPTION
 };
@@ -74,7 +74,7 @@ actor_request_number (zframe_t *frame, uint64_t *number)
 }
 
 static const option_info_t *
-s_find_option (zframe_t *name, uint64_t allowed)
+s_find_option (zframe_t *name, option_set_t allowed)
 {
     for (size_t at = 0; name && at < sizeof s_options / sizeof s_options[0]; at++)
         if ((s_options[at].bit & allowed) && zframe_streq (name, s_options[at].name))
@@ -101,7 +101,7 @@ s_encode_option (parser_t *self, const option_info_t *option, buf_t *pairs)
 //  Reads up to the first frame that is not an allowed option. The protocol's own decoder checks the options,
 //  which are valid until the next call.
 static options_t
-s_parse_options (parser_t *self, uint64_t allowed)
+s_parse_options (parser_t *self, option_set_t allowed)
 {
     buf_t pairs = BUF_INIT;
     uint32_t count = 0;

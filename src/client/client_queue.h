@@ -26,7 +26,7 @@ queue_encode_command (buf_t *out, const char *command, const zgrid_bytes_t *valu
 options_t
 queue_lease_options (uint64_t lease_ms, uint32_t max_attempts);
 options_t
-queue_delay_options (uint64_t flag, uint64_t delay_ms);
+queue_delay_options (option_set_t flag, uint64_t delay_ms);
 
 //  Adds the timeout of a queue request to its options, and returns it.
 uint32_t

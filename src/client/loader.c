@@ -45,7 +45,7 @@ s_call (const load_call_t *self, op_t op, value_t value, options_t options)
 }
 
 static int
-s_get (const load_call_t *self, uint64_t flags)
+s_get (const load_call_t *self, option_set_t flags)
 {
     return s_call (self, OP_GET, value_nil (), (options_t) { .given = flags });
 }

@@ -216,8 +216,8 @@ s_read (const client_request_t *item, bytes_t *map, bytes_t *key)
 uint32_t
 near_cache_request (const zgrid_client_t *client, record_t *record, options_t *options)
 {
-    uint64_t given = record->options ? record->options->given : 0;
-    if (record->op != OP_GET || !record->key || (given & ~(uint64_t) OPT_deadline)
+    option_set_t given = record->options ? record->options->given : 0;
+    if (record->op != OP_GET || !record->key || (given & ~OPT_deadline)
         || !s_has_map (client->cached, record->map))
         return 0;
     *options = (options_t) { .given = given | OPT_track };

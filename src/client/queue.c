@@ -63,7 +63,7 @@ queue_lease_options (uint64_t lease_ms, uint32_t max_attempts)
 }
 
 options_t
-queue_delay_options (uint64_t flag, uint64_t delay_ms)
+queue_delay_options (option_set_t flag, uint64_t delay_ms)
 {
     return (options_t) { .given = flag | (delay_ms ? OPT_delay : 0), .delay = delay_ms };
 }

@@ -171,7 +171,7 @@ request_check (const zgrid_client_t *client, const record_t *record)
 
 //  Returns true if release 0.3 would ignore one of these options, and so give a wrong result.
 static bool
-s_needs_release_4 (op_t op, uint64_t given)
+s_needs_release_4 (op_t op, option_set_t given)
 {
     return (given & (OPT_delay | OPT_attempts)) || (op == OP_UPDATE && (given & OPT_TTLS))
            || ((op == OP_TRANSACT || op == OP_EXEC) && (given & OPT_fence));

@@ -117,7 +117,7 @@ transaction_reset (zgrid_transaction_t *self, bool keep_read)
 //  Returns the options and the timeout of a request. Within zgrid_client_transact, the default is all
 //  remaining time.
 static options_t
-s_options (const zgrid_transaction_t *self, uint64_t flags, uint32_t *timeout_ms)
+s_options (const zgrid_transaction_t *self, option_set_t flags, uint32_t *timeout_ms)
 {
     zgrid_options_t given = ZGRID_OPTIONS_INIT;
     options_t options;
@@ -143,7 +143,7 @@ s_order (const zgrid_transaction_t *self, op_t op)
 }
 
 int
-transaction_call (zgrid_transaction_t *self, record_t record, uint64_t flags, uint32_t timeout_ms,
+transaction_call (zgrid_transaction_t *self, record_t record, option_set_t flags, uint32_t timeout_ms,
                   zgrid_entry_t *entry)
 {
     options_t options = s_options (self, flags, &timeout_ms);
@@ -183,12 +183,12 @@ transaction_append (zgrid_transaction_t *self, transaction_key_t *key, op_t op, 
 }
 
 bool
-transaction_parse_options (const zgrid_transaction_t *self, const zgrid_options_t *given, uint64_t allowed,
-                           options_t *options)
+transaction_parse_options (const zgrid_transaction_t *self, const zgrid_options_t *given,
+                           option_set_t allowed, options_t *options)
 {
     uint32_t timeout_ms;
     int status = request_options (self->client, given, options, &timeout_ms);
-    options->given &= ~(uint64_t) (OPT_deadline | OPT_must);
+    options->given &= ~(OPT_deadline | OPT_must);
     return status == ZGRID_OK && !(options->given & ~allowed);
 }
 
@@ -228,7 +228,7 @@ zgrid_transaction_put (zgrid_transaction_t *self, const char *map, zgrid_bytes_t
 {
     options_t wire;
     if (!transaction_parse_options (self, options, S_TTL_OPTIONS, &wire)
-        || __builtin_popcountll (wire.given & S_TTL_OPTIONS) > 1)
+        || option_set_count (wire.given & S_TTL_OPTIONS) > 1)
         return transaction_fail (self, ZGRID_MALFORMED,
                                  "a write can set only one of ttl_ms, expire_at_ms and keep_ttl");
     if (value.size && !value.data)
@@ -402,7 +402,7 @@ s_encode (zgrid_transaction_t *self, bool with_writes)
     return out->failed ? value_nil () : (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (out) };
 }
 
-static uint64_t
+static option_set_t
 s_commit_flags (const zgrid_transaction_t *self)
 {
     return (self->fence && self->write_count ? OPT_fence : 0) | (self->has_jobs ? OPT_must : 0);
@@ -418,7 +418,7 @@ transaction_commit (zgrid_transaction_t *self, bool with_writes, uint32_t timeou
     value_t value = s_encode (self, with_writes);
     if (value.kind == VALUE_NIL)
         return transaction_fail (self, ZGRID_NOMEM, NULL);
-    uint64_t flags = (with_writes ? s_commit_flags (self) : 0) | (self->ticket ? OPT_ticket : 0);
+    option_set_t flags = (with_writes ? s_commit_flags (self) : 0) | (self->ticket ? OPT_ticket : 0);
     int status = transaction_call (self, (record_t) { .op = OP_TRANSACT, .value = &value }, flags, timeout_ms,
                                    NULL);
     self->committed = status == ZGRID_OK;

@@ -22,7 +22,8 @@ typedef struct transaction_key {
     op_t write;         // OP_NONE, OP_PUT or OP_DEL
     uint32_t write_id;
     bytes_t value;
-    uint64_t ttl_option, time;
+    option_set_t ttl_option;
+    uint64_t time;
     buf_t records;         // The encoded writes that follow `write`
     uint32_t change_count; // How many of those are not ACKs
     uint8_t names[];       // The bytes of map and key
@@ -66,7 +67,7 @@ transaction_check_conditions (zgrid_transaction_t *self);
 
 //  Converts the caller's options for a record. Returns false if they are invalid or not allowed.
 bool
-transaction_parse_options (const zgrid_transaction_t *self, const zgrid_options_t *given, uint64_t allowed,
+transaction_parse_options (const zgrid_transaction_t *self, const zgrid_options_t *given, option_set_t allowed,
                            options_t *options);
 
 //  Finds or adds a key.
@@ -88,7 +89,7 @@ transaction_encode_write (buf_t *out, const transaction_key_t *key);
 
 //  Sends a request with the options in `flags`, and waits for the reply. A timeout of 0 is the default.
 int
-transaction_call (zgrid_transaction_t *self, record_t record, uint64_t flags, uint32_t timeout_ms,
+transaction_call (zgrid_transaction_t *self, record_t record, option_set_t flags, uint32_t timeout_ms,
                   zgrid_entry_t *entry);
 
 //  Commits, or without the writes only checks the conditions.

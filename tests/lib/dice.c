@@ -88,8 +88,8 @@ s_value (dice_t *self)
 static void
 s_times (dice_t *self, options_t *options)
 {
-    static const uint32_t s_bits[] = { OPT_ex, OPT_px, OPT_px, OPT_exat, OPT_pxat };
-    uint32_t bit = s_bits[dice_roll (self, 5)];
+    static const option_set_t s_bits[] = { OPT_ex, OPT_px, OPT_px, OPT_exat, OPT_pxat };
+    option_set_t bit = s_bits[dice_roll (self, 5)];
     uint64_t wall = UINT64_C (1700000000000);
     options->given |= bit;
     options->time = dice_roll (self, 5) ? 1 + dice_roll (self, 3000)
@@ -105,7 +105,9 @@ s_times (dice_t *self, options_t *options)
 static void
 s_options (dice_t *self, rig_request_t *ask)
 {
-    static const uint32_t s_flags[] = { OPT_nx, OPT_xx, OPT_keepttl, OPT_get, OPT_withttl, OPT_gt, OPT_lt };
+    static const option_set_t s_flags[] = {
+        OPT_nx, OPT_xx, OPT_keepttl, OPT_get, OPT_withttl, OPT_gt, OPT_lt
+    };
     static bytes_t s_some = { (const uint8_t *) "text", 4 };
     options_t *options = &ask->options;
     for (int count = 0; count < 6 && dice_roll (self, 3) == 0; count++)

@@ -136,7 +136,7 @@ s_put (fake_map_t *self, const request_t *request, const options_t *options, fak
 {
     s_entry_t **link = s_find (self, request);
     s_entry_t *entry = *link;
-    uint32_t given = options->given;
+    option_set_t given = options->given;
     if (entry && (given & OPT_get))
         answer->value = s_old (self, entry);
     if (entry && (given & OPT_nx))

@@ -26,7 +26,7 @@ s_fail (expected_t *expected, unsigned status)
 static unsigned
 s_deadline (const rig_request_t *ask, timestamps_t moment, uint64_t otherwise, uint64_t *deadline, bool *past)
 {
-    uint32_t given = ask->options.given;
+    option_set_t given = ask->options.given;
     long double time = (long double) ask->options.time;
     *deadline = otherwise;
     *past = false;
@@ -149,7 +149,7 @@ s_shown (model_t *self, const item_t *item)
 static void
 s_put (model_t *self, const rig_request_t *ask, item_t *item, timestamps_t moment, expected_t *expected)
 {
-    uint32_t given = ask->options.given;
+    option_set_t given = ask->options.given;
     uint64_t deadline, present = item ? item->deadline : 0;
     bool past;
     if (ask->value.kind != VALUE_BYTES) {
@@ -303,7 +303,7 @@ s_expire_at (model_t *self, const rig_request_t *ask, item_t *item, timestamps_t
     }
     uint64_t wanted = time > 0 ? moment.now + (uint64_t) time : moment.now;
     uint64_t present = item->deadline ? item->deadline : UINT64_MAX;
-    uint32_t given = ask->options.given;
+    option_set_t given = ask->options.given;
     bool refused = ((given & OPT_nx) && item->deadline) || ((given & OPT_xx) && !item->deadline)
                    || ((given & OPT_gt) && wanted <= present) || ((given & OPT_lt) && wanted >= present);
     if (refused) {

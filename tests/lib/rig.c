@@ -146,31 +146,31 @@ rig_ask (rig_t *self, const rig_request_t *ask)
 typedef enum { FLAG, UINT, INT, BYTES, VALUE, NUMBER, LIST } s_type_t;
 
 static uint64_t *
-s_number (options_t *options, uint64_t bit)
+s_number (options_t *options, size_t index)
 {
-    switch (bit) {
-        case OPT_cursor:
+    switch (index) {
+        case OPTION_INDEX_cursor:
             return &options->cursor;
-        case OPT_count:
+        case OPTION_INDEX_count:
             return &options->count;
-        case OPT_partition:
+        case OPTION_INDEX_partition:
             return &options->partition;
-        case OPT_attach:
+        case OPTION_INDEX_attach:
             return &options->attach;
-        case OPT_wait:
+        case OPTION_INDEX_wait:
             return &options->wait;
-        case OPT_far:
+        case OPTION_INDEX_far:
             return &options->far;
-        case OPT_fence:
+        case OPTION_INDEX_fence:
             return &options->fence;
         default:
-            assert (bit == OPT_offset);
+            assert (index == OPTION_INDEX_offset);
             return &options->offset;
     }
 }
 
 static bytes_t *
-s_bytes (options_t *options, uint64_t bit)
+s_bytes (options_t *options, option_set_t bit)
 {
     assert (bit & (OPT_match | OPT_regex | OPT_read | OPT_into));
     return bit == OPT_match   ? &options->match
@@ -184,10 +184,10 @@ s_option (options_t *options, const char *name, size_t size, const char *value)
 {
     static const struct {
         const char *name;
-        uint64_t bit;
+        option_set_t bit;
         s_type_t type;
     } s_known[] = {
-#define OPTION(name, bit, type, purpose) { #name, UINT64_C (1) << bit, type },
+#define OPTION(name, type, purpose) { #name, OPT_##name, type },
 #include "wire/option.def"
 #undef OPTION
     };
@@ -197,31 +197,31 @@ s_option (options_t *options, const char *name, size_t size, const char *value)
         options->given |= s_known[at].bit;
         uint64_t number = strtoull (value, NULL, 10);
         bytes_t bytes = bytes_of (value, strcspn (value, " "));
-        switch (s_known[at].bit) {
-            case OPT_ex:
-            case OPT_px:
-            case OPT_exat:
-            case OPT_pxat:
+        switch (at) {
+            case OPTION_INDEX_ex:
+            case OPTION_INDEX_px:
+            case OPTION_INDEX_exat:
+            case OPTION_INDEX_pxat:
                 options->time = number;
                 break;
-            case OPT_ifversion:
+            case OPTION_INDEX_ifversion:
                 options->ifversion = number;
                 break;
-            case OPT_delay:
+            case OPTION_INDEX_delay:
                 options->delay = number;
                 break;
-            case OPT_attempts:
+            case OPTION_INDEX_attempts:
                 options->attempts = number;
                 break;
-            case OPT_ifeq:
+            case OPTION_INDEX_ifeq:
                 options->ifeq = bytes_equal (bytes, bytes_str ("nil")) ? value_nil () : value_bytes (bytes);
                 break;
-            case OPT_initial:
+            case OPTION_INDEX_initial:
                 options->initial = value_bytes (bytes);
                 break;
             default:
                 if (s_known[at].type == UINT)
-                    *s_number (options, s_known[at].bit) = number;
+                    *s_number (options, at) = number;
                 else if (s_known[at].type == BYTES)
                     *s_bytes (options, s_known[at].bit) = bytes;
                 else

@@ -30,7 +30,7 @@ s_partition (const sim_t *sim, unsigned key)
 //  Choosing operations
 
 static void
-s_command (mixed_client_t *self, op_t op, bytes_t key, uint64_t options)
+s_command (mixed_client_t *self, op_t op, bytes_t key, option_set_t options)
 {
     self->options = (options_t) { .given = options };
     self->command = (commit_ask_t) { .op = op, .key = key, .value = value_nil (), .options = &self->options };

@@ -148,7 +148,7 @@ node_info_reply (const node_info_t *info, const request_t *request, buf_t *out)
     wire_reply (out, request->id, ZGRID_OK, value, 0, NULL);
 }
 
-uint32_t
+option_set_t
 node_info_wants (const request_t *request)
 {
     options_t options;

@@ -51,7 +51,7 @@ void
     node_info_reply (const node_info_t *info, const request_t *request, buf_t *out);
 
 //  The pushes that a HELLO requests: OPT_views, OPT_events, both, or 0.
-uint32_t
-    node_info_wants (const request_t *request);
+option_set_t
+node_info_wants (const request_t *request);
 
 #endif

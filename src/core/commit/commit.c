@@ -50,9 +50,10 @@ struct commit {
     uint32_t attempts;       // That have ended
     uint32_t rereads;
     bool committed, answered, troubled, was_screened, yields;
-    bool brief, has_session, is_native; // As in commit_request_t
+    bool brief, has_session, is_native, has_claim_flag; // As in commit_request_t
     request_key_t request_key;
-    uint64_t options, fence, ticket;
+    option_set_t options;
+    uint64_t fence, ticket;
     uint64_t *contended_until;
     uint64_t defers_until;  // It ignores claims after this time; 0: it does not defer
     uint64_t defer_ms;      // The limit of the current wait
@@ -481,28 +482,21 @@ s_refuse (commit_t *self, unsigned status, const reply_t *reply)
         buf_add (&self->meta, reply->meta.data, reply->meta.size);
 }
 
-static bool
-s_is_claimed (const reply_t *reply)
-{
-    char text[WIRE_ERROR_MAX];
-    wire_reply_text (reply, text);
-    return strcmp (text, INTENT_KEY_IS_CLAIMED) == 0;
-}
-
 static void
 s_prepared (commit_t *self, commit_part_t *part, const reply_t *reply, uint64_t now)
 {
     mp_reader_t reader;
     reply_t first;
     bool opened = s_open (reply, part->takeover.size != 0, &reader, &first);
+    bool is_claimed = intent_met_claim (reply, self->has_claim_flag);
     if (opened && first.status == ZGRID_OK) {
         part->state = PART_PREPARED;
         part->version = first.version;
     } else if (opened && first.status == ZGRID_TOOBIG) // The intent exceeds limits.value_max
         s_refuse (self, first.status, &first);
     else if (reply->status == ZGRID_LOCKED && !self->parts.takes_over
-             && (self->defers_until || !s_is_claimed (reply))) {
-        if (s_is_claimed (reply))
+             && (self->defers_until || !is_claimed)) {
+        if (is_claimed)
             self->claimed = part;
         self->taken = part->is_contended = true;
         if (self->contended_until)
@@ -882,6 +876,7 @@ commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *
     self->fence = request->fence;
     self->ticket = request->ticket;
     self->is_native = request->is_native;
+    self->has_claim_flag = request->has_claim_flag;
     self->contended_until = request->contended_until;
     self->keeps_replies = !request->brief && !request->parts;
     if (request->parts) {

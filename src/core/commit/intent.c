@@ -248,3 +248,11 @@ intent_ended_below_min_sync (const reply_t *reply)
     return reply->status == ZGRID_MAYBE && meta_decode (reply->meta, &meta) && meta.given & META_error
            && bytes_is (meta.error, STATUS_ENDED_BELOW_MIN_SYNC);
 }
+
+bool
+intent_met_claim (const reply_t *reply, bool has_claim_flag)
+{
+    meta_t meta;
+    return reply->status == ZGRID_LOCKED && meta_decode (reply->meta, &meta)
+           && (has_claim_flag ? meta.given & META_claimed : bytes_is (meta.error, INTENT_KEY_IS_CLAIMED));
+}

@@ -135,8 +135,13 @@ bool
 bool
 intent_is_push (const request_t *record);
 
-//  The message of a LOCKED that refuses a preparation because of a claim (transactions/claims.h).
+//  The message of a LOCKED that refuses a preparation because of a claim (transactions/claims.h). Routers of
+//  release 0.5 compare this text, and its primaries send no other sign of a claim.
 #define INTENT_KEY_IS_CLAIMED "another transaction has claimed a key"
+
+//  True for such a reply. `has_claim_flag` says whether the cluster has FEATURE_CLAIM_FLAG.
+bool
+intent_met_claim (const reply_t *reply, bool has_claim_flag);
 
 //  True if the record removes a reservation.
 bool

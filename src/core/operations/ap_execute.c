@@ -130,7 +130,7 @@ s_remove (s_run_t *run)
 
 //  Converts an expiry option to a wall clock time. OK, or an error was sent. *past: already expired.
 static unsigned
-s_ends (const s_run_t *run, uint64_t given, uint64_t time, uint64_t *ends, bool *past)
+s_ends (const s_run_t *run, option_set_t given, uint64_t time, uint64_t *ends, bool *past)
 {
     *past = false;
     if (given & (OPT_ex | OPT_exat) && __builtin_mul_overflow (time, UINT64_C (1000), &time))
@@ -252,10 +252,10 @@ static unsigned
 s_op_expire (s_run_t *run)
 {
     unsigned op = run->call->request->op;
-    uint64_t given = op == OP_EXPIRE     ? OPT_ex
-                     : op == OP_PEXPIRE  ? OPT_px
-                     : op == OP_EXPIREAT ? OPT_exat
-                                         : OPT_pxat;
+    option_set_t given = op == OP_EXPIRE     ? OPT_ex
+                         : op == OP_PEXPIRE  ? OPT_px
+                         : op == OP_EXPIREAT ? OPT_exat
+                                             : OPT_pxat;
     int64_t number;
     uint64_t ends = 0;
     bool past = false;
@@ -451,7 +451,7 @@ static bool
 s_ignore_options (op_context_t *call)
 {
     unsigned op = call->request->op;
-    uint64_t unused = OPT_track | OPT_watch | (op == OP_GET ? OPT_load : OPT_withttl);
+    option_set_t unused = OPT_track | OPT_watch | (op == OP_GET ? OPT_load : OPT_withttl);
     const char *why;
     return !(call->options.given & unused) || op_options_ignore (op, &call->options, unused, &why)
            || call_refuse (call, ZGRID_NOT_IN_AP_MODE, why);

@@ -414,7 +414,7 @@ s_adds (op_t op, const value_t *value)
 //  A script does not see the default TTL of a key that it has just stored, so that a rate limiter can set its
 //  own. Only a sandbox can tell that TTL from an explicit one of the same length.
 static bool
-s_reveals_default_ttl (const op_context_t *call, op_t op, uint64_t options)
+s_reveals_default_ttl (const op_context_t *call, op_t op, option_set_t options)
 {
     const entry_t *entry = call->place.entry;
     bool is_conditional = op >= OP_EXPIRE && op <= OP_PEXPIREAT
@@ -425,7 +425,7 @@ s_reveals_default_ttl (const op_context_t *call, op_t op, uint64_t options)
 }
 
 static op_context_t *
-s_prepare (in_place_t *self, op_t op, bytes_t key, const value_t *value, uint64_t options)
+s_prepare (in_place_t *self, op_t op, bytes_t key, const value_t *value, option_set_t options)
 {
     uint32_t position = s_find_draft (self, key);
     bool writes = op_info (op)->writes;
@@ -457,7 +457,7 @@ bool
 in_place_operation (in_place_t *self, op_t op, bytes_t key, const value_t *value, const options_t *options,
                     reply_t *reply)
 {
-    uint64_t given = options ? options->given : 0;
+    option_set_t given = options ? options->given : 0;
     if (!s_begin_operation (self) || !s_is_supported (op) || given & OPT_into)
         return in_place_give_up (self, IN_PLACE_DECLINED);
     op_context_t *call = op == OP_RENAME || op == OP_COPY ? s_prepare_both (self, op, key, value)

@@ -654,8 +654,7 @@ s_respect_claims (const s_exec_t *self)
     const exec_item_t *end = self->items + self->conditions + self->records + self->later;
     for (const exec_item_t *item = self->items + self->conditions; item < end; item++)
         if (claims_delay (call, &item->request, ticket))
-            return self->writes_intent ? call_refuse (call, ZGRID_LOCKED, INTENT_KEY_IS_CLAIMED)
-                                       : intents_wait (call);
+            return self->writes_intent ? claims_refuse (call) : intents_wait (call);
     for (const exec_item_t *item = self->items; ticket && self->asked->op == OP_EXEC && item < end; item++)
         if (item < self->items + self->conditions || op_info (item->request.op)->writes)
             claims_end (call, &item->request, ticket);
@@ -691,7 +690,7 @@ s_exec (s_exec_t *self)
         return;
     call->options = options;
     if (!bytes_equal (self->asked->map, intent_map ())) // Only a router knows that
-        call->options.given &= ~(uint64_t) OPT_acks;
+        call->options.given &= ~OPT_acks;
     const exec_item_t *records = self->items + self->conditions;
     if (!s_is_free (self)
         || (self->has_guards && !exec_check_guards (call, records, self->records + self->later))

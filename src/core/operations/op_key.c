@@ -198,7 +198,7 @@ s_store_and_reply (op_context_t *call, bytes_t value, uint64_t deadline, bool pa
 void
 op_put (op_context_t *call)
 {
-    uint64_t given = call->options.given;
+    option_set_t given = call->options.given;
     bool exists = call->place.entry != NULL;
     bytes_t value;
     uint64_t deadline;
@@ -417,7 +417,7 @@ s_expire_time (op_context_t *call, bool *past)
     }
     *past = number <= 0;
     call->options.time = number > 0 ? (uint64_t) number : 0;
-    call->options.given &= ~(uint64_t) (OPT_ex | OPT_px | OPT_exat | OPT_pxat);
+    call->options.given &= ~(OPT_ex | OPT_px | OPT_exat | OPT_pxat);
     switch (call->request->op) {
         case OP_EXPIRE:
             call->options.given |= OPT_ex;
@@ -461,7 +461,7 @@ op_expire (op_context_t *call)
     //  No TTL: the entry never expires
     uint64_t present = s_deadline (call) ? s_deadline (call) : UINT64_MAX;
     uint64_t wanted = past ? call->moment.now : deadline;
-    uint64_t given = call->options.given;
+    option_set_t given = call->options.given;
     if (((given & OPT_nx) && present != UINT64_MAX) || ((given & OPT_xx) && present == UINT64_MAX)
         || ((given & OPT_gt) && wanted <= present) || ((given & OPT_lt) && wanted >= present)) {
         call_answer (call, ZGRID_MISMATCH, value_nil (), s_version (call));

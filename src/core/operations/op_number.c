@@ -33,7 +33,7 @@ s_put_text (op_context_t *call, const char *text, size_t size, value_t reply)
         return;
     if ((call->options.given & OPT_newttl) && call->place.entry) {
         //  Without these options, the key event does not report a new TTL either.
-        call->options.given &= ~(uint64_t) (OPT_ex | OPT_px | OPT_exat | OPT_pxat);
+        call->options.given &= ~(OPT_ex | OPT_px | OPT_exat | OPT_pxat);
         deadline = call_kept_deadline (call);
         past = false;
     }

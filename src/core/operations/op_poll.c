@@ -354,7 +354,7 @@ static bool
 s_check_request (op_context_t *call, watch_poll_t *request)
 {
     const options_t *options = &call->options;
-    const uint64_t needed = OPT_partition | OPT_count;
+    const option_set_t needed = OPT_partition | OPT_count;
     if (call->request->value.kind != VALUE_BYTES || !watch_poll_decode (call->request->value.bytes, request)
         || request->count == 0 || request->count > call->storage->config.partitions
         || (options->given & needed) != needed || options->partition >= call->storage->config.partitions

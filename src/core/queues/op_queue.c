@@ -26,7 +26,7 @@ s_read_deadline (op_context_t *call, uint64_t *deadline_p)
     bool past;
     if (call->options.given & (OPT_exat | OPT_pxat))
         return call_malformed (call, "a lease is given with ex or px");
-    call->options.given &= ~(uint64_t) OPT_far;
+    call->options.given &= ~OPT_far;
     return call_deadline (call, call->moment.now + S_LEASE_MS, deadline_p, &past);
 }
 

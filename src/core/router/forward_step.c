@@ -12,7 +12,7 @@ static bool
 s_make_request (forward_t *self, const commit_ask_t *ask, bytes_t map, request_t *request)
 {
     options_t options = ask->options ? *ask->options : (options_t) { .given = 0 };
-    options.given &= ~(uint64_t) (OPT_session | OPT_ack); // They are added each time the record is sent
+    options.given &= ~(OPT_session | OPT_ack); // They are added each time the record is sent
     buf_reset (&self->step);
     wire_request (&self->step, ask->id ? ask->id : 1, ask->op, map, ask->key.size ? &ask->key : NULL,
                   &ask->value, &options);

@@ -36,7 +36,7 @@ s_split_words (bytes_t tree, bytes_t *member, bytes_t *verb, buf_t *words)
 
 //  Sessions and deadlines belong to the client's connection, so only `count` is passed on.
 static void
-s_encode (const request_t *request, uint64_t id, bytes_t map, const value_t *value, uint64_t flags,
+s_encode (const request_t *request, uint64_t id, bytes_t map, const value_t *value, option_set_t flags,
           buf_t *out)
 {
     options_t given;

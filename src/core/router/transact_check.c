@@ -109,7 +109,7 @@ s_check_update (transact_check_t *check, const request_t *record, const options_
 static const struct {
     unsigned values; // A bit for each value_kind_t
     bool is_new;
-    uint64_t options;
+    option_set_t options;
     const char *usage;
 } s_forms[OP_LIMIT] = {
     [OP_GET] = { S_NIL, false, OPT_watch | OPT_withttl, "no value, and only the options watch and withttl" },

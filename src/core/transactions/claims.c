@@ -3,6 +3,7 @@
 #include "claims.h"
 
 #include "base/mem.h"
+#include "commit/intent.h"
 #include "intents.h"
 #include "transactions_impl.h"
 
@@ -204,6 +205,15 @@ claims_delay (op_context_t *call, const request_t *record, uint64_t ticket)
     claim->has_delayed = true;
     call->conflict = (intent_conflict_t) { 0 };
     return true;
+}
+
+bool
+claims_refuse (op_context_t *call)
+{
+    const meta_t meta = { .given = META_error | META_claimed, .error = bytes_str (INTENT_KEY_IS_CLAIMED) };
+    call->status = ZGRID_LOCKED;
+    wire_reply (call->out, call->request->id, ZGRID_LOCKED, value_nil (), 0, &meta);
+    return false;
 }
 
 void

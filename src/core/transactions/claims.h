@@ -33,6 +33,10 @@ claims_grant (struct op_context *call, const request_t *record);
 bool
 claims_delay (struct op_context *call, const request_t *record, uint64_t ticket);
 
+//  Answers a preparation that must not wait for a claim with LOCKED. Returns false.
+bool
+claims_refuse (struct op_context *call);
+
 //  Ends the ticket's claim on the record's key, if it has one.
 void
 claims_end (struct op_context *call, const request_t *record, uint64_t ticket);

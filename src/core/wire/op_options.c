@@ -13,7 +13,7 @@
 //  `harmless` lists the critical options that cannot change the result of this operation.
 #define WRITE_WITH(honored, harmless)                                                                        \
     {                                                                                                        \
-        (honored), S_CRITICAL & ~(uint64_t) ((honored) | (harmless))                                         \
+        (honored), S_CRITICAL & ~((honored) | (harmless))                                                    \
     }
 #define READ_WITH(honored)                                                                                   \
     {                                                                                                        \
@@ -35,13 +35,13 @@ const op_options_t op_options[OP_LIMIT] = {
 };
 
 bool
-op_options_ignore (unsigned op, options_t *options, uint64_t unused, const char **why)
+op_options_ignore (unsigned op, options_t *options, option_set_t unused, const char **why)
 {
     static _Thread_local char s_why[WIRE_ERROR_MAX];
     //  The C client of release 0.3 lists newttl in `must` even if a program reuses its options for a read.
-    uint64_t required = options->given & OPT_must ? options->required & ~(uint64_t) OPT_newttl : 0;
+    option_set_t required = options->given & OPT_must ? options->required & ~OPT_newttl : 0;
     unused &= options->given;
-    uint64_t refused = unused & (op_options[op].refused | required);
+    option_set_t refused = unused & (op_options[op].refused | required);
     if (refused) {
         snprintf (s_why, sizeof s_why, "%s cannot use the option %s%s", op_info (op)->name,
                   option_name (refused), refused & op_options[op].honored ? " here" : "");

@@ -15,8 +15,8 @@
 #define OPT_COMMON (OPT_INTERNAL | OPT_session | OPT_ack | OPT_deadline | OPT_attach | OPT_must)
 
 typedef struct {
-    uint64_t honored; // Besides OPT_COMMON
-    uint64_t refused;
+    option_set_t honored; // Besides OPT_COMMON
+    option_set_t refused;
 } op_options_t;
 
 extern const op_options_t op_options[OP_LIMIT];
@@ -24,7 +24,7 @@ extern const op_options_t op_options[OP_LIMIT];
 //  Moves the `unused` options from options->given to options->ignored. Returns false if the request must be
 //  refused instead; *why is then valid until the next call on this thread.
 bool
-op_options_ignore (unsigned op, options_t *options, uint64_t unused, const char **why);
+op_options_ignore (unsigned op, options_t *options, option_set_t unused, const char **why);
 
 static inline bool
 op_is_increment (unsigned op)
@@ -33,8 +33,8 @@ op_is_increment (unsigned op)
 }
 
 //  The further options of a gateway's request. Native clients do not have them.
-static inline uint64_t
-op_options_of_gateway (unsigned op, uint64_t given)
+static inline option_set_t
+op_options_of_gateway (unsigned op, option_set_t given)
 {
     if (op == OP_GET && given & OPT_nodes)
         return OPT_count;
@@ -47,7 +47,7 @@ op_options_of_gateway (unsigned op, uint64_t given)
 static inline bool
 op_options_check (unsigned op, options_t *options, const char **why)
 {
-    uint64_t unused = options->given & ~(op_options[op].honored | OPT_COMMON);
+    option_set_t unused = options->given & ~(op_options[op].honored | OPT_COMMON);
     if (unused)
         unused &= ~op_options_of_gateway (op, options->given);
     options->ignored = 0;

@@ -93,12 +93,32 @@ op_is_archive (unsigned op)
 op_t
 op_find (bytes_t name);
 
-//  Wider than int, which ISO C allows since C23.
-__extension__ enum {
-#define OPTION(name, bit, type, purpose) OPT_##name = UINT64_C (1) << bit,
+//  A set of options, such as OPT_nx | OPT_px. The wire has only their names. The lower alignment keeps the
+//  structs that contain a set from needing more than the allocators provide.
+typedef unsigned __int128 option_set_t __attribute__ ((aligned (8)));
+
+enum {
+#define OPTION(name, type, purpose) OPTION_INDEX_##name,
 #include "option.def"
 #undef OPTION
+    OPTION_COUNT
 };
+
+_Static_assert (OPTION_COUNT <= 128, "option_set_t has no bit left for another option");
+
+//  Options take their bits from the top down. Code that keeps a set in a narrower variable therefore loses
+//  the most common options, which any test notices, and not just the newest ones.
+#define OPTION_BIT(index) ((option_set_t) 1 << (127 - (index)))
+
+#define OPTION(name, type, purpose) static const option_set_t OPT_##name = OPTION_BIT (OPTION_INDEX_##name);
+#include "option.def"
+#undef OPTION
+
+static inline unsigned
+option_set_count (option_set_t set)
+{
+    return (unsigned) (__builtin_popcountll ((uint64_t) (set >> 64)) + __builtin_popcountll ((uint64_t) set));
+}
 
 #define OPT_TTLS (OPT_ex | OPT_px | OPT_exat | OPT_pxat)
 
@@ -162,10 +182,10 @@ typedef struct {
 
 //  Options of one record, decoded.
 typedef struct {
-    uint64_t given;    // OPT_… bits of the options present (for a flag: and true)
-    uint32_t unknown;  // Number of unknown options
-    uint64_t ignored;  // Known options that do not apply (op_options.h)
-    uint64_t required; // The options that `must` lists, after decoding
+    option_set_t given;    // The options that are present (for a flag: and true)
+    uint32_t unknown;      // Number of unknown options
+    option_set_t ignored;  // Known options that do not apply (op_options.h)
+    option_set_t required; // The options that `must` lists, after decoding
     union {
         uint64_t time, ex, px, exat, pxat; // At most one of these options is given
     };
@@ -206,9 +226,9 @@ wire_next_request (mp_reader_t *reader, request_t *request);
 bool
 options_decode (bytes_t encoded, options_t *options, const char **why);
 
-//  The name of one of the options in a mask, which must not be empty.
+//  The name of one of the options in a set, which must not be empty.
 const char *
-option_name (uint64_t mask);
+option_name (option_set_t set);
 
 //  Writes the value of meta.ignored to an empty buffer. It stays empty if no option is unknown or ignored.
 void
@@ -273,6 +293,7 @@ enum {
     META_at = 1u << 11,
     META_attempts = 1u << 13,
     META_reason = 1u << 14,
+    META_claimed = 1u << 15, // LOCKED: another transaction has claimed a key (transactions/claims.h)
     META_park = 1u << 12 // TRYAGAIN: the request may be repeated at once with the option `park`
 };
 

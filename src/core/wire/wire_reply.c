@@ -48,6 +48,10 @@ s_meta (msgpack_packer *packer, buf_t *out, const meta_t *meta)
         wire_pack_str (packer, "park");
         msgpack_pack_true (packer);
     }
+    if (meta->given & META_claimed) {
+        wire_pack_str (packer, "claimed");
+        msgpack_pack_true (packer);
+    }
     if (meta->given & META_seq) {
         wire_pack_str (packer, "seq");
         msgpack_pack_uint64 (packer, meta->seq);
@@ -366,7 +370,10 @@ s_pair (mp_reader_t *reader, meta_t *meta, bytes_t name)
         meta->given |= META_ignored;
         return mp_raw (reader, &meta->ignored);
     }
-    unsigned flag = bytes_is (name, "dropped") ? META_dropped : bytes_is (name, "park") ? META_park : 0;
+    unsigned flag = bytes_is (name, "dropped")   ? META_dropped
+                    : bytes_is (name, "park")    ? META_park
+                    : bytes_is (name, "claimed") ? META_claimed
+                                                 : 0;
     if (flag) {
         bool read = mp_next (reader, &token) && token.kind == MP_BOOL;
         meta->given |= read && token.integer ? flag : 0;

@@ -284,7 +284,7 @@ typedef enum { FLAG, UINT, BYTES, VALUE, NUMBER, LIST } s_type_t;
 typedef struct {
     const char *name;
     size_t size;
-    uint64_t bit;
+    option_set_t bit;
     s_type_t type;
     size_t offset; // Of the field with the option's name in options_t; flags and lists have none
 } s_option_t;
@@ -297,13 +297,12 @@ typedef struct {
 #define S_OFFSET_NUMBER S_OFFSET_UINT
 
 static const s_option_t s_options[] = {
-#define OPTION(name, bit, type, purpose)                                                                     \
-    { #name, sizeof #name - 1, UINT64_C (1) << bit, type, S_OFFSET_##type (name) },
+#define OPTION(name, type, purpose)                                                                          \
+    { #name, sizeof #name - 1, OPTION_BIT (OPTION_INDEX_##name), type, S_OFFSET_##type (name) },
 #include "option.def"
 #undef OPTION
 };
 
-#define S_COUNT (sizeof s_options / sizeof s_options[0])
 #define S_TIMES (OPT_ex | OPT_px | OPT_exat | OPT_pxat)
 
 //  Unlike a loop over the table, this lets the compiler compare with constants.
@@ -311,7 +310,7 @@ static const s_option_t *
 s_find (bytes_t text)
 {
     const s_option_t *option = s_options;
-#define OPTION(name, bit, type, purpose)                                                                     \
+#define OPTION(name, type, purpose)                                                                          \
     if (text.size == sizeof #name - 1 && memcmp (text.data, #name, sizeof #name - 1) == 0)                   \
         return option;                                                                                       \
     option++;
@@ -336,7 +335,7 @@ s_shown (bytes_t name, char text[S_SHOWN + 1])
 
 //  False, and s_why: one of the names is unknown.
 static bool
-s_must (bytes_t list, uint64_t *required)
+s_must (bytes_t list, option_set_t *required)
 {
     mp_reader_t reader = mp_of (list);
     uint32_t count;
@@ -385,7 +384,7 @@ s_uint (value_t value, uint64_t *number)
 static bool
 s_set_option (options_t *options, const s_option_t *option, value_t value)
 {
-    uint64_t bit = option->bit;
+    option_set_t bit = option->bit;
     void *field = (uint8_t *) options + option->offset;
     bool on;
     if (value.kind == VALUE_REAL && mp_whole (value.real, &value.integer))
@@ -482,13 +481,18 @@ options_decode (bytes_t encoded, options_t *options, const char **why)
     return true;
 }
 
-const char *
-option_name (uint64_t mask)
+//  The option that option.def lists first, of a set that is not empty.
+static const s_option_t *
+s_first_option (option_set_t set)
 {
-    size_t at = 0;
-    while (at + 1 < S_COUNT && !(s_options[at].bit & mask))
-        at++;
-    return s_options[at].name;
+    uint64_t high = (uint64_t) (set >> 64);
+    return &s_options[high ? __builtin_clzll (high) : 64 + __builtin_clzll ((uint64_t) set)];
+}
+
+const char *
+option_name (option_set_t set)
+{
+    return s_first_option (set)->name;
 }
 
 void
@@ -577,12 +581,13 @@ options_encode (buf_t *out, const options_t *options)
 {
     msgpack_packer packer;
     msgpack_packer_init (&packer, out, wire_write);
-    msgpack_pack_map (&packer, (size_t) __builtin_popcountll (options->given));
-    for (size_t at = 0; at < S_COUNT; at++)
-        if (options->given & s_options[at].bit) {
-            wire_pack_text (&packer, bytes_of (s_options[at].name, s_options[at].size));
-            s_encode_one (&packer, out, options, &s_options[at]);
-        }
+    msgpack_pack_map (&packer, option_set_count (options->given));
+    for (option_set_t left = options->given; left;) {
+        const s_option_t *option = s_first_option (left);
+        wire_pack_text (&packer, bytes_of (option->name, option->size));
+        s_encode_one (&packer, out, options, option);
+        left &= ~option->bit;
+    }
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -43,7 +43,7 @@ TEST (writes_run_under_a_session_of_the_partition)
     net_ask (4, OP_GET, 5, 0);
     owners_run (net);
     options = s_sent_options (&request);
-    ck_assert_uint_eq (options.given & OPT_session, 0);
+    ck_assert ((options.given & OPT_session) == 0);
     ck_assert_uint_eq (net->sessions, 2);
 }
 
@@ -200,7 +200,7 @@ TEST (options_and_values_arrive_as_they_were_sent)
     forward_close (net->forward, group, net->now);
     owners_run (net);
     options_t sent = s_sent_options (&request);
-    ck_assert_uint_eq (sent.given, OPT_px | OPT_nx | OPT_deadline | OPT_session | OPT_ack);
+    ck_assert (sent.given == (OPT_px | OPT_nx | OPT_deadline | OPT_session | OPT_ack));
     ck_assert_uint_eq (sent.time, 77);
     ck_assert_uint_eq (sent.deadline, 900);
     ck_assert (request.value.kind == VALUE_BYTES && bytes_equal (request.value.bytes, large));

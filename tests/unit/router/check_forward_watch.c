@@ -238,7 +238,7 @@ s_ask_in (const char *map, const char *key, const char *cursor, options_t option
 }
 
 static void
-s_open (const char *key, uint64_t flags)
+s_open (const char *key, option_set_t flags)
 {
     ck_assert_int_eq (s_ask_in ("m", key, NULL, (options_t) { .given = flags }), ZGRID_OK);
 }

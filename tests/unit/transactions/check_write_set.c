@@ -80,7 +80,7 @@ s_add_random_change (dice_t *dice)
 
 //  Makes an EXEC of the records that have been added.
 static rig_request_t
-s_exec (uint64_t options)
+s_exec (option_set_t options)
 {
     rig_request_t exec = rig_words (OP_EXEC, "k", NULL, "");
     buf_reset (&s_value);

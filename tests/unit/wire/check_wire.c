@@ -209,7 +209,7 @@ TEST (a_request_comes_back_as_it_was_sent)
         options_t decoded;
         const char *why = NULL;
         ck_assert (options_decode (request.options, &decoded, &why));
-        ck_assert_uint_eq (decoded.given, OPT_px | OPT_nx);
+        ck_assert (decoded.given == (OPT_px | OPT_nx));
         ck_assert_uint_eq (decoded.time, 12345);
         ck_assert_uint_eq (request.raw.size, body.size - WIRE_SIGNATURE_SIZE);
         ck_assert_int_eq (wire_next_request (&reader, &request), WIRE_END);

@@ -10,10 +10,10 @@ typedef enum { FLAG, UINT, INT, BYTES, VALUE, NUMBER, LIST } s_type_t;
 
 static const struct {
     const char *name;
-    uint64_t bit;
+    option_set_t bit;
     s_type_t type;
 } s_options[] = {
-#define OPTION(name, bit, type, purpose) { #name, UINT64_C (1) << bit, type },
+#define OPTION(name, type, purpose) { #name, OPT_##name, type },
 #include "wire/option.def"
 #undef OPTION
 };
@@ -76,7 +76,7 @@ TEST (each_option_takes_values_of_its_type_only)
             ck_assert_msg (got == expected, "%s %s", s_options[option].name, s_values[at].hex);
             ck_assert_msg (got || (why && strlen (why)), "%s", s_options[option].name);
             if (got) {
-                ck_assert_uint_eq (options.given, s_options[option].bit);
+                ck_assert (options.given == s_options[option].bit);
                 taken++;
             }
             block_free (map);
@@ -94,7 +94,7 @@ TEST (false_nil_and_zero_leave_a_flag_out)
         options_t options;
         const char *why = NULL;
         ck_assert (options_decode (map, &options, &why));
-        ck_assert_uint_eq (options.given, 0);
+        ck_assert (options.given == 0);
         block_free (map);
         block_free (value);
     }
@@ -115,7 +115,7 @@ TEST (ifeq_tells_nil_from_empty_from_absent)
     ck_assert_int_eq (options.ifeq.kind, VALUE_BYTES);
     ck_assert_uint_eq (options.ifeq.bytes.size, 0);
     ck_assert (options_decode (bytes_of (NULL, 0), &options, &why));
-    ck_assert_uint_eq (options.given, 0);
+    ck_assert (options.given == 0);
 
     block_free (nil);
     block_free (empty);
@@ -130,12 +130,12 @@ TEST (unknown_options_are_passed_over_unless_they_must_be_understood)
     bytes_t known = block_hex ("82 a2 7078 05 a4 6d757374 92 a2 7078 a2 6e78"); // must: ["px", "nx"]
 
     ck_assert (options_decode (unknown, &options, &why));
-    ck_assert_uint_eq (options.given, OPT_px);
+    ck_assert (options.given == OPT_px);
     ck_assert_uint_eq (options.time, 5);
     ck_assert (!options_decode (must, &options, &why));
     ck_assert_ptr_nonnull (why);
     ck_assert (options_decode (known, &options, &why));
-    ck_assert_uint_eq (options.given, OPT_px | OPT_must);
+    ck_assert (options.given == (OPT_px | OPT_must));
 
     block_free (unknown);
     block_free (must);
@@ -174,7 +174,7 @@ s_everything (void)
     options_t options = { .given = 0 };
     for (size_t at = 0; at < S_OPTIONS; at++)
         options.given |= s_options[at].bit;
-    options.given &= ~(uint32_t) (OPT_ex | OPT_exat | OPT_pxat); // One of the four
+    options.given &= ~(OPT_ex | OPT_exat | OPT_pxat); // One of the four
     options.time = 5;
     options.ifversion = UINT64_MAX;
     options.ifeq = value_bytes (bytes_str ("old"));
@@ -218,7 +218,7 @@ TEST (all_options_come_back_as_they_were_sent)
 
     ck_assert (options_decode (encoded, &got, &why));
 
-    ck_assert_uint_eq (got.given, sent.given);
+    ck_assert (got.given == sent.given);
     ck_assert_uint_eq (got.time, sent.time);
     ck_assert (got.ifversion == sent.ifversion);
     ck_assert (bytes_equal (got.ifeq.bytes, sent.ifeq.bytes));
@@ -251,14 +251,14 @@ TEST (options_cut_anywhere_are_refused)
 
 TEST (each_of_the_four_times_travels_alone)
 {
-    static const uint32_t s_times[] = { OPT_ex, OPT_px, OPT_exat, OPT_pxat };
+    static const option_set_t s_times[] = { OPT_ex, OPT_px, OPT_exat, OPT_pxat };
     for (size_t at = 0; at < 4; at++) {
         options_t sent = { .given = s_times[at], .time = 1000 + at };
         bytes_t encoded = s_encode (&sent);
         options_t got;
         const char *why = NULL;
         ck_assert (options_decode (encoded, &got, &why));
-        ck_assert_uint_eq (got.given, s_times[at]);
+        ck_assert (got.given == s_times[at]);
         ck_assert_uint_eq (got.time, 1000 + at);
         block_free (encoded);
     }
@@ -267,7 +267,8 @@ TEST (each_of_the_four_times_travels_alone)
 TEST (no_write_ignores_a_condition_on_the_stored_value)
 {
     for (unsigned op = 1; op < OP_LIMIT; op++)
-        for (uint64_t bit = 1; bit; bit <<= 1) {
+        for (size_t at = 0; at < S_OPTIONS; at++) {
+            option_set_t bit = s_options[at].bit;
             options_t options = { .given = bit };
             const char *why = NULL;
             if (!op_options_check (op, &options, &why)) {
@@ -276,7 +277,7 @@ TEST (no_write_ignores_a_condition_on_the_stored_value)
                 ck_assert (strstr (why, op_info (op)->name) && strstr (why, option_name (bit)));
                 continue;
             }
-            ck_assert_uint_eq (options.given ^ options.ignored, bit);
+            ck_assert ((options.given ^ options.ignored) == bit);
             ck_assert (!op_info (op)->writes || !(options.ignored & (OPT_ifversion | OPT_ifeq)));
         }
 }

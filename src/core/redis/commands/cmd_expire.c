@@ -27,10 +27,10 @@ s_options (redis_request_t *request, options_t *options)
 {
     static const struct {
         const char *word;
-        uint64_t bit;
+        option_set_t bit;
     } known[] = { { "NX", OPT_nx }, { "XX", OPT_xx }, { "GT", OPT_gt }, { "LT", OPT_lt } };
     for (uint32_t at = 3; at < request_count (request); at++) {
-        uint64_t bit = 0;
+        option_set_t bit = 0;
         bytes_t word = request_arg (request, at);
         for (size_t each = 0; each < sizeof known / sizeof known[0]; each++)
             bit |= word_is (word, known[each].word) ? known[each].bit : 0;

@@ -127,7 +127,9 @@ s_options (redis_request_t *request, uint32_t first, options_t *options)
     for (uint32_t at = first; at < request_count (request); at++) {
         bytes_t word = request_arg (request, at);
         bool ex = word_is (word, "EX"), exat = word_is (word, "EXAT");
-        uint64_t unit = ex || word_is (word, "PX") ? OPT_px : exat || word_is (word, "PXAT") ? OPT_pxat : 0;
+        option_set_t unit = ex || word_is (word, "PX")       ? OPT_px
+                            : exat || word_is (word, "PXAT") ? OPT_pxat
+                                                             : 0;
         if (word_is (word, "NX"))
             options->given |= OPT_nx;
         else if (word_is (word, "XX"))

@@ -373,7 +373,8 @@ s_sized (redis_request_t *request, const reply_t *reply, uint64_t mark)
 }
 
 bool
-scan_send_size (redis_request_t *request, bytes_t map, uint64_t flags, redis_reply_fn *then, uint64_t mark)
+scan_send_size (redis_request_t *request, bytes_t map, option_set_t flags, redis_reply_fn *then,
+                uint64_t mark)
 {
     options_t options = { .given = flags };
     grid_request_t record = { .op = OP_SIZE, .map = map, .value = value_nil (), .options = &options };

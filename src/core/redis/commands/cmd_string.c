@@ -186,7 +186,7 @@ s_fail_expire (redis_request_t *request)
 
 //  Parses a duration or a point in time. False: an error was sent.
 static bool
-s_time (redis_request_t *request, bytes_t word, uint64_t unit, options_t *options)
+s_time (redis_request_t *request, bytes_t word, option_set_t unit, options_t *options)
 {
     int64_t time, milliseconds, wall = (int64_t) request_moment (request).wall;
     bool seconds = unit & (OPT_ex | OPT_exat), relative = unit & (OPT_ex | OPT_px);
@@ -202,7 +202,7 @@ s_time (redis_request_t *request, bytes_t word, uint64_t unit, options_t *option
 }
 
 //  The option for a keyword; 0: not one of these.
-static uint64_t
+static option_set_t
 s_unit (bytes_t word)
 {
     return word_is (word, "EX")     ? OPT_ex
@@ -218,11 +218,11 @@ s_unit (bytes_t word)
 static bool
 s_set_options (redis_request_t *request, options_t *options)
 {
-    uint64_t unit = 0;
+    option_set_t unit = 0;
     uint32_t time = 0;
     for (uint32_t at = 3; at < request_count (request); at++) {
         bytes_t word = request_arg (request, at);
-        uint64_t more = s_unit (word);
+        option_set_t more = s_unit (word);
         if (more && (!unit || unit == more) && !(options->given & OPT_keepttl)
             && at + 1 < request_count (request)) {
             unit = more;
@@ -258,7 +258,7 @@ cmd_set (redis_request_t *request)
 }
 
 static void
-s_set_for (redis_request_t *request, uint64_t unit)
+s_set_for (redis_request_t *request, option_set_t unit)
 {
     options_t options;
     options.given = 0;
@@ -406,14 +406,14 @@ void
 cmd_getex (redis_request_t *request)
 {
     static const struct {
-        uint64_t unit;
+        option_set_t unit;
         op_t op;
     } ops[] = {
         { OPT_ex, OP_EXPIRE }, { OPT_px, OP_PEXPIRE }, { OPT_exat, OP_EXPIREAT }, { OPT_pxat, OP_PEXPIREAT }
     };
     options_t options = { .given = 0 };
     uint32_t count = request_count (request);
-    uint64_t unit = count == 4 ? s_unit (request_arg (request, 2)) : 0;
+    option_set_t unit = count == 4 ? s_unit (request_arg (request, 2)) : 0;
     if (count == 2) {
         request_read (request, request_arg (request, 1), s_read, 0);
         return;

@@ -31,7 +31,7 @@ void
 //  cmd_scan.c: counts a map's keys as DBSIZE does, with these option flags. The caller adds up the replies,
 //  of which there may be none. Returns false if an error was sent.
 bool
-    scan_send_size (redis_request_t *request, bytes_t map, uint64_t flags, redis_reply_fn *then,
+    scan_send_size (redis_request_t *request, bytes_t map, option_set_t flags, redis_reply_fn *then,
                     uint64_t mark);
 
 //  cmd_scan.c: returns false after sending an error if the map is protected. The storage actors check this

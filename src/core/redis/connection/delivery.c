@@ -58,7 +58,7 @@ s_free (s_delivery_t *self)
 
 //  Returns false if there is no memory.
 static bool
-s_send_ack (const s_delivery_t *self, redis_request_t *asker, uint64_t flags, redis_reply_fn *then)
+s_send_ack (const s_delivery_t *self, redis_request_t *asker, option_set_t flags, redis_reply_fn *then)
 {
     gateway_t *gateway = self->asker.gateway;
     const options_t options = { .given = flags, .time = gateway->config.pop_lease };

@@ -8,7 +8,7 @@
 #define S_CLOCK_MARGIN_MS (UINT64_C (366) * 24 * 3600 * 1000) // The primary's clock may be behind this one
 
 //  The unit of the time in a record, as its option. 0: the record sets no expiry time.
-static uint64_t
+static option_set_t
 s_unit (const grid_request_t *record)
 {
     switch (record->op) {
@@ -30,7 +30,8 @@ far_expiry_adapt (const gateway_t *gateway, const grid_request_t *record, grid_r
                   options_t *room)
 {
     bool exact = !gateway->view || gateway->view->level >= WIRE_FAR_LEVEL;
-    uint64_t unit = s_unit (record), time = 0;
+    option_set_t unit = s_unit (record);
+    uint64_t time = 0;
     bool reports = record->op == OP_TTL
                    || (record->op == OP_GET && record->options && record->options->given & OPT_withttl);
     if (unit)

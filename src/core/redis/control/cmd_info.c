@@ -198,7 +198,7 @@ s_has_disk_fault (bytes_t table)
 }
 
 static bool
-s_request_sizes (redis_request_t *request, uint64_t databases, uint64_t flags);
+s_request_sizes (redis_request_t *request, uint64_t databases, option_set_t flags);
 
 //  Counts the keys with a TTL in the databases that have keys. Returns false if an error was sent.
 static bool
@@ -239,7 +239,7 @@ s_reply (redis_request_t *request, const reply_t *reply, uint64_t mark)
 
 //  AP maps cannot count their keys with a TTL.
 static bool
-s_request_sizes (redis_request_t *request, uint64_t databases, uint64_t flags)
+s_request_sizes (redis_request_t *request, uint64_t databases, option_set_t flags)
 {
     const gateway_t *gateway = request_gateway (request);
     buf_t name = BUF_INIT;

@@ -8,7 +8,8 @@
 
 //  The start of a query, which the pattern follows. It has no padding, because queries are compared as bytes.
 typedef struct {
-    uint64_t op, given, cursor, count;
+    option_set_t given;
+    uint64_t op, cursor, count;
     char type[8];
 } s_query_t;
 

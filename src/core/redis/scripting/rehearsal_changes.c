@@ -127,7 +127,7 @@ s_add_change (rehearsal_t *self, const request_t *record)
 static bool
 s_repeat_expire (rehearsal_t *self, const request_t *request)
 {
-    const uint64_t conditions = OPT_nx | OPT_xx | OPT_gt | OPT_lt;
+    const option_set_t conditions = OPT_nx | OPT_xx | OPT_gt | OPT_lt;
     op_t op = request->op;
     options_t options;
     const char *why;
