@@ -1,4 +1,5 @@
-# Runs ./runtests on Debian 12. tools/release.sh checks this file with actionlint.
+# Runs .ci/run on Debian 12 for every change, and each step of `./runtests all` in its own job every night.
+# tools/release.sh checks this file with actionlint.
 # SPDX-License-Identifier: MPL-2.0
 name: Tests
 
@@ -6,23 +7,52 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
   workflow_dispatch:
+    inputs:
+      all:
+        description: Run all steps, as at night
+        type: boolean
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  runtests:
+  plan:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 5
+    outputs:
+      steps: ${{ steps.list.outputs.steps }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - id: list
+        env:
+          ALL: ${{ github.event_name == 'schedule' || inputs.all }}
+        run: |
+          steps=ci
+          if [ "$ALL" = true ]; then steps=$(./runtests --steps); fi
+          echo "steps=$(echo "$steps" | jq -Rnc '[inputs]')" >> "$GITHUB_OUTPUT"
+
+  runtests:
+    needs: plan
+    strategy:
+      fail-fast: false
+      matrix:
+        step: ${{ fromJSON(needs.plan.outputs.steps) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: ${{ matrix.step == 'ci' && 120 || 360 }}
     container:
       image: debian:12
       # An init process reaps the servers that tests kill, and Chromium needs more than the default shared memory.
-      options: --init --shm-size=1g
+      # The nightly steps also boot systemd and create network namespaces, which needs privileges.
+      options: --init --shm-size=1g ${{ matrix.step != 'ci' && '--privileged' || '' }}
     steps:
       # Without git, the checkout action downloads an archive that has no history.
       - name: Install git
@@ -40,12 +70,15 @@ jobs:
         with:
           go-version: stable
           cache: false
-      - run: ./runtests default tsan
+      - if: matrix.step == 'ci'
+        run: sh .ci/run
+      - if: matrix.step != 'ci'
+        run: ./runtests ${{ matrix.step }}
       - name: Save the logs
         if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: logs
+          name: logs-${{ matrix.step }}
           path: |
             build/logs
             build/*/tests/**/*.log
