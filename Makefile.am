@@ -62,7 +62,7 @@ CHECKS = tools/check-layers.sh tools/check-sizes.sh tools/check-words.sh tools/c
 dist_check_SCRIPTS += $(CHECKS)
 TESTS += $(CHECKS)
 EXTRA_DIST += tools/named-tests.mk tools/lint-exempt.txt tools/circles.txt tools/size-debt.txt tools/promises-0.1.txt tools/promises-0.2.txt \
-    tools/promises-0.3.txt tools/promises-0.4.txt \
+    tools/promises-0.3.txt tools/promises-0.4.txt tools/promises-0.5.txt \
     tools/test-groups.mk tools/long-tests.txt tools/run-test.sh tools/list-api.py tools/unit-pairs.txt tools/steps.sh tools/check-install.sh \
     tools/test-defaults.mk tools/lint.sh tools/arm64-root.sh $(FOLDER_READMES) $(DOCUMENTS)
 FOLDER_READMES = $(wildcard $(srcdir)/src/*/README.md $(srcdir)/src/*/*/README.md $(srcdir)/src/*/*/*/README.md \

@@ -6,11 +6,12 @@ SPDX-License-Identifier: MPL-2.0
 import collections
 import os
 import subprocess
+import tempfile
 
-from releases import current_level
+from releases import current_level, try_programs
 from deployment import NAMES, Counter, Deployment, Transfers, Worker, compare, fill
 import sample_collections
-from cluster import BUILD, check, wait, zgp
+from cluster import BUILD, check, say, wait, zgp
 from storage import STORAGE_VERSION
 
 HOUR = 3600
@@ -174,3 +175,11 @@ def try_rolling_upgrade(old, scratch, samples=Samples, more_workers=()):
         cluster.check_old_release_cannot_join()
         cluster.check_old_release_refuses("n3")
     return ", ".join("%s %d" % (type(worker).__name__, worker.done) for worker in workers)
+
+
+def try_release(old, version, samples, more_workers):
+    check(version.encode() in try_programs(old), "the new tool does not show the version of an old server")
+    say("the tools, the library and the dump are compatible")
+    with tempfile.TemporaryDirectory(prefix="zgrid-release-") as scratch:
+        try_standalone(old, scratch, samples)
+        return "steps during the upgrade: " + try_rolling_upgrade(old, scratch, samples, more_workers)
