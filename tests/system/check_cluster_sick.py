@@ -1,7 +1,7 @@
 #!/usr/bin/python3 -B
 """check_cluster_sick: one of three members has a bad network in some way, and then dies with its disk. Every key must be
-writable through each healthy member while it is sick, and no acknowledged write may be lost. The members use
-persistence and authentication.
+writable through each healthy member while it is sick, including those of its own transactions, and no acknowledged
+write may be lost. The members use persistence and authentication.
 
 KINDS selects the kinds of sickness ("all", or names with spaces between them), and ROUNDS repeats each of them.
 STRICT=1 applies the promised 10 seconds, which needs a machine that does nothing else.
@@ -36,6 +36,7 @@ KINDS = {
     "replication-in": (["in tcp dport %s drop" % REPLICATION], "quarantined"),
     "replication-out": (["out tcp dport %s drop" % REPLICATION], "quarantined"),
     "requests-in": (["in tcp dport %s drop" % REQUESTS], "quarantined"),
+    "requests-out": (["out tcp dport 3320 drop", "out tcp dport %s drop" % REQUESTS], "unreached"),
     "migration-in": (["in tcp dport %s drop" % MIGRATION], None),
     "control-in": (["in tcp dport %s drop" % CONTROL], None),
     "control-out": (["out tcp dport %s drop" % CONTROL], None),
@@ -119,6 +120,47 @@ class Writer(threading.Thread):
         self.join()
 
 
+class Transactions(threading.Thread):
+    """Keeps many transactions across partitions in flight through one member, so that a fault interrupts some of them."""
+
+    PAIRS = [(b"left%d" % number, b"right%d" % number) for number in range(200)]
+
+    def __init__(self, cluster, node):
+        super().__init__(daemon=True)
+        self.cluster, self.endpoint, self.stopping, self.commits = cluster, node.endpoint, threading.Event(), 0
+        self.start()
+
+    def run(self):
+        with zgp.Peer(self.cluster.context, self.endpoint) as peer:
+            pairs = {}
+
+            def send(pair):
+                number = peer.fresh()
+                pairs[number] = pair
+                records = [[at + 1, "PUT", "default", key, b"%d" % number] for at, key in enumerate(pair)]
+                peer.send(zgp.body([number, "TRANSACT", None, None, [[], records]]))
+
+            for pair in self.PAIRS:
+                send(pair)
+            while not self.stopping.is_set():
+                for reply in zgp.records_of(peer.socket.recv_multipart()[-1]) if peer.socket.poll(50) else ():
+                    self.commits += reply[1] == zgp.OK
+                    send(pairs.pop(reply[0]))
+
+    def stop(self):
+        self.stopping.set()
+        self.join()
+
+    def wait_until_unlocked(self, node):
+        """Each pair must be readable, and have the values of one transaction. Needs the transactions to be stopped."""
+        with zgp.Peer(self.cluster.context, node.endpoint, 10 * PATIENCE) as peer:
+            def are_whole():
+                replies = peer.batch([("GET", "default", key, None, {"deadline": 300}) for pair in self.PAIRS for key in pair])
+                return (all(reply.status in (zgp.OK, zgp.NOTFOUND) for reply in replies)
+                        and all(left.value == right.value for left, right in zip(replies[::2], replies[1::2])))
+            wait("the keys of the sick member's transactions are unlocked", are_whole, 60)
+
+
 def firewall(node, rules):
     chains = {"in": [], "out": []}
     for rule in rules:
@@ -156,8 +198,14 @@ def play(cluster, start, kind, victim_coordinates):
         wait("all keys are written " + what, lambda: all(one.has_written_all_since(moment) for one in writers), 60)
 
     wait_for_writes("at first", time.monotonic())
+    transactions = Transactions(cluster, victim)
+    wait("transactions commit", lambda: transactions.commits > len(Transactions.PAIRS), 60)
     firewall(victim, [rule.format(peer=healthy[0].host, members="{ %s, %s }" % (healthy[0].host, healthy[1].host))
                       for rule in rules])
+    sick_at = time.monotonic()
+    transactions.stop()
+    transactions.wait_until_unlocked(healthy[0])
+    locked_for = time.monotonic() - sick_at
     wait_for_writes("while %s is sick" % victim.name, time.monotonic() + random.uniform(0, 3))
     if finding:
         wait("check reports '%s'" % finding, lambda: has_finding(cluster, healthy[1], finding), 20)
@@ -169,11 +217,11 @@ def play(cluster, start, kind, victim_coordinates):
     firewall(victim, [])
     start(victim.name).ready()
     cluster.wait_safe(3)
-    return max(writer.longest_gap for writer in writers)
+    return max(locked_for, *(writer.longest_gap for writer in writers))
 
 
 def scenario():
-    kinds = os.environ.get("KINDS", "replication-in one-link").split()
+    kinds = os.environ.get("KINDS", "replication-in one-link requests-out").split()
     gaps = {kind: [] for kind in (KINDS if kinds == ["all"] else kinds)}
     with tempfile.TemporaryDirectory() as directory:
         keys, admin = os.path.join(directory, "keys"), os.path.join(directory, "admin.key")

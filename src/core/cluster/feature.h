@@ -10,6 +10,8 @@
 enum {
     //  Release 0.6
     FEATURE_CLAIM_FLAG = 6, // A flag in the meta of a reply says that a key is claimed
+    FEATURE_DISTRUSTED_CLOCKS = 6, // A voter says when it votes with the cluster's time instead of its own
+    FEATURE_RENEWED_RESERVATIONS = 6, // A reservation ends early unless its gateway keeps touching it
 };
 
 #endif

@@ -1,6 +1,6 @@
 //  intent_monitor: a primary looks at its own intents, and reports the abandoned ones to a resolver until
-//  they are gone (replication 13). It needs no event and no other partition to find them. It also raises the
-//  alarm for keys that stay locked.
+//  they are gone (replication 13). It needs no event and no other partition to find them. Its backups report
+//  those that remain. The primary also raises the alarm for keys that stay locked.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef INTENT_MONITOR_H_INCLUDED
 #define INTENT_MONITOR_H_INCLUDED

@@ -401,6 +401,25 @@ TEST (locks_end_with_their_connection)
     script_runner_destroy (&runner);
 }
 
+TEST (a_reservation_is_renewed_while_its_script_runs)
+{
+    gateway_config_t config = s_config ();
+    script_runner_t *runner = script_runner_new (&config, config.script_steps, config.script_bytes);
+    s_eval_long (0, 30000);
+    s_rival (bytes_str ("n"));
+    for (unsigned attempt = 0; attempt < 2; attempt++) { // The conflict makes it reserve the key
+        script_runner_run (runner, s_rig.job);
+        gateway_evaluated (s_rig.gateway, s_rig.question);
+        redis_rig_turn (&s_rig);
+        uint64_t before = s_rig.records;
+        for (unsigned step = 0; step < 90; step++)
+            redis_rig_pass (&s_rig, 100);
+        ck_assert_uint_eq (s_rig.records - before, attempt == 0 ? 4 : 0);
+    }
+    ck_assert_str_eq (s_said (0), "$1\r\n2\r\n");
+    script_runner_destroy (&runner);
+}
+
 TEST (scripts_keep_their_place_in_a_transaction)
 {
     redis_rig_says (&s_rig, "MULTI\r\nSET a 5\r\n", "+OK\r\n+QUEUED\r\n");

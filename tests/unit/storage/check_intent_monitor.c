@@ -1,5 +1,6 @@
-//  check_intent_monitor: when a primary reports the intent of a third member.
+//  check_intent_monitor: when a primary and its backup report the intent of a third member.
 //  SPDX-License-Identifier: MPL-2.0
+#include "cluster/feature.h"
 #include "commit/intent.h"
 #include "lib/copies.h"
 #include "lib/test.h"
@@ -48,9 +49,9 @@ s_store (intent_state_t state, bool reserves)
     buf_clear (&exec);
 }
 
-//  Counts the reports during that time, and checks what they say about the owner.
+//  Counts a member's reports during that time, and checks what they say about the owner.
 static unsigned
-s_reports (uint64_t ms, bool expects_orphan)
+s_reports_of (int member, uint64_t ms, bool expects_orphan)
 {
     unsigned count = 0;
     for (; ms; ms -= 100) {
@@ -58,14 +59,19 @@ s_reports (uint64_t ms, bool expects_orphan)
         bytes_t key;
         bool is_orphan;
         copies_run (&s_copies, 100);
-        for (int member = PRIMARY; member <= BACKUP; member++)
-            intent_monitor_turn (s_copies.storage[member], s_copies.now, &report);
+        intent_monitor_turn (s_copies.storage[member], s_copies.now, &report);
         for (mp_reader_t reader = mp_of (buf_bytes (&report));
              intent_monitor_read (&reader, &key, &is_orphan); count++)
             ck_assert (is_orphan == expects_orphan && intent_name (key).owner == OWNER + 1);
         buf_clear (&report);
     }
     return count;
+}
+
+static unsigned
+s_reports (uint64_t ms, bool expects_orphan)
+{
+    return s_reports_of (PRIMARY, ms, expects_orphan);
 }
 
 TEST (an_intent_that_arrives_after_its_owner_has_failed_is_reported_until_it_ends)
@@ -91,9 +97,35 @@ TEST (a_restart_of_the_owner_orphans_its_intents)
 
 TEST_LOOP (an_owner_that_is_up_gets_time, 0, 2)
 {
+    s_copies.view->level = FEATURE_RENEWED_RESERVATIONS - 1;
+    copies_publish (&s_copies, -1);
     s_store (INTENT_PREPARED, _i);
     ck_assert_uint_eq (s_reports (_i ? 20000 : INTENT_PATIENCE_MS, false), 0);
     ck_assert_uint_eq (s_reports (200, false), 1);
+}
+
+TEST_LOOP (a_reservation_lasts_while_it_is_renewed_but_not_forever, 0, 3)
+{
+    static const unsigned renewals[] = { 0, 3, 9 };
+    char key[INTENT_KEY_MAX];
+    intent_key (key, 1, &(intent_name_t) { .owner = OWNER + 1, .reserves = true });
+    s_store (INTENT_PREPARED, true);
+    for (unsigned at = 0; at < renewals[_i]; at++) {
+        ck_assert_uint_eq (s_reports (2000, false), 0);
+        copies_ask (&s_copies, PRIMARY,
+                    &(copies_ask_t) { .op = OP_TOUCH, .map = WIRE_INTENT_MAP, .key = key, .id = 2 + at });
+    }
+    ck_assert_uint_eq (s_reports (_i == 2 ? 2000 : INTENT_PATIENCE_MS - 300, false), 0);
+    ck_assert_uint_eq (s_reports (900, false), 1);
+}
+
+//  The primary's own resolver may be unable to reach the transaction's home.
+TEST_LOOP (a_backup_reports_an_intent_that_the_primary_has_not_ended, 0, 2)
+{
+    s_store (_i ? INTENT_COMMITTED : INTENT_PREPARED, false);
+    ck_assert_uint_eq (s_reports_of (BACKUP, INTENT_PATIENCE_MS + 200, false), 0);
+    ck_assert_uint_ge (s_reports_of (BACKUP, 1500, false), 1);
+    ck_assert_uint_eq (s_reports_of (BACKUP, 2000, false), 4);
 }
 
 TEST (the_alarm_stands_while_keys_stay_locked)

@@ -17,6 +17,7 @@ _Static_assert(GATEWAY_GROUP_MAX <= COMMITTER_GATEWAYS_MAX, "each gateway has a 
 //  An argument of a few bytes can put whole nodes into the log, so joined records stay this many times below
 //  limits.value_max.
 #define S_JOIN_MARGIN 1024
+#define S_RENEW_MS (INTENT_PATIENCE_MS / 3)
 
 //  A command that waits for the outcome of its transaction.
 typedef struct caller {
@@ -234,6 +235,7 @@ commits_claim (commits_t *self, commits_claim_t *claim)
     if (!claim->tags)
         return false;
     claim->name = committer_name_reservation (self->committer);
+    claim->renew_at = 0;
     LIST_INSERT_HEAD (&self->claims, claim, list);
     return true;
 }
@@ -349,10 +351,39 @@ commits_set_view (commits_t *self, const view_t *view, uint64_t now)
     self->is_standalone = is_standalone;
 }
 
+static void
+s_ignore_reply (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+}
+
+//  A long script shows no other progress, and a primary ends a reservation that nobody touches. Returns the
+//  milliseconds until the next renewal.
+static uint64_t
+s_renew_reservations (commits_t *self, uint64_t now)
+{
+    uint64_t next = UINT64_MAX;
+    char key[INTENT_KEY_MAX];
+    for (commits_claim_t *claim = LIST_FIRST (&self->claims); claim; claim = LIST_NEXT (claim, list)) {
+        bool is_due = claim->renew_at && now >= claim->renew_at;
+        for (uint32_t partition = 0; is_due && partition < self->config->partitions; partition++) {
+            if (!claim->partitions[partition])
+                continue;
+            intent_key (key, claim->tags[partition], &claim->name);
+            commit_ask_t ask = { .op = OP_TOUCH, .key = bytes_str (key) };
+            (void) s_send (self, &self->asker, &ask, s_ignore_reply, 0); // The next renewal makes up for it
+        }
+        if (is_due || !claim->renew_at)
+            claim->renew_at = now + S_RENEW_MS;
+        next = sooner (next, claim->renew_at - now);
+    }
+    return next;
+}
+
 uint64_t
 commits_turn (commits_t *self, uint64_t now)
 {
     self->now = now;
     uint64_t next = committer_turn (self->committer, now);
+    next = sooner (next, s_renew_reservations (self, now));
     return s_deliver (self) ? 0 : next;
 }

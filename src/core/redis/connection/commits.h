@@ -31,12 +31,14 @@ bool
     commits_send (commits_t *self, redis_request_t *request, const exec_value_t *value, redis_reply_fn *then,
                   uint64_t mark, uint64_t now);
 
-//  Announces a reservation (reservation.h), so that the resolver leaves its intents alone.
+//  Announces a reservation (reservation.h), so that the resolver leaves its intents alone, and renews them.
 typedef struct commits_claim {
     LIST_ENTRY (commits_claim) list;
     intent_name_t name;
     const uint32_t *tags; // See intent_tags
     uint64_t keys;        // A bit for the hash of each key that it locks
+    const uint8_t *partitions; // Nonzero for each partition in which it may have an intent. Set by the caller
+    uint64_t renew_at;
 } commits_claim_t;
 
 //  Fills in the name and the tags. Returns false if out of memory.

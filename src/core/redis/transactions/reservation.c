@@ -11,7 +11,7 @@
 #include "redis/connection/request_impl.h"
 #include "wire/slot.h"
 
-typedef enum { S_FREE, S_LOCKED, S_HANDED_OVER } s_state_t;
+typedef enum { S_FREE = 0, S_LOCKED, S_HANDED_OVER } s_state_t;
 
 struct reservation {
     redis_request_t inner; // Receives the replies, which may arrive after the client's request has ended
@@ -40,6 +40,7 @@ reservation_new (redis_request_t *request, const read_set_t *keys, reservation_r
         mem_free (self);
         return NULL;
     }
+    self->claim.partitions = self->states;
     self->inner.system = true;
     self->inner.memory = self;
     self->request = request;
