@@ -76,7 +76,7 @@ beacon_look_at_clock (beacon_t *self)
     //  A node without cluster compares with its own clock
     const view_t *view = cluster_view (self->cluster);
     cluster_time_state_t state = cluster_time_state (self->cluster);
-    bool others = state != CLUSTER_TIME_UNKNOWN && (!view || view->members_count > 1);
+    bool others = state != CLUSTER_TIME_UNKNOWN && (!view || view->members_count > 1 || skew);
     //  Differences of a few milliseconds are those of messages; times that users give must not vary with them
     int64_t wall = others ? (int64_t) (self->wall - self->now) - skew : 0,
             known = atomic_load (&self->status->time.offset);

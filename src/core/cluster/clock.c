@@ -1,7 +1,11 @@
 //  clock: the cluster's time, which is the median of the voters' wall clocks, so that one wrong clock does no
 //  harm (replication 10). Voters send their own clocks with each HB_ACK. All clocks are kept as offsets from
 //  this member's boot clock.
+//
+//  A change of voters could give a wrong clock the say. A member whose clock is wrong at that moment therefore
+//  distrusts it, and votes with the cluster's time, which keeps running on its boot clock.
 //  SPDX-License-Identifier: MPL-2.0
+#include "base/timer_heap.h"
 #include "cluster_impl.h"
 #include "feature.h"
 
@@ -10,17 +14,68 @@
 #define S_TOLERANCE_MS 300 // Smaller differences may come from the network
 #define S_AGREE_MS 1000    // Clocks that differ by no more than this agree
 #define S_TIE_MS 10000     // How long a starting member waits for a missing voter to break a tie
+#define S_DRIFT_SHARE 1000 // A boot clock is off by less than this fraction of the time that has passed
+
+static uint64_t
+s_distance (int64_t one, int64_t other)
+{
+    return one > other ? (uint64_t) one - (uint64_t) other : (uint64_t) other - (uint64_t) one;
+}
 
 static bool
 s_is_within (int64_t one, int64_t other, uint64_t limit)
 {
-    return (one > other ? (uint64_t) one - (uint64_t) other : (uint64_t) other - (uint64_t) one) <= limit;
+    return s_distance (one, other) <= limit;
 }
 
 uint64_t
 clock_wall (const cluster_t *self)
 {
     return self->clock.has_own ? self->now + (uint64_t) self->clock.own : 0;
+}
+
+//  Decides anew whether to distrust the own clock if `view` has other voters than the last one. A clock that
+//  has lost only against a single voter's is not distrusted among three, where it may well be right. Nor is
+//  any clock among three below level 6, because s_has_no_support could not end that.
+static void
+s_note_voters (cluster_t *self, const view_t *view)
+{
+    cluster_clock_t *clock = &self->clock;
+    if (view->cfg == clock->cfg)
+        return;
+    uint64_t error = clock->has_agreed ? s_distance (clock->own, clock->agreed) : 0;
+    bool is_known = view->voters_count == 1
+                    || (clock->is_confirmed && view->level >= FEATURE_DISTRUSTED_CLOCKS);
+    clock->cfg = view->cfg;
+    clock->distrusted_error = error > S_AGREE_MS && is_known && !LEFT_OUT (clock_distrust) ? error : 0;
+    clock->distrusted_at = self->now;
+}
+
+//  A voter learns of a change when it accepts it, which may be long before it is committed.
+static const view_t *
+s_newest_view (const cluster_t *self)
+{
+    const view_t *known = self->known ? self->known->view : NULL;
+    const view_t *accepted = self->reg.accepted ? self->reg.accepted->view : NULL;
+    bool is_voter = accepted && node_is_among (accepted->voters, accepted->voters_count, self->id);
+    return !known || (is_voter && accepted->cfg > known->cfg) ? accepted : known;
+}
+
+static int64_t
+s_own_vote (const cluster_clock_t *clock)
+{
+    return clock->distrusted_error ? clock->agreed : clock->own;
+}
+
+void
+clock_add_vote (cluster_t *self, hb_ack_msg_t *ack)
+{
+    const view_t *view = s_newest_view (self);
+    s_note_voters (self, view);
+    ack->has_wall_clock = true;
+    ack->wall_clock = self->clock.has_own ? self->now + (uint64_t) s_own_vote (&self->clock) : 0;
+    ack->has_distrust = self->clock.distrusted_error && view->level >= FEATURE_DISTRUSTED_CLOCKS;
+    ack->distrusts = ack->has_distrust;
 }
 
 static bool
@@ -42,11 +97,24 @@ clock_note (cluster_t *self, peer_t *peer, const hb_ack_msg_t *ack)
     bool needs_prompt = self->clock.state == CLUSTER_TIME_KNOWN || self->now < self->clock.backlog_until;
     if (needs_prompt && (is_late || !ack->sent_at))
         return;
-    if (self->clock.has_own
-        && !(s_has_reading (self, peer, is_late ? UINT64_MAX : S_FRESH_MS) && offset < peer->wall_offset)) {
-        peer->wall_offset = offset;
-        peer->wall_at = self->now ? self->now : 1;
-    }
+    bool is_same_vote = peer->wall_cfg == ack->cfg && peer->distrusts_clock == (ack->distrusts != 0);
+    bool has_better = is_same_vote && s_has_reading (self, peer, is_late ? UINT64_MAX : S_FRESH_MS)
+                      && offset < peer->wall_offset;
+    if (!self->clock.has_own || has_better)
+        return;
+    peer->wall_offset = offset;
+    peer->wall_at = self->now ? self->now : 1;
+    peer->wall_cfg = ack->cfg;
+    peer->distrusts_clock = ack->distrusts != 0;
+}
+
+//  A vote counts only for the voters that its sender knew, because that decides whether it trusts its clock.
+//  A restarted member makes an exception for its first time, since the view on its disk may be of any age.
+static bool
+s_has_vote (const cluster_t *self, const peer_t *peer)
+{
+    return s_has_reading (self, peer, S_STALE_MS)
+           && (peer->wall_cfg == self->known->view->cfg || (self->returns && !self->clock.has_agreed));
 }
 
 static void
@@ -63,13 +131,13 @@ static bool
 s_bound_median (const cluster_t *self, int64_t *low, int64_t *high)
 {
     int64_t offsets[VIEW_VOTERS_MAX] = { 0 };
-    size_t count = 0, all = self->known ? self->known->view->voters_count : 0;
+    size_t count = 0, all = self->known->view->voters_count;
     for (size_t at = 0; at < all; at++) {
         node_id_t voter = self->known->view->voters[at];
         const peer_t *peer = peer_find (self, voter);
         if (voter == self->id)
-            s_insert (offsets, count++, self->clock.own);
-        else if (s_has_reading (self, peer, S_STALE_MS))
+            s_insert (offsets, count++, s_own_vote (&self->clock));
+        else if (s_has_vote (self, peer))
             s_insert (offsets, count++, peer->wall_offset);
     }
     if (2 * count <= all)
@@ -140,6 +208,46 @@ s_announce_reload (cluster_t *self)
             cluster_send (self, view->voters[at], PEER_MESSAGE (RELOADING, .has_more = false));
 }
 
+//  The cluster's time may have drifted while it ran on boot clocks, so a clock that has been corrected does
+//  not have to match it closely.
+static bool
+s_is_corrected (const cluster_t *self)
+{
+    const cluster_clock_t *clock = &self->clock;
+    uint64_t drift = sooner ((self->now - clock->distrusted_at) / S_DRIFT_SHARE, clock->distrusted_error / 2);
+    return s_is_within (clock->own, clock->agreed, drift > S_AGREE_MS ? drift : S_AGREE_MS);
+}
+
+//  True if none of three or more voters has a clock that shows the cluster's time. That time is then the one
+//  that is wrong, and the voters would otherwise keep each other at it forever.
+static bool
+s_has_no_support (const cluster_t *self)
+{
+    const view_t *view = self->known->view;
+    for (size_t at = 0; at < view->voters_count; at++) {
+        const peer_t *peer = peer_find (self, view->voters[at]);
+        if (view->voters[at] != self->id
+            && (!s_has_vote (self, peer)
+                || (!peer->distrusts_clock
+                    && s_is_within (peer->wall_offset, self->clock.agreed, S_AGREE_MS))))
+            return false;
+    }
+    return view->voters_count >= 3;
+}
+
+//  Returns false while the own vote is meant for other voters than those of the committed view.
+static bool
+s_review_own_vote (cluster_t *self)
+{
+    const view_t *view = s_newest_view (self);
+    if (!self->known)
+        return false;
+    s_note_voters (self, view);
+    if (self->clock.distrusted_error && (s_is_corrected (self) || s_has_no_support (self)))
+        self->clock.distrusted_error = 0;
+    return view == self->known->view || !self->clock.has_agreed;
+}
+
 void
 cluster_clock (cluster_t *self, uint64_t now, uint64_t wall)
 {
@@ -147,7 +255,8 @@ cluster_clock (cluster_t *self, uint64_t now, uint64_t wall)
     int64_t low, high;
     clock->own = (int64_t) (wall - now);
     clock->has_own = true;
-    if (!s_bound_median (self, &low, &high) || (!clock->has_agreed && !s_choose_first (self, low, high)))
+    if (!s_review_own_vote (self) || !s_bound_median (self, &low, &high)
+        || (!clock->has_agreed && !s_choose_first (self, low, high)))
         return;
     //  The time moves only as far as a majority proves it wrong, so losing a voter does not change it.
     clock->has_agreed = true;
@@ -155,6 +264,8 @@ cluster_clock (cluster_t *self, uint64_t now, uint64_t wall)
         clock->agreed = low;
     else if (clock->agreed > high)
         clock->agreed = high;
+    if (s_is_within (low, high, S_AGREE_MS))
+        clock->is_confirmed = self->known->view->voters_count >= 3;
     if (clock->state == CLUSTER_TIME_UNKNOWN)
         clock->state = s_check_load (self);
     if (clock->state != CLUSTER_TIME_KNOWN)

@@ -97,6 +97,9 @@ typedef struct {
     uint64_t backlog_until; // Until then, replies may have queued up while this process was paused
     cluster_time_state_t state;
     uint64_t announce_at; // When the next RELOADING may be sent
+    uint64_t cfg;         // The set of voters for which it has last decided whether to trust its own clock
+    bool is_confirmed;    // The cluster's time comes from a majority of three or more voters
+    uint64_t distrusted_error, distrusted_at; // How wrong its clock was then, and when; no error: it is trusted
 } cluster_clock_t;
 
 //  What a restarted member has reported about its replicas (recovery.h).
@@ -193,6 +196,8 @@ typedef struct {
     uint64_t about_at, about_pause; // When it is asked next
     int64_t wall_offset;            // Its wall clock minus our `now`
     uint64_t wall_at;               // When that was measured, or 0
+    uint64_t wall_cfg;              // The set of voters that it knew then
+    bool distrusts_clock;           // It has sent the cluster's time instead of its own
     bool has_sizes;                 // It has sent a report (sizes.h)
     size_limit_t limit;             // As in that report
     char endpoint[CLUSTER_ENDPOINT_MAX];
@@ -690,6 +695,9 @@ uint64_t
     clock_wall (const cluster_t *self);
 void
     clock_note (cluster_t *self, peer_t *peer, const hb_ack_msg_t *ack);
+//  Fills in the time that this voter votes for.
+void
+    clock_add_vote (cluster_t *self, hb_ack_msg_t *ack);
 
 //  ------------------------------------------------------------------------------------------------
 //  survey.c

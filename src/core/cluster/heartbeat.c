@@ -428,11 +428,12 @@ heartbeat_on_hb (cluster_t *self, node_id_t from, const peer_message_t *message)
         bool renews = s_acknowledges (self, from, hb->generation);
         if (renews)
             peer->liveness.renewed_at = self->now;
-        cluster_send (self, from,
-                      PEER_MESSAGE (HB_ACK, .sent_at = renews ? hb->sent_at : 0,
-                                    .cfg = self->reg.accepted->view->cfg, .coordinator = s_coordinator (self),
-                                    .clock = self->now, .has_wall_clock = true,
-                                    .wall_clock = clock_wall (self)));
+        hb_ack_msg_t ack = { .sent_at = renews ? hb->sent_at : 0,
+                             .cfg = self->reg.accepted->view->cfg,
+                             .coordinator = s_coordinator (self),
+                             .clock = self->now };
+        clock_add_vote (self, &ack);
+        cluster_send (self, from, &(peer_message_t) { PEER_HB_ACK, .hb_ack = ack });
     }
     if (!self->known)
         return true;

@@ -62,6 +62,8 @@ static const sample_t s_samples[] = {
     SAMPLE (HB, "\x97\x14\1\2\3\4\5\xc4\1x", BEAT, .has_doubts = true, .doubts = RAW ("x")),
     SAMPLE (HB_ACK, "\x95\x15\1\2\3\4", BEAT_ACK),
     SAMPLE (HB_ACK, "\x96\x15\1\2\3\4\5", BEAT_ACK, .has_wall_clock = true, .wall_clock = 5),
+    SAMPLE (HB_ACK, "\x97\x15\1\2\3\4\5\1", BEAT_ACK, .has_wall_clock = true, .wall_clock = 5,
+            .has_distrust = true, .distrusts = 1),
     SAMPLE (ADMIN, "\x93\x1b\1\x91\xa1w", .number = 1, .words = RAW ("\x91\xa1w")),
     SAMPLE (ADMIN_ANSWER, "\x94\x1c\1\2\xa1t", .number = 1, .status = 2, .text = RAW ("t")),
     SAMPLE (SWIM_PING, "\x93\x1e\1\x90", .number = 1, .updates = RAW ("\x90")),
