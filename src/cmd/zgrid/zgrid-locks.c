@@ -1,26 +1,17 @@
 //  zgrid-locks: commands for locks and elections, and running a program while a lock is held.
 //  SPDX-License-Identifier: MPL-2.0
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
-#include <poll.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
-#include <sys/signalfd.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "zgrid-commands.h"
 #include "zgrid-progress.h"
+#include "zgrid-supervisor.h"
 
 #define LEASE_MAX_MS 3600000
 #define TOKEN_VARIABLE "ZGRID_TOKEN="
-#define EXIT_NOT_RUN 126 // The exit code of env and nice
-#define EXIT_NOT_FOUND 127
-#define EXIT_SIGNAL 128 // Plus the signal's number
 
 static struct {
     bool watch;
@@ -87,36 +78,31 @@ COMMAND (lease, HELP_LOCKS + 4, 3, 3, "KEY TOKEN TIME", "Renew the lease on a lo
 //  ----------------------------------------------------------------------------------------------
 //  Running a program
 
-//  Like posix_spawnp, but the child gets SIGTERM if this process is killed. It would otherwise keep running
-//  beside the lock's next holder.
-static int
-s_start_child (char **words, char **environment, const sigset_t *mask, pid_t *child)
+typedef struct {
+    const tool_t *tool;
+    zgrid_lock_t *lock;
+    bool is_lost;
+} s_holder_t;
+
+static bool
+s_check_lease (void *arg, uint32_t *left_ms)
 {
-    int failure[2], error = 0;
-    pid_t parent = getpid ();
-    if (pipe2 (failure, O_CLOEXEC) != 0)
-        return errno;
-    *child = fork ();
-    if (*child == 0) {
-        sigprocmask (SIG_SETMASK, mask, NULL);
-        if (prctl (PR_SET_PDEATHSIG, SIGTERM) == 0 && getppid () == parent)
-            execvpe (words[0], words, environment);
-        error = errno;
-        _exit (write (failure[1], &error, sizeof error) < 0 ? EXIT_NOT_RUN : EXIT_NOT_FOUND);
+    s_holder_t *self = arg;
+    int status = zgrid_lock_status (self->lock);
+    if (status != ZGRID_OK && !self->is_lost) {
+        char text[300];
+        snprintf (text, sizeof text, "%s; terminating the command", zgrid_lock_error (self->lock));
+        tool_report (self->tool, status, text);
+        self->is_lost = true;
     }
-    if (*child < 0)
-        error = errno;
-    close (failure[1]);
-    if (read (failure[0], &error, sizeof error) > 0) // A successful exec closes the pipe instead
-        waitpid (*child, NULL, 0);
-    close (failure[0]);
-    return error;
+    *left_ms = zgrid_lock_remaining (self->lock);
+    return !self->is_lost;
 }
 
-//  Starts the program with the original signal mask and the token in its environment. Returns 0 or an errno.
-//  The environment is copied, because setenv is not safe while the library's threads run.
+//  Runs the program with the token in its environment, and returns its exit code. The environment is copied,
+//  because setenv is not safe while the library's threads run.
 static int
-s_spawn (const tool_t *self, uint64_t token, const sigset_t *mask, pid_t *child)
+s_run (s_holder_t *self)
 {
     char variable[48];
     size_t count = 0;
@@ -124,73 +110,20 @@ s_spawn (const tool_t *self, uint64_t token, const sigset_t *mask, pid_t *child)
         count++;
     char **environment = calloc (count + 2, sizeof *environment);
     if (!environment)
-        return ENOMEM;
-    snprintf (variable, sizeof variable, TOKEN_VARIABLE "%" PRIu64, token);
+        return tool_fail (self->tool, ZGRID_NOMEM, NULL);
+    snprintf (variable, sizeof variable, TOKEN_VARIABLE "%" PRIu64, zgrid_lock_token (self->lock));
     environment[0] = variable;
     for (size_t from = 0, to = 1; from < count; from++)
         if (strncmp (environ[from], TOKEN_VARIABLE, strlen (TOKEN_VARIABLE)) != 0)
             environment[to++] = environ[from];
     //  The arguments belong to this process, and are not modified
-    char **words = (char **) (uintptr_t) (self->operands + 1);
-    int error = s_start_child (words, environment, mask, child);
+    const supervisor_job_t job = { .words = (char **) (uintptr_t) (self->tool->operands + 1),
+                                   .environment = environment,
+                                   .lease_fd = zgrid_lock_fd (self->lock),
+                                   .check_lease = s_check_lease,
+                                   .arg = self };
+    int code = supervisor_run (self->tool, &job);
     free (environment);
-    return error;
-}
-
-//  Waits for the program to end, forwards signals to it, and returns its exit code. If the lock is lost, the
-//  program has the rest of the lease to end, and is then killed.
-static int
-s_supervise (const tool_t *self, zgrid_lock_t *lock, int signals, pid_t child, bool *lost)
-{
-    int result;
-    bool killed = false;
-    while (waitpid (child, &result, WNOHANG) == 0) {
-        int status = zgrid_lock_status (lock);
-        if (status != ZGRID_OK && !*lost) {
-            char text[300];
-            snprintf (text, sizeof text, "%s; terminating the command", zgrid_lock_error (lock));
-            tool_report (self, status, text);
-            kill (child, SIGTERM);
-            *lost = true;
-        }
-        int left_ms = (int) zgrid_lock_remaining (lock);
-        if (*lost && !killed && left_ms == 0)
-            killed = kill (child, SIGKILL) == 0;
-        struct pollfd items[] = { { signals, POLLIN, 0 }, { *lost ? -1 : zgrid_lock_fd (lock), POLLIN, 0 } };
-        poll (items, 2, *lost && left_ms ? left_ms : -1);
-        struct signalfd_siginfo info;
-        //  The program gets the terminal's signals as well
-        while (read (signals, &info, sizeof info) == sizeof info)
-            if (info.ssi_signo != SIGCHLD && info.ssi_code != SI_KERNEL)
-                kill (child, (int) info.ssi_signo);
-    }
-    return WIFEXITED (result) ? WEXITSTATUS (result) : EXIT_SIGNAL + WTERMSIG (result);
-}
-
-static int
-s_run (const tool_t *self, zgrid_lock_t *lock, bool *lost)
-{
-    //  Job control belongs to the shell, and faults to this process
-    static const int kept[] = { SIGTSTP, SIGTTIN, SIGTTOU, SIGCONT, SIGSEGV, SIGBUS,
-                                SIGFPE,  SIGILL,  SIGSYS,  SIGTRAP, SIGABRT };
-    sigset_t waited, before;
-    sigfillset (&waited);
-    for (size_t at = 0; at < sizeof kept / sizeof kept[0]; at++)
-        sigdelset (&waited, kept[at]);
-    signal (SIGCHLD, SIG_DFL); // If our parent left it ignored, we would never learn that the program ended
-    pthread_sigmask (SIG_BLOCK, &waited, &before);
-    pid_t child = 0;
-    int signals = signalfd (-1, &waited, SFD_NONBLOCK | SFD_CLOEXEC);
-    int error = signals < 0 || zgrid_lock_fd (lock) < 0
-                    ? EMFILE
-                    : s_spawn (self, zgrid_lock_token (lock), &before, &child);
-    int code = error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
-    if (error)
-        tool_complain (self, "%s: %s", self->operands[1], strerror (error));
-    else
-        code = s_supervise (self, lock, signals, child, lost);
-    if (signals >= 0)
-        close (signals);
     return code;
 }
 
@@ -198,13 +131,13 @@ s_run (const tool_t *self, zgrid_lock_t *lock, bool *lost)
 static int
 s_run_with (const tool_t *self, zgrid_lock_t *lock)
 {
-    bool lost = false;
-    int code = s_run (self, lock, &lost);
+    s_holder_t holder = { .tool = self, .lock = lock };
+    int code = s_run (&holder);
     int status = zgrid_lock_release (lock);
     zgrid_lock_destroy (&lock);
     if (code || status == ZGRID_OK)
         return code;
-    return lost ? EXIT_NO : tool_fail (self, status, "could not release the lock");
+    return holder.is_lost ? EXIT_NO : tool_fail (self, status, "could not release the lock");
 }
 
 static zgrid_lock_options_t
