@@ -1,12 +1,13 @@
 #!/usr/bin/python3 -B
 """check_backup_retention: `zgrid prune`, and the systemd unit that runs it every night, delete old backups but never the
-last ones that contain entries, and never anything that is not a backup.
+last restorable ones of a cluster, and never anything that is not a backup.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import fcntl
 import json
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -88,10 +89,10 @@ def check_rules(scratch):
     backups.prune("--keep", "2", "--keep-days", "1")
     backups.expect("full1", "full3", "empty1")
     backups.prune("--keep", "1", "--keep-days", "0")
-    backups.expect("full1")
+    backups.expect("full1", "empty1")
     last = os.path.join(backups.path, "full1")
     zgrid("prune", last, last + "/", "--keep", "1", "--keep-days", "0")
-    backups.expect("full1")
+    backups.expect("full1", "empty1")
 
 
 def check_foreign_files(scratch):
@@ -119,6 +120,49 @@ def check_foreign_files(scratch):
     check(sorted(os.listdir(annotated)) == files, "a directory with other files was partly deleted")
     for name in ("damaged", "running", "annotated", "link"):
         check(os.path.join(backups.path, name) in errors, "%s is not reported: %s" % (name, errors))
+
+
+def check_damaged_copies(scratch):
+    """A newer backup that cannot be restored never displaces one that can."""
+    def largest_part(path):
+        return max(pathlib.Path(path).glob("part-*"), key=lambda part: part.stat().st_size)
+
+    def flip_bit(path):
+        data = bytearray(largest_part(path).read_bytes())
+        data[-9] ^= 1
+        largest_part(path).write_bytes(data)
+    for damage in (flip_bit, lambda path: largest_part(path).unlink(), lambda path: os.truncate(largest_part(path), 70),
+                   lambda path: shutil.copy(largest_part(scratch + "/other"), largest_part(path)),
+                   lambda path: pathlib.Path(path, "zgrid.unfinished").touch()):
+        backups = Backups(scratch)
+        damaged = backups.add("damaged", "full", 1, damage)
+        backups.add("good", "full", 2)
+        backups.add("old", "full", 3)
+        backups.add("old-damaged", "full", 4, damage)
+        errors = backups.prune("--keep", "1", "--keep-days", "0").stderr
+        backups.expect("damaged", "good")
+        check(damaged + " is incomplete or corrupt" in errors, "the damage is not reported: %s" % errors)
+
+
+def check_two_clusters(scratch):
+    """Each cluster keeps its own backups, even if it has only empty ones."""
+    backups = Backups(scratch)
+    for days, kind in enumerate(("other", "other", "other", "full", "full", "full"), 1):
+        backups.add("%s%d" % (kind, days), kind, days)
+    backups.prune("--keep", "2", "--keep-days", "0")
+    backups.expect("other1", "other2", "full4", "full5")
+    backups = Backups(scratch)
+    for days, kind in enumerate(("other", "empty", "empty"), 1):
+        backups.add("%s%d" % (kind, days), kind, days)
+    backups.prune("--keep", "1", "--keep-days", "0")
+    backups.expect("other1", "empty2")
+
+
+def back_up_other_cluster(scratch):
+    with Cluster(copies=1, partitions=4) as cluster:
+        server = cluster.up(1).living[0].endpoint
+        zgrid("-s", server, "put", "key", "value")
+        zgrid("-s", server, "backup", scratch + "/other", "--fast")
 
 
 def check_one_map(scratch, server):
@@ -172,6 +216,9 @@ def scenario():
         check_unit(scratch, server)
         check_rules(scratch)
         check_foreign_files(scratch)
+        back_up_other_cluster(scratch)
+        check_damaged_copies(scratch)
+        check_two_clusters(scratch)
 
 
 main("retention of backups", scenario)

@@ -453,6 +453,15 @@ archive_open (const tool_t *tool, const char *folder, archive_manifest_t *manife
     return state == JOURNAL_SOUND || s_wrong (tool, path, state, manifest->head.version);
 }
 
+bool
+archive_is_unfinished (const char *folder)
+{
+    char marker[ARCHIVE_PATH + sizeof "/" MARKER];
+    size_t size = strlen (folder), suffix = strlen (UNFINISHED);
+    snprintf (marker, sizeof marker, "%s/%s", folder, MARKER);
+    return (size >= suffix && strcmp (folder + size - suffix, UNFINISHED) == 0) || access (marker, F_OK) == 0;
+}
+
 typedef struct {
     FILE *in;
     buf_t block;

@@ -91,6 +91,10 @@ const char *
 bool
     archive_open (const tool_t *tool, const char *folder, archive_manifest_t *manifest, buf_t *file);
 
+//  True if `zgrid backup` has not finished this directory, so that a rerun would overwrite it.
+bool
+archive_is_unfinished (const char *folder);
+
 //  Called with the contents of a file. False: stop.
 typedef bool (archive_each_fn) (void *arg, const archive_part_t *part, archive_what_t what, bytes_t bytes);
 

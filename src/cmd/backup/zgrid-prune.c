@@ -1,6 +1,6 @@
 //  zgrid-prune: deletes old backups. Age alone is a bad guide: after a long outage every backup is old, and
-//  the only new one may be of an empty cluster. So the newest backups that contain entries are always kept.
-//  Backups of the whole cluster and of each single map are counted separately.
+//  the only new one may be of an empty cluster. So the newest restorable backups are always kept. They are
+//  counted separately for each cluster, and within it for the whole cluster and for each single map.
 //  SPDX-License-Identifier: MPL-2.0
 #include <errno.h>
 #include <stdlib.h>
@@ -28,8 +28,9 @@ typedef struct {
         path[ARCHIVE_PATH]; // Without a trailing slash, which would make a symbolic link look like its target
     dev_t device;
     ino_t inode;
-    int64_t created_ms;         // Unix time
-    bool has_entries;           // False for an incomplete backup too
+    int64_t created_ms; // Unix time
+    bool has_manifest, has_entries, is_kept;
+    uint64_t cluster;           // Its ID
     char map[VIEW_MAP_MAX + 1]; // Empty for a backup of the whole cluster
 } s_candidate_t;
 
@@ -52,6 +53,8 @@ s_read_manifest (const tool_t *tool, s_candidate_t *candidate)
     for (uint32_t row = 0; ok && row < archive_rows (&manifest); row++)
         candidate->has_entries = candidate->has_entries
                                  || archive_row_keys (archive_row (&manifest, row)) > 0;
+    candidate->has_manifest = ok;
+    candidate->cluster = manifest.head.cluster;
     if (ok && manifest.map.size)
         snprintf (candidate->map, sizeof candidate->map, "%.*s", (int) manifest.map.size,
                   (const char *) manifest.map.data);
@@ -100,11 +103,20 @@ s_is_duplicate (const s_candidate_t *candidates, size_t index)
     return false;
 }
 
+//  Returns 0 if two backups belong to the same series, which means that one can stand in for the other.
 static int
-s_by_map_then_newest (const void *left, const void *right)
+s_compare_series (const s_candidate_t *a, const s_candidate_t *b)
+{
+    if (a->cluster != b->cluster)
+        return a->cluster < b->cluster ? -1 : 1;
+    return strcmp (a->map, b->map);
+}
+
+static int
+s_by_series_then_newest (const void *left, const void *right)
 {
     const s_candidate_t *a = left, *b = right;
-    int order = strcmp (a->map, b->map);
+    int order = s_compare_series (a, b);
     if (order)
         return order;
     if (a->created_ms != b->created_ms)
@@ -112,24 +124,64 @@ s_by_map_then_newest (const void *left, const void *right)
     return strcmp (b->path, a->path);
 }
 
-//  Deletes the candidates that neither rule keeps, and prints their paths. Returns false if one remains.
+//  Reads the whole backup as a restore would, because a copy can be incomplete or corrupt despite its
+//  manifest.
 static bool
-s_delete_expired (const tool_t *tool, s_candidate_t *candidates, size_t count, int64_t keep,
-                  int64_t keep_days)
+s_is_restorable (const tool_t *tool, const char *path)
+{
+    archive_manifest_t manifest;
+    buf_t file;
+    bool ok = archive_open (tool, path, &manifest, &file) && !archive_is_unfinished (path)
+              && archive_check (tool, path, &manifest, NULL, NULL);
+    archive_manifest_clear (&manifest);
+    buf_clear (&file);
+    if (!ok)
+        tool_warn (tool, "%s is incomplete or corrupt, so it is left in place and does not count as a backup",
+                   path);
+    return ok;
+}
+
+//  Keeps the newest restorable backup of a series, and the newest `keep` restorable ones that have entries.
+//  A damaged backup among those stays too, because it may be a copy in progress or hold the only newer data.
+static void
+s_keep_newest (const tool_t *tool, s_candidate_t *series, size_t count, int64_t keep)
+{
+    bool has_restorable = false;
+    for (s_candidate_t *candidate = series; candidate < series + count && keep > 0; candidate++) {
+        if (!candidate->has_manifest || (has_restorable && !candidate->has_entries))
+            continue;
+        //  Reading a backup takes long, and is needless unless an older one could be deleted.
+        if (series[count - 1].is_kept)
+            return;
+        candidate->is_kept = true;
+        if (candidate < series + count - 1 && s_is_restorable (tool, candidate->path)) {
+            has_restorable = true;
+            keep -= candidate->has_entries;
+        }
+    }
+}
+
+//  Sorts the candidates, and marks those that one of the rules keeps.
+static void
+s_choose (const tool_t *tool, s_candidate_t *candidates, size_t count, int64_t keep, int64_t keep_days)
 {
     int64_t cutoff_ms = (int64_t) time (NULL) * 1000 - keep_days * DAY_MS;
+    qsort (candidates, count, sizeof *candidates, s_by_series_then_newest);
+    for (size_t first = 0, end = 0; first < count; first = end) {
+        for (; end < count && s_compare_series (&candidates[first], &candidates[end]) == 0; end++)
+            candidates[end].is_kept = keep_days > 0 && candidates[end].created_ms >= cutoff_ms;
+        s_keep_newest (tool, candidates + first, end - first, keep);
+    }
+}
+
+//  Deletes the candidates that are not kept, and prints their paths. Returns false if one remains.
+static bool
+s_delete_expired (const tool_t *tool, const s_candidate_t *candidates, size_t count)
+{
     json_t *deleted = json_array ();
     bool ok = true;
-    int64_t kept = 0;
-    qsort (candidates, count, sizeof *candidates, s_by_map_then_newest);
     for (const s_candidate_t *candidate = candidates; candidate < candidates + count; candidate++) {
-        if (candidate > candidates && strcmp (candidate->map, candidate[-1].map) != 0)
-            kept = 0;
-        if (candidate->has_entries && kept < keep) {
-            kept++;
-            continue;
-        }
-        if (keep_days > 0 && candidate->created_ms >= cutoff_ms)
+        if (candidate->is_kept)
             continue;
         if (!archive_delete (tool, candidate->path, s_options.dry_run))
             ok = false;
@@ -150,7 +202,7 @@ s_delete_expired (const tool_t *tool, s_candidate_t *candidates, size_t count, i
 COMMAND (prune, HELP_MAPS + 11, 1, -1, "DIR... [--keep N] [--keep-days DAYS] [--dry-run]",
          "Delete old backups", .is_local = true, .examples = "prune backups/* --keep 3 --dry-run",
          OPTIONS (STRING ("keep", "N", s_options.keep,
-                          "Keep the newest N backups that contain entries (default: 7)"),
+                          "Keep the newest N intact, non-empty backups of each cluster (default: 7)"),
                   STRING ("keep-days", "DAYS", s_options.keep_days,
                           "Keep every backup that is younger than this (default: 14)"),
                   FLAG ("dry-run", s_options.dry_run, "Print what would be done, and change nothing")))
@@ -170,7 +222,8 @@ COMMAND (prune, HELP_MAPS + 11, 1, -1, "DIR... [--keep N] [--keep-days DAYS] [--
         else if (!s_is_duplicate (candidates, count))
             count++;
     }
-    ok = s_delete_expired (tool, candidates, count, keep, keep_days) && ok;
+    s_choose (tool, candidates, count, keep, keep_days);
+    ok = s_delete_expired (tool, candidates, count) && ok;
     free (candidates);
     return ok ? EXIT_DONE : EXIT_PARTLY;
 }
