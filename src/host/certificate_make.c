@@ -10,6 +10,7 @@
 
 #ifdef HAVE_OPENSSL
 
+#    include <arpa/inet.h>
 #    include <openssl/err.h>
 #    include <openssl/pem.h>
 #    include <openssl/rand.h>
@@ -122,6 +123,67 @@ s_add (EVP_PKEY *pair, const char *names, buf_t *out, buf_t *why)
     return good || s_fail (why);
 }
 
+static X509 *
+s_read_next (BIO *bio)
+{
+    X509 *certificate = bio ? PEM_read_bio_X509 (bio, NULL, NULL, NULL) : NULL;
+    ERR_clear_error (); // The end of the text counts as an error
+    return certificate;
+}
+
+//  True if one of the certificates in this PEM text lists exactly this name.
+static bool
+s_lists (bytes_t text, GENERAL_NAME *name)
+{
+    BIO *bio = BIO_new_mem_buf (text.data, (int) text.size);
+    bool found = false;
+    for (X509 *certificate; !found && (certificate = s_read_next (bio)); X509_free (certificate)) {
+        GENERAL_NAMES *names = X509_get_ext_d2i (certificate, NID_subject_alt_name, NULL, NULL);
+        for (int at = 0; !found && at < sk_GENERAL_NAME_num (names); at++)
+            found = GENERAL_NAME_cmp (sk_GENERAL_NAME_value (names, at), name) == 0;
+        GENERAL_NAMES_free (names);
+    }
+    BIO_free (bio);
+    return found;
+}
+
+//  Converts a host to the form of s_write_name. Returns false for other names, such as email addresses.
+static bool
+s_convert_name (const GENERAL_NAME *host, char name[S_NAME_MAX])
+{
+    if (host->type != GEN_DNS && host->type != GEN_IPADD)
+        return false;
+    const ASN1_STRING *value = host->type == GEN_DNS ? host->d.dNSName : host->d.iPAddress;
+    const unsigned char *data = ASN1_STRING_get0_data (value);
+    int size = ASN1_STRING_length (value);
+    if (host->type == GEN_DNS)
+        return size > 0 && snprintf (name, S_NAME_MAX, "DNS:%.*s", size, (const char *) data) < S_NAME_MAX
+               && !strchr (name, ',');
+    snprintf (name, S_NAME_MAX, "IP:");
+    return (size == 4 || size == 16)
+           && inet_ntop (size == 4 ? AF_INET : AF_INET6, data, name + 3, S_NAME_MAX - 3);
+}
+
+//  Appends a certificate for each host in `previous` that has none in `out` yet.
+static bool
+s_add_previous (EVP_PKEY *pair, bytes_t previous, buf_t *out, buf_t *why)
+{
+    BIO *bio = previous.size ? BIO_new_mem_buf (previous.data, (int) previous.size) : NULL;
+    bool good = true;
+    for (X509 *certificate; good && (certificate = s_read_next (bio)); X509_free (certificate)) {
+        GENERAL_NAMES *hosts = X509_get_ext_d2i (certificate, NID_subject_alt_name, NULL, NULL);
+        for (int at = 0; good && at < sk_GENERAL_NAME_num (hosts); at++) {
+            char name[S_NAME_MAX];
+            GENERAL_NAME *host = sk_GENERAL_NAME_value (hosts, at);
+            if (s_convert_name (host, name) && !s_lists (buf_bytes (out), host))
+                good = s_add (pair, name, out, why);
+        }
+        GENERAL_NAMES_free (hosts);
+    }
+    BIO_free (bio);
+    return good;
+}
+
 bool
 certificate_is_possible (void)
 {
@@ -129,7 +191,19 @@ certificate_is_possible (void)
 }
 
 bool
-certificate_make (const char *endpoints, buf_t *certificate, buf_t *key, buf_t *why)
+certificate_has_authority (bytes_t text)
+{
+    BIO *bio = text.size ? BIO_new_mem_buf (text.data, (int) text.size) : NULL;
+    X509 *first = s_read_next (bio);
+    bool has_authority = first
+                         && X509_NAME_cmp (X509_get_subject_name (first), X509_get_issuer_name (first)) != 0;
+    X509_free (first);
+    BIO_free (bio);
+    return has_authority;
+}
+
+bool
+certificate_make (const char *endpoints, bytes_t previous, buf_t *certificate, buf_t *key, buf_t *why)
 {
     EVP_PKEY *pair = EVP_EC_gen ("P-256");
     BIO *bio = BIO_new (BIO_s_mem ());
@@ -145,6 +219,7 @@ certificate_make (const char *endpoints, buf_t *certificate, buf_t *key, buf_t *
                && (!*name || s_add (pair, name, certificate, why));
         at += size + (at[size] == ',');
     }
+    good = good && s_add_previous (pair, previous, certificate, why);
     EVP_PKEY_free (pair);
     return good;
 }
@@ -158,9 +233,17 @@ certificate_is_possible (void)
 }
 
 bool
-certificate_make (const char *endpoints, buf_t *certificate, buf_t *key, buf_t *why)
+certificate_has_authority (bytes_t text)
+{
+    (void) text;
+    return false;
+}
+
+bool
+certificate_make (const char *endpoints, bytes_t previous, buf_t *certificate, buf_t *key, buf_t *why)
 {
     (void) endpoints;
+    (void) previous;
     (void) certificate;
     (void) key;
     return text_fail (why, "this build of zgrid does not support TLS");

@@ -19,9 +19,14 @@ certificate_is_wildcard (const char *host)
 }
 
 //  Makes a key and its certificates in PEM format: one for localhost, and one for each entry of `endpoints`,
-//  a comma-separated list of endpoints and of wildcards such as *.example.com. Wipe the key afterwards. On
-//  failure, `why` has the reason.
+//  a comma-separated list of endpoints and of wildcards such as *.example.com. The hosts of the certificates
+//  in `previous`, which is PEM text or empty, are covered too. Wipe the key afterwards. On failure, `why` has
+//  the reason.
 bool
-    certificate_make (const char *endpoints, buf_t *certificate, buf_t *key, buf_t *why);
+certificate_make (const char *endpoints, bytes_t previous, buf_t *certificate, buf_t *key, buf_t *why);
+
+//  True if the first certificate in this PEM text was signed by a certificate authority.
+bool
+certificate_has_authority (bytes_t text);
 
 #endif

@@ -14,6 +14,9 @@
 #include "base/text.h"
 #include "sync_name.h"
 
+#define COPIES_MAX 100000
+#define COPY_SIZE_MAX (1 << 20)
+
 static bool
 s_refuse (buf_t *why, const char *file, const char *sentence)
 {
@@ -135,6 +138,48 @@ secret_file_create (const char *file, bytes_t text, buf_t *why)
     return true;
 }
 
+//  Creates a file with the owner and mode of another one.
+static bool
+s_create_like (const char *file, const struct stat *model, bytes_t text, buf_t *why)
+{
+    int number = open (file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    if (number < 0)
+        return s_refuse (why, file, strerror (errno));
+    //  The owner first: a change of it may take mode bits away
+    if (fchown (number, model->st_uid, model->st_gid) != 0 || fchmod (number, model->st_mode & 07777) != 0) {
+        s_refuse (why, file, strerror (errno));
+        close (number);
+        unlink (file);
+        return false;
+    }
+    return s_write (number, file, text) || s_refuse (why, file, strerror (errno));
+}
+
+bool
+secret_file_keep_copy (const char *file, buf_t *copy, buf_t *why)
+{
+    struct stat about;
+    unsigned number = 0;
+    do {
+        if (++number > COPIES_MAX)
+            return s_refuse (why, file, "cannot keep another copy; delete the copies that end in .old.N");
+        buf_reset (copy);
+        text_printf (copy, "%s.old.%u", file, number);
+        buf_add (copy, "", 1);
+        if (copy->failed)
+            return s_refuse (why, file, strerror (ENOMEM));
+    } while (lstat ((const char *) copy->data, &about) == 0);
+    if (stat (file, &about) != 0)
+        return s_refuse (why, file, strerror (errno));
+    const char *path = (const char *) copy->data;
+    buf_t text = BUF_INIT;
+    bool good = public_file_read (file, COPY_SIZE_MAX, &text, why)
+                && s_create_like (path, &about, buf_bytes (&text), why)
+                && (sync_name (path) || s_refuse (why, path, strerror (errno)));
+    secret_file_forget (&text);
+    return good;
+}
+
 bool
 secret_file_replace (const char *file, bytes_t text, buf_t *why)
 {
@@ -145,18 +190,8 @@ secret_file_replace (const char *file, bytes_t text, buf_t *why)
     if (stat (file, &about) != 0)
         return s_refuse (why, file, strerror (errno));
     unlink (next); // Left by a process that was killed
-    int number = open (next, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
-    if (number < 0)
-        return s_refuse (why, next, strerror (errno));
-    //  The owner first: a change of it may take mode bits away
-    if (fchown (number, about.st_uid, about.st_gid) != 0 || fchmod (number, about.st_mode & 07777) != 0) {
-        s_refuse (why, next, strerror (errno));
-        close (number);
-        unlink (next);
+    if (!s_create_like (next, &about, text, why))
         return false;
-    }
-    if (!s_write (number, next, text))
-        return s_refuse (why, next, strerror (errno));
     if (rename (next, file) != 0) {
         s_refuse (why, file, strerror (errno));
         unlink (next);

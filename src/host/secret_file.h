@@ -27,4 +27,9 @@ bool
 bool
     secret_file_replace (const char *file, bytes_t text, buf_t *why);
 
+//  Copies a file that is about to be replaced to FILE.old.N, with the same owner and mode. N is the first
+//  unused number, so an earlier copy is never overwritten. `copy` receives the path, as a C string.
+bool
+secret_file_keep_copy (const char *file, buf_t *copy, buf_t *why);
+
 #endif

@@ -31,6 +31,7 @@
 #define S_CLIENT_PORT "3320"
 #define S_PEER_PORT "3330"
 #define S_GROUP "zgrid"
+#define S_CERTIFICATES_MAX (1 << 20) // Bytes
 
 static struct {
     bool password, z85;
@@ -100,6 +101,19 @@ s_create_shared (buf_t *why, const char *path, bytes_t text)
     if (!group || (chown (path, 0, group->gr_gid) == 0 && chmod (path, 0640) == 0))
         return true;
     return text_fail (why, "%s: %s", path, strerror (errno));
+}
+
+//  Every command calls this before it replaces a secret. It does nothing if the file does not exist.
+static bool
+s_keep_copy (const tool_t *self, buf_t *why, const char *path)
+{
+    buf_t copy = BUF_INIT;
+    bool good = access (path, F_OK) != 0 || secret_file_keep_copy (path, &copy, why);
+    if (good && copy.size)
+        tool_warn (self, "the previous %s is kept as %s; delete that copy when you no longer need it", path,
+                   (const char *) copy.data);
+    buf_clear (&copy);
+    return good;
 }
 
 static bool
@@ -177,12 +191,15 @@ s_write_file (buf_t *why, const char *path, bytes_t text)
                                     : s_create_shared (why, path, text);
 }
 
-//  Writes a new key, with certificates for the endpoints and for any wildcards in `members` (or NULL).
+//  Writes a new key, with certificates for the endpoints and for any wildcards in `members`. If that is
+//  NULL, the hosts of the current certificates stay covered.
 static bool
-s_write_certificate (buf_t *why, const char *folder, const char *endpoints, const char *members)
+s_write_certificate (const tool_t *self, buf_t *why, const char *folder, const char *endpoints,
+                     const char *members)
 {
     char path[S_PATH_MAX], key_path[S_PATH_MAX];
-    buf_t hosts = BUF_INIT, certificate = BUF_INIT, key = BUF_INIT;
+    buf_t hosts = BUF_INIT, previous = BUF_INIT, certificate = BUF_INIT, key = BUF_INIT;
+    bool keeps_hosts = !members;
     text_printf (&hosts, "%s", endpoints);
     for (size_t size; members && *members; members += size + (members[size] == ',')) {
         size = strcspn (members, ",");
@@ -192,7 +209,12 @@ s_write_certificate (buf_t *why, const char *folder, const char *endpoints, cons
     buf_add (&hosts, "", 1);
     buf_reserve (&key, 4096); // A growing buffer would leave copies
     bool good = s_path (why, path, folder, "tls.crt", "") && s_path (why, key_path, folder, "tls.key", "")
-                && !hosts.failed && certificate_make ((const char *) hosts.data, &certificate, &key, why)
+                && (access (path, F_OK) != 0 || public_file_read (path, S_CERTIFICATES_MAX, &previous, why))
+                && !hosts.failed
+                && certificate_make ((const char *) hosts.data,
+                                     keeps_hosts ? buf_bytes (&previous) : bytes_of (NULL, 0), &certificate,
+                                     &key, why)
+                && s_keep_copy (self, why, key_path) && s_keep_copy (self, why, path)
                 && s_write_file (why, key_path, buf_bytes (&key))
                 && s_write_file (why, path, buf_bytes (&certificate));
     //  Clients get a copy
@@ -200,6 +222,12 @@ s_write_certificate (buf_t *why, const char *folder, const char *endpoints, cons
         text_printf (why, "%s: %s", path, strerror (errno));
         good = false;
     }
+    if (good && certificate_has_authority (buf_bytes (&previous)))
+        tool_warn (self,
+                   "%s was issued by a certificate authority and is now self-signed, so clients that trust "
+                   "only that authority will reject it; to undo this, rename both copies back",
+                   path);
+    secret_file_forget (&previous); // Some users keep the key in the same file
     buf_clear (&hosts);
     buf_clear (&certificate);
     secret_file_forget (&key);
@@ -212,7 +240,7 @@ s_tls (tool_t *self, const char *folder)
     buf_t why = BUF_INIT;
     char endpoints[KEYS_ENDPOINTS_MAX + 1];
     if (!s_find_endpoints (&why, endpoints)
-        || !s_write_certificate (&why, folder, endpoints, s_options.members))
+        || !s_write_certificate (self, &why, folder, endpoints, s_options.members))
         return s_fail (self, &why);
     if (self->json)
         return tool_print_json (json_pack ("{s:s}", "folder", folder));
@@ -226,8 +254,8 @@ s_tls (tool_t *self, const char *folder)
 //  new
 
 static bool
-s_write_folder (buf_t *why, const char *folder, const cluster_keys_t *keys, const client_key_t *admin,
-                const char *members)
+s_write_folder (const tool_t *self, buf_t *why, const char *folder, const cluster_keys_t *keys,
+                const client_key_t *admin)
 {
     char path[S_PATH_MAX], hex[KEYS_HEX_MAX];
     buf_t text = BUF_INIT;
@@ -249,7 +277,7 @@ s_write_folder (buf_t *why, const char *folder, const cluster_keys_t *keys, cons
     //  A certificate that is there already may be one that others have signed
     return good && s_path (why, path, folder, "tls.crt", "")
            && (!certificate_is_possible () || access (path, F_OK) == 0
-               || s_write_certificate (why, folder, admin->endpoints, members));
+               || s_write_certificate (self, why, folder, admin->endpoints, s_options.members));
 }
 
 //  Reads the hosts that clients connect to: how many, and cluster.seeds from them. 0: their ports differ, so
@@ -351,8 +379,7 @@ s_new (tool_t *self, const char *folder)
     }
     //  With a wildcard, the other hosts are not the complete list that cluster.seeds and cluster.expect need.
     bool lists_members = s_options.members && !strstr (s_options.members, "*.");
-    good = good && s_make_folder (&why, folder, 0755)
-           && s_write_folder (&why, folder, &keys, &admin, s_options.members)
+    good = good && s_make_folder (&why, folder, 0755) && s_write_folder (self, &why, folder, &keys, &admin)
            && s_write_client (&why, path, &admin)
            && (!lists_members || s_write_settings (&why, folder, admin.endpoints, settings));
     sodium_memzero (&keys, sizeof keys);
@@ -391,7 +418,7 @@ s_rotate (const tool_t *self, const char *folder)
     if (good) {
         keys.member_count = 1;
         key_pair_new (&keys.member[0], &half);
-        good = s_replace_cluster (&why, path, &keys);
+        good = s_keep_copy (self, &why, path) && s_replace_cluster (&why, path, &keys);
     }
     sodium_memzero (&keys, sizeof keys);
     if (!good)
@@ -407,7 +434,7 @@ s_rotate (const tool_t *self, const char *folder)
 
 //  Adds a second server key, or drops the first one. False: see why.
 static bool
-s_change_servers (buf_t *why, const char *path, cluster_keys_t *keys, bool adds)
+s_change_servers (const tool_t *self, buf_t *why, const char *path, cluster_keys_t *keys, bool adds)
 {
     public_key_t half;
     if (adds == (keys->server_count == KEYS_TWO))
@@ -420,7 +447,7 @@ s_change_servers (buf_t *why, const char *path, cluster_keys_t *keys, bool adds)
     else
         keys->server[0] = keys->server[1];
     keys->server_count = adds ? KEYS_TWO : 1;
-    return s_replace_cluster (why, path, keys);
+    return (adds || s_keep_copy (self, why, path)) && s_replace_cluster (why, path, keys);
 }
 
 static int
@@ -431,7 +458,7 @@ s_server_step (const tool_t *self, const char *folder, bool adds)
     cluster_keys_t keys;
     public_key_t newest;
     bool good = s_path (&why, path, folder, "cluster.key", "") && s_read_cluster (&why, path, &keys)
-                && s_change_servers (&why, path, &keys, adds);
+                && s_change_servers (self, &why, path, &keys, adds);
     if (good)
         keys_public (&keys.server[keys.server_count - 1], &newest);
     sodium_memzero (&keys, sizeof keys);

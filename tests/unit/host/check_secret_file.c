@@ -63,6 +63,25 @@ TEST (a_secret_is_written_for_its_owner_and_never_over_another)
     ck_assert (s_says ("is larger than 4 bytes"));
 }
 
+TEST (a_copy_never_overwrites_an_earlier_one)
+{
+    static const char *const texts[] = { "one", "two" };
+    buf_t copies[2] = { BUF_INIT, BUF_INIT };
+    ck_assert (!secret_file_keep_copy (s_file, &copies[0], &s_why));
+    ck_assert (secret_file_create (s_file, bytes_str (""), &s_why));
+    for (size_t at = 0; at < 2; at++) {
+        ck_assert (secret_file_replace (s_file, bytes_str (texts[at]), &s_why));
+        ck_assert (secret_file_keep_copy (s_file, &copies[at], &s_why));
+    }
+    for (size_t at = 0; at < 2; at++) {
+        ck_assert (secret_file_read ((const char *) copies[at].data, 100, &s_text, &s_why));
+        ck_assert (bytes_equal (buf_bytes (&s_text), bytes_str (texts[at])));
+        secret_file_forget (&s_text);
+        unlink ((const char *) copies[at].data);
+        buf_clear (&copies[at]);
+    }
+}
+
 TEST (a_file_that_others_can_access_is_refused)
 {
     ck_assert (secret_file_create (s_file, bytes_str ("one"), &s_why));
