@@ -40,7 +40,7 @@ zgrid_SOURCES = \
     src/cmd/zgrid/zgrid-activity.c src/cmd/zgrid/zgrid-admin.c src/cmd/zgrid/zgrid-all-stats.c src/cmd/zgrid/zgrid-check.c \
     src/cmd/zgrid/zgrid-cluster.c src/cmd/zgrid/zgrid-commands.c src/cmd/zgrid/zgrid-complete.c \
     src/cmd/zgrid/zgrid-context.c src/cmd/zgrid/zgrid-dead-letters.c src/cmd/zgrid/zgrid-demo.c \
-    src/cmd/zgrid/zgrid-descendants.c src/cmd/zgrid/zgrid-supervisor.c \
+    src/cmd/zgrid/zgrid-descendants.c src/cmd/zgrid/zgrid-durability.c src/cmd/zgrid/zgrid-supervisor.c \
     src/cmd/zgrid/zgrid-entries.c src/cmd/zgrid/zgrid-events.c src/cmd/zgrid/zgrid-get-collection.c \
     src/cmd/zgrid/zgrid-help.c src/cmd/zgrid/zgrid-input-lines.c src/cmd/zgrid/zgrid-json.c src/cmd/zgrid/zgrid-keys.c \
     src/cmd/zgrid/zgrid-locks.c src/cmd/zgrid/zgrid-map-impact.c src/cmd/zgrid/zgrid-map-list.c src/cmd/zgrid/zgrid-map.c \

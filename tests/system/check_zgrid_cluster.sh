@@ -182,7 +182,7 @@ does 0 'did set copies 3' set copies 3
 does 0 'did set copies 3' set replicas 3
 does 0 'did set on_lost wipe' set on_lost wipe
 does 0 'did set voters 5' set voters 5
-does 0 'did map near mode ap min_sync 1' map create near --mode ap
+does 0 'did map near mode ap' map create near --mode ap
 does 0 'did map two mode cp min_sync 2' map create two --min-sync 2
 warns 'did map two ttl 10000 idle 300000 max_bytes 67108864 events put,evict' \
     map set two ttl 10s idle 5m max_bytes 64M events evict,put

@@ -12,6 +12,7 @@
 #include "store/entry.h"
 #include "cmd/zgrid/zgrid-all-stats.h"
 #include "cmd/zgrid/zgrid-cluster.h"
+#include "cmd/zgrid/zgrid-durability.h"
 #include "zgrid-restore.h"
 
 //  The entries that will be restored. The memory is a lower bound, so a backup that fits is never refused.
@@ -191,6 +192,18 @@ s_warn_about_hidden (const tool_t *tool, const restore_plan_t *plan)
     }
 }
 
+//  Restoring a whole cluster replaces the settings of the maps that have already been declared in it.
+static void
+s_warn_about_weakening (const tool_t *tool, const restore_plan_t *plan, json_t *saved)
+{
+    JSON_EACH (declared, json_object_get (plan->cluster, "maps"))
+        if (s_is_named (saved, cluster_text (declared, "name"))) {
+            map_settings_t before = map_settings_of (declared), after = map_settings_of (saved);
+            after.protected |= before.protected; // Such a map makes the restore fail instead
+            durability_warn_weakened (tool, cluster_text (declared, "name"), &before, &after);
+        }
+}
+
 //  Reads the map settings in the backup. `entries` is the current size of the map that --map names. Returns
 //  true if any map will evict entries.
 static bool
@@ -207,6 +220,8 @@ s_read_settings (const tool_t *tool, restore_plan_t *plan, s_contents_t *content
             saved_order = order;
             contents->found = true;
         }
+        if (!tool->map_explicit)
+            s_warn_about_weakening (tool, plan, map);
         if (!tool->map_explicit || map == saved)
             json_array_append (maps, map);
         json_decref (map);

@@ -7,6 +7,7 @@
 
 #include "zgrid-all-stats.h"
 #include "zgrid-cluster.h"
+#include "zgrid-durability.h"
 #include "zgrid-removal.h"
 #include "zgrid-commands.h"
 
@@ -84,7 +85,7 @@ COMMAND (set, HELP_ADMIN + 2, 2, 2, "copies N | set name NAME | set on_lost refu
          .examples = "set copies 3")
 {
     const char *name = tool->operands[0], *value = tool->operands[1];
-    int64_t number;
+    int64_t number = 0;
     if (strcmp (name, "replicas") == 0)
         name = "copies";
     if (strcmp (name, "copies") == 0 || strcmp (name, "voters") == 0) {
@@ -95,7 +96,14 @@ COMMAND (set, HELP_ADMIN + 2, 2, 2, "copies N | set name NAME | set on_lost refu
         if (strcmp (value, "refuse") && strcmp (value, "wipe"))
             return tool_complain (tool, "on_lost must be refuse or wipe, not %s", value);
     }
+    int status;
+    json_auto_t *before = cluster_fetch (tool->client, tool->map, NULL, &status);
     int code = cluster_carry_out (tool, (const char *[]) { "set", name, value }, 3);
+    if (code == EXIT_DONE && strcmp (name, "copies") == 0)
+        durability_warn_copies (tool, before, number);
+    if (code == EXIT_DONE && strcmp (name, "on_lost") == 0 && strcmp (value, "wipe") == 0
+        && strcmp (cluster_text (before, "on_lost"), "refuse") == 0)
+        tool_warn (tool, "a partition that loses all its replicas will now restart empty, in every map");
     if (code == EXIT_DONE && strcmp (name, "name") == 0)
         fputs ("hint: set the same cluster.name on every member before its next restart\n", stderr);
     return code;

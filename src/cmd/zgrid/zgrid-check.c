@@ -9,6 +9,7 @@
 #include "stats/warnings.h"
 #include "zgrid-cluster.h"
 #include "zgrid-commands.h"
+#include "zgrid-durability.h"
 #include "zgrid-plugin.h"
 #include "zgrid-progress.h"
 
@@ -341,5 +342,6 @@ COMMAND (safe, HELP_STATE + 9, 0, 0, "[--orderly] [--capacity]",
     if (!reasons)
         return tool_fail (tool, ZGRID_NOMEM, NULL);
     yes = yes && !(s_options.capacity && json_array_size (reasons));
+    durability_warn_stop (tool, tree);
     return s_answer (tool, "safe", yes, reasons);
 }

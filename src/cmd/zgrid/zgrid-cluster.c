@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/map_settings_text.h"
 #include "wire/slot.h"
 
 #define TRIES 3 // A member can restart again between two requests
@@ -132,6 +133,27 @@ cluster_text_at (json_t *array, size_t index)
 {
     const char *text = json_string_value (json_array_get (array, index));
     return text && *text ? text : "-";
+}
+
+uint64_t
+map_setting_value (json_t *map, unsigned number)
+{
+    json_t *value = json_object_get (map, map_settings_list[number].name);
+    uint64_t read = map_settings_list[number].usual;
+    if (json_is_integer (value))
+        read = (uint64_t) json_integer_value (value);
+    else if (json_is_string (value))
+        map_setting_read (number, bytes_str (json_string_value (value)), &read);
+    return read;
+}
+
+map_settings_t
+map_settings_of (json_t *map)
+{
+    map_settings_t settings = { .name = "" };
+    for (unsigned number = 0; number < MAP_SETTINGS; number++)
+        map_settings_put (&settings, number, map_setting_value (map, number));
+    return settings;
 }
 
 partition_key_t *

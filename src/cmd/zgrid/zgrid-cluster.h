@@ -3,6 +3,7 @@
 #ifndef ZGRID_CLUSTER_H_INCLUDED
 #define ZGRID_CLUSTER_H_INCLUDED
 
+#include "cluster/view.h"
 #include "zgrid-tool.h"
 
 #define TOOL_SCAN_LANES 64 // The partitions whose keys an iterator lists in one round trip
@@ -41,6 +42,10 @@ map_is_internal (zgrid_bytes_t name);
 //  A setting of a map in that reply, by its number in map_setting.def.
 uint64_t
     map_setting_value (json_t *map, unsigned number);
+
+//  All settings of such a map, without its name.
+map_settings_t
+map_settings_of (json_t *map);
 
 //  Sends an operator's request: an array of words. Returns ZGRID_OK, and the reply's text in `entry`; or
 //  another status for tool_fail.

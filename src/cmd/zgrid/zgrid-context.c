@@ -167,6 +167,19 @@ s_list (const tool_t *self, json_t *all)
     return EXIT_DONE;
 }
 
+//  Adding a context again for the same cluster keeps the fields that the command does not name. Those of a
+//  context for another cluster are dropped, because they could send commands to the wrong place.
+static void
+s_carry_over (const tool_t *self, const char *name, json_t *previous, json_t *added)
+{
+    const char *identity = self->endpoint ? "server" : "key";
+    if (json_equal (json_object_get (previous, identity), json_object_get (added, identity)))
+        json_object_update_missing (added, previous);
+    else
+        tool_warn (self, "context %s had another %s, so all its previous settings are replaced", name,
+                   identity);
+}
+
 //  Changes the contexts. Returns the exit code; -1: they are to be written.
 static int
 s_change (const tool_t *self, json_t *all, const char *word, const char *name)
@@ -189,9 +202,11 @@ s_change (const tool_t *self, json_t *all, const char *word, const char *name)
         free (key);
         if (self->map_named)
             json_object_set_new (added, "map", json_string (self->map));
+        if (known)
+            s_carry_over (self, name, json_object_get (contexts, name), added);
         bool good = json_object_set_new (contexts, name, added) == 0;
         //  The first one is used from then on
-        if (good && !current && json_object_size (contexts) == 1)
+        if (good && !known && !current && json_object_size (contexts) == 1)
             good = json_object_set_new (all, "current", json_string (name)) == 0;
         return good ? -1 : tool_complain (self, "the name is not valid UTF-8: %s", name);
     }

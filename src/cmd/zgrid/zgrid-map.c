@@ -7,9 +7,12 @@
 #include "cluster/map_change.h"
 #include "zgrid-cluster.h"
 #include "zgrid-commands.h"
+#include "zgrid-durability.h"
 #include "zgrid-map-impact.h"
 #include "zgrid-removal.h"
 #include "zgrid-text-table.h"
+
+#define LEVEL_OF_0_5 5 // The newest format level at which a coordinator can run release 0.5
 
 static struct {
     bool yes, all;
@@ -18,18 +21,6 @@ static struct {
 
 //  ------------------------------------------------------------------------------------------------
 //  Showing
-
-uint64_t
-map_setting_value (json_t *map, unsigned number)
-{
-    json_t *value = json_object_get (map, map_settings_list[number].name);
-    uint64_t read = map_settings_list[number].usual;
-    if (json_is_integer (value))
-        read = (uint64_t) json_integer_value (value);
-    else if (json_is_string (value))
-        map_setting_read (number, bytes_str (json_string_value (value)), &read);
-    return read;
-}
 
 static json_t *
 s_map_json (json_t *map)
@@ -181,11 +172,9 @@ s_predict (json_t *cluster, const char *const *words, size_t count, map_settings
     bytes_t pairs[2 * MAP_SETTINGS];
     char why[MAP_SENTENCE_MAX];
     json_t *map = s_declared (cluster, words[1]);
-    *before = (map_settings_t) { .name = "" };
+    *before = map_settings_of (map);
     if (json_object_get (map, "mode"))
         snprintf (before->name, sizeof before->name, "%s", words[1]);
-    for (unsigned number = 0; number < MAP_SETTINGS; number++)
-        map_settings_put (before, number, map_setting_value (map, number));
     json_decref (map);
     for (size_t at = 2; at < count; at++)
         pairs[at - 2] = bytes_str (words[at]);
@@ -201,15 +190,19 @@ s_apply (tool_t *self, const char *const *words, size_t count)
 {
     int status;
     map_settings_t before, after;
-    json_t *cluster = cluster_fetch (self->client, self->map, NULL, &status);
+    json_auto_t *cluster = cluster_fetch (self->client, self->map, NULL, &status);
     bool is_valid = s_predict (cluster, words, count, &before, &after);
     //  A map with entries cannot change its mode.
     if (is_valid && before.mode == after.mode
         && map_impact_announce (self, cluster, words[1], &before, &after))
         removal_count_down (s_options.yes, NULL, NULL);
-    json_decref (cluster);
     int code = cluster_carry_out (self, words, count);
-    for (unsigned number = 0; is_valid && code == EXIT_DONE && number < MAP_SETTINGS; number++) {
+    if (!is_valid || code != EXIT_DONE)
+        return code;
+    durability_warn_weakened (self, words[1], &before, &after);
+    if (after.min_sync > before.min_sync)
+        durability_warn_min_sync (self, cluster, words[1], &after);
+    for (unsigned number = 0; number < MAP_SETTINGS; number++) {
         char text[MAP_SENTENCE_MAX];
         if (map_setting_has_no_effect (&after, number))
             tool_warn (self, "%s has no effect, because %s is an AP map; use a CP map if you need it",
@@ -240,6 +233,35 @@ s_set (tool_t *self, const char *name, const char *const *pairs, int count)
     return s_apply (self, words, 2 + (size_t) count);
 }
 
+static int
+s_reset (tool_t *self, const char *name)
+{
+    int status;
+    json_auto_t *cluster = cluster_fetch (self->client, self->map, NULL, &status);
+    json_auto_t *map = s_declared (cluster, name);
+    map_settings_t before = map_settings_of (map), after = before;
+    map_settings_reset (&after);
+    int code = cluster_carry_out (self, (const char *[]) { "map", name, "reset" }, 3);
+    if (code != EXIT_DONE)
+        return code;
+    durability_warn_weakened (self, name, &before, &after);
+    if (after.min_sync == 1)
+        return code;
+    //  A coordinator of release 0.5 resets the min_sync of a protected map too, so it is set again.
+    char text[MAP_WORD_MAX];
+    zgrid_entry_t reply;
+    const char *words[] = { "map", name, "min_sync",
+                            map_setting_print (MAP_SETTING_min_sync, after.min_sync, text) };
+    status = cluster_number (cluster, "level") > LEVEL_OF_0_5 ? ZGRID_OK
+                                                              : cluster_order (self, words, 4, &reply);
+    tool_warn (self,
+               status == ZGRID_OK
+                   ? "map %s keeps min_sync %s, because it is protected; use `zgrid map set` to change that"
+                   : "map %s may have lost its min_sync of %s; check it with `zgrid map show`",
+               name, text);
+    return code;
+}
+
 COMMAND (map, HELP_ADMIN + 3, 1, -1,
          "create MAP [--mode cp|ap] [--min-sync N] | map set MAP SETTING VALUE... [--yes] | map reset MAP |"
          " map revert MAP | map list [--all] | map show MAP",
@@ -261,13 +283,16 @@ COMMAND (map, HELP_ADMIN + 3, 1, -1,
     if (s_options.yes && strcmp (verb, "set") != 0)
         return tool_complain (tool, "--yes is only valid with map set");
     if (create && one) {
+        //  The mode is always sent, so that asking for a CP map fails if the map is AP. It never changes.
         const char *pairs[] = { "mode", s_options.mode ? s_options.mode : "cp", "min_sync",
-                                s_options.min_sync ? s_options.min_sync : "1" };
-        return s_set (tool, name, pairs, 4);
+                                s_options.min_sync };
+        return s_set (tool, name, pairs, s_options.min_sync ? 4 : 2);
     }
     if (strcmp (verb, "set") == 0 && tool->operand_count > 3)
         return s_set (tool, name, tool->operands + 2, tool->operand_count - 2);
-    if ((strcmp (verb, "reset") == 0 || strcmp (verb, "revert") == 0) && one)
+    if (strcmp (verb, "reset") == 0 && one)
+        return s_reset (tool, name);
+    if (strcmp (verb, "revert") == 0 && one)
         return cluster_carry_out (tool, (const char *[]) { "map", name, verb }, 3);
     if (strcmp (verb, "show") == 0 && one)
         return s_show (tool, name);

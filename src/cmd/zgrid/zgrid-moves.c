@@ -9,6 +9,7 @@
 #include "cluster/view.h"
 #include "zgrid-cluster.h"
 #include "zgrid-commands.h"
+#include "zgrid-durability.h"
 #include "zgrid-migration-progress.h"
 #include "zgrid-progress.h"
 #include "zgrid-text-table.h"
@@ -228,11 +229,14 @@ COMMAND (drain, HELP_ADMIN + 4, 1, 1, "MEMBER [--no-wait | --wait TIME] | drain 
     char why[512];
     if (s_has_twins (tree, drain.name, why, sizeof why))
         return s_print_result (tool, EXIT_NO, why);
-    bool stays = s_follow (&drain, tree) && !s_has_heir (tree, drain.id);
+    json_t *member = s_follow (&drain, tree);
+    bool stays = member && !s_has_heir (tree, drain.id);
     if (s_options.cancel)
         return cluster_carry_out (tool, (const char *[]) { "drain", drain.name, "cancel" }, 3);
     if (stays)
         return s_print_result (tool, EXIT_NO, "no other member can take over its data");
+    if (member && !cluster_flag (member, "witness"))
+        durability_warn_drain (tool, tree, drain.id);
     const char *words[] = { "drain", drain.name };
     if (s_options.no_wait)
         return cluster_carry_out (tool, words, 2);

@@ -47,6 +47,20 @@ map_change_is_allowed (const map_settings_t *before, const map_settings_t *after
     return true;
 }
 
+const char *
+map_change_weakening (const map_settings_t *before, const map_settings_t *after, unsigned number)
+{
+    if (number == MAP_SETTING_protected && before->protected && !after->protected)
+        return "the map can be emptied or replaced";
+    if (after->mode == MAP_AP)
+        return NULL;
+    if (number == MAP_SETTING_min_sync && after->min_sync < before->min_sync)
+        return "writes are acknowledged with fewer replicas";
+    if (number == MAP_SETTING_policy && before->policy == MAP_POLICY_NONE && after->policy != MAP_POLICY_NONE)
+        return "its entries may be evicted";
+    return NULL;
+}
+
 uint64_t
 map_change_excess (const map_settings_t *settings, unsigned number, uint64_t entries, uint64_t bytes)
 {

@@ -17,6 +17,11 @@ map_change_is_stricter (const map_settings_t *before, const map_settings_t *afte
 bool
 map_change_is_allowed (const map_settings_t *before, const map_settings_t *after, char why[MAP_SENTENCE_MAX]);
 
+//  If the change to this setting weakens the map's safeguards, returns the consequence as a clause.
+//  Otherwise returns NULL.
+const char *
+map_change_weakening (const map_settings_t *before, const map_settings_t *after, unsigned number);
+
 //  Estimates by how many entries a map exceeds its max_entries or max_bytes, whichever `number` selects.
 //  `bytes` is the size of all keys and values.
 uint64_t

@@ -305,6 +305,7 @@ map_settings_reset (map_settings_t *self)
 {
     self->tracking = 0; // A gateway that still needs it turns it on again
     for (unsigned number = 0; number < MAP_SETTINGS; number++)
-        if (number != MAP_SETTING_mode && number != MAP_SETTING_protected)
+        if (number != MAP_SETTING_mode && number != MAP_SETTING_protected
+            && !(number == MAP_SETTING_min_sync && self->protected && self->mode == MAP_CP))
             map_settings_put (self, number, map_settings_list[number].usual);
 }

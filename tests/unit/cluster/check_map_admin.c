@@ -60,6 +60,19 @@ TEST (settings_of_maps_are_agreed_on_and_taken_back)
     ck_assert (s_settings ("a")->ttl == 0 && s_settings ("a")->mode == MAP_AP);
 }
 
+TEST (a_reset_keeps_the_min_sync_of_a_protected_map)
+{
+    grid_begin (&s_grid, 3);
+    const char *text;
+
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m min_sync 2 ttl 5 protected yes", &text), ZGRID_OK);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m reset", &text), ZGRID_OK);
+    ck_assert (s_settings ("m")->min_sync == 2 && s_settings ("m")->ttl == 0);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m protected no", &text), ZGRID_OK);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m reset", &text), ZGRID_OK);
+    ck_assert_uint_eq (s_settings ("m")->min_sync, 1);
+}
+
 TEST (an_ap_map_is_reverted_only_on_request)
 {
     grid_begin (&s_grid, 1);

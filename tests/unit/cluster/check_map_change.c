@@ -33,6 +33,21 @@ TEST (protection_allows_only_changes_that_keep_entries)
     }
 }
 
+TEST (a_map_is_weakened_by_losing_replicas_protection_or_its_ban_on_eviction)
+{
+    const map_settings_t strong = { .min_sync = 2, .protected = 1, .policy = MAP_POLICY_NONE, .ttl = 5 };
+    const map_settings_t weak = { .min_sync = 1, .policy = MAP_POLICY_LRU };
+    const map_settings_t ap = { .mode = MAP_AP, .min_sync = 1, .protected = 1, .policy = MAP_POLICY_LRU };
+    for (unsigned number = 0; number < MAP_SETTINGS; number++) {
+        bool weakens = number == MAP_SETTING_min_sync || number == MAP_SETTING_protected
+                       || number == MAP_SETTING_policy;
+        ck_assert ((map_change_weakening (&strong, &weak, number) != NULL) == weakens);
+        ck_assert_ptr_null (map_change_weakening (&weak, &strong, number));
+        ck_assert_ptr_null (map_change_weakening (&strong, &strong, number));
+        ck_assert_ptr_null (map_change_weakening (&strong, &ap, number));
+    }
+}
+
 TEST (excess_counts_the_entries_beyond_a_limit)
 {
     const map_settings_t map = { .max_entries = 10, .max_bytes = 1 << 20 };
