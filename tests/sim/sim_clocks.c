@@ -28,6 +28,7 @@ typedef struct {
     int64_t load_error; // The same for the time by which its disk was loaded
     unsigned reloads;
     uint64_t last_write;
+    int64_t step_at_stop; // The steps that its disk has recorded; later ones count as downtime
     bool loads_slowly;
     int64_t disk_error; // Shifts the deadlines that it loads, without anyone noticing
 } machine_t;
@@ -36,6 +37,9 @@ static struct {
     bool active;
     machine_t machines[SIM_SLOTS_MAX];
     uint64_t deadline; // The true time at which the keys expire
+    bool has_stepped;
+    int64_t step;      // How far all wall clocks have been stepped
+    unsigned schedule; // Of a scenario
     //  Random schedules
     uint32_t wrong_slot;
     int64_t delay; // A delayed clock reading can set a starting member's time back by this much
@@ -57,6 +61,13 @@ s_true_time (const sim_t *sim)
     return S_EPOCH + sim->now / 1000;
 }
 
+//  What a right wall clock shows.
+static uint64_t
+s_wall_time (const sim_t *sim)
+{
+    return s_true_time (sim) + (uint64_t) s_clocks.step;
+}
+
 int64_t
 clocks_error (const process_t *process)
 {
@@ -69,7 +80,7 @@ clocks_start (const process_t *process, bool returns)
     machine_t *machine = &s_clocks.machines[process->slot];
     if (!machine->reloads)
         machine->load_error = machine->error;
-    int64_t offset = (int64_t) (s_true_time (process->sim) - process_local (process)) + machine->load_error;
+    int64_t offset = (int64_t) (s_wall_time (process->sim) - process_local (process)) + machine->load_error;
     return (cluster_load_time_t) { returns ? machine->last_write : 0, offset, machine->reloads };
 }
 
@@ -77,7 +88,8 @@ uint64_t
 clocks_disk_time (const process_t *process, uint64_t present, uint64_t last_write)
 {
     const machine_t *machine = &s_clocks.machines[process->slot];
-    uint64_t assumed = present + (uint64_t) (machine->load_error + machine->disk_error);
+    int64_t missed_steps = s_clocks.step - machine->step_at_stop;
+    uint64_t assumed = present + (uint64_t) (machine->load_error + machine->disk_error + missed_steps);
     if (s_clocks.excused)
         return present;
     return assumed > last_write ? assumed : last_write;
@@ -100,7 +112,7 @@ clocks_turn (process_t *process)
         return true;
     sim_t *sim = process->sim;
     machine_t *machine = &s_clocks.machines[process->slot];
-    cluster_clock (process->cluster, process_local (process), s_true_time (sim) + (uint64_t) machine->error);
+    cluster_clock (process->cluster, process_local (process), s_wall_time (sim) + (uint64_t) machine->error);
     cluster_time_state_t state = cluster_time_state (process->cluster);
     int64_t error = machine->error - cluster_skew (process->cluster);
     //  The promise needs three voters. A view that a process has only read from its disk is no excuse.
@@ -113,8 +125,11 @@ clocks_turn (process_t *process)
         process_kill (process, machine->loads_slowly ? 8 * SIM_SECOND : 10000);
     } else if (state == CLUSTER_TIME_KNOWN) {
         machine->reloads = 0;
-        machine->last_write = s_true_time (sim);
-        if (!s_clocks.excused && (error > S_SLACK_MS || error < -S_SLACK_MS - s_clocks.delay))
+        machine->last_write = s_wall_time (sim);
+        machine->step_at_stop = s_clocks.step;
+        //  A step reaches the members with the next heartbeats, so their times are not checked then.
+        if (!s_clocks.excused && !s_clocks.has_stepped
+            && (error > S_SLACK_MS || error < -S_SLACK_MS - s_clocks.delay))
             sim_fail (sim, "n%" PRIu32 " uses a time that is off by %" PRId64 " ms", process->slot, error);
     }
     return state != CLUSTER_TIME_RELOAD;
@@ -365,15 +380,88 @@ s_wrong_deadlines (sim_t *sim)
     s_check_after (sim, 10);
 }
 
+//  ------------------------------------------------------------------------------------------------
+//  Steps of all clocks while a member is down
+
+static int64_t
+s_step_of_schedule (void)
+{
+    static const int64_t steps[] = { 2 * S_HOUR, -2 * S_HOUR, 6000, -6000, S_HOUR / 2 };
+    return steps[s_clocks.schedule % (sizeof steps / sizeof *steps)];
+}
+
+static void
+s_step_clocks (sim_t *sim, int64_t step)
+{
+    s_clocks.has_stepped = true;
+    s_clocks.step += step;
+    TRACE (sim, "all clocks are stepped to %" PRId64 " ms ahead", s_clocks.step);
+}
+
+//  The member leaves the in-sync sets, but misses no write.
+static void
+s_step_during_outage (sim_t *sim)
+{
+    process_kill (sim->at[s_clocks.schedule % S_MEMBERS], 10 * SIM_SECOND);
+    s_step_clocks (sim, s_step_of_schedule ());
+    s_check_after (sim, 15);
+}
+
+//  The member is back before anybody has missed it, and is still the primary of some partitions.
+static void
+s_step_during_short_restart (sim_t *sim)
+{
+    process_kill (sim->at[s_clocks.schedule % S_MEMBERS], 1000);
+    s_step_clocks (sim, s_step_of_schedule ());
+    s_check_after (sim, 10);
+}
+
+//  Only one member misses the step, but the others stop too before they can continue without it.
+static void
+s_step_between_stops (sim_t *sim)
+{
+    uint32_t first = s_clocks.schedule % S_MEMBERS;
+    process_kill (sim->at[first], 3 * SIM_SECOND);
+    s_step_clocks (sim, s_clocks.schedule % 2 ? 6000 : 2 * S_HOUR);
+    quiet_run (sim, sim->now + SIM_SECOND / 3);
+    for (uint32_t slot = 0; slot < S_MEMBERS; slot++)
+        if (slot != first)
+            process_kill (sim->at[slot], 3 * SIM_SECOND);
+    s_check_after (sim, 15);
+}
+
+//  Any member restarts for any time, with any step, and may miss more writes than the logs keep.
+static void
+s_random_steps (sim_t *sim)
+{
+    static const uint64_t downtimes[] = { 1000, SIM_SECOND, 8 * SIM_SECOND };
+    for (unsigned round = 0; round < S_STEPS / 2 && !sim->failed; round++) {
+        uint64_t downtime = downtimes[chance_below (&sim->chance, sizeof downtimes / sizeof *downtimes)];
+        process_kill (sim->at[chance_below (&sim->chance, S_MEMBERS)], downtime);
+        s_step_clocks (sim, s_random_error (sim));
+        for (unsigned left = chance_below (&sim->chance, 2) * 10 * S_KEYS; left; left--) {
+            s_send_key (sim, check_newest (sim), S_KEYS + left);
+            quiet_run (sim, sim->now + 5000);
+        }
+        s_check_after (sim, 15);
+    }
+}
+
 static const struct {
     const char *rule;
     void (*run) (sim_t *sim);
     unsigned schedules;
-} s_scenarios[] = {
-    { "clock_reload", s_random_restarts, S_SCHEDULES }, { "clock_tie", s_late_voter, 1 },
-    { "clock_tie_ends", s_missing_voter, 1 },           { "reload_awaited", s_slow_reload, 1 },
-    { "range_deadlines", s_wrong_deadlines, 1 },        { "clock_holdover", s_lost_voter, 1 }
-};
+} s_scenarios[] = { { "clock_reload", s_random_restarts, S_SCHEDULES },
+                    { "clock_tie", s_late_voter, 1 },
+                    { "clock_tie_ends", s_missing_voter, 1 },
+                    { "reload_awaited", s_slow_reload, 1 },
+                    { "range_deadlines", s_wrong_deadlines, 1 },
+                    { "clock_holdover", s_lost_voter, 1 },
+                    { "deadlines_learner", s_step_during_outage, 5 },
+                    { "deadlines_backup", s_step_during_short_restart, 5 },
+                    { "deadlines_primary", s_step_during_short_restart, 3 },
+                    { "deadlines_longest", s_step_between_stops, 4 },
+                    { "clock_steps", s_random_steps, S_SCHEDULES } };
 #define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])
 
 static void
@@ -382,11 +470,12 @@ s_play (void (*run) (sim_t *sim), unsigned seed, char *why, size_t size)
     static sim_t sim;
     memset (&sim, 0, sizeof sim);
     s_clocks.active = true;
+    s_clocks.schedule = seed;
     quiet_plan (&sim, S_MEMBERS);
     sim.chance.state += seed;
     sim.plan.disks = true;
     sim.plan.return_wait = 60000;
-    sim.plan.log_records = run == s_wrong_deadlines ? 16 : 0;
+    sim.plan.log_records = run == s_wrong_deadlines || run == s_random_steps ? 16 : 0;
     quiet_start (&sim);
     if (quiet_settle (&sim, why, size)) {
         why[0] = 0;

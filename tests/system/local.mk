@@ -204,7 +204,8 @@ STORAGE_TESTS = tests/system/check_storage.py tests/system/check_storage_ap.py t
     tests/system/check_storage_disks.py tests/system/check_storage_power_cluster.py \
     tests/system/check_storage_power_later.py tests/system/check_storage_damage.py \
     tests/system/check_disk_failures.py tests/system/check_disk_failures_all.py \
-    tests/system/check_storage_hang.py tests/system/check_storage_space.py tests/system/check_storage_clock.py
+    tests/system/check_storage_hang.py tests/system/check_storage_space.py tests/system/check_storage_clock.py \
+    tests/system/check_clock_step.py
 STORAGE_TESTS += tests/system/check_year.py tests/system/check_year_all.py
 EXTRA_DIST += tests/system/year.py
 check_PROGRAMS += tests/system/year_application

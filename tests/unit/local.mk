@@ -183,6 +183,7 @@ CORE_TESTS += tests/unit/replication/check_pace
 CORE_TESTS += tests/unit/capture/check_range_sums
 CORE_TESTS += tests/unit/partition/check_read_guard
 CORE_TESTS += tests/unit/replication/check_replica
+CORE_TESTS += tests/unit/replication/check_loaded_deadlines
 CORE_TESTS += tests/unit/replication/check_log_check
 CORE_TESTS += tests/unit/replication/check_log_range
 CORE_TESTS += tests/unit/limits/check_replica_room

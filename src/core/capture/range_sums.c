@@ -375,7 +375,7 @@ range_sums_compare (range_sums_t *self, storage_t *storage, const partition_t *p
                       .first = self->next,
                       .count = chunk.count,
                       .names = chunk.names,
-                      .has_ttls = chunk.ttl_counts.size != 0,
+                      .has_ttls = !LEFT_OUT (range_deadlines),
                       .sums = own,
                       .filter = filter };
     if (!buf_reserve (removal, S_REMOVAL_HEAD + span.count * sizeof span.first)
@@ -391,10 +391,10 @@ range_sums_compare (range_sums_t *self, storage_t *storage, const partition_t *p
     bytes_t own_ttls = buf_bytes (&span.ttls);
     bool complete = !span.ttls.failed;
     for (uint32_t at = 0; complete && at < span.count; at++, self->next++) {
-        size_t count = span.has_ttls ? bytes_load8 (chunk.ttl_counts.data + at * sizeof *own) : 0;
+        size_t count = chunk.ttl_counts.size ? bytes_load8 (chunk.ttl_counts.data + at * sizeof *own) : 0;
         //  Unlike the verifier, this adds nothing for delays and drift, because a mistake only costs a copy.
         bool ttls_equal = slice_ttls_equal (s_take_words (&own_ttls, span.ttl_counts[at]),
-                                            s_take_words (&chunk.ttls, count), SLICE_TOLERANCE_MS);
+                                            s_take_words (&chunk.ttls, count), RANGE_SUMS_TOLERANCE_MS);
         if (ttls_equal && own[at] == bytes_load8 (chunk.sums.data + at * sizeof *own)) {
             storage->stats->ranges_equal++;
             continue;

@@ -11,7 +11,8 @@
 //
 //  From format level 5, a primary that has deadlines adds RANGE_SUMS_TTLS to `bits`. The sums are then
 //  followed by the number of TTLs in each range (u64), and the names by these TTLs (u64 milliseconds),
-//  ordered by range and name. They are compared as in slice_digest.h.
+//  ordered by range and name. They are compared as in slice_digest.h. Below that level, a range in which the
+//  learner has a deadline always counts as different.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef RANGE_SUMS_H_INCLUDED
 #define RANGE_SUMS_H_INCLUDED
@@ -24,6 +25,7 @@
 #define RANGE_SUMS_SPAN 128   // Ranges in one chunk: less than a millisecond of work at either end
 #define RANGE_SUMS_NAMES 4096 // Names in one chunk. The range of an entry without one may be sent whole
 #define RANGE_SUMS_TTLS 256u
+#define RANGE_SUMS_TOLERANCE_MS 2000 // By this much, two TTLs may differ and still count as equal
 
 typedef struct range_sums {
     uint64_t since;

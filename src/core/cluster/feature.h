@@ -12,6 +12,7 @@ enum {
     FEATURE_CLAIM_FLAG = 6, // A flag in the meta of a reply says that a key is claimed
     FEATURE_DISTRUSTED_CLOCKS = 6, // A voter says when it votes with the cluster's time instead of its own
     FEATURE_RENEWED_RESERVATIONS = 6, // A reservation ends early unless its gateway keeps touching it
+    FEATURE_LONGEST_TTL = 6, // Restarted replicas compare the longest TTLs that they have loaded
 };
 
 #endif

@@ -125,6 +125,8 @@ typedef struct {
                          // a later entry was committed; 0: none
     uint64_t replayed;   // The tables may already reflect entries up to here, so their patches need not fit
     uint64_t last_before_start; // The last log entry that was written before this process started
+    uint64_t latest_deadline;   // Among the entries that were loaded; 0: none (loaded_deadlines.h)
+    bool has_deadlines;  // A deadline or the lease of a lock was loaded
     bool has_holes;      // Its disk has lost data in the middle, so its histories must end
     bool unreadable;     // While loading: one of its records could not be read
     uint64_t commit;     // Leftover: its commit index when it left the in-sync set
@@ -150,6 +152,7 @@ typedef struct {
     bool is_candidate;   // The view makes it the primary, but it has not taken that role yet
     bool reported;       // An alarm has said that it is behind
     bool same_tenure;    // Its log and the rival's come from the same primary
+    bool same_deadlines; // The rival has restarted too, and has computed the same deadlines
     bool conflicts;      // It has committed entries that would be lost if the rival won
     node_id_t rival;     // The replica that it was last compared with
     uint64_t checksum;   // Of the loaded entries; 0 if unknown

@@ -228,12 +228,14 @@ s_credit (const storage_t *self)
 
 //  Durability 21: a copy that was read from the disk is as old as its last committed entry. If the
 //  primary's log still has what came since, nothing else is needed. Unless it never joined: its sessions and
-//  locks may show entries that were not committed.
+//  locks may show entries that were not committed. Deadlines that were loaded may be wrong, and only a resync
+//  compares them (loaded_deadlines.h).
 static bool
 s_goes_on (const partition_t *part, uint64_t first, uint64_t base)
 {
     return replica_is (part, REPLICA_HEAD_START) && !part->journal.unjoined && first
-           && part->commit + 1 >= first && part->commit <= base;
+           && part->commit + 1 >= first && part->commit <= base
+           && HOLDS (deadlines_learner, !part->recovery.has_deadlines);
 }
 
 //  Its disk is full: the copy is to be made elsewhere, at once.

@@ -5,6 +5,7 @@
 #include "capture/range_sums.h"
 #include "cluster/feature.h"
 #include "former_replicas.h"
+#include "loaded_deadlines.h"
 
 static bool
 s_has_compare_messages (const storage_t *self)
@@ -17,6 +18,7 @@ void
 log_check_begin (storage_t *self, partition_t *part)
 {
     part->check.unchecked = true;
+    loaded_deadlines_scan (self, part);
     if (part->commit == part->sequence && replica_is (part, REPLICA_LOADED)
         && replica_is (part, REPLICA_VERIFIED) && !LEFT_OUT (compare_contents))
         part->check.checksum = range_sums_total (self, part) | 1;
@@ -30,11 +32,13 @@ s_own_end (const storage_t *self, const partition_t *part)
 {
     if (replica_is (part, REPLICA_MISSING) || replica_is (part, REPLICA_BROKEN))
         return (log_end_msg_t) { .last = 0 };
-    return (log_end_msg_t) { .tenure = replica_log_tenure (part, self->config.member),
-                             .last = part->sequence,
-                             .commit = part->commit,
-                             .checksum = part->check.checksum,
-                             .checked = !part->check.unchecked };
+    log_end_msg_t own = { .tenure = replica_log_tenure (part, self->config.member),
+                          .last = part->sequence,
+                          .commit = part->commit,
+                          .checksum = part->check.checksum,
+                          .checked = !part->check.unchecked };
+    loaded_deadlines_describe (self, part, &own);
+    return own;
 }
 
 static bool
@@ -58,6 +62,7 @@ s_note_rival (partition_t *part, node_id_t id, const log_end_msg_t *own, const l
     bool superseded = own->tenure && other->tenure > own->tenure;
     part->check.rival = id;
     part->check.same_tenure = own->tenure && own->tenure == other->tenure;
+    part->check.same_deadlines = loaded_deadlines_agree (own, other);
     part->check.conflicts = s_contents_differ (own, other) || (superseded && own->commit > other->last);
 }
 
@@ -145,6 +150,17 @@ log_check_on_answer (storage_t *self, partition_t *part, node_id_t from, const p
         copy->compared = true;
 }
 
+//  True if the backup should lead because of its deadlines. One that has kept running has every committed
+//  entry, so the rest of the candidate's log does not matter.
+static bool
+s_wins_by_deadlines (const partition_t *part, const log_end_msg_t *own, const copy_t *copy, bool by_tenure)
+{
+    bool has_log = copy->end.checked ? copy->end.last >= own->commit
+                                     : !s_is_newer (own, &copy->end, by_tenure);
+    return copy->up && has_log && !s_contents_differ (own, &copy->end)
+           && loaded_deadlines_defer (part, own, &copy->end);
+}
+
 //  Returns the backup whose log wins, or NULL if the candidate's does.
 static const copy_t *
 s_find_winner (const partition_t *part, const log_end_msg_t *own)
@@ -166,6 +182,9 @@ s_find_winner (const partition_t *part, const log_end_msg_t *own)
         if (2 * votes > part->primary.others_count + 1u)
             winner = copy;
     }
+    for (const copy_t *copy = first; !winner && copy < end; copy++)
+        if (s_wins_by_deadlines (part, own, copy, by_tenure))
+            winner = copy;
     return winner;
 }
 
@@ -278,7 +297,8 @@ log_check_may_follow (storage_t *self, partition_t *part, const new_epoch_msg_t 
                        || (ahead && !replica_is_jump (self, part->commit, primary_end));
     if (behind)
         s_report_behind (self, part);
-    if (ahead || behind || check->conflicts || s_has_unproven_entries (self, part, message)) {
+    if (ahead || behind || check->conflicts || s_has_unproven_entries (self, part, message)
+        || loaded_deadlines_need_resync (self, part)) {
         replica_decline (self, part, ZGRID_MISMATCH);
         if (ahead && !s_has_compare_messages (self))
             replica_reply (self, part, PEER_MESSAGE (NEW_EPOCH_ACK, .last = part->commit));

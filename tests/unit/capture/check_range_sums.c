@@ -342,23 +342,20 @@ s_shift_deadline (storage_t *storage, int64_t shift)
 }
 
 //  The range of a removed key has fewer TTLs on the primary, which must not affect the ranges after it.
-TEST_LOOP (only_the_range_of_a_wrong_deadline_is_replaced, 0, 8)
+TEST_LOOP (only_the_range_of_a_wrong_deadline_is_replaced, 0, 10)
 {
     static const struct {
         int64_t shift;
-        uint8_t level;
         bool repaired;
-    } cases[] = { { 60000, VIEW_LEVEL, true },
-                  { -60000, VIEW_LEVEL, true },
-                  { 10000, VIEW_LEVEL, false },
-                  { 60000, 4, false } };
+    } cases[] = { { 60000, true }, { -60000, true }, { 3000, true }, { -3000, true }, { 1500, false } };
     s_open (_i % 2 ? 2000 : 0, 2000);
-    s_copies.view->level = cases[_i / 2].level;
+    s_copies.view->level = VIEW_LEVEL;
     for (unsigned number = 0; number < 2000; number += 2)
         s_write (OP_EXPIRE, number, NULL);
-    s_pass (2000);
+    s_pass (1000);
     s_restart (1);
-    s_shift_deadline (s_copies.storage[1], cases[_i / 2].shift);
+    uint64_t late = s_shift_deadline (s_copies.storage[1], 0) - s_shift_deadline (s_copies.storage[0], 0);
+    s_shift_deadline (s_copies.storage[1], cases[_i / 2].shift - (int64_t) late);
     s_write (OP_DEL, 100, NULL);
     for (unsigned number = 200; number < 220; number++)
         s_write (OP_EXPIRE, number, NULL);
@@ -367,6 +364,22 @@ TEST_LOOP (only_the_range_of_a_wrong_deadline_is_replaced, 0, 8)
     uint64_t right = s_shift_deadline (s_copies.storage[0], 0),
              own = s_shift_deadline (s_copies.storage[1], 0);
     ck_assert ((own >= right && own < right + 1000) == cases[_i / 2].repaired);
+    copies_close (&s_copies);
+}
+
+//  The primary's log would suffice here, and below level 5 its checksums come without TTLs.
+TEST_LOOP (a_loaded_deadline_is_corrected_at_every_level, 1, VIEW_LEVEL + 1)
+{
+    s_open (0, 2000);
+    s_copies.view->level = (uint8_t) _i;
+    s_write (OP_EXPIRE, 6, NULL);
+    s_pass (2000);
+    s_restart (1);
+    s_shift_deadline (s_copies.storage[1], -5000);
+    ck_assert_uint_le (s_learn (1), _i == 1 ? 2000 : 100);
+    uint64_t right = s_shift_deadline (s_copies.storage[0], 0);
+    uint64_t own = s_shift_deadline (s_copies.storage[1], 0);
+    ck_assert (own >= right && own < right + 1000);
     copies_close (&s_copies);
 }
 
