@@ -833,6 +833,8 @@ bool
 
 //  sim_scenario_recover.c: those of them in which the last copies in sync are lost, or a folder is copied.
 typedef void (scenario_fn) (sim_t *sim, char *why, size_t size);
+scenario_fn scenario_recovery_fork, scenario_recovery_wipe, scenario_recovery_complete,
+    scenario_recovery_corrupt;
 scenario_fn scenario_offer_best, scenario_offer_living, scenario_only_jumps, scenario_log_ended,
     scenario_recover_restored, scenario_new_folder;
 

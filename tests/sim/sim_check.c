@@ -265,6 +265,10 @@ s_check_recovery (const actor_t *actor, uint32_t partition, uint64_t epoch, uint
     //  A former replica that has claimed the partition must have everything that the in-sync ones must have.
     bool claimed = forked && version
                    && !part_has (&check->views[version]->parts[partition], actor->process->id);
+    if (claimed && fork->lost && !fork->has_tail && (check->accepted[partition] || fork->last == 0)) {
+        forked = claimed = false; // This fork records a recovery or a wipe
+        version = s_version_before (check, partition, epoch);
+    }
     uint64_t stored = claimed ? fork->last : actor->stored[partition];
     uint64_t kept = stored > check->base[partition] ? stored - wraps_base_of (sim, partition, stored) : 0;
     if (forked)
@@ -315,7 +319,7 @@ s_check_base (const actor_t *actor, uint32_t partition, uint64_t epoch, uint64_t
     //  A member without a disk can only continue from a claim, which records a fork.
     const view_t *view = sim->check.views[s_version_before (&sim->check, partition, epoch + 1)];
     if (actor->process->disk
-        || (view
+        || (view && view->parts[partition].forks[0].last
             && wraps_range_start (sim, view->parts[partition].forks[0].epoch) > sim->check.base[partition]))
         s_check_recovery (actor, partition, epoch, base);
 }

@@ -7,6 +7,7 @@
 
 #include "cluster/start_number.h"
 #include "replication/diverged.h"
+#include "sim_verify.h"
 #include "sim_wraps.h"
 
 #define S_FAULTS_END (6 * SIM_SECOND)
@@ -36,7 +37,7 @@ rollback_save_diverged (actor_t *actor)
         const part_fork_t *fork = &actor->view->parts[partition].forks[0];
         bool is_losing = wraps_range_start (sim, fork->epoch) > check->base[partition] && fork->alone
                          && fork->last < check->base[partition] + check->last[partition];
-        if (!check->accepted[partition] && !check->cut[partition] && !is_losing)
+        if (!check->accepted[partition] && !check->cut[partition] && !is_losing && !verify_damages (sim))
             sim_fail (sim, "n%" PRIu32 " reports that p%" PRIu32 " has diverged, but nothing was lost",
                       actor->process->slot, partition);
         sim->totals.diverged++;

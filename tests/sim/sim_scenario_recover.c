@@ -281,6 +281,71 @@ scenario_recover_restored (sim_t *sim, char *why, size_t size)
     s_expect (sim, S_ABSENT, lost, why, size);
 }
 
+//  The last in-sync replica is given up, but returns after the recovery. `missed`: the writes that only it
+//  has. `wipes`: the older replica stays away too, so the partition starts again empty.
+static void
+s_return_after_recovery (sim_t *sim, int64_t missed, bool wipes, char *why, size_t size)
+{
+    s_entry_t lost = s_write (sim);
+    process_t *left = s_backup (sim), *last = s_primary (sim);
+    process_kill (left, S_NEVER);
+    s_run_for (sim, 3 * SIM_SECOND);
+    for (int64_t count = 0; count < missed; count++)
+        lost = s_write (sim);
+    if (s_row (sim)->reps_count != 1)
+        sim_fail (sim, "the partition has been copied to another member");
+    //  The simulator allows a loss only together with a disk, so the member returns with a copy of it.
+    disk_t *given_up = last->disk, *copy = disk_copy (given_up);
+    s_lose (sim, last);
+    if (!wipes)
+        process_start (sim, left->slot);
+    s_recover (sim);
+    s_expect (sim, wipes ? S_ABSENT : 1, lost, why, size);
+    sim->disks[sim->plan.slots] = given_up; // To be destroyed with the others
+    sim->disks[last->slot] = copy;
+    process_start (sim, last->slot);
+    s_run_for (sim, 10 * SIM_SECOND);
+    if ((sim->totals.diverged > 0) != (missed > 0))
+        snprintf (why, size, "%" PRIu64 " replicas were saved", sim->totals.diverged);
+}
+
+void
+scenario_recovery_fork (sim_t *sim, char *why, size_t size)
+{
+    s_return_after_recovery (sim, 1, false, why, size);
+}
+
+void
+scenario_recovery_wipe (sim_t *sim, char *why, size_t size)
+{
+    s_return_after_recovery (sim, 1, true, why, size);
+}
+
+void
+scenario_recovery_complete (sim_t *sim, char *why, size_t size)
+{
+    s_return_after_recovery (sim, 0, false, why, size);
+}
+
+//  The last in-sync replica returns from a corrupt disk. What is left of it is saved before it is dropped.
+void
+scenario_recovery_corrupt (sim_t *sim, char *why, size_t size)
+{
+    s_write (sim);
+    process_t *left = s_backup (sim), *last = s_primary (sim);
+    process_kill (left, S_NEVER);
+    s_write (sim);
+    s_entry_t lost = s_write (sim);
+    process_kill (last, S_NEVER);
+    disk_damage (sim, last->disk);
+    process_start (sim, left->slot);
+    process_start (sim, last->slot);
+    s_recover (sim);
+    s_expect (sim, 1, lost, why, size);
+    if (sim->totals.diverged == 0)
+        snprintf (why, size, "the corrupt replica was not saved");
+}
+
 //  The copy of a folder is started with --new-folder beside its original, on a machine that has lost its
 //  disk.
 void

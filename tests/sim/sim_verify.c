@@ -24,25 +24,38 @@ typedef struct {
     s_damage_t damage;
     bool on_primary;
     bool keeps_damage; // With two replicas: the operator chooses the damaged one
+    bool is_copied;    // A backup restarts and copies the damage before a pass has found it
 } s_scenario_t;
 
 static const s_scenario_t s_scenarios[] = {
-    { "verify_values", 3, S_VALUE, false, false },  { "verify_deadlines", 3, S_DEADLINE, false, false },
-    { "verify_locks", 3, S_LOCK, false, false },    { "verify_primary", 3, S_VALUE, true, false },
-    { "verify_majority", 2, S_VALUE, true, false }, { "verify_choice", 2, S_VALUE, true, true },
+    { "verify_values", .copies = 3, .damage = S_VALUE },
+    { "verify_deadlines", .copies = 3, .damage = S_DEADLINE },
+    { "verify_locks", .copies = 3, .damage = S_LOCK },
+    { "verify_primary", .copies = 3, .damage = S_VALUE, .on_primary = true },
+    { "verify_majority", .copies = 2, .damage = S_VALUE, .on_primary = true },
+    { "verify_choice", .copies = 2, .damage = S_VALUE, .on_primary = true, .keeps_damage = true },
+    { "verify_copies", .copies = 3, .damage = S_VALUE, .on_primary = true, .is_copied = true },
+    { "contents_saved", .copies = 2, .damage = S_VALUE, .on_primary = true, .is_copied = true },
 };
 #define S_SCENARIOS (sizeof s_scenarios / sizeof *s_scenarios)
 
 static sim_t s_sim; // The only simulation in which replicas may differ
+static const s_scenario_t *s_scenario;
 
 //  Quiet clusters count their messages, so they keep the default pace.
 void
 verify_configure (const sim_t *sim, storage_config_t *config)
 {
-    if (sim->plan.on_time && sim != &s_sim)
+    if (sim == &s_sim ? s_scenario->is_copied : sim->plan.on_time)
         return;
     config->verify_interval = 700;
     config->verify_step = sim->plan.full ? 64 : 4u << sim->seed % 4;
+}
+
+bool
+verify_damages (const sim_t *sim)
+{
+    return sim == &s_sim;
 }
 
 void
@@ -72,7 +85,8 @@ s_row (void)
 static storage_t *
 s_storage (node_id_t id)
 {
-    return process_of (&s_sim, id)->actors[0].storage;
+    const process_t *process = process_of (&s_sim, id);
+    return process->actors[s_partition () % process->actors_count].storage;
 }
 
 static void
@@ -102,7 +116,7 @@ s_has_damage (node_id_t id, s_damage_t damage, bool inflicts)
 {
     storage_t *storage = s_storage (id);
     const bytes_t map = bytes_str (S_MAP), key = bytes_str (S_KEY);
-    store_t *store = map_store (map_find (storage, map), s_partition ());
+    store_t *store = map_find_store (storage, replica_find (storage, s_partition ()), map);
     lookup_t place = store_find (store, hash_key (&storage->secret, key), key);
     lock_t *lock = locks_find (&replica_find (storage, s_partition ())->locks, map, key);
     assert (place.entry && lock);
@@ -140,6 +154,14 @@ s_play (const s_scenario_t *scenario)
     s_run_for (1);
     node_id_t primary = s_row ()->primary, backup = s_row ()->reps[s_row ()->reps[0] == primary];
     s_has_damage (scenario->on_primary ? primary : backup, scenario->damage, true);
+    if (scenario->is_copied) {
+        process_kill (process_of (&s_sim, backup), 3 * SIM_SECOND);
+        s_run_for (10);
+        s_send (OP_VERIFY, S_KEY, value_int (0), NULL);
+        s_run_for (2);
+        s_expect (scenario, 2, scenario->copies == 3);
+        return;
+    }
     s_run_for (6);
     if (scenario->copies == 2) {
         s_expect (scenario, 1, true);
@@ -156,6 +178,7 @@ static void
 s_run (const s_scenario_t *scenario, bool disks, char *why, size_t size)
 {
     memset (&s_sim, 0, sizeof s_sim);
+    s_scenario = scenario;
     quiet_plan (&s_sim, 3);
     s_sim.plan.copies = scenario->copies;
     s_sim.plan.disks = disks;
@@ -165,6 +188,8 @@ s_run (const s_scenario_t *scenario, bool disks, char *why, size_t size)
     if (quiet_settle (&s_sim, why, size)) {
         why[0] = 0;
         s_play (scenario);
+        if (s_sim.totals.diverged != (disks && scenario->damage == S_VALUE))
+            sim_fail (&s_sim, "%" PRIu64 " replicas were saved", s_sim.totals.diverged);
     }
     if (s_sim.failed)
         (void) snprintf (why, size, "%s disks: %.200s", disks ? "with" : "without", s_sim.why);

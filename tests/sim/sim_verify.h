@@ -18,4 +18,8 @@ verify_scenario_run (const char *rule, char *why, size_t size);
 bool
 verify_scenarios_run (void);
 
+//  True if this simulation damages a replica's memory on purpose.
+bool
+    verify_damages (const sim_t *sim);
+
 #endif

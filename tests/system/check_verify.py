@@ -4,6 +4,10 @@ checksum repairs it. Otherwise `zgrid check` names the command that chooses a re
 
 SPDX-License-Identifier: MPL-2.0
 """
+import glob
+import os
+import shutil
+
 from check_cluster_keys import tool
 from cluster import SANITIZED, check, main, say, wait
 from divergence import PATIENT, VerifiedSite
@@ -11,14 +15,23 @@ from divergence import PATIENT, VerifiedSite
 KEYS = 2000
 
 
-def reports_difference(site):
+def reports(site, name):
     state = site.living[0].state(10)
-    return state and any(finding["name"] == "replicas differ" for finding in state["findings"])
+    return state and any(finding["name"] == name for finding in state["findings"])
 
 
 def expect_value(site, key, value, map_name="default"):
     found = site.tool(*PATIENT, "--map", map_name, "get", key).strip()
     check(found == value, "%s is %s instead of %s" % (key, found, value))
+
+
+def expect_saved(site, member):
+    """The member whose replica was replaced has saved it, and the health check fails until the backup is gone."""
+    wait("the saved replica is reported", lambda: reports(site, "diverged"), 30)
+    backups = glob.glob(os.path.join(site.path(member), "diverged-*"))
+    check(len(backups) == 1, "%s has saved %r" % (member, backups))
+    shutil.rmtree(backups[0])
+    wait("that finding ends", lambda: reports(site, "diverged") is False, 30)
 
 
 def operator_chooses(site, replica):
@@ -27,22 +40,25 @@ def operator_chooses(site, replica):
     text = site.tool("verify", code=1)
     say(text)
     check(value in text and value[:-1] + "X" in text and '"chosen"' in text, "the difference is not shown")
-    wait("the health check reports it", lambda: reports_difference(site), 30)
+    wait("the health check reports it", lambda: reports(site, "replicas differ"), 30)
     check("zgrid repair %d MEMBER" % partition in site.tool("check", code=1), "check does not name the command")
     site.tool("repair", str(partition), intact, code=2)
     site.tool("repair", str(partition), "nobody", "--accept-data-loss", code=1)
     check("1 repaired" in site.tool("repair", str(partition), intact, "--accept-data-loss"), "nothing was repaired")
     expect_value(site, "chosen", value)
-    wait("the finding ends", lambda: reports_difference(site) is False, 30)
+    expect_saved(site, member)
+    wait("the finding ends", lambda: reports(site, "replicas differ") is False, 30)
 
 
 def evidence_decides(site, replica, map_name):
     before = site.total("verify_repairs")
-    partition, _, value = site.corrupt("decided", replica, map_name)
+    partition, member, value = site.corrupt("decided", replica, map_name)
     say(site.tool("verify"))
     wait("the replicas have converged", lambda: not site.verify(str(partition))["unconverged"], 60)
     check(site.total("verify_repairs") == before + 1, "there was not exactly one repair")
     expect_value(site, "decided", value, map_name)
+    if map_name == "default":
+        expect_saved(site, member)
 
 
 def scenario():

@@ -173,6 +173,7 @@ CORE_TESTS += tests/unit/log/check_barrier
 CORE_TESTS += tests/unit/capture/check_replica_history
 CORE_TESTS += tests/unit/capture/check_change_feed
 CORE_TESTS += tests/unit/replication/check_commit_waits
+CORE_TESTS += tests/unit/replication/check_contents_check
 CORE_TESTS += tests/unit/partition/check_dedup
 CORE_TESTS += tests/unit/replication/check_leave
 CORE_TESTS += tests/unit/replication/check_link_monitor

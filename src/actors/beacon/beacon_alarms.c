@@ -269,7 +269,8 @@ s_wording (finding_kind_t kind)
         return (s_wording_t) { "the data directory lacks committed writes, which other replicas will supply",
                                "no further replica has turned out to lack writes", "detail" };
     if (kind == FINDING_DIVERGED)
-        return (s_wording_t) { "this member had committed writes that the cluster has continued without",
+        return (s_wording_t) { "this member had committed writes that the cluster has continued without, "
+                               "or has other contents for",
                                "this member keeps no diverged replica any more", "detail" };
     if (kind == FINDING_UNCONFIRMED)
         return (s_wording_t) { "unconfirmed writes were saved; run `zgrid check`",

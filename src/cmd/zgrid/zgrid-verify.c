@@ -243,6 +243,8 @@ s_print_text (const s_run_t *self, const unsigned *counts)
         printf ("partition %u: %s\n", at, s_results[s_result (partition)].sentence);
         for (size_t index = 0; index < json_array_size (partition->difference); index++)
             s_print_replica (json_array_get (partition->difference, index));
+        if (s_result (partition) == S_REPAIRED && partition->difference)
+            printf ("  `zgrid check` shows whether a member has saved the replica that was replaced.\n");
         if (s_result (partition) == S_DIFFERENT)
             printf ("  Other keys may differ too. To keep one member's replica, run "
                     "`zgrid repair %u MEMBER --accept-data-loss`.\n",

@@ -286,7 +286,7 @@ typedef struct {
         uint32_t partition;
         uint64_t epoch; // In which offers are collected; 0: none are
         node_id_t best;
-        uint64_t offer; // Of that member
+        uint64_t offer, tenure; // Of that member, and of its log
     } recovery;
     unsigned status;
     char text[CLUSTER_TEXT_MAX];

@@ -612,13 +612,33 @@ recovery_grant_claim (draft_t *draft, const coordinator_request_t *ask)
         s_add_fork (draft, ask);
 }
 
+//  Continues a lost partition on one member, from a log that ends at `last`. The fork makes a replica that
+//  returns with more of that log save it (diverged.h).
+static bool
+s_continue_from (draft_t *draft, uint32_t partition, node_id_t id, uint64_t last, uint64_t tenure)
+{
+    part_t *part = &draft->view->parts[partition];
+    if (!s_keep_only (draft, partition, id))
+        return false;
+    if (draft->view->level < FEATURE_HISTORY_CHECK || LEFT_OUT (recovery_fork))
+        return true;
+    forks_add (part->forks, (part_fork_t) { .last = last,
+                                            .epoch = (uint32_t) part->epoch,
+                                            .tenure = (uint32_t) tenure,
+                                            .alone = true,
+                                            .jumps = true,
+                                            .lost = true });
+    part->committed = last;
+    return true;
+}
+
 bool
 recovery_wipe (draft_t *draft, uint32_t partition)
 {
     if (s_keep_best (draft, partition))
         return true;
     node_id_t node = placement_anyone (draft->view, partition, &draft->loads);
-    return node && s_keep_only (draft, partition, node);
+    return node && s_continue_from (draft, partition, node, 0, 0);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -666,6 +686,7 @@ recovery_on_offer (cluster_t *self, const coordinator_request_t *offer)
         if (offer->node && HOLDS (offer_best, offer->node > request->recovery.offer)) {
             request->recovery.best = offer->from;
             request->recovery.offer = offer->node;
+            request->recovery.tenure = offer->tenure;
         }
         coordinator_wake (self);
     }
@@ -736,7 +757,9 @@ recovery_decide (draft_t *draft, order_t *request, uint32_t partition)
         request->status = ZGRID_TRYAGAIN;
         snprintf (request->text, sizeof request->text, "%s has not answered whether it has a replica",
                   missing->name);
-    } else if (best && s_keep_only (draft, partition, best->id))
+    } else if (best
+               && s_continue_from (draft, partition, best->id, request->recovery.offer - 1,
+                                   request->recovery.tenure))
         snprintf (request->text, sizeof request->text, "partition %u resumes from an older replica on %s",
                   partition, best->name);
     else if (best || !recovery_wipe (draft, partition)) {

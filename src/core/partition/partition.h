@@ -70,6 +70,7 @@ typedef struct {
     sender_t *sender;      // Sends the snapshot to the learner; NULL until there is a lease and enough memory
     const struct snapshot_reader *snapshot; // Belongs to the sender, and is valid only with one
     migration_info_t move; // The migration to the learner, or the handover of this role; see replica_move
+    uint64_t snapshot_after; // No snapshot begins before this time, because the learner is not ready
     uint64_t move_at;      // When its state last changed
     uint64_t confirmed_message; // The last of `late_messages` for which it has appended a log entry
     uint64_t requested_at; // When it last sent a request to the coordinator
@@ -118,6 +119,18 @@ typedef struct {
     uint8_t reset;    // journal_begins_t: how the replica starts again after DISK_RESET_DUE
 } replica_journal_t;
 
+typedef struct {
+    uint32_t map;      // Its number
+    uint64_t position; // In its index
+} contents_place_t;
+
+//  The comparison of a leftover with its primary (contents_check.h).
+typedef struct {
+    uint64_t number, sent_at;     // Of the current batch; 0: the check has not started
+    contents_place_t place, next; // Where that batch begins and ends
+    bool is_last, has_passed;
+} contents_check_t;
+
 //  What a replica needs to return after a restart, or after it has left the in-sync set.
 typedef struct {
     uint64_t loaded, loaded_at; // Entries up to `loaded` came from disk, and their TTLs count from loaded_at
@@ -135,6 +148,7 @@ typedef struct {
     fork_log_t left;     // Leftover: its log when it left the in-sync set; `last` is 0 if that proves nothing
     bool diverged;       // Leftover: it must be saved before it is dropped (diverged.h)
     bool unconfirmed;    // Nothing shows that the entries for which it is saved were acknowledged
+    contents_check_t contents;
 } replica_recovery_t;
 
 //  A candidate's search for a better replica outside the in-sync set (former_replicas.h).

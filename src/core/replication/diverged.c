@@ -6,14 +6,17 @@
 
 #define S_ARCHIVE_ID UINT64_MAX // Backups choose their IDs at random
 
-//  A learner's commit index starts at the end of the primary's log, so it proves nothing.
+//  A learner's commit index starts at the end of the primary's log, so it proves nothing. Nor does that
+//  of a corrupt disk, but its entries count, because a recovery may continue without them.
 void
 diverged_on_leave (storage_t *self, partition_t *part)
 {
-    bool is_learner = part->check.unchecked ? part->journal.unjoined || part->recovery.learned == UINT64_MAX
+    uint64_t learned = part->recovery.has_holes ? 0 : part->recovery.learned;
+    bool is_learner = part->check.unchecked ? part->journal.unjoined || learned == UINT64_MAX
                                             : part->role == ROLE_LEARNER;
     bool has_commits = !is_learner && (!part->check.unchecked || part->commit > part->recovery.learned);
-    bool has_entries = !is_learner && (!part->check.unchecked || part->sequence > part->recovery.learned);
+    bool has_entries = !is_learner && (!part->check.unchecked || part->sequence > learned);
+    part->recovery.contents = (contents_check_t) { .number = 0 };
     part->recovery.left = (fork_log_t) {
         .last = has_entries ? part->sequence : 0,
         .commit = has_commits ? part->commit : 0,
@@ -33,6 +36,21 @@ s_judge (const view_t *view, const fork_log_t *log, const part_t *row)
     return forks_judge (row->forks, log);
 }
 
+void
+diverged_mark (storage_t *self, partition_t *part, fork_verdict_t verdict)
+{
+    part->recovery.left = (fork_log_t) { .last = 0 };
+    part->recovery.diverged = self->config.member;
+    part->recovery.unconfirmed = verdict == FORK_UNCONFIRMED;
+    self->cluster.has_diverged = true;
+    //  Saving applies the rest of the log to the tables, so a resync cannot build on them afterward.
+    if (replica_is (part, REPLICA_HEAD_START))
+        replica_state_set (&part->state, REPLICA_LEFTOVER);
+    if (!self->config.member)
+        alarms_raise (&self->alarms, FINDING_DIVERGED, part->id, 0,
+                      bytes_str ("they are lost, because it has no storage.path"), self->cluster.now);
+}
+
 bool
 diverged_detect (storage_t *self, partition_t *part, const part_t *row)
 {
@@ -42,13 +60,7 @@ diverged_detect (storage_t *self, partition_t *part, const part_t *row)
                                                    : s_judge (self->cluster.view, &part->recovery.left, row);
     if (verdict == FORK_CONTAINED || (verdict == FORK_UNCONFIRMED && !self->config.member))
         return false;
-    part->recovery.left = (fork_log_t) { .last = 0 };
-    part->recovery.diverged = self->config.member;
-    part->recovery.unconfirmed = verdict == FORK_UNCONFIRMED;
-    self->cluster.has_diverged = true;
-    if (!self->config.member)
-        alarms_raise (&self->alarms, FINDING_DIVERGED, part->id, 0,
-                      bytes_str ("they are lost, because it has no storage.path"), self->cluster.now);
+    diverged_mark (self, part, verdict);
     return part->recovery.diverged;
 }
 

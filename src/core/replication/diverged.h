@@ -1,11 +1,13 @@
-//  diverged: finds replicas with entries that their partition has continued without, and keeps
-//  them in memory and on disk until they have been saved (replication 14).
+//  diverged: finds replicas with entries that their partition has continued without, and keeps them in
+//  memory and on disk until they have been saved (replication 14). Replicas with other contents than their
+//  primary (contents_check.h) are saved in the same way.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef DIVERGED_H_INCLUDED
 #define DIVERGED_H_INCLUDED
 
 #include "archive/archive_file.h"
 #include "capture/archive.h"
+#include "cluster/forks.h"
 
 #define DIVERGED_NONE UINT32_MAX
 
@@ -18,6 +20,10 @@ diverged_on_leave (storage_t *self, struct partition *part);
 //  Call for each row that does not list the replica as in sync. Returns true while it must be kept.
 bool
 diverged_detect (storage_t *self, struct partition *part, const part_t *row);
+
+//  Has a replica outside the in-sync set saved. A member without a data directory only raises the alarm.
+void
+diverged_mark (storage_t *self, struct partition *part, fork_verdict_t verdict);
 
 //  Returns a partition that waits to be saved, or DIVERGED_NONE. Unconfirmed ones come last.
 uint32_t

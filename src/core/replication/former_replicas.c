@@ -158,6 +158,8 @@ former_replicas_on_request (storage_t *self, partition_t *part, node_id_t from, 
 bool
 former_replicas_has_claimed (const storage_t *self, const partition_t *part, const part_t *row)
 {
-    return row->forks[0].alone && row->forks[0].epoch > part->epoch && s_is_usable (self, part)
+    //  A fork at position 0 records that the partition has started again empty.
+    return row->forks[0].alone && row->forks[0].last && row->forks[0].epoch > part->epoch
+           && s_is_usable (self, part)
            && !replica_is_jump (self, part->recovery.left.commit, row->forks[0].last);
 }

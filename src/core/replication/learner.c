@@ -238,6 +238,12 @@ s_goes_on (const partition_t *part, uint64_t first, uint64_t base)
            && HOLDS (deadlines_learner, !part->recovery.has_deadlines);
 }
 
+bool
+replica_learn_needs_only_log (const partition_t *part, const snap_begin_msg_t *begin)
+{
+    return s_goes_on (part, begin->first, begin->base);
+}
+
 //  Its disk is full: the copy is to be made elsewhere, at once.
 static void
 s_decline (storage_t *self, const partition_t *part, uint64_t snapshot)

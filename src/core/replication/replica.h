@@ -220,6 +220,9 @@ replica_snapshot_begun (storage_t *self, partition_t *part, node_id_t from, cons
 void
 replica_snapshot_ack (storage_t *self, partition_t *part, node_id_t from, const snap_ack_msg_t *ack,
                       uint64_t now);
+//  The learner is still checking its old data (contents_check.h). is_ending: it is about to finish.
+void
+replica_snapshot_postpone (storage_t *self, partition_t *part, bool is_ending, uint64_t now);
 //  Sends chunks as far as credit and pace allow.
 void
 replica_snapshot_send (storage_t *self, partition_t *part, uint64_t now);
@@ -234,6 +237,9 @@ uint64_t
 replica_snapshot_chunks (const replica_primary_t *primary); // How many have been sent
 
 //  learner.c: receives the snapshot --------------------------------------------------
+//  True if the learner keeps all its data. Otherwise replica_learn_begin starts to replace it.
+bool
+replica_learn_needs_only_log (const partition_t *part, const snap_begin_msg_t *begin);
 void
 replica_learn_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint64_t now);
 void

@@ -74,6 +74,7 @@ replica_drop_data (storage_t *self, partition_t *part, uint64_t start)
     part->follower.commit = part->follower.epoch = part->follower.tenure = 0;
     part->recovery.loaded = part->recovery.replayed = 0;
     part->recovery.left = (fork_log_t) { .last = 0 };
+    part->recovery.has_holes = false;
     part->journal.tenure = part->check.checksum = 0;
     replica_state_set (&part->state, REPLICA_NORMAL);
 }

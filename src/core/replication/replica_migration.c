@@ -19,6 +19,7 @@ replica_move_over (storage_t *self, partition_t *part, const part_t *row, uint64
 {
     const migration_info_t *move = &part->primary.move;
     replica_snapshot_end (&part->primary);
+    part->primary.snapshot_after = 0;
     if (move->state == MIGRATION_NONE)
         return;
     bool done = (move->state == MOVE_JOINT && part_has (row, move->target))

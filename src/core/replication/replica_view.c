@@ -10,6 +10,7 @@
 #include "log/log_journal.h"
 #include "partition/session_id.h"
 #include "queues/queue_tracker.h"
+#include "contents_check.h"
 #include "diverged.h"
 #include "former_replicas.h"
 #include "log_check.h"
@@ -285,8 +286,9 @@ replica_tick_leftover (storage_t *self, partition_t *part, uint64_t now)
     const view_t *view = self->cluster.view;
     bool needed = now < part->recovery.keep_until || !s_is_covered (view, &view->parts[part->id]);
     bool promised = replica_is (part, REPLICA_HEAD_START) || part->recovery.offered == part->epoch;
-    if (part->role == ROLE_NONE && !part->recovery.diverged
-        && !(needed && (promised || self->cluster.halt < HALT_FULL)))
+    contents_check_tick (self, part, now);
+    if (part->role == ROLE_NONE && !(needed && (promised || self->cluster.halt < HALT_FULL))
+        && contents_check_allows_discard (self, part, now))
         replica_begin (self, part, 0, JOURNAL_BEGINS_GONE);
 }
 
@@ -300,7 +302,8 @@ storage_offer (storage_t *self, uint32_t partition, uint64_t epoch)
     uint64_t offer = replica_state_is_leftover (part->state) ? part->recovery.commit + 1 : 0;
     if (part->role == ROLE_LEARNER && replica_learn_complete (&part->follower))
         offer = part->commit + 1;
-    if (replica_precedes_restore (self, part->sequence) || self->cluster.halt == HALT_FAILED)
+    if (replica_precedes_restore (self, part->sequence) || self->cluster.halt == HALT_FAILED
+        || part->recovery.has_holes)
         offer = 0;
     part->recovery.offered = offer ? epoch : 0;
     replica_send_request (self, part, PEER_OFFER, offer);

@@ -11,6 +11,7 @@
 #include "log/log_journal.h"
 #include "log/replica_lock.h"
 #include "stats/stats.h"
+#include "contents_check.h"
 #include "former_replicas.h"
 #include "log_check.h"
 #include "replica.h"
@@ -61,7 +62,9 @@ s_from_primary (storage_t *self, partition_t *part, const peer_message_t *messag
                 replica_part (self, part, &message->repl_part);
             return;
         case PEER_SNAP_BEGIN:
-            if (current && part->role == ROLE_LEARNER)
+            if (current && part->role == ROLE_LEARNER
+                && (replica_learn_needs_only_log (part, &message->snap_begin)
+                    || contents_check_allows_discard (self, part, now)))
                 replica_learn_begin (self, part, &message->snap_begin, now);
             return;
         default:
@@ -151,6 +154,8 @@ s_receive (storage_t *self, bytes_t body, bytes_t *relayed, uint64_t now)
             return s_refuse (self, "malformed probe or relayed message");
         }
         if (valid && verifier_handles (type) && verifier_receive (self, head.from, &message, now))
+            continue;
+        if (valid && contents_check_handles (type) && contents_check_receive (self, head.from, &message, now))
             continue;
         partition_t *part = valid && replicates ? replica_find (self, message.row.partition) : NULL;
         if (!part)

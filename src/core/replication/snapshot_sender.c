@@ -275,6 +275,19 @@ replica_snapshot_begun (storage_t *self, partition_t *part, node_id_t from, cons
     replica_snapshot_send (self, part, now);
 }
 
+//  A snapshot that has begun would keep the log from being trimmed, so it starts again afterward.
+void
+replica_snapshot_postpone (storage_t *self, partition_t *part, bool is_ending, uint64_t now)
+{
+    if (part->primary.move.state != MOVE_LEARNER)
+        return;
+    part->primary.snapshot_after = is_ending ? 0 : now + self->config.silence;
+    if (!is_ending)
+        replica_snapshot_end (&part->primary);
+    else if (part->primary.sender)
+        s_send_begin (self, part, part->primary.sender, now);
+}
+
 //  Updates the bytes in flight; a large entry is freed when all its parts have arrived.
 static void
 s_acknowledge (sender_t *sender, uint64_t index)
@@ -363,7 +376,8 @@ replica_snapshot_tick (storage_t *self, partition_t *part, uint64_t now)
     //  Entries with small versions are being added, so no piece could be read again
     if (self->cluster.restoring > VIEW_EMPTIED && !part->primary.sender)
         return;
-    if (!part->primary.sender && (!replica_serves (self, part) || !s_begin (self, part, now)))
+    if (!part->primary.sender
+        && (now < part->primary.snapshot_after || !replica_serves (self, part) || !s_begin (self, part, now)))
         return;
     sender_t *sender = part->primary.sender;
     copy_t *copy = &part->primary.learner;

@@ -54,6 +54,7 @@ s_review (storage_t *storage, uint64_t now)
         else
             s_measure_delay (state, part, now);
         s_follow_role (storage, state, part, now);
+        verifier_follow_replicas (storage, part);
         if (state->repair_until && verifier_continue_repair (storage, part, now))
             self->is_repairing = true;
         if (state->differs && part->role == ROLE_PRIMARY && count++ == 0)

@@ -65,6 +65,8 @@ verifier_on_verdict (storage_t *storage, const partition_t *part, const verdict_
     if (verdict->outcome > OUTCOME_REPAIRED || !verifier_can_embed (verdict->report, VERIFIER_REPORT_MAX))
         return false;
     state->differs = verdict->outcome == OUTCOME_DIFFERENT;
+    if (verdict->outcome == OUTCOME_EQUAL)
+        verifier_confirm_replicas (state);
     if (verdict->outcome == OUTCOME_REPAIRED)
         state->repaired_at = now;
     if (verdict->outcome != OUTCOME_EQUAL) {

@@ -23,6 +23,11 @@ typedef struct {
     unsigned replicas;
 } verify_totals_t;
 
+typedef struct {
+    node_id_t id;     // Of an in-sync replica; 0: unused
+    node_id_t source; // The primary that it was copied from, or 0 once a pass has confirmed it
+} verify_origin_t;
+
 //  What the verifier knows about one partition.
 typedef struct {
     bool differs;         // The replicas differ, and an operator has to choose
@@ -31,6 +36,8 @@ typedef struct {
     //  A replica that applies an entry late gives it a later deadline, so the longest delay is tolerated.
     uint64_t delay, watched_seq, watched_at;
     digest_please_msg_t request; // Backup: the primary's latest request
+    verify_origin_t origins[VIEW_REPS_MAX];
+    node_id_t last_primary; // In the view that `origins` describes
     //  Primary
     uint64_t tenure; // The fields below belong to this tenure
     uint64_t epoch, due_at;
@@ -133,6 +140,17 @@ bool
 verifier_on_request (storage_t *storage, partition_t *part, const digest_please_msg_t *request, uint64_t now);
 bool
 verifier_on_verdict (storage_t *storage, const partition_t *part, const verdict_msg_t *verdict, uint64_t now);
+
+//  verifier_votes.c --------------------------------------------------
+//  Notes the replicas that have joined the in-sync set. Call it for every view.
+void
+verifier_follow_replicas (const storage_t *storage, const partition_t *part);
+//  Call when a pass has found all replicas equal.
+void
+verifier_confirm_replicas (verify_state_t *state);
+//  True if the replicas in this bit mask, which agree, have enough independent votes to overrule the rest.
+bool
+verifier_is_majority (const storage_t *storage, const partition_t *part, unsigned group);
 
 //  verifier_repair.c --------------------------------------------------
 //  Records an outcome, schedules the next pass and informs the backups.

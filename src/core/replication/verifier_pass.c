@@ -129,8 +129,7 @@ s_majority (const storage_t *storage, uint64_t now)
         if (__builtin_popcount (group) > __builtin_popcount (best))
             best = group;
     }
-    return HOLDS (verify_majority, 2 * (unsigned) __builtin_popcount (best) > pass->totals.replicas) ? best
-                                                                                                     : 0;
+    return HOLDS (verify_majority, verifier_is_majority (storage, pass->part, best)) ? best : 0;
 }
 
 //  A majority does not settle an earlier tie, because the new replica is only a copy of one side.

@@ -15,6 +15,8 @@ verifier_conclude (storage_t *storage, const partition_t *part, verify_outcome_t
         storage->cluster.verifier->review_at = now;
     state->differs = outcome == OUTCOME_DIFFERENT;
     state->due_at = now + (equal ? verifier_interval (storage) : verifier_recheck (storage));
+    if (equal)
+        verifier_confirm_replicas (state);
     if (outcome == OUTCOME_REPAIRED) {
         state->repaired_at = now;
         state->last.started_at = 0; // Only another pass can show that the repair has worked

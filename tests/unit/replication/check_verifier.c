@@ -145,6 +145,18 @@ s_next_epoch (void)
     copies_run (&s_copies, 500);
 }
 
+//  Member 3 becomes a copy of member 1.
+static void
+s_add_copy (void)
+{
+    part_t *row = copies_part (&s_copies);
+    row->learner = 3;
+    s_next_epoch ();
+    row->learner = 0;
+    row->reps[row->reps_count++] = 3;
+    s_next_epoch ();
+}
+
 TEST (a_pass_reads_every_entry_once_and_adds_nothing_to_the_log)
 {
     s_open (3);
@@ -222,15 +234,41 @@ TEST (a_new_copy_of_one_side_does_not_settle_a_tie)
     s_open (2);
     s_damage (0, "key1", S_VALUE);
     s_verify ();
-    part_t *row = copies_part (&s_copies);
-    row->learner = 3;
-    s_next_epoch ();
-    row->learner = 0;
-    row->reps[row->reps_count++] = 3;
-    s_next_epoch ();
+    s_add_copy ();
     s_verify ();
     ck_assert (s_has_alarm (0));
     ck_assert_uint_eq (s_stats ()->verify_repairs, 0);
+}
+
+TEST_LOOP (a_copy_and_its_source_do_not_outvote_another_replica, 0, 3)
+{
+    s_open (2);
+    s_damage (0, "key1", S_VALUE);
+    s_add_copy ();
+    copies_part (&s_copies)->primary = (node_id_t) _i + 1;
+    s_next_epoch ();
+    copies_run (&s_copies, VERIFIER_RECHECK_MS + 3000);
+    ck_assert (s_has_alarm (_i));
+    ck_assert_uint_eq (s_copies.storage[_i]->stats->verify_repairs, 0);
+}
+
+TEST_LOOP (a_new_copy_or_its_source_can_be_outvoted, 0, 2)
+{
+    s_open (2);
+    s_add_copy ();
+    s_damage (2 * _i, "key1", S_VALUE);
+    s_verify ();
+    ck_assert_uint_eq (s_stats ()->verify_repairs, 1);
+}
+
+TEST (a_copy_gets_its_vote_once_all_replicas_were_equal)
+{
+    s_open (2);
+    s_add_copy ();
+    s_verify ();
+    s_damage (1, "key1", S_VALUE);
+    s_verify ();
+    ck_assert_uint_eq (s_stats ()->verify_repairs, 1);
 }
 
 TEST (an_outvoted_primary_leaves_after_the_outvoted_backup)

@@ -1,0 +1,234 @@
+//  contents_check: see contents_check.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "contents_check.h"
+
+#include "cluster/feature.h"
+#include "collection/companion_name.h"
+#include "state/map.h"
+#include "diverged.h"
+
+#define S_BATCH_BYTES (32u << 10) // A batch ends with the index bucket that reaches this size
+#define S_BATCH_MAX (8 * S_BATCH_BYTES)
+#define S_BATCH_WORK (1u << 20) // Bytes of values per batch; hashing them takes less than a millisecond
+#define S_BUCKET_WORK 256       // What visiting a bucket counts for, so that a sparse table ends a batch too
+
+typedef struct {
+    uint64_t hash;
+    uint32_t version, checksum;
+} s_fingerprint_t;
+
+static s_fingerprint_t
+s_fingerprint (const storage_t *self, const entry_t *entry, uint64_t hash)
+{
+    uint64_t checksum = hash_key (&self->secret, entry_value (entry)) + entry_is_collection (entry);
+    return (s_fingerprint_t) { hash, (uint32_t) entry_version (entry), (uint32_t) checksum };
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The replica outside the in-sync set
+
+typedef struct {
+    const storage_t *storage;
+    uint64_t commit, work;
+    buf_t batch;
+} s_writer_t;
+
+//  The tables of a former primary also contain entries that were never committed.
+static void
+s_write_entry (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
+{
+    s_writer_t *writer = arg;
+    (void) slot;
+    if (entry_version (entry) > writer->commit)
+        return;
+    s_fingerprint_t fingerprint = s_fingerprint (writer->storage, entry, hash);
+    buf_add (&writer->batch, &fingerprint, sizeof fingerprint);
+    writer->work += entry_value (entry).size;
+}
+
+static bool
+s_has_room (const s_writer_t *writer)
+{
+    return writer->batch.size < S_BATCH_BYTES && writer->work < S_BATCH_WORK && !writer->batch.failed;
+}
+
+//  Returns the position in the store's index at which to continue.
+static uint64_t
+s_write_group (s_writer_t *writer, bytes_t name, store_t *store, uint64_t position)
+{
+    buf_t *batch = &writer->batch;
+    uint32_t head[2] = { (uint32_t) name.size, 0 };
+    size_t head_at = batch->size, first_at = head_at + sizeof head + name.size;
+    buf_add (batch, head, sizeof head);
+    buf_add (batch, name.data, name.size);
+    do {
+        position = index_visit (&store->index, position, s_write_entry, writer);
+        writer->work += S_BUCKET_WORK;
+    } while (position < INDEX_END && s_has_room (writer));
+    if (!batch->failed) {
+        head[1] = (uint32_t) ((batch->size - first_at) / sizeof (s_fingerprint_t));
+        memcpy (batch->data + head_at, head, sizeof head);
+    }
+    return position;
+}
+
+//  The tables do not change meanwhile, so a lost batch is simply read again. So is one that lacked memory.
+static void
+s_send_batch (storage_t *self, partition_t *part, uint64_t now)
+{
+    contents_check_t *check = &part->recovery.contents;
+    s_writer_t writer = { .storage = self, .commit = part->recovery.left.commit };
+    contents_place_t place = check->place;
+    const map_t *map;
+    while ((map = map_numbered (self, place.map)) != NULL && s_has_room (&writer)) {
+        store_t *store = map_store (map, (uint32_t) (part - self->partitions));
+        place.position = store ? s_write_group (&writer, map_name (map), store, place.position) : INDEX_END;
+        if (place.position == INDEX_END)
+            place = (contents_place_t) { .map = place.map + 1 };
+    }
+    check->sent_at = now;
+    if (!writer.batch.failed) {
+        check->next = place;
+        check->is_last = map == NULL;
+        replica_reply (self, part,
+                       PEER_MESSAGE (FINGERPRINTS, .number = check->number, .commit = writer.commit,
+                                     .is_last = check->is_last, .batch = buf_bytes (&writer.batch)));
+    }
+    buf_clear (&writer.batch);
+}
+
+//  `left` is empty if the replica has been saved already, or is only a learner's data. A restore discards
+//  all earlier data on purpose, and a disk that accepts no writes could not save anything.
+static bool
+s_is_due (const storage_t *self, const partition_t *part)
+{
+    uint64_t commit = part->recovery.left.commit;
+    return self->cluster.view->level >= FEATURE_CONTENTS_CHECK && replica_state_is_leftover (part->state)
+           && commit && !part->recovery.contents.has_passed && !replica_precedes_restore (self, commit)
+           && self->cluster.halt < HALT_FULL && !LEFT_OUT (contents_saved);
+}
+
+bool
+contents_check_allows_discard (storage_t *self, partition_t *part, uint64_t now)
+{
+    if (!s_is_due (self, part))
+        return !part->recovery.diverged;
+    if (part->recovery.contents.number == 0) {
+        part->recovery.contents.number = ++self->cluster.snapshots;
+        s_send_batch (self, part, now);
+    }
+    return false;
+}
+
+void
+contents_check_tick (storage_t *self, partition_t *part, uint64_t now)
+{
+    const contents_check_t *check = &part->recovery.contents;
+    if (check->number && now - check->sent_at >= self->config.silence / 2 && s_is_due (self, part))
+        s_send_batch (self, part, now);
+}
+
+static void
+s_on_answer (storage_t *self, partition_t *part, const fingerprints_ack_msg_t *answer, uint64_t now)
+{
+    contents_check_t *check = &part->recovery.contents;
+    if (check->number == 0 || answer->number != check->number || !s_is_due (self, part))
+        return;
+    if (answer->conflicts)
+        diverged_mark (self, part, FORK_DIVERGED);
+    else if (check->is_last)
+        check->has_passed = true;
+    else {
+        check->place = check->next;
+        check->number = ++self->cluster.snapshots;
+        s_send_batch (self, part, now);
+    }
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The primary
+
+typedef struct {
+    uint64_t hash;
+    const entry_t *entry;
+} s_search_t;
+
+static void
+s_match_hash (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
+{
+    s_search_t *search = arg;
+    (void) slot;
+    if (hash == search->hash)
+        search->entry = entry;
+}
+
+//  may_lack: this replica may have removed the key since the other one left.
+static bool
+s_conflicts (const storage_t *self, store_t *store, s_fingerprint_t theirs, uint64_t commit, bool may_lack)
+{
+    s_search_t search = { .hash = theirs.hash };
+    if (store)
+        index_visit (&store->index, index_position (theirs.hash), s_match_hash, &search);
+    if (!search.entry)
+        return !may_lack;
+    uint64_t version = entry_version (search.entry);
+    return version <= commit && (uint32_t) version == theirs.version
+           && s_fingerprint (self, search.entry, theirs.hash).checksum != theirs.checksum;
+}
+
+//  Returns false if the batch is malformed.
+static bool
+s_compare_batch (storage_t *self, const partition_t *part, const fingerprints_msg_t *message, bool *conflicts)
+{
+    bytes_t rest = message->batch;
+    while (rest.size) {
+        uint32_t head[2];
+        if (!bytes_take (&rest, head, sizeof head) || head[0] > rest.size)
+            return false;
+        bytes_t name = bytes_of (rest.data, head[0]);
+        rest = bytes_of (rest.data + name.size, rest.size - name.size);
+        store_t *store = map_find_store (self, part, name);
+        //  Freeing the nodes of a collection does not count as a removal.
+        bool may_lack = part->removed > message->commit || is_companion (name);
+        for (uint32_t at = 0; at < head[1]; at++) {
+            s_fingerprint_t theirs;
+            if (!bytes_take (&rest, &theirs, sizeof theirs))
+                return false;
+            *conflicts = *conflicts || s_conflicts (self, store, theirs, message->commit, may_lack);
+        }
+    }
+    return true;
+}
+
+//  While a backup is being restored, the primary does not have all its entries yet.
+static bool
+s_on_batch (storage_t *self, partition_t *part, node_id_t from, const fingerprints_msg_t *message,
+            uint64_t now)
+{
+    const member_t *sender = view_member (self->cluster.view, from);
+    bool conflicts = false;
+    if (message->batch.size > S_BATCH_MAX || !sender->actors
+        || !s_compare_batch (self, part, message, &conflicts))
+        return false;
+    replica_post (self, part, from, part->id % sender->actors,
+                  PEER_MESSAGE (FINGERPRINTS_ACK, .number = message->number,
+                                .conflicts = conflicts && !self->cluster.restoring));
+    if (from == part->primary.learner.id)
+        replica_snapshot_postpone (self, part, message->is_last || conflicts, now);
+    return true;
+}
+
+bool
+contents_check_receive (storage_t *self, node_id_t from, const peer_message_t *message, uint64_t now)
+{
+    partition_t *part = replica_find (self, message->row.partition);
+    if (!part)
+        return false;
+    if (message->row.epoch != part->epoch)
+        return true;
+    if (message->type == PEER_FINGERPRINTS)
+        return part->role != ROLE_PRIMARY || s_on_batch (self, part, from, &message->fingerprints, now);
+    if (from == part->primary_id)
+        s_on_answer (self, part, &message->fingerprints_ack, now);
+    return true;
+}

@@ -1,0 +1,246 @@
+//  check_contents_check: which replicas are saved before they are replaced or dropped, and which are not.
+//  SPDX-License-Identifier: MPL-2.0
+#include <stdio.h>
+
+#include "cluster/feature.h"
+#include "lib/copies.h"
+#include "lib/rig.h"
+#include "lib/test.h"
+#include "replication/contents_check.h"
+#include "replication/diverged.h"
+#include "state/map.h"
+
+#define S_KEYS 3000 // More than one batch
+#define S_HOUR 3600000
+
+//  What happens to the replica of member 2.
+enum { S_RESYNCED, S_REBUILT, S_DROPPED, S_ROUTES };
+
+static copies_t s_copies;
+static bool s_has_disks;
+
+static storage_config_t
+s_config (void)
+{
+    storage_config_t config = rig_config (1, 1);
+    config.durable = s_has_disks ? DURABLE_ALWAYS : config.durable;
+    config.member = s_has_disks;
+    config.log_records = 64;
+    memset (config.seed, 0, sizeof config.seed);
+    return config;
+}
+
+static void
+s_sync (void)
+{
+    copies_pump (&s_copies);
+    for (int index = 0; s_has_disks && index < 3; index++) {
+        storage_synced (s_copies.storage[index], s_copies.batch[index], s_copies.now);
+        storage_flush (s_copies.storage[index], s_copies.now);
+    }
+    copies_pump (&s_copies);
+}
+
+static void
+s_pass (uint64_t ms)
+{
+    for (uint64_t end = s_copies.now + ms; s_copies.now < end; s_sync ())
+        copies_run (&s_copies, 10);
+}
+
+static void
+s_write (op_t op, unsigned number)
+{
+    char key[16];
+    snprintf (key, sizeof key, "key%u", number);
+    s_copies.reply_count = 0;
+    copies_ask (&s_copies, 0,
+                &(copies_ask_t) { .op = op,
+                                  .id = 1,
+                                  .map = number % 2 ? "odd" : "even",
+                                  .key = key,
+                                  .value = op == OP_PUT ? "value" : NULL,
+                                  .px = op == OP_PUT ? S_HOUR : 0 });
+    s_sync ();
+    ck_assert_uint_eq (copies_reply (&s_copies, 1)->status, ZGRID_OK);
+}
+
+static void
+s_set_row (node_id_t backup, node_id_t learner)
+{
+    part_t *row = copies_part (&s_copies);
+    *row = (part_t) { .epoch = row->epoch + 1,
+                      .primary = 1,
+                      .learner = learner,
+                      .reps_count = 1 + !!backup,
+                      .reps = { 1, backup } };
+    copies_publish (&s_copies, -1);
+}
+
+static void
+s_restart_backup (void)
+{
+    storage_config_t config = s_config ();
+    restore_clock_t clock = { s_copies.now, s_copies.now };
+    config.returns = true;
+    storage_t *storage = storage_new (&config, NULL);
+    bytes_t log = buf_bytes (&s_copies.journal[1]);
+    for (journal_record_t record; journal_record_next (&record, &log);)
+        ck_assert (storage_restore (storage, &record, &clock));
+    ck_assert (storage_restored (storage));
+    copies_return (&s_copies, 1, storage);
+}
+
+//  Fills both replicas, and then takes that of member 2 out of the in-sync set.
+static void
+s_open (int route, bool has_disks)
+{
+    s_has_disks = has_disks;
+    storage_config_t config = s_config ();
+    copies_open_settled (&s_copies, 3, 2, &config);
+    for (unsigned number = 0; number < S_KEYS; number++)
+        s_write (OP_PUT, number);
+    s_pass (2000);
+    if (route == S_RESYNCED)
+        s_restart_backup ();
+    s_set_row (0, 0);
+    s_pass (50);
+}
+
+static void
+s_close (void)
+{
+    copies_close (&s_copies);
+}
+
+static void
+s_replace (int route)
+{
+    s_set_row (0, route == S_DROPPED ? 3 : 2);
+    s_pass (1000);
+    if (route == S_DROPPED)
+        s_set_row (3, 0);
+    s_pass (1000);
+}
+
+static store_t *
+s_store (int index)
+{
+    return map_find_store (s_copies.storage[index], s_copies.storage[index]->partitions, bytes_str ("odd"));
+}
+
+static lookup_t
+s_find (int index)
+{
+    const bytes_t key = bytes_str ("key2001");
+    return store_find (s_store (index), hash_key (&s_copies.storage[index]->secret, key), key);
+}
+
+static void
+s_corrupt_primary (void)
+{
+    *(uint8_t *) (uintptr_t) entry_value (s_find (0).entry).data = 'V';
+}
+
+static bool
+s_has_old_value (void)
+{
+    return s_store (1) && s_find (1).entry && *entry_value (s_find (1).entry).data == 'v';
+}
+
+static void
+s_expect_replaced (int route)
+{
+    ck_assert_uint_eq (diverged_next (s_copies.storage[1]), DIVERGED_NONE);
+    ck_assert_uint_eq (s_copies.states[MOVE_JOINT], 1);
+    ck_assert_uint_eq (s_copies.storage[1]->tallies[0].entries,
+                       route == S_DROPPED ? 0 : s_copies.storage[0]->tallies[0].entries);
+}
+
+static void
+s_expect_saved_first (int route)
+{
+    ck_assert_uint_eq (diverged_next (s_copies.storage[1]), 0);
+    ck_assert (s_has_old_value ());
+    diverged_release (s_copies.storage[1], 0);
+    s_pass (1000);
+    ck_assert (!s_has_old_value ());
+    s_expect_replaced (route);
+}
+
+TEST_CASE ("contents check", .teardown = s_close, .timeout = TEST_TIMEOUT);
+
+TEST_LOOP (other_contents_under_the_same_version_are_saved_first, 0, S_ROUTES)
+{
+    s_open (_i, true);
+    s_corrupt_primary ();
+    for (unsigned number = 0; number < 200; number++)
+        s_write (number % 3 ? OP_PUT : OP_DEL, number);
+    s_replace (_i);
+    s_expect_saved_first (_i);
+}
+
+TEST_LOOP (a_key_that_the_primary_has_lost_is_saved_first, 0, S_ROUTES)
+{
+    s_open (_i, true);
+    lookup_t place = s_find (0);
+    store_remove (s_store (0), &place);
+    s_replace (_i);
+    s_expect_saved_first (_i);
+}
+
+TEST_LOOP (older_entries_and_other_deadlines_are_not_saved, 0, S_ROUTES)
+{
+    s_open (_i, true);
+    lookup_t place = s_find (1);
+    store_set_deadline (s_store (1), &place, entry_version (place.entry), 0);
+    for (unsigned number = 0; number < 200; number++)
+        s_write (number % 3 ? OP_PUT : OP_DEL, number);
+    s_replace (_i);
+    s_expect_replaced (_i);
+}
+
+TEST (a_member_without_a_disk_reports_the_difference)
+{
+    s_open (S_REBUILT, false);
+    s_corrupt_primary ();
+    s_replace (S_REBUILT);
+    s_expect_replaced (S_REBUILT);
+    ck_assert_uint_gt (s_copies.storage[1]->alarms.list[FINDING_DIVERGED - ALARM_FIRST].count, 0);
+}
+
+TEST_LOOP (nothing_is_replaced_while_messages_are_lost, 0, 2)
+{
+    s_open (S_RESYNCED, true);
+    s_corrupt_primary ();
+    s_set_row (0, 2);
+    for (int round = 0; round < 100; round++) {
+        s_copies.cut[_i][!_i] = round > 0;
+        copies_run (&s_copies, 5);
+        ck_assert (s_has_old_value ());
+    }
+    s_copies.cut[_i][!_i] = false;
+    s_pass (3000);
+    s_expect_saved_first (S_RESYNCED);
+}
+
+TEST (older_format_levels_replace_without_a_check)
+{
+    s_open (S_RESYNCED, true);
+    s_copies.view->level = FEATURE_CONTENTS_CHECK - 1;
+    s_corrupt_primary ();
+    s_replace (S_RESYNCED);
+    s_expect_replaced (S_RESYNCED);
+}
+
+TEST (truncated_batches_are_rejected)
+{
+    const uint32_t words[7] = { 4, 1 }; // One group, with a name of four bytes and one fingerprint
+    s_open (S_REBUILT, true);
+    for (size_t size = 1; size <= sizeof words; size++) {
+        const peer_message_t *message = PEER_MESSAGE (FINGERPRINTS, .epoch = copies_part (&s_copies)->epoch,
+                                                      .batch = bytes_of (words, size));
+        ck_assert_int_eq (contents_check_receive (s_copies.storage[0], 2, message, s_copies.now),
+                          size == sizeof words);
+    }
+}
