@@ -67,8 +67,8 @@ transaction_check_conditions (zgrid_transaction_t *self);
 
 //  Converts the caller's options for a record. Returns false if they are invalid or not allowed.
 bool
-transaction_parse_options (const zgrid_transaction_t *self, const zgrid_options_t *given, option_set_t allowed,
-                           options_t *options);
+transaction_parse_options (const zgrid_transaction_t *self, const zgrid_options_t *given,
+                           option_set_t allowed, options_t *options);
 
 //  Finds or adds a key.
 int

@@ -51,6 +51,18 @@ diverged_mark (storage_t *self, partition_t *part, fork_verdict_t verdict)
                       bytes_str ("they are lost, because it has no storage.path"), self->cluster.now);
 }
 
+//  It has skipped a patch, so it must not be offered for a recovery, like a replica from a corrupt disk.
+void
+diverged_keep_broken (storage_t *self, partition_t *part)
+{
+    if (!self->config.member)
+        return;
+    replica_state_set (&part->state, REPLICA_LEFTOVER);
+    part->recovery.has_holes = true;
+    part->recovery.keep_until = 0;
+    diverged_mark (self, part, FORK_DIVERGED);
+}
+
 bool
 diverged_detect (storage_t *self, partition_t *part, const part_t *row)
 {

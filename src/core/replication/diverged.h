@@ -25,6 +25,11 @@ diverged_detect (storage_t *self, struct partition *part, const part_t *row);
 void
 diverged_mark (storage_t *self, struct partition *part, fork_verdict_t verdict);
 
+//  Call when a backup leaves the in-sync set because a patch did not fit. That proves other contents than the
+//  primary's, but not which side is wrong, so a member with a data directory saves the replica.
+void
+diverged_keep_broken (storage_t *self, struct partition *part);
+
 //  Returns a partition that waits to be saved, or DIVERGED_NONE. Unconfirmed ones come last.
 uint32_t
 diverged_next (storage_t *self);

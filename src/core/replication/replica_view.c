@@ -365,7 +365,9 @@ s_leave_set (storage_t *self, partition_t *part, const part_t *row, role_t role,
 {
     bool brought = !replica_is (part, REPLICA_VERIFIED) || s_is_from_disk (part);
     s_settle (self, part);
-    if (s_has_data (part) && !replica_is (part, REPLICA_BROKEN))
+    if (replica_is (part, REPLICA_BROKEN))
+        diverged_keep_broken (self, part);
+    else if (s_has_data (part))
         s_set_aside (self, part, row, brought, now);
     part->check = (replica_check_t) { .unchecked = false };
     if (!replica_state_is_leftover (part->state))

@@ -244,3 +244,24 @@ TEST (truncated_batches_are_rejected)
                           size == sizeof words);
     }
 }
+
+TEST (a_backup_that_could_not_apply_a_patch_is_saved_before_it_is_rebuilt)
+{
+    s_has_disks = true;
+    storage_config_t config = s_config ();
+    copies_open_settled (&s_copies, 3, 2, &config);
+    s_write (OP_PUT, 2001);
+    s_pass (2000);
+    storage_t *backup = s_copies.storage[1];
+    replica_state_set (&backup->partitions->state, REPLICA_BROKEN);
+    s_set_row (0, 0);
+    s_pass (1000);
+    s_replace (S_REBUILT);
+    ck_assert_uint_eq (diverged_next (backup), 0);
+    ck_assert_ptr_nonnull (s_find (1).entry);
+    ck_assert_uint_eq (s_copies.asked[PEER_JOIN], 0);
+    diverged_release (backup, 0);
+    s_pass (3000);
+    ck_assert_uint_gt (s_copies.asked[PEER_JOIN], 0);
+    s_close ();
+}
