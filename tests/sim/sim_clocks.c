@@ -44,7 +44,8 @@ static struct {
     uint32_t wrong_slot;
     int64_t delay; // A delayed clock reading can set a starting member's time back by this much
     bool was_wrong;
-    bool excused; // The wrong clock has been the only voter's, so the rest of the schedule ignores clocks
+    uint64_t changed_at; // When the wrong clock was last set, or its member last had no time
+    bool excused; // The only voter could not know that its clock was wrong, so times are no longer judged
     unsigned written;
     uint64_t written_at[S_KEYS];
 } s_clocks;
@@ -115,8 +116,11 @@ clocks_turn (process_t *process)
     cluster_clock (process->cluster, process_local (process), s_wall_time (sim) + (uint64_t) machine->error);
     cluster_time_state_t state = cluster_time_state (process->cluster);
     int64_t error = machine->error - cluster_skew (process->cluster);
-    //  The promise needs three voters. A view that a process has only read from its disk is no excuse.
-    if (s_clocks.was_wrong
+    if (process->slot == s_clocks.wrong_slot && state != CLUSTER_TIME_KNOWN)
+        s_clocks.changed_at = s_true_time (sim);
+    //  An only voter has nothing to go by if it starts, or if its clock is set. A view that a process has only
+    //  read from its disk is no excuse.
+    if (s_clocks.was_wrong && s_true_time (sim) < s_clocks.changed_at + S_DELAY_MS
         && (s_votes_alone (sim, check_newest (sim)) || s_votes_alone (sim, cluster_view (process->cluster))))
         s_clocks.excused = true;
     if (state == CLUSTER_TIME_RELOAD) {
@@ -267,6 +271,7 @@ s_on_step (sim_t *sim, event_t *event)
         && chance_of (&sim->chance, machine->error ? 0.05 : 0.5)) {
         machine->error = s_random_error (sim);
         s_clocks.was_wrong = true;
+        s_clocks.changed_at = s_true_time (sim);
         TRACE (sim, "the clock of n%" PRIu32 " is %" PRId64 " ms ahead", s_clocks.wrong_slot, machine->error);
     }
     if (sim->faults_on && view && s_clocks.written < S_KEYS) {
@@ -366,6 +371,17 @@ s_lost_voter (sim_t *sim)
     s_check_after (sim, 35);
 }
 
+//  A member with a right clock is drained. In turn, each of the other two has the wrong clock, so in some of
+//  the schedules that one remains as the only voter.
+static void
+s_last_voter (sim_t *sim)
+{
+    s_clocks.machines[1 + s_clocks.schedule % 2].error = s_clocks.schedule / 2 ? -2 * S_HOUR : 2 * S_HOUR;
+    quiet_run (sim, sim->now + 2 * SIM_SECOND);
+    process_leave (sim->at[0]);
+    quiet_run (sim, sim->now + 30 * SIM_SECOND);
+}
+
 //  A member loads wrong deadlines, and has missed this many writes that it needs a resync.
 static void
 s_wrong_deadlines (sim_t *sim)
@@ -457,6 +473,7 @@ static const struct {
                     { "reload_awaited", s_slow_reload, 1 },
                     { "range_deadlines", s_wrong_deadlines, 1 },
                     { "clock_holdover", s_lost_voter, 1 },
+                    { "clock_distrust", s_last_voter, 4 },
                     { "deadlines_learner", s_step_during_outage, 5 },
                     { "deadlines_backup", s_step_during_short_restart, 5 },
                     { "deadlines_primary", s_step_during_short_restart, 3 },
