@@ -138,6 +138,7 @@ libzgrid_core_la_SOURCES += \
     src/core/security/audit.c src/core/security/keys.c src/core/security/password_queue.c src/core/security/permission.c \
     src/core/security/users.c \
     src/core/state/alarm.c src/core/state/budget.c src/core/state/cache_exemption.c src/core/state/call.c \
+    src/core/state/entry_ttl.c \
     src/core/state/election_reserve.c src/core/state/last_publications.c src/core/state/missing_keys.c \
     src/core/state/scan_filter.c src/core/state/scan_page.c \
     src/core/stats/big_entries.c src/core/stats/hot_keys.c src/core/stats/op_stats.c src/core/stats/queue_flow.c \

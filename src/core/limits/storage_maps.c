@@ -400,20 +400,6 @@ entry_idle (const storage_t *self, const partition_t *part, const entry_t *entry
     return idle < seen ? idle : seen;
 }
 
-uint64_t
-call_usual_deadline (const op_context_t *call)
-{
-    const map_settings_t *settings = call->map ? NULL : s_settings (call->storage, call->request->map);
-    uint64_t ttl = call->map ? call->map->ttl : settings ? settings->ttl : 0;
-    return ttl ? call->moment.now + ttl : 0;
-}
-
-uint64_t
-call_kept_deadline (const op_context_t *call)
-{
-    return call->place.entry ? entry_deadline (call->place.entry) : call_usual_deadline (call);
-}
-
 //  ------------------------------------------------------------------------------------------------
 //  The sweep
 

@@ -54,11 +54,6 @@ call_make_store (op_context_t *call);
 //  The same for another map. It is `held` until the caller ends that.
 bool
 call_hold_map (op_context_t *call, bytes_t name);
-//  The deadline of an entry stored without a TTL: a new one, or one that keeps its TTL.
-uint64_t
-call_usual_deadline (const op_context_t *call);
-uint64_t
-call_kept_deadline (const op_context_t *call);
 
 //  True if this storage actor holds CP entries of the map, in any role.
 bool

@@ -8,6 +8,7 @@
 #include "state/scan_page.h"
 #include "stats/stats.h"
 #include "wire/op_options.h"
+#include "state/entry_ttl.h"
 
 //  A record being executed.
 typedef struct {
@@ -176,13 +177,13 @@ s_op_put (s_run_t *run)
 {
     const options_t *options = run->call->options;
     bytes_t value = run->call->value;
-    bool keeps = (options->given & OPT_keepttl) && run->alive;
-    uint64_t ends = keeps ? run->record.ends : s_usual_end (run);
+    ttl_source_t source = entry_ttl_source (OP_PUT, options->given, run->alive);
+    uint64_t ends = source == TTL_FROM_ENTRY ? run->record.ends : s_usual_end (run);
     bool past = false;
     if (value.size > run->ap->config.value_max)
         return ap_fail (run->call, ZGRID_TOOBIG, "the value is longer than limits.value_max");
     unsigned status = ZGRID_OK;
-    if (options->given & (OPT_ex | OPT_px | OPT_exat | OPT_pxat))
+    if (source == TTL_FROM_OPTIONS)
         status = s_ends (run, options->given, options->time, &ends, &past);
     if (status != ZGRID_OK)
         return status;

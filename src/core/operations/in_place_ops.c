@@ -3,6 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "limits/storage_maps.h"
 #include "queues/tickets.h"
+#include "state/entry_ttl.h"
 #include "transactions/claims.h"
 #include "transactions/intents.h"
 #include "transactions/write_set.h"
@@ -397,13 +398,6 @@ in_place_sequence (in_place_t *self, buf_t *messages)
 }
 
 static bool
-s_is_supported (op_t op)
-{
-    return (op >= OP_GET && op <= OP_APPEND) || op == OP_SETRANGE || op == OP_RENAME || op == OP_COPY
-           || op == OP_IDLE || op == OP_QUERY || op == OP_UPDATE;
-}
-
-static bool
 s_adds (op_t op, const value_t *value)
 {
     if (op == OP_UPDATE)
@@ -411,8 +405,8 @@ s_adds (op_t op, const value_t *value)
     return op != OP_DEL && op != OP_GETDEL && !(op >= OP_EXPIRE && op <= OP_TOUCH);
 }
 
-//  A script does not see the default TTL of a key that it has just stored, so that a rate limiter can set its
-//  own. Only a sandbox can tell that TTL from an explicit one of the same length.
+//  True if the operation may meet a pending TTL (entry_ttl.h). Only a sandbox can tell that from an explicit
+//  TTL of the same length.
 static bool
 s_reveals_default_ttl (const op_context_t *call, op_t op, option_set_t options)
 {
@@ -458,7 +452,7 @@ in_place_operation (in_place_t *self, op_t op, bytes_t key, const value_t *value
                     reply_t *reply)
 {
     option_set_t given = options ? options->given : 0;
-    if (!s_begin_operation (self) || !s_is_supported (op) || given & OPT_into)
+    if (!s_begin_operation (self) || !operation_uses_entry (op) || given & OPT_into)
         return in_place_give_up (self, IN_PLACE_DECLINED);
     op_context_t *call = op == OP_RENAME || op == OP_COPY ? s_prepare_both (self, op, key, value)
                                                           : s_prepare (self, op, key, value, given);

@@ -13,6 +13,7 @@
 #include "queues/queue_mark.h"
 #include "stats/stats.h"
 #include "operations.h"
+#include "state/entry_ttl.h"
 
 #define S_RADIUS_MAX 4096
 #define S_NEIGHBORS_MAX (1u << 18) // Lookups within all radii of one request; the radius is only a hint
@@ -195,7 +196,7 @@ s_store_patch (op_context_t *call, const buf_t *patch, uint64_t *version_p)
     bool is_past;
     if (patch->failed)
         return call_refuse_no_memory (call);
-    return call_deadline (call, call_kept_deadline (call), &deadline, &is_past)
+    return call_write_deadline (call, &deadline, &is_past)
            && (is_past ? !call->place.entry || call_remove (call, version_p)
                        : call_patch_string (call, buf_bytes (patch), deadline, version_p));
 }
@@ -270,6 +271,8 @@ call_begin_draft (op_context_t *call, collection_op_t *op, tree_draft_t *draft)
         s_count_read (call);
     else if (!s_check_sizes (call, op))
         return false;
+    else if (call_has_idle_timer (call))
+        call_restart_idle_timer (call);
     call_prepare_draft (call, op, draft);
     command_execute (op);
     return op->status == ZGRID_OK || call_refuse_command (call, op);

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "calls/collection_call.h"
 #include "limits/storage_maps.h"
+#include "state/entry_ttl.h"
 #include "transactions/intents.h"
 #include "transactions/write_set.h"
 #include "wire/slot.h"
@@ -27,6 +28,8 @@ s_is_taken (op_context_t *call)
     bool taken = call->place.entry && !call_is_over (call, &reason);
     uint64_t saw = taken ? entry_version (call->place.entry) : call->partition->removed;
     call->saw = saw > call->saw ? saw : call->saw;
+    if (taken && call_has_idle_timer (call))
+        call_restart_idle_timer (call);
     return taken;
 }
 
@@ -96,7 +99,9 @@ s_copy (op_context_t *call, const request_t *source, const request_t *renamed, b
         return false;
     }
     collection_type_t type = entry_is_collection (call->place.entry) ? call_type (call) : COLLECTION_NONE;
-    uint64_t deadline = entry_deadline (call->place.entry);
+    //  A pending TTL stands for the default of the source's map, so it cannot stay pending in another one.
+    uint64_t deadline = bytes_equal (source->map, renamed->map) ? entry_deadline (call->place.entry)
+                                                                : call_final_deadline (call);
     call_turn_to (call, renamed);
     if (!s_write (call, type, packs, deadline, version_p))
         return false;

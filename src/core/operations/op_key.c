@@ -6,6 +6,7 @@
 #include "cluster/feature.h"
 #include "limits/storage_maps.h"
 #include "queues/queue_mark.h"
+#include "state/entry_ttl.h"
 #include "stats/stats.h"
 #include "transactions/write_set.h"
 #include "operations.h"
@@ -14,7 +15,7 @@
 static int64_t
 s_ttl (const op_context_t *call)
 {
-    uint64_t deadline = entry_deadline (call->place.entry);
+    uint64_t deadline = call_visible_deadline (call);
     return deadline == 0                 ? -1
            : deadline > call->moment.now ? storage_reported_ttl (&call->options, deadline - call->moment.now)
                                          : 1;
@@ -24,12 +25,6 @@ static uint64_t
 s_version (const op_context_t *call)
 {
     return call->place.entry ? entry_version (call->place.entry) : 0;
-}
-
-static uint64_t
-s_deadline (const op_context_t *call)
-{
-    return call->place.entry ? entry_deadline (call->place.entry) : 0;
 }
 
 //  The present value for a reply: nil if absent; an attachment if requested and there is room.
@@ -103,6 +98,9 @@ s_has_wanted_type (const op_context_t *call)
 void
 call_dispatch (op_context_t *call, op_fn *handler)
 {
+    if (call_has_idle_timer (call) && operation_uses_entry (call->request->op)
+        && op_info (call->request->op)->writes)
+        call_restart_idle_timer (call);
     if (!call->place.entry || (!s_needs_string (call) && s_has_wanted_type (call))) {
         handler (call);
         return;
@@ -113,6 +111,20 @@ call_dispatch (op_context_t *call, op_fn *handler)
                                                   : "the key holds another type") };
     call->status = ZGRID_WRONGTYPE;
     wire_reply (call->out, call->request->id, ZGRID_WRONGTYPE, s_type_name (call), s_version (call), &meta);
+}
+
+//  A gateway's copy needs the exact expiry time. Members agree on the time only from FEATURE_READ_LIMITS on.
+static void
+s_describe_for_copy (const op_context_t *call, meta_t *meta)
+{
+    if (call_ttl_is_pending (call)) {
+        meta->given |= META_at;
+        meta->ttl = TTL_PENDING;
+        meta->at = call->moment.wall + (call_final_deadline (call) - call->moment.now);
+    } else if (meta->ttl >= 0 && storage_level (call->storage) >= FEATURE_READ_LIMITS) {
+        meta->given |= META_at;
+        meta->at = call->moment.wall + (uint64_t) meta->ttl;
+    }
 }
 
 void
@@ -138,12 +150,8 @@ op_get (op_context_t *call)
         return;
     }
     meta_t meta = { .given = META_ttl, .ttl = s_ttl (call) };
-    //  A gateway's copy needs the exact time. Members agree on the time only from this level on.
-    if (call->options.given & OPT_nodes && meta.ttl >= 0
-        && storage_level (call->storage) >= FEATURE_READ_LIMITS) {
-        meta.given |= META_at;
-        meta.at = call->moment.wall + (uint64_t) meta.ttl;
-    }
+    if (call->options.given & OPT_nodes)
+        s_describe_for_copy (call, &meta);
     call->status = ZGRID_OK;
     if (call->stale)
         call_add_age (call, &meta);
@@ -213,8 +221,7 @@ op_put (op_context_t *call)
         call_malformed (call, "the option load needs the ticket in ifversion");
         return;
     }
-    uint64_t otherwise = given & OPT_keepttl ? call_kept_deadline (call) : call_usual_deadline (call);
-    if (!call_deadline (call, otherwise, &deadline, &past))
+    if (!call_write_deadline (call, &deadline, &past))
         return;
     unsigned status = (given & OPT_nx) && exists    ? ZGRID_EXISTS
                       : (given & OPT_xx) && !exists ? ZGRID_NOTFOUND
@@ -238,7 +245,7 @@ op_getput (op_context_t *call)
     bytes_t value;
     uint64_t deadline;
     bool past;
-    if (call_value (call, &value) && call_deadline (call, call_kept_deadline (call), &deadline, &past))
+    if (call_value (call, &value) && call_write_deadline (call, &deadline, &past))
         s_store_and_reply (call, value, deadline, past, true);
 }
 
@@ -252,7 +259,7 @@ op_cas (op_context_t *call)
         call_malformed (call, "CAS needs the option ifeq");
         return;
     }
-    if (!call_value (call, &value) || !call_deadline (call, call_kept_deadline (call), &deadline, &past))
+    if (!call_value (call, &value) || !call_write_deadline (call, &deadline, &past))
         return;
     if (s_conditions (call) != ZGRID_OK)
         call_answer (call, ZGRID_MISMATCH, s_present (call), s_version (call));
@@ -266,7 +273,7 @@ op_append (op_context_t *call)
     bytes_t value;
     uint64_t deadline, version;
     bool past;
-    if (!call_value (call, &value) || !call_deadline (call, call_kept_deadline (call), &deadline, &past))
+    if (!call_value (call, &value) || !call_write_deadline (call, &deadline, &past))
         return;
     bytes_t present = call->place.entry ? entry_value (call->place.entry) : bytes_of (NULL, 0);
     int64_t length = (int64_t) (present.size + value.size);
@@ -279,8 +286,9 @@ void
 op_set_range (op_context_t *call)
 {
     bytes_t value;
-    uint64_t version, offset = call->options.given & OPT_offset ? call->options.offset : 0;
-    if (!call_value (call, &value))
+    uint64_t deadline, version, offset = call->options.given & OPT_offset ? call->options.offset : 0;
+    bool past; // Never set, because the operation accepts no TTL
+    if (!call_value (call, &value) || !call_write_deadline (call, &deadline, &past))
         return;
     bytes_t present = call->place.entry ? entry_value (call->place.entry) : bytes_of (NULL, 0);
     if (value.size == 0) {
@@ -294,7 +302,7 @@ op_set_range (op_context_t *call)
         return;
     }
     size_t size = offset + value.size > present.size ? offset + value.size : present.size;
-    if (call_write_range (call, offset, value, s_deadline (call), &version))
+    if (call_write_range (call, offset, value, deadline, &version))
         call_answer (call, ZGRID_OK, value_int ((int64_t) size), version);
 }
 
@@ -401,8 +409,8 @@ op_persist (op_context_t *call)
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
         return;
     }
-    bool had = s_deadline (call) != 0;
-    if (!had || call_set_deadline (call, 0))
+    bool had = call_visible_deadline (call) != 0;
+    if (!entry_deadline (call->place.entry) || call_set_deadline (call, 0))
         call_answer (call, ZGRID_OK, value_int (had), s_version (call));
 }
 
@@ -459,7 +467,7 @@ op_expire (op_context_t *call)
         return;
     }
     //  No TTL: the entry never expires
-    uint64_t present = s_deadline (call) ? s_deadline (call) : UINT64_MAX;
+    uint64_t present = call_visible_deadline (call) ? call_visible_deadline (call) : UINT64_MAX;
     uint64_t wanted = past ? call->moment.now : deadline;
     option_set_t given = call->options.given;
     if (((given & OPT_nx) && present != UINT64_MAX) || ((given & OPT_xx) && present == UINT64_MAX)

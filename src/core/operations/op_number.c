@@ -6,6 +6,7 @@
 #include "base/decimal.h"
 #include "calls/op_context.h"
 #include "limits/storage_maps.h"
+#include "state/entry_ttl.h"
 
 //  The initial value: the entry's, or `initial`, or 0.
 static value_t
@@ -29,14 +30,8 @@ s_put_text (op_context_t *call, const char *text, size_t size, value_t reply)
 {
     uint64_t deadline, version;
     bool past;
-    if (!call_deadline (call, call_kept_deadline (call), &deadline, &past))
+    if (!call_write_deadline (call, &deadline, &past))
         return;
-    if ((call->options.given & OPT_newttl) && call->place.entry) {
-        //  Without these options, the key event does not report a new TTL either.
-        call->options.given &= ~(OPT_ex | OPT_px | OPT_exat | OPT_pxat);
-        deadline = call_kept_deadline (call);
-        past = false;
-    }
     if (call_store (call, bytes_of (text, size), bytes_of (NULL, 0), deadline, past, &version))
         call_answer (call, ZGRID_OK, reply, version);
 }

@@ -9,6 +9,14 @@
 void
 call_dispatch (op_context_t *call, op_fn *handler);
 
+//  True if the operation works on its key's entry, rather than on a lock, a lease or several records.
+static inline bool
+operation_uses_entry (unsigned op)
+{
+    return (op >= OP_GET && op <= OP_APPEND) || op == OP_SETRANGE || op == OP_RENAME || op == OP_COPY
+           || op == OP_IDLE || op == OP_QUERY || op == OP_UPDATE;
+}
+
 //  op_exec.c: checks that another map and key belong to the call's partition. False: replied.
 bool
 exec_check_place (op_context_t *call, const request_t *request);

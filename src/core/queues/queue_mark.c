@@ -7,6 +7,7 @@
 #include "companion/job_lease.h"
 #include "limits/storage_limits.h"
 #include "limits/storage_maps.h"
+#include "state/entry_ttl.h"
 
 //  A placeholder outlasts every lease by at least the margin. It is renewed well ahead, so that a busy queue
 //  rarely has to log it.

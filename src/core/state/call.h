@@ -124,6 +124,19 @@ call_turn_to (op_context_t *call, const request_t *request);
 bool
 call_is_over (const op_context_t *call, removal_t *reason);
 
+//  A write counts as an access even if it changes nothing, as in Redis. Otherwise its effect would depend on
+//  its route, because a sandbox reads every key that a command names.
+static inline bool
+call_has_idle_timer (const op_context_t *call)
+{
+    return call->place.entry && atomic_load_explicit (&call->map->idle, memory_order_relaxed);
+}
+static inline void
+call_restart_idle_timer (op_context_t *call)
+{
+    entry_touch (call->place.entry, storage_access_clock (call->storage));
+}
+
 //  Identifies the key at the call's place in storage_t.missing_keys.
 uint64_t
 call_missing_id (const op_context_t *call);

@@ -140,6 +140,10 @@ s_add (s_scan_t *self, const command_t *command)
     }
     if (plan->is_merged && !self->in_multi)
         return false;
+    //  A default TTL applies when its transaction ends, and merged transactions end together.
+    if (plan->is_merged && command_sees_ttl (command, self->parsed.count)
+        && gateway_default_ttl (self->connection->gateway, self->connection->database))
+        return false;
     if (command->rights == RIGHT_PUBLISH && !command->first) {
         plan->publishes = plan->writes = true; // The order of messages is recorded in the log
         return self->rights == RIGHT_BOTH

@@ -10,6 +10,7 @@
 #include "redis/scripting/evaluation.h"
 #include "redis/transactions/optimistic.h"
 #include "redis/connection/far_expiry.h"
+#include "redis/connection/gateway_impl.h"
 #include "base/args.h"
 #include "replacement.h"
 #include "partition/log_entry.h"
@@ -24,6 +25,7 @@
 typedef struct {
     optimistic_t attempt; // Set up only across partitions
     bool nx, copies;
+    bool must_persist; // The separate steps have to remove a default TTL from the destination
     uint32_t database; // Destination
     unsigned tries;
 } s_way_t;
@@ -60,12 +62,19 @@ s_removed (redis_request_t *request, const reply_t *reply, uint64_t mark)
 static void
 s_stored (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
-    const s_way_t *way = request_state (request, sizeof (s_way_t));
+    s_way_t *way = request_state (request, sizeof (s_way_t));
     if (reply->status == ZGRID_EXISTS)
         s_reply_end (request, false);
-    else if (reply->status != ZGRID_OK)
+    else if (reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND)
         request_fail_status (request, reply);
-    else if (way->copies)
+    else if (way->must_persist) {
+        grid_request_t record = { .op = OP_PERSIST,
+                                  .map = buf_bytes (request_scratch (request)),
+                                  .key = request_arg (request, 2),
+                                  .has_key = true };
+        way->must_persist = false;
+        request_send (request, &record, s_stored, mark);
+    } else if (way->copies)
         s_reply_end (request, true);
     else {
         options_t options = { .given = OPT_ifversion, .ifversion = mark };
@@ -88,7 +97,7 @@ s_reply_missing (redis_request_t *request)
 static void
 s_got (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
-    const s_way_t *way = request_state (request, sizeof (s_way_t));
+    s_way_t *way = request_state (request, sizeof (s_way_t));
     meta_t meta;
     options_t options = { .given = 0 };
     (void) mark;
@@ -107,7 +116,8 @@ s_got (redis_request_t *request, const reply_t *reply, uint64_t mark)
     if (meta.given & META_ttl && meta.ttl > 0) {
         options.given |= OPT_px;
         options.time = (uint64_t) meta.ttl;
-    }
+    } else
+        way->must_persist = gateway_default_ttl (request_gateway (request), way->database) != 0;
     options.given |= way->nx ? OPT_nx : 0;
     grid_request_t record = {
         OP_PUT, buf_bytes (request_scratch (request)), request_arg (request, 2), true, reply->value, &options
@@ -217,10 +227,8 @@ s_compute (optimistic_t *attempt)
                        removal = { OP_DEL, request_map (request), request_arg (request, 1),
                                    true,   value_nil (),          &renamed };
         exec_value_record (&attempt->changes, &put);
-        options_t step = request_with_cause (request, (options_t) { 0 }, LOG_CAUSE_STEP);
-        if (ttl < 0) // The PUT would give it the map's default TTL
-            exec_value_record (&attempt->changes,
-                               &(grid_request_t) { OP_PERSIST, put.map, put.key, true, value_nil (), &step });
+        if (ttl < 0)
+            far_expiry_keep_permanent (request, &attempt->changes, put.map, put.key);
         if (!way->copies)
             exec_value_record (&attempt->changes, &removal);
     }

@@ -8,6 +8,7 @@
 #include "redis/connection/collection_reply.h"
 #include "redis/connection/far_expiry.h"
 #include "partition/log_entry.h"
+#include "state/entry_ttl.h"
 #include "base/timer_heap.h"
 
 #define S_PIECE_BYTES (UINT64_C (128) << 10)
@@ -160,8 +161,12 @@ s_copy_ttl (const replaced_key_t *source, const replaced_key_t *target)
     meta_t meta;
     if (!s_call (source->request, &get, &reply) || !collection_has_result (source->request, &reply))
         return false;
-    if (!meta_decode (reply.meta, &meta) || !(meta.given & META_ttl) || meta.ttl <= 0)
-        return true;
+    if (!meta_decode (reply.meta, &meta) || !(meta.given & META_ttl) || meta.ttl == -1)
+        return s_change (target, OP_PERSIST, value_nil (), (options_t) { 0 }, LOG_CAUSE_STEP);
+    if (meta.ttl == TTL_PENDING && bytes_equal (source->map, target->map))
+        return true; // The target is new, so its TTL is pending too
+    if (meta.ttl == TTL_PENDING)
+        meta.ttl = (int64_t) (meta.at - request_moment (source->request).wall);
     options_t options = far_expiry_keep_ttl (meta.ttl);
     options.given &= OPT_far;
     return s_change (target, OP_PEXPIRE, value_int ((int64_t) options.time), options, LOG_CAUSE_STEP);

@@ -181,5 +181,8 @@ gateway_keys_max (const gateway_t *self)
 //  redis_connection.c: writes the name of a database's map into `name`. False: out of memory.
 bool
 gateway_map (const gateway_t *self, uint32_t database, buf_t *name);
+//  Returns the default TTL of a database's map, or 0 if it has none.
+uint64_t
+gateway_default_ttl (const gateway_t *self, uint32_t database);
 
 #endif

@@ -163,6 +163,9 @@ s_survey (queued_t *first, const queued_t *end, bool watches, const multi_t *mul
         if (!multi_has_keys (queued->command))
             continue;
         bool writes = queued->command->flags & (COMMAND_WRITE | COMMAND_MAY_WRITE);
+        //  Only a sandbox can hide the default TTL of a key that has just been stored (state/entry_ttl.h).
+        if (multi->has_default_ttl && step.last_write && command_sees_ttl (queued->command, queued->count))
+            step.sandboxed = true;
         step.first = step.first ? step.first : queued;
         step.last = queued;
         step.last_write = writes ? queued : step.last_write;

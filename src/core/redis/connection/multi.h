@@ -36,6 +36,7 @@ typedef struct {
     bool has_old_hashes; // The cluster is below format level 3
     bool orders_messages;  // PUBLISH is part of the atomic step
     bool has_old_bitfield; // It is below level 5
+    bool has_default_ttl;  // One of its databases has one
     uint32_t slot;       // Slot of the keys plus 1; 0: no keys so far
     uint32_t count;      // Number of commands
     uint32_t records;    // Keys of all commands, plus commands without keys

@@ -104,6 +104,17 @@ gateway_map (const gateway_t *self, uint32_t database, buf_t *name)
     return !name->failed;
 }
 
+uint64_t
+gateway_default_ttl (const gateway_t *self, uint32_t database)
+{
+    char name[WIRE_MAP_NAME_MAX + sizeof ":4294967295"];
+    if (!self->view || !self->view->maps_count)
+        return 0;
+    if (database)
+        snprintf (name, sizeof name, "%s:%u", self->config.map, (unsigned) database);
+    return view_map (self->view, bytes_str (database ? name : self->config.map))->ttl;
+}
+
 bool
 redis_connection_select (redis_connection_t *self, uint32_t database)
 {

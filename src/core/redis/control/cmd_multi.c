@@ -39,6 +39,20 @@ cmd_discard (redis_request_t *request)
     request_ok (request);
 }
 
+static bool
+s_has_default_ttl (const redis_request_t *request, const multi_t *multi)
+{
+    const gateway_t *gateway = request_gateway (request);
+    uint32_t database = request_database (request);
+    if (gateway_default_ttl (gateway, database))
+        return true;
+    for (const queued_t *queued = multi->first; queued; queued = queued->next)
+        if (multi_selects (queued, gateway->config.databases, &database)
+            && gateway_default_ttl (gateway, database))
+            return true;
+    return false;
+}
+
 void
 cmd_exec (redis_request_t *request)
 {
@@ -50,6 +64,7 @@ cmd_exec (redis_request_t *request)
     multi->orders_messages = request_config (request)->audience
                              && request_has_feature (request, FEATURE_MESSAGE_ORDER);
     multi->has_old_bitfield = !request_has_feature (request, FEATURE_STRING_EDITS);
+    multi->has_default_ttl = s_has_default_ttl (request, multi);
     if (!multi->open)
         request_fail (request, "ERR EXEC without MULTI");
     else if (multi->broken) {

@@ -29,6 +29,7 @@ enum {
     COMMAND_SUBSCRIBED = 1u << 14, // Allowed in RESP2 while subscribed
     COMMAND_ALONE = 1u << 15,      // A barrier: starts when all earlier commands of its connection are
                                    // answered; later ones start after it
+    COMMAND_SEES_TTL = 1u << 16,  // See command_sees_ttl
     COMMAND_MAY_WRITE = 1u << 17, // CLIENT PAUSE WRITE delays it, like commands that write
     COMMAND_TOGETHER = 1u << 18,  // One record if its keys are in one slot
     COMMAND_OLD_HASH = 1u << 20,  // Below format level 3 it is also ALONE (cmd_hash.c)
@@ -142,6 +143,14 @@ typedef struct command {
 
 extern const command_t commands[];
 extern const uint32_t commands_count;
+
+//  True if the reply or the effect depends on whether the key has a TTL. For the EXPIRE family, that takes a
+//  condition after the time.
+static inline bool
+command_sees_ttl (const command_t *command, uint32_t count)
+{
+    return command->flags & COMMAND_SEES_TTL && (command->arity > 0 || count > (uint32_t) -command->arity);
+}
 
 //  False: a container, or absent.
 static inline bool

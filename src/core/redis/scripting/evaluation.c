@@ -753,6 +753,7 @@ evaluation_new (redis_request_t *exec, transaction_outcome_fn *then)
     if (!self)
         return NULL;
     self->then = then;
+    self->job.is_transaction = then != NULL;
     self->job.digest = s_digest;
     self->database = exec->connection->database;
     self->texts.index.secret = self->listing.pages.index.secret = &gateway->secret;
@@ -794,9 +795,12 @@ s_add_step (evaluation_t *self, redis_request_t *request)
     }
     //  The other thread may still need the arguments after the connection has closed
     request->pending += self->then != NULL;
-    job->steps[job->count] = (script_step_t) {
-        .request = request, .args = request->args, .count = request->count, .database = self->database
-    };
+    job->steps[job->count] = (script_step_t) { .request = request,
+                                               .args = request->args,
+                                               .count = request->count,
+                                               .database = self->database,
+                                               .default_ttl = gateway_default_ttl (request->gateway,
+                                                                                   self->database) };
     if (!(request->command->flags & COMMAND_PUBSUB)) // A shard channel is not a key
         command_keys (request->command, request->args, request->count, &keys);
     for (uint32_t at = 0; at < keys.count && self->attempt.keys.count <= job->sandbox.keys_max; at++)

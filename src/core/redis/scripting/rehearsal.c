@@ -16,8 +16,6 @@
 #include "redis/gateway/gateway.h"
 #include "redis/connection/request_impl.h"
 #include "redis/connection/multi.h"
-#include "wire/slot.h"
-#include "partition/log_entry.h"
 
 #define S_MEMORY (1u << 30)      // Of the copies; what is in them came through limits.value_max
 #define S_KEEP_ROOM (256u << 10) // Of a buffer between two scripts
@@ -59,7 +57,9 @@ s_apply (rehearsal_t *self, op_t op, const read_key_t *key)
                                     true,
                                     op == OP_PUT ? value_bytes (buf_bytes (&key->value)) : value_nil (),
                                     op == OP_PUT && options.given ? &options : NULL };
+    self->pending_ttl.ttl = 0; // The copy of a permanent key is permanent too
     bool is_ok = rehearsal_execute_one (self, &record, &self->replies, &reply) && reply.status == ZGRID_OK;
+    self->pending_ttl.ttl = self->caller.default_ttl;
     s_shrink (&self->request);
     return is_ok;
 }
@@ -214,7 +214,8 @@ rehearsal_new (const gateway_config_t *config)
     if (self->storage)
         storage_set_sandbox (self->storage,
                              (storage_sandbox_t) { rehearsal_read_node, self, rehearsal_count_change,
-                                                   &self->work, config->transaction_bytes, &self->level });
+                                                   &self->work, config->transaction_bytes, &self->level,
+                                                   &self->pending_ttl });
     self->commit_size = commit_size_new (config->partitions, config->value_max);
     self->gateway = gateway_new (&own, &port);
     if (self->gateway)
@@ -276,6 +277,8 @@ bool
 rehearsal_enter (rehearsal_t *self, const rehearsal_caller_t *caller)
 {
     self->caller = *caller;
+    self->pending_ttl.ttl = caller->default_ttl;
+    self->pending_ttl.transaction += caller->is_separate;
     self->connection->protocol = 2;
     return redis_connection_select (self->connection, caller->database);
 }
@@ -587,29 +590,6 @@ s_run (rehearsal_t *self, redis_request_t *request)
     return request_is_done (request) && !request->reply.failed;
 }
 
-//  A RENAME or COPY that is committed as ordinary writes would give a permanent key its map's default TTL.
-static void
-s_keep_permanent (rehearsal_t *self, uint32_t records)
-{
-    const bytes_t *args = self->last->args;
-    const read_key_t *source = read_set_find (self->script->keys, self->caller.database, args[1]);
-    bool is_single_record = records == 1 && slot_of_key (args[1]) == slot_of_key (args[2]);
-    if (is_single_record || !source || !source->version || source->expires_at)
-        return;
-    options_t step = request_with_cause (self->last, (options_t) { 0 }, LOG_CAUSE_STEP);
-    bool has_map = gateway_map (self->gateway, s_destination (self, args, request_count (self->last)),
-                                &self->map);
-    grid_request_t record = { OP_TTL, buf_bytes (&self->map), args[2], true, value_nil (), NULL };
-    reply_t ttl;
-    if (!has_map || !rehearsal_execute_one (self, &record, &self->moved, &ttl))
-        self->script->changes->records.failed = true;
-    else if (ttl.status == ZGRID_OK && ttl.value.integer < 0) {
-        record.op = OP_PERSIST;
-        record.options = &step;
-        exec_value_record (self->script->changes, &record);
-    }
-}
-
 //  A command such as SUNIONSTORE makes several changes. The copies cannot be rolled back, so if it fails
 //  after the first, nothing of the run may be committed.
 static bool
@@ -630,10 +610,7 @@ s_run_whole (rehearsal_t *self, bytes_t *reply)
     if (text[0] == '-' && changes->records_count != before) {
         snprintf (self->failure, sizeof self->failure, "%.*s", (int) strcspn (text + 1, "\r"), text + 1);
         self->fault = self->failure;
-    } else if (changes->records_count != before
-               && (self->last->command->id == COMMAND_ID_COPY
-                   || self->last->command->id == COMMAND_ID_RENAME))
-        s_keep_permanent (self, changes->records_count - before);
+    }
     return true;
 }
 

@@ -62,6 +62,8 @@ typedef struct {
     buf_t *messages; // Gets requests of PUBLISH, which have reached nobody yet
     bool is_last;    // Only one command is left in the run
     bool is_first;   // Nothing has come before it
+    bool is_separate;     // The earlier commands of the run belong to other transactions
+    uint64_t default_ttl; // Of the database's map; 0: none
 } rehearsal_caller_t;
 bool
 rehearsal_enter (rehearsal_t *self, const rehearsal_caller_t *caller);

@@ -67,7 +67,7 @@ s_repeat_move (rehearsal_t *self, const request_t *request)
         changes->records.failed = true;
         return;
     }
-    int64_t ttl = meta_decode (reply.meta, &meta) && meta.given & META_ttl && meta.ttl > 0 ? meta.ttl : -1;
+    int64_t ttl = meta_decode (reply.meta, &meta) && meta.given & META_ttl ? meta.ttl : -1;
     options_t options = request_with_cause (self->last, far_expiry_keep_ttl (ttl), request->op);
     record.options = &named;
     if (reply.value.kind != VALUE_TREE)
@@ -75,6 +75,8 @@ s_repeat_move (rehearsal_t *self, const request_t *request)
                                                         options.given ? &options : NULL });
     else if (!s_repeat_collection (self, record, ttl))
         changes->records.failed = true;
+    if (ttl == -1)
+        far_expiry_keep_permanent (self->last, changes, record.map, record.key);
     if (request->op == OP_RENAME)
         exec_value_record (changes, &removal);
 }

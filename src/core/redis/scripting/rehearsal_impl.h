@@ -5,6 +5,7 @@
 
 #include "commit_size.h"
 #include "rehearsal.h"
+#include "state/entry_ttl.h"
 
 #define REHEARSAL_RECENT_MISSES 256
 #define REHEARSAL_TOO_LARGE "ERR the changes and messages of a script are larger than limits.value_max"
@@ -44,6 +45,7 @@ struct rehearsal {
     bool lacks_memory;
     uint64_t name_bytes;          // What the conditions on the used keys will take
     key_index_t owners;           // The collections that were copied, by slot and ID
+    pending_ttl_t pending_ttl;
     uint32_t ended;               // Scripts
 };
 

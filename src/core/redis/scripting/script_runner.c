@@ -183,7 +183,9 @@ s_run_step (script_runner_t *self, script_job_t *job, script_step_t *step)
                                   step->reads,
                                   &step->messages,
                                   .is_last = !step->is_script && step == job->steps + job->count - 1,
-                                  .is_first = step == job->steps };
+                                  .is_first = step == job->steps,
+                                  .is_separate = !job->is_transaction,
+                                  .default_ttl = step->default_ttl };
     buf_reset (&step->reply);
     buf_reset (&step->messages);
     if (!rehearsal_enter (self->rehearsal, &caller))

@@ -22,6 +22,7 @@ typedef struct {
     const bytes_t *args;
     uint32_t count;
     uint32_t database;
+    uint64_t default_ttl; // Of that database's map
     bool is_script;
     bool reads;          // The script may not write
     uint32_t keys_count; // Of the script
@@ -39,6 +40,7 @@ typedef struct script_job {
     script_step_t *steps;
     uint32_t count, capacity;
     uint32_t scripts;           // How many of the steps are scripts
+    bool is_transaction;        // Otherwise the steps are separate commands that only share a commit
     unsigned protocol;          // Of the replies
     uint32_t seed;              // Of random numbers: the same if the script begins again
     rehearsal_script_t sandbox; // Its keys, and what gets its changes
