@@ -111,6 +111,7 @@ libzgrid_core_la_SOURCES += \
     src/core/redis/scripting/executor.c src/core/redis/scripting/job_offer.c src/core/redis/scripting/listing.c \
     src/core/redis/scripting/primary_script.c src/core/redis/scripting/rehearsal.c \
     src/core/redis/scripting/rehearsal_changes.c src/core/redis/scripting/rehearsal_storage.c \
+    src/core/redis/scripting/sandbox_time.c \
     src/core/redis/scripting/script.c src/core/redis/scripting/script_log.c src/core/redis/scripting/script_runner.c \
     src/core/redis/scripting/trial.c \
     src/core/redis/tracking/prefix_table.c src/core/redis/tracking/tracking.c src/core/redis/tracking/tracking_feed.c \
@@ -138,7 +139,7 @@ libzgrid_core_la_SOURCES += \
     src/core/security/audit.c src/core/security/keys.c src/core/security/password_queue.c src/core/security/permission.c \
     src/core/security/users.c \
     src/core/state/alarm.c src/core/state/budget.c src/core/state/cache_exemption.c src/core/state/call.c \
-    src/core/state/entry_ttl.c \
+    src/core/state/entry_ttl.c src/core/state/script_clock.c \
     src/core/state/election_reserve.c src/core/state/last_publications.c src/core/state/missing_keys.c \
     src/core/state/scan_filter.c src/core/state/scan_page.c \
     src/core/stats/big_entries.c src/core/stats/hot_keys.c src/core/stats/op_stats.c src/core/stats/queue_flow.c \

@@ -103,8 +103,10 @@ s_make_storage (zgrid_node_t *self, uint32_t index, const uint8_t *seed)
     memcpy (config.seed, seed, sizeof config.seed);
     config.history_bytes = settings_uint (settings, SETTING_memory_history) / self->actors;
     config.budgets = self->budgets;
-    if (index == 0)
+    if (index == 0) {
+        self->script_clock.boot_ns = actor_boot_ns;
         self->script_config = node_gateway_config (self);
+    }
     if (node_has_gateway (self)) // A node that runs no scripts for Redis clients runs none for anyone
         config.scripts = primary_script_functions (&self->script_config);
     config.node_barrier = &self->barrier;

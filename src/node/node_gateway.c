@@ -146,7 +146,7 @@ s_transaction_bytes (const zgrid_node_t *self)
 }
 
 gateway_config_t
-node_gateway_config (const zgrid_node_t *self)
+node_gateway_config (zgrid_node_t *self)
 {
     bool sentinel_mode = settings_are_for_sentinel (self->settings);
     return (gateway_config_t) {
@@ -179,6 +179,7 @@ node_gateway_config (const zgrid_node_t *self)
         .sentinel_names = node_text (self, SETTING_gateway_sentinel_names),
         .sentinel_anonymous = settings_bool (self->settings, SETTING_gateway_sentinel_anonymous),
         .clock = actor_nanoseconds,
+        .script_clock = &self->script_clock,
         .slow = s_number (self, SETTING_stats_slow) * 1000,
         .execute = commands_execute,
         .start_batch = redis_batch_start,

@@ -24,6 +24,7 @@
 #include "host/bridge.h"
 #include "log.h"
 #include "settings.h"
+#include "state/script_clock.h"
 
 #define NODE_ACTORS_MAX 64
 
@@ -71,6 +72,7 @@ struct zgrid_node {
     bool view_unkept; // Used by the beacon: the last view could not be written
     node_gateway_t *gateway_own;
     gateway_config_t script_config; // For the scripts that run on storage actors
+    script_clock_t script_clock;
     conn_table_t *connections;
     conn_queue_t accepted, redis_clients, http_clients, subs; // Connections that the routers pass on
     char *gateway_endpoint;
@@ -363,7 +365,7 @@ node_start_pubsub (zgrid_node_t *self);
 bool
 node_has_gateway (const zgrid_node_t *self);
 gateway_config_t
-node_gateway_config (const zgrid_node_t *self);
+node_gateway_config (zgrid_node_t *self);
 //  True if Redis clients may come to the router's port.
 bool
 node_shares_redis (const zgrid_node_t *self);

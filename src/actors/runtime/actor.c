@@ -109,6 +109,12 @@ actor_boot (void)
 }
 
 uint64_t
+actor_boot_ns (void)
+{
+    return clocks_ns (CLOCK_BOOTTIME);
+}
+
+uint64_t
 actor_nanoseconds (void)
 {
     return clocks_ns (CLOCK_MONOTONIC);

@@ -102,5 +102,8 @@ actor_nanoseconds (void);
 //  Milliseconds of the boot clock.
 uint64_t
 actor_boot (void);
+//  The same in nanoseconds.
+uint64_t
+actor_boot_ns (void);
 
 #endif

@@ -7,6 +7,7 @@
 #include "limits/storage_maps.h"
 #include "queues/queue_mark.h"
 #include "state/entry_ttl.h"
+#include "state/script_clock.h"
 #include "stats/stats.h"
 #include "transactions/write_set.h"
 #include "operations.h"
@@ -113,10 +114,38 @@ call_dispatch (op_context_t *call, op_fn *handler)
     wire_reply (call->out, call->request->id, ZGRID_WRONGTYPE, s_type_name (call), s_version (call), &meta);
 }
 
+//  A script that runs on a gateway's copy takes its time from the primary (sandbox_time.h). On a standalone
+//  node, the gateway shares that clock.
+static void
+s_add_clock (const op_context_t *call, meta_t *meta)
+{
+    const storage_t *storage = call->storage;
+    if (storage->cluster.alone || !storage->config.scripts.clock
+        || storage_level (storage) < FEATURE_READ_CLOCK)
+        return;
+    meta->given |= META_clock;
+    meta->clock = script_clock_take (storage->config.scripts.clock, call->moment, 0);
+}
+
+static void
+s_answer_miss (op_context_t *call)
+{
+    call_count_miss (call);
+    if (!(call->options.given & OPT_nodes) || call->stale) {
+        call_answer (call, ZGRID_NOTFOUND, value_nil (), s_missing_version (call));
+        return;
+    }
+    meta_t meta = { .given = 0 };
+    s_add_clock (call, &meta);
+    call->status = ZGRID_NOTFOUND;
+    wire_reply (call->out, call->request->id, ZGRID_NOTFOUND, value_nil (), s_missing_version (call), &meta);
+}
+
 //  A gateway's copy needs the exact expiry time. Members agree on the time only from FEATURE_READ_LIMITS on.
 static void
 s_describe_for_copy (const op_context_t *call, meta_t *meta)
 {
+    s_add_clock (call, meta);
     if (call_ttl_is_pending (call)) {
         meta->given |= META_at;
         meta->ttl = TTL_PENDING;
@@ -138,8 +167,7 @@ op_get (op_context_t *call)
         call->batch->track (call->batch->node_arg, call->request->map, call->request->key, call->place.hash,
                             call->partition->id);
     if (!call->place.entry) {
-        call_count_miss (call);
-        call_answer (call, ZGRID_NOTFOUND, value_nil (), s_missing_version (call));
+        s_answer_miss (call);
         return;
     }
     CALL_COUNT (call, get_hits);

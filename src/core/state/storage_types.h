@@ -32,6 +32,7 @@ typedef struct {
     void (*run) (struct op_context *call, const void *arg, void **state_p); // NULL: RUN is declined
     void (*end) (void **state_p);
     const void *arg; // Must live as long as the storage
+    struct script_clock *clock; // The same; may be NULL
 } storage_scripts_t;
 
 typedef struct {

@@ -276,6 +276,7 @@ typedef struct {
     uint64_t at;       // TTL: when the entry expires, Unix time in milliseconds by the owner's clock
     uint64_t attempts; // TAKE: deliveries of the job including this one, if there was an earlier one
     bytes_t reason;    // TAKE: why the job became a dead letter
+    uint64_t clock;    // GET with `nodes`: the primary's Unix time in microseconds
 } meta_t;
 
 enum {
@@ -293,6 +294,7 @@ enum {
     META_at = 1u << 11,
     META_attempts = 1u << 13,
     META_reason = 1u << 14,
+    META_clock = 1u << 16,
     META_claimed = 1u << 15, // LOCKED: another transaction has claimed a key (transactions/claims.h)
     META_park = 1u << 12 // TRYAGAIN: the request may be repeated at once with the option `park`
 };

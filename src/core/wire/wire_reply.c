@@ -76,6 +76,10 @@ s_meta (msgpack_packer *packer, buf_t *out, const meta_t *meta)
         wire_pack_str (packer, "at");
         msgpack_pack_uint64 (packer, meta->at);
     }
+    if (meta->given & META_clock) {
+        wire_pack_str (packer, "clock");
+        msgpack_pack_uint64 (packer, meta->clock);
+    }
 }
 
 static void
@@ -365,6 +369,10 @@ s_pair (mp_reader_t *reader, meta_t *meta, bytes_t name)
     if (bytes_is (name, "at")) {
         meta->given |= META_at;
         return mp_uint (reader, &meta->at);
+    }
+    if (bytes_is (name, "clock")) {
+        meta->given |= META_clock;
+        return mp_uint (reader, &meta->clock);
     }
     if (bytes_is (name, "ignored")) {
         meta->given |= META_ignored;

@@ -69,6 +69,7 @@ typedef struct {
     const char *sentinel_names;                 // Comma-separated; NULL or "": not configured
     bool sentinel_anonymous;                    // Sentinel clients need no AUTH
     uint64_t (*clock) (void); // Nanoseconds, for timing commands; NULL: gateway_clock's time
+    struct script_clock *script_clock; // The node's, for TIME; NULL: gateway_clock's time
     uint64_t slow;            // Threshold of the slow log in nanoseconds; 0: it is off
 } gateway_config_t;
 
@@ -128,6 +129,8 @@ typedef struct {
     //  Only in a sandbox: see request_load_key and request_spend.
     bool (*load_key) (void *arg, bytes_t key);
     bool (*spend) (void *arg, int64_t work);
+    //  Only in a sandbox or an executor: the current script's Unix time in microseconds.
+    uint64_t (*time) (void *arg);
     //  Adds or removes a ZeroMQ subscription at the node's pubsub actor (subscriptions.h). NULL: there is
     //  none.
     void (*follow) (void *arg, bytes_t topic, bool on);

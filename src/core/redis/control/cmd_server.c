@@ -5,17 +5,21 @@
 #include "redis/connection/cluster_redirect.h"
 #include "redis/commands/commands.h"
 #include "redis/connection/connection_impl.h"
+#include "redis/connection/gateway_impl.h"
+#include "state/script_clock.h"
 #include "info.h"
 
 void
 cmd_time (redis_request_t *request)
 {
     char text[24];
-    uint64_t wall = (uint64_t) request_moment (request).wall;
+    const gateway_t *gateway = request_gateway (request);
+    uint64_t time = gateway->port.time ? gateway->port.time (gateway->port.arg)
+                                       : script_clock_take (gateway->config.script_clock, gateway->moment, 1);
     resp_write_array (request_writer (request), 2);
-    snprintf (text, sizeof text, "%llu", (unsigned long long) wall / 1000);
+    snprintf (text, sizeof text, "%llu", (unsigned long long) time / 1000000);
     resp_write_text (request_writer (request), text);
-    snprintf (text, sizeof text, "%llu", (unsigned long long) wall % 1000 * 1000);
+    snprintf (text, sizeof text, "%llu", (unsigned long long) time % 1000000);
     resp_write_text (request_writer (request), text);
     request_done (request);
 }

@@ -52,6 +52,7 @@ struct evaluation {
     read_set_t texts;     // Of the scripts, by id. The cache may forget them meanwhile
     read_key_t only_text; // The same for a single script
     listing_t listing;
+    sandbox_time_t time;
     uint32_t answered;    // Steps
     bool orders_messages; // Its keys are not in an AP map
 };
@@ -355,6 +356,7 @@ s_conflict (optimistic_t *attempt)
 {
     evaluation_t *self = (evaluation_t *) attempt;
     attempt->request->gateway->stats.scripts_again += self->job.scripts > 0;
+    self->time = (sandbox_time_t) { 0 };
     listing_clear (&self->listing);
 }
 
@@ -518,6 +520,8 @@ s_run (optimistic_t *attempt)
     job->sandbox.moment = gateway->moment;
     //  A key that has expired since it was read still exists for the script, so its clock must agree.
     job->sandbox.moment.wall = read_set_last_valid (&attempt->keys, gateway->moment.wall);
+    sandbox_time_prepare (&self->time, &attempt->keys, gateway->config.script_clock, gateway->moment,
+                          job->scripts);
     job->sandbox.level = gateway->view ? gateway->view->level : FEATURE_COLLECTIONS;
     uint64_t limit = gateway->config.script_time,
              spent = self->long_since ? gateway->moment.now - attempt->memory_wait.total_ms - self->long_since
@@ -760,6 +764,7 @@ evaluation_new (redis_request_t *exec, transaction_outcome_fn *then)
     self->job.protocol = exec->connection->protocol;
     self->job.sandbox = (rehearsal_script_t) { .keys = &self->attempt.keys,
                                                .listing = &self->listing,
+                                               .time = &self->time,
                                                .keys_max = gateway_keys_max (gateway),
                                                .changes = &self->attempt.changes,
                                                .claim = s_claim_changes,

@@ -13,6 +13,7 @@
 #include "redis/connection/gateway_impl.h"
 #include "redis/gateway/gateway.h"
 #include "redis/connection/request_impl.h"
+#include "state/script_clock.h"
 
 #define S_KEEP (256U << 10)   // Buffer size that is kept between runs
 #define S_STREAM_ARGS_MAX 128 // XREADGROUP nests a callback for each stream, which takes stack space
@@ -29,6 +30,7 @@ struct executor {
     buf_t *messages;
     size_t output_bytes;    // Of messages, and of the replies of scripts
     uint64_t stored_before; // By the steps before the current script
+    uint64_t time;          // Of the current script, in microseconds; 0 until it calls TIME
     uint32_t steps;
     bool has_published;
     bool is_read_only; // The current script
@@ -103,6 +105,15 @@ s_spend (void *arg, int64_t work)
     return in_place_spend (((executor_t *) arg)->in_place, work);
 }
 
+static uint64_t
+s_time (void *arg)
+{
+    executor_t *self = arg;
+    if (!self->time)
+        self->time = script_clock_take (self->gateway->config.script_clock, self->gateway->moment, 1);
+    return self->time;
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Commands
 
@@ -162,6 +173,7 @@ s_begin_step (executor_t *self, unsigned protocol, bool is_read_only, buf_t *mes
     self->is_read_only = is_read_only;
     self->messages = messages;
     self->steps++;
+    self->time = 0;
     in_place_next_command (self->in_place);
 }
 
@@ -330,7 +342,7 @@ executor_new (const gateway_config_t *config, const storage_t *storage)
     if (!self)
         return NULL;
     const gateway_port_t port = {
-        .arg = self, .call = s_call, .call_collection = s_call_collection, .spend = s_spend
+        .arg = self, .call = s_call, .call_collection = s_call_collection, .spend = s_spend, .time = s_time
     };
     gateway_config_t own = *config;
     own.partitions = 1;

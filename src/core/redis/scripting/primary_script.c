@@ -210,5 +210,5 @@ s_run (op_context_t *call, const void *config, void **state_p)
 storage_scripts_t
 primary_script_functions (const gateway_config_t *config)
 {
-    return (storage_scripts_t) { s_run, s_end, config };
+    return (storage_scripts_t) { s_run, s_end, config, config->script_clock };
 }

@@ -82,7 +82,8 @@ static bool
 s_load_key (rehearsal_t *self, uint32_t database, bytes_t name)
 {
     read_key_t *key = read_set_find (self->script->keys, database, name);
-    if (!key && self->script->fetch)
+    //  Once the time is fixed, a key may hold the changes of a script with a later one.
+    if (!key && self->script->fetch && !self->script->time->first)
         key = self->script->fetch (self->script->arg, database, name);
     if (!key) {
         s_count_miss (self, name);
@@ -111,6 +112,14 @@ static bool
 s_spend (void *arg, int64_t work)
 {
     return (((rehearsal_t *) arg)->work -= work) >= 0;
+}
+
+//  For gateway_port_t.time.
+static uint64_t
+s_time (void *arg)
+{
+    const rehearsal_t *self = arg;
+    return sandbox_time_get (self->script->time, self->script->keys, self->scripts - 1);
 }
 
 //  For gateway_port_t.call.
@@ -195,7 +204,8 @@ rehearsal_new (const gateway_config_t *config)
                             .will_run_again = s_will_run_again,
                             .own_keys = s_own_keys,
                             .load_key = s_load_for_command,
-                            .spend = s_spend };
+                            .spend = s_spend,
+                            .time = s_time };
     storage_config_t storage = { .actors = 1,
                                  .partitions = 1,
                                  .maps_max = 2 * (config->databases + 1), // With their companions
@@ -258,7 +268,7 @@ void
 rehearsal_begin (rehearsal_t *self, const rehearsal_script_t *script)
 {
     self->script = script;
-    self->misses = self->node_misses = 0;
+    self->misses = self->node_misses = self->scripts = 0;
     self->gateway->lacks_collections = script->level < FEATURE_COLLECTIONS;
     self->gateway->sandbox_level = self->level = script->level;
     self->owners.secret = &self->gateway->secret;
@@ -277,6 +287,7 @@ bool
 rehearsal_enter (rehearsal_t *self, const rehearsal_caller_t *caller)
 {
     self->caller = *caller;
+    self->scripts += caller->is_script;
     self->pending_ttl.ttl = caller->default_ttl;
     self->pending_ttl.transaction += caller->is_separate;
     self->connection->protocol = 2;

@@ -8,6 +8,7 @@
 #include "redis/connection/exec_value.h"
 #include "redis/gateway/gateway.h"
 #include "listing.h"
+#include "sandbox_time.h"
 
 typedef struct rehearsal rehearsal_t;
 
@@ -38,6 +39,7 @@ typedef struct {
         *user;     // Who runs the script, for rehearsal_permits. NULL: unknown, so that call spoils the run
     size_t memory; // What one command may read, and the changes may exceed limits.value_max by; 0: no limit
     timestamps_t moment;
+    sandbox_time_t *time;  // For TIME
     unsigned level;        // The cluster's format level
     int64_t work;          // The budget of its collection commands (pages_source_t); 0: no limit
     bool may_slice;        // The changes may be committed in slices, up to gateway.transaction_bytes

@@ -46,6 +46,7 @@ struct rehearsal {
     uint64_t name_bytes;          // What the conditions on the used keys will take
     key_index_t owners;           // The collections that were copied, by slot and ID
     pending_ttl_t pending_ttl;
+    uint32_t scripts; // That this run has begun
     uint32_t ended;               // Scripts
 };
 

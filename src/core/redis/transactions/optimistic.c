@@ -301,12 +301,11 @@ s_note_size (optimistic_t *self, read_key_t *key, uint64_t size)
 
 //  Older primaries report only the remaining time.
 static uint64_t
-s_expiry_of (const gateway_t *gateway, const reply_t *reply)
+s_expiry_of (const gateway_t *gateway, const meta_t *meta)
 {
-    meta_t meta;
-    if (!meta_decode (reply->meta, &meta) || !(meta.given & META_ttl) || meta.ttl < 0)
+    if (!(meta->given & META_ttl) || meta->ttl < 0)
         return 0;
-    return meta.given & META_at ? meta.at : gateway->moment.wall + (uint64_t) meta.ttl;
+    return meta->given & META_at ? meta->at : gateway->moment.wall + (uint64_t) meta->ttl;
 }
 
 //  A reservation_read_fn.
@@ -323,7 +322,10 @@ s_store_key (redis_request_t *request, const reply_t *reply, uint32_t position)
         s_note_size (self, key, (uint64_t) reply->value.integer);
         return;
     }
-    uint64_t expires_at = s_expiry_of (request->gateway, reply);
+    meta_t meta;
+    if (!meta_decode (reply->meta, &meta))
+        meta.given = 0;
+    uint64_t expires_at = s_expiry_of (request->gateway, &meta);
     key->is_integer = reply->value.kind == VALUE_INT;
     bool is_collection = found && reply->value.kind == VALUE_TREE;
     self->bytes += is_collection ? reply->value.bytes.size : value.size;
@@ -343,6 +345,7 @@ s_store_key (redis_request_t *request, const reply_t *reply, uint32_t position)
     else if (is_collection ? !read_key_store_nodes (key, reply->value.bytes, reply->version, expires_at)
                            : !read_key_store (key, value, found ? reply->version : 0, expires_at))
         s_note_failure (self, ZGRID_NOMEM, none);
+    key->read_at_us = meta.given & META_clock ? meta.clock : 0;
     self->reads_again = self->reads_again || !key->known;
 }
 

@@ -199,6 +199,8 @@ read_key_store (read_key_t *key, bytes_t value, uint64_t version, uint64_t expir
         s_copy_exactly (&key->value, value);
     key->known = !key->value.failed;
     key->contended = key->contended || (key->was_read && key->version != version);
+    key->has_new_version = key->has_new_version || key->version != version;
+    key->read_at_us = 0;
     key->was_read = true;
     key->version = version;
     key->expires_at = expires_at;

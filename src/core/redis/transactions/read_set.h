@@ -19,6 +19,7 @@ typedef struct {
     uint64_t watched_version; // As WATCH saw it
     uint64_t paused_version;  // When the command paused
     uint64_t expires_at;      // Unix time in milliseconds; 0: never
+    uint64_t read_at_us;      // When another member has read it, by that member's script_clock; otherwise 0
     node_cache_t *nodes;      // Of a collection, whose head is the value; NULL: it has never had any
     bool is_collection;
     bool is_integer;
@@ -29,6 +30,7 @@ typedef struct {
     bool was_read;  // By this attempt or an earlier one
     bool contended; // It has changed between two reads
     bool reserved;  // The command's reservation covers it
+    bool has_new_version; // It was found or has changed since the time was chosen (sandbox_time.h)
 } read_key_t;
 
 //  What a command has computed from the keys so far, while it waits for more of their nodes.
