@@ -2,9 +2,11 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "forward_impl.h"
 #include "base/mem.h"
+#include "collection/collection.h"
 #include "commit/intent.h"
 #include "wire/slot.h"
 #include "wire/status.h"
+#include "wire/wire_impl.h"
 #include "base/fault_rules.h"
 #include "cluster/released_features.h"
 
@@ -574,10 +576,37 @@ record_check_slow (const forward_t *self, const forward_record_t *record, unsign
         self->port.slow (self->port.arg, op, &slow);
 }
 
-//  After TIMEOUT or MAYBE, the records of a Redis connection that have waited for this one fail too.
+//  True for the commands that may announce data and reach the router early (redis/connection/announcing.h).
+static bool
+s_may_announce (const forward_record_t *record)
+{
+    mp_reader_t elements = mp_of (bytes_of (record->data, record->elements_size));
+    value_t value;
+    if (record->op != OP_UPDATE || !mp_skip (&elements) || !mp_skip (&elements) || !mp_skip (&elements)
+        || !wire_value (&elements, &value))
+        return false;
+    const collection_command_t *command = collection_command_of (value);
+    switch (command ? command - collection_commands : -1) {
+        case COLLECTION_LPUSH:
+        case COLLECTION_RPUSH:
+        case COLLECTION_LPUSHX:
+        case COLLECTION_RPUSHX:
+        case COLLECTION_SADD:
+        case COLLECTION_ZADD:
+        case COLLECTION_XADD:
+        case COLLECTION_XACK:
+            return true;
+        default:
+            return false;
+    }
+}
+
+//  After TIMEOUT or MAYBE, the records of a Redis connection that have waited for this one fail too. After
+//  UNAVAILABLE, those that may announce its data do, with the same error.
 //  They end through their timers, because the caller may be walking through a list of them.
 static void
-s_cancel_dependents (forward_t *self, const forward_record_t *failed, unsigned status, uint64_t now)
+s_cancel_dependents (forward_t *self, const forward_record_t *failed, unsigned status, const char *text,
+                     uint64_t now)
 {
     bool cancels = (status == ZGRID_TIMEOUT || status == ZGRID_MAYBE) && !LEFT_OUT (order_cancels);
     for (forward_record_t *later = TAILQ_NEXT (failed, in_order); later;
@@ -587,7 +616,13 @@ s_cancel_dependents (forward_t *self, const forward_record_t *failed, unsigned s
         //  If each got a new deadline, a pipeline could take minutes to fail.
         later->keeps_deadline = true;
         later->is_behind = false;
-        if (cancels) {
+        bool is_refused = status == ZGRID_UNAVAILABLE && s_may_announce (later) && !LEFT_OUT (order_refusals);
+        if (is_refused) {
+            mem_free (later->why);
+            later->why = text ? mem_text (text) : NULL;
+            later->last_status = status;
+        }
+        if (cancels || is_refused) {
             later->is_pipelined = false; // It need not cancel the same records again
             later->deadline = now;
             later->margin = 0;
@@ -600,7 +635,7 @@ void
 record_fail (forward_t *self, forward_record_t *record, unsigned status, const char *text, uint64_t now)
 {
     if (record->is_pipelined)
-        s_cancel_dependents (self, record, status, now);
+        s_cancel_dependents (self, record, status, text, now);
     if (record->done)
         record->done (self, record->owner, status, bytes_of (NULL, 0), text, now);
     else if (record->sum)

@@ -211,7 +211,7 @@ cluster_check (redis_request_t *request)
     uint32_t partition = slot_partition (slot, view->partitions);
     node_id_t master = slots_master (view, gateway->config.node, partition);
     if (!master)
-        return request_fail (request, "CLUSTERDOWN Hash slot not served");
+        return request_fail_unavailable (request, REDIS_CLUSTERDOWN);
     //  After READONLY a backup accepts reads; it forwards them to the owner
     if (master == gateway->config.node
         || (connection->readonly && request_command (request)->flags & COMMAND_READONLY

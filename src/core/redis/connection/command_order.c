@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "command_order.h"
 
+#include "announcing.h"
 #include "base/args.h"
 #include "base/fault_rules.h"
 #include "base/mem.h"
@@ -319,26 +320,42 @@ order_release (redis_connection_t *connection, command_fn *resume)
         self->held_bytes -= s_held_size (request);
         resume (request);
     }
-    if (!self->held)
-        order_clear (self);
+    if (self->held)
+        return;
+    mem_free (self->held_keys);
+    self->held_keys = NULL;
 }
 
 void
 order_clear (command_order_t *self)
 {
     mem_free (self->held_keys);
-    self->held_keys = NULL;
+    mem_free (self->refusal);
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  Admission
 
+//  True if the next command begins before this offset in the input stream.
 static bool
-s_is_input_cancelled (const redis_connection_t *connection)
+s_is_input_before (const redis_connection_t *connection, uint64_t end)
 {
-    const command_order_t *self = &connection->order;
-    return self->cancel_end
-           && self->received - (connection->input.size - connection->read) < self->cancel_end;
+    return end && connection->order.received - (connection->input.size - connection->read) < end;
+}
+
+//  Returns true if a command must fail like the refused ones before it, which it then joins.
+static bool
+s_shares_refusal (redis_connection_t *connection, const s_call_t *call)
+{
+    command_order_t *self = &connection->order;
+    order_kind_t kind = call->command->order != ORDER_NONE ? call->command->order : ORDER_BARRIER;
+    //  Pushes do not wait for pushes, nor messages for messages.
+    uint32_t awaited = kind == ORDER_SIGNAL || kind == ORDER_MESSAGE ? S_ALL & ~S_BIT (kind) : S_ALL;
+    if (!(self->refused_kinds & awaited)
+        || !command_may_announce (connection, call->command, call->args, call->count))
+        return false;
+    self->refused_kinds |= S_BIT (kind);
+    return true;
 }
 
 //  Commands that only set up the connection still run, or later ones would find it in the wrong state.
@@ -397,8 +414,14 @@ order_decide (redis_connection_t *connection, const command_t *command, const by
     const s_call_t call = { command, args, count };
     *place = (order_place_t) { 0 };
     connection->order.cached_count = 0;
-    if (command && s_is_input_cancelled (connection) && s_is_cancellable (connection, command))
+    if (command && s_is_input_before (connection, connection->order.cancel_end)
+        && s_is_cancellable (connection, command))
         return ORDER_CANCEL;
+    if (command && s_is_input_before (connection, connection->order.refusal_end)
+        && s_shares_refusal (connection, &call)) {
+        place->is_refused = true;
+        return ORDER_CANCEL;
+    }
     if (command)
         s_classify (connection, &call, place);
     order_verdict_t verdict = s_verdict (connection, &call, place);
@@ -436,13 +459,45 @@ order_note_timeout (redis_request_t *request)
         later->order.is_cancelled = true;
 }
 
+//  The commands of a batch that is refused run again one by one, and then get their own errors.
+void
+order_note_refusal (redis_request_t *request, const char *error)
+{
+    redis_connection_t *connection = request->connection;
+    if (!connection || request->in_multi || connection->batching.current || LEFT_OUT (order_refusals))
+        return;
+    command_order_t *self = &connection->order;
+    if (!s_is_input_before (connection, self->refusal_end))
+        self->refused_kinds = 0;
+    self->refused_kinds |= S_BIT (request->order.kind);
+    self->refusal_end = self->received;
+    self->cached_count = 0;
+    mem_free (self->refusal);
+    self->refusal = mem_text (error);
+    for (redis_request_t *later = request->next; later; later = later->next) {
+        const s_call_t call = { later->command, later->args, later->kept_args ? later->count : 0 };
+        if (later->order.kind != ORDER_NONE && !later->order.is_cancelled
+            && s_shares_refusal (connection, &call))
+            later->order.is_cancelled = later->order.is_refused = true;
+    }
+}
+
+const char *
+order_cancellation_error (const redis_connection_t *connection, const order_place_t *place)
+{
+    if (!place->is_refused)
+        return ORDER_CANCELLED;
+    return connection->order.refusal ? connection->order.refusal : REDIS_CLUSTERDOWN;
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Batches and scripts
 
 bool
 order_may_start_batch (const redis_connection_t *connection)
 {
-    return !connection->first && !s_is_input_cancelled (connection);
+    return !connection->first && !s_is_input_before (connection, connection->order.cancel_end)
+           && !s_is_input_before (connection, connection->order.refusal_end);
 }
 
 //  In a sandbox, the scripts of a chain share a commit. Those that run in place do better in a batch, for

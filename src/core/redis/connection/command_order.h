@@ -23,7 +23,8 @@ typedef struct {
     bool is_held : 1;
     bool is_chained : 1;   // A script that was prepared early, and starts when it is the oldest command
     bool runs_in_place : 1; // A script that will be sent to its primary
-    bool is_cancelled : 1; // An earlier command has timed out, so it must not start any more
+    bool is_cancelled : 1; // An earlier command has failed, so it must not start any more
+    bool is_refused : 1;   // That was a refusal, not a timeout
     bool has_short_reply : 1;
     bool has_sent_read : 1;
 } order_place_t;
@@ -42,6 +43,9 @@ typedef struct {
     uint64_t *held_keys;           // A Bloom filter, which exists only while requests are held
     uint64_t read_slots;           // A bit for each slot of the sent reads, modulo 64
     uint64_t received, cancel_end; // Offsets in the input stream. Commands before cancel_end are cancelled
+    uint64_t refusal_end;          // Those before this offset are, if they announce data
+    uint32_t refused_kinds;        // A bit for the kind of each command that they would have waited for in vain
+    char *refusal;                 // Their error
     //  The last decision, if it did not depend on the arguments. It lasts until the connection stops running.
     const command_t *cached_command;
     uint32_t cached_count;
@@ -72,6 +76,7 @@ order_hold (redis_request_t *request, const order_place_t *place);
 //  Passes on the held commands that no longer have to wait, or that were cancelled.
 void
 order_release (redis_connection_t *connection, command_fn *resume);
+//  Frees the memory of a connection that is being destroyed.
 void
 order_clear (command_order_t *self);
 
@@ -93,6 +98,13 @@ order_finish (command_order_t *self, order_place_t *place)
 //  but have not started.
 void
 order_note_timeout (redis_request_t *request);
+//  Called before a request fails with CLUSTERDOWN, NOREPLICAS or MISCONF. Cancels only those of the same
+//  commands that wait for it and may announce its data (announcing.h).
+void
+order_note_refusal (redis_request_t *request, const char *error);
+//  Returns the error for a command that was cancelled at this place.
+const char *
+order_cancellation_error (const redis_connection_t *connection, const order_place_t *place);
 
 //  True if all of the connection's commands must take effect in the order in which they were sent.
 bool

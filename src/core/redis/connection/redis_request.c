@@ -477,6 +477,30 @@ s_unavailable_code (const char *reason)
     return strstr (reason, "min_sync") ? "NOREPLICAS" : NULL;
 }
 
+bool
+request_fail_unavailable (redis_request_t *request, const char *error)
+{
+    order_note_refusal (request, error);
+    return request_fail (request, error);
+}
+
+static void
+s_fail_unavailable (redis_request_t *request, const char *reason)
+{
+    const char *code = s_unavailable_code (reason);
+    char error[WIRE_ERROR_MAX + sizeof "NOREPLICAS Writes are rejected: "];
+    if (code) {
+        snprintf (error, sizeof error, "%s Writes are rejected: %s", code, reason);
+        request_fail_unavailable (request, error);
+    } else if (request->gateway->isolated) {
+        order_note_refusal (request, ISOLATION_ERROR);
+        request_fail_and_close (request, ISOLATION_ERROR);
+    } else if (request->order.is_refused)
+        request_fail (request, order_cancellation_error (request->connection, &request->order));
+    else
+        request_fail_unavailable (request, REDIS_CLUSTERDOWN);
+}
+
 void
 request_fail_status (redis_request_t *request, const reply_t *reply)
 {
@@ -487,8 +511,6 @@ request_fail_status (redis_request_t *request, const reply_t *reply)
         { ZGRID_WRONGTYPE, "ERR value is not an integer or out of range" },
         { ZGRID_OVERFLOW, "ERR increment or decrement would overflow" },
         { ZGRID_NOMEM, REDIS_OOM },
-        { ZGRID_UNAVAILABLE, "CLUSTERDOWN Hash slot not served" },
-        { ZGRID_PARTIAL, "CLUSTERDOWN Some hash slots are not served" },
         { ZGRID_TIMEOUT, "TIMEOUT The command was not executed in time" },
         { ZGRID_MAYBE, "MAYBE The reply was lost: the command may or may not have been executed" },
         { ZGRID_DENIED, "NOPERM Permission denied" },
@@ -503,17 +525,17 @@ request_fail_status (redis_request_t *request, const reply_t *reply)
     if (reply->status == ZGRID_NOMEM)
         request->gateway->full_until = request->gateway->moment.now + GATEWAY_FULL_MS;
     wire_reply_text (reply, text);
-    const char *code = reply->status == ZGRID_UNAVAILABLE ? s_unavailable_code (text) : NULL;
-    //  The command began before the member counted as isolated. After MAYBE, the next one is refused.
-    if (request->gateway->isolated
-        && (reply->status == ZGRID_TIMEOUT || (reply->status == ZGRID_UNAVAILABLE && !code))) {
-        request_fail_and_close (request, ISOLATION_ERROR);
+    if (reply->status == ZGRID_UNAVAILABLE) {
+        s_fail_unavailable (request, text);
         return;
     }
-    if (code) {
-        info_count_errors (&request->gateway->error_codes, code, 1);
-        resp_write_errorf (request_writer (request), "%s Writes are rejected: %s", code, text);
-        s_fail (request);
+    if (reply->status == ZGRID_PARTIAL) {
+        request_fail_unavailable (request, "CLUSTERDOWN Some hash slots are not served");
+        return;
+    }
+    //  The command began before the member counted as isolated. After MAYBE, the next one is refused.
+    if (request->gateway->isolated && reply->status == ZGRID_TIMEOUT) {
+        request_fail_and_close (request, ISOLATION_ERROR);
         return;
     }
     for (size_t at = 0; at < sizeof table / sizeof table[0]; at++)

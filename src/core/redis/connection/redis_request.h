@@ -61,6 +61,11 @@ void
 request_fail_long (redis_request_t *request);
 void
 request_fail_arity (redis_request_t *request); // ERR wrong number of arguments for 'get' command
+#define REDIS_CLUSTERDOWN "CLUSTERDOWN Hash slot not served"
+//  Fails with CLUSTERDOWN, NOREPLICAS or MISCONF, which also stops the commands that would announce its data.
+//  Returns false.
+bool
+request_fail_unavailable (redis_request_t *request, const char *error);
 //  Maps the grid's status to a Redis error (WRONGTYPE, OOM, CLUSTERDOWN…), by one table.
 void
 request_fail_status (redis_request_t *request, const reply_t *reply);

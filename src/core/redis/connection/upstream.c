@@ -574,7 +574,8 @@ upstream_fail_cancelled (upstream_t *self, upstream_reply_fn *fn)
     bool any = self->cancelled;
     for (uint32_t slot; (slot = self->cancelled);) {
         self->cancelled = self->slots[slot].next;
-        s_answer (self, slot, &(reply_t) { .status = ZGRID_TIMEOUT }, fn);
+        bool is_refused = self->slots[slot].request->order.is_refused;
+        s_answer (self, slot, &(reply_t) { .status = is_refused ? ZGRID_UNAVAILABLE : ZGRID_TIMEOUT }, fn);
     }
     return any;
 }

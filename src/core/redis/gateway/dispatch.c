@@ -321,11 +321,11 @@ s_note_refusal (redis_connection_t *self, const command_t *command, const bytes_
 }
 
 static void
-s_cancel (redis_request_t *request)
+s_cancel (redis_request_t *request, const order_place_t *place)
 {
     if (s_is_exec (request->command))
         multi_clear (&request->connection->multi);
-    request_fail (request, ORDER_CANCELLED);
+    request_fail (request, order_cancellation_error (request->connection, place));
 }
 
 static void
@@ -334,7 +334,7 @@ s_resume_held (redis_request_t *request)
     request_begin (request);
     if (request->order.is_cancelled) {
         command_stats_reject (request->gateway, request->command);
-        s_cancel (request);
+        s_cancel (request, &request->order);
     } else
         command_stats_execute (request);
     request_release (request);
@@ -385,7 +385,7 @@ s_execute (redis_connection_t *self, const bytes_t *args, uint32_t count)
     if (!s_may (request, command, inner))
         s_note_refusal (self, inner, args, count);
     else if (verdict == ORDER_CANCEL) {
-        s_cancel (request);
+        s_cancel (request, &place);
         s_note_refusal (self, inner, args, count);
     } else {
         if (self->tracker)

@@ -45,6 +45,7 @@ enum {
     COMMAND_OLD_BITFIELD = 1u << 29,   // Below format level 5 it is also ALONE and REHEARSED
     COMMAND_CHAINS = 1u << 30,         // Despite ALONE, it is prepared while earlier scripts are running
 };
+#define COMMAND_MOVES (1u << 31) // Adds to its second key, although it lacks DENYOOM
 
 //  ACL categories, for commands whose flags and group do not already imply them.
 enum {
@@ -81,7 +82,6 @@ typedef enum {
     COMMAND_ID_CLIENT_TRACKING,
     COMMAND_ID_CONFIG_SET,
     COMMAND_ID_COPY,
-    COMMAND_ID_RENAME, // Also RENAMENX
     COMMAND_ID_DISCARD,
     COMMAND_ID_EXEC,
     COMMAND_ID_HELLO,
@@ -150,6 +150,14 @@ static inline bool
 command_sees_ttl (const command_t *command, uint32_t count)
 {
     return command->flags & COMMAND_SEES_TTL && (command->arity > 0 || count > (uint32_t) -command->arity);
+}
+
+//  True if it can store data, publish a message or acknowledge a job, rather than only read, delete or expire.
+static inline bool
+command_may_add (const command_t *command)
+{
+    return command->flags & (COMMAND_DENYOOM | COMMAND_MOVES) || command->order == ORDER_MESSAGE
+           || command->order == ORDER_ACK;
 }
 
 //  False: a container, or absent.

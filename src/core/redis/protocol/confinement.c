@@ -149,3 +149,18 @@ script_seems_read_only (bytes_t text)
     }
     return has_call;
 }
+
+bool
+script_may_add (bytes_t text)
+{
+    static const char call[] = "call";
+    for (const uint8_t *found; (found = memmem (text.data, text.size, call, sizeof call - 1));) {
+        text = bytes_after (text, (size_t) (found - text.data) + sizeof call - 1);
+        if (!s_accept (&text, "(") || !s_accept (&text, "' \""))
+            return true;
+        const command_t *command = command_find (s_next (&text));
+        if (!command || command_may_add (command) || !s_accept (&text, "' \"") || !s_accept (&text, ", )"))
+            return true;
+    }
+    return false;
+}

@@ -16,4 +16,9 @@ bool
 bool
 script_seems_read_only (bytes_t text);
 
+//  False if every call names its command in a literal string, and command_may_add is false for all of them.
+//  The usual script that releases a lock is of that kind.
+bool
+script_may_add (bytes_t text);
+
 #endif

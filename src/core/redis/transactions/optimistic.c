@@ -62,7 +62,7 @@ s_begin (redis_request_t *request, const reply_t *reply, uint64_t mark)
     (void) reply;
     (void) mark;
     if (request->order.is_cancelled) {
-        request_fail (request, ORDER_CANCELLED);
+        request_fail (request, order_cancellation_error (request->connection, &request->order));
         return;
     }
     if (request->connection->first != request) { // Its leader has let it go
