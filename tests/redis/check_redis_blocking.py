@@ -74,7 +74,7 @@ def check_tagged_scripts_never_conflict(grid):
 
 
 def check_scripts_override_the_default_ttl(grid):
-    """A script's copies of its keys have no default TTL, so its EXPIRE NX succeeds there. The commit must agree."""
+    """A script does not see the default TTL of its new keys, so its EXPIRE NX succeeds. The commit must agree."""
     script = "redis.call('INCR', KEYS[1]) redis.call('INCR', KEYS[2]) return redis.call('EXPIRE', KEYS[1], 9000, 'NX')"
     grid.admin("map", "default:1", "ttl", "3600000")
     with connect(grid, "n1") as wire:

@@ -134,6 +134,8 @@ s_on_reply (redis_client_t *self, const resp_value_t *reply)
         return;
     }
     call->outcome = s_read_results (call, reply);
+    call->is_unavailable = call->outcome == CALL_REFUSED && !bytes_has_prefix (reply->text, "TRYAGAIN")
+                           && !bytes_has_prefix (reply->text, "EXECABORT");
     call->answered = ++history->tick;
     call->answered_us = self->side->last_reply_us = sim->now;
     call->resumed_us = self->socket.process->paused_until;

@@ -57,6 +57,7 @@ typedef struct {
     bool publishes;
     uint32_t preamble; // The replies still to come before that of EXEC
     call_outcome_t outcome;
+    bool is_unavailable;               // It was refused with CLUSTERDOWN, NOREPLICAS or MISCONF
     uint32_t receivers;                // The result of PUBLISH
     uint64_t sent, prepared, answered; // Ticks; `prepared` is that of the first intent with its token
     uint64_t heard[REDIS_SUBSCRIBERS];          // The ticks at which its message arrived

@@ -6,6 +6,7 @@
 //  3. With gateway.order=strict, rule 1 holds for any number of partitions.
 //  4. Messages of transactions that share a key arrive in the order of their commits, and never before them.
 //  5. Only a command's own time counts against its deadline, and a timeout cancels those that waited for it.
+//  6. A refusal cancels those that waited for it and may announce its data.
 //  SPDX-License-Identifier: MPL-2.0
 #include <assert.h>
 #include <stdlib.h>
@@ -357,6 +358,31 @@ s_check_deadline (const redis_history_t *self, const redis_call_t *call)
         s_fail (self, "rule 5", call, "failed in a healthy cluster", NULL);
 }
 
+//  ------------------------------------------------------------------------------------------------
+//  Rule 6: refusals
+
+//  The text of a script names only its first command, and the gateway has nothing else to go by.
+static bool
+s_may_announce (const redis_call_t *call)
+{
+    if (call->kind == CALL_SCRIPT)
+        return call->accesses[0].kind == ACCESS_APPEND;
+    return call->kind == CALL_SIGNAL || call->kind == CALL_PUBLISH || call->kind == CALL_RENAME
+           || call->kind == CALL_EXEC;
+}
+
+static void
+s_check_refusals (const redis_history_t *self, const redis_call_t *call)
+{
+    if (!s_may_announce (call) || !redis_call_has_effect (call))
+        return;
+    for (const redis_call_t *earlier = self->calls; earlier < call; earlier++)
+        if (earlier->connection == call->connection && earlier->packet == call->packet
+            && earlier->is_unavailable && s_is_unexecuted_write (earlier)
+            && s_waits_for (&self->sim->plan, earlier, call))
+            s_fail (self, "rule 6", call, "was executed after the refusal of", earlier);
+}
+
 void
 redis_judge (const redis_history_t *self)
 {
@@ -366,6 +392,7 @@ redis_judge (const redis_history_t *self)
     s_check_sequence (self);
     for (const redis_call_t *call = self->calls; call < end; call++) {
         s_check_deadline (self, call);
+        s_check_refusals (self, call);
         for (uint32_t subscriber = 0; call->publishes && subscriber < REDIS_SUBSCRIBERS; subscriber++)
             s_check_message (self, call, subscriber);
     }

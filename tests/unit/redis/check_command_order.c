@@ -6,9 +6,11 @@
 #include "lib/test.h"
 #include "redis/connection/gateway_impl.h"
 #include "redis/connection/command_order.h"
+#include "redis/protocol/confinement.h"
 
 static redis_rig_t s_rig;
-static buf_t s_keys; // The keys that were sent, with a bar after each round
+static const char *s_reason; // The error text of the replies; may be NULL
+static buf_t s_keys;         // The keys that were sent, with a bar after each round
 
 static void
 s_set_up (void)
@@ -24,6 +26,7 @@ s_tear_down (void)
 {
     redis_rig_close (&s_rig);
     buf_clear (&s_keys);
+    s_reason = NULL;
 }
 
 //  Commands end with a semicolon.
@@ -50,7 +53,10 @@ s_round (unsigned status)
     while (gateway_body (s_rig.gateway, &body) && wire_open (body.body, &reader))
         while (wire_next_request (&reader, &request) == WIRE_RECORD) {
             buf_add (&s_keys, request.key.data, request.key.size);
-            wire_reply (&replies, request.id, status, value_int (1), 1, NULL);
+            if (status != ZGRID_OK && s_reason)
+                wire_reply_error (&replies, request.id, status, s_reason);
+            else
+                wire_reply (&replies, request.id, status, value_int (1), 1, NULL);
         }
     bool any = replies.size > WIRE_SIGNATURE_SIZE;
     buf_add_text (&s_keys, any ? "|" : "");
@@ -133,6 +139,94 @@ TEST_LOOP (a_standalone_node_sends_waves_until_one_times_out, 0, 2)
     s_expect_rounds (_i ? "aa|" : "aa|b|a|");
     redis_rig_turn (&s_rig);
     ck_assert (gateway_is_idle (s_rig.gateway));
+}
+
+//  Returns how often the client has received this text.
+static unsigned
+s_count_replies (const char *text)
+{
+    unsigned count = 0;
+    redis_rig_turn (&s_rig);
+    buf_add (&s_rig.said[0], "", 1);
+    for (const char *at = (const char *) s_rig.said[0].data; (at = strstr (at, text)); at++)
+        count++;
+    return count;
+}
+
+static const char *const s_refusals[][2] = {
+    { NULL, "-" REDIS_CLUSTERDOWN "\r\n" },
+    { "below min_sync", "-NOREPLICAS Writes are rejected: below min_sync\r\n" },
+    { "the disk is full", "-MISCONF Writes are rejected: the disk is full\r\n" },
+};
+
+//  The first round is refused.
+static const struct {
+    const char *commands, *rounds;
+    unsigned errors;
+} s_refused_pipelines[] = {
+    { "SET a 1;LPUSH q a;ZADD z 1 a;XACK s g 1;PUBLISH p a;", "a|", 5 },
+    { "SET a 1;LPUSH q a;LLEN q;DEL l;HDEL h f;", "a|q|l|h|", 2 },
+    { "SET a 1;SELECT 0;SADD s a;GET b;SET c 1;SPUBLISH p a;DEL l;", "a|bc|l|", 3 },
+    { "SET a 1;RENAME a b;LMOVE q r LEFT LEFT;SMOVE s t a;SUNIONSTORE s t;", "a|", 5 },
+    { "SET a 1;MULTI;GET b;SET c 1;EXEC;GET d;", "a|d|", 2 },
+    { "SET a 1;MULTI;GET b;DEL b;EXEC;", "a|b|", 1 },
+    { "SET a 1;EVAL \"redis.call('LPUSH', KEYS[1], 1)\" 1 q;EVALSHA 0 0;", "a|", 3 },
+    { "LPUSH q a;SELECT 0;LPUSH r a;", "q|r|", 1 },
+    { "LPUSH q a;PUBLISH p a;LPUSH r a;", "q|", 3 },
+};
+
+TEST_LOOP (a_refusal_cancels_what_would_announce_its_data, 0,
+           3 * sizeof s_refused_pipelines / sizeof s_refused_pipelines[0])
+{
+    s_reason = s_refusals[_i % 3][0];
+    s_type (s_refused_pipelines[_i / 3].commands);
+    s_round (ZGRID_UNAVAILABLE);
+    s_expect_rounds (s_refused_pipelines[_i / 3].rounds);
+    ck_assert_uint_eq (s_count_replies (s_refusals[_i % 3][1]), s_refused_pipelines[_i / 3].errors);
+}
+
+TEST (a_refusal_does_not_cancel_what_is_sent_later)
+{
+    s_type ("SET a 1;LPUSH q a;");
+    s_round (ZGRID_UNAVAILABLE);
+    s_type ("LPUSH r a;");
+    s_expect_rounds ("a|r|");
+}
+
+TEST (a_refusal_does_not_cancel_commands_on_an_ap_map)
+{
+    view_t *view = (view_t *) (uintptr_t) s_rig.gateway->view;
+    map_settings_t settings = { .name = "default:1", .mode = MAP_AP };
+    view->maps = &settings;
+    view->maps_count = 1;
+    s_type ("SET a 1;SELECT 1;COPY b {b}c REPLACE;");
+    s_round (ZGRID_UNAVAILABLE);
+    s_expect_rounds ("a|b|");
+    view->maps = NULL;
+    view->maps_count = 0;
+}
+
+TEST_LOOP (a_refusal_cancels_pushes_under_a_total_order, 0, 2)
+{
+    if (_i) {
+        gateway_set_view (s_rig.gateway, &(view_t *) { NULL });
+        s_rig.gateway->config.routers = s_rig.gateway->config.actors = 16;
+    } else
+        s_rig.gateway->config.strict_order = true;
+    s_reason = s_refusals[2][0];
+    s_type ("SADD a 1;LPUSH b a;DEL a;");
+    s_round (ZGRID_UNAVAILABLE);
+    s_expect_rounds ("a|a|");
+    ck_assert_uint_eq (s_count_replies (s_refusals[2][1]), 2);
+}
+
+TEST (a_script_that_only_reads_and_deletes_announces_nothing)
+{
+    ck_assert (!script_may_add (bytes_str (
+        "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.pcall (\"DEL\", KEYS[1]) end")));
+    ck_assert (script_may_add (bytes_str ("redis.call('GET', KEYS[1]) redis.call ('publish', 'p', 1)")));
+    ck_assert (script_may_add (bytes_str ("local run = redis.call run('LPUSH', KEYS[1], 1)")));
+    ck_assert (script_may_add (bytes_str ("redis.call('GET' .. 'SET', KEYS[1], 1)")));
 }
 
 TEST (another_error_cancels_nothing)

@@ -66,3 +66,29 @@ TEST (a_timeout_at_the_gateways_deadline_cancels_the_records_that_waited)
     ck_assert_uint_eq (net->run_count, 0);
     net_all_gone ();
 }
+
+TEST (a_refusal_cancels_the_push_that_waited_but_not_a_plain_write)
+{
+    static const uint8_t push[] = { 0x92, 0xa5, 'R', 'P', 'U', 'S', 'H', 0xa1, 'x' };
+    const value_t value = { .kind = VALUE_TREE, .bytes = bytes_of (push, sizeof push) };
+    const bytes_t key = owners_other_key (4);
+    buf_t body = BUF_INIT;
+    net->refuse = ZGRID_UNAVAILABLE;
+    net->refuse_count = UINT32_MAX;
+    s_ask (1, OP_PUT);
+    owners_pass (net, 500);
+    wire_begin (&body);
+    wire_request (&body, S_ID (2), OP_UPDATE, bytes_str ("map"), &key, &value, NULL);
+    owners_say (net, "", false, &body);
+    buf_clear (&body);
+    s_ask (3, OP_PUT);
+    for (unsigned ms = 0; ms < 1000 && !owners_answer (net, "", S_ID (1)); ms++)
+        owners_pass (net, 1);
+    net->refuse_count = 0;
+    owners_pass (net, 500);
+    net_answered ("", S_ID (1), ZGRID_UNAVAILABLE, 0);
+    net_answered ("", S_ID (2), ZGRID_UNAVAILABLE, 0);
+    net_answered ("", S_ID (3), ZGRID_OK, 3);
+    ck_assert_uint_eq (net->run_count, 1);
+    net_all_gone ();
+}
