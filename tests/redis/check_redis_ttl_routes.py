@@ -91,7 +91,7 @@ def check_neighbors(client):
 
 
 def check_other_database(client):
-    """A copy has the TTL of its source, and not the default of its own map."""
+    """A copy has the TTL of its source, whatever default the destination has."""
     for kind, spread in itertools.product(KINDS, (False, True)):
         keys = fresh_keys(spread)
         pipeline(client, as_one_unit("MULTI", expand("NEW $a; COPY $a $b DB 2; PERSIST $a; COPY $a $c DB 2", keys, kind), keys))

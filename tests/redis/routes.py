@@ -24,8 +24,9 @@ EXAMPLES = """
     SETBIT $bitmap 9 1; BITOP XOR $list $text $number; PFADD $visitors c; PFMERGE $visitors $visitors2 $new
     EXPIRE $text 50000 GT; PEXPIRE $list 50000000; EXPIREAT $text 1; PEXPIREAT $set 1; PERSIST $hash
     RENAME $text $list; RENAME $list $text; RENAME $new $text; RENAMENX $set $new; COPY $text $new; COPY $zset $set REPLACE
-    SETRANGE $new 2 xy; APPEND $new x; SETBIT $new 9 1; BITFIELD $new SET u8 0 1; INCRBYFLOAT $new 0.5; GETSET $new v; PFADD $new a
-    SET $new v KEEPTTL; SETNX $text v; SADD $set a; HSETNX $hash a 1; EXPIRE $text 50000 NX; RENAMENX $set $text; COPY $text $set
+    SETRANGE $new 2 xy; APPEND $new x; SETBIT $new 9 1; BITFIELD $new SET u8 0 1; INCRBYFLOAT $new 0.5; GETSET $new v
+    SET $new v KEEPTTL; PFADD $new a
+    SETNX $text v; SADD $set a; HSETNX $hash a 1; EXPIRE $text 50000 NX; RENAMENX $set $text; COPY $text $set
     HSET $hash c 3; HMSET $new a 1; HSETNX $hash c 3; HDEL $hash a; HINCRBY $hash a 2; HINCRBYFLOAT $hash a 0.5
     LPUSH $list z; LPUSH $text z; RPUSH $new z; LPUSHX $list z; RPUSHX $new z; LPOP $list 2; RPOP $list2; LSET $list 1 z
     LINSERT $list BEFORE b z; LREM $list 0 b; LTRIM $list 1 1; LMOVE $list $list2 LEFT RIGHT; LMOVE $list $text LEFT LEFT

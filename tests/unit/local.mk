@@ -149,6 +149,7 @@ CORE_TESTS += tests/unit/redis/check_info
 CORE_TESTS += tests/unit/redis/check_gateway_group
 CORE_TESTS += tests/unit/redis/check_isolation
 CORE_TESTS += tests/unit/redis/check_command_order
+CORE_TESTS += tests/unit/redis/check_announcing
 CORE_TESTS += tests/unit/redis/check_sandbox_time
 CORE_TESTS += tests/unit/redis/check_sentinel
 CORE_TESTS += tests/unit/redis/check_keyspace_event
@@ -229,6 +230,7 @@ CORE_TESTS += tests/unit/stats/check_stats_table
 
 CORE_TESTS += tests/unit/state/check_alarm
 CORE_TESTS += tests/unit/state/check_budget
+CORE_TESTS += tests/unit/state/check_entry_ttl
 CORE_TESTS += tests/unit/state/check_script_clock
 CORE_TESTS += tests/unit/limits/check_eviction
 CORE_TESTS += tests/unit/storage/check_faults

@@ -9,6 +9,19 @@
 
 //  Appends the meta map.
 static void
+s_times (msgpack_packer *packer, const meta_t *meta)
+{
+    if (meta->given & META_at) {
+        wire_pack_str (packer, "at");
+        msgpack_pack_uint64 (packer, meta->at);
+    }
+    if (meta->given & META_clock) {
+        wire_pack_str (packer, "clock");
+        msgpack_pack_uint64 (packer, meta->clock);
+    }
+}
+
+static void
 s_meta (msgpack_packer *packer, buf_t *out, const meta_t *meta)
 {
     msgpack_pack_map (packer, (size_t) __builtin_popcount (meta->given));
@@ -72,14 +85,7 @@ s_meta (msgpack_packer *packer, buf_t *out, const meta_t *meta)
         wire_pack_str (packer, "ignored");
         buf_add (out, meta->ignored.data, meta->ignored.size);
     }
-    if (meta->given & META_at) {
-        wire_pack_str (packer, "at");
-        msgpack_pack_uint64 (packer, meta->at);
-    }
-    if (meta->given & META_clock) {
-        wire_pack_str (packer, "clock");
-        msgpack_pack_uint64 (packer, meta->clock);
-    }
+    s_times (packer, meta);
 }
 
 static void
@@ -366,13 +372,10 @@ s_pair (mp_reader_t *reader, meta_t *meta, bytes_t name)
         meta->given |= META_age;
         return mp_uint (reader, &meta->age);
     }
-    if (bytes_is (name, "at")) {
-        meta->given |= META_at;
-        return mp_uint (reader, &meta->at);
-    }
-    if (bytes_is (name, "clock")) {
-        meta->given |= META_clock;
-        return mp_uint (reader, &meta->clock);
+    if (bytes_is (name, "at") || bytes_is (name, "clock")) {
+        bool is_at = bytes_is (name, "at");
+        meta->given |= is_at ? META_at : META_clock;
+        return mp_uint (reader, is_at ? &meta->at : &meta->clock);
     }
     if (bytes_is (name, "ignored")) {
         meta->given |= META_ignored;

@@ -6,7 +6,6 @@
 #include "lib/test.h"
 #include "redis/connection/gateway_impl.h"
 #include "redis/connection/command_order.h"
-#include "redis/protocol/confinement.h"
 
 static redis_rig_t s_rig;
 static const char *s_reason; // The error text of the replies; may be NULL
@@ -218,15 +217,6 @@ TEST_LOOP (a_refusal_cancels_pushes_under_a_total_order, 0, 2)
     s_round (ZGRID_UNAVAILABLE);
     s_expect_rounds ("a|a|");
     ck_assert_uint_eq (s_count_replies (s_refusals[2][1]), 2);
-}
-
-TEST (a_script_that_only_reads_and_deletes_announces_nothing)
-{
-    ck_assert (!script_may_add (bytes_str (
-        "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.pcall (\"DEL\", KEYS[1]) end")));
-    ck_assert (script_may_add (bytes_str ("redis.call('GET', KEYS[1]) redis.call ('publish', 'p', 1)")));
-    ck_assert (script_may_add (bytes_str ("local run = redis.call run('LPUSH', KEYS[1], 1)")));
-    ck_assert (script_may_add (bytes_str ("redis.call('GET' .. 'SET', KEYS[1], 1)")));
 }
 
 TEST (another_error_cancels_nothing)

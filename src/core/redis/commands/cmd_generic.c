@@ -10,7 +10,6 @@
 #include "redis/scripting/evaluation.h"
 #include "redis/transactions/optimistic.h"
 #include "redis/connection/far_expiry.h"
-#include "redis/connection/gateway_impl.h"
 #include "base/args.h"
 #include "replacement.h"
 #include "partition/log_entry.h"
@@ -117,7 +116,7 @@ s_got (redis_request_t *request, const reply_t *reply, uint64_t mark)
         options.given |= OPT_px;
         options.time = (uint64_t) meta.ttl;
     } else
-        way->must_persist = gateway_default_ttl (request_gateway (request), way->database) != 0;
+        way->must_persist = request_default_ttl (request, way->database) != 0;
     options.given |= way->nx ? OPT_nx : 0;
     grid_request_t record = {
         OP_PUT, buf_bytes (request_scratch (request)), request_arg (request, 2), true, reply->value, &options
@@ -227,8 +226,10 @@ s_compute (optimistic_t *attempt)
                        removal = { OP_DEL, request_map (request), request_arg (request, 1),
                                    true,   value_nil (),          &renamed };
         exec_value_record (&attempt->changes, &put);
-        if (ttl < 0)
-            far_expiry_keep_permanent (request, &attempt->changes, put.map, put.key);
+        options_t step = request_with_cause (request, (options_t) { 0 }, LOG_CAUSE_STEP);
+        if (ttl < 0) // The PUT would give it the map's default TTL
+            exec_value_record (&attempt->changes,
+                               &(grid_request_t) { OP_PERSIST, put.map, put.key, true, value_nil (), &step });
         if (!way->copies)
             exec_value_record (&attempt->changes, &removal);
     }

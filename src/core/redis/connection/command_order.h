@@ -44,7 +44,7 @@ typedef struct {
     uint64_t read_slots;           // A bit for each slot of the sent reads, modulo 64
     uint64_t received, cancel_end; // Offsets in the input stream. Commands before cancel_end are cancelled
     uint64_t refusal_end;          // Those before this offset are, if they announce data
-    uint32_t refused_kinds;        // A bit for the kind of each command that they would have waited for in vain
+    uint32_t refused_kinds;        // A bit for the kind of each refused command before them
     char *refusal;                 // Their error
     //  The last decision, if it did not depend on the arguments. It lasts until the connection stops running.
     const command_t *cached_command;

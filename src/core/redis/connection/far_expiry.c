@@ -3,7 +3,6 @@
 #include "far_expiry.h"
 
 #include "gateway_impl.h"
-#include "partition/log_entry.h"
 
 #define S_TIMES (OPT_ex | OPT_px | OPT_exat | OPT_pxat)
 #define S_CLOCK_MARGIN_MS (UINT64_C (366) * 24 * 3600 * 1000) // The primary's clock may be behind this one
@@ -69,11 +68,4 @@ far_expiry_keep_ttl (int64_t ttl)
                              .time = WIRE_TTL_MAX,
                              .far = (uint64_t) ttl - WIRE_TTL_MAX };
     return (options_t) { .given = ttl < 0 ? 0 : OPT_px, .time = ttl > 0 ? (uint64_t) ttl : 1 };
-}
-
-void
-far_expiry_keep_permanent (redis_request_t *request, exec_value_t *changes, bytes_t map, bytes_t key)
-{
-    options_t step = request_with_cause (request, (options_t) { 0 }, LOG_CAUSE_STEP);
-    exec_value_record (changes, &(grid_request_t) { OP_PERSIST, map, key, true, value_nil (), &step });
 }

@@ -4,7 +4,6 @@
 #ifndef FAR_EXPIRY_H_INCLUDED
 #define FAR_EXPIRY_H_INCLUDED
 
-#include "exec_value.h"
 #include "redis_request.h"
 
 //  Returns the record itself, or a version in `adapted` and `room` that sets or reports a far expiry time.
@@ -17,8 +16,5 @@ const grid_request_t *
 //  The options of a PUT that keeps the remaining TTL of a key that was read; a negative TTL means none.
 options_t
     far_expiry_keep_ttl (int64_t ttl);
-//  Adds the record that must follow the copy of a permanent key, which has got its map's default TTL.
-void
-far_expiry_keep_permanent (redis_request_t *request, exec_value_t *changes, bytes_t map, bytes_t key);
 
 #endif

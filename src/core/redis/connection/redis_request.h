@@ -184,6 +184,9 @@ request_database (const redis_request_t *request);
 //  Writes the name of a database's map into `name`. Returns false if out of memory.
 bool
 request_map_of (const redis_request_t *request, uint32_t database, buf_t *name);
+//  Returns the default TTL of a database's map, or 0 if it has none.
+uint64_t
+request_default_ttl (const redis_request_t *request, uint32_t database);
 //  True if the format level allows collections.
 bool
 request_has_collections (const redis_request_t *request);

@@ -171,3 +171,9 @@ request_own_keys (const redis_request_t *request)
     return request_is_in_place (request) ? NULL
                                          : request->gateway->port.own_keys (request->gateway->port.arg);
 }
+
+uint64_t
+request_default_ttl (const redis_request_t *request, uint32_t database)
+{
+    return gateway_default_ttl (request->gateway, database);
+}

@@ -152,7 +152,7 @@ command_sees_ttl (const command_t *command, uint32_t count)
     return command->flags & COMMAND_SEES_TTL && (command->arity > 0 || count > (uint32_t) -command->arity);
 }
 
-//  True if it can store data, publish a message or acknowledge a job, rather than only read, delete or expire.
+//  True if it can store data, publish a message or acknowledge a job, and not only read, delete or expire.
 static inline bool
 command_may_add (const command_t *command)
 {

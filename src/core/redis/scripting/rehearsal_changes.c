@@ -75,8 +75,10 @@ s_repeat_move (rehearsal_t *self, const request_t *request)
                                                         options.given ? &options : NULL });
     else if (!s_repeat_collection (self, record, ttl))
         changes->records.failed = true;
-    if (ttl == -1)
-        far_expiry_keep_permanent (self->last, changes, record.map, record.key);
+    options_t step = request_with_cause (self->last, (options_t) { 0 }, LOG_CAUSE_STEP);
+    if (ttl == -1) // Those records give it the map's default TTL, which is right only for TTL_PENDING
+        exec_value_record (
+            changes, &(grid_request_t) { OP_PERSIST, record.map, record.key, true, value_nil (), &step });
     if (request->op == OP_RENAME)
         exec_value_record (changes, &removal);
 }
