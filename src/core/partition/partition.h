@@ -27,6 +27,7 @@ typedef struct {
     uint64_t ack;             // Last entry that it has acknowledged
     uint64_t sent;            // Last entry sent
     uint64_t part, part_sent; // For large entries: bytes acknowledged of ack + 1, and sent of sent + 1
+    uint64_t part_held;       // The bytes of ack + 1 that it reported last; less than `part` if it lost some
     uint64_t commit_sent;     // Commit position sent to it, and the one it has applied
     uint64_t commit_has;
     uint64_t progress_at; // When ack last grew, or nothing was outstanding

@@ -41,7 +41,10 @@ s_send_part (storage_t *self, partition_t *part, copy_t *copy, bytes_t entry, si
 static bool
 s_send_parts (storage_t *self, partition_t *part, copy_t *copy, bytes_t entry)
 {
-    uint64_t acknowledged = copy->sent == copy->ack ? sooner (copy->part, entry.size) : 0;
+    //  A replica that ran out of memory has discarded parts that it had acknowledged. `part` still counts
+    //  them, so that one that fails again and again makes no progress and is dropped.
+    uint64_t held = LEFT_OUT (part_withdrawn) ? copy->part : sooner (copy->part_held, copy->part);
+    uint64_t acknowledged = copy->sent == copy->ack ? sooner (held, entry.size) : 0;
     if (copy->part_sent < acknowledged)
         copy->part_sent = acknowledged;
     while (copy->part_sent < entry.size
@@ -157,6 +160,8 @@ replica_ack (storage_t *self, partition_t *part, copy_t *copy, const repl_ack_ms
         copy->part = ack->bytes;
         copy->declined = false;
     }
+    if (ack->last >= copy->ack)
+        copy->part_held = ack->bytes;
     if (ack->last > copy->ack) {
         copy->ack = ack->last;
         if (copy->sent < ack->last) {

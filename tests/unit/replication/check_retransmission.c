@@ -3,9 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
+#include "stats/stats.h"
 
 //  These need one message, several parts, and more parts than may be in flight.
 static const size_t s_sizes[] = { 100000, 1000000, 6000000 };
@@ -90,4 +92,83 @@ TEST_LOOP (a_replica_of_an_earlier_release_need_not_report_a_gap, 0, 3)
     copies_lose (&s_copies);
     copies_run (&s_copies, 300);
     s_check_committed (1);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Failed allocations
+
+//  Runs for 5 ms. Member 1 handles the next message without memory whenever `*countdown` reaches 0, which
+//  counts the messages that make it allocate. With `repeats`, that happens again after as many messages.
+static void
+s_step_with_failure (int *countdown, int repeats)
+{
+    for (size_t at = 0; at < s_copies.message_count; at++) {
+        copies_message_t message = s_copies.messages[at];
+        mem_fail_at (message.to == 1 && *countdown == 0 ? 1 : UINT64_MAX);
+        storage_peer (s_copies.storage[message.to], bytes_of (message.bytes, message.size), s_copies.now);
+        if (message.to == 1 && mem_count () > 0 && --*countdown < 0 && repeats)
+            *countdown = repeats;
+        mem_fail_at (0);
+        storage_flush (s_copies.storage[message.to], s_copies.now);
+    }
+    copies_lose (&s_copies);
+    s_copies.now += 5;
+    for (int index = 0; index < s_copies.count; index++) {
+        storage_replicate (s_copies.storage[index], s_copies.now);
+        storage_flush (s_copies.storage[index], s_copies.now);
+    }
+}
+
+//  The matrix: three sizes, with and without gap reports, and the first eight messages that need memory.
+TEST_LOOP (a_write_survives_a_failed_allocation_at_the_backup, 0, 48)
+{
+    if (_i / 3 % 2) {
+        s_copies.view->level = 4;
+        copies_publish (&s_copies, -1);
+    }
+    int countdown = _i / 6;
+    s_put (1, s_sizes[_i % 3]);
+    for (int step = 0; step < 100; step++)
+        s_step_with_failure (&countdown, 0);
+    s_check_committed (1);
+    ck_assert_uint_eq (s_copies.asked[PEER_DROP_REPLICA] + s_copies.asked[PEER_RECONF], 0);
+}
+
+TEST (a_backup_that_keeps_discarding_its_parts_is_dropped)
+{
+    int countdown = 2;
+    s_put (1, s_sizes[2]);
+    for (int step = 0; step < 600; step++)
+        s_step_with_failure (&countdown, 2);
+    ck_assert_ptr_null (copies_reply (&s_copies, 1));
+    ck_assert_uint_gt (s_copies.asked[PEER_DROP_REPLICA], 0);
+}
+
+//  The first half has the value in the snapshot, and the second half in the log that follows it.
+TEST_LOOP (a_learner_that_fails_to_allocate_joins_or_is_given_up_at_once, 0, 24)
+{
+    part_t *row = copies_part (&s_copies);
+    row->epoch++;
+    row->reps_count = 1;
+    copies_publish (&s_copies, -1);
+    copies_run (&s_copies, 100);
+    if (_i < 12)
+        s_put (1, s_sizes[2]);
+    row->epoch++;
+    row->learner = 2;
+    copies_publish (&s_copies, -1);
+    int countdown = _i % 12;
+    for (int step = 0; step < 150; step++) {
+        if (_i >= 12 && step == 5)
+            s_put (1, s_sizes[2]);
+        s_step_with_failure (&countdown, 0);
+    }
+    s_check_committed (1);
+    if (s_copies.asked[PEER_DROP_LEARNER]) { // The coordinator tries again
+        ck_assert_uint_gt (storage_stats (s_copies.storage[1])->nomem, 0);
+        return;
+    }
+    ck_assert_uint_gt (s_copies.asked[PEER_JOIN], 0);
+    ck_assert_uint_eq (storage_partition_digest (s_copies.storage[0], 0),
+                       storage_partition_digest (s_copies.storage[1], 0));
 }
