@@ -20,6 +20,7 @@ GROUP_LONG = \
 #  The step `variants` has slow scenarios for features that also have a test in the default run.
 GROUP_VARIANTS = \
     tests/redis/check_redis_backlog.py \
+    tests/system/check_changed_limits.py \
     tests/redis/check_redis_bit_failures.py \
     tests/redis/check_redis_full_queue.py \
     tests/redis/check_redis_in_place.py \

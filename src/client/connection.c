@@ -116,7 +116,8 @@ connection_to (zgrid_client_t *client, const char *endpoint)
     if (client->connection_count == CLIENT_CONNECTIONS_MAX)
         return NULL;
     bool here = strncmp (endpoint, "inproc://", 9) == 0;
-    connection_t *connection = connection_new (client, endpoint, here ? 0 : client->frame_max,
+    //  The server's limits.frame_max is for requests. A reply may hold a value from before it was lowered.
+    connection_t *connection = connection_new (client, endpoint, here ? 0 : INT32_MAX,
                                                client->window_records);
     if (!connection)
         return NULL;

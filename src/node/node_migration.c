@@ -4,6 +4,9 @@
 
 #include "wire/wire.h"
 
+//  This is far above the largest chunk. It is not limits.frame_max, which the sender may have set higher.
+#define S_BATCH_MAX (65u << 20)
+
 static rebalancer_squeeze_t
 s_squeeze (const zgrid_node_t *self)
 {
@@ -27,7 +30,7 @@ node_start_rebalancer (zgrid_node_t *self)
                                      .inproc = self->moves_inproc,
                                      .beacon_inproc = self->beacon_inproc,
                                      .io_affinity = node_peer_affinity (self),
-                                     .batch_max = settings_uint (self->settings, SETTING_limits_frame_max),
+                                     .batch_max = S_BATCH_MAX,
                                      .compress = s_squeeze (self),
                                      .status = &self->moves,
                                      .logger = node_log_fn (self) };

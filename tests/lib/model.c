@@ -7,6 +7,8 @@
 
 #include "base/glob.h"
 #include "model_impl.h"
+#include "state/size_ceilings.h"
+#include "wire/op_options.h"
 #include "wire/op_options.h"
 #include "wire/slot.h"
 #include "stats/stats.h"
@@ -223,6 +225,12 @@ s_compare (model_t *self, const rig_request_t *ask, const expected_t *expected, 
     return NULL;
 }
 
+static bool
+s_may_create_key (op_t op)
+{
+    return op == OP_PUT || op == OP_GETPUT || op == OP_CAS || op == OP_APPEND || op_is_increment (op);
+}
+
 const char *
 model_check (model_t *self, const rig_request_t *ask, timestamps_t moment, const answer_t *answer)
 {
@@ -233,7 +241,7 @@ model_check (model_t *self, const rig_request_t *ask, timestamps_t moment, const
         return answer->status == ZGRID_MALFORMED ? NULL : "a map's name or key is missing";
     if (ask->options.given & op_options[ask->op].refused)
         return answer->status == ZGRID_MALFORMED ? NULL : "the reply to an unsupported option";
-    if (ask->key.size > self->limits.key_max)
+    if (ask->key.size > (s_may_create_key (ask->op) ? self->limits.key_max : KEY_CEILING))
         return answer->status == ZGRID_TOOBIG ? NULL : "the key is too big";
     if (ask->op == OP_SCAN)
         return s_page (self, ask, answer);

@@ -200,6 +200,7 @@ CORE_TESTS += tests/unit/partition/check_replica_state
 CORE_TESTS += tests/unit/partition/check_session_id
 CORE_TESTS += tests/unit/partition/check_session_table
 CORE_TESTS += tests/unit/limits/check_sessions
+CORE_TESTS += tests/unit/limits/check_request_limits
 CORE_TESTS += tests/unit/cluster/check_era
 CORE_TESTS += tests/unit/replication/check_verifier
 

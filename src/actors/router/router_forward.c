@@ -5,6 +5,7 @@
 #include <sys/random.h>
 
 #include "host/context.h"
+#include "state/size_ceilings.h"
 
 #define S_OWNERS_MAX 2048
 #define S_LINE_IDLE_MS 60000
@@ -285,8 +286,7 @@ router_join (router_t *self, const router_actor_args_t *given, buf_t *why)
                             s_reply_singly,
                             router_log_slow };
     owner_connections_config_t owners = { .most = S_OWNERS_MAX,
-                                          .frame_max = (uint64_t) given->client_socket.frame_max
-                                                       + given->client_socket.flow.window_bytes,
+                                          .frame_max = FRAME_CEILING + given->client_socket.flow.window_bytes,
                                           .idle = S_LINE_IDLE_MS,
                                           .ready = s_ready,
                                           .ready_arg = self };

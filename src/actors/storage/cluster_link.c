@@ -13,9 +13,9 @@
 #include "limits/footprint.h"
 #include "stats/stats.h"
 
-#define S_DATA_BYTES (512u << 20) // Of incomplete messages of other storage actors, all together
-#define S_HEADERS 64              // Of the frames of a message
-#define S_MOVES_MAX 64            // Most migrations that are reported
+#define S_DATA_BYTES (1536u << 20) // Of all incomplete messages; one may hold an AP value of 1 GiB
+#define S_HEADERS 64               // Of the frames of a message
+#define S_MOVES_MAX 64             // Most migrations that are reported
 #define S_TELL_MS 500
 #define S_ALARMS_MS 200
 #define S_SIZES_MS 500

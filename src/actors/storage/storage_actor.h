@@ -16,9 +16,11 @@
 #include "actors/redis/gateway_host.h"
 #include "actors/pubsub/pubsub_actor.h"
 #include "actors/rebalancer/rebalancer_actor.h"
+#include "state/size_ceilings.h"
 
-//  Maximum size of messages between storage actors: see storage_flush
-#define STORAGE_DATA_FRAME_MAX (8u << 20)
+//  Maximum size of messages between storage actors. Most are small (see storage_flush), but a value of an AP
+//  map travels in one piece.
+#define STORAGE_DATA_FRAME_MAX FRAME_CEILING
 
 typedef struct {
     storage_t *storage; // Owned by the node, used only by this actor while it runs

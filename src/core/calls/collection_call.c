@@ -4,6 +4,7 @@
 
 #include "companion/companions.h"
 #include "limits/storage_maps.h"
+#include "state/accepted_sizes.h"
 #include "stats/stats.h"
 #include "command_buffers.h"
 #include "watch_notes.h"
@@ -25,7 +26,7 @@ call_prepare_draft (op_context_t *call, collection_op_t *op, tree_draft_t *draft
     op->wall = call->moment.wall;
     op->random = &storage->random;
     op->value_max = storage->config.value_max;
-    op->reply_max = storage->config.value_max + S_REPLY_SLACK;
+    op->reply_max = accepted_value_max (storage) + S_REPLY_SLACK;
     if (call->request->op == OP_QUERY) // A write is repeated at the primary, where its reply has to fit too
         op->reply_max += storage->sandbox.reply_slack;
     op->omits_elements = false;

@@ -8,6 +8,7 @@
 #include "capture/replica_history.h"
 #include "companion/companions.h"
 #include "limits/eviction.h"
+#include "limits/request_limits.h"
 #include "limits/sessions.h"
 #include "limits/storage_limits.h"
 #include "limits/storage_maps.h"
@@ -26,7 +27,7 @@
 
 #define S_RESULT 160               // Upper bound for a reply without a value
 #define S_RESULT_REAL 5248         // Upper bound for one with a decimal number
-#define S_ENTRY_SLACK (960u << 10) // Replicas accept log entries that exceed limits.value_max by 1 MiB
+#define S_ENTRY_SLACK (960u << 10) // A log entry may exceed limits.value_max by 1 MiB
 #define S_FULL_RETRY_MS 600000     // About one era
 
 //  ------------------------------------------------------------------------------------------------
@@ -627,7 +628,7 @@ s_record (op_context_t *call)
     buf_t *log = oplog_bytes (&part->log);
     bool whole = call->keeps_result
                  && (call->open ? log->size - call->entry_at : 0) + result.size
-                        <= call->storage->config.value_max + S_ENTRY_SLACK;
+                        <= accepted_value_max (call->storage) + S_ENTRY_SLACK;
     bool fits = (whole || result.size <= SESSION_RESULT_MAX) && !call->forgets_result;
     if ((call->grouped || whole) && call->open && fits
         && oplog_extend (&part->log, LOG_ENTRY_SESSION_HEAD + result.size))
@@ -892,7 +893,7 @@ call_count_change (op_context_t *call, const char *what, uint64_t bytes, uint64_
 {
     const storage_t *self = call->storage;
     uint64_t sum = (call->grouped ? call->group_bytes : 0) + bytes, limit = self->config.value_max + slack;
-    if (sum > limit)
+    if (sum > limit && sum > request_limits_changes_max (call) + slack)
         return call_too_big (call, what, sum, "limits.value_max", self->config.value_max);
     call->group_bytes = sum;
     return !self->sandbox.count_change
@@ -906,7 +907,7 @@ call_store (op_context_t *call, bytes_t first, bytes_t second, uint64_t deadline
 {
     storage_t *self = call->storage;
     size_t size = first.size + second.size;
-    if (size > self->config.value_max)
+    if (!request_limits_allow_value (call, size))
         return call_too_big (call, "value", size, "limits.value_max", self->config.value_max);
     if (!call_count_change (call, "all values together", size, 0))
         return false;

@@ -7,6 +7,7 @@
 #include "capture/snapshot_reader.h"
 #include "cluster/feature.h"
 #include "collection/small_hash.h"
+#include "limits/request_limits.h"
 
 #define S_PATCHED_MIN 1024 // Shorter strings are cheap to store whole, which lets local readers use them
 #define S_KEEP (1U << 20)  // Buffer size that is kept between writes
@@ -82,7 +83,7 @@ call_patch_string (op_context_t *call, bytes_t patch, uint64_t deadline, uint64_
     const storage_t *storage = call->storage;
     const entry_t *entry = call->place.entry;
     size_t size = string_patch_size (patch);
-    if (size > storage->config.value_max)
+    if (!request_limits_allow_value (call, size))
         return call_too_big (call, "value", size, "limits.value_max", storage->config.value_max);
     if (!s_stays_string (call, patch))
         return false;

@@ -6,6 +6,7 @@
 
 #include "base/prefetch.h"
 #include "partition/log_entry.h"
+#include "state/accepted_sizes.h"
 #include "state/storage_state.h"
 
 //  NULL: the map is not watched in this partition.
@@ -57,7 +58,7 @@ history_recorder_add (history_recorder_t *self, const change_t *change);
 static inline uint64_t
 replica_patched_bytes_max (const storage_t *self)
 {
-    return 2 * self->config.value_max + (16U << 20);
+    return 2 * accepted_value_max (self) + (16U << 20);
 }
 
 //  An edit is small in the log, but every replica copies the whole value into its history. A primary counts

@@ -15,6 +15,7 @@ enum {
     FEATURE_LONGEST_TTL = 6, // Restarted replicas compare the longest TTLs that they have loaded
     FEATURE_CONTENTS_CHECK = 6, // A replica is compared with its primary before it is replaced or dropped
     FEATURE_READ_CLOCK = 6, // The reply to a GET with `nodes` has the primary's time in microseconds
+    FEATURE_ACCEPTED_SIZES = 6, // Replicas take log entries that exceed their own limits.value_max
 };
 
 #endif

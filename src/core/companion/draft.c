@@ -5,6 +5,7 @@
 #include "capture/archive.h"
 #include "collection/collection.h"
 #include "collection/garbage.h"
+#include "state/accepted_sizes.h"
 #include "state/map.h"
 #include "transactions/write_set.h"
 #include "companions.h"
@@ -139,7 +140,7 @@ draft_begin (tree_draft_t *self, storage_t *storage, partition_t *part, bytes_t 
     source->allows_stale_index = level >= FEATURE_STALE_INDEX;
     source->allows_groups = level >= FEATURE_CONSUMER_GROUPS;
     source->seed = hash_key (&storage->secret, bytes_of (id, sizeof id));
-    source->memory_max = 2 * storage->config.value_max + S_MEMORY_SLACK;
+    source->memory_max = 2 * accepted_value_max (storage) + S_MEMORY_SLACK;
     memcpy (source->id, id, PAGES_ID_SIZE);
 }
 

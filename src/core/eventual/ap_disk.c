@@ -135,16 +135,13 @@ ap_restore (ap_t *self, const journal_record_t *record, uint64_t now)
     uint32_t local = (record->partition - self->config.partitions) / self->config.actors;
     bool makes = record->count == JOURNAL_AP_RECORDS;
     mp_reader_t reader = mp_of (record->body);
-    uint32_t maps_max = self->config.maps_max;
     ap_stats_t stats = self->stats;
     bytes_t name;
     if (record->count > JOURNAL_AP_GONE || !mp_bytes (&reader, &name) || name.size == 0
         || name.size > VIEW_MAP_MAX)
         return false;
-    self->config.maps_max = UINT32_MAX; // The limit may have been lowered since
     ap_map_t *map = ap_map (self, name, makes);
     share_t *share = map ? ap_share (self, map, local, makes) : NULL;
-    self->config.maps_max = maps_max;
     if (!share)
         return !makes;
     bool read = true;

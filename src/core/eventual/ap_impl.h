@@ -171,6 +171,10 @@ ap_listed (const ap_t *self, uint32_t local)
 //  ap_maps.c: finds a map, or creates it if `make`. NULL: not found, too many maps, or out of memory.
 ap_map_t *
     ap_map (ap_t *self, bytes_t name, bool make);
+
+//  True if limits.maps lets a client create another map. Data from other members and from the disk is exempt.
+bool
+    ap_has_room_for_map (ap_t *self);
 share_t *
     ap_share (ap_t *self, ap_map_t *map, uint32_t local, bool make);
 //  Frees the map with its shares, and leaves its number vacant.

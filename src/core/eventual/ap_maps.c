@@ -75,12 +75,16 @@ s_find_number (ap_t *self)
     return self->maps_count;
 }
 
+bool
+ap_has_room_for_map (ap_t *self)
+{
+    return s_find_number (self) < self->config.maps_max;
+}
+
 static ap_map_t *
 s_make_map (ap_t *self, bytes_t name, uint64_t hash)
 {
     uint32_t number = s_find_number (self);
-    if (number >= self->config.maps_max)
-        return NULL;
     if (number == self->maps_count) {
         ap_map_t **maps = mem_resize (self->maps, (self->maps_count + 1) * sizeof (ap_map_t *));
         if (!maps)

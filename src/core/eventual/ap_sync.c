@@ -2,6 +2,7 @@
 //  of the view, replicas compare digests. A replica that finds a difference pulls the affected buckets, and
 //  receives them as pushes that it acknowledges one by one. Each replica fetches only what it lacks itself.
 //  SPDX-License-Identifier: MPL-2.0
+#include "state/size_ceilings.h"
 #include "ap_impl.h"
 
 #define S_LEAVE_STEPS 4096 // Slots searched for shares to be dropped
@@ -325,7 +326,7 @@ s_merge_entry (ap_t *self, node_id_t from, bytes_t name, bytes_t key, ap_record_
     uint32_t partition = slot_partition (slot_of_key (key), self->config.partitions);
     uint32_t local = partition / self->config.actors;
     uint64_t hash = hash_key (&self->secret, key);
-    if (partition % self->config.actors != self->config.index || record->value.size > self->config.value_max)
+    if (partition % self->config.actors != self->config.index || record->value.size > VALUE_CEILING)
         return false;
     bool listed = ap_listed (self, local);
     ap_map_t *map = ap_map (self, name, listed);

@@ -102,10 +102,10 @@ s_store (s_run_t *run, bytes_t value, uint64_t ends)
     ap_t *self = run->ap;
     const request_t *request = run->call->request;
     ap_record_t record = { .ends = ends, .value = value };
+    if (!run->map && !ap_has_room_for_map (self))
+        return ap_fail (run->call, ZGRID_TOOBIG, "cannot create another map: limits.maps is reached");
     if (!run->map && !(run->map = ap_map (self, request->map, true)))
-        return self->maps_count >= self->config.maps_max
-                   ? ap_fail (run->call, ZGRID_TOOBIG, "cannot create another map: limits.maps is reached")
-                   : s_no_memory (run);
+        return s_no_memory (run);
     if (!run->share && !(run->share = ap_share (self, run->map, run->local, true)))
         return s_no_memory (run);
     if (!record_fits (self, &record, &run->place, false, run->call->moment.now))

@@ -7,6 +7,7 @@
 #include "collection/string_commands.h"
 #include "collection/tree.h"
 #include "companion/companions.h"
+#include "limits/request_limits.h"
 #include "limits/storage_maps.h"
 #include "queues/job_schedule.h"
 #include "queues/op_wait.h"
@@ -31,7 +32,8 @@ s_check_sizes (op_context_t *call, const collection_op_t *op)
     uint64_t most = call->storage->config.value_max;
     size_t prefix = options_delay (&call->options) ? JOB_SCHEDULED_SIZE : 0;
     for (uint32_t at = 0; at < op->count; at++)
-        if (prefix + op->args[at].size > most && op->command != &collection_commands[COLLECTION_UNPACK])
+        if (!request_limits_allow_value (call, prefix + op->args[at].size)
+            && op->command != &collection_commands[COLLECTION_UNPACK])
             return call_too_big (call, "value", prefix + op->args[at].size, "limits.value_max", most);
     return true;
 }

@@ -17,7 +17,9 @@ s_new_name (op_context_t *call, request_t *renamed)
         return false;
     if (call->options.given & OPT_into)
         renamed->map = call->options.into;
-    return exec_check_place (call, renamed);
+    request_t put = *renamed;
+    put.op = OP_PUT;
+    return exec_check_place (call, &put);
 }
 
 //  An expired entry may be at the new key: it is replaced.

@@ -7,6 +7,7 @@
 #include "base/utf8.h"
 #include "collection/collection.h"
 #include "commit/intent.h"
+#include "limits/request_limits.h"
 #include "limits/storage_limits.h"
 #include "limits/storage_maps.h"
 #include "log/replicated_log.h"
@@ -22,7 +23,7 @@
 
 #define S_ITEMS_MAX (EXEC_RECORDS_LARGE + 2) // Leaves room for the records on an intent and a reservation
 //  This much of a stored decision does not count against its transaction's size. Together with
-//  DRAFT_LOG_SLACK it stays below the 1 MiB by which replicas let a log entry exceed limits.value_max.
+//  DRAFT_LOG_SLACK it stays below the 1 MiB by which a log entry may exceed limits.value_max.
 #define S_DECISION_BYTES (256u << 10)
 #define S_SNAPSHOT_RETRY_MS 250
 #define S_REPLY_HEAD 64
@@ -187,7 +188,7 @@ exec_check_place (op_context_t *call, const request_t *request)
     const view_t *view = self->cluster.view;
     if (request->map.size == 0 || request->map.size > WIRE_MAP_NAME_MAX || !utf8_is_valid (request->map))
         return s_refuse (call, ZGRID_MALFORMED, "a map name must be UTF-8 text of 1 to 255 bytes");
-    if (request->key.size > self->config.key_max)
+    if (!request_limits_allow_key (call, request))
         return s_refuse (call, ZGRID_TOOBIG, "a key is longer than limits.key_max");
     uint32_t partition = slot_partition (slot_of_key (request->key), self->config.partitions);
     if (partition != call->partition->id)
@@ -424,7 +425,7 @@ s_fits_reply (s_exec_t *self)
         sum += call->place.entry && !call_is_over (call, &reason) ? entry_value (call->place.entry).size : 0;
     }
     call->request = self->asked;
-    return sum <= call->storage->config.value_max
+    return sum <= accepted_value_max (call->storage)
            || s_refuse (call, ZGRID_TOOBIG, "the replies together are longer than limits.value_max");
 }
 
@@ -501,7 +502,7 @@ s_run_record (const s_exec_t *self, const request_t *request, buf_t *replies)
     (void) s_decode_options (request, &call->options, &why); // Was checked before
     call->out = replies;
     call_turn_to (call, request);
-    if (replies->size > call->storage->config.value_max)
+    if (replies->size > accepted_value_max (call->storage))
         s_refuse (call, ZGRID_TOOBIG, "the replies together are longer than limits.value_max");
     else
         call_dispatch (call, self->handlers[request->op]);

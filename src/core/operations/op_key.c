@@ -4,6 +4,7 @@
 #include "calls/load_ticket.h"
 #include "calls/string_write.h"
 #include "cluster/feature.h"
+#include "limits/request_limits.h"
 #include "limits/storage_maps.h"
 #include "queues/queue_mark.h"
 #include "state/entry_ttl.h"
@@ -323,8 +324,7 @@ op_set_range (op_context_t *call)
         call_answer (call, ZGRID_OK, value_int ((int64_t) present.size), s_version (call));
         return;
     }
-    uint64_t most = call->storage->config.value_max;
-    if (offset > most || value.size > most - offset) {
+    if (offset > VALUE_CEILING || !request_limits_allow_value (call, offset + value.size)) {
         call->storage->stats->toobig++;
         call_refuse (call, ZGRID_TOOBIG, "the value would be longer than limits.value_max");
         return;

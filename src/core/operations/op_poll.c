@@ -9,6 +9,7 @@
 #include "capture/replica_history.h"
 #include "collection/collection.h"
 #include "log/replicated_log.h"
+#include "state/size_ceilings.h"
 #include "stats/stats.h"
 #include "watch/watch_lag.h"
 #include "history_end.h"
@@ -362,9 +363,8 @@ s_check_request (op_context_t *call, watch_poll_t *request)
         || ((options->given & OPT_wait) && options->wait > WATCH_WAIT_MAX)
         || (request->sweep && !bytes_is (call->request->map, WIRE_INTENT_MAP)))
         return call_malformed (call, "POLL is internal; send CHANGES to a public endpoint instead");
-    if (!request->sweep && request->filter.key.size > call->storage->config.key_max)
-        return call_too_big (call, "key", request->filter.key.size, "limits.key_max",
-                             call->storage->config.key_max);
+    if (!request->sweep && request->filter.key.size > KEY_CEILING)
+        return call_too_big (call, "key", request->filter.key.size, "limits.key_max", KEY_CEILING);
     if (storage_level (call->storage) < HISTORY_LEVEL)
         return call_refuse (call, ZGRID_UNAVAILABLE,
                             "watches need format level 3; run `zgrid upgrade finish`");

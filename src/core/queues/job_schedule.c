@@ -7,6 +7,7 @@
 #include "collection/job_list.h"
 #include "companion/companions.h"
 #include "log/replicated_log.h"
+#include "state/size_ceilings.h"
 #include "queue_mark.h"
 #include "queues_impl.h"
 
@@ -32,7 +33,6 @@ bool
 job_related_request (op_context_t *call, const request_t *queue, const char *suffix, request_t *related)
 {
     buf_t *key = &call->storage->queues->related_key;
-    uint64_t key_max = call->storage->config.key_max;
     bool is_valid = queue_key_with (queue->key, suffix, key);
     *related = *queue;
     related->key = buf_bytes (key);
@@ -40,8 +40,9 @@ job_related_request (op_context_t *call, const request_t *queue, const char *suf
         return call_malformed (call, QUEUE_BAD_NAME);
     if (key->failed)
         return call_refuse_no_memory (call);
-    return key->size <= key_max
-           || call_too_big (call, "queue name with its suffix", key->size, "limits.key_max", key_max);
+    //  limits.key_max applies to the queue's own name, and its jobs must outlive a reduction of that limit.
+    return key->size <= KEY_CEILING
+           || call_too_big (call, "queue name with its suffix", key->size, "limits.key_max", KEY_CEILING);
 }
 
 bool

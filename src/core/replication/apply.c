@@ -5,6 +5,7 @@
 #include "collection/companion_name.h"
 #include "collection/pages.h"
 #include "limits/storage_maps.h"
+#include "state/accepted_sizes.h"
 #include "stats/stats.h"
 #include "replica.h"
 
@@ -95,6 +96,7 @@ s_put (storage_t *self, partition_t *part, map_t *map, const change_t *change, u
     if (s_needs_tombstone (part, change, place.entry)
         && !replica_learn_removed (self, part, map, place.hash, change->key, seq))
         return false;
+    accepted_note_value (self, change->value.size);
     uint64_t deadline = replica_deadline (now, change->left);
     return store_set_typed (store, &place, change->value, change->type, seq, deadline,
                             storage_access_clock (self));
@@ -163,6 +165,7 @@ s_patch_string (storage_t *self, partition_t *part, map_t *map, const change_t *
     lookup_t place = { .entry = NULL };
     if (store)
         place = store_find (store, hash_key (&self->secret, change->key), change->key);
+    accepted_note_value (self, string_patch_size (change->value));
     if (place.entry && !entry_is_collection (place.entry)
         && entry_version (place.entry) == string_patch_base (change->value))
         return store_patch (store, &place, change->value, seq, replica_deadline (now, change->left),
@@ -248,6 +251,7 @@ s_store_entry (storage_t *self, store_t *store, const snapshot_chunk_entry_t *it
     //  Also what has expired meanwhile: only the primary removes it, and a later entry may have prolonged it
     uint64_t left = item->left == 0 ? 0 : item->left > passed ? item->left - passed : 1;
     uint64_t deadline = replica_deadline (now, left);
+    accepted_note_value (self, item->value.size);
     return store_set_typed (store, &place, item->value, item->is_collection, item->version, deadline,
                             storage_access_before (self, (uint64_t) item->age << ACCESS_CLOCK_TICK_SHIFT));
 }

@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "cluster/feature.h"
+#include "state/accepted_sizes.h"
 #include "stats/stats.h"
 #include "log_check.h"
 #include "verifier.h"
@@ -246,7 +247,7 @@ replica_part (storage_t *self, partition_t *part, const repl_part_msg_t *message
     if (message->seq != part->follower.matched + 1 || message->bytes.size > message->total
         || message->offset > message->total - message->bytes.size)
         return;
-    if (message->total > (uint64_t) self->config.value_max + self->config.key_max + (1u << 20)) {
+    if (message->total > accepted_entry_max (self, LEFT_OUT (accepted_entry))) {
         replica_decline (self, part, ZGRID_NOMEM);
         return;
     }

@@ -9,6 +9,7 @@
 #include "limits/storage_maps.h"
 #include "log/log_journal.h"
 #include "log/replica_lock.h"
+#include "state/accepted_sizes.h"
 #include "stats/stats.h"
 #include "watch/history_chunk.h"
 #include "replica.h"
@@ -398,6 +399,7 @@ s_apply_entry (s_apply_t *apply, unsigned at)
     uint64_t hash = apply->hashes[at];
     if (apply->tombs && s_was_removed (apply->tombs, hash, entry->key, entry->version))
         return true;
+    accepted_note_value (apply->storage, entry->value.size);
     uint64_t deadline = replica_deadline (apply->now, entry->left);
     uint32_t access = storage_access_before (apply->storage,
                                              (uint64_t) entry->age << ACCESS_CLOCK_TICK_SHIFT);
@@ -490,11 +492,11 @@ s_is_sound (const receiver_t *receiver, uint64_t flags, bytes_t entries)
     return flags & S_LARGE || receiver->large.size || snapshot_chunk_is_sound (entries);
 }
 
-//  False: larger than members have agreed.
+//  False: larger than any member would send.
 static bool
 s_is_small (const storage_t *self, const receiver_t *receiver, uint64_t flags, bytes_t entries)
 {
-    uint64_t value_max = self->config.value_max + self->config.key_max + (1u << 20);
+    uint64_t value_max = accepted_entry_max (self, LEFT_OUT (accepted_chunk));
     if (flags & CHUNK_SESSIONS)
         return entries.size <= REPLICA_CHUNK_MAX;
     bool large = flags & S_LARGE || receiver->large.size;

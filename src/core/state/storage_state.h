@@ -30,6 +30,7 @@ struct storage {
     //  Data
     hash_secret_t secret;
     pool_t pool;
+    uint64_t largest_accepted; // See accepted_sizes.h
     _Atomic (struct directory *) directory;
     uint32_t local_partitions;
     struct partition *partitions; // By local partition

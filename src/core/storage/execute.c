@@ -11,6 +11,7 @@
 #include "cluster/map_change.h"
 #include "collection/collection.h"
 #include "commit/intent.h"
+#include "limits/request_limits.h"
 #include "log/barrier.h"
 #include "log/replicated_log.h"
 #include "operations/ap_execute.h"
@@ -160,7 +161,7 @@ s_check (op_context_t *call)
         self->stats->malformed++;
         return call_refuse (call, ZGRID_MALFORMED, why);
     }
-    if (request->key.size > self->config.key_max)
+    if (!request_limits_allow_key (call, request))
         return call_too_big (call, "key", request->key.size, "limits.key_max", self->config.key_max);
     return true;
 }

@@ -181,7 +181,7 @@ TEST (sizes_past_the_limit_change_nothing)
         { OP_PUT, "12345", "1234567890", "", ZGRID_OK, NULL },
         { OP_PUT, "12345", "12345678901", "", ZGRID_TOOBIG, NULL },
         { OP_PUT, "123456", "1", "", ZGRID_TOOBIG, NULL },
-        { OP_GET, "123456", NULL, "", ZGRID_TOOBIG, NULL },
+        { OP_GET, "123456", NULL, "", ZGRID_NOTFOUND, NULL },
         { OP_APPEND, "12345", "1", "", ZGRID_TOOBIG, NULL },
         { OP_GETPUT, "12345", "12345678901", "", ZGRID_TOOBIG, NULL },
         { OP_GET, "12345", NULL, "", ZGRID_OK, "1234567890" },
@@ -193,7 +193,7 @@ TEST (sizes_past_the_limit_change_nothing)
     S_LINES (s_script);
     answer_t answer = rig_do (&s_rig, OP_PUT, "a", "12345678901", "");
     ck_assert (memmem (answer.meta.error.data, answer.meta.error.size, "value_max", 9) != NULL);
-    ck_assert_uint_eq (rig_stats (&s_rig).toobig, 8);
+    ck_assert_uint_eq (rig_stats (&s_rig).toobig, 7);
 }
 
 TEST (times_to_live)
