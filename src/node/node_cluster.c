@@ -21,30 +21,15 @@
 #define S_MEET_MS 30000
 #define SEEDS_ROOM 4200 // More than the maximum size of cluster.seeds
 
-static uint64_t
-s_setting (const zgrid_node_t *self, setting_t id, uint64_t standard)
-{
-    uint64_t given = settings_uint (self->settings, id);
-    return given ? given : standard;
-}
-
 bool
 node_begin_life (zgrid_node_t *self)
 {
     if (getrandom (&self->id, sizeof self->id, 0) != (ssize_t) sizeof self->id || self->id == 0)
         return node_fail (self, "no random bytes from the system");
     node_set_id (self, self->id);
-    const char *profile = node_text (self, SETTING_cluster_profile);
-    bool fast = strcmp (profile, "fast") == 0, wan = strcmp (profile, "wan") == 0;
     self->timing = (cluster_timing_t) {
-        .lease = s_setting (self, SETTING_cluster_lease,
-                            fast  ? 500
-                            : wan ? 5000
-                                  : 1000),
-        .detection = s_setting (self, SETTING_cluster_detection,
-                                fast  ? 300
-                                : wan ? 5000
-                                      : 1000),
+        .lease = settings_lease (self->settings),
+        .detection = settings_detection (self->settings),
         .forget = S_FORGET_MS,
         .era = S_ERA_MS,
         .meet = S_MEET_MS,

@@ -1,5 +1,5 @@
 //  node_reload: rereads the configuration file of a running node. The memory limits and the log level change
-//  at once, and every other change is only reported.
+//  at once, and every other change is only reported. A member of a cluster refuses implausible values.
 //
 //  A reload runs on the application's thread (zgrid_node_reload_config) or on a separate thread (`zgrid
 //  reload`). Actors read the node's settings without a lock, so a reload changes a separate copy.
@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "cluster/settings_report.h"
 #include "host/async_task.h"
 #include "host/files.h"
 #include "cores.h"
@@ -170,7 +171,7 @@ node_report_settings (void *arg, cluster_t *cluster)
     pthread_mutex_unlock (&node->reload->lock);
     buf_t report = BUF_INIT;
     if (settings)
-        settings_review (settings, node->timing.lease, node->timing.detection, &report);
+        settings_review (settings, &report);
     if (!settings || report.failed
         || !cluster_set_settings (cluster, (map_policy_t) s_limits (settings).policy, buf_bytes (&report)))
         atomic_store (&node->settings_reported, false); // The beacon's next turn tries again
@@ -211,6 +212,58 @@ s_compare (const node_reload_t *self, settings_t *fresh, s_outcome_t *outcomes, 
         if (!settings_equal (fresh, self->current, id) && !settings_is_assigned (self->current, id))
             outcomes[id] = s_is_live (id) ? S_APPLIED : s_is_for_bootstrap (id) ? S_BOOTSTRAP : S_RESTART;
     return settings_check (fresh, why);
+}
+
+static bool
+s_has_item (const buf_t *report, const reported_setting_t *wanted)
+{
+    mp_reader_t reader = mp_of (buf_bytes (report));
+    for (reported_setting_t item; settings_report_next (&reader, &item);)
+        if (item.kind == wanted->kind && bytes_equal (item.name, wanted->name)
+            && bytes_equal (item.text, wanted->text))
+            return true;
+    return false;
+}
+
+//  Describes the implausible values that `fresh` introduces. One that the node has started with does not
+//  block other changes. Returns false if out of memory.
+static bool
+s_find_implausible (node_reload_t *self, settings_t *fresh, buf_t *text)
+{
+    buf_t before = BUF_INIT, after = BUF_INIT;
+    settings_t *current = settings_clone (self->current); // A review writes to its settings
+    if (current)
+        settings_review (current, &before);
+    settings_review (fresh, &after);
+    bool is_complete = current && !before.failed && !after.failed;
+    mp_reader_t reader = mp_of (buf_bytes (&after));
+    for (reported_setting_t item; is_complete && settings_report_next (&reader, &item);) {
+        if (item.kind != REPORTED_IMPLAUSIBLE || s_has_item (&before, &item))
+            continue;
+        buf_add_text (text, text->size ? ". " : "");
+        buf_add (text, item.name.data, item.name.size);
+        buf_add_text (text, " is ");
+        buf_add (text, item.text.data, item.text.size);
+    }
+    settings_destroy (&current);
+    buf_clear (&before);
+    buf_clear (&after);
+    return is_complete && !text->failed;
+}
+
+//  A member's evictions delete entries from every replica, so one typo would cost the whole cluster its data.
+//  A standalone node leaves its warning in `why`.
+static int
+s_check_plausible (const zgrid_node_t *node, settings_t *fresh, buf_t *why)
+{
+    if (!s_find_implausible (node->reload, fresh, why)) {
+        buf_reset (why);
+        return ZGRID_NOMEM;
+    }
+    if (why->size == 0 || !*node_text (node, SETTING_node_peer))
+        return ZGRID_OK;
+    buf_add_text (why, ". If this is intended, restart the member");
+    return ZGRID_MALFORMED;
 }
 
 static int
@@ -265,6 +318,8 @@ s_reread (zgrid_node_t *node, s_outcome_t *outcomes, buf_t *why)
     if (status == ZGRID_OK)
         status = s_compare (self, fresh, outcomes, why);
     if (status == ZGRID_OK)
+        status = s_check_plausible (node, fresh, why);
+    if (status == ZGRID_OK)
         status = s_apply (node, fresh, outcomes);
     if (status == ZGRID_OK)
         s_log_outcomes (node, fresh, outcomes);
@@ -278,7 +333,8 @@ s_reason (const buf_t *why)
     return why->failed || why->size <= 1 ? "out of memory" : (const char *) why->data;
 }
 
-//  After a failure, s_reason (why) explains it, and the outcomes are meaningless.
+//  After a failure, s_reason (why) explains it, and the outcomes are meaningless. After a success, `why`
+//  may hold a warning.
 static int
 s_reload (zgrid_node_t *node, s_outcome_t *outcomes, buf_t *why)
 {
@@ -290,6 +346,9 @@ s_reload (zgrid_node_t *node, s_outcome_t *outcomes, buf_t *why)
     if (status != ZGRID_OK)
         log_line (node->log, LEVEL_ERROR,
                   "cannot reload the configuration file; keeping the current settings", "reason",
+                  s_reason (why), NULL);
+    else if (why->size > 1)
+        log_line (node->log, LEVEL_WARNING, "the configuration file has an implausible value", "reason",
                   s_reason (why), NULL);
     return status;
 }
@@ -313,7 +372,10 @@ zgrid_node_reload_config (zgrid_node_t *self)
     if (node_inherited (self))
         return ZGRID_UNAVAILABLE;
     buf_reset (&self->why);
-    return s_reload (self, outcomes, &self->why);
+    int status = s_reload (self, outcomes, &self->why);
+    if (status == ZGRID_OK) // A warning is not an error
+        buf_reset (&self->why);
+    return status;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -330,9 +392,10 @@ s_run_task (void *arg)
     for (setting_t id = 0; good && id <= S_MAPS; id++)
         count += outcomes[id] != S_UNCHANGED;
     buf_reset (out);
-    wire_add_map (out, 3);
+    wire_add_map (out, 4);
     wire_add_named_uint (out, "keys", *node_text (node, SETTING_node_keys) != 0);
     wire_add_named_text (out, "error", good ? "" : s_reason (&why));
+    wire_add_named_text (out, "warning", good && why.size > 1 ? s_reason (&why) : "");
     wire_add_text (out, "settings");
     wire_add_map (out, count);
     for (setting_t id = 0; good && id <= S_MAPS; id++)

@@ -74,10 +74,15 @@ bool
 int
     settings_check (const settings_t *self, buf_t *why);
 
-//  Writes the report for health checks (cluster/settings_report.h). `lease` and `detection` are the
-//  configured values after cluster.profile has been applied.
+//  The configured timeouts in milliseconds, after cluster.profile has been applied.
+uint64_t
+    settings_lease (const settings_t *self);
+uint64_t
+    settings_detection (const settings_t *self);
+
+//  Writes the report for health checks (cluster/settings_report.h).
 void
-    settings_review (settings_t *self, uint64_t lease, uint64_t detection, buf_t *report);
+    settings_review (settings_t *self, buf_t *report);
 
 //  Whether a setting has the same value in both.
 bool

@@ -1,9 +1,10 @@
-//  settings_review: builds the report from which `zgrid check` finds differing and implausible settings.
+//  settings_review: builds the report of differing and implausible settings, for `zgrid check` and reloads.
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "cluster/settings_report.h"
+#include "state/memory_limits.h"
 #include "settings_impl.h"
 
 #define S_TEXT_MAX 160
@@ -14,12 +15,18 @@ static const struct {
     uint64_t least;
     const char *suffix;
 } s_minimums[] = {
-    { SETTING_memory_limit, 1 << 20, "MiB" },      { SETTING_memory_process, 8 << 20, "MiB" },
-    { SETTING_memory_entries, 100, "M" },          { SETTING_limits_value_max, 1024, "MiB" },
-    { SETTING_gateway_output_hard, 16384, "MiB" }, { SETTING_gateway_output_soft, 16384, "MiB" },
-    { SETTING_gateway_pubsub_hard, 16384, "MiB" }, { SETTING_gateway_pubsub_soft, 16384, "MiB" },
-    { SETTING_gateway_pop_lease, 100, "s" },       { SETTING_cluster_lease, SETTINGS_LEASE_MIN, "s" },
-    { SETTING_cluster_return_wait, 100, "s" },     { SETTING_cluster_slow_wait, 10, "s" },
+    { SETTING_memory_limit, MEMORY_PLAUSIBLE_BYTES, "MiB" },
+    { SETTING_memory_process, 8 << 20, "MiB" },
+    { SETTING_memory_entries, MEMORY_PLAUSIBLE_ENTRIES, "M" },
+    { SETTING_limits_value_max, 1024, "MiB" },
+    { SETTING_gateway_output_hard, 16384, "MiB" },
+    { SETTING_gateway_output_soft, 16384, "MiB" },
+    { SETTING_gateway_pubsub_hard, 16384, "MiB" },
+    { SETTING_gateway_pubsub_soft, 16384, "MiB" },
+    { SETTING_gateway_pop_lease, 100, "s" },
+    { SETTING_cluster_lease, SETTINGS_LEASE_MIN, "s" },
+    { SETTING_cluster_return_wait, 100, "s" },
+    { SETTING_cluster_slow_wait, 10, "s" },
 };
 
 static void
@@ -46,9 +53,31 @@ s_has_effect (const settings_t *self, setting_t id)
     return id != SETTING_storage_sync || *settings_text (self, SETTING_storage_path);
 }
 
-void
-settings_review (settings_t *self, uint64_t lease, uint64_t detection, buf_t *report)
+static uint64_t
+s_timeout (const settings_t *self, setting_t id, uint64_t when_fast)
 {
+    const char *profile = settings_text (self, SETTING_cluster_profile);
+    if (settings_uint (self, id))
+        return settings_uint (self, id);
+    return strcmp (profile, "fast") == 0 ? when_fast : strcmp (profile, "wan") == 0 ? 5000 : 1000;
+}
+
+uint64_t
+settings_lease (const settings_t *self)
+{
+    return s_timeout (self, SETTING_cluster_lease, 500);
+}
+
+uint64_t
+settings_detection (const settings_t *self)
+{
+    return s_timeout (self, SETTING_cluster_detection, 300);
+}
+
+void
+settings_review (settings_t *self, buf_t *report)
+{
+    uint64_t lease = settings_lease (self), detection = settings_detection (self);
     for (setting_t id = 0; id < SETTING_LIMIT; id++) {
         if (settings_scope (id) != SCOPE_COMPARED || !s_has_effect (self, id))
             continue;

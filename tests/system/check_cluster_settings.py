@@ -16,6 +16,7 @@ class ConfiguredSite(OperatedSite):
     """Each member reads its memory settings from its own file, so that they can be reloaded."""
 
     def configure(self, name, **memory):
+        memory.setdefault("entries", 100 * KEYS)  # With a limit from the start, a later one is a reduction
         with open(self.path(name + ".conf"), "w", encoding="ascii") as file:
             file.write("memory\n" + "".join("    %s = %s\n" % item for item in memory.items()))
 
@@ -73,18 +74,37 @@ def all_members_reload(site):
 
 
 def small_member_of_a_cache(site):
-    site.configure("n3", policy="lru", entries=200)
-    site.restart("n3")
-    site.expect_findings("member n3 is too small")
-    wait("n3 has given up its replicas", lambda: site.stat("n3", "entries") == 0, 60)
+    for limit in {"entries": 200}, {"process": "8MiB"}:  # The second is less than an empty process needs
+        site.configure("n3", policy="lru", **limit)
+        site.restart("n3")
+        site.expect_findings("member n3 is too small")
+        wait("n3 has given up its replicas", lambda: site.stat("n3", "entries") == 0, 60)
+        site.expect_all_keys()
+        site.reload("n3", policy="lru")
+        wait("no finding is left", lambda: not site.query("n1", "status")["findings"], 60)
+        site.wait_balanced("n1")
+
+
+def implausible_reloads(site):
+    for name, value in ("limit", 512), ("process", 2048), ("entries", 5):
+        reason, before = "memory.%s is only %d" % (name, value), len(site.said("n2"))
+        site.reload("n2", policy="lru", **{name: value})
+        wait("SIGHUP is refused", lambda reason=reason, before=before: reason in site.said("n2")[before:], 30)
+        status, text = site.tool("n1", "reload")
+        check(status == 1 and "n2 keeps its current settings: " + reason in text, text)
     site.expect_all_keys()
-    site.reload("n3", policy="lru")
-    wait("no finding is left", lambda: not site.query("n1", "status")["findings"], 60)
+
+
+def plausible_reloads(site):
+    for name in site.names:
+        site.reload(name, policy="lru", entries=KEYS // 10)
+        wait(name + " evicts", lambda name=name: 0 < site.stat(name, "entries") <= KEYS // 10, 60)
 
 
 def scenario():
     with ConfiguredSite(sets={"cluster.move_rate": 0, "cluster.moves": 8, "cluster.slow_wait": 0}) as site:
-        for step in start, one_member_differs, all_members_reload, small_member_of_a_cache:
+        for step in (start, one_member_differs, all_members_reload, small_member_of_a_cache, implausible_reloads,
+                     plausible_reloads):
             step(site)
             say(step.__name__)
 

@@ -78,6 +78,11 @@ def limits(server):
     check(server.metric("zgrid_entries") > 100 and server.fits("c", 3), "the new policy makes room")
     server.reload("memory\n    process = 1MiB\n")
     wait("memory.process is enforced", lambda: "memory.process exceeded" in server.log(), 30)
+    check("memory.process is only 1048576 bytes" in server.log(), "the log warns of an implausible value")
+    server.write("memory\n    limit = 512\n")
+    done = server.tool("reload")
+    check(done.returncode == 0 and "memory.limit is only 512 bytes" in done.stderr and server.maxmemory() == 512,
+          "a standalone node warns, and applies it: " + done.stderr)
     server.reload("")
     check(server.fits("d", 3), "memory.process is gone")
 

@@ -123,6 +123,9 @@ s_reload_config (const tool_t *self, const char *name, member_link_t link, json_
         tool_complain (self, "%s keeps its current settings: %s", name, error);
     else
         json_object_set (changes, name, json_object_get (tree, "settings"));
+    const char *warning = json_string_value (json_object_get (tree, "warning"));
+    if (warning && *warning)
+        tool_warn (self, "on %s, %s", name, warning);
     if (!self->json)
         s_print_changes (name, json_object_get (tree, "settings"));
     return good;

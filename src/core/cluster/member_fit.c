@@ -2,13 +2,16 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "member_fit.h"
 
+#include "base/fault_rules.h"
+#include "state/memory_limits.h"
 #include "feature.h"
 
 //  How the other data members compare with one member.
 typedef struct {
-    uint32_t members; // Those that are not leaving
-    uint32_t larger;  // Those with a far higher limit for their weight, or with an unknown one
-    uint32_t takers;  // Those that can take replicas now
+    uint32_t members;   // Those that are not leaving
+    uint32_t larger;    // Those with a far higher limit for their weight, or with an unknown one
+    uint32_t plausible; // Those of the larger ones whose limits are plausible
+    uint32_t takers;    // Those that can take replicas now
     uint64_t weight;
 } s_others_t;
 
@@ -21,6 +24,13 @@ static bool
 s_is_far_below (uint64_t limit, const member_t *member, uint64_t other_limit, const member_t *other)
 {
     return limit && (!other_limit || limit * other->weight * FIT_FACTOR < other_limit * member->weight);
+}
+
+static bool
+s_is_implausible (size_limit_t limit)
+{
+    return (limit.bytes && limit.bytes < MEMORY_PLAUSIBLE_BYTES)
+           || (limit.entries && limit.entries < MEMORY_PLAUSIBLE_ENTRIES);
 }
 
 static s_others_t
@@ -36,8 +46,10 @@ s_compare (const cluster_t *self, const member_t *member, const peer_t *own)
         others.members++;
         others.weight += other->weight;
         others.takers += member_takes_replicas (other);
-        others.larger += s_is_far_below (own->limit.bytes, member, peer->limit.bytes, other)
+        bool is_larger = s_is_far_below (own->limit.bytes, member, peer->limit.bytes, other)
                          || s_is_far_below (own->limit.entries, member, peer->limit.entries, other);
+        others.larger += is_larger;
+        others.plausible += is_larger && !s_is_implausible (peer->limit);
     }
     return others;
 }
@@ -90,6 +102,13 @@ s_check_start (const cluster_t *self, const member_t *member, const peer_t *own,
 }
 
 static bool
+s_may_evict (const cluster_t *self, const peer_t *own)
+{
+    map_policy_t policy = view_policy (self->known->view);
+    return policy == MAP_POLICY_LRU || policy == MAP_POLICY_S3FIFO || s_sum (self, own, NULL).evictable > 0;
+}
+
+static bool
 s_all_have_reported (const cluster_t *self)
 {
     const view_t *view = self->known->view;
@@ -116,9 +135,15 @@ s_verdict (const cluster_t *self, const member_t *member)
         return FIT_ENOUGH;
     if (others.takers == 0)
         return FIT_UNCHECKED;
-    if (member->fit == FIT_UNCHECKED)
-        return s_check_start (self, member, own, &others);
-    return s_share (self, member, own, &others).total > 1 ? FIT_TOO_SMALL : FIT_ENOUGH;
+    //  FIT_ENOUGH is final, so a mistaken limit must not earn it merely because the cluster is still empty.
+    bool is_mistake = s_is_implausible (own->limit) && 2 * others.plausible >= others.members + 1
+                      && !LEFT_OUT (implausible_limit);
+    if (is_mistake && s_may_evict (self, own))
+        return FIT_TOO_SMALL;
+    member_fit_t fit = member->fit == FIT_UNCHECKED ? s_check_start (self, member, own, &others)
+                       : s_share (self, member, own, &others).total > 1 ? FIT_TOO_SMALL
+                                                                        : FIT_ENOUGH;
+    return is_mistake && fit == FIT_ENOUGH ? FIT_UNCHECKED : fit;
 }
 
 void

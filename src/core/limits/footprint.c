@@ -115,13 +115,22 @@ s_with_tables (const pool_t *pool, uint64_t bytes)
                : 0;
 }
 
+//  Under memory.process, the limit in force stays just below what is used, so it would always seem to fit.
+static uint64_t
+s_reported_bytes (const struct limits *limits)
+{
+    if (!limits->bytes.share)
+        return 0;
+    return limits->fit == FIT_ENOUGH ? portion_most (&limits->bytes) : portion_capacity (&limits->bytes);
+}
+
 void
 storage_encode_sizes (storage_t *self, uint64_t now, buf_t *out)
 {
     footprint_measure (self, now);
     const struct ap *ap = self->cluster.ap;
     bool with_entries = storage_level (self) >= FEATURE_CLUSTER_SETTINGS;
-    size_limit_t limit = { .bytes = self->limits->bytes.share ? portion_most (&self->limits->bytes) : 0,
+    size_limit_t limit = { .bytes = s_reported_bytes (self->limits),
                            .entries = with_entries && self->limits->entries.share
                                           ? portion_most (&self->limits->entries)
                                           : 0 };

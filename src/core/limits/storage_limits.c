@@ -379,7 +379,8 @@ s_evict_any (storage_t *self, const entry_t *keep, uint64_t now)
 static bool
 s_is_far_too_small (const portion_t *portion, int64_t left)
 {
-    return left < 0 && (uint64_t) -left > (FIT_FACTOR - 1) * portion_most (portion);
+    int64_t used = (int64_t) portion_most (portion) - left;
+    return portion->share && used > FIT_FACTOR * (int64_t) portion_capacity (portion);
 }
 
 //  A member that may be told to give up its replicas waits for that verdict (replication 21).

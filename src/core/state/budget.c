@@ -76,6 +76,13 @@ portion_most (const portion_t *self)
 }
 
 uint64_t
+portion_capacity (const portion_t *self)
+{
+    uint64_t most = portion_most (self), target = self->budget ? atomic_load (&self->budget->target) : 0;
+    return target && target < most ? target : most;
+}
+
+uint64_t
 portion_room (const portion_t *self, uint64_t used)
 {
     int64_t left = self->budget ? atomic_load_explicit (&self->budget->left, memory_order_relaxed) : 0;
@@ -204,6 +211,7 @@ budgets_set_limits (budgets_t *self, const memory_limits_t *limits)
     self->bytes = memory_limits_bytes (limits);
     self->step_at = 0;
     self->state = PRESSURE_NONE;
+    self->node.bytes.target = 0;
     //  When a limit is removed, its budget stays as it is. An actor that has not heard of the change yet
     //  would otherwise take 0 for the limit, and evict everything.
     if (self->bytes)
@@ -290,11 +298,13 @@ budgets_process (budgets_t *self, uint64_t resident, uint64_t now)
     if (resident <= self->process) {
         uint64_t room = used + (self->process - resident);
         limit = room < limit ? room : limit;
+        bytes->target = 0;
         //  Slightly less than the interval that counts
         if (resident < self->process - self->process / S_SLACK)
             self->state = PRESSURE_NONE;
     } else {
         uint64_t excess = resident - self->process, most = used / S_SLACK;
+        bytes->target = excess < used ? used - excess : 1;
         self->state = excess > self->process / S_SLACK ? PRESSURE_OVER : PRESSURE_FULL;
         if (now < self->step_at)
             return self->state;

@@ -12,6 +12,7 @@
 typedef struct {
     _Atomic int64_t left;    // Not in any portion; negative: more is used than the limit allows
     _Atomic uint64_t limit;  // 0: none
+    _Atomic uint64_t target; // Where `limit` is heading while the process exceeds memory.process; else 0
     _Atomic int64_t claimed; // Overdrawn, and claimed by the actors that will free it
     _Atomic bool wanted;     // An actor with less than half of its share found nothing left
     //  What eviction could free, according to the actors' last measurements (footprint.h)
@@ -47,6 +48,10 @@ portion_covers (portion_t *self, uint64_t needed)
 //  The most that it could ever use.
 uint64_t
     portion_most (const portion_t *self);
+
+//  The same, once the process has met memory.process. Until then, portion_most falls only step by step.
+uint64_t
+    portion_capacity (const portion_t *self);
 
 //  What it could use beyond `used` now.
 uint64_t

@@ -12,6 +12,10 @@ typedef struct memory_limits {
     uint8_t policy; // map_policy_t
 } memory_limits_t;
 
+//  Lower limits are valid, but usually mean that a unit was left out.
+#define MEMORY_PLAUSIBLE_BYTES (1U << 20)
+#define MEMORY_PLAUSIBLE_ENTRIES 100U
+
 //  The most that entries and indexes may use, in bytes.
 static inline uint64_t
 memory_limits_bytes (const memory_limits_t *self)

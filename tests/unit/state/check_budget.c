@@ -305,8 +305,10 @@ TEST (what_the_process_takes_makes_the_limit_smaller)
     ck_assert_int_eq (budgets_process (s_budgets, 103 * MB, 2100), PRESSURE_FULL);
     ck_assert_uint_eq (atomic_load (&bytes->limit), limit);
     ck_assert_int_eq (budgets_process (s_budgets, 120 * MB, 2200), PRESSURE_OVER);
+    ck_assert_uint_le (portion_capacity (&portion), 40 * MB); // Although the limit has not fallen yet
     ck_assert_int_eq (budgets_process (s_budgets, 99 * MB, 2300), PRESSURE_OVER); // Not yet
     ck_assert_int_eq (budgets_process (s_budgets, 50 * MB, 2400), PRESSURE_NONE);
+    ck_assert_uint_eq (portion_capacity (&portion), portion_most (&portion));
     portion_set (&portion, NULL, 0);
 }
 
