@@ -60,6 +60,10 @@ for copies in 2 3; do
     simulate $few --copies $copies --full --disks
     simulate $((few * 2)) --copies $copies --settings
     simulate $((few * 2)) --copies $copies --settings --disks
+    simulate $few --copies $copies --limits
+    simulate $few --copies $copies --limits --disks
+    simulate $few --copies $copies --allocations
+    simulate $few --copies $copies --allocations --disks
     simulate $few --copies $copies --mishaps --locks --ap
     simulate $few --copies $copies --rollbacks --commits
     simulate $few --copies $copies --rollbacks --locks

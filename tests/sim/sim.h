@@ -616,6 +616,7 @@ const view_t *
     TOTAL (renewed_disks) TOTAL (quarantines) TOTAL (bad_links) TOTAL (slow_members) TOTAL (hung_disks) \
     TOTAL (slow_disks) \
     TOTAL (evictions) \
+    TOTAL (failed_allocations) \
     TOTAL (barriers) \
     TOTAL (saved_partitions) TOTAL (restored_entries) TOTAL (restored_locks) TOTAL (restored_ap) \
     TOTAL (watch_changes) TOTAL (watch_resumed) TOTAL (watch_expired) \
@@ -690,6 +691,8 @@ struct plan {
     uint64_t zones;     // Four bits for each slot, which choose its zone; 0: there are no zones
     bool on_time;   // No faults, no drift: for figures
     bool settings;      // Members are configured with different leases
+    bool limits;        // Members start with random limits
+    bool allocations;   // Some allocations fail
     bool full;          // A cache keeps the members at their memory limits
     uint64_t slow_wait; // As in cluster_config_t
     bool partial;   // One member is sick, and nothing else goes wrong
@@ -769,6 +772,8 @@ struct sim {
 #define SIDE_WATCHES 131072u // Watchers rebuild a map
 #define SIDE_FULL 2097152u // A cache keeps the members at their memory limits
 #define SIDE_SETTINGS (1u << 27) // Members are configured with different leases
+#define SIDE_LIMITS 16384u // Members start with random limits, and clients write up to the highest
+#define SIDE_ALLOCATIONS 32768u // Allocations fail while members handle each other's messages
 #define SIDE_SLOW 1048576u // With SIDE_PARTIAL: slow members are quarantined, and the sick one is mostly slow
 #define SIDE_COLLECTIONS 524288u // Clients use collections and queues
 

@@ -8,6 +8,7 @@
 #include "sim_clocks.h"
 #include "sim_gateway.h"
 #include "sim_parked.h"
+#include "sim_limits.h"
 #include "sim_verify.h"
 #include "wire/status.h"
 #include "sim_intents.h"
@@ -67,6 +68,7 @@ s_stream (void *arg, node_id_t to, uint32_t number, buf_t *body)
 {
     actor_t *self = arg;
     sim_t *sim = self->process->sim;
+    limits_side_end_shortage (sim);
     self->room -= body->size < self->room ? body->size : self->room;
     if (sim->plan.mangled > 0 && sim->faults_on)
         s_mangle (self, to, number, buf_bytes (body));
@@ -103,6 +105,7 @@ s_moved (void *arg, const migration_info_t *move)
     process_t *process = self->process;
     sim_t *sim = process->sim;
     migration_state_t *before = &self->moves[move->partition];
+    limits_side_end_shortage (sim);
     if (move->state == MOVE_ABORTED)
         sim->totals.ended[*before]++;
     sim->totals.entered[move->state]++;
@@ -170,6 +173,7 @@ s_release (void *arg, unsigned tag, const bytes_t *before, size_t before_count, 
     (void) tag;
     (void) records;
     assert (before_count == 1 && before[0].size == sizeof (route_t) && count >= 1);
+    limits_side_end_shortage (self->process->sim);
     route_t route;
     memcpy (&route, before[0].data, sizeof route);
     parked_check (self, &route, frames[0]);
@@ -262,7 +266,9 @@ s_take (actor_t *self, const event_t *item)
     storage_clocks (self->storage, moment);
     switch ((item_t) item->kind) {
         case ITEM_PEER:
+            limits_side_begin_shortage (self);
             storage_peer (self->storage, event_body (item), local);
+            limits_side_end_shortage (self->process->sim);
             transact_side_observe (self);
             break;
         case ITEM_VIEW:
@@ -336,14 +342,18 @@ s_end_turn (actor_t *self)
 {
     sim_t *sim = self->process->sim;
     uint64_t local = process_local (self->process);
+    limits_side_begin_shortage (self);
     storage_flush (self->storage, local);
+    limits_side_end_shortage (sim);
     storage_turn (self->storage, local);
     if (local >= self->tick_at) {
         uint64_t next = storage_tick (self->storage, local);
         self->tick_at = local + (next < 1000 ? (next ? next : 1) : 1000);
     }
+    limits_side_begin_shortage (self);
     uint64_t next = storage_replicate (self->storage, local);
     storage_flush (self->storage, local);
+    limits_side_end_shortage (sim);
     uint64_t polls = storage_resume (self->storage, local);
     next = polls < next ? polls : next;
     next = sooner (next, intents_side_turn (self, local));
@@ -568,6 +578,7 @@ actor_start (actor_t *self, process_t *process, uint32_t index, bool returns, co
                                 .sound_to = sound_to };
     if (returns)
         memcpy (config.seed, disk_seed (process->disk), sizeof config.seed);
+    limits_side_configure (process, &config);
     verify_configure (process->sim, &config);
     gateways_configure_storage (process, &config);
     self->storage = storage_new (&config, NULL);

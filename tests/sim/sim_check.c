@@ -11,6 +11,7 @@
 #include "replication/replica.h"
 #include "sim.h"
 #include "wire/slot.h"
+#include "sim_limits.h"
 #include "sim_redis.h"
 #include "sim_wraps.h"
 
@@ -375,6 +376,7 @@ check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, by
     check->log[partition] = s_grow (check->log[partition], &check->room[partition], seq,
                                     sizeof (committed_t));
     committed_t *place = &check->log[partition][seq];
+    limits_side_end_shortage (sim);
     uint64_t content = s_hash (entry);
     bool differs = place->content && place->content != content;
     if (differs && s_replaces_lost_entry (actor, partition, epoch, place))
@@ -449,7 +451,9 @@ s_check_state (actor_t *actor, uint32_t partition, const partition_state_t *befo
     if (had && has && now->commit < before->commit)
         sim_fail (sim, "I5: n%" PRIu32 " p%" PRIu32 ": commit goes back from %" PRIu64 " to %" PRIu64, slot,
                   partition, before->commit, now->commit);
-    if (now->epoch < before->epoch)
+    //  A replica that lacks the memory to become primary steps back by one epoch, so that it tries again.
+    bool retries = sim->plan.allocations && now->role != ROLE_PRIMARY && now->epoch + 1 == before->epoch;
+    if (now->epoch < before->epoch && !retries)
         sim_fail (sim, "n%" PRIu32 " p%" PRIu32 ": the epoch goes back", slot, partition);
     if (before->role == ROLE_PRIMARY && now->role == ROLE_BACKUP && now->epoch == before->epoch + 1
         && before->last != before->commit)

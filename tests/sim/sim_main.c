@@ -29,6 +29,8 @@
 //    sim --partial              instead of the usual faults: one member is sick in some way, and then dies
 //    sim --slow                 the same with slow disks and CPUs, for which members are quarantined
 //    sim --settings             with members that ask for different leases
+//    sim --limits               with members whose size limits change at each start, and large values
+//    sim --allocations          with large values, and allocations that fail
 //    sim --full                 with a cache that keeps the members at their memory limits
 //    sim --zones                and members are in zones, which the voters must follow
 //    sim --watches              and watchers rebuild a map
@@ -112,6 +114,8 @@ static const struct {
     { "partial", SIDE_PARTIAL },
     { "full", SIDE_FULL },
     { "settings", SIDE_SETTINGS },
+    { "limits", SIDE_LIMITS },
+    { "allocations", SIDE_ALLOCATIONS },
     { "watches", SIDE_WATCHES },
     { "replays", SIDE_WATCHES | SIDE_DISKS },
     { "collections", SIDE_COLLECTIONS },
@@ -407,6 +411,8 @@ s_missing (const s_options_t *options, const totals_t *sum)
         S_NEED (watch_changes)
         S_NEED (watch_resumed)
     }
+    if (options->sides & SIDE_ALLOCATIONS)
+        S_NEED (failed_allocations)
     if (options->sides & SIDE_EXEC)
         S_NEED (execs)
     if (options->sides & SIDE_COMMITS) {

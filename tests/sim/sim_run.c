@@ -12,6 +12,7 @@
 #include "sim_intents.h"
 #include "sim_redis.h"
 #include "sim_rollback.h"
+#include "sim_limits.h"
 #include "sim_settings.h"
 #include "sim_wraps.h"
 
@@ -177,6 +178,7 @@ s_set_up (sim_t *sim)
     ap_side_start (sim);
     full_side_start (sim);
     settings_side_start (sim);
+    limits_side_start (sim);
     lock_side_start (sim);
     if (!restores) {
         lock_side_begin (sim);
@@ -253,6 +255,7 @@ s_plan (sim_t *sim, uint32_t copies, unsigned sides)
     sim->plan.backup = sides & SIDE_BACKUP;
     sim->plan.full = sides & SIDE_FULL;
     sim->plan.settings = sides & SIDE_SETTINGS;
+    limits_side_plan (&sim->plan, sides);
     if (sim->plan.backup || sim->plan.full)
         sim->plan.memory_limit = 0;
     //  Batches must be much smaller than the limits, but not so small that a move takes minutes.

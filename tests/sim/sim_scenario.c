@@ -8,6 +8,7 @@
 #include "sim.h"
 #include "sim_fences.h"
 #include "sim_idle.h"
+#include "sim_limits.h"
 #include "sim_settings.h"
 #include "sim_stalls.h"
 #include "sim_verify.h"
@@ -320,6 +321,9 @@ static const struct {
                     { "agreed_by_all", scenario_agreed_by_all, true },
                     { "agreed_policy", scenario_agreed_policy, true },
                     { "too_small", scenario_too_small, true },
+                    { "implausible_limit", scenario_implausible_limit, true },
+                    { "accepted_entry", scenario_accepted_entry, true },
+                    { "part_withdrawn", scenario_part_withdrawn, true },
                     { "backup_stall", scenario_backup_stall, true },
                     { "read_confirm", s_read_confirm, true },
                     { "renewal_restart", s_renewal_restart, true },

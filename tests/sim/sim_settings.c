@@ -241,3 +241,17 @@ scenario_too_small (sim_t *sim, char *why, size_t size)
         sim_fail (sim, "a member that is far too small still holds data");
     s_finish (sim, why, size);
 }
+
+//  The member starts while the cluster is empty, so its replicas would fit into any limit.
+void
+scenario_implausible_limit (sim_t *sim, char *why, size_t size)
+{
+    for (uint32_t slot = 0; slot < sim->plan.slots; slot++)
+        s_configure (sim->at[slot], MAP_POLICY_LRU, 0);
+    s_run_for (sim, 2);
+    s_configure (s_restart (sim, s_follower (sim)), MAP_POLICY_LRU, S_SMALL_LIMIT);
+    s_run_for (sim, 15);
+    s_fill (sim);
+    s_expect_all_keys (sim);
+    s_finish (sim, why, size);
+}

@@ -427,7 +427,8 @@ watch_side_on_reply (sim_t *sim, event_t *event)
     if (watcher && wire_open (event_body (event), &reader) && wire_next_reply (&reader, &reply) == WIRE_RECORD
         && reply.id == watcher->id) {
         uint64_t pause = 20000;
-        bool may_expire = !sim->watches->lossless || sim->plan.history_bytes || sim->watches->sweeps;
+        bool may_expire = !sim->watches->lossless || sim->plan.history_bytes || sim->watches->sweeps
+                          || sim->plan.allocations;
         if (reply.status == ZGRID_OK)
             pause = s_accept (sim, watcher, reply.value.bytes);
         else if (reply.status == ZGRID_CURSOR_EXPIRED && may_expire) {

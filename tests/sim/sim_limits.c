@@ -1,0 +1,157 @@
+//  sim_limits: see sim_limits.h. The usual invariants judge the result: all replicas must become equal, and
+//  the cluster must heal.
+//  SPDX-License-Identifier: MPL-2.0
+#include "sim_limits.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "state/storage_state.h"
+#include "wire/slot.h"
+
+#define S_STEP 400000 // Microseconds
+#define S_KEYS 2
+#define S_KEY_LOW 1000
+#define S_KEY_HIGH 2000
+#define S_VALUE_LOW 310000   // The values of the other clients fit
+#define S_VALUE_HIGH 1700000 // This exceeds the low limit by more than the slack of a log entry
+#define S_FAILURE_CHANCE 0.02
+
+void
+limits_side_plan (plan_t *plan, unsigned sides)
+{
+    plan->limits = sides & SIDE_LIMITS;
+    plan->allocations = sides & SIDE_ALLOCATIONS;
+    if (!plan->limits && !plan->allocations)
+        return;
+    //  Otherwise the large values would not fit, or take minutes to move.
+    plan->memory_limit = plan->pace = 0;
+    plan->move_bytes = 200000;
+}
+
+void
+limits_side_configure (const process_t *process, storage_config_t *config)
+{
+    const sim_t *sim = process->sim;
+    if (!sim->plan.limits && !sim->plan.allocations)
+        return;
+    bool is_low = sim->plan.limits && hash_mix (sim->seed * 1000 + process->index) % 2;
+    config->key_max = is_low ? S_KEY_LOW : S_KEY_HIGH;
+    config->value_max = is_low ? S_VALUE_LOW : S_VALUE_HIGH;
+}
+
+//  Stores a value of that size, or deletes the key if the size is 0. Returns the key's partition.
+static uint32_t
+s_write (sim_t *sim, bytes_t key, size_t size)
+{
+    static char s_value[S_VALUE_HIGH];
+    const view_t *view = check_newest (sim);
+    const value_t value = size ? value_bytes (bytes_of (s_value, size)) : value_nil ();
+    uint32_t partition = slot_partition (slot_of_key (key), view->partitions);
+    buf_t body = BUF_INIT;
+    wire_begin (&body);
+    wire_request (&body, 1, size ? OP_PUT : OP_DEL, bytes_str ("large"), &key, &value, NULL);
+    network_send_quietly (sim, view, partition, buf_bytes (&body));
+    buf_clear (&body);
+    return partition;
+}
+
+static void
+s_on_step (sim_t *sim, event_t *event)
+{
+    if (check_newest (sim) && sim->faults_on) {
+        char key[S_KEY_HIGH];
+        memset (key, 'a' + (int) chance_below (&sim->chance, S_KEYS), sizeof key);
+        size_t size = chance_between (&sim->chance, S_VALUE_HIGH / 2, S_VALUE_HIGH);
+        s_write (sim, bytes_of (key, sizeof key), chance_of (&sim->chance, 0.2) ? 0 : size);
+    }
+    sim_at (sim, sim->now + S_STEP, event);
+}
+
+void
+limits_side_start (sim_t *sim)
+{
+    if (sim->plan.limits || sim->plan.allocations)
+        sim_at (sim, SIM_SECOND, event_new (s_on_step, bytes_of (NULL, 0)));
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Failed allocations
+
+static uint64_t s_first_failure; // As for mem_fail_at; 0: there is no shortage
+static bool s_fails_once;        // The next allocation fails at a replica that has most of a large entry
+
+static bool
+s_has_many_parts (const storage_t *storage)
+{
+    for (uint32_t local = 0; local < storage->local_partitions; local++)
+        if (storage->partitions[local].follower.partial.size > S_VALUE_HIGH / 2)
+            return true;
+    return false;
+}
+
+void
+limits_side_begin_shortage (const actor_t *actor)
+{
+    sim_t *sim = actor->process->sim;
+    if (s_fails_once && s_has_many_parts (actor->storage))
+        s_first_failure = 1;
+    else if (sim->plan.allocations && sim->faults_on && chance_of (&sim->chance, S_FAILURE_CHANCE))
+        s_first_failure = chance_between (&sim->chance, 1, 3);
+    if (s_first_failure)
+        mem_fail_at (s_first_failure);
+}
+
+void
+limits_side_end_shortage (sim_t *sim)
+{
+    if (!s_first_failure)
+        return;
+    bool has_failed = mem_count () >= s_first_failure;
+    sim->totals.failed_allocations += has_failed;
+    s_fails_once = s_fails_once && !has_failed;
+    s_first_failure = 0;
+    mem_fail_at (0);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Scenarios. A stalled backup is replaced in the end, so a schedule would not notice these faults.
+
+//  Only the primary has the high limit, unless `all_are_high` is set.
+static void
+s_expect_large_commit (sim_t *sim, bool all_are_high, char *why, size_t size)
+{
+    uint32_t partition = s_write (sim, bytes_str ("video"), S_VALUE_HIGH);
+    const part_t row = check_newest (sim)->parts[partition];
+    const process_t *owner = process_of (sim, row.primary);
+    storage_t *primary = owner->actors[partition % owner->actors_count].storage;
+    for (uint32_t slot = 0; slot < sim->plan.slots; slot++) {
+        const process_t *process = sim->at[slot];
+        storage_t *storage = process->actors[partition % process->actors_count].storage;
+        storage->config.value_max = all_are_high || storage == primary ? S_VALUE_HIGH : S_VALUE_LOW;
+    }
+    const partition_t *part = replica_find (primary, partition);
+    uint64_t before = part->commit;
+    quiet_run (sim, sim->now + SIM_SECOND);
+    if (sim->failed)
+        snprintf (why, size, "%s", sim->why);
+    else if (check_newest (sim)->parts[partition].epoch != row.epoch || part->commit == before)
+        snprintf (why, size, "a large value has stalled partition %" PRIu32, partition);
+}
+
+void
+scenario_accepted_entry (sim_t *sim, char *why, size_t size)
+{
+    s_expect_large_commit (sim, false, why, size);
+}
+
+void
+scenario_part_withdrawn (sim_t *sim, char *why, size_t size)
+{
+    s_fails_once = true;
+    s_expect_large_commit (sim, true, why, size);
+    if (s_fails_once)
+        snprintf (why, size, "no allocation has failed");
+    s_fails_once = false;
+}
