@@ -120,7 +120,7 @@ def compare_idle_timers(client):
             return None
         unused, *times = pipeline(client, [["OBJECT", "IDLETIME", key] for key in ("unused", *trial.named_keys)])
         return [idle if idle is None else idle < unused - 1 for idle in times]
-    compare("idle timers", trials, used_keys, {"MSETNX"})  # See doc/reference/settings.md
+    compare("idle timers", trials, used_keys, {"SETNX", "MSETNX"})  # See doc/reference/settings.md
 
 
 def check_ap_map(client):

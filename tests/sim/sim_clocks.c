@@ -118,8 +118,8 @@ clocks_turn (process_t *process)
     int64_t error = machine->error - cluster_skew (process->cluster);
     if (process->slot == s_clocks.wrong_slot && state != CLUSTER_TIME_KNOWN)
         s_clocks.changed_at = s_true_time (sim);
-    //  An only voter has nothing to go by if it starts, or if its clock is set. A view that a process has only
-    //  read from its disk is no excuse.
+    //  An only voter has nothing to go by if it starts, or if its clock is set. A view that a process has
+    //  only read from its disk is no excuse.
     if (s_clocks.was_wrong && s_true_time (sim) < s_clocks.changed_at + S_DELAY_MS
         && (s_votes_alone (sim, check_newest (sim)) || s_votes_alone (sim, cluster_view (process->cluster))))
         s_clocks.excused = true;

@@ -2,8 +2,8 @@
 //  harm (replication 10). Voters send their own clocks with each HB_ACK. All clocks are kept as offsets from
 //  this member's boot clock.
 //
-//  A change of voters could give a wrong clock the say. A member whose clock is wrong at that moment therefore
-//  distrusts it, and votes with the cluster's time, which keeps running on its boot clock.
+//  A change of voters could give a wrong clock the say. A member whose clock is wrong at that moment
+//  therefore distrusts it, and votes with the cluster's time, which keeps running on its boot clock.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/timer_heap.h"
 #include "cluster_impl.h"

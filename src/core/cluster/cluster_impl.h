@@ -99,7 +99,7 @@ typedef struct {
     uint64_t announce_at; // When the next RELOADING may be sent
     uint64_t cfg;         // The set of voters for which it has last decided whether to trust its own clock
     bool is_confirmed;    // The cluster's time comes from a majority of three or more voters
-    uint64_t distrusted_error, distrusted_at; // How wrong its clock was then, and when; no error: it is trusted
+    uint64_t distrusted_error, distrusted_at; // How wrong its clock was then, and when; 0: it is trusted
 } cluster_clock_t;
 
 //  What a restarted member has reported about its replicas (recovery.h).

@@ -97,11 +97,21 @@ s_has_wanted_type (const op_context_t *call)
     return bytes_is (call->options.type, is_collection ? collection_type_name (call_type (call)) : "string");
 }
 
+//  A conditional write counts only once it stores something. Otherwise the clients that poll for a lock with
+//  `nx` would keep the entry of a dead holder from becoming idle.
+static bool
+s_counts_as_access (const op_context_t *call)
+{
+    unsigned op = call->request->op;
+    bool is_conditional = (op == OP_PUT || op == OP_CAS || op == OP_DEL)
+                          && call->options.given & (OPT_nx | OPT_ifversion | OPT_ifeq);
+    return operation_uses_entry (op) && op_info (op)->writes && !is_conditional;
+}
+
 void
 call_dispatch (op_context_t *call, op_fn *handler)
 {
-    if (call_has_idle_timer (call) && operation_uses_entry (call->request->op)
-        && op_info (call->request->op)->writes)
+    if (call_has_idle_timer (call) && s_counts_as_access (call))
         call_restart_idle_timer (call);
     if (!call->place.entry || (!s_needs_string (call) && s_has_wanted_type (call))) {
         handler (call);
