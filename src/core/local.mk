@@ -124,6 +124,7 @@ libzgrid_core_la_SOURCES += \
     src/core/replication/commit_waits.c src/core/replication/diverged.c src/core/replication/former_replicas.c \
     src/core/replication/contents_check.c src/core/replication/loaded_deadlines.c src/core/replication/verifier_votes.c \
     src/core/replication/learner.c src/core/replication/leave.c src/core/replication/link_monitor.c \
+    src/core/replication/log_jump.c \
     src/core/replication/log_check.c src/core/replication/log_range.c src/core/replication/log_times.c \
     src/core/replication/migration_frame.c src/core/replication/op_archive.c src/core/replication/op_verify.c \
     src/core/replication/outbox.c src/core/replication/pace.c src/core/replication/primary.c src/core/replication/replica.c \

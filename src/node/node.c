@@ -115,6 +115,8 @@ s_make_storage (zgrid_node_t *self, uint32_t index, const uint8_t *seed)
     config.member = node_has_disk (self) && node_has_peers (self);
     config.returns = self->disk.member;
     config.sound_to = node_sound_to (self);
+    if (getrandom (&config.jump_seed, sizeof config.jump_seed, 0) != (ssize_t) sizeof config.jump_seed)
+        return false;
     self->storages[index] = storage_new (&config, self->epochs);
     if (self->storages[index])
         storage_set_limits (self->storages[index], &self->limits);

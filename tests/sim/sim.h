@@ -557,6 +557,7 @@ typedef struct {
     uint64_t accepted[SIM_PARTITIONS_MAX]; // Version of the view when a loss was accepted; 0: none
     uint64_t kept[SIM_PARTITIONS_MAX]; // The last entry that was not, before it went on with other numbers
     uint64_t epochs_room[SIM_PARTITIONS_MAX];
+    buf_t jumps[SIM_PARTITIONS_MAX]; // Of part_jump_t; `tenure` is 0 for the jump of a lone primary
     bool ignores_logs; // A scenario has destroyed committed entries, so I3 and I4 are not checked
 } check_t;
 
@@ -685,6 +686,7 @@ struct plan {
     bool rollbacks;     // Disks are shortened or restored from snapshots
     bool mishaps;       // Disks are lost, damaged and copied;
     bool reckless;      // also those with the last copy
+    uint8_t level;         // The newest format level of all members; 0: it depends on the workload
     uint64_t return_wait; // cluster.return_wait
     numbering_t numbering; // All 0 selects the default
     bool backup;        // Backups are made, or one is restored

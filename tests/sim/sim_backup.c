@@ -20,6 +20,7 @@
 #include "sim_collection_model.h"
 #include "wire/slot.h"
 #include "wire/status.h"
+#include "sim_wraps.h"
 
 #define S_PATIENCE 300000 // Microseconds until a request is sent again
 #define S_ORDER_PATIENCE (2 * SIM_SECOND)
@@ -373,6 +374,15 @@ s_position_in (const reply_t *reply, uint32_t partition)
     return UINT64_MAX;
 }
 
+//  A log can also end at a jump, where there is no entry.
+static bool
+s_is_committed (const sim_t *sim, uint32_t partition, uint64_t position)
+{
+    const part_jump_t *jump = wraps_find_jump (sim, partition, position);
+    uint64_t entry = jump && jump->to == position ? jump->from : position;
+    return (uint32_t) entry == 0 || entry <= sim->backup->committed[partition];
+}
+
 static void
 s_take_barrier_reply (sim_t *sim, const reply_t *reply)
 {
@@ -388,7 +398,7 @@ s_take_barrier_reply (sim_t *sim, const reply_t *reply)
         return;
     else if (barrier->committed[partition] > reply->version)
         sim_fail (sim, "barrier: p%" PRIu32 " had committed beyond its position", partition);
-    else if ((uint32_t) reply->version && reply->version > self->committed[partition])
+    else if (!s_is_committed (sim, partition, reply->version))
         sim_fail (sim, "barrier: the position of p%" PRIu32 " is not committed", partition);
     barrier->answered[partition] = true;
     if (memchr (barrier->answered, false, sim->plan.partitions))
@@ -428,7 +438,7 @@ s_take_piece (sim_t *sim, const reply_t *reply)
         return;
     uint64_t upto = self->reading.file.number;
     TRACE (sim, "backup: p%" PRIu32 " as of entry %" PRIu64, self->partition, upto);
-    if ((uint32_t) upto && upto > self->committed[self->partition]) {
+    if (!s_is_committed (sim, self->partition, upto)) {
         sim_fail (sim, "backup: p%" PRIu32 " has entry %" PRIu64 ", which is not committed", self->partition,
                   upto);
         return;

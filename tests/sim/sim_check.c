@@ -173,6 +173,8 @@ check_view (sim_t *sim, process_t *process, const view_t *view)
         s_trace_view (sim, known);
     if (view->version > check->newest)
         check->newest = view->version;
+    for (uint32_t partition = 0; partition < view->partitions; partition++)
+        wraps_note_jump (sim, partition, &view->parts[partition].jump);
     return known;
 }
 
@@ -226,6 +228,19 @@ s_begin_anew (check_t *check, uint32_t partition, uint64_t base)
     check->base[partition] = base;
 }
 
+//  Follows a jump that the replicas have made together. It must continue from the last committed entry.
+static void
+s_follow_jump (sim_t *sim, uint32_t partition, const part_jump_t *jump)
+{
+    check_t *check = &sim->check;
+    uint64_t end = check->base[partition] + check->last[partition];
+    if (jump->from != end)
+        sim_fail (sim, "I3: p%" PRIu32 " jumps from %" PRIu64 ", but its committed entries end at %" PRIu64,
+                  partition, jump->from, end);
+    check->kept[partition] = jump->from;
+    s_begin_anew (check, partition, jump->to);
+}
+
 //  Returns the last view in which the partition's epoch was lower, or 0.
 static uint64_t
 s_version_before (const check_t *check, uint32_t partition, uint64_t epoch)
@@ -271,6 +286,10 @@ s_check_recovery (const actor_t *actor, uint32_t partition, uint64_t epoch, uint
         version = s_version_before (check, partition, epoch);
     }
     uint64_t stored = claimed ? fork->last : actor->stored[partition];
+    const part_jump_t *jump =
+        &check->views[s_version_before (check, partition, epoch + 1)]->parts[partition].jump;
+    if (jump->to > check->base[partition] && stored >= jump->from) // Nothing has been committed since
+        s_follow_jump (sim, partition, jump);
     uint64_t kept = stored > check->base[partition] ? stored - wraps_base_of (sim, partition, stored) : 0;
     if (forked)
         version = s_version_of_return (check, partition, version);
@@ -317,6 +336,11 @@ s_check_base (const actor_t *actor, uint32_t partition, uint64_t epoch, uint64_t
     }
     if (base <= sim->check.base[partition])
         return;
+    const part_jump_t *jump = wraps_find_jump (sim, partition, base);
+    if (jump && jump->tenure) {
+        s_follow_jump (sim, partition, jump);
+        return;
+    }
     //  A member without a disk can only continue from a claim, which records a fork.
     const view_t *view = sim->check.views[s_version_before (&sim->check, partition, epoch + 1)];
     if (actor->process->disk
@@ -362,6 +386,7 @@ check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, by
     const actor_t *actor = arg;
     sim_t *sim = actor->process->sim;
     check_t *check = &sim->check;
+    wraps_note_lone_jump (actor, partition);
     uint64_t base = wraps_base_of (sim, partition, seq);
     if (check->ignores_logs || s_is_left_over (actor, partition, seq))
         return;
@@ -444,6 +469,7 @@ s_check_state (actor_t *actor, uint32_t partition, const partition_state_t *befo
     uint32_t slot = actor->process->slot;
     bool had = before->role == ROLE_PRIMARY || before->role == ROLE_BACKUP;
     bool has = now->role == ROLE_PRIMARY || now->role == ROLE_BACKUP;
+    wraps_note_lone_jump (actor, partition);
     wraps_check_position (actor, partition, now);
     if (now->commit > now->last)
         sim_fail (sim, "I5: n%" PRIu32 " p%" PRIu32 ": commit %" PRIu64 " is after the last entry %" PRIu64,
@@ -752,6 +778,7 @@ check_destroy (sim_t *sim)
     for (uint32_t partition = 0; partition < SIM_PARTITIONS_MAX; partition++) {
         free (check->log[partition]);
         free (check->primaries[partition]);
+        buf_clear (&check->jumps[partition]);
     }
     for (uint64_t version = 0; version < check->views_room; version++) {
         view_t *view = (view_t *) (uintptr_t) check->views[version];

@@ -317,6 +317,7 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
         .load_time = clocks_start (self, vote != NULL),
         .timing = settings_side_timing (sim)
     };
+    config.level = plan->level ? plan->level : config.level;
     for (size_t at = 0; at < sizeof config.random; at += 8) {
         uint64_t word = chance_next (&sim->chance);
         memcpy (config.random + at, &word, 8);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "sim_rollback.h"
+#include "watch/watch_poll.h"
 #include "wire/slot.h"
 #include "wire/status.h"
 
@@ -497,31 +498,218 @@ s_rolled_back_quorum (sim_t *sim)
     s_expect (sim, 'c', true);
 }
 
+//  ------------------------------------------------------------------------------------------------
+//  Clients that remember versions and cursors while all disks are restored
+
+//  Tries a request once. Returns false unless the primary has answered it with OK; `out` holds the reply.
+static bool
+s_try (sim_t *sim, bytes_t body, buf_t *out, reply_t *reply)
+{
+    const route_t route = { .client = SIM_QUIET_CLIENT, .via = SIM_NOBODY };
+    mp_reader_t reader;
+    buf_reset (out);
+    if (!check_newest (sim))
+        return false;
+    process_t *primary = sim->at[s_holder (sim, true)];
+    actor_t *actor = &primary->actors[s_partition (sim) % primary->actors_count];
+    return primary->alive && actor_call (actor, body, 0, &route, out) && wire_open (buf_bytes (out), &reader)
+           && wire_next_reply (&reader, reply) == WIRE_RECORD && reply->status == ZGRID_OK;
+}
+
+//  Writes at the first moment that the partition serves, and returns the version.
+static uint64_t
+s_put_eagerly (sim_t *sim, const char *text)
+{
+    const bytes_t key = bytes_str (S_KEY);
+    const value_t value = value_bytes (bytes_str (text));
+    buf_t get = BUF_INIT, put = BUF_INIT, out = BUF_INIT;
+    reply_t reply;
+    uint64_t version = 0;
+    wire_begin (&get);
+    wire_request (&get, 1, OP_GET, bytes_str ("map"), &key, NULL, NULL);
+    wire_begin (&put);
+    wire_request (&put, 1, OP_PUT, bytes_str ("map"), &key, &value, NULL);
+    for (unsigned tries = 0; !version && !sim->failed; tries++) {
+        bool serves = s_try (sim, buf_bytes (&get), &out, &reply);
+        if (serves && bytes_equal (reply.value.bytes, value.bytes))
+            version = reply.version;
+        else if (serves)
+            s_try (sim, buf_bytes (&put), &out, &reply);
+        s_run_for (sim, 1);
+        if (tries == 20000)
+            sim_fail (sim, "the partition does not accept a write");
+    }
+    buf_clear (&get);
+    buf_clear (&put);
+    buf_clear (&out);
+    return version;
+}
+
+//  Reads the watch at the cursor, and advances that. Returns the first byte of each value, "!" if the cursor
+//  has expired, or "?" if the partition does not answer.
+static const char *
+s_poll (sim_t *sim, watch_span_t *cursor)
+{
+    static char values[16];
+    const options_t options = { .given = OPT_partition | OPT_count,
+                                .partition = cursor->partition,
+                                .count = 8 };
+    buf_t request = BUF_INIT, body = BUF_INIT, out = BUF_INIT;
+    reply_t reply;
+    watch_item_t item;
+    size_t count = 0;
+    watch_poll_begin (&request, &(watch_filter_t) { WATCH_KEY, bytes_str (S_KEY) }, WATCH_REPLY_BYTES, false);
+    buf_add (&request, cursor, sizeof *cursor);
+    const value_t value = value_bytes (buf_bytes (&request));
+    wire_begin (&body);
+    wire_request (&body, 1, OP_POLL, bytes_str ("map"), NULL, &value, &options);
+    bool answered = false;
+    for (unsigned tries = 0; tries < 1000 && !(answered = s_try (sim, buf_bytes (&body), &out, &reply));
+         tries++)
+        s_run_for (sim, 1);
+    if (!answered)
+        values[count++] = '?';
+    while (answered && watch_item_next (&reply.value.bytes, &item)) {
+        *cursor = item.span;
+        if (item.kind == HISTORY_PUT || item.kind == WATCH_ITEM_EXPIRED)
+            values[count++] = item.kind == HISTORY_PUT ? (char) item.value.data[0] : '!';
+    }
+    values[count] = 0;
+    buf_clear (&request);
+    buf_clear (&body);
+    buf_clear (&out);
+    return values;
+}
+
+static void
+s_expect_poll (sim_t *sim, watch_span_t *cursor, const char *expected)
+{
+    uint64_t position = cursor->seq;
+    const char *found = s_poll (sim, cursor);
+    if (strcmp (found, expected) != 0)
+        sim_fail (sim, "a watch at %" PRIu64 " gets \"%s\" instead of \"%s\"", position, found, expected);
+}
+
+static void
+s_start_everyone (sim_t *sim)
+{
+    for (uint32_t slot = 0; slot < S_MEMBERS; slot++)
+        if (!sim->at[slot]->alive)
+            process_start (sim, slot);
+}
+
+//  The same snapshots are restored again and again. The first lost history has no restart, and each later one
+//  begins with the restart that the next one repeats.
+static void
+s_restore_repeatedly (sim_t *sim)
+{
+    enum { ROUNDS = 4, WRITES = 3 };
+    watch_span_t saved = { .partition = (uint16_t) s_partition (sim) }, lost[ROUNDS * WRITES];
+    for (unsigned tries = 0; tries < 100 && !saved.seq; tries++, s_run_for (sim, 100))
+        s_poll (sim, &saved);
+    uint64_t saved_version = s_put_eagerly (sim, "b");
+    s_run_for (sim, 2000);
+    s_snapshot_all (sim);
+    for (unsigned round = 0; round < ROUNDS && !sim->failed; round++) {
+        watch_span_t cursor = saved;
+        for (unsigned write = 0; write < WRITES; write++) {
+            const char text[] = { (char) ('c' + write), 0 };
+            uint64_t version = s_put_eagerly (sim, text);
+            if (version <= saved_version || version >= NUMBERING_EXACT_MAX)
+                sim_fail (sim, "version %" PRIu64 " follows %" PRIu64, version, saved_version);
+            for (unsigned at = 0; at < round * WRITES; at++)
+                if (lost[at].seq == version)
+                    sim_fail (sim, "version %" PRIu64 " is given out again", version);
+            s_run_for (sim, 500);
+            s_expect_poll (sim, &cursor, write ? text : "bc");
+            lost[round * WRITES + write] = cursor;
+        }
+        for (unsigned at = 0; at < round * WRITES; at++)
+            s_expect_poll (sim, &lost[at], "!");
+        s_roll_back_all_but (sim, S_MEMBERS);
+        s_snapshot_all (sim); // The rollback has used up the snapshots
+        s_start_everyone (sim);
+    }
+    s_expect (sim, 'b', false);
+}
+
+//  Members fail at each moment of a jump. No disk is rolled back, so all invariants about logs apply.
+static void
+s_interrupt_jumps (sim_t *sim)
+{
+    for (unsigned step = 0; step < 60 && !sim->failed; step++) {
+        const char text[] = { (char) ('b' + step % 2), 0 };
+        uint64_t before = check_newest (sim)->parts[s_partition (sim)].jump.to;
+        s_put (sim, "x", step % 5); // The logs may end in entries that are not committed
+        s_stop_all (sim);
+        s_start_everyone (sim);
+        for (unsigned tries = 0; tries < 20000 && !check_newest (sim)->parts[s_partition (sim)].jump.pending;
+             tries++)
+            s_run_for (sim, 1);
+        s_run_for (sim, step / 3 * 4);
+        if (step % 3 == 0)
+            s_stop_all (sim);
+        else
+            process_kill (sim->at[s_holder (sim, step % 3 == 1)], S_NEVER);
+        s_run_for (sim, step % 2 ? 10 : 4000);
+        s_start_everyone (sim);
+        if (s_put_eagerly (sim, text) < before + 1 + (UINT64_C (1) << NUMBERING_BITS) / 2)
+            sim_fail (sim, "the log has not jumped in step %u", step);
+        s_expect (sim, text[0], false);
+    }
+}
+
+//  A backup has not received the primary's last entries when it fails, and the primary follows.
+static void
+s_jump_needs_every_backup (sim_t *sim)
+{
+    uint32_t backup = s_holder (sim, false), primary = s_holder (sim, true);
+    network_cut (sim, primary, backup);
+    s_put (sim, "b", 50);
+    s_stop_all (sim);
+    network_heal (sim);
+    s_start_everyone (sim);
+    while (!sim->failed && sim->now < 600 * SIM_SECOND
+           && !storage_partition_state (sim->at[primary]->actors[0].storage, s_partition (sim)).sealed)
+        s_run_for (sim, 1);
+    sim->at[backup]->actors[0].stalled_until = sim->now + SIM_SECOND / 4;
+    s_expect (sim, 'b', false);
+}
+
 static const struct {
     const char *name; // A rule's name if the scenario fails without that rule
     void (*run) (sim_t *sim);
-} s_scenarios[] = { { "compare_length", s_longest_log },
-                    { "compare_tenure", s_longer_stale_log },
-                    { "compare_tail", s_equally_long_stale_log },
-                    { "compare_contents", s_two_histories },
-                    { "fork_recorded", s_absent_backup },
-                    { "former_asked", s_former_replica_has_more },
-                    { "former_ahead", s_former_replica_has_less },
-                    { "former_awaited", s_former_replica_starts_late },
-                    { "absent_primary", s_absent_primary },
-                    { "staggered_snapshots", s_staggered_snapshots },
-                    { "abandoned_view", s_rolled_back_quorum },
-                    { "former_tail", s_former_replica_has_a_tail },
-                    { "fork_evidence", s_view_proves_the_loss },
-                    { "repeated_start", s_repeated_start_proves_the_loss },
-                    { "fork_tail", s_nothing_proves_the_loss },
-                    { "superseded_tail", s_superseded_tail },
-                    { "fork_history", s_two_forks },
-                    { "load_awaited", s_intact_member_loads_slowly },
-                    { "quarantined_load", s_quarantined_after_loading },
-                    { "endless_load", s_load_never_ends },
-                    { "aborted_load", s_member_dies_while_loading },
-                    { "single_load", s_only_the_primary_restarts } };
+    uint8_t copies, level; // Level 0 is the newest
+} s_scenarios[] = { { "compare_length", s_longest_log, 2, 0 },
+                    { "compare_tenure", s_longer_stale_log, 2, 0 },
+                    { "compare_tail", s_equally_long_stale_log, 2, 0 },
+                    { "compare_contents", s_two_histories, 2, FEATURE_HISTORY_CHECK },
+                    { "jump_foreign", s_two_histories, 2, 0 },
+                    { "fork_recorded", s_absent_backup, 2, 0 },
+                    { "former_asked", s_former_replica_has_more, 2, 0 },
+                    { "former_ahead", s_former_replica_has_less, 2, 0 },
+                    { "former_awaited", s_former_replica_starts_late, 2, 0 },
+                    { "absent_primary", s_absent_primary, 2, 0 },
+                    { "staggered_snapshots", s_staggered_snapshots, 2, 0 },
+                    { "abandoned_view", s_rolled_back_quorum, 2, 0 },
+                    { "former_tail", s_former_replica_has_a_tail, 2, 0 },
+                    { "fork_evidence", s_view_proves_the_loss, 2, 0 },
+                    { "repeated_start", s_repeated_start_proves_the_loss, 2, 0 },
+                    { "fork_tail", s_nothing_proves_the_loss, 2, 0 },
+                    { "superseded_tail", s_superseded_tail, 2, 0 },
+                    { "fork_history", s_two_forks, 2, 0 },
+                    { "load_awaited", s_intact_member_loads_slowly, 2, 0 },
+                    { "quarantined_load", s_quarantined_after_loading, 2, 0 },
+                    { "endless_load", s_load_never_ends, 2, 0 },
+                    { "aborted_load", s_member_dies_while_loading, 2, 0 },
+                    { "single_load", s_only_the_primary_restarts, 2, 0 },
+                    { "jump_together", s_restore_repeatedly, 2, 0 },
+                    { "jump_sealed", s_restore_repeatedly, 3, 0 },
+                    { "jump_random", s_restore_repeatedly, 1, 0 },
+                    { "lone_jump_at_level_5", s_restore_repeatedly, 1, FEATURE_HISTORY_CHECK },
+                    { "jump_committed", s_jump_needs_every_backup, 2, 0 },
+                    { "interrupted_jumps", s_interrupt_jumps, 2, 0 },
+                    { "interrupted_jumps_of_three", s_interrupt_jumps, 3, 0 } };
 #define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])
 
 bool
@@ -537,6 +725,8 @@ rollback_scenario_run (const char *rule, char *why, size_t size)
     quiet_plan (&sim, S_MEMBERS);
     sim.plan.disks = sim.plan.rollbacks = true;
     sim.plan.return_wait = 60000;
+    sim.plan.copies = s_scenarios[at].copies;
+    sim.plan.level = s_scenarios[at].level;
     quiet_start (&sim);
     if (quiet_settle (&sim, why, size)) {
         s_put (&sim, "a", 2000);

@@ -4,6 +4,8 @@
 
 #include <inttypes.h>
 
+#include "replication/log_jump.h"
+
 #define S_BITS 6
 
 void
@@ -31,9 +33,45 @@ wraps_range_start (const sim_t *sim, uint64_t epoch)
     return numbering_start (&check_newest (sim)->numbering, epoch);
 }
 
+const part_jump_t *
+wraps_find_jump (const sim_t *sim, uint32_t partition, uint64_t position)
+{
+    const numbering_t *numbering = &check_newest (sim)->numbering;
+    const buf_t *list = &sim->check.jumps[partition];
+    const part_jump_t *jumps = (const void *) list->data;
+    for (size_t at = list->size / sizeof *jumps; at-- > 0;)
+        if (jumps[at].to <= position
+            && numbering_epoch_of (numbering, jumps[at].to) == numbering_epoch_of (numbering, position))
+            return &jumps[at];
+    return NULL;
+}
+
+void
+wraps_note_jump (sim_t *sim, uint32_t partition, const part_jump_t *jump)
+{
+    const part_jump_t *known = jump->to ? wraps_find_jump (sim, partition, jump->to) : NULL;
+    if (jump->to && (!known || known->to != jump->to))
+        buf_add (&sim->check.jumps[partition], jump, sizeof *jump);
+}
+
+void
+wraps_note_lone_jump (const actor_t *actor, uint32_t partition)
+{
+    const partition_t *part = replica_find (actor->storage, partition);
+    uint64_t to = part->recovery.jumped_to;
+    if (part->role != ROLE_PRIMARY || !to)
+        return;
+    uint64_t epoch = numbering_epoch_of (&actor->storage->cluster.view->numbering, to);
+    if (to == log_jump_target (actor->storage, part, epoch))
+        wraps_note_jump (actor->process->sim, partition, &(part_jump_t) { .to = to });
+}
+
 uint64_t
 wraps_base_of (const sim_t *sim, uint32_t partition, uint64_t position)
 {
+    const part_jump_t *jump = wraps_find_jump (sim, partition, position);
+    if (jump)
+        return jump->to;
     const numbering_t *numbering = &check_newest (sim)->numbering;
     uint64_t size = UINT64_C (1) << (numbering->epoch ? numbering->bits : NUMBERING_WIDE_BITS);
     uint64_t base = sim->check.base[partition], start = position - position % size;

@@ -26,4 +26,13 @@ wraps_base_of (const sim_t *sim, uint32_t partition, uint64_t position);
 void
 wraps_check_position (const actor_t *actor, uint32_t partition, const partition_state_t *state);
 
+//  Jumps end at random positions, so the judges must be told of them: from each view, and from a lone primary.
+void
+wraps_note_jump (sim_t *sim, uint32_t partition, const part_jump_t *jump);
+void
+wraps_note_lone_jump (const actor_t *actor, uint32_t partition);
+//  Returns the jump that ended at or before the position, in the same range; or NULL.
+const part_jump_t *
+wraps_find_jump (const sim_t *sim, uint32_t partition, uint64_t position);
+
 #endif

@@ -213,6 +213,42 @@ s_remove_backup (draft_t *draft, const coordinator_request_t *ask)
         standby_appoint (draft, ask->partition, ask->node);
 }
 
+static void
+s_seal (draft_t *draft, uint32_t partition)
+{
+    if (draft->view->level >= FEATURE_JOINT_JUMP && part_raise (draft, partition))
+        draft->view->parts[partition].jump.pending = true;
+}
+
+//  The new epoch's range is unused. A standby would not follow the jump, so it must not be elected afterward.
+static void
+s_record_jump (draft_t *draft, const coordinator_request_t *ask)
+{
+    const numbering_t *numbering = &draft->view->numbering;
+    part_t *part = &draft->view->parts[ask->partition];
+    if (!part->jump.pending || ask->tenure > ask->epoch || !part_raise (draft, ask->partition))
+        return;
+    if (numbering_start (numbering, part->epoch) <= ask->node) // The log overran its range below level 5
+        part->epoch = numbering_extend (numbering, part->epoch, ask->node);
+    uint64_t target = numbering_jump_target (numbering, part->epoch, cluster_random (draft->cluster));
+    part->jump.pending = part->electable = false;
+    if (target > ask->node)
+        part->jump = (part_jump_t) { .from = ask->node, .to = target, .tenure = (uint32_t) ask->tenure };
+}
+
+static void
+s_admit_learner (draft_t *draft, const coordinator_request_t *ask)
+{
+    part_t *part = &draft->view->parts[ask->partition];
+    if (part->learner != ask->node || part->reps_count == VIEW_REPS_MAX
+        || !part_raise (draft, ask->partition))
+        return;
+    part->reps[part->reps_count++] = ask->node;
+    part->learner = 0;
+    part->forks[0].alone = false;
+    coordinator_unblock (draft->cluster, ask->node);
+}
+
 //  Each is a compare-and-set on the epoch (replication 5, 9).
 static void
 s_carry_out (draft_t *draft, const coordinator_request_t *ask)
@@ -223,13 +259,7 @@ s_carry_out (draft_t *draft, const coordinator_request_t *ask)
         return;
     switch (ask->what) {
         case PEER_JOIN:
-            if (part->learner == ask->node && part->reps_count < VIEW_REPS_MAX
-                && part_raise (draft, ask->partition)) {
-                part->reps[part->reps_count++] = ask->node;
-                part->learner = 0;
-                part->forks[0].alone = false;
-                coordinator_unblock (self, ask->node);
-            }
+            s_admit_learner (draft, ask);
             break;
         case PEER_RECONF:
         case PEER_DROP_REPLICA:
@@ -246,6 +276,12 @@ s_carry_out (draft_t *draft, const coordinator_request_t *ask)
             break;
         case PEER_FORK:
             recovery_record_fork (draft, ask);
+            break;
+        case PEER_SEAL:
+            s_seal (draft, ask->partition);
+            break;
+        case PEER_JUMP:
+            s_record_jump (draft, ask);
             break;
         case PEER_EXTEND:
             if (draft->view->numbering.epoch && part_raise (draft, ask->partition))

@@ -16,6 +16,7 @@ enum {
     FEATURE_CONTENTS_CHECK = 6, // A replica is compared with its primary before it is replaced or dropped
     FEATURE_READ_CLOCK = 6, // The reply to a GET with `nodes` has the primary's time in microseconds
     FEATURE_ACCEPTED_SIZES = 6, // Replicas take log entries that exceed their own limits.value_max
+    FEATURE_JOINT_JUMP = 6, // Replicas that have all restarted skip log numbers together
 };
 
 #endif

@@ -56,6 +56,13 @@ numbering_hard_limit (const numbering_t *self, uint64_t epoch)
     return self->epoch ? numbering_start (self, epoch + 1) - s_range_size (self) / 2 : UINT64_MAX;
 }
 
+//  This leaves another eighth of the range before the soft limit.
+uint64_t
+numbering_jump_target (const numbering_t *self, uint64_t epoch, uint64_t random)
+{
+    return numbering_start (self, epoch) + (LEFT_OUT (jump_random) ? 0 : random % (s_range_size (self) / 8));
+}
+
 //  A few entries, such as the empty one of a new primary, may pass the hard limit. A jump therefore counts as
 //  skipping a quarter of a range, not half.
 bool

@@ -24,6 +24,13 @@ typedef struct {
     uint8_t bits;
 } numbering_t;
 
+//  The last jump that a partition's replicas have made together (replication/log_jump.h).
+typedef struct {
+    uint64_t from, to; // The log ended at `from`, and continues after `to`. Both are 0 before the first jump
+    uint32_t tenure;   // In which entry `from` was written
+    bool pending;      // Another jump is due, and the partition does not serve until then
+} part_jump_t;
+
 struct view;
 
 //  The position at which the epoch's range starts. The first entry after a jump has the next number.
@@ -41,8 +48,13 @@ numbering_soft_limit (const numbering_t *self, uint64_t epoch);
 uint64_t
 numbering_hard_limit (const numbering_t *self, uint64_t epoch);
 
-//  True if a log at `position` is ahead of one that ends at `other` only because it has jumped. An entry's
-//  number can also be the start of a range, but a jump skips all numbers beyond the hard limit.
+//  A position in the first eighth of the epoch's range, chosen by `random`. A restored disk repeats epochs, so
+//  only this choice keeps it from repeating numbers too.
+uint64_t
+numbering_jump_target (const numbering_t *self, uint64_t epoch, uint64_t random);
+
+//  True if a log at `position` is ahead of one that ends at `other` only because it has jumped to the start
+//  of a range. An entry can have that number too, but a jump skips all numbers beyond the hard limit.
 bool
 numbering_is_jump (const numbering_t *self, uint64_t position, uint64_t other);
 

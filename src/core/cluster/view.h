@@ -163,6 +163,8 @@ typedef struct {
     //  From level 5 on
     uint64_t committed; // The highest commit index that a primary has reported with a request
     part_fork_t forks[FORKS_MAX]; // The newest comes first
+    //  From level 6 on
+    part_jump_t jump;
 } part_t;
 
 typedef enum { MAP_CP, MAP_AP } map_mode_t;

@@ -65,6 +65,7 @@ typedef struct {
 typedef struct {
     uint8_t state; // primary_state_t; see primary_set_state
     bool counted;  // Its entries count against the limits (storage_limits.c)
+    bool awaits_jump; // It is sealed until the view records where its log continues (log_jump.h)
     uint8_t others_count;
     copy_t others[VIEW_REPS_MAX]; // The backups
     copy_t learner;
@@ -141,6 +142,7 @@ typedef struct {
     uint64_t last_before_start; // The last log entry that was written before this process started
     uint64_t latest_deadline;   // Among the entries that were loaded; 0: none (loaded_deadlines.h)
     bool has_deadlines;  // A deadline or the lease of a lock was loaded
+    uint64_t jumped_from, jumped_to; // The last jump of its log; both are 0 if none is known
     bool has_holes;      // Its disk has lost data in the middle, so its histories must end
     bool unreadable;     // While loading: one of its records could not be read
     uint64_t commit;     // Leftover: its commit index when it left the in-sync set
@@ -169,6 +171,7 @@ typedef struct {
     bool same_tenure;    // Its log and the rival's come from the same primary
     bool same_deadlines; // The rival has restarted too, and has computed the same deadlines
     bool conflicts;      // It has committed entries that would be lost if the rival won
+    bool is_foreign;     // Its log belongs to a history that the cluster has abandoned (log_jump.h)
     node_id_t rival;     // The replica that it was last compared with
     uint64_t checksum;   // Of the loaded entries; 0 if unknown
     uint64_t fork_epoch; // The epoch in which it last asked the coordinator to record a fork
@@ -252,11 +255,12 @@ primary_logs_writes (const replica_primary_t *self)
     return self->state >= PRIMARY_STREAMING;
 }
 
-//  The role is being handed over: no request is executed.
+//  The role is being handed over, or the log is about to jump: no request is executed.
 static inline bool
 primary_is_sealed (const replica_primary_t *self)
 {
-    return (self->move.state == MOVE_SEALED || self->move.state == MOVE_HANDOVER) && !LEFT_OUT (seal);
+    return ((self->move.state == MOVE_SEALED || self->move.state == MOVE_HANDOVER) && !LEFT_OUT (seal))
+           || (self->awaits_jump && !LEFT_OUT (jump_sealed));
 }
 
 //  The snapshot has begun, and the learner receives the log.

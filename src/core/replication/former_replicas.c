@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "former_replicas.h"
 
+#include "log_jump.h"
+
 #define S_PATIENCE 2 // How many detection times a candidate waits for answers, and then again for the claim
 
 static bool
@@ -130,7 +132,7 @@ s_is_ahead (const storage_t *self, const partition_t *part, const log_end_msg_t 
     bool same_history = tenure ? tenure >= candidate->tenure
                                : view->copies <= 2 || !view->parts[part->id].forks[0].epoch;
     return s_is_usable (self, part) && self->cluster.halt < HALT_FULL
-           && !replica_is_jump (self, part->recovery.left.commit, candidate->last)
+           && !log_jump_explains (self, part, part->recovery.left.commit, candidate->last)
            && HOLDS (former_ahead,
                      same_history
                          && (part->recovery.left.commit > candidate->last || s_continues (part, candidate)));
@@ -161,5 +163,5 @@ former_replicas_has_claimed (const storage_t *self, const partition_t *part, con
     //  A fork at position 0 records that the partition has started again empty.
     return row->forks[0].alone && row->forks[0].last && row->forks[0].epoch > part->epoch
            && s_is_usable (self, part)
-           && !replica_is_jump (self, part->recovery.left.commit, row->forks[0].last);
+           && !log_jump_explains (self, part, part->recovery.left.commit, row->forks[0].last);
 }

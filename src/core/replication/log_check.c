@@ -6,6 +6,7 @@
 #include "cluster/feature.h"
 #include "former_replicas.h"
 #include "loaded_deadlines.h"
+#include "log_jump.h"
 
 static bool
 s_has_compare_messages (const storage_t *self)
@@ -30,7 +31,7 @@ log_check_begin (storage_t *self, partition_t *part)
 static log_end_msg_t
 s_own_end (const storage_t *self, const partition_t *part)
 {
-    if (replica_is (part, REPLICA_MISSING) || replica_is (part, REPLICA_BROKEN))
+    if (replica_is (part, REPLICA_MISSING) || replica_is (part, REPLICA_BROKEN) || part->check.is_foreign)
         return (log_end_msg_t) { .last = 0 };
     log_end_msg_t own = { .tenure = replica_log_tenure (part, self->config.member),
                           .last = part->sequence,
@@ -63,7 +64,8 @@ s_note_rival (partition_t *part, node_id_t id, const log_end_msg_t *own, const l
     part->check.rival = id;
     part->check.same_tenure = own->tenure && own->tenure == other->tenure;
     part->check.same_deadlines = loaded_deadlines_agree (own, other);
-    part->check.conflicts = s_contents_differ (own, other) || (superseded && own->commit > other->last);
+    part->check.conflicts = part->check.is_foreign || s_contents_differ (own, other)
+                            || (superseded && own->commit > other->last);
 }
 
 static void
@@ -77,17 +79,32 @@ s_report_behind (storage_t *self, partition_t *part)
 //  ------------------------------------------------------------------------------------------------
 //  The candidate
 
+//  True if a backup has followed a primary since its start, so that its log cannot have been rolled back.
+static bool
+s_has_checked_backup (const partition_t *part)
+{
+    for (unsigned at = 0; at < part->primary.others_count; at++)
+        if (part->primary.others[at].end.checked)
+            return true;
+    return false;
+}
+
+//  A lone primary needs no seal, because it jumps as it takes its role.
+static bool
+s_must_seal (const storage_t *self, const partition_t *part, const part_t *row)
+{
+    return self->cluster.view->level >= FEATURE_JOINT_JUMP && row->reps_count > 1 && !row->jump.pending
+           && !s_has_checked_backup (part) && !LEFT_OUT (jump_together);
+}
+
 //  True if the view has to record where this log ends, because an absent replica may have more of it.
 static bool
 s_must_record_fork (const storage_t *self, const partition_t *part, const part_t *row)
 {
     const part_fork_t *fork = &row->forks[0];
     if (!s_has_compare_messages (self) || row->reps_count >= self->cluster.view->copies
-        || LEFT_OUT (fork_recorded))
+        || s_has_checked_backup (part) || LEFT_OUT (fork_recorded))
         return false;
-    for (unsigned at = 0; at < part->primary.others_count; at++)
-        if (part->primary.others[at].end.checked)
-            return false;
     if (part->check.fork_epoch && fork->epoch > part->check.fork_epoch && fork->last == part->sequence)
         return false;
     //  No other replica has been in sync since the recorded fork, so that one still matters most.
@@ -112,6 +129,9 @@ log_check_defers (storage_t *self, partition_t *part, const part_t *row)
     bool has_won = check->is_candidate && part->epoch == row->epoch;
     if (check->is_candidate)
         part->primary.others_count = 0;
+    if (check->unchecked && part_has (row, self->cluster.self) && replica_is (part, REPLICA_VERIFIED)
+        && log_jump_is_foreign (self, part, row))
+        check->is_foreign = check->conflicts = true;
     check->is_candidate = check->unchecked && row->primary == self->cluster.self && !has_won
                           && !self->cluster.alone && !LEFT_OUT (compare_first)
                           && s_needs_check (self, part, row);
@@ -224,6 +244,8 @@ s_decide (storage_t *self, partition_t *part, uint64_t now)
         s_yield (self, part, &own, winner, now);
     else if (s_must_record_fork (self, part, row) || part->check.yield_epoch == part->epoch)
         s_request_fork (self, part, &own, now);
+    else if (s_must_seal (self, part, row))
+        replica_request (self, part, PEER_SEAL, 0, now);
     else if (row->electable) // Taking the role alone commits entries that the standby may lack
         replica_request (self, part, PEER_COMMIT_ALONE, row->standby, now);
     else
@@ -293,8 +315,8 @@ log_check_may_follow (storage_t *self, partition_t *part, const new_epoch_msg_t 
     uint64_t primary_end = message->tenure_start > message->commit ? message->tenure_start : message->commit;
     bool ahead = part->commit > primary_end;
     bool behind = check->unchecked && part->sequence < message->commit;
-    check->conflicts = (check->conflicts && check->rival == part->primary_id)
-                       || (ahead && !replica_is_jump (self, part->commit, primary_end));
+    check->conflicts = check->is_foreign || (check->conflicts && check->rival == part->primary_id)
+                       || (ahead && !log_jump_explains (self, part, part->commit, primary_end));
     if (behind)
         s_report_behind (self, part);
     if (ahead || behind || check->conflicts || s_has_unproven_entries (self, part, message)

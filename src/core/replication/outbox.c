@@ -48,12 +48,14 @@ replica_reply (storage_t *self, const partition_t *part, peer_message_t *message
 void
 replica_send_request (storage_t *self, const partition_t *part, peer_type_t what, node_id_t node)
 {
+    //  The view keeps this as evidence of committed writes, and a jump is not one.
+    uint64_t commit = part->commit == part->recovery.jumped_to ? part->recovery.jumped_from : part->commit;
     request_msg_t request = { .partition = part->id,
                               .epoch = part->epoch,
                               .node = node,
                               .has_log = self->cluster.view->level >= FEATURE_HISTORY_CHECK,
                               .tenure = replica_log_tenure (part, self->config.member),
-                              .commit = part->commit };
+                              .commit = commit };
     self->cluster.port.ask (self->cluster.port.arg, what, &request);
 }
 

@@ -21,6 +21,18 @@ s_settle (storage_t *self, partition_t *part, uint64_t upto, const restore_clock
     return applied;
 }
 
+//  The log has jumped, so everything before was committed.
+static bool
+s_restore_jump (storage_t *self, partition_t *part, uint64_t target, const restore_clock_t *clock)
+{
+    if (!s_settle (self, part, part->sequence, clock))
+        return false;
+    part->recovery.jumped_from = part->sequence;
+    part->recovery.jumped_to = part->sequence = part->commit = target;
+    oplog_reset (&part->log, part->sequence);
+    return true;
+}
+
 //  An entry of a cluster's log. Later ones with the same number replace it, unless it was committed: then
 //  they are equal.
 static bool
@@ -29,12 +41,8 @@ s_restore_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t seq
 {
     if (seq <= part->commit)
         return true;
-    if (seq > part->sequence + 1) { // A node alone went on there: everything before was committed
-        if (!s_settle (self, part, part->sequence, clock))
-            return false;
-        part->sequence = part->commit = seq - 1;
-        oplog_reset (&part->log, part->sequence);
-    }
+    if (seq > part->sequence + 1 && !s_restore_jump (self, part, seq - 1, clock)) // As a lone primary does
+        return false;
     oplog_truncate (&part->log, seq - 1);
     part->sequence = seq - 1;
     if (!oplog_append (&part->log, entry))
@@ -126,6 +134,9 @@ s_restore (storage_t *self, partition_t *part, const journal_record_t *record, c
             return s_restore_piece (self, part, record, clock);
         case JOURNAL_BEGINS:
             return s_restore_begin (self, part, record);
+        case JOURNAL_JUMP: // A snapshot may already be beyond it
+            return part->sequence != record->commit || record->number <= record->commit
+                   || s_restore_jump (self, part, record->number, clock);
         case JOURNAL_WHOLE:
             if (record->count)
                 part->follower.tenure = record->count;

@@ -14,6 +14,7 @@
 #include "diverged.h"
 #include "former_replicas.h"
 #include "log_check.h"
+#include "log_jump.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Roles
@@ -57,6 +58,7 @@ s_set_role (storage_t *self, partition_t *part, role_t role, uint64_t now)
     if (role != ROLE_PRIMARY && part->primary.state != PRIMARY_INACTIVE) {
         part->primary.others_count = 0;
         part->primary.learner.id = 0;
+        part->primary.awaits_jump = false;
         primary_set_state (&part->primary, PRIMARY_INACTIVE);
         replica_abandon (self, part);
         log_tail_end (self, part);
@@ -116,7 +118,10 @@ static void
 s_begin_empty (storage_t *self, partition_t *part, const part_t *row)
 {
     bool fresh = row->epoch > 1 && !(self->config.returns && row->reps_count > 1);
-    replica_begin (self, part, fresh ? replica_range_start (self, row->epoch) : 0, JOURNAL_BEGINS_EMPTY);
+    uint64_t start = row->reps_count == 1 && self->config.durable ? log_jump_target (self, part, row->epoch)
+                                                                  : replica_range_start (self, row->epoch);
+    replica_begin (self, part, fresh ? start : 0, JOURNAL_BEGINS_EMPTY);
+    part->recovery.jumped_to = part->sequence;
 }
 
 static bool
@@ -139,7 +144,6 @@ s_is_from_disk (const partition_t *part)
 static void
 s_go_on (storage_t *self, partition_t *part, const part_t *row)
 {
-    uint64_t next = replica_range_start (self, row->epoch);
     //  The jump commits the rest of the log. After a claim, that log ends with the entry from s_end_log.
     bool claimed = replica_is (part, REPLICA_HEAD_START) && row->forks[0].alone
                    && row->forks[0].last + 1 == part->sequence;
@@ -149,9 +153,7 @@ s_go_on (storage_t *self, partition_t *part, const part_t *row)
         if (seq > part->log.base)
             self->cluster.watch (self->cluster.watch_arg, part->id, part->epoch, seq,
                                  oplog_entry (&part->log, seq));
-    part->sequence = part->commit = next > part->sequence ? next : part->sequence;
-    part->journal.written = part->journal.synced = part->sequence;
-    oplog_reset (&part->log, part->sequence);
+    log_jump_to (part, log_jump_target (self, part, row->epoch));
 }
 
 //  The disk may have entries behind the end of this log, which were given up. It would take them for
@@ -392,6 +394,8 @@ void
 replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
 {
     s_wake_polls (self, part, row);
+    if (!log_jump_follow (self, part, row, now))
+        return; // storage_replicate applies the row again
     s_start_t start = s_start_of (self, part, row);
     bool joined = part->primary.move.state == MOVE_JOINT && part->primary.learner.keeps
                   && part_has (row, part->primary.learner.id) && replica_snapshot_chunks (&part->primary) > 0;
@@ -440,7 +444,9 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
         return;
     s_set_copies (self, part, row, now);
     s_check_min_sync (self, part);
-    bool logs = part->primary.others_count || part->standby || self->cluster.watch || self->config.durable;
+    part->primary.awaits_jump = row->jump.pending;
+    bool logs = part->primary.others_count || part->standby || self->cluster.watch || self->config.durable
+                || row->jump.pending;
     primary_set_state (&part->primary, logs ? PRIMARY_STREAMING : PRIMARY_UNLOGGED);
     if (!logs)
         oplog_reset (&part->log, part->sequence);
@@ -486,6 +492,16 @@ s_refresh_copies (storage_t *self, partition_t *part)
 
 //  ------------------------------------------------------------------------------------------------
 
+//  A member that is alone takes shortcuts that ignore seals, so it must not take them before a jump.
+static bool
+s_is_alone (const storage_t *self, const view_t *view)
+{
+    bool alone = view->members_count == 1 && view_member (view, self->cluster.self) && !self->cluster.watch;
+    for (uint32_t partition = 0; alone && partition < view->partitions; partition++)
+        alone = !view->parts[partition].jump.pending;
+    return alone;
+}
+
 bool
 storage_set_view (storage_t *self, const view_t *view, uint64_t now)
 {
@@ -510,7 +526,7 @@ storage_set_view (storage_t *self, const view_t *view, uint64_t now)
         ap_set_view (cluster->ap, copy, now);
     view_destroy (&old);
     const member_t *me = view_member (copy, cluster->self);
-    bool alone = me && copy->members_count == 1 && !cluster->watch;
+    bool alone = s_is_alone (self, copy);
     bool waits = !alone || self->config.durable == DURABLE_ALWAYS || self->config.member;
     if (cluster->waits != waits) // This changes which log entries are visible
         poll_wait_wake (self, UINT64_MAX);

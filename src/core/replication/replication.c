@@ -14,6 +14,7 @@
 #include "contents_check.h"
 #include "former_replicas.h"
 #include "log_check.h"
+#include "log_jump.h"
 #include "replica.h"
 #include "verifier.h"
 
@@ -338,9 +339,10 @@ storage_replicate (storage_t *self, uint64_t now)
         if (part->check.is_candidate) {
             s_tick_candidate (self, part, now);
             busy = true;
-        } else if (part->role == ROLE_PRIMARY)
+        } else if (part->role == ROLE_PRIMARY) {
+            busy = log_jump_tick (self, part, now) || busy;
             busy = replica_tick (self, part, now) || busy;
-        else if (part->role != ROLE_NONE && part->follower.commit > part->commit)
+        } else if (part->role != ROLE_NONE && part->follower.commit > part->commit)
             busy = !replica_apply (self, part, part->follower.commit, now) || busy;
     }
     replica_late (self, now);

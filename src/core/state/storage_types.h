@@ -60,6 +60,7 @@ typedef struct {
     uint64_t ap_round;       // Milliseconds between two comparisons of ap copies; 0: 10,000
     uint64_t verify_interval; // Milliseconds between two comparisons of a partition's replicas; 0: 12 hours
     uint64_t verify_step;     // Entries that one step of a comparison reads; 0: 2,048
+    uint64_t jump_seed;      // Random in each process; picks where logs jump to (log_jump.h). 0: no offset
     uint8_t durable;         // durable_t
     bool member;             // Of a cluster: other members' partitions are kept on disk as well
     bool returns;            // The loaded data was written by this member, not by a standalone node

@@ -109,6 +109,8 @@ static const sample_t s_samples[] = {
     SAMPLE (TAKE_OVER, "\x98\x43\1\2\3\4\5\6\0", ROW, .end = { 3, 4, 5, 6, 0 }),
     SAMPLE (CLAIM, "\x94\x49\1\2\3", ROW, .node = 3),
     SAMPLE (EXTEND, "\x94\x4d\1\2\3", ROW, .node = 3),
+    SAMPLE (SEAL, "\x94\x56\1\2\3", ROW, .node = 3),
+    SAMPLE (JUMP, "\x94\x57\1\2\3", ROW, .node = 3),
     SAMPLE (LOADING, "\x91\x4b", .has_more = false),
     SAMPLE (RELOADING, "\x91\x4a", .has_more = false),
     SAMPLE (PROBE, "\x94\x32\1\2\xc4\1x", .actor = 1, .sent_at = 2, .padding = RAW ("x")),

@@ -1,5 +1,6 @@
 //  check_log_check: replicas that return from shortened disks, and those that bring back lost writes.
 //  SPDX-License-Identifier: MPL-2.0
+#include "cluster/feature.h"
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
@@ -87,6 +88,48 @@ s_get (int index, uint64_t id)
     return copies_reply (&s_copies, id)->status;
 }
 
+#define S_JUMP_TARGET UINT64_C (5000000000123)
+
+static void
+s_sync (void)
+{
+    for (int round = 0; round < 3; round++) {
+        for (int index = 0; index < 2; index++)
+            storage_synced (s_copies.storage[index], s_copies.batch[index], s_copies.now);
+        copies_run (&s_copies, 100);
+    }
+}
+
+//  The next two stand in for the coordinator.
+static void
+s_grant_seal (void)
+{
+    ck_assert_uint_gt (s_copies.asked[PEER_SEAL], 0);
+    copies_part (&s_copies)->jump.pending = true;
+    s_next_epoch ();
+}
+
+static void
+s_record_jump (void)
+{
+    part_t *row = copies_part (&s_copies);
+    s_sync ();
+    ck_assert_uint_gt (s_copies.asked[PEER_JUMP], 0);
+    row->jump = (part_jump_t) { s_copies.asked_node, S_JUMP_TARGET, (uint32_t) row->epoch, false };
+}
+
+static void
+s_jump_if_supported (void)
+{
+    if (s_copies.view->level < FEATURE_JOINT_JUMP) {
+        ck_assert_uint_eq (s_copies.asked[PEER_SEAL], 0);
+        return;
+    }
+    s_grant_seal ();
+    s_record_jump ();
+    s_next_epoch ();
+}
+
 TEST_CASE ("log check", .teardown = s_close, .timeout = TEST_TIMEOUT);
 
 TEST_LOOP (a_restarted_primary_serves_only_after_its_backup_has_answered, 2, VIEW_LEVEL + 1)
@@ -97,6 +140,7 @@ TEST_LOOP (a_restarted_primary_serves_only_after_its_backup_has_answered, 2, VIE
     ck_assert_uint_eq (s_get (0, 3), ZGRID_TRYAGAIN);
     s_copies.cut[1][0] = false;
     copies_run (&s_copies, 300);
+    s_jump_if_supported ();
     ck_assert_uint_eq (s_get (0, 4), ZGRID_OK);
 }
 
@@ -149,8 +193,42 @@ TEST (a_backup_without_committed_entries_is_removed_at_once)
     s_open (VIEW_LEVEL);
     copies_run (&s_copies, 1000);
     s_restart (1);
-    ck_assert_uint_eq (s_get (0, 3), ZGRID_OK);
+    s_grant_seal ();
     ck_assert_uint_gt (s_copies.asked[PEER_DROP_REPLICA], 0);
+}
+
+TEST (a_sealed_primary_serves_nothing_and_jumps_only_once_its_log_is_committed)
+{
+    s_open (VIEW_LEVEL);
+    s_restart (-1);
+    s_grant_seal ();
+    ck_assert_uint_eq (s_copies.asked[PEER_JUMP], 0); // No disk has synced the empty entry yet
+    s_record_jump ();
+    ck_assert_uint_eq (s_copies.asked_node, 3);
+    ck_assert_uint_eq (s_get (0, 3), ZGRID_TRYAGAIN);
+    s_next_epoch ();
+    s_put (4, "c");
+    ck_assert_uint_eq (copies_reply (&s_copies, 4)->version, S_JUMP_TARGET + 1);
+}
+
+TEST (replicas_that_restart_before_they_learn_of_a_jump_still_take_it)
+{
+    s_open (VIEW_LEVEL);
+    s_restart (-1);
+    s_grant_seal ();
+    s_record_jump ();
+    s_restart (-1);
+    for (int index = 0; index < 2; index++)
+        ck_assert_uint_eq (storage_partition_state (s_copies.storage[index], 0).commit, S_JUMP_TARGET);
+}
+
+TEST (a_log_of_the_same_length_from_another_tenure_does_not_take_the_jump)
+{
+    s_open (VIEW_LEVEL);
+    copies_part (&s_copies)->jump = (part_jump_t) { .from = 2, .to = S_JUMP_TARGET, .tenure = 2 };
+    s_restart (-1);
+    for (int index = 0; index < 2; index++)
+        ck_assert_uint_eq (storage_partition_state (s_copies.storage[index], 0).last, 2);
 }
 
 TEST (an_ordinary_failover_needs_no_comparison)
