@@ -117,6 +117,7 @@ s_fill_cluster (const zgrid_node_t *self, cluster_config_t *config, const char *
     config->seeds_count = count;
     config->moves_max = (uint32_t) settings_uint (settings, SETTING_cluster_moves);
     config->slow_wait = settings_uint (settings, SETTING_cluster_slow_wait);
+    config->restart_wait = settings_uint (settings, SETTING_cluster_restart_wait);
     config->return_wait = settings_uint (settings, SETTING_cluster_return_wait);
     config->ap_grace = settings_uint (settings, SETTING_storage_ap_grace);
     config->move_rate = settings_uint (settings, SETTING_cluster_move_rate);

@@ -27,6 +27,7 @@ static const struct {
     { SETTING_cluster_lease, SETTINGS_LEASE_MIN, "s" },
     { SETTING_cluster_return_wait, 100, "s" },
     { SETTING_cluster_slow_wait, 10, "s" },
+    { SETTING_cluster_restart_wait, 100, "s" },
 };
 
 static void

@@ -686,6 +686,7 @@ struct plan {
     bool rollbacks;     // Disks are shortened or restored from snapshots
     bool mishaps;       // Disks are lost, damaged and copied;
     bool reckless;      // also those with the last copy
+    uint64_t restart_wait; // cluster.restart_wait
     uint8_t level;         // The newest format level of all members; 0: it depends on the workload
     uint64_t return_wait; // cluster.return_wait
     numbering_t numbering; // All 0 selects the default

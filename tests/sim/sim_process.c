@@ -309,6 +309,7 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
         .seeds = seeds,
         .seeds_count = plan->slots,
         .moves_max = 2,
+        .restart_wait = plan->restart_wait,
         .return_wait = plan->return_wait,
         .slow_wait = plan->slow_wait,
         .numbering = plan->numbering,

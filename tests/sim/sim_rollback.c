@@ -20,6 +20,7 @@ rollback_plan (plan_t *plan)
     plan->full_disk = 0;
     plan->quiet = 20 * SIM_SECOND;
     plan->think *= 3;
+    plan->restart_wait = plan->return_wait;
 }
 
 void

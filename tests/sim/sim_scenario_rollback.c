@@ -417,7 +417,7 @@ s_intact_member_loads_slowly (sim_t *sim)
     s_expect (sim, 'b', false);
 }
 
-//  The routers still report the member as unreachable when it returns, so it starts out in quarantine.
+//  The routers keep reporting the member as unreachable after it has returned, so it is quarantined.
 static void
 s_quarantined_after_loading (sim_t *sim)
 {
@@ -496,6 +496,114 @@ s_rolled_back_quorum (sim_t *sim)
     if (!sim->failed) // The next election needs the third voter
         nemesis_coordinator (sim)->paused_until = sim->now + 3 * SIM_SECOND;
     s_expect (sim, 'c', true);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Machines that boot late
+
+#define S_RESTART_WAIT 30000
+
+//  Returns the number of partitions that wait. The coordinator must name exactly that member for them.
+static uint32_t
+s_count_waiting (sim_t *sim, uint32_t late)
+{
+    char names[100];
+    uint64_t left;
+    const process_t *coordinator = sim->failed ? NULL : nemesis_coordinator (sim);
+    uint32_t count = coordinator ? cluster_late_members (coordinator->cluster, names, sizeof names, &left)
+                                 : 0;
+    if (count && strcmp (names, sim->at[late]->self.name) != 0)
+        sim_fail (sim, "partitions are waiting for \"%s\"", names);
+    return count;
+}
+
+static uint32_t
+s_count_replicas (sim_t *sim, uint32_t slot)
+{
+    uint32_t count = 0;
+    for (uint32_t partition = 0; partition < sim->plan.partitions; partition++)
+        count += part_has (&check_newest (sim)->parts[partition], sim->at[slot]->id);
+    return count;
+}
+
+//  The intact replica is 25 s late, and has been in sync or has left the set. The coordinator may change.
+static void
+s_intact_member_boots_late (sim_t *sim)
+{
+    sim->plan.restart_wait = S_RESTART_WAIT;
+    for (unsigned round = 0; round < 4 && !sim->failed; round++) {
+        uint32_t late = s_lose_last_write (sim, round % 2 ? 6000 : 0);
+        s_start_all_but (sim, late);
+        if (round >= 2 && nemesis_coordinator (sim))
+            nemesis_coordinator (sim)->paused_until = sim->now + 3 * SIM_SECOND;
+        s_run_for (sim, 20000);
+        if (s_count_waiting (sim, late) == 0)
+            sim_fail (sim, "no partition is waiting in round %u", round);
+        s_expect (sim, 'b', false);
+        s_put (sim, "a", 2000);
+    }
+}
+
+//  Only the partitions of a member that never returns wait, and only once, even if another has a short disk.
+static void
+s_wait_for_dead_member_ends (sim_t *sim)
+{
+    uint32_t dead = S_MEMBERS * (S_MEMBERS - 1) / 2 - s_holder (sim, true) - s_holder (sim, false);
+    uint32_t replicas = s_count_replicas (sim, dead);
+    sim->plan.restart_wait = S_RESTART_WAIT;
+    s_lose_last_write (sim, 0);
+    s_start_all_but (sim, dead);
+    s_put (sim, "c", 1000);
+    if (s_count_waiting (sim, dead) != replicas)
+        sim_fail (sim, "%u partitions are waiting instead of %u", s_count_waiting (sim, dead), replicas);
+    s_run_for (sim, S_RESTART_WAIT);
+    for (uint32_t partition = 0; partition < sim->plan.partitions; partition++) {
+        const process_t *primary = process_of (sim, check_newest (sim)->parts[partition].primary);
+        if (!primary->alive
+            || storage_partition_state (primary->actors[0].storage, partition).role != ROLE_PRIMARY)
+            sim_fail (sim, "p%" PRIu32 " is still waiting", partition);
+    }
+    s_expect (sim, 'c', false);
+}
+
+//  One member is dead and another restarts, but the third keeps running. Each takes its turn as coordinator.
+static void
+s_partial_restart_does_not_wait (sim_t *sim)
+{
+    sim->plan.restart_wait = S_RESTART_WAIT;
+    for (unsigned round = 0; round < 6 && !sim->failed; round++) {
+        uint32_t dead = s_leave_primary_alone (sim);
+        process_kill (sim->at[s_holder (sim, true)], S_NEVER);
+        s_run_for (sim, 100 + 700 * round);
+        s_start_all_but (sim, dead);
+        s_put (sim, "c", 1000);
+        s_expect (sim, 'c', false);
+    }
+}
+
+//  The routers report a member while it is down, and for a second after its return.
+static void
+s_links_fail_before_start (sim_t *sim)
+{
+    for (unsigned delay = 5; delay <= 45 && !sim->failed; delay += 10) {
+        const uint32_t late = s_holder (sim, false);
+        const request_msg_t report = { .epoch = LINK_REQUESTS, .node = sim->at[late]->id };
+        s_stop_all (sim);
+        for (uint32_t slot = 0; slot < S_MEMBERS; slot++)
+            if (slot != late)
+                process_start (sim, slot);
+        for (unsigned step = 0; step < delay + 50; step++) {
+            for (uint32_t slot = 0; slot < S_MEMBERS && step < delay + 10; slot++)
+                if (slot != late)
+                    process_ask (sim->at[slot], PEER_LINK_DOWN, &report);
+            if (step == delay)
+                process_start (sim, late);
+            s_run_for (sim, 100);
+            if (view_member (check_newest (sim), report.node)->quarantined)
+                sim_fail (sim, "a member that booted %u ms late is quarantined", 100 * delay);
+        }
+        s_expect (sim, 'a', false);
+    }
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -703,6 +811,11 @@ static const struct {
                     { "endless_load", s_load_never_ends, 2, 0 },
                     { "aborted_load", s_member_dies_while_loading, 2, 0 },
                     { "single_load", s_only_the_primary_restarts, 2, 0 },
+                    { "restart_awaited", s_intact_member_boots_late, 2, 0 },
+                    { "late_member_at_level_5", s_intact_member_boots_late, 2, FEATURE_HISTORY_CHECK },
+                    { "dead_member", s_wait_for_dead_member_ends, 2, 0 },
+                    { "partial_restart", s_partial_restart_does_not_wait, 2, 0 },
+                    { "links_since_start", s_links_fail_before_start, 2, 0 },
                     { "jump_together", s_restore_repeatedly, 2, 0 },
                     { "jump_sealed", s_restore_repeatedly, 3, 0 },
                     { "jump_random", s_restore_repeatedly, 1, 0 },

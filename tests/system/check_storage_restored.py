@@ -1,9 +1,12 @@
 #!/usr/bin/python3 -B
-"""check_storage_restored: clients that remember versions and cursors while all disks are restored from snapshots.
+"""check_storage_restored: restarts from restored disks, with clients that remember, and with a machine that boots late.
 
 SPDX-License-Identifier: MPL-2.0
 """
-from cluster import check, main, say, wait, zgp
+import os
+import subprocess
+
+from cluster import BUILD, check, main, say, wait, zgp
 from disk_failures import roll_back, take_snapshot
 from storage import Site
 
@@ -54,12 +57,36 @@ def restore_twice(site, start):
     check(tokens == sorted(set(tokens)), "the fencing tokens are %s" % tokens)
 
 
+def zgrid_check(node):
+    return subprocess.run([os.path.join(BUILD, "zgrid"), "--server", node.endpoint, "check"], stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, timeout=60, check=False).stdout
+
+
+def boot_late(site):
+    """The key's primary is rolled back, and its backup starts only when both other members say that it is missing."""
+    site.wait_settled(3)
+    row = site.newest()["table"][zgp.partition_of(b"bolts", 6)]
+    restored, late = sorted(row[3], key=lambda name: name != row[2])
+    take_snapshot(site, restored)
+    check(ask(site, "PUT", b"kept").status == zgp.OK, "the write has failed")
+    site.end(*site.names)
+    roll_back(site, restored)
+    for node in [site.begin(name) for name in site.names if name != late]:
+        node.ready()
+    for node in site.living:
+        wait("`zgrid check` names the late member", lambda: "are waiting for %s," % late in zgrid_check(node), 60)
+    site.begin_all()
+    check(ask(site, "GET").value == b"kept", "an acknowledged write is lost")
+    wait("the finding has ended", lambda: "cluster.restart_wait" not in zgrid_check(site.living[0]), 30)
+
+
 def scenario():
     with Site(1, 1, profile="lan") as site:
         restore_twice(site, lambda: site.nodes["n1"].start("--set", "node.peer=", "--path", site.path("n1")).ready())
     say("a standalone node passed")
-    with Site(sets={"cluster.partitions": 6}) as site:
+    with Site(sets={"cluster.partitions": 6, "cluster.restart_wait": "10m"}, profile="lan") as site:
         restore_twice(site, site.begin_all)
+        boot_late(site)
 
 
 main("restored disks", scenario)

@@ -155,7 +155,9 @@ class Site(Cluster):
 
     def __init__(self, members=3, copies=2, *, power=False, sets=(), profile="wan", net=None):
         #  A small log: partitions are written anew all the time
-        super().__init__(copies=copies, profile=profile, net=net, sets=dict({"storage.log_bytes": "1MiB"}, **dict(sets)))
+        defaults = {"storage.log_bytes": "1MiB"}
+        defaults["cluster.restart_wait"] = "1s"  # Many tests leave a member down after a restart of all
+        super().__init__(copies=copies, profile=profile, net=net, sets=dict(defaults, **dict(sets)))
         self.names = ["n%d" % number for number in range(1, members + 1)]
         self.disks, self.dice = tempfile.mkdtemp(prefix="zgrid-storage-"), random.Random()
         self.powers = {name: Power(self.path(name)) for name in self.names if power}

@@ -352,6 +352,7 @@ s_turn (void *arg, const timestamps_t *moment)
     self->timing = cluster_timing (self->cluster);
     beacon_look_at_clock (self);
     beacon_look_at_reach (self);
+    beacon_look_at_late_members (self);
     beacon_update_view (self);
     s_probe (self);
     uint64_t found = self->discover ? s_discover (self) : UINT64_MAX;

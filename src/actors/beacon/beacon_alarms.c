@@ -146,6 +146,27 @@ beacon_look_at_reach (beacon_t *self)
     s_sum (self);
 }
 
+//  The alarm is raised again each second for its countdown, but logged only once.
+void
+beacon_look_at_late_members (beacon_t *self)
+{
+    beacon_alarms_t *alarms = &self->alarms;
+    const alarm_t *alarm = &alarms->own.list[FINDING_LATE_MEMBERS - ALARM_FIRST];
+    char names[VIEW_MAP_MAX + 1];
+    uint64_t left = 0;
+    uint32_t count = cluster_late_members (self->cluster, names, sizeof names, &left);
+    uint64_t seconds = (left + 999) / 1000;
+    if (count ? alarm->stands && alarm->number == count && alarm->limit == seconds : !alarm->stands)
+        return;
+    alarms->voices[FINDING_LATE_MEMBERS - ALARM_FIRST].unsaid += count && !alarm->stands;
+    if (count)
+        alarms_raise (&alarms->own, FINDING_LATE_MEMBERS, count, seconds, bytes_str (names), self->now);
+    alarms_stand (&alarms->own, FINDING_LATE_MEMBERS, count > 0);
+    alarms->any = true;
+    alarms->report_at = 0;
+    s_sum (self);
+}
+
 static void
 s_set_certificate_alarm (beacon_t *self, finding_kind_t kind, bool stands, bytes_t text)
 {
@@ -248,6 +269,9 @@ s_wording (finding_kind_t kind)
     if (kind == FINDING_LINK)
         return (s_wording_t) { "the replication link to a member fails", "no replication link fails any more",
                                "member" };
+    if (kind == FINDING_LATE_MEMBERS)
+        return (s_wording_t) { "partitions are waiting for members that have not restarted yet",
+                               "no partition is waiting for a late member any more", "members" };
     if (kind == FINDING_STUCK_THREAD)
         return (s_wording_t) { "a thread is stuck", "no thread is stuck any more", "threads" };
     if (kind == FINDING_COMMIT_WAITING)

@@ -159,6 +159,9 @@ void
 //  Reports to other members which ones this node cannot reach. Called once a turn.
 void
     beacon_look_at_reach (beacon_t *self);
+//  Raises an alarm on the coordinator while partitions wait for members after a restart of all.
+void
+    beacon_look_at_late_members (beacon_t *self);
 //  Checks whether a TLS certificate has expired or will soon, and whether one covers the advertised host.
 //  Returns the milliseconds until the next check, or UINT64_MAX if there is none.
 uint64_t

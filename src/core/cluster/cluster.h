@@ -66,6 +66,7 @@ typedef struct {
     uint32_t seeds_count;
     uint32_t moves_max; // Learners that a member may have, and may feed, at the same time
     uint64_t move_rate; // Bytes a second; used when this node founds the cluster
+    uint64_t restart_wait; // Milliseconds for which partitions wait for a member after all have restarted
     uint64_t return_wait; // Milliseconds for which missing copies wait for a member with a folder
     uint64_t slow_wait;   // A member for which commits keep waiting longer is slow; 0: none is
     uint64_t ap_grace;    // storage.ap_grace, which the storage actors take from the view
@@ -219,6 +220,10 @@ void
 //  or it is not known.
 int64_t
     cluster_skew (const cluster_t *self);
+//  On the coordinator, lists the members that partitions wait for after a restart of all (late_members.h).
+//  Returns the number of those partitions, and the milliseconds until they continue anyway.
+uint32_t
+    cluster_late_members (const cluster_t *self, char *names, size_t room, uint64_t *left);
 //  Only cluster_clock changes this. A member that is never given a wall clock does not wait for the time.
 cluster_time_state_t
     cluster_time_state (const cluster_t *self);

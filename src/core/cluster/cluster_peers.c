@@ -168,6 +168,7 @@ peers_follow (cluster_t *self, const edition_t *known, const edition_t *accepted
         } else {
             peers[count].id = member->id;
             peers[count].liveness.heard_at = self->now;
+            peers[count].liveness.starts = member_starts (member);
             //  This member may have renewed the lease just before it restarted.
             peers[count].liveness.renewed_at = LEFT_OUT (renewal_restart) ? 0 : self->now;
             member_endpoint (member, peers[count].endpoint);

@@ -6,6 +6,7 @@
 #include "agreed_settings.h"
 #include "cluster_impl.h"
 #include "feature.h"
+#include "late_members.h"
 #include "member_fit.h"
 #include "planned_stop.h"
 #include "recovery.h"
@@ -18,6 +19,8 @@ coordinator_free (cluster_t *self)
         buf_clear (&coord->requests[index].words);
     mem_free (coord->asked);
     mem_free (coord->lost);
+    mem_free (coord->deferred_at);
+    edition_drop (&coord->restart_view);
     mem_free (coord->former);
     mem_free (coord->asks);
     mem_free (coord->joiners);
@@ -117,10 +120,11 @@ coordinator_new (cluster_t *self)
     coord->asked = mem_alloc_zero (self->config.partitions, sizeof *coord->asked);
     coord->lost = mem_alloc_zero (self->config.partitions, sizeof *coord->lost);
     coord->former = mem_alloc_zero (self->config.partitions, sizeof *coord->former);
+    coord->deferred_at = mem_alloc_zero (self->config.partitions, sizeof *coord->deferred_at);
     self->reg.on_elected = s_on_elected;
     self->reg.on_deposed = s_on_deposed;
     self->reg.on_committed = s_on_committed;
-    return coord->asked && coord->lost && coord->former;
+    return coord->asked && coord->lost && coord->former && coord->deferred_at;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -144,9 +148,7 @@ coordinator_accept (cluster_t *self, const coordinator_request_t *ask)
     if (!consensus_coordinates (self))
         return;
     if (ask->what == PEER_LINK_DOWN) {
-        //  A member cannot answer while it loads, and must not be quarantined for that when it returns.
-        if (!recovery_was_loading (self, ask->node))
-            quarantine_on_report (self, ask);
+        quarantine_on_report (self, ask);
         return;
     }
     if (ask->what == PEER_OFFER)
@@ -275,7 +277,8 @@ s_carry_out (draft_t *draft, const coordinator_request_t *ask)
                 part->electable = false;
             break;
         case PEER_FORK:
-            recovery_record_fork (draft, ask);
+            if (!late_members_delay (self, ask->partition))
+                recovery_record_fork (draft, ask);
             break;
         case PEER_SEAL:
             s_seal (draft, ask->partition);
@@ -288,7 +291,8 @@ s_carry_out (draft_t *draft, const coordinator_request_t *ask)
                 part->epoch = numbering_extend (&draft->view->numbering, ask->epoch, ask->node);
             break;
         case PEER_CLAIM:
-            recovery_grant_claim (draft, ask);
+            if (!late_members_delay (self, ask->partition))
+                recovery_grant_claim (draft, ask);
             break;
         case PEER_OFFER:
             coordinator_promote_standby (draft, ask->partition);

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "cluster_impl.h"
+#include "late_members.h"
 #include "recovery.h"
 #include "start_number.h"
 
@@ -57,8 +58,9 @@ s_list (draft_t *draft, member_t *member, const member_t *now)
         peer->coord.listed_at = draft->cluster->now;
         if (start_number_repeats (member_starts (member), member_starts (now)))
             peer->coord.repeated_start = member_starts (now);
-        //  These reports describe its last run, and the restart may have been the repair.
-        peer->slowness.disk = peer->slowness.cpu = peer->slowness.stall = (wait_report_t) { 0 };
+        //  These reports and penalties describe its last run, and the restart may have been the repair.
+        peer->slowness = (slowness_t) { .hold = 0 };
+        peer->coord.deaf_hold = peer->coord.held_until = 0;
     }
     //  Its heartbeats begin when it has this view: the silence so far was that of its earlier start
     if (peer && !coordinator_is_responsive (draft->cluster, member->id)) {
@@ -231,7 +233,8 @@ s_forgettable (const draft_t *draft, const member_t *member)
     if (!s_replaced (draft->view, member)
         && (peer->coord.suspect_at == 0 || self->now - peer->coord.suspect_at <= self->config.timing.forget))
         return false;
-    return !s_used (draft->view, member->id) && !s_used (draft->base, member->id);
+    return !s_used (draft->view, member->id) && !s_used (draft->base, member->id)
+           && !late_members_include (self, member);
 }
 
 void

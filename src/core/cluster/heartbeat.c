@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "agreed_settings.h"
 #include "cluster_impl.h"
+#include "late_members.h"
 #include "recovery.h"
 
 #define S_CHILDREN 8 // Members to which each one relays the first view
@@ -192,6 +193,7 @@ heartbeat_learn (cluster_t *self, edition_t *edition)
         reg->unkept = true; // The data directory must be marked for the records of the new level
     s_update_swim (self, old, edition->view);
     recovery_follow_view (self);
+    late_members_follow_view (self);
     agreed_settings_follow (self);
     era_follow_view (self);
     s_see_self (self, old, was);

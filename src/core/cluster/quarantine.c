@@ -5,6 +5,9 @@
 //  fail is the sick one. It becomes SUSPECT, and stays so until its links work again (ADR 44).
 //  SPDX-License-Identifier: MPL-2.0
 #include "cluster_impl.h"
+#include "recovery.h"
+
+#define S_REQUESTS_SILENT_MS 3000 // A router reports a member only after this long without a reply
 
 //  Reports are repeated four times in `detection`, so a few of them may be lost.
 static uint64_t
@@ -13,12 +16,40 @@ s_lifetime (const cluster_t *self)
     return 2 * self->config.timing.detection;
 }
 
+//  True if a failure that was reported at that time must have begun before the member's present start.
+static bool
+s_precedes_start (const cluster_t *self, node_id_t id, link_kind_t kind, uint64_t reported_at)
+{
+    const peer_t *peer = peer_find (self, id);
+    uint64_t shortest = kind == LINK_REQUESTS ? S_REQUESTS_SILENT_MS : self->config.timing.detection;
+    return peer && peer->liveness.restarted_at && reported_at < peer->liveness.restarted_at + shortest
+           && !LEFT_OUT (links_since_start);
+}
+
+static bool
+s_is_outdated (const cluster_t *self, const failed_link_t *link)
+{
+    return self->now - link->at > s_lifetime (self)
+           || s_precedes_start (self, link->to, (link_kind_t) link->kind, link->since)
+           || s_precedes_start (self, link->from, (link_kind_t) link->kind, link->since);
+}
+
+//  True if the member is loading, or has not been heard since this node restarted. It cannot answer yet.
+static bool
+s_has_not_started (const cluster_t *self, const member_t *member)
+{
+    const peer_t *peer = peer_find (self, member->id);
+    bool is_unheard = self->returns && member->id != self->id && member_starts (member) && peer
+                      && !peer->liveness.lives_at && !LEFT_OUT (links_since_start);
+    return is_unheard || recovery_was_loading (self, member->id);
+}
+
 static void
 s_expire (cluster_t *self)
 {
     coordinator_t *coord = &self->coord;
     for (uint32_t index = coord->links_count; index-- > 0;)
-        if (self->now - coord->links[index].at > s_lifetime (self))
+        if (s_is_outdated (self, &coord->links[index]))
             coord->links[index] = coord->links[--coord->links_count];
 }
 
@@ -29,7 +60,8 @@ quarantine_on_report (cluster_t *self, const coordinator_request_t *report)
     const view_t *view = self->known->view;
     if (view->level < VIEW_LEVEL_QUARANTINE || report->from == report->node
         || (report->epoch != LINK_REPLICATION && report->epoch != LINK_REQUESTS)
-        || !view_member (view, report->from) || !view_member (view, report->node))
+        || !view_member (view, report->from) || !view_member (view, report->node)
+        || s_has_not_started (self, view_member (view, report->node)))
         return;
     s_expire (self);
     for (uint32_t index = 0; index < coord->links_count; index++) {
@@ -120,7 +152,7 @@ quarantine_lasts (const cluster_t *self, node_id_t id)
         return true;
     for (uint32_t index = 0; index < self->coord.links_count; index++) {
         const failed_link_t *link = &self->coord.links[index];
-        if (self->now - link->at <= s_lifetime (self) && s_other_end (self, self->known->view, link, id))
+        if (!s_is_outdated (self, link) && s_other_end (self, self->known->view, link, id))
             return true;
     }
     return false;

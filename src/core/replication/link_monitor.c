@@ -156,6 +156,19 @@ s_test_quarantine (storage_t *self)
 }
 
 void
+link_monitor_follow_view (storage_t *self, const view_t *before)
+{
+    replication_t *cluster = &self->cluster;
+    for (uint32_t index = 0; before && index < cluster->outbox_count; index++) {
+        outbox_t *outbox = &cluster->outboxes[index];
+        const member_t *was = view_member (before, outbox->node),
+                       *is = view_member (cluster->view, outbox->node);
+        if (was && is && member_starts (was) != member_starts (is))
+            outbox->link = (link_t) { .failing_since = 0 };
+    }
+}
+
+void
 link_monitor_tick (storage_t *self, bool paused)
 {
     replication_t *cluster = &self->cluster;

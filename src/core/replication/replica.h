@@ -99,6 +99,9 @@ link_monitor_receive (storage_t *self, node_id_t from, const peer_message_t *mes
 //  Probes links and reports those that fail. paused: this process has not run for a while.
 void
 link_monitor_tick (storage_t *self, bool paused);
+//  Forgets the failures of links to members that have restarted since that view. Accepts NULL.
+void
+link_monitor_follow_view (storage_t *self, const view_t *before);
 
 //  commit_waits.c: measures how long commits wait for each member ----------------------------------
 //  paused: as for link_monitor_tick. Returns true if it is watching an entry on its way to the disk.

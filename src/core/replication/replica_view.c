@@ -524,6 +524,7 @@ storage_set_view (storage_t *self, const view_t *view, uint64_t now)
     cluster->replicate_at = 0;
     if (cluster->ap)
         ap_set_view (cluster->ap, copy, now);
+    link_monitor_follow_view (self, old);
     view_destroy (&old);
     const member_t *me = view_member (copy, cluster->self);
     bool alone = s_is_alone (self, copy);

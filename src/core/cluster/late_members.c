@@ -1,0 +1,146 @@
+//  late_members: see late_members.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "late_members.h"
+
+#include <stdio.h>
+
+static bool
+s_has_replicas_on_disk (const member_t *member)
+{
+    return member_starts (member) && !member->witness;
+}
+
+//  True if the machine has come back as a new member, for example with an empty data directory.
+static bool
+s_has_successor (const view_t *view, const member_t *member)
+{
+    for (const member_t *other = view->members; other < view->members + view->members_count; other++)
+        if (other->id != member->id && other->status == MEMBER_UP && strcmp (other->name, member->name) == 0)
+            return true;
+    return false;
+}
+
+//  A changed start number would prove nothing, because this node's own disk may have had an outdated view.
+static bool
+s_is_absent (const cluster_t *self, const member_t *member)
+{
+    const peer_t *peer = peer_find (self, member->id);
+    return peer && member->id != self->id && s_has_replicas_on_disk (member)
+           && peer->liveness.lives_at < self->coord.restart_at;
+}
+
+static bool
+s_is_waiting (const cluster_t *self)
+{
+    const view_t *view = self->known->view;
+    bool is_anyone_absent = false;
+    if (!self->coord.restart_view || self->now - self->coord.restart_at >= self->config.restart_wait)
+        return false;
+    for (uint32_t at = 0; at < view->members_count; at++)
+        is_anyone_absent = is_anyone_absent || s_is_absent (self, &view->members[at]);
+    return is_anyone_absent;
+}
+
+//  The first view with a new start still has the in-sync sets from before the restart, so it is kept.
+void
+late_members_follow_view (cluster_t *self)
+{
+    coordinator_t *coord = &self->coord;
+    const view_t *view = self->known->view;
+    if (!s_is_waiting (self))
+        edition_drop (&coord->restart_view);
+    for (uint32_t at = 0; at < view->members_count; at++) {
+        const member_t *member = &view->members[at];
+        peer_t *peer = peer_find (self, member->id);
+        if (!peer || peer->liveness.starts == member_starts (member))
+            continue;
+        peer->liveness.starts = member_starts (member);
+        peer->liveness.restarted_at = self->now;
+        if (!coord->restart_view) {
+            coord->restart_view = edition_hold (self->known);
+            coord->restart_at = self->now;
+        }
+    }
+}
+
+static bool
+s_have_all_restarted (const cluster_t *self)
+{
+    const view_t *view = self->known->view;
+    if (!s_is_waiting (self) || LEFT_OUT (restart_awaited))
+        return false;
+    for (uint32_t at = 0; at < view->members_count; at++) {
+        const member_t *member = &view->members[at];
+        const peer_t *peer = peer_find (self, member->id);
+        if (peer && s_has_replicas_on_disk (member) && !s_is_absent (self, member)
+            && peer->liveness.restarted_at < self->coord.restart_at)
+            return false;
+    }
+    return true;
+}
+
+bool
+late_members_include (const cluster_t *self, const member_t *member)
+{
+    return s_is_absent (self, member) && s_have_all_restarted (self);
+}
+
+//  If the set was incomplete even before the restart, the view does not show who had the missing replica.
+static bool
+s_is_needed (const cluster_t *self, const member_t *member, uint32_t partition)
+{
+    const view_t *before = self->coord.restart_view->view;
+    const part_t *part = &before->parts[partition];
+    return s_is_absent (self, member) && (part_has (part, member->id) || part->reps_count < before->copies)
+           && !s_has_successor (self->known->view, member);
+}
+
+bool
+late_members_delay (cluster_t *self, uint32_t partition)
+{
+    const view_t *view = self->known->view;
+    uint32_t count = s_have_all_restarted (self) ? view->members_count : 0;
+    for (uint32_t at = 0; at < count; at++)
+        if (s_is_needed (self, &view->members[at], partition)) {
+            self->coord.deferred_at[partition] = self->now;
+            return true;
+        }
+    return false;
+}
+
+//  True if the partition has had to wait for the member since this restart.
+static bool
+s_has_delayed (const cluster_t *self, const member_t *member, uint32_t partition)
+{
+    return self->coord.deferred_at[partition] >= self->coord.restart_at
+           && s_is_needed (self, member, partition);
+}
+
+uint32_t
+cluster_late_members (const cluster_t *self, char *names, size_t room, uint64_t *left)
+{
+    uint8_t waits[VIEW_PARTITIONS_MAX / 8];
+    uint32_t count = 0;
+    names[0] = 0;
+    if (!self->coord.restart_view || !consensus_coordinates (self) || !s_have_all_restarted (self))
+        return 0;
+    const view_t *view = self->known->view;
+    memset (waits, 0, sizeof waits);
+    for (uint32_t at = 0; at < view->members_count; at++) {
+        const member_t *member = &view->members[at];
+        uint32_t partitions = s_is_absent (self, member) ? view->partitions : 0;
+        bool is_awaited = false;
+        for (uint32_t partition = 0; partition < partitions; partition++) {
+            if (!s_has_delayed (self, member, partition))
+                continue;
+            is_awaited = true;
+            count += !(waits[partition / 8] >> partition % 8 & 1);
+            waits[partition / 8] |= (uint8_t) (1u << partition % 8);
+        }
+        size_t used = strlen (names);
+        if (is_awaited && used + strlen (member->name) + 3 < room)
+            snprintf (names + used, room - used, "%s%s", used ? ", " : "", member->name);
+    }
+    *left = self->coord.restart_at + self->config.restart_wait - self->now;
+    return count;
+}
