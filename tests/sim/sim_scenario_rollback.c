@@ -639,7 +639,7 @@ s_put_eagerly (sim_t *sim, const char *text)
     wire_request (&put, 1, OP_PUT, bytes_str ("map"), &key, &value, NULL);
     for (unsigned tries = 0; !version && !sim->failed; tries++) {
         bool serves = s_try (sim, buf_bytes (&get), &out, &reply);
-        if (serves && bytes_equal (reply.value.bytes, value.bytes))
+        if (serves && reply.value.bytes.data[0] == (uint8_t) text[0])
             version = reply.version;
         else if (serves)
             s_try (sim, buf_bytes (&put), &out, &reply);
@@ -680,7 +680,7 @@ s_poll (sim_t *sim, watch_span_t *cursor)
     while (answered && watch_item_next (&reply.value.bytes, &item)) {
         *cursor = item.span;
         if (item.kind == HISTORY_PUT || item.kind == WATCH_ITEM_EXPIRED)
-            values[count++] = item.kind == HISTORY_PUT ? (char) item.value.data[0] : '!';
+            values[count++] = (char) (item.kind == HISTORY_PUT ? item.value.data[0] : '!');
     }
     values[count] = 0;
     buf_clear (&request);

@@ -26,7 +26,7 @@ wraps_base_of (const sim_t *sim, uint32_t partition, uint64_t position);
 void
 wraps_check_position (const actor_t *actor, uint32_t partition, const partition_state_t *state);
 
-//  Jumps end at random positions, so the judges must be told of them: from each view, and from a lone primary.
+//  Jumps end at random positions, so the judges note them from each view and from each lone primary.
 void
 wraps_note_jump (sim_t *sim, uint32_t partition, const part_jump_t *jump);
 void

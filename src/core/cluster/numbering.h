@@ -48,8 +48,8 @@ numbering_soft_limit (const numbering_t *self, uint64_t epoch);
 uint64_t
 numbering_hard_limit (const numbering_t *self, uint64_t epoch);
 
-//  A position in the first eighth of the epoch's range, chosen by `random`. A restored disk repeats epochs, so
-//  only this choice keeps it from repeating numbers too.
+//  A position in the first eighth of the epoch's range, chosen by `random`. A restored disk repeats epochs,
+//  so only this choice keeps it from repeating numbers too.
 uint64_t
 numbering_jump_target (const numbering_t *self, uint64_t epoch, uint64_t random);
 

@@ -2,8 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "former_replicas.h"
 
-#include "log_jump.h"
-
 #define S_PATIENCE 2 // How many detection times a candidate waits for answers, and then again for the claim
 
 static bool
@@ -132,7 +130,7 @@ s_is_ahead (const storage_t *self, const partition_t *part, const log_end_msg_t 
     bool same_history = tenure ? tenure >= candidate->tenure
                                : view->copies <= 2 || !view->parts[part->id].forks[0].epoch;
     return s_is_usable (self, part) && self->cluster.halt < HALT_FULL
-           && !log_jump_explains (self, part, part->recovery.left.commit, candidate->last)
+           && !replica_has_only_jumped (self, part, part->recovery.left.commit, candidate->last)
            && HOLDS (former_ahead,
                      same_history
                          && (part->recovery.left.commit > candidate->last || s_continues (part, candidate)));
@@ -163,5 +161,5 @@ former_replicas_has_claimed (const storage_t *self, const partition_t *part, con
     //  A fork at position 0 records that the partition has started again empty.
     return row->forks[0].alone && row->forks[0].last && row->forks[0].epoch > part->epoch
            && s_is_usable (self, part)
-           && !log_jump_explains (self, part, part->recovery.left.commit, row->forks[0].last);
+           && !replica_has_only_jumped (self, part, part->recovery.left.commit, row->forks[0].last);
 }

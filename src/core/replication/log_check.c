@@ -6,7 +6,6 @@
 #include "cluster/feature.h"
 #include "former_replicas.h"
 #include "loaded_deadlines.h"
-#include "log_jump.h"
 
 static bool
 s_has_compare_messages (const storage_t *self)
@@ -27,6 +26,22 @@ log_check_begin (storage_t *self, partition_t *part)
 
 //  ------------------------------------------------------------------------------------------------
 //  Comparing two logs
+
+//  True if the row's jump shows that the replica's committed entries belong to an abandoned history. That
+//  history has either counted on through the skipped numbers, or jumped to another position.
+static bool
+s_is_foreign (const storage_t *self, const partition_t *part, const part_t *row)
+{
+    const part_jump_t *jump = &row->jump;
+    const numbering_t *numbering = &self->cluster.view->numbering;
+    uint64_t own = part->recovery.jumped_to;
+    if (!jump->to || part->commit < jump->from || LEFT_OUT (jump_foreign))
+        return false;
+    if (part->commit < jump->to) // With the recorded tenure, a log that ends at `from` would have jumped
+        return part->commit > jump->from || part->journal.tenure;
+    return own > jump->from && own != jump->to
+           && numbering_epoch_of (numbering, own) <= numbering_epoch_of (numbering, jump->to);
+}
 
 static log_end_msg_t
 s_own_end (const storage_t *self, const partition_t *part)
@@ -130,7 +145,7 @@ log_check_defers (storage_t *self, partition_t *part, const part_t *row)
     if (check->is_candidate)
         part->primary.others_count = 0;
     if (check->unchecked && part_has (row, self->cluster.self) && replica_is (part, REPLICA_VERIFIED)
-        && log_jump_is_foreign (self, part, row))
+        && s_is_foreign (self, part, row))
         check->is_foreign = check->conflicts = true;
     check->is_candidate = check->unchecked && row->primary == self->cluster.self && !has_won
                           && !self->cluster.alone && !LEFT_OUT (compare_first)
@@ -316,7 +331,7 @@ log_check_may_follow (storage_t *self, partition_t *part, const new_epoch_msg_t 
     bool ahead = part->commit > primary_end;
     bool behind = check->unchecked && part->sequence < message->commit;
     check->conflicts = check->is_foreign || (check->conflicts && check->rival == part->primary_id)
-                       || (ahead && !log_jump_explains (self, part, part->commit, primary_end));
+                       || (ahead && !replica_has_only_jumped (self, part, part->commit, primary_end));
     if (behind)
         s_report_behind (self, part);
     if (ahead || behind || check->conflicts || s_has_unproven_entries (self, part, message)

@@ -87,25 +87,3 @@ log_jump_follow (storage_t *self, partition_t *part, const part_t *row, uint64_t
     part->follower.matched = part->follower.commit = part->removed = part->sequence;
     return true;
 }
-
-//  The other history either counted on through the skipped numbers, or jumped to another position.
-bool
-log_jump_is_foreign (const storage_t *self, const partition_t *part, const part_t *row)
-{
-    const part_jump_t *jump = &row->jump;
-    const numbering_t *numbering = &self->cluster.view->numbering;
-    uint64_t own = part->recovery.jumped_to;
-    if (!jump->to || part->commit < jump->from || LEFT_OUT (jump_foreign))
-        return false;
-    if (part->commit < jump->to)
-        return part->commit > jump->from || part->journal.tenure;
-    return own > jump->from && own != jump->to
-           && numbering_epoch_of (numbering, own) <= numbering_epoch_of (numbering, jump->to);
-}
-
-bool
-log_jump_explains (const storage_t *self, const partition_t *part, uint64_t commit, uint64_t other)
-{
-    return replica_is_jump (self, commit, other)
-           || (commit == part->recovery.jumped_to && commit > other && other >= part->recovery.jumped_from);
-}

@@ -4,11 +4,11 @@
 //  Their disks may all have been restored from snapshots. Clients then still know numbers beyond the end of
 //  the log, as versions and cursors. So the log skips ahead to a random position in the range of a new epoch.
 //
-//  A lone primary does that by itself. Several replicas jump through the view, in three steps:
+//  A lone primary decides that locally. Several replicas jump through the view, in three steps:
 //
 //  1. The candidate (log_check.h) sends SEAL, and the row is marked. No primary of a marked row serves.
 //  2. The primary commits its log with an empty entry at the end, and sends JUMP.
-//  3. The row records where the log ended and where it continues. Each replica applies that by itself, even
+//  3. The row records where the log ended and where it continues. Each replica applies that locally, even
 //     after another restart, so none of them has to be resynced.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef LOG_JUMP_H_INCLUDED
@@ -31,13 +31,5 @@ log_jump_tick (storage_t *self, partition_t *part, uint64_t now);
 //  Takes step 3; call it before a row is applied. Returns false if out of memory, and the row must then wait.
 bool
 log_jump_follow (storage_t *self, partition_t *part, const part_t *row, uint64_t now);
-
-//  True if the replica has committed entries that the row's jump shows to belong to an abandoned history.
-bool
-log_jump_is_foreign (const storage_t *self, const partition_t *part, const part_t *row);
-
-//  True if the replica's commit index is ahead of a log that ends at `other` only because it has jumped.
-bool
-log_jump_explains (const storage_t *self, const partition_t *part, uint64_t commit, uint64_t other);
 
 #endif

@@ -33,6 +33,14 @@ replica_is_jump (const storage_t *self, uint64_t position, uint64_t other)
     return numbering_is_jump (&self->cluster.view->numbering, position, other);
 }
 
+//  True if the replica's commit index is ahead of a log that ends at `other` only because it has jumped.
+static inline bool
+replica_has_only_jumped (const storage_t *self, const partition_t *part, uint64_t commit, uint64_t other)
+{
+    return replica_is_jump (self, commit, other)
+           || (commit == part->recovery.jumped_to && commit > other && other >= part->recovery.jumped_from);
+}
+
 //  How long a SUSPECT backup may be silent before its primary asks to remove it.
 static inline uint64_t
 replica_suspect_silence (const storage_t *self)

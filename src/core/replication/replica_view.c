@@ -390,6 +390,17 @@ s_become_candidate (storage_t *self, partition_t *part, const part_t *row, uint6
     part->primary.learner.id = 0;
 }
 
+//  A primary that is about to jump needs its log for the empty entry, even if it is alone.
+static void
+s_set_logging (storage_t *self, partition_t *part, const part_t *row)
+{
+    bool logs = part->primary.others_count || part->standby || self->cluster.watch || self->config.durable
+                || row->jump.pending;
+    primary_set_state (&part->primary, logs ? PRIMARY_STREAMING : PRIMARY_UNLOGGED);
+    if (!logs)
+        oplog_reset (&part->log, part->sequence);
+}
+
 void
 replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
 {
@@ -445,11 +456,7 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
     s_set_copies (self, part, row, now);
     s_check_min_sync (self, part);
     part->primary.awaits_jump = row->jump.pending;
-    bool logs = part->primary.others_count || part->standby || self->cluster.watch || self->config.durable
-                || row->jump.pending;
-    primary_set_state (&part->primary, logs ? PRIMARY_STREAMING : PRIMARY_UNLOGGED);
-    if (!logs)
-        oplog_reset (&part->log, part->sequence);
+    s_set_logging (self, part, row);
     //  A learner joins only after this entry is committed, so the jump reaches this disk first. The jump in
     //  s_renew needs no entry, because a replica that loses it repeats it from the view. The entry also tells
     //  the disk of a new backup that all it has received is committed. Without memory, the next write does

@@ -109,3 +109,12 @@ TEST (the_list_of_removed_members_keeps_the_newest)
         ck_assert (gone_has (&cluster, id) == (id > last - CLUSTER_GONE_MAX));
     mem_free (cluster.gone);
 }
+
+TEST (jumps_land_anywhere_well_before_the_soft_limit)
+{
+    uint64_t start = numbering_start (&s_new, 7), choices = UINT64_C (1) << 27;
+    ck_assert_uint_eq (numbering_jump_target (&s_new, 7, 12345), start + 12345);
+    ck_assert_uint_eq (numbering_jump_target (&s_new, 7, UINT64_MAX), start + choices - 1);
+    ck_assert_uint_le (start + 2 * choices, numbering_soft_limit (&s_new, 7));
+    ck_assert_uint_lt (numbering_jump_target (&s_new, LOCK_EPOCH_MAX, UINT64_MAX), NUMBERING_EXACT_MAX);
+}
