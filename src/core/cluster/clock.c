@@ -34,7 +34,7 @@ clock_wall (const cluster_t *self)
     return self->clock.has_own ? self->now + (uint64_t) self->clock.own : 0;
 }
 
-//  Decides anew whether to distrust the own clock if `view` has other voters than the last one. A clock that
+//  Decides again whether to distrust the own clock if `view` has other voters than the last one. A clock that
 //  has lost only against a single voter's is not distrusted among three, where it may well be right. Nor is
 //  any clock among three below level 6, because s_has_no_support could not end that.
 static void

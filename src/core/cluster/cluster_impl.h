@@ -198,7 +198,7 @@ typedef struct {
     int64_t wall_offset;            // Its wall clock minus our `now`
     uint64_t wall_at;               // When that was measured, or 0
     uint64_t wall_cfg;              // The set of voters that it knew then
-    bool distrusts_clock;           // It has sent the cluster's time instead of its own
+    bool distrusts_clock;           // It has sent the cluster's time, and not its wall clock
     bool has_sizes;                 // It has sent a report (sizes.h)
     size_limit_t limit;             // As in that report
     char endpoint[CLUSTER_ENDPOINT_MAX];

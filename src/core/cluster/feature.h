@@ -10,7 +10,7 @@
 enum {
     //  Release 0.6
     FEATURE_CLAIM_FLAG = 6, // A flag in the meta of a reply says that a key is claimed
-    FEATURE_DISTRUSTED_CLOCKS = 6, // A voter says when it votes with the cluster's time instead of its own
+    FEATURE_DISTRUSTED_CLOCKS = 6, // A voter says when it votes with the cluster's time, not its own clock
     FEATURE_RENEWED_RESERVATIONS = 6, // A reservation ends early unless its gateway keeps touching it
     FEATURE_LONGEST_TTL = 6, // Restarted replicas compare the longest TTLs that they have loaded
     FEATURE_CONTENTS_CHECK = 6, // A replica is compared with its primary before it is replaced or dropped

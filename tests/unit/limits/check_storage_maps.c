@@ -158,6 +158,22 @@ TEST_LOOP (idle_entries_go_in_time_and_never_early, 0, 20)
     s_close (&rig);
 }
 
+TEST (a_failed_condition_does_not_keep_an_entry_from_becoming_idle)
+{
+    rig_t rig;
+    s_open (&rig, 0, 5000);
+    rig.moment.now += 15000;
+    rig_do (&rig, OP_PUT, "lock", "holder", "");
+    rig_do (&rig, OP_PUT, "cached", "v", "");
+    rig.moment.now += 4000;
+    ck_assert_uint_eq (rig_do (&rig, OP_PUT, "lock", "rival", "nx").status, ZGRID_EXISTS);
+    ck_assert_uint_eq (rig_do (&rig, OP_CAS, "lock", "rival", "ifeq=nil").status, ZGRID_MISMATCH);
+    ck_assert_uint_eq (rig_do (&rig, OP_PERSIST, "cached", NULL, "").status, ZGRID_OK); // Changes nothing
+    rig.moment.now += 3000;
+    ck_assert (!s_has (&rig, "lock") && s_has (&rig, "cached"));
+    s_close (&rig);
+}
+
 static unsigned
 s_scan (rig_t *rig)
 {
