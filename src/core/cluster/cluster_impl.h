@@ -120,6 +120,7 @@ typedef struct {
     uint64_t lives_at;            // Its last heartbeat as a process that the view lists, or 0
     uint64_t loading_since, loading_at; // Its first and latest LOADING since it last ran, or 0
     uint64_t starts, restarted_at; // Its start number, and when this node saw that change; 0 if it has not
+    uint64_t reported_restart_at;  // When its heartbeat last said that it has restarted recently, or 0
     uint64_t reloading_at;        // When it last announced that it will reload its data, or 0
     uint64_t later, later_at;     // A later start of its data directory, and when we first heard of that
     bool earlier_runs;            // A process of an earlier start has proved that it was alive after that
@@ -350,7 +351,7 @@ typedef struct {
     coordinator_request_t *asks; // Room for CLUSTER_ASKS_MAX, or NULL
     uint32_t asks_count;
     uint16_t *asked; // By partition: index in asks + 1
-    edition_t *restart_view; // The first view that listed a restart, while members are late; otherwise NULL
+    edition_t *restart_view; // The first view that listed a restart, for cluster.restart_wait; otherwise NULL
     uint64_t restart_at;     // When it was learned. Every member keeps these two (late_members.h)
     uint64_t *deferred_at; // By partition: when a fork or claim last had to wait for a late member, or 0
     uint8_t *lost;   // By partition: 1: has no live copy, and that was reported

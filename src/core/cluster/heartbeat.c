@@ -420,6 +420,8 @@ heartbeat_on_hb (cluster_t *self, node_id_t from, const peer_message_t *message)
     if (hb->generation && hb->generation >> MEMBER_STARTS_SHIFT < peer->liveness.later
         && hb->echo > peer->liveness.later_at && hb->echo <= self->now)
         peer->liveness.earlier_runs = true;
+    if (hb->restarted)
+        peer->liveness.reported_restart_at = self->now;
     peer->known_version = hb->known_version;
     peer->liveness.deaf = hb->deaf;
     if (hb->echo > peer->liveness.fresh_at && hb->echo <= self->now)
@@ -493,6 +495,10 @@ s_beat (cluster_t *self, const member_t *member, const peer_t *voter)
     if (hb.has_doubts)
         recovery_write_report (self, &self->list);
     hb.doubts = buf_bytes (&self->list);
+    if (late_members_has_restarted (self)) { // The field follows the doubts, so those are sent even if empty
+        hb.has_doubts = hb.has_restarted = true;
+        hb.restarted = 1;
+    }
     if (!self->list.failed)
         cluster_send_at (self, voter->id, voter->endpoint, self->cluster,
                          &(peer_message_t) { PEER_HB, .hb = hb });

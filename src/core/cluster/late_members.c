@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#include "feature.h"
+
 static bool
 s_has_replicas_on_disk (const member_t *member)
 {
@@ -22,23 +24,24 @@ s_has_successor (const view_t *view, const member_t *member)
 
 //  A changed start number would prove nothing, because this node's own disk may have had an outdated view.
 static bool
+s_is_unheard (const cluster_t *self, const peer_t *peer)
+{
+    return peer->id != self->id && peer->liveness.lives_at < self->coord.restart_at;
+}
+
+//  A member that has failed again right after its start may not have compared any log yet.
+static bool
 s_is_absent (const cluster_t *self, const member_t *member)
 {
     const peer_t *peer = peer_find (self, member->id);
     return peer && member->id != self->id && s_has_replicas_on_disk (member)
-           && peer->liveness.lives_at < self->coord.restart_at;
+           && (s_is_unheard (self, peer) || !coordinator_is_responsive (self, member->id));
 }
 
 static bool
 s_is_waiting (const cluster_t *self)
 {
-    const view_t *view = self->known->view;
-    bool is_anyone_absent = false;
-    if (!self->coord.restart_view || self->now - self->coord.restart_at >= self->config.restart_wait)
-        return false;
-    for (uint32_t at = 0; at < view->members_count; at++)
-        is_anyone_absent = is_anyone_absent || s_is_absent (self, &view->members[at]);
-    return is_anyone_absent;
+    return self->coord.restart_view && self->now - self->coord.restart_at < self->config.restart_wait;
 }
 
 //  The first view with a new start still has the in-sync sets from before the restart, so it is kept.
@@ -63,6 +66,23 @@ late_members_follow_view (cluster_t *self)
     }
 }
 
+bool
+late_members_has_restarted (const cluster_t *self)
+{
+    const peer_t *own = peer_find (self, self->id);
+    return self->known->view->level >= FEATURE_RESTART_FLAG && own && own->liveness.restarted_at
+           && self->now - own->liveness.restarted_at < self->config.restart_wait;
+}
+
+//  The report may have come in the last heartbeats before the wait began.
+static bool
+s_has_kept_running (const cluster_t *self, const peer_t *peer)
+{
+    uint64_t began = self->coord.restart_at, reported = peer->liveness.reported_restart_at;
+    return peer->liveness.restarted_at < began
+           && !(reported && reported + self->config.timing.detection >= began);
+}
+
 static bool
 s_have_all_restarted (const cluster_t *self)
 {
@@ -72,8 +92,8 @@ s_have_all_restarted (const cluster_t *self)
     for (uint32_t at = 0; at < view->members_count; at++) {
         const member_t *member = &view->members[at];
         const peer_t *peer = peer_find (self, member->id);
-        if (peer && s_has_replicas_on_disk (member) && !s_is_absent (self, member)
-            && peer->liveness.restarted_at < self->coord.restart_at)
+        if (peer && s_has_replicas_on_disk (member) && !s_is_unheard (self, peer)
+            && s_has_kept_running (self, peer))
             return false;
     }
     return true;

@@ -14,6 +14,11 @@
 void
 late_members_follow_view (cluster_t *self);
 
+//  True if this member's heartbeats must say that it has restarted. A member that restarts again during the wait
+//  has no other way to learn that, because its views already list the other starts.
+bool
+late_members_has_restarted (const cluster_t *self);
+
 //  True if all other members have restarted, and the wait for this one is not over.
 bool
 late_members_include (const cluster_t *self, const member_t *member);

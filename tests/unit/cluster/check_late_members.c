@@ -79,7 +79,7 @@ TEST (the_wait_ends_after_the_configured_time)
     ck_assert_uint_eq (s_count_delayed (), 0);
 }
 
-TEST (the_wait_ends_when_the_member_returns_even_if_it_fails_again)
+TEST (the_wait_ends_when_the_member_returns_and_resumes_if_it_fails_again)
 {
     s_restart (2);
     grid_return (&s_grid, S_LATE);
@@ -87,7 +87,23 @@ TEST (the_wait_ends_when_the_member_returns_even_if_it_fails_again)
     ck_assert_uint_eq (s_count_delayed (), 0);
     grid_kill (&s_grid, S_LATE);
     grid_run (&s_grid, 5000);
+    ck_assert_uint_gt (s_count_delayed (), 0); // Only partitions that have not served yet would ask
+    grid_run (&s_grid, S_WAIT - 12000);
     ck_assert_uint_eq (s_count_delayed (), 0);
+}
+
+//  Every member must know, because any of them may be the next coordinator.
+TEST_LOOP (the_wait_survives_another_restart_of_one_member, 0, 2)
+{
+    s_restart (2);
+    grid_kill (&s_grid, (unsigned) _i);
+    grid_run (&s_grid, 500);
+    grid_return (&s_grid, (unsigned) _i);
+    grid_run (&s_grid, 5000);
+    const member_t *late = view_member (grid_view (&s_grid), grid_id (&s_grid, S_LATE));
+    for (unsigned node = 0; node < 2; node++)
+        ck_assert (late_members_include (s_grid.nodes[node].cluster, late));
+    ck_assert_uint_gt (s_count_delayed (), 0);
 }
 
 TEST_LOOP (nothing_waits_if_a_member_has_kept_running, 0, 2)

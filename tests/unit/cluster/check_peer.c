@@ -60,6 +60,8 @@ static const sample_t s_samples[] = {
     SAMPLE (FETCH, "\x92\x12\xcd\1\x2c", .version = 300),
     SAMPLE (HB, "\x96\x14\1\2\3\4\5", BEAT),
     SAMPLE (HB, "\x97\x14\1\2\3\4\5\xc4\1x", BEAT, .has_doubts = true, .doubts = RAW ("x")),
+    SAMPLE (HB, "\x98\x14\1\2\3\4\5\xc4\1x\1", BEAT, .has_doubts = true, .doubts = RAW ("x"),
+            .has_restarted = true, .restarted = 1),
     SAMPLE (HB_ACK, "\x95\x15\1\2\3\4", BEAT_ACK),
     SAMPLE (HB_ACK, "\x96\x15\1\2\3\4\5", BEAT_ACK, .has_wall_clock = true, .wall_clock = 5),
     SAMPLE (HB_ACK, "\x97\x15\1\2\3\4\5\1", BEAT_ACK, .has_wall_clock = true, .wall_clock = 5,
