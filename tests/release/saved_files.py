@@ -32,7 +32,8 @@ class SavedFiles:
         with Disk() as disk:
             path = self.unpack(disk, "storage")
             disk.node.start("--path", path, "--adopt").ready()
-            check(format_version(path, "folder") == self.level + 1, "the storage version was raised without `zgrid upgrade finish`")
+            check(format_version(path, "folder") == self.level + 1,
+                  "the storage version was raised without `zgrid upgrade finish`")
             if finishes_upgrade:
                 zgrid(disk, "upgrade", "finish")
                 wait("the new storage version", lambda: format_version(path, "folder") == STORAGE_VERSION, 20)
