@@ -261,7 +261,8 @@ map_t *
 map_make (storage_t *self, bytes_t name, unsigned *status)
 {
     map_t *empty;
-    bool full = s_is_full (self, &empty);
+    //  Transactions on existing maps need the map of intents, even if they only delete.
+    bool full = s_is_full (self, &empty) && !bytes_equal (name, intent_map ());
     *status = full && !empty ? ZGRID_TOOBIG : ZGRID_NOMEM;
     return full && !empty ? NULL : s_make (self, name, empty);
 }

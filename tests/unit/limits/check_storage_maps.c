@@ -6,6 +6,7 @@
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
+#include "limits/storage_maps.h"
 #include "state/storage_state.h"
 #include "stats/stats.h"
 
@@ -396,6 +397,8 @@ TEST (a_hundred_thousand_names_of_maps_meet_a_limit)
     }
     ck_assert (made == 1024 && refused == 100000 - 1024);
     ck_assert (rig_stats (&rig).maps == 1024 && rig_stats (&rig).entries == 1024);
+    unsigned status;
+    ck_assert_ptr_nonnull (map_make (rig.storage[0], bytes_str (WIRE_INTENT_MAP), &status));
     //  Those that are there go on
     rig_request_t ask = rig_words (OP_PUT, "more", "v", "");
     ask.map = bytes_str ("map7");
