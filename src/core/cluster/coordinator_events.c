@@ -38,7 +38,9 @@ s_members (cluster_t *self, const view_t *before, const view_t *after)
 static void
 s_primary (cluster_t *self, uint32_t partition, const part_t *before, const part_t *after)
 {
-    bool claimed = after->forks[0].epoch == after->epoch; // By a former replica with more data
+    //  A former replica with more data has claimed it, unless the fork records a recovery or another loss.
+    const part_fork_t *fork = &after->forks[0];
+    bool claimed = fork->epoch == after->epoch && !(fork->lost && !fork->has_tail);
     bool kept = claimed || (before->electable && before->standby == after->primary);
     for (unsigned index = 0; index < before->reps_count; index++)
         kept |= part_has (after, before->reps[index]);
