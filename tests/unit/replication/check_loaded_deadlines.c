@@ -79,6 +79,15 @@ s_next_epoch (void)
     copies_run (&s_copies, 300);
 }
 
+//  If all replicas have restarted, the primary takes its role only once the row says that its log must jump.
+static void
+s_grant_seal (void)
+{
+    ck_assert_uint_gt (s_copies.asked[PEER_SEAL], 0);
+    copies_part (&s_copies)->jump.pending = true;
+    s_next_epoch ();
+}
+
 static void
 s_expect (bool hands_over, bool drops_backup)
 {
@@ -117,6 +126,7 @@ TEST_LOOP (replicas_that_restart_together_stay_in_sync, 0, 2 * S_KINDS)
     s_restart (S_PRIMARY, downtime);
     s_restart (S_BACKUP, downtime + 1000);
     s_next_epoch ();
+    s_grant_seal ();
     s_expect (false, false);
 }
 
@@ -128,5 +138,7 @@ TEST_LOOP (the_later_deadlines_win_if_all_replicas_have_restarted, 0, 8)
     s_restart (early, 5000 + step);
     s_restart (!early, 5000);
     s_next_epoch ();
+    if (early != S_PRIMARY)
+        s_grant_seal ();
     s_expect (early == S_PRIMARY, early == S_BACKUP);
 }
