@@ -29,6 +29,9 @@ call_prepare_draft (op_context_t *call, collection_op_t *op, tree_draft_t *draft
     op->reply_max = accepted_value_max (storage) + S_REPLY_SLACK;
     if (call->request->op == OP_QUERY) // A write is repeated at the primary, where its reply has to fit too
         op->reply_max += storage->sandbox.reply_slack;
+    //  XINFO STREAM returns two entries, which may both be from before limits.value_max was lowered.
+    if (storage->largest_accepted > op->value_max && op->command == &collection_commands[COLLECTION_XINFO])
+        op->reply_max += storage->largest_accepted;
     op->omits_elements = false;
     bool is_watched = call->request->op != OP_QUERY && watch_notes_are_wanted (call, call->request->map);
     op->effects = is_watched ? &storage->commands->effects : NULL;

@@ -193,6 +193,21 @@ TEST_LOOP (a_large_element_can_be_read_and_removed, 0, S_ROUTES)
     ck_assert_uint_eq (s_push (1, "list", s_large), ZGRID_TOOBIG);
 }
 
+//  `zgrid dump` asks for this, and the reply has both the first and the last entry.
+TEST_LOOP (a_stream_with_a_large_entry_can_be_described, 0, S_ROUTES)
+{
+    const char *const words[] = { "XADD", "1-1", "field", s_large };
+    s_open (_i);
+    buf_reset (&s_tree);
+    wire_add_array (&s_tree, 4);
+    for (unsigned at = 0; at < 4; at++)
+        wire_add_text (&s_tree, words[at]);
+    const copies_ask_t add = { .op = OP_UPDATE, .map = "m", .key = "stream", .tree = buf_bytes (&s_tree) };
+    ck_assert_uint_eq (s_ask (0, add), ZGRID_OK);
+    s_hand_over (_i);
+    ck_assert_uint_eq (s_command (1, OP_QUERY, "XINFO", "stream", "STREAM"), ZGRID_OK);
+}
+
 TEST_LOOP (a_large_job_can_be_taken_and_returns_when_its_lease_ends, 0, S_ROUTES)
 {
     const copies_ask_t take = { .op = OP_TAKE, .map = "m", .key = s_long_key, .px = 500 };
