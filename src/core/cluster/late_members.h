@@ -14,8 +14,8 @@
 void
 late_members_follow_view (cluster_t *self);
 
-//  True if this member's heartbeats must say that it has restarted. A member that restarts again during the wait
-//  has no other way to learn that, because its views already list the other starts.
+//  True if this member's heartbeats must say that it has restarted. A member that restarts again during the
+//  wait has no other way to learn that, because its views already list the other starts.
 bool
 late_members_has_restarted (const cluster_t *self);
 
