@@ -308,7 +308,7 @@ s_check_recovery (const actor_t *actor, uint32_t partition, uint64_t epoch, uint
     if (sim->plan.mishaps && !in_sync && !claimed && !check->accepted[partition])
         sim_fail (sim, "p%" PRIu32 " goes on from n%" PRIu32 ", which was not in sync", partition,
                   actor->process->slot);
-    uint64_t sure = holes || (check->accepted[partition] && !in_sync) ? 0 : kept;
+    uint64_t sure = holes || (check->accepted[partition] && !in_sync && !claimed) ? 0 : kept;
     for (uint64_t seq = sure + 1; part && seq <= check->last[partition]; seq++)
         for (unsigned rep = 0; rep < part->reps_count; rep++)
             if (!s_may_lack (sim, part->reps[rep], check->log[partition][seq].at))

@@ -122,6 +122,7 @@ static const struct {
     { "zones", SIDE_ZONES },
     { "slow", SIDE_PARTIAL | SIDE_SLOW },
     { "outage", SIDE_COMMITS | SIDE_DISKS },
+    { "starved", SIDE_ALLOCATIONS | SIDE_DISKS },
     { "restores", SIDE_COLLECTIONS | SIDE_BACKUP },
 };
 #define S_KINDS (sizeof s_kinds / sizeof s_kinds[0])

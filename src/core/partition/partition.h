@@ -139,6 +139,7 @@ typedef struct {
     uint64_t learned;    // A learner's data was loaded. It may include uncommitted entries up to here, unless
                          // a later entry was committed; 0: none
     uint64_t replayed;   // The tables may already reflect entries up to here, so their patches need not fit
+    uint64_t tentative;  // A promotion that ran out of memory has applied uncommitted entries up to here
     uint64_t last_before_start; // The last log entry that was written before this process started
     uint64_t latest_deadline;   // Among the entries that were loaded; 0: none (loaded_deadlines.h)
     bool has_deadlines;  // A deadline or the lease of a lock was loaded

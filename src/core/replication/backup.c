@@ -68,6 +68,8 @@ s_truncate (storage_t *self, partition_t *part, uint64_t last)
 {
     if (last >= part->sequence)
         return;
+    if (last < part->recovery.tentative) // What has been applied cannot be undone, so it needs a resync
+        replica_state_set (&part->state, REPLICA_BROKEN);
     oplog_truncate (&part->log, last);
     part->sequence = last;
     part->follower.matched = part->follower.matched < last ? part->follower.matched : last;

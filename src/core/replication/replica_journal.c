@@ -72,7 +72,7 @@ replica_drop_data (storage_t *self, partition_t *part, uint64_t start)
     part->sequence = part->commit = part->follower.matched = start;
     part->removed = part->tenure = part->tenure_start = 0;
     part->follower.commit = part->follower.epoch = part->follower.tenure = 0;
-    part->recovery.loaded = part->recovery.replayed = 0;
+    part->recovery.loaded = part->recovery.replayed = part->recovery.tentative = 0;
     part->recovery.jumped_from = part->recovery.jumped_to = 0;
     part->recovery.left = (fork_log_t) { .last = 0 };
     part->recovery.has_holes = false;

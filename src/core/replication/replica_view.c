@@ -26,9 +26,13 @@ s_take_over (storage_t *self, partition_t *part, uint64_t now)
 {
     uint64_t commit = part->commit;
     replica_age (part, now);
-    if (!replica_is (part, REPLICA_DEMOTED) && !replica_apply (self, part, part->sequence, now))
-        return false;
+    bool applied = replica_is (part, REPLICA_DEMOTED) || replica_apply (self, part, part->sequence, now);
+    //  Applying has advanced the commit index past entries that no other replica need have. It goes back even
+    //  after a failure, or the next attempt would take those entries for committed.
     part->commit = commit;
+    part->recovery.tentative = applied ? 0 : part->recovery.replayed;
+    if (!applied)
+        return false;
     part->primary.reported = commit > part->follower.commit ? commit : part->follower.commit;
     part->primary.since = now;
     locks_take_over (&part->locks, now + LOCK_REATTACH);
