@@ -4,6 +4,7 @@ SIM_SOURCES = tests/sim/sim.h tests/sim/sim_actor.c tests/sim/sim_ap.c tests/sim
     tests/sim/sim_clocks.c tests/sim/sim_clocks.h \
     tests/sim/sim_wraps.c tests/sim/sim_wraps.h \
     tests/sim/sim_rollback.c tests/sim/sim_rollback.h tests/sim/sim_scenario_rollback.c \
+    tests/sim/sim_rollback_steps.c tests/sim/sim_rollback_steps.h tests/sim/sim_scenario_jump.c \
     tests/sim/sim_backup.c tests/sim/sim_mishap.c tests/sim/sim_scenario_disk.c \
     tests/sim/sim_scenario_recover.c tests/sim/sim_collection.c tests/sim/sim_collection_nodes.c \
     tests/sim/sim_collection_model.c tests/sim/sim_collection_model.h \

@@ -59,6 +59,7 @@ CORE_TESTS += tests/unit/cluster/check_plan
 CORE_TESTS += tests/unit/cluster/check_quarantine
 CORE_TESTS += tests/unit/cluster/check_recovery
 CORE_TESTS += tests/unit/cluster/check_forks
+CORE_TESTS += tests/unit/cluster/check_jumps
 CORE_TESTS += tests/unit/cluster/check_late_members
 CORE_TESTS += tests/unit/cluster/check_renewals
 CORE_TESTS += tests/unit/cluster/check_agreed_settings

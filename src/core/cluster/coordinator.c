@@ -225,7 +225,7 @@ static void
 s_seal (draft_t *draft, uint32_t partition)
 {
     if (draft->view->level >= FEATURE_JOINT_JUMP && part_raise (draft, partition))
-        draft->view->parts[partition].jump.pending = true;
+        draft->view->parts[partition].sealed = true;
 }
 
 //  The new epoch's range is unused. A standby would not follow the jump, so it must not be elected afterward.
@@ -234,18 +234,15 @@ s_record_jump (draft_t *draft, const coordinator_request_t *ask)
 {
     const numbering_t *numbering = &draft->view->numbering;
     part_t *part = &draft->view->parts[ask->partition];
-    if (!part->jump.pending || ask->tenure > ask->epoch || !part_raise (draft, ask->partition))
+    if (!part->sealed || ask->tenure > ask->epoch || !part_raise (draft, ask->partition))
         return;
     if (numbering_start (numbering, part->epoch) <= ask->node) // The log overran its range below level 5
         part->epoch = numbering_extend (numbering, part->epoch, ask->node);
     uint64_t target = numbering_jump_target (numbering, part->epoch, cluster_random (draft->cluster));
-    part->jump.pending = part->electable = false;
+    part->sealed = part->electable = false;
     if (target > ask->node)
-        part->jump = (part_jump_t) { .from = ask->node,
-                                     .to = target,
-                                     .previous_from = part->jump.from,
-                                     .previous_to = part->jump.to,
-                                     .tenure = (uint32_t) ask->tenure };
+        jumps_add (part->jumps,
+                   (part_jump_t) { .from = ask->node, .to = target, .tenure = (uint32_t) ask->tenure });
 }
 
 static void

@@ -26,6 +26,7 @@ typedef struct {
     uint64_t tenure;   // In which it last grew; 0 if unknown
     uint64_t earliest; // The epoch whose range contains `commit`
     uint64_t followed; // The last tenure that it is known to have taken part in
+    uint64_t jumped_to; // Where it continued after its last jump; 0 if unknown
 } fork_log_t;
 
 //  In ascending order of severity.

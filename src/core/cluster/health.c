@@ -232,7 +232,7 @@ health_is_serving (const view_t *view, const part_t *part)
 {
     const member_t *primary = view_member (view, part->primary);
     if (!primary || primary->status == MEMBER_SUSPECT || primary->unleased || part->is_delayed
-        || part->jump.pending)
+        || part->sealed)
         return false;
     for (unsigned rep = 0; rep < part->reps_count; rep++)
         if (part->reps[rep] == part->primary && part->unusable >> rep & 1)

@@ -24,14 +24,6 @@ typedef struct {
     uint8_t bits;
 } numbering_t;
 
-//  The last jump that a partition's replicas have made together (replication/log_jump.h).
-typedef struct {
-    uint64_t from, to; // The log ended at `from`, and continues after `to`. Both are 0 before the first jump
-    uint64_t previous_from, previous_to; // The same for the jump before it
-    uint32_t tenure;   // In which entry `from` was written
-    bool pending;      // Another jump is due, and the partition does not serve until then
-} part_jump_t;
-
 struct view;
 
 //  The position at which the epoch's range starts. The first entry after a jump has the next number.

@@ -9,6 +9,7 @@
 #include "base/msgpack_reader.h"
 #include "released_features.h"
 #include "forks.h"
+#include "jumps.h"
 #include "numbering.h"
 
 //  A member: random, never 0 (ADR 31). 0: none. It belongs to a process from its start to its end, and is
@@ -165,7 +166,8 @@ typedef struct {
     uint64_t committed; // The highest commit index that a primary has reported with a request
     part_fork_t forks[FORKS_MAX]; // The newest comes first
     //  From level 6 on
-    part_jump_t jump;
+    part_jump_t jumps[JUMPS_MAX]; // The newest comes first
+    bool sealed; // Another jump is due, and the partition does not serve until then
 } part_t;
 
 typedef enum { MAP_CP, MAP_AP } map_mode_t;

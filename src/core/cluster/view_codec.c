@@ -87,17 +87,7 @@ static uint32_t
 s_part_fields (const view_t *self)
 {
     return PART_FIELDS + (self->level >= VIEW_LEVEL_QUARANTINE) + (self->level >= VIEW_LEVEL_MOVES)
-           + 2 * (self->level >= FEATURE_HISTORY_CHECK) + 5 * (self->level >= FEATURE_JOINT_JUMP);
-}
-
-static void
-s_add_jump (buf_t *out, const part_jump_t *jump)
-{
-    wire_add_uint (out, (uint64_t) jump->tenure << 1 | jump->pending);
-    wire_add_uint (out, jump->from);
-    wire_add_uint (out, jump->to);
-    wire_add_uint (out, jump->previous_from);
-    wire_add_uint (out, jump->previous_to);
+           + 2 * (self->level >= FEATURE_HISTORY_CHECK) + 2 * (self->level >= FEATURE_JOINT_JUMP);
 }
 
 void
@@ -123,8 +113,10 @@ part_encode (const view_t *self, const part_t *part, buf_t *out)
         wire_add_uint (out, part->committed);
         forks_encode (part->forks, out);
     }
-    if (self->level >= FEATURE_JOINT_JUMP)
-        s_add_jump (out, &part->jump);
+    if (self->level >= FEATURE_JOINT_JUMP) {
+        wire_add_uint (out, part->sealed);
+        jumps_encode (part->jumps, out);
+    }
     for (unsigned rep = 0; rep < part->reps_count; rep++)
         wire_add_uint (out, s_member_place (self, part->reps[rep]));
 }
@@ -361,25 +353,12 @@ s_holder (const view_t *self, uint64_t place)
     return place < self->members_count && !self->members[place].witness ? self->members[place].id : 0;
 }
 
-static bool
-s_jump (mp_reader_t *reader, uint64_t epoch, part_jump_t *jump)
-{
-    uint64_t head;
-    if (!s_number (reader, 0, epoch << 1 | 1, &head) || !mp_uint (reader, &jump->from)
-        || !mp_uint (reader, &jump->to) || !mp_uint (reader, &jump->previous_from)
-        || !mp_uint (reader, &jump->previous_to))
-        return false;
-    jump->tenure = (uint32_t) (head >> 1);
-    jump->pending = head & 1;
-    return jump->to ? jump->from < jump->to : jump->from == 0;
-}
-
 bool
 part_decode (const view_t *self, part_t *part, mp_reader_t *reader)
 {
     memset (part, 0, sizeof *part);
     uint32_t fields, head = s_part_fields (self);
-    uint64_t primary, learner, rep, standby = 0, move = 0;
+    uint64_t primary, learner, rep, standby = 0, move = 0, sealed = 0;
     if (!mp_array (reader, &fields) || fields < head || fields > head + VIEW_REPS_MAX
         || !s_number (reader, 0, VIEW_EPOCH_MAX, &part->epoch) || !mp_uint (reader, &primary)
         || !mp_uint (reader, &learner) || (head > PART_FIELDS && !mp_uint (reader, &standby))
@@ -388,8 +367,10 @@ part_decode (const view_t *self, part_t *part, mp_reader_t *reader)
     if (self->level >= FEATURE_HISTORY_CHECK
         && (!mp_uint (reader, &part->committed) || !forks_decode (part->forks, part->epoch, reader)))
         return false;
-    if (self->level >= FEATURE_JOINT_JUMP && !s_jump (reader, part->epoch, &part->jump))
+    if (self->level >= FEATURE_JOINT_JUMP
+        && (!s_number (reader, 0, 1, &sealed) || !jumps_decode (part->jumps, part->epoch, reader)))
         return false;
+    part->sealed = sealed;
     part->reps_count = (uint8_t) (fields - head);
     for (unsigned index = 0; index < part->reps_count; index++) {
         if (!mp_uint (reader, &rep) || (part->reps[index] = s_holder (self, rep)) == 0)

@@ -121,7 +121,7 @@ static void
 s_send_batch (storage_t *self, partition_t *part, uint64_t now)
 {
     contents_check_t *check = &part->recovery.contents;
-    s_writer_t writer = { .storage = self, .commit = part->recovery.left.commit };
+    s_writer_t writer = { .storage = self, .commit = replica_last_entry (part, part->recovery.left.commit) };
     contents_place_t place = check->place;
     place.lock = s_write_locks (&writer, &part->locks, place.lock);
     const map_t *map;
@@ -312,7 +312,9 @@ s_on_batch (storage_t *self, partition_t *part, node_id_t from, const fingerprin
             uint64_t now)
 {
     const member_t *sender = view_member (self->cluster.view, from);
-    bool conflicts = false;
+    bool conflicts = message->commit > part->sequence
+                     && !replica_is_jump (self, message->commit, part->sequence)
+                     && !LEFT_OUT (contents_ahead);
     if (message->batch.size + message->holders.size + message->fences.size > S_BATCH_MAX || !sender->actors
         || !s_compare_batch (self, part, message, &conflicts)
         || !s_compare_locks (self, part, message, false, &conflicts)

@@ -22,18 +22,9 @@ diverged_on_leave (storage_t *self, partition_t *part)
         .commit = has_commits ? part->commit : 0,
         .tenure = replica_log_tenure (part, self->config.member),
         .earliest = numbering_epoch_of (&self->cluster.view->numbering, part->commit),
-        .followed = part->tenure > part->follower.tenure ? part->tenure : part->follower.tenure
+        .followed = part->tenure > part->follower.tenure ? part->tenure : part->follower.tenure,
+        .jumped_to = part->recovery.jumped_to
     };
-}
-
-//  True if the log has committed an entry where the partition's log has none, or has the one of its seal.
-static bool
-s_has_skipped_numbers (const fork_log_t *log, const part_jump_t *jump)
-{
-    if (log->commit >= jump->to || LEFT_OUT (jump_skipped))
-        return false;
-    return log->commit > jump->from
-           || (log->commit == jump->from && log->tenure && log->tenure < jump->tenure);
 }
 
 static fork_verdict_t
@@ -43,7 +34,10 @@ s_judge (const view_t *view, const fork_log_t *log, const part_t *row)
         return FORK_CONTAINED;
     if (log->tenure > row->epoch || log->earliest > row->epoch) // The view itself was rolled back
         return FORK_DIVERGED;
-    return s_has_skipped_numbers (log, &row->jump) ? FORK_DIVERGED : forks_judge (row->forks, log);
+    fork_verdict_t by_jumps = LEFT_OUT (jump_skipped) ? FORK_CONTAINED
+                                                      : jumps_judge (row->jumps, &view->numbering, log);
+    fork_verdict_t by_forks = forks_judge (row->forks, log);
+    return by_jumps > by_forks ? by_jumps : by_forks;
 }
 
 void

@@ -30,23 +30,17 @@ log_check_begin (storage_t *self, partition_t *part)
 //  ------------------------------------------------------------------------------------------------
 //  Comparing two logs
 
-//  True if the row's jump shows that the replica's committed entries belong to an abandoned history. That
-//  history has either counted on through the skipped numbers, or jumped to another position.
+//  True if the row's jumps show that the replica's committed entries belong to an abandoned history.
 static bool
 s_is_foreign (const storage_t *self, const partition_t *part, const part_t *row)
 {
-    const part_jump_t *jump = &row->jump;
-    const numbering_t *numbering = &self->cluster.view->numbering;
-    uint64_t own = part->recovery.jumped_to;
-    if (!jump->to || LEFT_OUT (jump_foreign))
-        return false;
-    if (part->commit < jump->from) // A disk that has missed more than one start is rejected as a whole
-        return part->commit > jump->previous_from && part->commit < jump->previous_to
-               && !LEFT_OUT (jump_previous);
-    if (part->commit < jump->to) // With the recorded tenure, a log that ends at `from` would have jumped
-        return part->commit > jump->from || part->journal.tenure;
-    return own > jump->from && own != jump->to
-           && numbering_epoch_of (numbering, own) <= numbering_epoch_of (numbering, jump->to);
+    const fork_log_t log = { .commit = part->commit,
+                             .tenure = part->journal.tenure,
+                             .jumped_to = part->recovery.jumped_to };
+    //  With the recorded tenure, a log that ends there would have taken the last jump by now.
+    bool has_stayed = row->jumps[0].to && log.commit == row->jumps[0].from && log.tenure;
+    return (has_stayed || jumps_judge (row->jumps, &self->cluster.view->numbering, &log) == FORK_DIVERGED)
+           && !LEFT_OUT (jump_foreign);
 }
 
 static log_end_msg_t
@@ -86,8 +80,8 @@ s_has_unknown_jump (const storage_t *self, const partition_t *part, uint64_t oth
     const part_t *row = &view->parts[part->id];
     const numbering_t *numbering = &view->numbering;
     //  After a fork, a lone primary jumps at each restart without telling the view.
-    bool may_jump_alone = row->forks[0].epoch > numbering_epoch_of (numbering, row->jump.to);
-    return view->level >= FEATURE_JOINT_JUMP && part->commit && part->commit >= row->jump.to
+    bool may_jump_alone = row->forks[0].epoch > numbering_epoch_of (numbering, row->jumps[0].to);
+    return view->level >= FEATURE_JOINT_JUMP && part->commit && part->commit >= row->jumps[0].to
            && !may_jump_alone && numbering_epoch_of (numbering, part->commit) >= view->restored
            && other_end > part->commit + S_JUMP_MIN && !LEFT_OUT (jump_unknown);
 }
@@ -131,7 +125,7 @@ s_has_checked_backup (const partition_t *part)
 static bool
 s_must_seal (const storage_t *self, const partition_t *part, const part_t *row)
 {
-    return self->cluster.view->level >= FEATURE_JOINT_JUMP && row->reps_count > 1 && !row->jump.pending
+    return self->cluster.view->level >= FEATURE_JOINT_JUMP && row->reps_count > 1 && !row->sealed
            && !s_has_checked_backup (part) && !LEFT_OUT (jump_together);
 }
 

@@ -75,15 +75,16 @@ s_write_jump (storage_t *self, partition_t *part, const part_jump_t *jump)
 bool
 log_jump_follow (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
 {
-    if (!s_ends_at_jump (part, &row->jump))
+    if (!s_ends_at_jump (part, &row->jumps[0]))
         return true;
     replica_age (part, now);
     part->follower.matched = part->sequence;
     if (!replica_apply (self, part, part->sequence, now))
         return false;
-    if (self->config.member && self->cluster.halt != HALT_FAILED && !s_write_jump (self, part, &row->jump))
+    if (self->config.member && self->cluster.halt != HALT_FAILED
+        && !s_write_jump (self, part, &row->jumps[0]))
         return false;
-    log_jump_to (part, row->jump.to);
+    log_jump_to (part, row->jumps[0].to);
     part->follower.matched = part->follower.commit = part->removed = part->sequence;
     return true;
 }

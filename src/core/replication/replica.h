@@ -41,6 +41,13 @@ replica_has_only_jumped (const storage_t *self, const partition_t *part, uint64_
            || (commit == part->recovery.jumped_to && commit > other && other >= part->recovery.jumped_from);
 }
 
+//  The number of the last entry up to that position, which may be the target of a jump.
+static inline uint64_t
+replica_last_entry (const partition_t *part, uint64_t position)
+{
+    return position == part->recovery.jumped_to ? part->recovery.jumped_from : position;
+}
+
 //  How long a SUSPECT backup may be silent before its primary asks to remove it.
 static inline uint64_t
 replica_suspect_silence (const storage_t *self)

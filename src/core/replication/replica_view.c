@@ -402,7 +402,7 @@ static void
 s_set_logging (storage_t *self, partition_t *part, const part_t *row)
 {
     bool logs = part->primary.others_count || part->standby || self->cluster.watch || self->config.durable
-                || row->jump.pending;
+                || row->sealed;
     primary_set_state (&part->primary, logs ? PRIMARY_STREAMING : PRIMARY_UNLOGGED);
     if (!logs)
         oplog_reset (&part->log, part->sequence);
@@ -462,7 +462,7 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
         return;
     s_set_copies (self, part, row, now);
     s_check_min_sync (self, part);
-    part->primary.awaits_jump = row->jump.pending;
+    part->primary.awaits_jump = row->sealed;
     s_set_logging (self, part, row);
     //  A learner joins only after this entry is committed, so the jump reaches this disk first. The jump in
     //  s_renew needs no entry, because a replica that loses it repeats it from the view. The entry also tells
@@ -512,7 +512,7 @@ s_is_alone (const storage_t *self, const view_t *view)
 {
     bool alone = view->members_count == 1 && view_member (view, self->cluster.self) && !self->cluster.watch;
     for (uint32_t partition = 0; alone && partition < view->partitions; partition++)
-        alone = !view->parts[partition].jump.pending;
+        alone = !view->parts[partition].sealed;
     return alone;
 }
 

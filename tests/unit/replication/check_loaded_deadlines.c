@@ -84,7 +84,7 @@ static void
 s_grant_seal (void)
 {
     ck_assert_uint_gt (s_copies.asked[PEER_SEAL], 0);
-    copies_part (&s_copies)->jump.pending = true;
+    copies_part (&s_copies)->sealed = true;
     s_next_epoch ();
 }
 
