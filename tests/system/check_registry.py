@@ -33,27 +33,27 @@ def check_listings():
         check(text == (EXAMPLES / name).read_text().split("\n", 2)[2], "the guide's %s differs from the example" % name)
 
 
-def build_workers(folder):
+def build_workers(directory):
     """The command of each language's worker. As in the other tests, Go is left out unless it is recent enough."""
     commands = {"C": [PROGRAMS / "worker"], "Python": [sys.executable, "-B", EXAMPLES / "worker.py"]}
     if (BINDINGS / "node").exists() and shutil.which("node"):
-        (folder / "node_modules").mkdir()
-        (folder / "node_modules" / "zgrid").symlink_to(os.path.join(CLIENTS, "node"))
-        (folder / "node_modules" / "zeromq").symlink_to(BINDINGS / "node" / "node_modules" / "zeromq")
-        commands["Node.js"] = ["node", shutil.copy(EXAMPLES / "worker.mjs", folder)]
+        (directory / "node_modules").mkdir()
+        (directory / "node_modules" / "zgrid").symlink_to(os.path.join(CLIENTS, "node"))
+        (directory / "node_modules" / "zeromq").symlink_to(BINDINGS / "node" / "node_modules" / "zeromq")
+        commands["Node.js"] = ["node", shutil.copy(EXAMPLES / "worker.mjs", directory)]
     java = (BINDINGS / "java").exists() and build_java()
     if java:
-        path = "%s:%s/java/*:%s" % (java[-1], BINDINGS, folder)
+        path = "%s:%s/java/*:%s" % (java[-1], BINDINGS, directory)
         subprocess.run(["javac", *("-J" + option for option in QUICK_START), "-Xlint:all,-path", "-Werror", "-cp", path,
-                        "-d", folder, EXAMPLES / "Worker.java"], check=True)
+                        "-d", directory, EXAMPLES / "Worker.java"], check=True)
         commands["Java"] = [*java[:-1], path, "Worker"]
     if (BINDINGS / "go_client").exists() and version(r"go1\.(\d+)", "go", "version") >= 23:
         #  tests/interop/zeromq/install.sh has downloaded the same modules.
         environment = {"HOME": str(BINDINGS), **os.environ, "GOFLAGS": "-mod=readonly -buildvcs=false", "GOPROXY": "off",
                        "GOTOOLCHAIN": "local", "GOWORK": "off"}
-        for words in (["vet"], ["build", "-o", folder / "worker"]):
+        for words in (["vet"], ["build", "-o", directory / "worker"]):
             subprocess.run(["go", *words, "."], cwd=EXAMPLES / "go", env=environment, check=True)
-        commands["Go"] = [folder / "worker"]
+        commands["Go"] = [directory / "worker"]
     if not {"Node.js", "Java"} <= set(commands):
         print("tests/interop/zeromq/install.sh has not installed the ZeroMQ bindings")
         sys.exit(1 if os.environ.get("REDIS_REQUIRED") == "yes" else 77)
@@ -234,9 +234,9 @@ def check_clean_exits(system):
 def scenario():
     check_listings()
     with SecuredSite(profile="lan") as site:
-        folder = pathlib.Path(site.path("workers"))
-        folder.mkdir()
-        with System(site, build_workers(folder)) as system:
+        directory = pathlib.Path(site.path("workers"))
+        directory.mkdir()
+        with System(site, build_workers(directory)) as system:
             system.start_broker()
             system.start_workers(*system.commands)
             site.serve()

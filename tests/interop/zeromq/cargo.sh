@@ -3,7 +3,7 @@
 #  works on a copy in FOLDER/rust, because cargo writes a lock file next to the manifest.
 #  SPDX-License-Identifier: MPL-2.0
 set -e
-copy=${1:?the folder is missing}/rust
+copy=${1:?the directory is missing}/rust
 shift
 mkdir -p "$copy/.cargo"
 for name in Cargo.toml client.rs rustfmt.toml; do
