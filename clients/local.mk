@@ -8,6 +8,7 @@ CLIENT_TESTS = tests/system/check_client_python.py tests/system/check_client_nod
 CLIENT_TESTS += tests/system/check_client_service.py tests/system/check_client_service_all.py
 CLIENT_TESTS += tests/system/check_hot_transactions.py
 CLIENT_TESTS += tests/system/check_client_c_cases.py tests/system/check_client_registry.py
+CLIENT_TESTS += tests/system/check_client_cut_off.py
 EXTRA_DIST += tests/system/scripted_server.py clients/python/tests/registrant.py
 dist_check_SCRIPTS += $(CLIENT_TESTS)
 TESTS += $(CLIENT_TESTS)

@@ -391,7 +391,7 @@ func (p *player) wait(milliseconds int64) {
 
 func kindOf(op any) kind {
 	kinds := map[any]kind{"LOCK": waits, "PUBLISH": unguarded, "DESTROY": unguarded, "GET": read, "PING": read,
-		"SIZE": read, "QUERY": read, "JOBS": read}
+		"SIZE": read, "QUERY": read, "JOBS": read, "RENEW": read}
 	if kind, ok := kinds[op]; ok {
 		return kind
 	}
@@ -408,6 +408,14 @@ func (p *player) ask(name string, record []any, timeout int64) {
 			slot = slotOf(key)
 		}
 	}
+	options, hasOptions := record[len(record)-1].(map[string]any)
+	if hasOptions && len(record) == 5 {
+		pairs := []pair{}
+		for name, value := range options {
+			pairs = append(pairs, pair{name, value})
+		}
+		record[4] = pairs
+	}
 	kind := kindOf(record[0])
 	r, err := newRequest(kind, slot, record...)
 	if err != nil {
@@ -418,7 +426,7 @@ func (p *player) ask(name string, record []any, timeout int64) {
 		r.addDeadline(timeout)
 	}
 	if r.parks() {
-		r.wait = record[4].(map[string]any)["wait"].(int64)
+		r.wait = options["wait"].(int64)
 	} else if len(record) > 4 && r.op == "GET" {
 		r.stamp = p.near.stamp(key) // Of the options there is only track
 	}

@@ -79,6 +79,7 @@ type request struct {
 	state       state
 	link        *link
 	guard       string // The session that it was sent under
+	askedAt     int64
 	deadline    int64
 	sentAt      int64
 	losses      int
@@ -104,6 +105,7 @@ type request struct {
 	behind      *request
 
 	named       []nearKey // The distinct keys of a TRANSACT's conditions and records
+	isRenewal   bool      // It extends the life of a kept entry, a lock or a job
 	optimistic  bool      // It may be in flight together with other such requests on its keys
 	urgent      bool      // It never waits for the client's other requests, because those may be waiting for a claim
 	chained     bool      // It is in the chains of its keys
@@ -140,6 +142,7 @@ func newRequest(kind kind, slot int, elements ...any) (*request, error) {
 	} else if made.op == "TRANSACT" && len(elements) > 3 {
 		made.inspectTransaction(elements[3])
 	}
+	made.isRenewal = isRenewal(made.op, elements)
 	var err error
 	for at, one := range elements {
 		if at == 4 {
@@ -150,6 +153,15 @@ func newRequest(kind kind, slot int, elements ...any) (*request, error) {
 		}
 	}
 	return made, nil
+}
+
+func isRenewal(op string, elements []any) bool {
+	var options []pair
+	if len(elements) > 4 {
+		options, _ = elements[4].([]pair)
+	}
+	return op == "RENEW" || op == "LEASE" || op == "KEEP" && optionOf(options, "owner") != nil ||
+		op == "ACK" && optionOf(options, "px") != nil
 }
 
 // parks reports whether the server may hold the request. Such a request travels alone, and is outside the window.
@@ -326,7 +338,7 @@ func newMachine(endpoints []string, timeout int64) *machine {
 		windowBytes: 1 << 16, frameMax: 1 << 16, lastID: 1, later: map[int]*lane{}, laterAt: never, lookAt: never,
 		learnAt: never, learnedAt: -never, askedAt: never, refusedFrom: never, refusedFor: 1000,
 		onInvalidate: func([]any) {}, onDone: func(*request) {}, chains: map[nearKey][]*request{}}
-	m.search = search{machine: m, configured: endpoints, due: never, asked: map[*link]bool{},
+	m.search = search{machine: m, configured: endpoints, due: never, begunAt: -never, asked: map[*link]bool{},
 		causes: map[string]string{}, mismatched: map[string]bool{}}
 	return m
 }
@@ -335,7 +347,7 @@ func newMachine(endpoints []string, timeout int64) *machine {
 
 // ask takes a new request. flush sends it.
 func (m *machine) ask(r *request, now int64) {
-	m.now = now
+	m.now, r.askedAt = now, now
 	if r.deadline == 0 {
 		r.deadline = now + max(m.timeout, r.minTimeout) + r.wait
 	}

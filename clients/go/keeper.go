@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// keepTimeoutMin gives a request the time to move to another member, which it does after 500 ms without a reply.
-	keepTimeoutMin = 2 * time.Second
+	// keepTimeoutMin lets a request outlast two searches for another member; see checkRenewal.
+	keepTimeoutMin = 2500 * time.Millisecond
 	keepCloseWait  = 2 * time.Second
 	keepPauseMax   = time.Second
 )

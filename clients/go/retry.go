@@ -360,7 +360,7 @@ func (m *machine) look() {
 			m.giveUp(r)
 			continue
 		}
-		due := r.deadline
+		due := min(r.deadline, m.search.checkRenewal(r))
 		if r.state == flying {
 			late := r.sentAt + int64(silence)<<min(r.losses, 3)
 			if r.poll {

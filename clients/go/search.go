@@ -17,6 +17,7 @@ import (
 const (
 	searchPause = 250 // For an answer; doubled with each cycle, up to eight times
 	searchGroup = 3
+	renewalWait = 1000 // An unanswered renewal starts a search after this long
 )
 
 type found struct {
@@ -31,6 +32,7 @@ type search struct {
 	active     bool
 	silent     bool // The router does not answer, or there is none. Else it answers, but serves nothing
 	due        int64
+	begunAt    int64 // When the last search began although the router was answering
 	asked      map[*link]bool
 	left       []string // Of this cycle
 	cycle      int
@@ -50,6 +52,9 @@ func (s *search) begin(silent bool) {
 	s.active, s.cycle, s.barren, s.ours, s.spare, s.foreign = true, 0, 0, false, nil, nil
 	s.left = s.candidates()
 	s.due = s.machine.now
+	if !silent {
+		s.begunAt = s.machine.now
+	}
 }
 
 func (s *search) end() {
@@ -191,6 +196,19 @@ func (s *search) refused() {
 		m.refusedFor = min(m.refusedFor*2, 8000)
 		s.begin(false)
 	}
+}
+
+// checkRenewal starts a search each second while a renewal has no result, and returns when to check again. A router that
+// is cut off from the other members still answers probes, so the other rules may notice only after the lease has ended.
+func (s *search) checkRenewal(r *request) int64 {
+	if !r.isRenewal {
+		return never
+	}
+	if due := max(r.askedAt, s.begunAt) + renewalWait; due > s.machine.now {
+		return due
+	}
+	s.begin(false)
+	return s.machine.now + searchPause
 }
 
 // failed: a connection could not be made, or has ended.

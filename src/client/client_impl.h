@@ -109,6 +109,7 @@ struct client_request {
     uint32_t index;      // In its batch
     uint64_t sent_at;    // While SENT: when it was sent
     uint64_t wait_until; // LOCK: time until which it is retried if the queue is full
+    uint64_t renewal_at; // When it was made, if it renews a kept entry, a lock or a job; else 0
     uint16_t slot;       // SLOT_NONE: chosen by the router
     uint16_t guard;      // Number of the session under which it was sent; 0: none
     uint8_t op, kind;

@@ -9,7 +9,7 @@
 #define S_TTL_MS 10000u
 #define S_TTL_MIN_MS 100u
 #define S_TTL_MAX_MS 3600000u
-#define S_TIMEOUT_MIN_MS 1000u // The client needs this long to find another member
+#define S_TIMEOUT_MIN_MS 2500u // A renewal must outlast two searches for another member
 #define S_TICKS 30u            // Renewals are aligned to this many points in a TTL, so that they form batches
 
 static bool

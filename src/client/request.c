@@ -265,6 +265,15 @@ s_classify_transaction (const record_t *record, client_request_t *item)
     item->writes = item->guarded;
 }
 
+static bool
+s_is_renewal (const record_t *record)
+{
+    const options_t *options = record->options;
+    return record->op == OP_RENEW || record->op == OP_LEASE
+           || (record->op == OP_KEEP && options && (options->given & OPT_owner))
+           || (record->op == OP_ACK && options && (options->given & OPT_px));
+}
+
 static __attribute__ ((noinline)) void
 s_classify (const zgrid_client_t *client, const record_t *record, client_request_t *item)
 {
@@ -278,6 +287,7 @@ s_classify (const zgrid_client_t *client, const record_t *record, client_request
     item->waits = item_is_long_poll (item) || (record->op == OP_LOCK && wait);
     if (item->waits)
         item->wait_until = wait_clock () + wait;
+    item->renewal_at = s_is_renewal (record) ? wait_clock () : 0;
     item->guarded = item->writes && item->slot != SLOT_NONE && !item->routed;
     item->in_run = record->key && !item->routed && op_keeps_order (record->op);
     if (record->op == OP_TRANSACT || record->op == OP_EXEC || record->op == OP_RENAME

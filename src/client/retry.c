@@ -386,8 +386,20 @@ s_handle_rejections (zgrid_client_t *client)
         client->cause_status = ZGRID_CLUSTER_MISMATCH;
         retry_recall (client, connection, true);
         connection_silent (client, connection);
-        if (at == 0)
+        if (at == 0) {
             scout_begin (client, true);
+            session_stop_waiting (client);
+        }
+    }
+}
+
+static void
+s_check_renewals (zgrid_client_t *client, uint64_t now)
+{
+    for (size_t at = 0; at < client->pending.size; at++) {
+        const client_request_t *item = s_pending (client, at);
+        uint64_t look = item ? scout_check_renewal (client, item, now) : TIME_NEVER;
+        client->look_at = look < client->look_at ? look : client->look_at;
     }
 }
 
@@ -401,6 +413,7 @@ retry_look (zgrid_client_t *client, uint64_t now)
     s_handle_rejections (client);
     if (s_find_silent (client, now))
         scout_begin (client, true);
+    s_check_renewals (client, now);
     s_resend (client, now);
     retry_due (client, now);
 }

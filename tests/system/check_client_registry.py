@@ -213,4 +213,5 @@ def scenario():
         check_partial_outage(site, peer, clients)
 
 
-main("kept entries and followed tables in trouble", scenario, 240)
+if __name__ == "__main__":
+    main("kept entries and followed tables in trouble", scenario, 240)

@@ -123,7 +123,7 @@ class Machine {
 
   //  Takes a new request. flush sends it.
   ask(request, now) {
-    this.now = now;
+    this.now = request.askedAt = now;
     request.deadline = now + (request.timeout || this.timeout) + (request.kind >= WAITS ? request.record[4].wait ?? 0 : 0);
     this.lookAt = Math.min(this.lookAt, request.deadline);
     request.data = encodeRecord(this.lastId + 1, request.record); // Throws for a value that the protocol does not have
@@ -635,7 +635,7 @@ class Machine {
         this.giveUp(request);
         continue;
       }
-      let due = request.deadline;
+      let due = Math.min(request.deadline, this.search.checkRenewal(request));
       if (request.state === FLYING) {
         let late = request.silentUntil + SILENCE * 2 ** Math.min(request.losses, 3);
         if (late <= this.now) late = this.overdue(request);

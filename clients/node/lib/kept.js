@@ -14,6 +14,7 @@ const { slotOf } = require('./wire.js');
 
 const [TTL_MIN, TTL_MAX] = [0.1, 3600]; // Seconds
 const TIMEOUT_MIN = 1000; // Milliseconds. A shorter request would end before the client notices that a member is silent.
+const RENEW_TIMEOUT_MIN = 2500; // A renewal must outlast two searches for another member.
 const FULL_PAUSE = 1000; // The most milliseconds between two attempts while the servers are out of memory
 
 const isRetried = (fault) => isTransient(fault) || fault instanceof Maybe || fault instanceof Full;
@@ -85,7 +86,7 @@ class KeptEntry {
     request.givesBack = op === 'UNKEEP';
     if (op !== 'RENEW') map.grid.near.forget(map.name, this.#key);
     if (op === 'KEEP') return map.run(request);
-    request.setTimeout(this.#briefTimeout);
+    request.setTimeout(Math.max(this.#briefTimeout, op === 'RENEW' ? RENEW_TIMEOUT_MIN : 0));
     return map.grid.run(request);
   }
 

@@ -21,7 +21,7 @@ class Request {
     this.guard = null; // The session that it was sent under
     this.timeout = 0; // Milliseconds, or 0 for the client's timeout
     this.deadline = Infinity;
-    this.sentAt = 0;
+    this.askedAt = this.sentAt = 0;
     this.losses = this.moves = this.refusals = 0;
     this.doubt = false; // An attempt without an answer may have been executed
     this.forsaken = false; // A LOCK or TAKE that nobody waits for any more
@@ -81,6 +81,12 @@ class Request {
 
   get writes() {
     return this.kind > READ && this.kind < POLLS;
+  }
+
+  //  Whether it extends the life of a kept entry, a lock or a job.
+  get isRenewal() {
+    const [op, , , , options] = this.record;
+    return op === 'RENEW' || op === 'LEASE' || Boolean(op === 'KEEP' ? options?.owner : op === 'ACK' && options?.px);
   }
 
   //  Until then, a missing reply is expected.

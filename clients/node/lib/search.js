@@ -11,6 +11,7 @@ const { REFUSED } = require('./wire.js');
 
 const PAUSE = 250; // For an answer; doubled with each cycle, up to eight times
 const GROUP = 3;
+const RENEWAL_WAIT = 1000; // An unanswered renewal starts a search after this long.
 
 class Search {
   constructor(machine, configured) {
@@ -19,6 +20,7 @@ class Search {
     this.routers = []; // Learned
     this.active = this.silent = false;
     this.due = Infinity;
+    this.begunAt = -Infinity; // When the last search began although the router was answering
     this.cluster = null;
     this.asked = new Set();
     this.left = []; // Of this cycle
@@ -37,6 +39,7 @@ class Search {
     Object.assign(this, { active: true, cycle: 0, barren: 0, ours: false, spare: null, foreign: null });
     this.left = this.candidates();
     this.due = this.machine.now;
+    if (!silent) this.begunAt = this.machine.now;
   }
 
   end() {
@@ -127,6 +130,16 @@ class Search {
       machine.refusedFor = Math.min(machine.refusedFor * 2, 8000);
       this.begin(false);
     }
+  }
+
+  //  Starts a search each second while a renewal has no result, and returns when to check again. A router that is cut off
+  //  from the other members still answers probes, so the other rules may notice only after the lease has ended.
+  checkRenewal(request) {
+    if (!request.isRenewal) return Infinity;
+    const due = Math.max(request.askedAt, this.begunAt) + RENEWAL_WAIT;
+    if (due > this.machine.now) return due;
+    this.begin(false);
+    return this.machine.now + PAUSE;
   }
 
   //  A connection could not be made, or has ended.

@@ -21,7 +21,7 @@ const READY = Buffer.concat([new Frames().begin().subarray(0, 64), Buffer.from('
 //  Each scenario also runs with a clock and request IDs that start just below 2^31 and 2^32.
 const STARTS = [0, 2 ** 31 - 7, 2 ** 32 - 7];
 const KINDS = { LOCK: WAITS, CHANGES: POLLS, WAIT: POLLS, PUBLISH: UNGUARDED, DESTROY: UNGUARDED, GET: READ, QUERY: READ,
-  JOBS: READ, PING: READ, SIZE: READ };
+  JOBS: READ, PING: READ, SIZE: READ, RENEW: READ };
 
 //  As JSON has it.
 function plain(value) {

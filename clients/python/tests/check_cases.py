@@ -19,7 +19,7 @@ from zgrid._topics import Topics  # noqa: E402
 READY = (b"\xff" + bytes(7) + b"\x01\x7f\x03\x00NULL").ljust(64, b"\0") + b"\x04\x06\x05READY"
 #  Each scenario also runs with a clock and request IDs that start just below 2^31 and 2^32.
 STARTS = (0, 2**31 - 7, 2**32 - 7)
-KINDS = {"LOCK": _core.WAITS, "CHANGES": _core.POLLS, "WAIT": _core.POLLS,
+KINDS = {"LOCK": _core.WAITS, "CHANGES": _core.POLLS, "WAIT": _core.POLLS, "RENEW": _core.READ,
          "PUBLISH": _core.UNGUARDED, "DESTROY": _core.UNGUARDED}
 
 

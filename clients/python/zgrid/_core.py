@@ -85,7 +85,7 @@ class Machine:
 
     def ask(self, call: Call, now: float) -> None:
         """Takes new requests. flush sends them."""
-        self.now = now
+        self.now = call.asked_at = now
         call.deadline = now + (call.requests[0].timeout or self.timeout)
         self.look_at = min(self.look_at, call.deadline, call.requests[0].limit)
         number, pack, opened, read_gate = self.last_id, self.pack, self.open, self.read_gate
@@ -149,7 +149,7 @@ class Machine:
 
     def adopt(self, call: Call, now: float) -> None:
         """The request of ask_one goes on as any other."""
-        call.deadline = now + self.timeout
+        call.asked_at, call.deadline = now, now + self.timeout
         self.look_at = min(self.look_at, now + SILENCE, call.deadline)
         for request in call.requests:
             request.call = call
@@ -755,7 +755,7 @@ class Machine:
                 if late <= self.now:
                     late = self._overdue(request)
                 due = min(due, late, self._check_router() if request.kind == WAITS else NEVER)
-            self.look_at = min(self.look_at, due)
+            self.look_at = min(self.look_at, due, self.search.check_renewal(request))
 
     def _check_router(self) -> float:
         """Returns when to do so again."""

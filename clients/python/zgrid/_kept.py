@@ -27,6 +27,7 @@ from .codecs import encode
 
 DOWN, UP, REPLACED, CLOSED = "down", "up", "replaced", "closed"
 TTL_MAX = 3600.0         # Seconds
+RENEW_TIMEOUT_MIN = 2.5  # Seconds, so that a renewal outlasts two searches for another member
 CLOSE_TIME = 2.0         # Seconds that each step of closing may take, because the entry lapses anyway
 FULL_PAUSE = 1.0         # The longest pause in seconds before a value is offered to a full server again
 BATCHES_MAX = 4          # With this many batches in flight, further requests are gathered instead of sent immediately.
@@ -165,8 +166,7 @@ class KeptState(Background):
         timeout, is_new = self.runtime.timeout, self._has_new_value(now)
         if self.stored and not (is_new or self.must_restore):
             request = self._request("RENEW", self.token)
-            #  The client tries another member after half a second of silence, so a renewal gets at least a whole one.
-            timeout = min(timeout, math.ceil(INTERVAL * self.ttl))
+            timeout = max(RENEW_TIMEOUT_MIN, min(timeout, math.ceil(INTERVAL * self.ttl)))
         else:
             self.sent = self.wanted if is_new or not self.stored else self.stored
             owner = {} if self.token is None else {"owner": self.token}

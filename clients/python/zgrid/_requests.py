@@ -19,10 +19,11 @@ UNORDERED_LANE = -3  # Unordered requests wait here for their retries, so that t
 class Call:
     """Requests that one caller waits for together."""
 
-    __slots__ = ("requests", "left", "waiter", "deadline")
+    __slots__ = ("requests", "left", "waiter", "asked_at", "deadline")
 
     def __init__(self, requests: Sequence["Request"], waiter: Any = None) -> None:
-        self.requests, self.left, self.waiter, self.deadline = requests, len(requests), waiter, NEVER
+        self.requests, self.left, self.waiter = requests, len(requests), waiter
+        self.asked_at = self.deadline = NEVER
 
 
 class Request:
@@ -108,6 +109,12 @@ class Request:
     @property
     def acquires(self) -> bool:
         return self.record[0] in ("LOCK", "TAKE")
+
+    @property
+    def is_renewal(self) -> bool:
+        """Whether it extends the life of a kept entry, a lock or a job."""
+        op, options = self.record[0], len(self.record) > 4 and self.record[4] or ()
+        return op in ("RENEW", "LEASE") or (op == "KEEP" and "owner" in options) or (op == "ACK" and "px" in options)
 
     @property
     def ends_on_close(self) -> bool:

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 NEVER = float("inf")
 PAUSE = 0.25   # For an answer; doubled with each cycle, up to eight times
 GROUP = 3
+RENEWAL_WAIT = 1.0  # An unanswered renewal starts a search after this long
 
 
 class Search:
@@ -27,6 +28,7 @@ class Search:
         self.routers: List[str] = []      # Learned
         self.active = self.silent = False
         self.due = NEVER
+        self.begun_at = -NEVER            # When the last search began although the router was answering
         self.cluster: Optional[str] = None
         self.asked: Set[Optional["Link"]] = set()
         self.left: List[str] = []         # Of this cycle
@@ -43,6 +45,8 @@ class Search:
             self.active, self.cycle, self.barren, self.ours = True, 0, 0, False
             self.left, self.spare, self.foreign = self._candidates(), None, None
             self.due = self.machine.now
+            if not silent:
+                self.begun_at = self.machine.now
 
     def end(self) -> None:
         self.active = self.silent = False
@@ -134,6 +138,17 @@ class Search:
         elif self.machine.now - machine.refused_from >= machine.refused_for:
             machine.refused_from, machine.refused_for = self.machine.now, min(machine.refused_for * 2, 8.0)
             self.begin(False)
+
+    def check_renewal(self, request: "Request") -> float:
+        """Starts a search each second while a renewal has no result, and returns when to check again. A router that is cut
+        off from the other members still answers probes, so the other rules may notice only after the lease has ended."""
+        if not (request.call and request.is_renewal):
+            return NEVER
+        due = max(request.call.asked_at, self.begun_at) + RENEWAL_WAIT
+        if due > self.machine.now:
+            return due
+        self.begin(False)
+        return self.machine.now + PAUSE
 
     def failed(self, link: "Link", why: str) -> None:
         """A connection could not be made, or has ended."""

@@ -31,6 +31,7 @@ public final class KeptEntry<V> implements AutoCloseable {
     }
 
     static final Duration DEFAULT_TTL = Duration.ofSeconds(10);
+    private static final long TIMEOUT_MIN = 2500; // A renewal must outlast two searches for another member
     private static final long FULL_PAUSE = 1000; // The longest pause after NOMEM, in milliseconds
 
     private final Grid grid;
@@ -138,6 +139,7 @@ public final class KeptEntry<V> implements AutoCloseable {
         int slot = Wire.slotOf(key);
         Request request = data == null ? new Request(Kind.READ, slot, "RENEW", map, key, token)
             : new Request(Kind.WRITE, slot, "KEEP", map, key, data, Pack.options("px", ttl, "owner", token));
+        request.timeout = Math.max(grid.sockets.machine.timeout, TIMEOUT_MIN);
         long sent = Sockets.now();
         send(request, () -> onReply(request, data, sent));
     }

@@ -111,6 +111,7 @@ final class Machine {
             finish(request, Status.CLOSED);
             return;
         }
+        request.askedAt = now;
         request.deadline = Math.min(request.notAfter,
             now + (request.timeout > 0 ? request.timeout : timeout) + request.patience());
         lookAt = Math.min(lookAt, request.deadline);
@@ -679,7 +680,7 @@ final class Machine {
                 giveUp(request);
                 continue;
             }
-            long due = request.deadline;
+            long due = Math.min(request.deadline, search.checkRenewal(request));
             if (request.state == State.FLYING) {
                 long late = request.sentAt + ((long) SILENCE << Math.min(request.losses, 3));
                 if (request.poll) late += request.patience();

@@ -45,6 +45,7 @@ final class Request {
     State state = State.QUEUED;
     Link link;
     Session guard; // That it was sent under
+    long askedAt;
     long deadline = Machine.NEVER;
     long sentAt;
     int losses;
@@ -103,6 +104,14 @@ final class Request {
 
     boolean isTransaction() {
         return "TRANSACT".equals(record[0]);
+    }
+
+    /** Whether it extends the life of a kept entry, a lock or a job. */
+    boolean isRenewal() {
+        Object op = record[0];
+        Map<?, ?> options = record.length > 4 && record[4] instanceof Map<?, ?> given ? given : Map.of();
+        return "RENEW".equals(op) || "LEASE".equals(op) || "KEEP".equals(op) && options.containsKey("owner")
+            || "ACK".equals(op) && options.containsKey("px");
     }
 
     /** Whether the server may hold it. Such a request travels alone, and is outside the window. */

@@ -21,6 +21,7 @@ import java.util.Set;
 final class Search {
     private static final int PAUSE = 250; // For an answer; doubled with each cycle, up to eight times
     private static final int GROUP = 3;
+    private static final int RENEWAL_WAIT = 1000; // An unanswered renewal starts a search after this long
 
     /** A server that has answered. */
     private record Found(Link link, Map<?, ?> hello) {
@@ -37,6 +38,7 @@ final class Search {
     private final List<String> configured;
     private List<String> routers = List.of(); // Learned
     private boolean silent;
+    private long begunAt = -Machine.NEVER; // When the last search began although the router was answering
     private Object cluster;
     private List<String> left = new ArrayList<>(); // Of this cycle
     private int cycle;
@@ -66,6 +68,7 @@ final class Search {
         spare = foreign = null;
         left = candidates();
         due = machine.now;
+        if (!now) begunAt = machine.now;
     }
 
     private void end() {
@@ -164,6 +167,18 @@ final class Search {
             machine.refusedFor = Math.min(machine.refusedFor * 2, 8000);
             begin(false);
         }
+    }
+
+    /**
+     * Starts a search each second while a renewal has no result, and returns when to check again. A router that is cut
+     * off from the other members still answers probes, so the other rules may notice only after the lease has ended.
+     */
+    long checkRenewal(Request request) {
+        if (!request.isRenewal()) return Machine.NEVER;
+        long at = Math.max(request.askedAt, begunAt) + RENEWAL_WAIT;
+        if (at > machine.now) return at;
+        begin(false);
+        return machine.now + PAUSE;
     }
 
     /** A connection could not be made, or has ended. */

@@ -143,7 +143,7 @@ public final class CasesTest {
         return switch (op) {
             case "LOCK" -> Kind.WAITS;
             case "PUBLISH", "DESTROY" -> Kind.UNGUARDED;
-            case "GET", "PING", "SIZE", "QUERY", "JOBS" -> Kind.READ;
+            case "GET", "PING", "SIZE", "QUERY", "JOBS", "RENEW" -> Kind.READ;
             default -> Kind.WRITE;
         };
     }
