@@ -389,7 +389,7 @@ struct zgrid_client {
     uint16_t guard;                         // Number of the present session; 0: none
     uint16_t guard_apart;                   // The same of the session for LOCK
     uint16_t guard_last;                    // The last number used
-    bool awaits_session;  // After a fork or a long pause, writes wait in their lanes for a HELLO reply
+    bool awaits_session;  // The session may be invalid, so writes wait in their lanes for a HELLO reply
     bool asked_apart;     // A LOCK has waited for that session
     size_t abandoned;     // Abandoned locks that may still be granted
     char **inner_ends;    // Client of an embedded node: pairs of public and inproc endpoint, then NULL

@@ -111,9 +111,18 @@ session_find (const zgrid_client_t *client, uint16_t number)
     return number ? &client->guards[number % CLIENT_GUARDS] : NULL;
 }
 
-//  A server has forgotten the session, or may have.
+//  A server has forgotten the session, or may have. If it is a current one, writes wait for the next HELLO.
 void
     session_expired (zgrid_client_t *client, uint16_t number);
+
+//  Makes writes wait for the next HELLO if all connections have ended. A write that is handed to a closed
+//  connection counts as sent, so it would end with MAYBE if the outage lasts or another cluster takes over.
+void
+    session_check_connections (zgrid_client_t *client);
+
+//  Ends such a wait because another cluster has answered, so that requests can fail with CLUSTER_MISMATCH.
+void
+    session_stop_waiting (zgrid_client_t *client);
 
 //  Returns the current time. After a long pause, it also makes writes wait for a new session: the old one
 //  may have expired, and a write that was first sent on a dead connection could then only end with MAYBE.

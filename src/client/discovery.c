@@ -480,6 +480,7 @@ learn_hello (zgrid_client_t *client, connection_t *connection, bytes_t tree)
         return;
     if (!hello_ours (client, &hello, connection)) {
         scout_begin (client, true);
+        session_stop_waiting (client);
         return;
     }
     if (client->awaits_hello) {

@@ -390,6 +390,8 @@ reply_receive (zgrid_client_t *client, connection_t *connection, int wait_ms)
         client->look_at = 0;
     if (client->on_state && stream != connection->received_on && connection == client->connections[0])
         learn_soon (client);
+    if (stream != connection->received_on)
+        session_check_connections (client);
     if (client->cached)
         near_cache_received (client, connection);
     if (!received)
@@ -520,7 +522,7 @@ s_may_park (const zgrid_client_t *client, const client_request_t *item)
 
 //  Handles BUSY, TRYAGAIN, UNAVAILABLE, MAYBE.
 static int
-s_wait (zgrid_client_t *client, client_request_t *item, unsigned status, const meta_t *meta)
+s_wait (zgrid_client_t *client, client_request_t *item, unsigned status, const meta_t *meta, bool was_parked)
 {
     uint64_t pause = status == ZGRID_UNAVAILABLE ? s_pause (item, 8, CLIENT_ABSENCE_MS)
                                                  : s_pause (item, 1, CLIENT_BACKOFF_MS);
@@ -530,12 +532,17 @@ s_wait (zgrid_client_t *client, client_request_t *item, unsigned status, const m
         uint64_t left = s_patience (item);
         pause = pause < left ? pause : left;
     }
+    if (item->parks) {
+        //  An endpoint that ignores the option repeats its offer at once, which must not cause a busy loop.
+        uint64_t passed = wait_clock () - item->sent_at;
+        pause = was_parked && passed < pause ? pause - passed : 0;
+    }
     if (status == ZGRID_UNAVAILABLE || status == ZGRID_MAYBE)
         learn_soon (client);
     if (status != ZGRID_BUSY)
         scout_refused (client);
     client->counters.retried++;
-    retry_later (client, item, item->parks ? 0 : pause);
+    retry_later (client, item, pause);
     return S_AGAIN;
 }
 
@@ -550,10 +557,8 @@ refuse_receive (zgrid_client_t *client, client_request_t *item, const reply_t *r
     if (!meta_decode (reply->meta, &meta))
         return ZGRID_WRONGTYPE;
     item->sends = 0;
-    //  An endpoint that ignores the option repeats its offer immediately, which must not cause a busy loop.
-    bool was_ignored = item->parks && wait_clock () <= item->sent_at + 1;
-    item->parks = status == ZGRID_TRYAGAIN && meta.given & META_park && !was_ignored
-                  && s_may_park (client, item);
+    bool was_parked = item->parks;
+    item->parks = status == ZGRID_TRYAGAIN && meta.given & META_park && s_may_park (client, item);
     switch (status) {
         case ZGRID_TIMEOUT:
             return item->doubt ? ZGRID_MAYBE : ZGRID_TIMEOUT;
@@ -561,7 +566,7 @@ refuse_receive (zgrid_client_t *client, client_request_t *item, const reply_t *r
             if (node || !retry_safe (client, item))
                 return ZGRID_MAYBE;
             item->doubt = item->writes;
-            return s_wait (client, item, status, &meta);
+            return s_wait (client, item, status, &meta, was_parked);
         case ZGRID_SESSION_EXPIRED:
         case ZGRID_STALE_REQUEST:
             if (!item->guard)
@@ -586,5 +591,6 @@ refuse_receive (zgrid_client_t *client, client_request_t *item, const reply_t *r
     }
     item->refused = (uint8_t) status;
     s_note (client, status, &meta);
-    return status == ZGRID_MOVED ? s_move (client, item, &meta) : s_wait (client, item, status, &meta);
+    return status == ZGRID_MOVED ? s_move (client, item, &meta)
+                                 : s_wait (client, item, status, &meta, was_parked);
 }

@@ -95,10 +95,41 @@ session_accept (zgrid_client_t *client, const hello_t *hello)
         learn_soon (client);
 }
 
+//  Makes writes wait for the next HELLO, unless that would come from another cluster.
+static void
+s_await_hello (zgrid_client_t *client)
+{
+    const connection_t *router = client->connections[0];
+    if (router->state != CONNECTION_FOREIGN && !connection_rejected (router))
+        client->awaits_session = true;
+}
+
+void
+session_stop_waiting (zgrid_client_t *client)
+{
+    if (client->guard)
+        client->awaits_session = false;
+}
+
 void
 session_expired (zgrid_client_t *client, uint16_t number)
 {
     s_slot (client, number)->expired = true;
+    //  No write can succeed in this session, but one that gets no reply would end with MAYBE.
+    if (number == client->guard || number == client->guard_apart)
+        s_await_hello (client);
+}
+
+void
+session_check_connections (zgrid_client_t *client)
+{
+    for (size_t at = 0; at < client->connection_count; at++) {
+        const stream_t *stream = client->connections[at]->stream;
+        if (!stream || stream_is_open (stream))
+            return;
+    }
+    if (client->guard && stream_last_open (client->connections[0]->stream))
+        s_await_hello (client);
 }
 
 void

@@ -27,7 +27,6 @@ LAG_MS = 1000         # How much longer the C client may take to open a connecti
 WRITES = "PUT", "INCR", "LOCK", "UNLOCK", "TAKE", "ACK", "UPDATE", "RENAME", "TRANSACT", "KEEP", "LEASE"
 NO_CANCEL = "destroying a future in C does not withdraw its write"
 NO_DISCOVERY = "it is only about finding a server"
-OLD_SESSION = "the C client uses its old session until it has a new one, and the scenario has no refusal for that"
 SKIPPED = {
     "cancelling a parked write releases the requests behind it": NO_CANCEL,
     "what the program gives up before it is sent never is; a write in flight may have been executed": NO_CANCEL,
@@ -35,17 +34,12 @@ SKIPPED = {
     "a TRANSACT that is cancelled while it is held is never sent, and the next one still waits for its turn": NO_CANCEL,
     "reads do not go back in time: one without `track` that finds a newer value, or no entry any more, ends the copy":
         "a C client with a near cache tracks every read",
-    "a silent server counts as disconnected after one round of the search has found nobody":
-        "the C client waits for HELLO to time out, which takes 2 s",
-    "DESTROY and RENAME change more than one key": "the C client sends RENAME to the router, after earlier reads have ended",
     "a write that is given up may have happened, too": NO_CANCEL,
     "a distant server: connecting may take the whole timeout, and HELLO is sent once": NO_DISCOVERY,
     "a connection attempt ends with the timeout, and the next one begins": NO_DISCOVERY,
-    "an offer to park that is repeated immediately causes no busy loop":
-        "the C client polls after such an offer instead of parking",
-    "an expired session: nothing has happened, so the write is a new request under a new session": OLD_SESSION,
-    "the only server was started anew: what was in flight is in doubt, the rest is sent under the new session": OLD_SESSION,
 }
+SILENT_SERVER = "a silent server counts as disconnected after one round of the search has found nobody"
+RENAME = "DESTROY and RENAME change more than one key"
 #  In these scenarios, the C client may send a request later or more often, but must still send it and get the same results.
 RELAXED = {
     "a read parks with its own options, but not near its deadline": "it limits a server's pause to one second",
@@ -57,7 +51,19 @@ RELAXED = {
         "it doubles the time between two resends",
     "no request waits for an owner whose connection attempt still goes on": "it tries a silent owner again after 2 s",
     "a distant owner is used once its connection is open": "a new connection still delivers the read that was queued for it",
+    SILENT_SERVER: "it resends its request to a silent server",
+    RENAME: "RENAME waits for earlier reads of its keys",
 }
+#  The C client reports a silent server as disconnected when its next HELLO times out, which is this many milliseconds later.
+STATE_LAG_MS = {SILENT_SERVER: 2500}
+#  The C client does not cache the reads of these keys, because it discards its copies as soon as a RENAME is made.
+UNCACHED = {RENAME: ["l"]}
+#  The C client avoids a storage endpoint that has rejected its session, so it sends the retry to the router.
+DETOURS = {"an expired session: nothing has happened, so the write is a new request under a new session": {"$a2": "tcp://a:3320"}}
+#  The C client sends HELLO again after it has adopted a cluster or has had no reply, so the server repeats these replies.
+REPEATED = {"the only server was started anew: what was in flight is in doubt, the rest is sent under the new session": "$s2",
+            SILENT_SERVER: "$s3"}
+REPETITIONS = 4
 #  The C client also probes its router during a long poll. The servers answer this many probes that a scenario does not list.
 PROBES = {"a waiting CHANGES is alone in its message, has no session, and does not hold back the ack": 4}
 
@@ -102,6 +108,8 @@ class Player:
         self.keys = {step["record"][2] for step in steps if step.get("record", [])[4:] == [{"track": True}]}
         self.due, self.state, self.has_cache = -1, None, False
         self.is_relaxed, self.is_lagging, self.probes = name in RELAXED, False, PROBES.get(name, 0)
+        self.state_lag, self.uncached = STATE_LAG_MS.get(name, 0), UNCACHED.get(name, ())
+        self.detours, self.repeated = DETOURS.get(name, {}), REPEATED.get(name)
         self.owed = []         # In a relaxed scenario: the expected requests that have not been sent yet
         self.settled = set()   # The IDs of answered requests and of long polls, which must not hold back the ack
         self.early_steps = []  # None once the client has connected
@@ -169,11 +177,12 @@ class Player:
         self.command("ask", step["ask"], step.get("timeout", 0), zgp.pack([1, *self.real(step["record"])]).hex())
 
     def reply(self, step):
-        server, records = self.server(step["reply"]), []
+        server, records = self.server(self.detours.get(step["records"][0][0], step["reply"])), []
         self.await_owed({record[0] for record in step["records"]})
         for name, *rest in self.real(step["records"]):
             if name in self.discovery:
-                server.answer_next(self.discovery[name], rest)
+                for _ in range(REPETITIONS if name == self.repeated else 1):
+                    server.answer_next(self.discovery[name], rest)
             else:
                 records.append([self.ids.get(name, name), *rest])
         self.pump()
@@ -202,11 +211,13 @@ class Player:
         check(self.match(wanted, found), "%s:\n    wanted %s\n    found  %s" % (what, wanted, found))
 
     def is_same(self, wanted, found):
-        """The C client's ack may be lower, because it also waits for reads."""
+        """The C client's ack may be lower, because it also waits for reads, and higher if the request is sent later."""
         known = dict(self.ids)
         if self.match(list(wanted[:3]), list(found[:3])):
             ack = self.ids.get(wanted.ack)
             if found.ack == ack or (found.ack < ack and found.ack not in self.settled):
+                return True
+            if self.is_relaxed and ack < found.ack <= found.record[0] and self.settled.issuperset(range(ack, found.ack)):
                 return True
         self.ids = known
         return False
@@ -226,7 +237,8 @@ class Player:
         self.settled.update(request.record[0] for request in found if request.record[1] in ("CHANGES", "WAIT"))
 
     def expect(self, wanted):
-        requests = requests_in(wanted.get("send", []))
+        requests = [request._replace(endpoint=self.detours.get(request.record[0], request.endpoint))
+                    for request in requests_in(wanted.get("send", []))]
         results = [[name, status, printed(value)] for name, status, value in wanted.get("done", []) if name not in self.cancelled]
         self.wait(LAG_MS * self.is_lagging, lambda: len(requests_in(self.sent)) >= len(requests)
                   and len(self.done) >= len(results) and wanted.get("state") in (None, self.state))
@@ -238,9 +250,10 @@ class Player:
             self.expect_requests(requests)
         self.compare("done", results, self.done)
         if "state" in wanted:
+            self.wait(self.state_lag, lambda: self.state == wanted["state"])
             self.compare("state", wanted["state"], self.state)
         if "copies" in wanted:
-            self.compare("copies", {key: [printed(value)] for key, value in wanted["copies"].items()},
+            self.compare("copies", {key: [printed(value)] for key, value in wanted["copies"].items() if key not in self.uncached},
                          {key: found for key in self.keys if (found := self.command("copy", key))})
         self.sent, self.done = [], []
 
@@ -296,7 +309,7 @@ def main():
     with open(os.path.join(SOURCE, "clients", "cases.json"), encoding="utf-8") as file:
         cases = json.load(file)
     scenarios = {one["name"]: one for group in ("scenarios", "feature_scenarios", "queue_scenarios") for one in cases[group]}
-    unknown = {*SKIPPED, *RELAXED, *PROBES} - scenarios.keys()
+    unknown = {*SKIPPED, *RELAXED, *PROBES, *DETOURS, *REPEATED} - scenarios.keys()
     check(not unknown, "these scenarios do not exist: %s" % unknown)
     failures = 0
     for name, scenario in scenarios.items():
