@@ -52,12 +52,6 @@ bool
 void
     scout_refused (zgrid_client_t *client);
 
-//  Starts a search each second while a renewal has no result, and returns when to check again. A router that
-//  is cut off from the other members still answers probes, so the other rules may notice only after the lease
-//  has ended.
-uint64_t
-    scout_check_renewal (zgrid_client_t *client, const client_request_t *item, uint64_t now);
-
 //  A candidate has answered or refused.
 void
     scout_answered (zgrid_client_t *client, const client_request_t *item, int status, bytes_t tree);

@@ -547,7 +547,6 @@ learn_from (zgrid_client_t *client, connection_t *other)
 #define S_NAME_MAX 256
 #define S_REFUSED_MS 1000u // After refusals for so long the client looks for a better router
 #define S_GAP_MS 1500u     // Refusals before such a gap do not count
-#define S_RENEWAL_MS 1000u // An unanswered renewal starts a search after this long
 #define S_DOUBLINGS 3u
 #define S_BARREN 2 // Cycles without an answer of the cluster, after which it is gone: another cluster has…
 #define S_BARREN_SILENT 16 // …the router's endpoint; otherwise the router may just be slow
@@ -734,20 +733,6 @@ scout_refused (zgrid_client_t *client)
     self->refused_from = now;
     self->doublings += self->doublings < S_DOUBLINGS;
     scout_begin (client, false);
-}
-
-uint64_t
-scout_check_renewal (zgrid_client_t *client, const client_request_t *item, uint64_t now)
-{
-    const scouting_t *self = &client->scouting;
-    if (!item->renewal_at)
-        return TIME_NEVER;
-    //  A search for a silent router does not count, because it ends as soon as that router answers.
-    uint64_t since = !self->silent && self->begun > item->renewal_at ? self->begun : item->renewal_at;
-    if (now < since + S_RENEWAL_MS)
-        return since + S_RENEWAL_MS;
-    scout_begin (client, false);
-    return now + CLIENT_SILENCE_LEARN_MS;
 }
 
 //  The newest view known.

@@ -4,7 +4,8 @@
 #include "client_impl.h"
 #include "wire/slot.h"
 
-#define S_PROBES 64 // Most records resent at once to an endpoint that is silent
+#define S_PROBES 64        // Most records resent at once to an endpoint that is silent
+#define S_RENEWAL_MS 1000u // An unanswered renewal starts a search after this long
 
 static retry_queue_t *
 s_lane (zgrid_client_t *client, uint16_t slot)
@@ -393,12 +394,22 @@ s_handle_rejections (zgrid_client_t *client)
     }
 }
 
+//  Starts a search each second while a renewal has no result. A router that is cut off from the other members
+//  still answers probes, so the other rules may notice only after the lease has ended.
 static void
 s_check_renewals (zgrid_client_t *client, uint64_t now)
 {
+    //  A search for a silent router does not count, because it ends as soon as that router answers.
+    uint64_t searched_at = client->scouting.silent ? 0 : client->scouting.begun;
     for (size_t at = 0; at < client->pending.size; at++) {
         const client_request_t *item = s_pending (client, at);
-        uint64_t look = item ? scout_check_renewal (client, item, now) : TIME_NEVER;
+        if (!item || !item->renewal_at)
+            continue;
+        uint64_t look = (item->renewal_at > searched_at ? item->renewal_at : searched_at) + S_RENEWAL_MS;
+        if (look <= now) {
+            scout_begin (client, false);
+            look = now + CLIENT_SILENCE_LEARN_MS;
+        }
         client->look_at = look < client->look_at ? look : client->look_at;
     }
 }
