@@ -49,6 +49,10 @@ func (f *follower[V]) run() {
 			return
 		case errors.Is(err, ErrCursorExpired):
 			f.restart()
+		case errors.Is(err, ErrTableFull) && f.snapshot == nil:
+			// Additions can arrive before earlier removals in other partitions, so only a snapshot proves an excess.
+			f.release(&f.feed)
+			f.restart()
 		case errors.Is(err, ErrRefused) || errors.Is(err, ErrTableFull):
 			f.table.health.finish(TableStale, err)
 			return

@@ -28,6 +28,7 @@ struct zgrid_table {
     table_rows_t rows;
     table_rows_t snapshot; // Replaces the rows when it is complete
     bool is_loading, is_synced;
+    bool must_reload;      // A change has exceeded a limit
     uint64_t caught_up_at; // When the last reply without a backlog arrived, on lock_steps_clock
     uint64_t reached_at;   // When all partitions last answered
     int error;
@@ -123,7 +124,15 @@ s_apply (zgrid_table_t *self, const zgrid_change_t *change)
     }
     uint64_t bytes = (old ? rows->bytes - old->value.size : rows->bytes + change->key.size)
                      + change->value.size;
-    if (s_has_value (old, change->value) || !s_check_size (self, (uint64_t) rows->index.count + !old, bytes))
+    uint64_t entries = (uint64_t) rows->index.count + !old;
+    if (s_has_value (old, change->value))
+        return;
+    //  Additions can arrive before earlier removals in other partitions, so only a snapshot proves an excess.
+    if (!self->is_loading && (entries > self->options.max_entries || bytes > self->options.max_bytes)) {
+        self->must_reload = true;
+        return;
+    }
+    if (!s_check_size (self, entries, bytes))
         return;
     const table_row_t *row = table_rows_put (rows, change->key, change->value);
     if (!row)
@@ -154,9 +163,9 @@ static void
 s_handle_batch (zgrid_table_t *self, const zgrid_change_t *changes, size_t count)
 {
     uint64_t now = lock_steps_clock ();
-    for (size_t at = 0; at < count && !self->error; at++)
+    for (size_t at = 0; at < count && !self->error && !self->must_reload; at++)
         s_apply (self, &changes[at]);
-    if (self->error || zgrid_watch_in_snapshot (self->watch))
+    if (self->error || self->must_reload || zgrid_watch_in_snapshot (self->watch))
         return;
     if (self->is_loading) {
         self->reached_at = now;
@@ -177,9 +186,11 @@ s_on_ready (zgrid_watch_t *watch, void *arg)
     const zgrid_change_t *changes;
     size_t count;
     int status = ZGRID_OK;
-    while (!self->error && (status = zgrid_watch_next_batch (watch, &changes, &count, 0)) == ZGRID_OK)
+    while (!self->error && !self->must_reload
+           && (status = zgrid_watch_next_batch (watch, &changes, &count, 0)) == ZGRID_OK)
         s_handle_batch (self, changes, count);
-    if (zgrid_cursor_expired (status) || status == ZGRID_NOMEM) {
+    if (self->must_reload || zgrid_cursor_expired (status) || status == ZGRID_NOMEM) {
+        self->must_reload = false;
         s_stop (self);
         s_set_synced (self, false);
     } else if (status != ZGRID_OK && status != ZGRID_TIMEOUT)

@@ -6,7 +6,7 @@ const { Background } = require('./background.js');
 const { bytesOf, check, textOf } = require('./calls.js');
 const { copyOf } = require('./codecs.js');
 const { Contents, digestOf, idOf } = require('./contents.js');
-const { CursorExpired, Full, Refused, S } = require('./errors.js');
+const { CursorExpired, Full, Refused, S, TableTooLarge } = require('./errors.js');
 const { only } = require('./options.js');
 const { Request } = require('./request.js');
 const { RETRY_PAUSE, isTransient, sleep } = require('./timing.js');
@@ -102,7 +102,11 @@ class FollowedTable {
       } catch (fault) {
         if (background.stoppedBy) return;
         if (fault instanceof CursorExpired) this.#cursor = undefined;
-        else if (!isTransient(fault) && !(fault instanceof Full)) {
+        //  Additions can arrive before earlier removals in other partitions, so only a snapshot proves an excess.
+        else if (fault instanceof TableTooLarge && !this.#snapshot) {
+          releaseCursor(this.#map, this.#cursor);
+          this.#cursor = undefined;
+        } else if (!isTransient(fault) && !(fault instanceof Full)) {
           this.#release();
           background.fail('stale', fault);
           return;

@@ -3,6 +3,7 @@
 SPDX-License-Identifier: MPL-2.0
 """
 import os
+from contextlib import suppress
 from time import monotonic
 from typing import Any, Callable, Dict, ItemsView, Iterator, KeysView, Mapping, Optional, ValuesView
 
@@ -110,12 +111,15 @@ class TableState(Background):
             while not self.is_closed():
                 try:
                     await self._load_snapshot()
-                    await self._follow()
+                    #  Additions can arrive before earlier removals in other partitions, so only a snapshot proves an excess.
+                    with suppress(E.TableTooLarge):
+                        await self._follow()
                 except E.CursorExpired:
-                    self.confirmed_at = -NEVER
-                    self.watch.close()
-                    self.watch = self._new_watch()
-                    await self.runtime.sleep(RETRY_PAUSE)
+                    pass
+                self.confirmed_at = -NEVER
+                self.watch.close()
+                self.watch = self._new_watch()
+                await self.runtime.sleep(RETRY_PAUSE)
         except E.Error as fault:
             if not (self.is_closed() or self.runtime.closing):
                 self.error = self.failure = fault

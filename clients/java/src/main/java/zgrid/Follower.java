@@ -80,6 +80,11 @@ final class Follower<K, V> {
         if (fault instanceof ZgridException.SnapshotRequired && feed != null) {
             feed = null;
             setState(State.STALE);
+        } else if (fault instanceof ZgridException.TableTooLarge && snapshot == null) {
+            //  Additions can arrive before earlier removals in other partitions, so only a snapshot proves an excess.
+            grid.sockets.run(feed.release(operations.name()));
+            feed = null;
+            setState(State.STALE);
         } else if (!fault.isTransient() && !(fault instanceof ZgridException.Full)) {
             fail(fault);
             return;
