@@ -34,6 +34,7 @@ type keeper struct {
 	// The remaining fields belong to the goroutine in run.
 	value    []byte
 	token    uint64 // 0 until the first KEEP has succeeded
+	version  uint64 // From the last KEEP
 	stored   bool   // The cluster had the entry at its last reply
 	renewAt  time.Time
 	storeAt  time.Time // A KEEP that has failed is not repeated before this time
@@ -123,7 +124,8 @@ func (k *keeper) check(r *request) error {
 }
 
 func (k *keeper) renew() error {
-	sent, r := time.Now(), k.newRequest(read, "RENEW", k.token) // It can be repeated freely, so it needs no session
+	// It can be repeated freely, so it needs no session.
+	sent, r := time.Now(), k.newRequest(read, "RENEW", k.token, []pair{{"stored", k.version}})
 	if err := k.grid.sockets.run(k.life, r); err != nil {
 		return err
 	}
@@ -151,7 +153,7 @@ func (k *keeper) store(update *keptUpdate) error {
 		value = update.value
 	}
 	if k.token != 0 {
-		options = append(options, pair{"owner", k.token})
+		options = append(options, pair{"owner", k.token}, pair{"stored", k.version})
 	}
 	sent, r := time.Now(), k.newRequest(write, "KEEP", value, options)
 	k.grid.near.forget(k.table, k.key)
@@ -162,7 +164,7 @@ func (k *keeper) store(update *keptUpdate) error {
 		return err
 	}
 	if err == nil {
-		k.value, k.token, k.failures = value, versionOf(r.value), 0
+		k.value, k.token, k.version, k.failures = value, versionOf(r.value), r.version, 0
 		k.confirm(sent)
 	}
 	if update != nil && k.settle(update, err) {

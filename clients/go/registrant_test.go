@@ -39,7 +39,7 @@ func TestRegistrant(t *testing.T) {
 			changes.Store(0)
 			m := MapOf[string](grid, words[1])
 			kept = must(m.Keep(words[2], "here", TTL(3*time.Second)))
-			table = must(m.Follow("config/", func(TableChange[string]) { changes.Add(1) }))
+			table = must(m.Follow("config/", func(TableChange[string]) { changes.Add(1) }, MaxEntries(100)))
 		}
 		state := TableSynced
 		if table.Stale() {

@@ -140,6 +140,7 @@ s_handle_success (presence_steps_t *self, const zgrid_entry_t *entry)
 {
     if (self->op == OP_KEEP) {
         self->token = (uint64_t) entry->integer;
+        self->version = entry->version;
         if (self->has_offered)
             s_move (&self->value, &self->offered);
         if (self->has_offered || self->error == ZGRID_NOMEM)
@@ -199,7 +200,8 @@ s_send (presence_steps_t *self, zgrid_client_t *client, op_t op, uint64_t now)
         options.time = self->ttl_ms;
         options.owner = self->token;
     }
-    options.given |= OPT_deadline;
+    options.given |= OPT_deadline | (self->version && op != OP_UNKEEP ? OPT_stored : 0);
+    options.stored = self->version;
     options.deadline = timeout_ms;
     self->op = op;
     self->sent_at = now;

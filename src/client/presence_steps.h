@@ -20,7 +20,7 @@ typedef struct {
     bool is_stored; // As of the last reply
     bool is_finished;
     uint32_t ttl_ms;
-    uint64_t token; // 0 until the first KEEP has succeeded
+    uint64_t token, version; // From the last KEEP; 0 until one has succeeded
     zgrid_future_t *request;
     op_t op; // Of the last request
     uint64_t sent_at, keep_at, renew_at, lapses_at;

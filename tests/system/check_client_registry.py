@@ -1,9 +1,10 @@
 #!/usr/bin/python3 -B
-"""check_client_registry: kept entries and followed tables of all five clients meet refusals, a full map, an expired cursor
-and a partial outage. The clients go through each situation together.
+"""check_client_registry: kept entries and followed tables of all five clients meet refusals, a full map, an expired cursor,
+the size limit, restored disks and a partial outage. The clients go through each situation together.
 
 Each client's program, the registrant, takes a URL and reads commands. "open MAP KEY" closes its previous entry and table, keeps
-the value "here" under the key with a TTL of 3 s, and follows the prefix "config/". It answers this and any other line with:
+the value "here" under the key with a TTL of 3 s, and follows up to 100 keys with the prefix "config/". It answers this and any
+other line with:
 
     up|down  STATUS_OF_ENTRY  synced|stale  STATUS_OF_TABLE  NUMBER_OF_CHANGES  KEY=VALUE...
 
@@ -14,6 +15,7 @@ import contextlib
 import importlib.util
 import itertools
 import os
+import pathlib
 import shutil
 import signal
 import subprocess
@@ -31,6 +33,7 @@ Report = collections.namedtuple("Report", "is_up entry_status is_stale table_sta
 STALE_SECONDS = 5 + 2
 #  A frozen member stays in the view, and a few large values push a cursor out of the history.
 SETTINGS = {"cluster.detection": 60000, "memory.history": 1 << 20}
+MAPS = "loose", "full", "services", "large", "busy", "restored"
 
 
 def commands(folder):
@@ -142,6 +145,49 @@ def check_expired_cursor(site, peer, clients):
     check(count_expired() >= before + len(clients.programs), "not every client has seen its cursor expire")
 
 
+def check_table_near_its_limit(peer, clients):
+    """The map never has more than 90 keys, but a paused follower gets the changes one partition at a time."""
+    old, new = ({"config/%s%d" % (name, number): "1" for number in range(90)} for name in ("old", "new"))
+    for key in old:
+        run(peer, "PUT", "large", key, "1")
+    clients.open("large")
+    clients.expect("tables are synced", is_stale=False, table=old)
+    for _ in range(3):
+        with clients.frozen():
+            for key in old:
+                run(peer, "DEL", "large", key)
+            for key in new:
+                run(peer, "PUT", "large", key, "1")
+        clients.expect("tables have the other keys", is_stale=False, table=new)
+        old, new = new, old
+
+
+def check_restored_disks(site, peer, clients):
+    """The snapshots have ordinary values under the owners' keys, which nobody has written since the owners took over."""
+    keys = ["workers/" + name for name in clients.programs]
+
+    def copy_disks(source, target):
+        for node in site.living:
+            node.kill()
+        for name in site.names:
+            #  Files are overwritten in place, because a member rejects a directory that was copied.
+            for path in pathlib.Path(site.path(name + target)).glob("*"):
+                if not os.path.exists(os.path.join(site.path(name + source), path.name)):
+                    path.unlink()
+            shutil.copytree(site.path(name + source), site.path(name + target), dirs_exist_ok=True)
+        site.serve()
+
+    for key in keys:
+        run(peer, "PUT", "restored", key, "older")
+    copy_disks("", ".saved")
+    clients.open("restored")
+    clients.expect("entries are up", is_up=True)
+    copy_disks(".saved", "")
+    wait("the owners have put their entries back", lambda: all(
+        peer.ask("GET", "restored", key).value == b"here" for key in keys), 30)
+    clients.expect("entries are up again", is_up=True, entry_status=0)
+
+
 def check_partial_outage(site, peer, clients):
     """The map stays busy throughout, so the tables never get an empty reply and cannot rely on one."""
     state = site.newest()
@@ -177,7 +223,7 @@ def check_partial_outage(site, peer, clients):
 def add_worker(site):
     """Returns a URL with the secret of a new user, who may use every map of this test except "secret"."""
     key_file, first = site.path("worker.key"), site.nodes["n1"]
-    tool("keys", "user", "worker", *("read,write:" + name for name in ("loose", "full", "services", "busy")),
+    tool("keys", "user", "worker", *("read,write:" + name for name in MAPS),
          "--folder", site.keys, "--members", HOSTS, "--key", key_file)
     with open(key_file, encoding="ascii") as file:
         secret = next(line.split()[1] for line in file if line.startswith("secret"))
@@ -210,7 +256,9 @@ def scenario():
         check_refusals(site, clients)
         check_full_map(site, peer, clients)
         check_expired_cursor(site, peer, clients)
+        check_table_near_its_limit(peer, clients)
         check_partial_outage(site, peer, clients)
+        check_restored_disks(site, peer, clients)
 
 
 if __name__ == "__main__":

@@ -34,6 +34,7 @@ s_open (const char *map, const char *key)
     zgrid_table_options_t options = ZGRID_TABLE_OPTIONS_INIT;
     options.prefix = zgrid_str ("config/");
     options.on_change = s_count_change;
+    options.max_entries = 100;
     zgrid_presence_destroy (&s_presence);
     zgrid_table_destroy (&s_table);
     s_changes = 0;

@@ -30,6 +30,7 @@ class KeptEntry {
   /** @type {Update | undefined} A new value that the server has not accepted yet. */
   #update;
   #token;
+  #version; // From the last KEEP
   #exists = false;
   #request; // The latest request. Only one is in flight at a time.
   #round; // The promise of the running round of requests
@@ -117,14 +118,16 @@ class KeptEntry {
   }
 
   async #store(data) {
-    this.#token = check(await this.#send('KEEP', data, { px: this.#ttl, owner: this.#token })).value;
+    const options = { px: this.#ttl, owner: this.#token, stored: this.#version };
+    ({ value: this.#token, version: this.#version } = check(await this.#send('KEEP', data, options)));
     this.#data = data;
     this.#exists = true;
   }
 
   //  Renews the entry, or stores it if it does not exist.
   async #hold() {
-    if (this.#exists && check(await this.#send('RENEW', this.#token), S.NOTFOUND).status === S.OK) return;
+    const options = { stored: this.#version };
+    if (this.#exists && check(await this.#send('RENEW', this.#token, options), S.NOTFOUND).status === S.OK) return;
     this.#exists = false;
     this.#background.setState('down');
     if (!this.#background.stoppedBy) await this.#store(this.#data);

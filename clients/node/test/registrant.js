@@ -14,7 +14,7 @@ for await (const line of createInterface({ input: process.stdin })) {
     await Promise.all([kept?.close(), table?.close()]);
     changes = 0;
     kept = grid.map(name).keep(key, 'here', { ttl: 3, onError });
-    table = grid.map(name).follow({ prefix: 'config/', onChange: () => changes++, onError });
+    table = grid.map(name).follow({ prefix: 'config/', maxEntries: 100, onChange: () => changes++, onError });
   }
   console.log([kept.state === 'up' ? 'up' : 'down', kept.error?.status ?? 0, table.state, table.error?.status ?? 0, changes,
     ...[...table].map((entry) => entry.join('='))].join(' '));

@@ -21,6 +21,7 @@ with zgrid.connect(sys.argv[1], codec="text") as grid, contextlib.ExitStack() as
             handles.close()
             changes = []
             kept = handles.enter_context(grid.map(words[0]).keep(words[1], "here", ttl=3, on_error=lambda error: None))
-            table = handles.enter_context(grid.map(words[0]).follow("config/", changes.append, on_error=lambda error: None))
+            table = handles.enter_context(grid.map(words[0]).follow("config/", changes.append, on_error=lambda error: None,
+                                                                    max_entries=100))
         print("up" if kept.state == "up" else "down", status_of(kept.error), "stale" if table.stale else "synced",
               status_of(table.error), len(changes), *("%s=%s" % entry for entry in table.items()), flush=True)

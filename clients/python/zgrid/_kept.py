@@ -63,6 +63,7 @@ class KeptState(Background):
         super().__init__(runtime, "the kept entry %r" % P.text_of(self.key), on_state=on_state, on_error=on_error)
         self.stored: Optional[Value] = None  # The last value that the server has accepted
         self.token: Optional[int] = None
+        self.version = 0  # From the last KEEP
         self.flight: Optional[Tuple[Request, Batch]] = None
         self.phase = DOWN
         self.must_restore = False    # The entry has lapsed, or the outcome of a KEEP is unknown.
@@ -165,11 +166,11 @@ class KeptState(Background):
     def _send(self, now: float, batches: Dict[float, Batch]) -> None:
         timeout, is_new = self.runtime.timeout, self._has_new_value(now)
         if self.stored and not (is_new or self.must_restore):
-            request = self._request("RENEW", self.token)
+            request = self._request("RENEW", self.token, {"stored": self.version})
             timeout = max(RENEW_TIMEOUT_MIN, min(timeout, math.ceil(INTERVAL * self.ttl)))
         else:
             self.sent = self.wanted if is_new or not self.stored else self.stored
-            owner = {} if self.token is None else {"owner": self.token}
+            owner = {} if self.token is None else {"owner": self.token, "stored": self.version}
             request = self._request("KEEP", self.sent.data, {"px": P.milliseconds(self.ttl), **owner})
         request.set_timeout(timeout)
         if timeout not in batches:
@@ -185,6 +186,7 @@ class KeptState(Background):
         if request.status == E.OK:
             if is_keep:
                 self.token, self.stored, self.must_restore, self.sent.error = request.value, self.sent, False, None
+                self.version = request.version
             self.renewed_at, self.due, self.slack = sent_at, sent_at + INTERVAL * self.ttl, EARLY * self.ttl
             self.error = self.wanted.error
             if now < sent_at + self.ttl:

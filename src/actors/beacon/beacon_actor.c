@@ -17,7 +17,7 @@
 
 //  In bytes. A view of 1,024 members and 16,384 partitions with all their forks and jumps is below 6 MiB.
 #define S_FRAME_MAX (8 << 20)
-#define S_PEER_HWM 64         // Receive queue for one member
+#define S_PEER_HWM 64 // Receive queue for one member
 #define S_INNER_HWM 10000
 #define S_HANDSHAKE_MS 3000
 #define S_SUSPECT_PROBE_MS 1000

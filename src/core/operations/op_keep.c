@@ -66,6 +66,19 @@ s_is_kept (const op_context_t *call, const lock_t *record)
     return record && call->place.entry && entry_version (call->place.entry) == record->seq;
 }
 
+//  True if the entry is older than the owner's last KEEP, which means that the disks were restored from
+//  snapshots. Versions after the log's last jump say nothing, because they can be below lost ones.
+static bool
+s_is_rolled_back (const op_context_t *call)
+{
+    if (!(call->options.given & OPT_stored) || !call->place.entry)
+        return false;
+    const view_t *view = call->storage->cluster.view;
+    uint64_t version = entry_version (call->place.entry), jumped_to = call->partition->recovery.jumped_to;
+    bool is_from_backup = view && version < replica_range_start (call->storage, view->restored);
+    return version < call->options.stored && !(jumped_to && version > jumped_to) && !is_from_backup;
+}
+
 //  Returns OK if the owner has the entry, NOTFOUND if it may restore it, and otherwise REPLACED. If two
 //  owners restore one entry, the newer one wins, in whichever order they arrive.
 static unsigned
@@ -73,13 +86,14 @@ s_standing (op_context_t *call, const lock_t *record, uint64_t owner)
 {
     if (s_is_kept (call, record)
         && (record->token == owner || (call->request->op == OP_UNKEEP && LEFT_OUT (keep_owner))))
-        return ZGRID_OK;
+        return s_is_rolled_back (call) ? ZGRID_NOTFOUND : ZGRID_OK;
     call->saw = call->partition->sequence; // The other answers depend on records that may be uncommitted
     if (keep_record_find (&call->partition->locks, bytes_str (""), bytes_of (&owner, sizeof owner)))
         return ZGRID_REPLACED;
     if (record && record->token >= owner)
         return ZGRID_REPLACED;
-    return call->place.entry && !s_is_kept (call, record) ? ZGRID_REPLACED : ZGRID_NOTFOUND;
+    bool is_overwritten = call->place.entry && !s_is_kept (call, record) && !s_is_rolled_back (call);
+    return is_overwritten ? ZGRID_REPLACED : ZGRID_NOTFOUND;
 }
 
 //  Remembers the former owner for one TTL. It could otherwise take the key for lapsed, and restore it, if the

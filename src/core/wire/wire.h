@@ -195,7 +195,7 @@ typedef struct {
     uint64_t cursor, count, partition, deadline, ack, attach, epoch;
     bytes_t match, read, regex, into, type, publication;
     uint64_t wait;
-    uint64_t fence, offset, far, result, cause, after, delay, attempts, ticket, asof, owner;
+    uint64_t fence, offset, far, result, cause, after, delay, attempts, ticket, asof, owner, stored;
     value_t session;
     bool must_delay; // For encoding: `must` names delay, so that only release 0.4 and later accept the record
 } options_t;

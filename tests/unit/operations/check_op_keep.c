@@ -87,6 +87,24 @@ TEST (an_entry_does_not_lapse_while_its_owner_waits_for_the_commit)
     copies_close (&copies);
 }
 
+TEST (an_entry_from_before_the_last_keep_counts_as_lapsed_unless_it_follows_a_jump)
+{
+    char token[24];
+    snprintf (token, sizeof token, "%" PRIu64, s_keep ("a"));
+    rig_request_t renewal = rig_words (OP_RENEW, "a", token, "");
+    renewal.options.given |= OPT_stored;
+    renewal.options.stored = rig_do (&s_rig, OP_GET, "a", NULL, "").version;
+    ck_assert_uint_eq (rig_ask (&s_rig, &renewal).status, ZGRID_OK);
+    renewal.options.stored += 100;
+    ck_assert_uint_eq (rig_ask (&s_rig, &renewal).status, ZGRID_NOTFOUND);
+
+    uint64_t plain = rig_do (&s_rig, OP_PUT, "b", "plain", "").version;
+    renewal.key = bytes_str ("b");
+    ck_assert_uint_eq (rig_ask (&s_rig, &renewal).status, ZGRID_NOTFOUND);
+    s_partition ()->recovery.jumped_to = plain - 1;
+    ck_assert_uint_eq (rig_ask (&s_rig, &renewal).status, ZGRID_REPLACED);
+}
+
 TEST (a_new_value_that_is_refused_still_renews_the_entry)
 {
     rig_request_t change = rig_words (OP_KEEP, "a", "new", "px=1");

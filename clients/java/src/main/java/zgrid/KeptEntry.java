@@ -47,6 +47,7 @@ public final class KeptEntry<V> implements AutoCloseable {
     private CompletableFuture<Void> updated;
     private boolean updateFailed; // The old value gets the next request, so that a failing update cannot let it lapse
     private Object token;
+    private Long version; // From the last KEEP
     private boolean stored;
     private long expiresAt;
     private Request pending;
@@ -137,8 +138,10 @@ public final class KeptEntry<V> implements AutoCloseable {
         byte[] data = update != null && !updateFailed ? update : stored ? null : value;
         updateFailed = false;
         int slot = Wire.slotOf(key);
-        Request request = data == null ? new Request(Kind.READ, slot, "RENEW", map, key, token)
-            : new Request(Kind.WRITE, slot, "KEEP", map, key, data, Pack.options("px", ttl, "owner", token));
+        Request request = data == null
+            ? new Request(Kind.READ, slot, "RENEW", map, key, token, Pack.options("stored", version))
+            : new Request(Kind.WRITE, slot, "KEEP", map, key, data,
+                Pack.options("px", ttl, "owner", token, "stored", version));
         request.timeout = Math.max(grid.sockets.machine.timeout, TIMEOUT_MIN);
         long sent = Sockets.now();
         send(request, () -> onReply(request, data, sent));
@@ -152,7 +155,10 @@ public final class KeptEntry<V> implements AutoCloseable {
 
     private synchronized void onReply(Request reply, byte[] data, long sent) {
         pending = null;
-        if (reply.status == Status.OK && data != null) token = reply.value;
+        if (reply.status == Status.OK && data != null) {
+            token = reply.value;
+            version = reply.version;
+        }
         if (state() == State.CLOSED) unkeep();
         else if (reply.status == Status.CLOSED) beginClose();
         else if (reply.status == Status.OK) onSuccess(data, sent);

@@ -28,7 +28,7 @@ final class Registrant {
                     GridMap<String, String> map = grid.map(words[1], Codec.TEXT);
                     kept = map.keep(words[2], "here", Duration.ofSeconds(3));
                     table = map.follow("config/", change -> changes.incrementAndGet(),
-                        new FollowOptions().onError(error -> { }));
+                        new FollowOptions().maxEntries(100).onError(error -> { }));
                 }
                 StringBuilder line = new StringBuilder(String.format("%s %d %s %d %d",
                     kept.state() == KeptEntry.State.UP ? "up" : "down", statusOf(kept.error()),
