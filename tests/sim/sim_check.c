@@ -174,7 +174,7 @@ check_view (sim_t *sim, process_t *process, const view_t *view)
     if (view->version > check->newest)
         check->newest = view->version;
     for (uint32_t partition = 0; partition < view->partitions; partition++)
-        wraps_note_jump (sim, partition, &view->parts[partition].jumps[0]);
+        wraps_note_jump (sim, partition, &view->parts[partition].jump);
     return known;
 }
 
@@ -287,7 +287,7 @@ s_check_recovery (const actor_t *actor, uint32_t partition, uint64_t epoch, uint
     }
     uint64_t stored = claimed ? fork->last : actor->stored[partition];
     const part_jump_t *jump =
-        &check->views[s_version_before (check, partition, epoch + 1)]->parts[partition].jumps[0];
+        &check->views[s_version_before (check, partition, epoch + 1)]->parts[partition].jump;
     if (jump->to > check->base[partition] && stored >= jump->from) // Nothing has been committed since
         s_follow_jump (sim, partition, jump);
     uint64_t kept = stored > check->base[partition] ? stored - wraps_base_of (sim, partition, stored) : 0;

@@ -28,18 +28,18 @@ step_run_for (sim_t *sim, uint64_t milliseconds)
 
 //  Executes a request at the primary, and returns the first byte of the value if the reply is immediate.
 static int
-s_call (sim_t *sim, op_t op, const value_t *value)
+s_call (sim_t *sim, op_t op, bytes_t key, const value_t *value)
 {
     const route_t route = { .client = SIM_QUIET_CLIENT, .via = SIM_NOBODY };
-    const bytes_t key = bytes_str (STEP_KEY);
+    const uint32_t partition = slot_partition (slot_of_key (key), sim->plan.partitions);
     buf_t body = BUF_INIT, out = BUF_INIT;
     mp_reader_t reader;
     reply_t reply;
     wire_begin (&body);
     wire_request (&body, 1, op, bytes_str ("map"), &key, value, NULL);
     for (unsigned tries = 0; !sim->failed; tries++) {
-        process_t *primary = sim->at[step_holder (sim, true)];
-        actor_t *actor = &primary->actors[step_partition (sim) % primary->actors_count];
+        process_t *primary = process_of (sim, check_newest (sim)->parts[partition].primary);
+        actor_t *actor = &primary->actors[partition % primary->actors_count];
         if (primary->alive && actor_call (actor, buf_bytes (&body), 0, value ? &route : NULL, &out))
             break;
         step_run_for (sim, 1);
@@ -58,8 +58,21 @@ void
 step_put (sim_t *sim, const char *text, uint64_t milliseconds)
 {
     const value_t value = value_bytes (bytes_str (text));
-    s_call (sim, OP_PUT, &value);
+    s_call (sim, OP_PUT, bytes_str (STEP_KEY), &value);
     step_run_for (sim, milliseconds);
+}
+
+void
+step_put_everywhere (sim_t *sim, const char *text)
+{
+    const value_t value = value_bytes (bytes_str (text));
+    for (uint32_t number = 0, partition = 0; partition < sim->plan.partitions; number++) {
+        const bytes_t key = bytes_of (&number, sizeof number);
+        if (slot_partition (slot_of_key (key), sim->plan.partitions) != partition)
+            continue;
+        s_call (sim, OP_PUT, key, &value);
+        partition++;
+    }
 }
 
 void
@@ -115,7 +128,7 @@ step_expect (sim_t *sim, int value, bool diverged)
     step_run_for (sim, 10000);
     if (!sim->failed && !check_settled (sim, why, sizeof why))
         sim_fail (sim, "%s", why);
-    int found = s_call (sim, OP_GET, NULL);
+    int found = s_call (sim, OP_GET, bytes_str (STEP_KEY), NULL);
     if (found != value)
         sim_fail (sim, "the key is %c instead of %c", found, value);
     if ((sim->totals.diverged > 0) != diverged)

@@ -31,6 +31,10 @@ step_run_for (sim_t *sim, uint64_t milliseconds);
 void
 step_put (sim_t *sim, const char *text, uint64_t milliseconds);
 
+//  Writes another key in each partition.
+void
+step_put_everywhere (sim_t *sim, const char *text);
+
 void
 step_stop_all (sim_t *sim);
 

@@ -28,6 +28,7 @@ s_restart_and_put (sim_t *sim, const char *text, uint32_t absent)
 {
     step_stop_all (sim);
     step_start_all_but (sim, absent);
+    step_put_everywhere (sim, text);
     step_put (sim, text, 2000);
 }
 
@@ -57,6 +58,7 @@ static void
 s_expect_all_saved (sim_t *sim, int value, const replicas_t *replicas)
 {
     step_expect (sim, value, true);
+    step_run_for (sim, REPLICA_AHEAD); // A replica that is not resynced is checked only before it is dropped
     for (uint32_t at = 0; at < sim->plan.partitions; at++)
         if (replicas->has[at] && !sim->check.saved[at])
             sim_fail (sim, "the losing history of partition %" PRIu32 " was not saved", at);
@@ -131,12 +133,12 @@ s_late_disk_has_not_jumped (sim_t *sim)
 static void
 s_late_disk_has_missed_jumps (sim_t *sim)
 {
-    s_return_discarded_disk (sim, JUMPS_MAX);
+    s_return_discarded_disk (sim, JUMPS_MAX - 1);
     s_expect_saved (sim, 'c');
 }
 
 static void
-s_late_disk_is_older_than_the_row (sim_t *sim)
+s_late_disk_has_missed_too_many_jumps (sim_t *sim)
 {
     s_return_discarded_disk (sim, JUMPS_MAX + 2);
     step_expect (sim, 'c', false);
@@ -160,7 +162,8 @@ s_return_after_failure (sim_t *sim, bool forgets_jump)
     process_start (sim, loser);
     for (uint32_t at = 0; at < sim->plan.partitions && forgets_jump; at++) {
         const process_t *process = sim->at[loser];
-        replica_find (process->actors[at % process->actors_count].storage, at)->recovery.jumped_to = 0;
+        replica_find (process->actors[at % process->actors_count].storage, at)->recovery.jumps[0] =
+            (part_jump_t) { .to = 0 };
     }
     s_expect_all_saved (sim, 'c', &held);
 }
@@ -171,11 +174,53 @@ s_failed_member_has_jumped_elsewhere (sim_t *sim)
     s_return_after_failure (sim, false);
 }
 
-//  A checkpoint does not record where the log has jumped to.
+//  A checkpoint from below format level 6 does not record where the log has jumped to.
 static void
 s_failed_member_has_forgotten_its_jump (sim_t *sim)
 {
     s_return_after_failure (sim, true);
+}
+
+//  One disk is restored, and each of two runs lacks another member. Both record a fork in the same epoch, and
+//  their lone primaries jump without the view.
+static void
+s_both_runs_fork (sim_t *sim)
+{
+    uint32_t first = step_holder (sim, true), second = step_holder (sim, false);
+    uint32_t restored = STEP_MEMBERS * (STEP_MEMBERS - 1) / 2 - first - second;
+    replicas_t shared = s_replicas_of (sim, first);
+    for (uint32_t at = 0; at < sim->plan.partitions; at++)
+        shared.has[at] = shared.has[at] && s_replicas_of (sim, second).has[at];
+    disk_take_snapshot (sim->disks[restored]);
+    s_restart_and_put (sim, "b", second);
+    step_stop_all (sim);
+    disk_roll_back (sim->disks[restored]);
+    check_destroy (sim);
+    memset (&sim->check, 0, sizeof sim->check);
+    step_allow_loss (sim);
+    s_restart_and_put (sim, "c", first);
+    s_restart_and_put (sim, "c", first);
+    s_expect_all_saved (sim, 'c', &shared);
+}
+
+//  By the time the discarded disk returns, the key's primary is a replica that was rebuilt after the jump.
+static void
+s_late_disk_meets_rebuilt_replica (sim_t *sim)
+{
+    uint32_t late = step_holder (sim, true), other = step_holder (sim, false);
+    step_snapshot_all (sim);
+    step_put (sim, "b", 2000);
+    step_put (sim, "b", 2000);
+    step_roll_back_all_but (sim, STEP_MEMBERS);
+    s_restart_and_put (sim, "c", STEP_MEMBERS);
+    process_kill (sim->at[other], STEP_NEVER);
+    step_run_for (sim, 6000);
+    step_put (sim, "c", 2000);
+    step_expect (sim, 'c', false);
+    process_kill (sim->at[late], STEP_NEVER);
+    step_run_for (sim, 6000);
+    disk_roll_back (sim->disks[late]);
+    s_expect_saved (sim, 'c');
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -320,7 +365,7 @@ s_interrupt_jumps (sim_t *sim)
 {
     for (unsigned step = 0; step < 60 && !sim->failed; step++) {
         const char text[] = { (char) ('b' + step % 2), 0 };
-        uint64_t before = check_newest (sim)->parts[step_partition (sim)].jumps[0].to;
+        uint64_t before = check_newest (sim)->parts[step_partition (sim)].jump.to;
         step_put (sim, "x", step % 5); // The logs may end in entries that are not committed
         step_stop_all (sim);
         s_start_everyone (sim);
@@ -360,14 +405,16 @@ s_jump_needs_every_backup (sim_t *sim)
 const rollback_scenario_t jump_scenarios[] = {
     { "compare_contents", s_two_histories, 2, FEATURE_HISTORY_CHECK },
     { "jump_foreign", s_two_histories, 2, 0 },
-    { "jump_unknown", s_abandoned_log_wins, 2, 0 },
-    { "jump_previous", s_abandoned_view_wins, 2, 0 },
-    { "fork_skips_epochs", s_late_disk_has_jumped, 2, 0 },
+    { "abandoned_log", s_abandoned_log_wins, 2, 0 },
+    { "abandoned_view_wins", s_abandoned_view_wins, 2, 0 },
+    { "late_disk_has_jumped", s_late_disk_has_jumped, 2, 0 },
     { "jump_skipped", s_late_disk_has_not_jumped, 2, 0 },
-    { "missed_jumps", s_late_disk_has_missed_jumps, 2, 0 },
-    { "jump_merged", s_late_disk_is_older_than_the_row, 2, 0 },
+    { "jump_previous", s_late_disk_has_missed_jumps, 2, 0 },
+    { "jump_merged", s_late_disk_has_missed_too_many_jumps, 2, 0 },
     { "jump_elsewhere", s_failed_member_has_jumped_elsewhere, 2, 0 },
     { "contents_ahead", s_failed_member_has_forgotten_its_jump, 2, 0 },
+    { "both_runs_fork", s_both_runs_fork, 2, 0 },
+    { "jumps_move", s_late_disk_meets_rebuilt_replica, 2, 0 },
     { "jump_together", s_restore_repeatedly, 2, 0 },
     { "jump_sealed", s_restore_repeatedly, 3, 0 },
     { "jump_random", s_restore_repeatedly, 1, 0 },

@@ -15,7 +15,7 @@
 #include "base/port_map.h"
 #include "host/resolver.h"
 
-//  In bytes. A view of 1,024 members and 16,384 partitions with all their forks and jumps is below 6 MiB.
+//  In bytes. A view of 1,024 members and 16,384 partitions with all their forks is below 4 MiB.
 #define S_FRAME_MAX (8 << 20)
 #define S_PEER_HWM 64 // Receive queue for one member
 #define S_INNER_HWM 10000

@@ -17,7 +17,7 @@
 #include "base/buf.h"
 
 //  Flags of a batch
-#define CHUNK_LAST 1u
+#define CHUNK_LAST 1u // Contains the sessions' floor u32, and from format level 6 the log's jumps (jumps.h)
 #define CHUNK_SESSIONS 2u
 #define CHUNK_MORE 4u      // Continued in the next one
 #define CHUNK_LOCKS 8u     // Contains locks (lock_code.c), not entries

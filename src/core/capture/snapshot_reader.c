@@ -409,12 +409,21 @@ s_read_sessions (snapshot_reader_t *self, const partition_t *part, buf_t *out, s
         self->stage = SNAPSHOT_READER_AT_LAST;
 }
 
+static void
+s_write_last (const storage_t *storage, const partition_t *part, buf_t *out)
+{
+    dedup_encode (&(dedup_t) { .floor = part->sessions.floor }, 0, 0, 1, out);
+    if (storage_level (storage) >= FEATURE_JOINT_JUMP && !LEFT_OUT (jumps_move))
+        jumps_encode (part->recovery.jumps, out);
+}
+
 //  Sent only when all other pieces have arrived.
 static void
-s_read_last (snapshot_reader_t *self, const partition_t *part, buf_t *out, snapshot_reader_piece_t *piece)
+s_read_last (snapshot_reader_t *self, const storage_t *storage, const partition_t *part, buf_t *out,
+             snapshot_reader_piece_t *piece)
 {
     *piece = (snapshot_reader_piece_t) { .kind = SNAPSHOT_READER_LAST, .flags = CHUNK_SESSIONS | CHUNK_LAST };
-    dedup_encode (&(dedup_t) { .floor = part->sessions.floor }, 0, 0, 1, out);
+    s_write_last (storage, part, out);
     if (!out->failed)
         self->stage = SNAPSHOT_READER_AT_END;
 }
@@ -442,7 +451,7 @@ snapshot_reader_next (snapshot_reader_t *self, storage_t *storage, partition_t *
     else if (!out->failed && out->size == begin && self->stage == SNAPSHOT_READER_AT_SESSIONS)
         s_read_sessions (self, part, out, piece);
     else if (!out->failed && self->stage == SNAPSHOT_READER_AT_LAST && all_there)
-        s_read_last (self, part, out, piece);
+        s_read_last (self, storage, part, out, piece);
     piece->bytes = out->size - begin;
     return !out->failed && out->size > begin;
 }
@@ -468,7 +477,7 @@ snapshot_reader_again (snapshot_reader_t *self, storage_t *storage, partition_t 
     else if (piece->kind == SNAPSHOT_READER_SESSIONS)
         dedup_encode (&part->sessions, piece->first, piece->next, SIZE_MAX, out);
     else
-        dedup_encode (&(dedup_t) { .floor = part->sessions.floor }, 0, 0, 1, out);
+        s_write_last (storage, part, out);
 }
 
 //  The checkpoint of a cluster member includes entries that change while it is written.

@@ -241,8 +241,7 @@ s_record_jump (draft_t *draft, const coordinator_request_t *ask)
     uint64_t target = numbering_jump_target (numbering, part->epoch, cluster_random (draft->cluster));
     part->sealed = part->electable = false;
     if (target > ask->node)
-        jumps_add (part->jumps,
-                   (part_jump_t) { .from = ask->node, .to = target, .tenure = (uint32_t) ask->tenure });
+        part->jump = (part_jump_t) { .from = ask->node, .to = target, .tenure = (uint32_t) ask->tenure };
 }
 
 static void

@@ -6,12 +6,12 @@
 
 #include "base/fault_rules.h"
 
-#define S_FIELDS 3
-
 void
 jumps_add (part_jump_t jumps[JUMPS_MAX], part_jump_t jump)
 {
     part_jump_t dropped = jumps[JUMPS_MAX - 1], *oldest = &jumps[JUMPS_MAX - 1];
+    if (jump.to <= jumps[0].to)
+        return;
     memmove (jumps + 1, jumps, (JUMPS_MAX - 1) * sizeof *jumps);
     if (dropped.to && !LEFT_OUT (jump_merged))
         *oldest = (part_jump_t) { dropped.from, oldest->to, dropped.tenure, .merged = true };
@@ -27,15 +27,15 @@ s_has_landed_elsewhere (const part_jump_t *jump, const numbering_t *numbering, u
 }
 
 fork_verdict_t
-jumps_judge (const part_jump_t jumps[JUMPS_MAX], const numbering_t *numbering, const fork_log_t *log)
+jumps_judge (const part_jump_t *jumps, size_t count, const numbering_t *numbering, const fork_log_t *log)
 {
-    unsigned count = LEFT_OUT (jump_previous) ? 1 : JUMPS_MAX;
+    count = LEFT_OUT (jump_previous) ? 1 : count;
     for (const part_jump_t *jump = jumps; jump < jumps + count && jump->to; jump++) {
         if (log->commit >= jump->to)
             return s_has_landed_elsewhere (jump, numbering, log->jumped_to) ? FORK_DIVERGED : FORK_CONTAINED;
         if (log->commit > jump->from)
             return jump->merged ? FORK_UNCONFIRMED : FORK_DIVERGED;
-        //  The last entry before a jump is the empty one of its seal, which no earlier tenure can have.
+        //  A seal ends the log with an empty entry, which no earlier tenure can have.
         if (log->commit == jump->from && log->tenure && log->tenure < jump->tenure)
             return FORK_DIVERGED;
     }
@@ -45,11 +45,7 @@ jumps_judge (const part_jump_t jumps[JUMPS_MAX], const numbering_t *numbering, c
 void
 jumps_encode (const part_jump_t jumps[JUMPS_MAX], buf_t *out)
 {
-    uint32_t count = 0;
-    while (count < JUMPS_MAX && jumps[count].to)
-        count++;
-    wire_add_array (out, count * S_FIELDS);
-    for (const part_jump_t *jump = jumps; jump < jumps + count; jump++) {
+    for (const part_jump_t *jump = jumps; jump < jumps + JUMPS_MAX && jump->to; jump++) {
         wire_add_uint (out, (uint64_t) jump->tenure << 1 | jump->merged);
         wire_add_uint (out, jump->from);
         wire_add_uint (out, jump->to);
@@ -57,19 +53,16 @@ jumps_encode (const part_jump_t jumps[JUMPS_MAX], buf_t *out)
 }
 
 bool
-jumps_decode (part_jump_t jumps[JUMPS_MAX], uint64_t epoch, mp_reader_t *reader)
+jumps_decode (part_jump_t jumps[JUMPS_MAX], bytes_t encoded)
 {
-    uint32_t fields;
+    mp_reader_t reader = mp_of (encoded);
     memset (jumps, 0, JUMPS_MAX * sizeof *jumps);
-    if (!mp_array (reader, &fields) || fields % S_FIELDS || fields > JUMPS_MAX * S_FIELDS)
-        return false;
-    for (part_jump_t *jump = jumps; jump < jumps + fields / S_FIELDS; jump++) {
-        uint64_t head;
-        if (!mp_uint (reader, &head) || !mp_uint (reader, &jump->from) || !mp_uint (reader, &jump->to)
-            || head >> 1 > epoch || jump->from >= jump->to)
+    for (part_jump_t *jump = jumps; jump < jumps + JUMPS_MAX && !mp_at_end (&reader); jump++) {
+        uint64_t head, from, to;
+        if (!mp_uint (&reader, &head) || !mp_uint (&reader, &from) || !mp_uint (&reader, &to)
+            || head >> 1 > UINT32_MAX || from >= to)
             return false;
-        jump->tenure = (uint32_t) (head >> 1);
-        jump->merged = head & 1;
+        *jump = (part_jump_t) { from, to, (uint32_t) (head >> 1), .merged = head & 1 };
     }
-    return true;
+    return mp_at_end (&reader);
 }

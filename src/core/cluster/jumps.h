@@ -1,6 +1,7 @@
-//  jumps: the last jumps that a partition's replicas have made together (replication/log_jump.h). The log has
-//  no entries in the ranges that they skipped, so a replica that has one comes from an abandoned history
-//  (replication 22).
+//  jumps: the last jumps of a partition's log (replication/log_jump.h). Their targets are random, so they
+//  identify a history: a replica with entries in a skipped range comes from another one (replication 22).
+//
+//  Each replica keeps the list with its data, because its view may belong to the other history.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef JUMPS_H_INCLUDED
 #define JUMPS_H_INCLUDED
@@ -8,27 +9,28 @@
 #include "forks.h"
 #include "numbering.h"
 
-#define JUMPS_MAX 4
+#define JUMPS_MAX 8
 
 typedef struct {
     uint64_t from, to; // The log ended at `from`, and continues after `to`. Both are 0 if there is no jump
-    uint32_t tenure;   // In which entry `from` was written
+    uint32_t tenure;   // That of the empty entry at `from`, if the replicas jumped together; otherwise 0
     bool merged;       // It stands for several jumps, so the log has some entries between `from` and `to`
 } part_jump_t;
 
-//  Puts a jump at the front. If the list is full, the two oldest are merged.
+//  Puts a jump at the front, unless the list has it already. If the list is full, the two oldest are merged.
 void
 jumps_add (part_jump_t jumps[JUMPS_MAX], part_jump_t jump);
 
 //  Tells whether that log has committed entries in a skipped range, or has jumped to another position.
 fork_verdict_t
-jumps_judge (const part_jump_t jumps[JUMPS_MAX], const numbering_t *numbering, const fork_log_t *log);
+jumps_judge (const part_jump_t *jumps, size_t count, const numbering_t *numbering, const fork_log_t *log);
 
+//  An empty list takes no bytes.
 void
 jumps_encode (const part_jump_t jumps[JUMPS_MAX], buf_t *out);
 
-//  Returns false if the list is malformed, or has a tenure after the row's epoch.
+//  Returns false if the list is malformed.
 bool
-jumps_decode (part_jump_t jumps[JUMPS_MAX], uint64_t epoch, mp_reader_t *reader);
+jumps_decode (part_jump_t jumps[JUMPS_MAX], bytes_t encoded);
 
 #endif

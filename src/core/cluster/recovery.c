@@ -583,10 +583,6 @@ static void
 s_add_fork (draft_t *draft, const coordinator_request_t *ask)
 {
     part_t *part = &draft->view->parts[ask->partition];
-    //  If the view was rolled back too, an absent replica has used the next epochs. Its log would then pass
-    //  for one from after the fork.
-    if (!LEFT_OUT (fork_skips_epochs))
-        part->epoch = numbering_extend (&draft->view->numbering, part->epoch, ask->node);
     part_fork_t fork = { .last = ask->node,
                          .epoch = (uint32_t) part->epoch,
                          .tenure = (uint32_t) ask->tenure,

@@ -166,8 +166,8 @@ typedef struct {
     uint64_t committed; // The highest commit index that a primary has reported with a request
     part_fork_t forks[FORKS_MAX]; // The newest comes first
     //  From level 6 on
-    part_jump_t jumps[JUMPS_MAX]; // The newest comes first
-    bool sealed; // Another jump is due, and the partition does not serve until then
+    part_jump_t jump; // The last one that its replicas have made together
+    bool sealed;      // Another jump is due, and the partition does not serve until then
 } part_t;
 
 typedef enum { MAP_CP, MAP_AP } map_mode_t;

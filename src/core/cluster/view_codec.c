@@ -87,7 +87,7 @@ static uint32_t
 s_part_fields (const view_t *self)
 {
     return PART_FIELDS + (self->level >= VIEW_LEVEL_QUARANTINE) + (self->level >= VIEW_LEVEL_MOVES)
-           + 2 * (self->level >= FEATURE_HISTORY_CHECK) + 2 * (self->level >= FEATURE_JOINT_JUMP);
+           + 2 * (self->level >= FEATURE_HISTORY_CHECK) + 3 * (self->level >= FEATURE_JOINT_JUMP);
 }
 
 void
@@ -114,8 +114,9 @@ part_encode (const view_t *self, const part_t *part, buf_t *out)
         forks_encode (part->forks, out);
     }
     if (self->level >= FEATURE_JOINT_JUMP) {
-        wire_add_uint (out, part->sealed);
-        jumps_encode (part->jumps, out);
+        wire_add_uint (out, (uint64_t) part->jump.tenure << 1 | part->sealed);
+        wire_add_uint (out, part->jump.from);
+        wire_add_uint (out, part->jump.to);
     }
     for (unsigned rep = 0; rep < part->reps_count; rep++)
         wire_add_uint (out, s_member_place (self, part->reps[rep]));
@@ -353,12 +354,24 @@ s_holder (const view_t *self, uint64_t place)
     return place < self->members_count && !self->members[place].witness ? self->members[place].id : 0;
 }
 
+static bool
+s_jump (mp_reader_t *reader, part_t *part)
+{
+    uint64_t head;
+    if (!s_number (reader, 0, part->epoch << 1 | 1, &head) || !mp_uint (reader, &part->jump.from)
+        || !mp_uint (reader, &part->jump.to))
+        return false;
+    part->jump.tenure = (uint32_t) (head >> 1);
+    part->sealed = head & 1;
+    return part->jump.to ? part->jump.from < part->jump.to : part->jump.from == 0;
+}
+
 bool
 part_decode (const view_t *self, part_t *part, mp_reader_t *reader)
 {
     memset (part, 0, sizeof *part);
     uint32_t fields, head = s_part_fields (self);
-    uint64_t primary, learner, rep, standby = 0, move = 0, sealed = 0;
+    uint64_t primary, learner, rep, standby = 0, move = 0;
     if (!mp_array (reader, &fields) || fields < head || fields > head + VIEW_REPS_MAX
         || !s_number (reader, 0, VIEW_EPOCH_MAX, &part->epoch) || !mp_uint (reader, &primary)
         || !mp_uint (reader, &learner) || (head > PART_FIELDS && !mp_uint (reader, &standby))
@@ -367,10 +380,8 @@ part_decode (const view_t *self, part_t *part, mp_reader_t *reader)
     if (self->level >= FEATURE_HISTORY_CHECK
         && (!mp_uint (reader, &part->committed) || !forks_decode (part->forks, part->epoch, reader)))
         return false;
-    if (self->level >= FEATURE_JOINT_JUMP
-        && (!s_number (reader, 0, 1, &sealed) || !jumps_decode (part->jumps, part->epoch, reader)))
+    if (self->level >= FEATURE_JOINT_JUMP && !s_jump (reader, part))
         return false;
-    part->sealed = sealed;
     part->reps_count = (uint8_t) (fields - head);
     for (unsigned index = 0; index < part->reps_count; index++) {
         if (!mp_uint (reader, &rep) || (part->reps[index] = s_holder (self, rep)) == 0)

@@ -44,7 +44,8 @@ typedef enum {
         11, // The snapshot `number` counts; body: position from which the log is needed, u64, or JOURNAL_NONE
     JOURNAL_AP = 12,       // Of a map in ap mode: its name, then what journal_ap_t says (eventual/ap_disk.c)
     JOURNAL_ACCEPTED = 14, // An operator has accepted damage before position `number`
-    JOURNAL_JUMP = 17,     // The log is committed up to its end at `commit`, and continues after `number`
+    JOURNAL_JUMP = 17,     // The log is committed up to its end at `commit`, and continues after `number`;
+                           // count: the tenure of its last entry
     JOURNAL_BEGINS = 15 // In clusters: what was written of the partition is void, and its entries go on
                         // behind `number`; count: journal_begins_t
 } journal_what_t;

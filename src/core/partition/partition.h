@@ -7,6 +7,7 @@
 
 #include "base/fault_rules.h"
 #include "base/stall_timer.h"
+#include "cluster/jumps.h"
 #include "cluster/migration.h"
 #include "cluster/peer.h"
 #include "lock/lock.h"
@@ -147,7 +148,8 @@ typedef struct {
     uint64_t last_before_start; // The last log entry that was written before this process started
     uint64_t latest_deadline;   // Among the entries that were loaded; 0: none (loaded_deadlines.h)
     bool has_deadlines;  // A deadline or the lease of a lock was loaded
-    uint64_t jumped_from, jumped_to; // The last jump of its log; both are 0 if none is known
+    part_jump_t jumps[JUMPS_MAX]; // The newest comes first
+    bool has_newer_entries;       // The loaded tables are ahead of the commit index, so they are no head start
     bool has_holes;      // Its disk has lost data in the middle, so its histories must end
     bool unreadable;     // While loading: one of its records could not be read
     uint64_t commit;     // Leftover: its commit index when it left the in-sync set

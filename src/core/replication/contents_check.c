@@ -121,7 +121,7 @@ static void
 s_send_batch (storage_t *self, partition_t *part, uint64_t now)
 {
     contents_check_t *check = &part->recovery.contents;
-    s_writer_t writer = { .storage = self, .commit = replica_last_entry (part, part->recovery.left.commit) };
+    s_writer_t writer = { .storage = self, .commit = part->recovery.left.commit };
     contents_place_t place = check->place;
     place.lock = s_write_locks (&writer, &part->locks, place.lock);
     const map_t *map;
@@ -139,7 +139,10 @@ s_send_batch (storage_t *self, partition_t *part, uint64_t now)
                        PEER_MESSAGE (FINGERPRINTS, .number = check->number, .commit = writer.commit,
                                      .is_last = check->is_last, .batch = buf_bytes (&writer.batch),
                                      .holders = buf_bytes (&writer.holders),
-                                     .fences = buf_bytes (&writer.fences)));
+                                     .fences = buf_bytes (&writer.fences), .last = part->recovery.left.last,
+                                     .tenure = part->recovery.left.tenure,
+                                     .jumped_from = part->recovery.jumps[0].from,
+                                     .jumped_to = part->recovery.jumps[0].to));
     }
     buf_clear (&writer.batch);
     buf_clear (&writer.holders);
@@ -213,8 +216,10 @@ s_on_answer (storage_t *self, partition_t *part, const fingerprints_ack_msg_t *a
     if (check->number == 0 || answer->number != check->number || !s_is_due (self, part))
         return;
     check->unanswered = 0;
-    if (answer->conflicts)
+    if (answer->verdict >= FORK_DIVERGED)
         diverged_mark (self, part, FORK_DIVERGED);
+    else if (answer->verdict == FORK_UNCONFIRMED && self->config.member)
+        diverged_mark (self, part, FORK_UNCONFIRMED);
     else if (check->is_last)
         check->has_passed = true;
     else {
@@ -306,27 +311,53 @@ s_compare_locks (const storage_t *self, const partition_t *part, const fingerpri
     return rest.size == 0;
 }
 
+//  Tells whether the committed entries of another log are a prefix of this one.
+static fork_verdict_t
+s_judge_commits (const storage_t *self, const partition_t *part, fork_log_t log)
+{
+    if (log.commit > part->sequence && !replica_is_jump (self, log.commit, part->sequence)
+        && !LEFT_OUT (contents_ahead))
+        return FORK_DIVERGED;
+    return LEFT_OUT (jump_skipped)
+               ? FORK_CONTAINED
+               : jumps_judge (part->recovery.jumps, JUMPS_MAX, &self->cluster.view->numbering, &log);
+}
+
+//  A jump alone loses nothing. Entries after it may have been acknowledged, though no commit index shows it.
+static fork_verdict_t
+s_judge_log (const storage_t *self, const partition_t *part, const fingerprints_msg_t *message)
+{
+    const fork_log_t log = { .commit = message->commit,
+                             .tenure = message->tenure,
+                             .jumped_to = message->jumped_to };
+    fork_verdict_t verdict = s_judge_commits (self, part, log);
+    if (verdict == FORK_CONTAINED || message->commit != message->jumped_to)
+        return verdict;
+    verdict = s_judge_commits (self, part, (fork_log_t) { .commit = message->jumped_from });
+    return verdict == FORK_CONTAINED && message->last > message->commit ? FORK_UNCONFIRMED : verdict;
+}
+
 //  While a backup is being restored, the primary does not have all its entries yet.
 static bool
 s_on_batch (storage_t *self, partition_t *part, node_id_t from, const fingerprints_msg_t *message,
             uint64_t now)
 {
     const member_t *sender = view_member (self->cluster.view, from);
-    bool conflicts = message->commit > part->sequence
-                     && !replica_is_jump (self, message->commit, part->sequence)
-                     && !LEFT_OUT (contents_ahead);
+    bool conflicts = false;
     if (message->batch.size + message->holders.size + message->fences.size > S_BATCH_MAX || !sender->actors
         || !s_compare_batch (self, part, message, &conflicts)
         || !s_compare_locks (self, part, message, false, &conflicts)
         || !s_compare_locks (self, part, message, true, &conflicts))
         return false;
-    conflicts = conflicts && !self->cluster.restoring;
+    fork_verdict_t verdict = self->cluster.restoring ? FORK_CONTAINED
+                             : conflicts             ? FORK_DIVERGED
+                                                     : s_judge_log (self, part, message);
     replica_post (self, part, from, part->id % sender->actors,
-                  PEER_MESSAGE (FINGERPRINTS_ACK, .number = message->number, .conflicts = conflicts));
-    if (conflicts && s_is_leaving (sender)) // Its own alarm will leave the cluster with it
+                  PEER_MESSAGE (FINGERPRINTS_ACK, .number = message->number, .verdict = verdict));
+    if (verdict == FORK_DIVERGED && s_is_leaving (sender)) // Its own alarm will leave the cluster with it
         alarms_raise (&self->alarms, FINDING_LEFT_DIVERGED, part->id, 0, bytes_str (sender->name), now);
     if (from == part->primary.learner.id)
-        replica_snapshot_postpone (self, part, message->is_last || conflicts, now);
+        replica_snapshot_postpone (self, part, message->is_last || verdict != FORK_CONTAINED, now);
     return true;
 }
 

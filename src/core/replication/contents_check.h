@@ -2,10 +2,10 @@
 //  has anything that its primary should have too (replication 20). If so, it is saved (diverged.h).
 //
 //  The replica sends a fingerprint of each committed entry, one batch at a time. The primary keeps no state.
-//  It reports a conflict if its log ends before the replica's commit index, if it has other contents under
-//  the same version, or if it lacks a key although it has removed nothing since. Entries that are merely older,
-//  and deadlines, never conflict. The holders of locks and the fencing floors are compared in the same way,
-//  with the log entry that set them as their version.
+//  It reports a conflict if the replica's commit index is beyond its log or in a range that it has skipped
+//  (cluster/jumps.h), if it has other contents under the same version, or if it lacks a key although it has
+//  removed nothing since. Entries that are merely older, and deadlines, never conflict. The holders of locks
+//  and the fencing floors are compared in the same way, with the log entry that set them as their version.
 //
 //      batch       = group…
 //      group       = name size u32, count u32, the map's name, fingerprint…

@@ -12,8 +12,7 @@ void
 diverged_on_leave (storage_t *self, partition_t *part)
 {
     uint64_t learned = part->recovery.has_holes ? 0 : part->recovery.learned;
-    bool is_learner = part->check.unchecked ? part->journal.unjoined || learned == UINT64_MAX
-                                            : part->role == ROLE_LEARNER;
+    bool is_learner = part->check.unchecked ? part->journal.unjoined : part->role == ROLE_LEARNER;
     bool has_commits = !is_learner && (!part->check.unchecked || part->commit > part->recovery.learned);
     bool has_entries = !is_learner && (!part->check.unchecked || part->sequence > learned);
     part->recovery.contents = (contents_check_t) { .number = 0 };
@@ -22,8 +21,7 @@ diverged_on_leave (storage_t *self, partition_t *part)
         .commit = has_commits ? part->commit : 0,
         .tenure = replica_log_tenure (part, self->config.member),
         .earliest = numbering_epoch_of (&self->cluster.view->numbering, part->commit),
-        .followed = part->tenure > part->follower.tenure ? part->tenure : part->follower.tenure,
-        .jumped_to = part->recovery.jumped_to
+        .followed = part->tenure > part->follower.tenure ? part->tenure : part->follower.tenure
     };
 }
 
@@ -34,10 +32,7 @@ s_judge (const view_t *view, const fork_log_t *log, const part_t *row)
         return FORK_CONTAINED;
     if (log->tenure > row->epoch || log->earliest > row->epoch) // The view itself was rolled back
         return FORK_DIVERGED;
-    fork_verdict_t by_jumps = LEFT_OUT (jump_skipped) ? FORK_CONTAINED
-                                                      : jumps_judge (row->jumps, &view->numbering, log);
-    fork_verdict_t by_forks = forks_judge (row->forks, log);
-    return by_jumps > by_forks ? by_jumps : by_forks;
+    return forks_judge (row->forks, log);
 }
 
 void

@@ -106,7 +106,7 @@ s_is_usable (const storage_t *self, const partition_t *part)
     uint64_t commit = part->recovery.left.commit;
     bool has_log = commit || (part->recovery.left.last && replica_is (part, REPLICA_HEAD_START));
     return replica_state_is_leftover (part->state) && has_log && !replica_precedes_restore (self, commit)
-           && !part->standby;
+           && !part->standby && !part->recovery.has_holes;
 }
 
 //  True if the candidate's log is a proper prefix of this one, which was loaded from disk. A disk learns of

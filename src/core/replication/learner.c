@@ -604,8 +604,19 @@ s_apply_large (storage_t *self, partition_t *part, uint64_t flags, bytes_t entri
 }
 
 static s_applied_t
+s_apply_last (partition_t *part, bytes_t chunk)
+{
+    size_t floor_size = sizeof part->sessions.floor;
+    if (chunk.size < floor_size || !jumps_decode (part->recovery.jumps, bytes_after (chunk, floor_size)))
+        return S_BROKEN;
+    return dedup_merge (&part->sessions, bytes_of (chunk.data, floor_size)) ? S_TAKEN : S_NO_ROOM;
+}
+
+static s_applied_t
 s_apply_sound (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries, uint64_t now)
 {
+    if (flags == (CHUNK_SESSIONS | CHUNK_LAST))
+        return s_apply_last (part, entries);
     if (flags & CHUNK_SESSIONS)
         return dedup_merge (&part->sessions, entries) ? S_TAKEN : S_NO_ROOM;
     if (flags & CHUNK_LOCKS)

@@ -7,9 +7,6 @@
 #include "former_replicas.h"
 #include "loaded_deadlines.h"
 
-//  A log that is this far ahead of a replica in the in-sync set has jumped there, rather than counted.
-#define S_JUMP_MIN (UINT64_C (1) << (NUMBERING_BITS - 1))
-
 static bool
 s_has_compare_messages (const storage_t *self)
 {
@@ -30,16 +27,16 @@ log_check_begin (storage_t *self, partition_t *part)
 //  ------------------------------------------------------------------------------------------------
 //  Comparing two logs
 
-//  True if the row's jumps show that the replica's committed entries belong to an abandoned history.
+//  True if the row's jump shows that the replica's committed entries belong to an abandoned history.
 static bool
 s_is_foreign (const storage_t *self, const partition_t *part, const part_t *row)
 {
     const fork_log_t log = { .commit = part->commit,
                              .tenure = part->journal.tenure,
-                             .jumped_to = part->recovery.jumped_to };
-    //  With the recorded tenure, a log that ends there would have taken the last jump by now.
-    bool has_stayed = row->jumps[0].to && log.commit == row->jumps[0].from && log.tenure;
-    return (has_stayed || jumps_judge (row->jumps, &self->cluster.view->numbering, &log) == FORK_DIVERGED)
+                             .jumped_to = part->recovery.jumps[0].to };
+    //  With the recorded tenure, a log that ends there would have taken the jump by now.
+    bool has_stayed = row->jump.to && log.commit == row->jump.from && log.tenure;
+    return (has_stayed || jumps_judge (&row->jump, 1, &self->cluster.view->numbering, &log) == FORK_DIVERGED)
            && !LEFT_OUT (jump_foreign);
 }
 
@@ -71,33 +68,16 @@ s_contents_differ (const log_end_msg_t *one, const log_end_msg_t *other)
     return one->last == other->last && one->checksum && other->checksum && one->checksum != other->checksum;
 }
 
-//  True if the other log has jumped without the view's knowledge. It then comes from a history that the view
-//  does not describe, and nothing shows that it contains this replica's entries.
-static bool
-s_has_unknown_jump (const storage_t *self, const partition_t *part, uint64_t other_end)
-{
-    const view_t *view = self->cluster.view;
-    const part_t *row = &view->parts[part->id];
-    const numbering_t *numbering = &view->numbering;
-    //  After a fork, a lone primary jumps at each restart without telling the view.
-    bool may_jump_alone = row->forks[0].epoch > numbering_epoch_of (numbering, row->jumps[0].to);
-    return view->level >= FEATURE_JOINT_JUMP && part->commit && part->commit >= row->jumps[0].to
-           && !may_jump_alone && numbering_epoch_of (numbering, part->commit) >= view->restored
-           && other_end > part->commit + S_JUMP_MIN && !LEFT_OUT (jump_unknown);
-}
-
 //  Remembers how this log relates to that of a replica which may become its primary.
 static void
-s_note_rival (const storage_t *self, partition_t *part, node_id_t id, const log_end_msg_t *own,
-              const log_end_msg_t *other)
+s_note_rival (partition_t *part, node_id_t id, const log_end_msg_t *own, const log_end_msg_t *other)
 {
     bool superseded = own->tenure && other->tenure > own->tenure;
     part->check.rival = id;
     part->check.same_tenure = own->tenure && own->tenure == other->tenure;
     part->check.same_deadlines = loaded_deadlines_agree (own, other);
     part->check.conflicts = part->check.is_foreign || s_contents_differ (own, other)
-                            || (superseded && own->commit > other->last)
-                            || s_has_unknown_jump (self, part, other->last);
+                            || (superseded && own->commit > other->last);
 }
 
 static void
@@ -246,7 +226,7 @@ static void
 s_yield (storage_t *self, partition_t *part, const log_end_msg_t *own, const copy_t *winner, uint64_t now)
 {
     bool behind = own->last < winner->end.commit;
-    s_note_rival (self, part, winner->id, own, &winner->end);
+    s_note_rival (part, winner->id, own, &winner->end);
     if (behind)
         s_report_behind (self, part);
     if (behind || part->check.conflicts || view_member (self->cluster.view, winner->id)->status != MEMBER_UP)
@@ -321,7 +301,7 @@ log_check_on_compare (storage_t *self, partition_t *part, const log_end_msg_t *c
     replica_reply (self, part, PEER_MESSAGE (COMPARE_ACK, .end = own));
     if (part->follower.epoch == part->epoch) // The question is late, or the format level has just risen
         return;
-    s_note_rival (self, part, part->primary_id, &own, candidate);
+    s_note_rival (part, part->primary_id, &own, candidate);
     //  If the voters' disks were rolled back, the new tenure can have a number that this disk already knows.
     if (part->follower.tenure >= part->epoch)
         part->follower.tenure = 0;

@@ -13,11 +13,12 @@ log_jump_target (const storage_t *self, const partition_t *part, uint64_t epoch)
 }
 
 void
-log_jump_to (partition_t *part, uint64_t target)
+log_jump_to (partition_t *part, uint64_t target, uint32_t tenure)
 {
     if (target > part->sequence) {
-        part->recovery.jumped_from = part->sequence;
-        part->recovery.jumped_to = part->sequence = target;
+        jumps_add (part->recovery.jumps,
+                   (part_jump_t) { .from = part->sequence, .to = target, .tenure = tenure });
+        part->sequence = target;
     }
     part->commit = part->journal.written = part->journal.synced = part->sequence;
     oplog_reset (&part->log, part->sequence);
@@ -57,9 +58,11 @@ s_write_jump (storage_t *self, partition_t *part, const part_jump_t *jump)
         replica_write (self, &local, 1);
     if (part->journal.written < part->sequence)
         return false;
-    journal_record_t record = {
-        .partition = (uint16_t) part->id, .what = JOURNAL_JUMP, .number = jump->to, .commit = jump->from
-    };
+    journal_record_t record = { .partition = (uint16_t) part->id,
+                                .what = JOURNAL_JUMP,
+                                .count = jump->tenure,
+                                .number = jump->to,
+                                .commit = jump->from };
     buf_t *out = self->cluster.port.journal (self->cluster.port.arg, ++self->cluster.batch);
     size_t before = out->size;
     journal_record_end (out, journal_record_begin (&record, out));
@@ -75,16 +78,15 @@ s_write_jump (storage_t *self, partition_t *part, const part_jump_t *jump)
 bool
 log_jump_follow (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
 {
-    if (!s_ends_at_jump (part, &row->jumps[0]))
+    if (!s_ends_at_jump (part, &row->jump))
         return true;
     replica_age (part, now);
     part->follower.matched = part->sequence;
     if (!replica_apply (self, part, part->sequence, now))
         return false;
-    if (self->config.member && self->cluster.halt != HALT_FAILED
-        && !s_write_jump (self, part, &row->jumps[0]))
+    if (self->config.member && self->cluster.halt != HALT_FAILED && !s_write_jump (self, part, &row->jump))
         return false;
-    log_jump_to (part, row->jumps[0].to);
+    log_jump_to (part, row->jump.to, row->jump.tenure);
     part->follower.matched = part->follower.commit = part->removed = part->sequence;
     return true;
 }

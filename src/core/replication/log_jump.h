@@ -21,8 +21,9 @@ uint64_t
 log_jump_target (const storage_t *self, const partition_t *part, uint64_t epoch);
 
 //  Commits the log and continues it after `target`. The tables and the journal must have all its entries.
+//  For `tenure`, see part_jump_t.
 void
-log_jump_to (partition_t *part, uint64_t target);
+log_jump_to (partition_t *part, uint64_t target, uint32_t tenure);
 
 //  Takes step 2 on a sealed primary. Returns true while the jump is pending.
 bool

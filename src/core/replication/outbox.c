@@ -49,7 +49,8 @@ void
 replica_send_request (storage_t *self, const partition_t *part, peer_type_t what, node_id_t node)
 {
     //  The view keeps this as evidence of committed writes, and a jump is not one.
-    uint64_t commit = replica_last_entry (part, part->commit);
+    uint64_t commit = part->commit == part->recovery.jumps[0].to ? part->recovery.jumps[0].from
+                                                                 : part->commit;
     request_msg_t request = { .partition = part->id,
                               .epoch = part->epoch,
                               .node = node,

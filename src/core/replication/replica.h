@@ -38,14 +38,7 @@ static inline bool
 replica_has_only_jumped (const storage_t *self, const partition_t *part, uint64_t commit, uint64_t other)
 {
     return replica_is_jump (self, commit, other)
-           || (commit == part->recovery.jumped_to && commit > other && other >= part->recovery.jumped_from);
-}
-
-//  The number of the last entry up to that position, which may be the target of a jump.
-static inline uint64_t
-replica_last_entry (const partition_t *part, uint64_t position)
-{
-    return position == part->recovery.jumped_to ? part->recovery.jumped_from : position;
+           || (commit == part->recovery.jumps[0].to && commit > other && other >= part->recovery.jumps[0].from);
 }
 
 //  How long a SUSPECT backup may be silent before its primary asks to remove it.

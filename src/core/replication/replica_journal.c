@@ -73,9 +73,9 @@ replica_drop_data (storage_t *self, partition_t *part, uint64_t start)
     part->removed = part->tenure = part->tenure_start = 0;
     part->follower.commit = part->follower.epoch = part->follower.tenure = 0;
     part->recovery.loaded = part->recovery.replayed = part->recovery.tentative = 0;
-    part->recovery.jumped_from = part->recovery.jumped_to = 0;
+    memset (part->recovery.jumps, 0, sizeof part->recovery.jumps);
     part->recovery.left = (fork_log_t) { .last = 0 };
-    part->recovery.has_holes = false;
+    part->recovery.has_holes = part->recovery.has_newer_entries = false;
     part->journal.tenure = part->check.checksum = 0;
     replica_state_set (&part->state, REPLICA_NORMAL);
 }

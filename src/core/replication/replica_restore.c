@@ -23,12 +23,14 @@ s_settle (storage_t *self, partition_t *part, uint64_t upto, const restore_clock
 
 //  The log has jumped, so everything before was committed.
 static bool
-s_restore_jump (storage_t *self, partition_t *part, uint64_t target, const restore_clock_t *clock)
+s_restore_jump (storage_t *self, partition_t *part, uint64_t target, uint32_t tenure,
+                const restore_clock_t *clock)
 {
     if (!s_settle (self, part, part->sequence, clock))
         return false;
-    part->recovery.jumped_from = part->sequence;
-    part->recovery.jumped_to = part->sequence = part->commit = target;
+    jumps_add (part->recovery.jumps,
+               (part_jump_t) { .from = part->sequence, .to = target, .tenure = tenure });
+    part->sequence = part->commit = target;
     oplog_reset (&part->log, part->sequence);
     return true;
 }
@@ -41,7 +43,7 @@ s_restore_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t seq
 {
     if (seq <= part->commit)
         return true;
-    if (seq > part->sequence + 1 && !s_restore_jump (self, part, seq - 1, clock)) // As a lone primary does
+    if (seq > part->sequence + 1 && !s_restore_jump (self, part, seq - 1, 0, clock)) // As a lone primary does
         return false;
     oplog_truncate (&part->log, seq - 1);
     part->sequence = seq - 1;
@@ -78,6 +80,8 @@ s_restore_begin (storage_t *self, partition_t *part, const journal_record_t *rec
     if (record->count != JOURNAL_BEGINS_GONE)
         replica_state_set (&part->state, REPLICA_LOADED);
     part->recovery.learned = record->count == JOURNAL_BEGINS_LEARNER ? record->number : 0;
+    if (record->count == JOURNAL_BEGINS_EMPTY)
+        jumps_add (part->recovery.jumps, (part_jump_t) { .to = record->number });
     return record->count != JOURNAL_BEGINS_LEARNER || replica_learn_expect (&part->follower, record->number);
 }
 
@@ -136,7 +140,7 @@ s_restore (storage_t *self, partition_t *part, const journal_record_t *record, c
             return s_restore_begin (self, part, record);
         case JOURNAL_JUMP: // A snapshot may already be beyond it
             return part->sequence != record->commit || record->number <= record->commit
-                   || s_restore_jump (self, part, record->number, clock);
+                   || s_restore_jump (self, part, record->number, record->count, clock);
         case JOURNAL_WHOLE:
             if (record->count)
                 part->follower.tenure = record->count;
@@ -241,8 +245,7 @@ storage_restored (storage_t *self)
         bool whole = !part->follower.receiver || replica_learn_complete (&part->follower)
                      || !self->config.member;
         part->journal.stored = replica_is (part, REPLICA_LOADED);
-        if (replica_learn_newer (&part->follower, part->commit))
-            part->recovery.learned = UINT64_MAX;
+        part->recovery.has_newer_entries = replica_learn_newer (&part->follower, part->commit);
         replica_learn_end (self, part);
         if (!whole) // The process ended while it learned
             replica_drop_data (self, part, 0);

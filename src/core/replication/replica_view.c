@@ -125,7 +125,7 @@ s_begin_empty (storage_t *self, partition_t *part, const part_t *row)
     uint64_t start = row->reps_count == 1 && self->config.durable ? log_jump_target (self, part, row->epoch)
                                                                   : replica_range_start (self, row->epoch);
     replica_begin (self, part, fresh ? start : 0, JOURNAL_BEGINS_EMPTY);
-    part->recovery.jumped_to = part->sequence;
+    jumps_add (part->recovery.jumps, (part_jump_t) { .to = part->sequence });
 }
 
 static bool
@@ -157,7 +157,7 @@ s_go_on (storage_t *self, partition_t *part, const part_t *row)
         if (seq > part->log.base)
             self->cluster.watch (self->cluster.watch_arg, part->id, part->epoch, seq,
                                  oplog_entry (&part->log, seq));
-    log_jump_to (part, log_jump_target (self, part, row->epoch));
+    log_jump_to (part, log_jump_target (self, part, row->epoch), 0);
 }
 
 //  The disk may have entries behind the end of this log, which were given up. It would take them for
@@ -271,21 +271,27 @@ s_set_aside (storage_t *self, partition_t *part, const part_t *row, bool brought
 {
     bool usable = (self->config.member || self->cluster.view->level >= VIEW_LEVEL_QUARANTINE)
                   && !LEFT_OUT (standby_kept);
-    bool committed = part->commit > part->recovery.learned || part->recovery.learned == 0;
+    bool committed = (part->commit > part->recovery.learned || part->recovery.learned == 0)
+                     && !part->recovery.has_newer_entries;
+    bool is_head_start = brought && self->config.returns && committed;
     if (LEFT_OUT (ahead_committed) && brought) {
         part->follower.matched = part->sequence;
         replica_apply (self, part, part->sequence, now);
     }
     diverged_on_leave (self, part);
-    bool kept = brought ? self->config.returns && committed
+    bool kept = brought ? is_head_start || (self->config.returns && contents_check_keeps_surplus (self, part))
                         : usable && self->cluster.halt < HALT_FULL
                               && (!s_is_covered (self->cluster.view, row)
                                   || contents_check_keeps_surplus (self, part));
     kept = diverged_detect (self, part, row) || kept;
     replica_state_t leftover = part->role == ROLE_PRIMARY ? REPLICA_DEMOTED : REPLICA_LEFTOVER;
     replica_state_set (&part->state, !kept ? REPLICA_NORMAL : brought ? REPLICA_HEAD_START : leftover);
+    if (kept && brought && !is_head_start) { // It stays only to be checked or saved, never for a recovery
+        replica_state_set (&part->state, REPLICA_LEFTOVER);
+        part->recovery.has_holes = true;
+    }
     part->recovery.commit = part->commit;
-    part->recovery.keep_until = brought ? now + REPLICA_AHEAD : now;
+    part->recovery.keep_until = is_head_start ? now + REPLICA_AHEAD : now;
     part->follower.matched = part->follower.commit = part->commit;
 }
 

@@ -280,14 +280,15 @@ storage_replicates_at (const storage_t *self)
     return self->cluster.waits ? self->cluster.replicate_at : UINT64_MAX;
 }
 
-static void
+//  Returns true if the candidate has become the primary.
+static bool
 s_tick_candidate (storage_t *self, partition_t *part, uint64_t now)
 {
     if (!log_check_tick (self, part, now))
-        return;
+        return false;
     replica_apply_row (self, part, &self->cluster.view->parts[part->id], now);
     replica_share (self, part);
-    limits_refresh (self);
+    return true;
 }
 
 uint64_t
@@ -320,7 +321,7 @@ storage_replicate (storage_t *self, uint64_t now)
                    || (cluster->view
                        && now - cluster->replicated_at > replica_suspect_silence (self) * 3 / 4);
     cluster->replicated_at = now;
-    bool busy = cluster->pending_replies.count != 0;
+    bool busy = cluster->pending_replies.count != 0, has_new_primaries = false;
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         partition_t *part = &self->partitions[local];
         //  Retry a role change that ran out of memory
@@ -337,7 +338,7 @@ storage_replicate (storage_t *self, uint64_t now)
         if (self->config.member && now - part->journal.commit_at >= REPLICA_IDLE / 2)
             replica_write_commit (self, part);
         if (part->check.is_candidate) {
-            s_tick_candidate (self, part, now);
+            has_new_primaries = s_tick_candidate (self, part, now) || has_new_primaries;
             busy = true;
         } else if (part->role == ROLE_PRIMARY) {
             busy = log_jump_tick (self, part, now) || busy;
@@ -345,6 +346,8 @@ storage_replicate (storage_t *self, uint64_t now)
         } else if (part->role != ROLE_NONE && part->follower.commit > part->commit)
             busy = !replica_apply (self, part, part->follower.commit, now) || busy;
     }
+    if (has_new_primaries) // It visits every partition, so once must do for all of them
+        limits_refresh (self);
     replica_late (self, now);
     link_monitor_tick (self, paused);
     busy = commit_waits_tick (self, paused) || busy;

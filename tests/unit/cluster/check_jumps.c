@@ -18,7 +18,7 @@ s_jump (uint32_t count)
 static fork_verdict_t
 s_judge (uint64_t tenure, uint64_t commit)
 {
-    return jumps_judge (s_jumps, &s_numbering,
+    return jumps_judge (s_jumps, JUMPS_MAX, &s_numbering,
                         &(fork_log_t) { .tenure = tenure, .commit = commit, .last = commit });
 }
 
@@ -51,32 +51,32 @@ TEST (a_log_has_diverged_if_it_has_jumped_to_another_position_of_the_same_range)
 {
     s_jump (3);
     fork_log_t log = { .commit = 109, .last = 109, .jumped_to = 100 };
-    ck_assert_int_eq (jumps_judge (s_jumps, &s_numbering, &log), FORK_CONTAINED);
+    ck_assert_int_eq (jumps_judge (s_jumps, JUMPS_MAX, &s_numbering, &log), FORK_CONTAINED);
     log.jumped_to = 105;
-    ck_assert_int_eq (jumps_judge (s_jumps, &s_numbering, &log), FORK_DIVERGED);
+    ck_assert_int_eq (jumps_judge (s_jumps, JUMPS_MAX, &s_numbering, &log), FORK_DIVERGED);
     log = (fork_log_t) { .commit = 400, .last = 400, .jumped_to = 390 }; // As a lone primary may
-    ck_assert_int_eq (jumps_judge (s_jumps, &s_numbering, &log), FORK_CONTAINED);
+    ck_assert_int_eq (jumps_judge (s_jumps, JUMPS_MAX, &s_numbering, &log), FORK_CONTAINED);
 }
 
 TEST (an_older_log_is_recognized_until_the_jump_after_it_is_merged)
 {
-    s_jump (10);
+    s_jump (JUMPS_MAX + 6);
     ck_assert_int_eq (s_judge (8, 705), FORK_CONTAINED);
     ck_assert_int_eq (s_judge (7, 605), FORK_UNCONFIRMED);
 }
 
-TEST (decoding_restores_the_jumps_and_rejects_future_tenures)
+TEST (decoding_restores_the_jumps_and_rejects_a_truncated_list)
 {
     part_jump_t read[JUMPS_MAX];
     buf_t encoded = BUF_INIT;
     s_jump (JUMPS_MAX + 1);
+    jumps_add (s_jumps, s_jumps[1]); // A replay can repeat what a checkpoint has
     jumps_encode (s_jumps, &encoded);
-    mp_reader_t reader = mp_of (buf_bytes (&encoded)), again = reader;
-    ck_assert (jumps_decode (read, JUMPS_MAX + 2, &reader));
+    ck_assert (jumps_decode (read, buf_bytes (&encoded)));
     for (unsigned at = 0; at < JUMPS_MAX; at++) {
         ck_assert (read[at].from == s_jumps[at].from && read[at].to == s_jumps[at].to);
         ck_assert (read[at].tenure == s_jumps[at].tenure && read[at].merged == (at == JUMPS_MAX - 1));
     }
-    ck_assert (!jumps_decode (read, JUMPS_MAX + 1, &again));
+    ck_assert (!jumps_decode (read, bytes_of (encoded.data, encoded.size - 1)));
     buf_clear (&encoded);
 }

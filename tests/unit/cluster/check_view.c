@@ -590,14 +590,14 @@ TEST (a_row_keeps_its_jump_which_must_lead_forward)
     const char *why;
     view_t *view = s_view ();
     view->level = VIEW_LEVEL;
-    view->parts[1].jumps[0] = (part_jump_t) { .from = 7, .to = UINT64_C (1) << 40, .tenure = 1 };
+    view->parts[1].jump = (part_jump_t) { .from = 7, .to = UINT64_C (1) << 40, .tenure = 1 };
     view->parts[1].sealed = true;
     view_t *again = s_again (view, &why);
-    const part_jump_t *jump = &again->parts[1].jumps[0];
+    const part_jump_t *jump = &again->parts[1].jump;
     ck_assert (jump->from == 7 && jump->to == UINT64_C (1) << 40 && jump->tenure == 1);
     ck_assert (again->parts[1].sealed && !again->parts[0].sealed);
     view_destroy (&again);
-    view->parts[1].jumps[0].to = 7;
+    view->parts[1].jump.to = 7;
     ck_assert_ptr_null (s_again (view, &why));
     view_destroy (&view);
 }

@@ -115,8 +115,8 @@ s_record_jump (void)
     part_t *row = copies_part (&s_copies);
     s_sync ();
     ck_assert_uint_gt (s_copies.asked[PEER_JUMP], 0);
-    row->jumps[0] = (part_jump_t) { .from = s_copies.asked_node, .to = S_JUMP_TARGET };
-    row->jumps[0].tenure = (uint32_t) row->epoch;
+    row->jump = (part_jump_t) { .from = s_copies.asked_node, .to = S_JUMP_TARGET };
+    row->jump.tenure = (uint32_t) row->epoch;
     row->sealed = false;
 }
 
@@ -227,7 +227,7 @@ TEST (replicas_that_restart_before_they_learn_of_a_jump_still_take_it)
 TEST (a_log_of_the_same_length_from_another_tenure_does_not_take_the_jump)
 {
     s_open (VIEW_LEVEL);
-    copies_part (&s_copies)->jumps[0] = (part_jump_t) { .from = 2, .to = S_JUMP_TARGET, .tenure = 2 };
+    copies_part (&s_copies)->jump = (part_jump_t) { .from = 2, .to = S_JUMP_TARGET, .tenure = 2 };
     s_restart (-1);
     for (int index = 0; index < 2; index++)
         ck_assert_uint_eq (storage_partition_state (s_copies.storage[index], 0).last, 2);
