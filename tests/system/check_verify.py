@@ -32,6 +32,8 @@ def expect_saved(site, member):
     backups = glob.glob(os.path.join(site.path(member), "diverged-*"))
     check(len(backups) == 1, "%s has saved %r" % (member, backups))
     check("warning: member %s had committed writes" % member in site.tool("verify"), "verify does not name it")
+    check("warning: member %s had" % member in site.tool("drain", member, "--no-wait"), "drain does not name it")
+    site.tool("drain", "--cancel", member)
     shutil.rmtree(backups[0])
     wait("that finding ends", lambda: reports(site, "diverged") is False, 30)
     check("warning" not in site.tool("verify"), "verify still warns")
@@ -70,6 +72,8 @@ def drain_saves_the_intact_replica(site):
     intact = site.row(partition)[1]
     check("than the leaving member " + intact in site.tool("drain", intact), "the drain does not warn")
     check(glob.glob(os.path.join(site.path(intact), "diverged-*", "manifest")), "the drain has saved nothing")
+    if site.nodes[intact].alive:  # It is not a member any more, so it must not answer the next command
+        site.nodes[intact].kill()
     check("than the leaving member " + intact in site.tool("verify"), "verify does not name the drained member")
 
 

@@ -87,8 +87,9 @@ int
     moves_watch (tool_t *self, uint64_t wait_ms);
 
 //  Names the members that have saved a replica for an operator to review, on stderr (zgrid-verify.c).
+//  If `member` is not NULL, it names only that one, but also for unconfirmed writes.
 void
-verify_warn_about_saved_replicas (const tool_t *tool);
+verify_warn_about_saved_replicas (const tool_t *tool, const char *member);
 
 //  Returns false if the other members do not hear from this one. A slow member is SUSPECT, but still answers.
 bool

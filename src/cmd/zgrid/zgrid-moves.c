@@ -242,6 +242,8 @@ COMMAND (drain, HELP_ADMIN + 4, 1, 1, "MEMBER [--no-wait | --wait TIME] | drain 
         return s_print_result (tool, EXIT_NO, "no other member can take over its data");
     if (member && !cluster_flag (member, "witness"))
         durability_warn_drain (tool, tree, drain.id);
+    if (member) // Its findings leave the cluster with it
+        verify_warn_about_saved_replicas (tool, cluster_text (member, "name"));
     const char *words[] = { "drain", drain.name };
     if (s_options.no_wait)
         return cluster_carry_out (tool, words, 2);
@@ -251,7 +253,7 @@ COMMAND (drain, HELP_ADMIN + 4, 1, 1, "MEMBER [--no-wait | --wait TIME] | drain 
     progress_wait_t wait = { tool, s_judge_drain, &drain };
     code = s_wait (&wait, stderr);
     if (code == EXIT_DONE && drain.lingers) // The operator may erase the member's disk next
-        verify_warn_about_saved_replicas (tool);
+        verify_warn_about_saved_replicas (tool, NULL);
     return code;
 }
 

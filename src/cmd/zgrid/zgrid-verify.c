@@ -284,7 +284,7 @@ s_print_json (const s_run_t *self, const unsigned *counts)
 }
 
 void
-verify_warn_about_saved_replicas (const tool_t *tool)
+verify_warn_about_saved_replicas (const tool_t *tool, const char *member)
 {
     int status;
     json_auto_t *tree = cluster_fetch (tool->client, tool->map, NULL, &status);
@@ -292,7 +292,9 @@ verify_warn_about_saved_replicas (const tool_t *tool)
         tool_warn (tool, "could not find out whether a member has saved a replica; run `zgrid check`");
     JSON_EACH (finding, json_object_get (tree, "findings")) {
         const char *name = cluster_text (finding, "name");
-        if (strcmp (name, "diverged") == 0 || strcmp (name, "diverged on leaving") == 0)
+        bool is_saved = strcmp (name, "diverged") == 0
+                        || strcmp (name, member ? "unconfirmed writes" : "diverged on leaving") == 0;
+        if (is_saved && (!member || strcmp (cluster_text (finding, "member"), member) == 0))
             tool_warn (tool, "%s", cluster_text (finding, "text"));
     }
 }
@@ -311,7 +313,7 @@ s_report (const s_run_t *self)
     int code = tool_flush (counts[S_DIFFERENT] ? EXIT_NO : incomplete ? EXIT_PARTLY : EXIT_DONE);
     //  Equal replicas can all be copies of a corrupt primary, and then only a saved one has the right values.
     //  This leaves the exit status alone, because a successful repair saves a replica too.
-    verify_warn_about_saved_replicas (self->tool);
+    verify_warn_about_saved_replicas (self->tool, NULL);
     return code;
 }
 
