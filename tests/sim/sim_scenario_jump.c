@@ -203,6 +203,23 @@ s_both_runs_fork (sim_t *sim)
     s_expect_all_saved (sim, 'c', &shared);
 }
 
+//  The backup stops before its disk knows that the only write since the snapshots is committed.
+static void
+s_late_disk_has_only_a_tail (sim_t *sim)
+{
+    uint32_t late = step_holder (sim, false);
+    step_snapshot_all (sim);
+    step_put (sim, "b", 50);
+    step_roll_back_all_but (sim, STEP_MEMBERS);
+    step_start_all_but (sim, STEP_MEMBERS);
+    process_kill (sim->at[late], STEP_NEVER);
+    step_run_for (sim, 6000);
+    disk_roll_back (sim->disks[late]);
+    step_expect (sim, 'a', false);
+    if (sim->totals.unconfirmed != 1)
+        sim_fail (sim, "%" PRIu64 " replicas were saved as unconfirmed", sim->totals.unconfirmed);
+}
+
 //  By the time the discarded disk returns, the key's primary is a replica that was rebuilt after the jump.
 static void
 s_late_disk_meets_rebuilt_replica (sim_t *sim)
@@ -214,8 +231,7 @@ s_late_disk_meets_rebuilt_replica (sim_t *sim)
     step_roll_back_all_but (sim, STEP_MEMBERS);
     s_restart_and_put (sim, "c", STEP_MEMBERS);
     process_kill (sim->at[other], STEP_NEVER);
-    step_run_for (sim, 6000);
-    step_put (sim, "c", 2000);
+    step_run_for (sim, sim->plan.return_wait + 10000);
     step_expect (sim, 'c', false);
     process_kill (sim->at[late], STEP_NEVER);
     step_run_for (sim, 6000);
@@ -414,6 +430,7 @@ const rollback_scenario_t jump_scenarios[] = {
     { "jump_elsewhere", s_failed_member_has_jumped_elsewhere, 2, 0 },
     { "contents_ahead", s_failed_member_has_forgotten_its_jump, 2, 0 },
     { "both_runs_fork", s_both_runs_fork, 2, 0 },
+    { "jump_tail", s_late_disk_has_only_a_tail, 2, 0 },
     { "jumps_move", s_late_disk_meets_rebuilt_replica, 2, 0 },
     { "jump_together", s_restore_repeatedly, 2, 0 },
     { "jump_sealed", s_restore_repeatedly, 3, 0 },

@@ -36,8 +36,10 @@ jumps_judge (const part_jump_t *jumps, size_t count, const numbering_t *numberin
         if (log->commit > jump->from)
             return jump->merged ? FORK_UNCONFIRMED : FORK_DIVERGED;
         //  A seal ends the log with an empty entry, which no earlier tenure can have.
-        if (log->commit == jump->from && log->tenure && log->tenure < jump->tenure)
+        if (log->tenure && log->tenure < jump->tenure && log->commit == jump->from)
             return FORK_DIVERGED;
+        if (log->tenure && log->tenure < jump->tenure && log->last >= jump->from && !LEFT_OUT (jump_tail))
+            return FORK_UNCONFIRMED;
     }
     return FORK_CONTAINED;
 }

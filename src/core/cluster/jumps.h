@@ -21,7 +21,8 @@ typedef struct {
 void
 jumps_add (part_jump_t jumps[JUMPS_MAX], part_jump_t jump);
 
-//  Tells whether that log has committed entries in a skipped range, or has jumped to another position.
+//  Tells whether that log has committed entries in a skipped range, or has jumped to another position. A tail
+//  there is only unconfirmed, because a failover may have replaced it.
 fork_verdict_t
 jumps_judge (const part_jump_t *jumps, size_t count, const numbering_t *numbering, const fork_log_t *log);
 

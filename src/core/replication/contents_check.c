@@ -154,9 +154,9 @@ s_send_batch (storage_t *self, partition_t *part, uint64_t now)
 static bool
 s_is_possible (const storage_t *self, const partition_t *part)
 {
-    uint64_t commit = part->recovery.left.commit;
-    return self->cluster.view->level >= FEATURE_CONTENTS_CHECK && commit
-           && !replica_precedes_restore (self, commit) && self->cluster.halt < HALT_FULL
+    uint64_t last = part->recovery.left.last;
+    return self->cluster.view->level >= FEATURE_CONTENTS_CHECK && last
+           && !replica_precedes_restore (self, last) && self->cluster.halt < HALT_FULL
            && !LEFT_OUT (contents_saved);
 }
 
@@ -327,7 +327,8 @@ s_judge_commits (const storage_t *self, const partition_t *part, fork_log_t log)
 static fork_verdict_t
 s_judge_log (const storage_t *self, const partition_t *part, const fingerprints_msg_t *message)
 {
-    const fork_log_t log = { .commit = message->commit,
+    const fork_log_t log = { .last = message->last,
+                             .commit = message->commit,
                              .tenure = message->tenure,
                              .jumped_to = message->jumped_to };
     fork_verdict_t verdict = s_judge_commits (self, part, log);

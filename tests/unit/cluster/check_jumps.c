@@ -47,6 +47,17 @@ TEST (a_log_with_skipped_entries_is_saved_after_any_number_of_jumps)
     }
 }
 
+TEST (a_tail_that_reaches_a_seal_is_unconfirmed)
+{
+    s_jump (3);
+    fork_log_t log = { .commit = 108, .last = 109, .tenure = 2 };
+    ck_assert_int_eq (jumps_judge (s_jumps, JUMPS_MAX, &s_numbering, &log), FORK_CONTAINED);
+    log.last = 110;
+    ck_assert_int_eq (jumps_judge (s_jumps, JUMPS_MAX, &s_numbering, &log), FORK_UNCONFIRMED);
+    log.tenure = 3; // It has the seal itself
+    ck_assert_int_eq (jumps_judge (s_jumps, JUMPS_MAX, &s_numbering, &log), FORK_CONTAINED);
+}
+
 TEST (a_log_has_diverged_if_it_has_jumped_to_another_position_of_the_same_range)
 {
     s_jump (3);
