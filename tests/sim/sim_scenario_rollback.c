@@ -547,7 +547,7 @@ rollback_scenarios_run (void)
 {
     bool right = true;
     for (size_t at = 0; s_scenario (at)->name; at++) {
-        char why[300];
+        char why[300] = "";
         rollback_scenario_run (s_scenario (at)->name, why, sizeof why);
         printf ("scenario %s: %s\n", s_scenario (at)->name, why[0] ? why : "right");
         right = right && !why[0];

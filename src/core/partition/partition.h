@@ -149,7 +149,7 @@ typedef struct {
     uint64_t latest_deadline;   // Among the entries that were loaded; 0: none (loaded_deadlines.h)
     bool has_deadlines;  // A deadline or the lease of a lock was loaded
     part_jump_t jumps[JUMPS_MAX]; // The newest comes first
-    bool has_newer_entries;       // The loaded tables are ahead of the commit index, so they are no head start
+    bool has_newer_entries;       // The loaded tables are ahead of the commit index
     bool has_holes;      // Its disk has lost data in the middle, so its histories must end
     bool unreadable;     // While loading: one of its records could not be read
     uint64_t commit;     // Leftover: its commit index when it left the in-sync set

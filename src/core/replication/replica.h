@@ -37,8 +37,9 @@ replica_is_jump (const storage_t *self, uint64_t position, uint64_t other)
 static inline bool
 replica_has_only_jumped (const storage_t *self, const partition_t *part, uint64_t commit, uint64_t other)
 {
+    const part_jump_t *jump = &part->recovery.jumps[0];
     return replica_is_jump (self, commit, other)
-           || (commit == part->recovery.jumps[0].to && commit > other && other >= part->recovery.jumps[0].from);
+           || (commit == jump->to && commit > other && other >= jump->from);
 }
 
 //  How long a SUSPECT backup may be silent before its primary asks to remove it.
