@@ -14,7 +14,7 @@
 typedef struct {
     uint64_t from, to; // The log ended at `from`, and continues after `to`. Both are 0 if there is no jump
     uint32_t tenure;   // That of the empty entry at `from`, if the replicas jumped together; otherwise 0
-    bool merged;       // It stands for several jumps, so the log has some entries between `from` and `to`
+    bool merged;       // The log may have entries between `from` and `to`, as if this were several jumps
 } part_jump_t;
 
 //  Puts a jump at the front, unless the list has it already. If the list is full, the two oldest are merged.

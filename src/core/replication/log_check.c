@@ -31,9 +31,10 @@ log_check_begin (storage_t *self, partition_t *part)
 static bool
 s_is_foreign (const storage_t *self, const partition_t *part, const part_t *row)
 {
+    const part_jump_t *own = &part->recovery.jumps[0];
     const fork_log_t log = { .commit = part->commit,
                              .tenure = part->journal.tenure,
-                             .jumped_to = part->recovery.jumps[0].to };
+                             .jumped_to = own->merged ? 0 : own->to };
     //  With the recorded tenure, a log that ends there would have taken the jump by now.
     bool has_stayed = row->jump.to && log.commit == row->jump.from && log.tenure;
     return (has_stayed || jumps_judge (&row->jump, 1, &self->cluster.view->numbering, &log) == FORK_DIVERGED)

@@ -28,8 +28,9 @@ s_restore_jump (storage_t *self, partition_t *part, uint64_t target, uint32_t te
 {
     if (!s_settle (self, part, part->sequence, clock))
         return false;
+    //  A log whose snapshot is missing also begins with a gap, and its history did have entries there.
     jumps_add (part->recovery.jumps,
-               (part_jump_t) { .from = part->sequence, .to = target, .tenure = tenure });
+               (part_jump_t) { part->sequence, target, tenure, .merged = part->sequence == 0 });
     part->sequence = part->commit = target;
     oplog_reset (&part->log, part->sequence);
     return true;
