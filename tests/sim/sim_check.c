@@ -370,13 +370,17 @@ static bool
 s_replaces_lost_entry (const actor_t *actor, uint32_t partition, uint64_t epoch, const committed_t *lost)
 {
     sim_t *sim = actor->process->sim;
-    const part_fork_t *fork = &check_newest (sim)->parts[partition].forks[0];
-    //  The claimant may learn of its role only from a later view, which has added a learner.
-    bool is_claim = fork->epoch == epoch || (fork->alone && fork->epoch < epoch);
-    uint64_t version = is_claim ? s_version_before (&sim->check, partition, fork->epoch) : 0;
-    if (!version)
+    const part_t *claim = NULL, *part = NULL;
+    //  The claimant may take its role several epochs later, for example after a restart.
+    for (uint64_t version = s_version_before (&sim->check, partition, epoch + 1); version;
+         version = s_version_before (&sim->check, partition, claim->epoch)) {
+        part = &sim->check.views[version]->parts[partition];
+        if (part->reps_count != 1 || part->primary != actor->process->id)
+            break;
+        claim = part;
+    }
+    if (!claim || claim->forks[0].epoch != claim->epoch)
         return false;
-    const part_t *part = &sim->check.views[version]->parts[partition];
     for (unsigned rep = 0; rep < part->reps_count; rep++)
         if (part->reps[rep] == actor->process->id || !s_may_lack (sim, part->reps[rep], lost->at))
             return false;
