@@ -266,6 +266,8 @@ def scenario():
     compare_answers(answers, their_answers)
     #  Either kind may pass through a state too quickly for it to be seen.
     possible = {"master,disconnected", "s_down,master,disconnected", "s_down,o_down,master,disconnected"}
+    #  A real Sentinel omits "disconnected" while it tries to reconnect.
+    their_flags = {one.removesuffix(",disconnected") + ",disconnected" for one in their_flags}
     check(flags | their_flags <= possible, "the flags were %s, and with Redis %s" % (flags, their_flags))
     wanted = {event for event in their_events
               if event.split()[0] not in STEPS_OF_SENTINEL and not event.startswith(STEP_PREFIXES)}
