@@ -191,6 +191,8 @@ s_both_runs_fork (sim_t *sim)
     replicas_t shared = s_replicas_of (sim, first);
     for (uint32_t at = 0; at < sim->plan.partitions; at++)
         shared.has[at] = shared.has[at] && s_replicas_of (sim, second).has[at];
+    step_put_everywhere (sim, "a"); // A replica that returns to an empty log is only saved as unconfirmed
+    step_run_for (sim, 2000);
     disk_take_snapshot (sim->disks[restored]);
     s_restart_and_put (sim, "b", second);
     step_stop_all (sim);
