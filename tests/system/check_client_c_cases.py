@@ -61,7 +61,7 @@ UNCACHED = {RENAME: ["l"]}
 #  The C client avoids a storage endpoint that has rejected its session, so it sends the retry to the router.
 DETOURS = {"an expired session: nothing has happened, so the write is a new request under a new session": {"$a2": "tcp://a:3320"}}
 #  The C client sends HELLO again after it has adopted a cluster or has had no reply, so the server repeats these replies.
-REPEATED = {"the only server was started anew: what was in flight is in doubt, the rest is sent under the new session": "$s2",
+REPEATED = {"the only server was restarted: what was in flight is in doubt, the rest is sent under the new session": "$s2",
             SILENT_SERVER: "$s3"}
 REPETITIONS = 4
 #  The C client also probes its router during a long poll. The servers answer this many probes that a scenario does not list.
