@@ -103,29 +103,44 @@ table_set_limits (zgrid_table_t *self, uint64_t max_entries, uint64_t max_bytes)
 }
 
 static bool
-s_has_value (const table_row_t *row, zgrid_bytes_t value)
+s_has_value (const table_row_t *row, zgrid_bytes_t value, bool is_collection)
 {
-    return row && bytes_equal (request_bytes (row->value), request_bytes (value));
+    return row && row->is_collection == is_collection
+           && bytes_equal (request_bytes (row->value), request_bytes (value));
 }
 
+static bool
+s_is_visible (const table_row_t *row)
+{
+    return row && !row->is_collection;
+}
+
+static void
+s_report_row (const zgrid_table_t *self, const table_row_t *row, bool was_visible)
+{
+    if (was_visible && row->is_collection)
+        s_notify (self, ZGRID_TABLE_DEL, row->key, zgrid_str (""));
+    s_notify (self, row->is_collection ? ZGRID_TABLE_SKIPPED : ZGRID_TABLE_SET, row->key, row->value);
+}
+
+//  A collection gets a row too, so that neither its changes nor a new snapshot report it again.
 static void
 s_apply (zgrid_table_t *self, const zgrid_change_t *change)
 {
     table_rows_t *rows = self->is_loading ? &self->snapshot : &self->rows;
     table_row_t *old = table_rows_find (rows, change->key);
-    if (change->kind != ZGRID_CHANGE_PUT) {
+    bool was_visible = s_is_visible (old), is_collection = change->kind == ZGRID_CHANGE_COLLECTION;
+    if (change->kind != ZGRID_CHANGE_PUT && !is_collection) {
         if (old)
             table_rows_remove (rows, old);
-        if (old && !self->is_loading)
+        if (was_visible && !self->is_loading)
             s_notify (self, ZGRID_TABLE_DEL, change->key, zgrid_str (""));
-        if (change->kind == ZGRID_CHANGE_COLLECTION)
-            s_notify (self, ZGRID_TABLE_SKIPPED, change->key, change->value);
         return;
     }
     uint64_t bytes = (old ? rows->bytes - old->value.size : rows->bytes + change->key.size)
                      + change->value.size;
     uint64_t entries = (uint64_t) rows->index.count + !old;
-    if (s_has_value (old, change->value))
+    if (s_has_value (old, change->value, is_collection))
         return;
     //  Additions can arrive before earlier removals in other partitions, so only a snapshot proves an excess.
     if (!self->is_loading && (entries > self->options.max_entries || bytes > self->options.max_bytes)) {
@@ -134,11 +149,11 @@ s_apply (zgrid_table_t *self, const zgrid_change_t *change)
     }
     if (!s_check_size (self, entries, bytes))
         return;
-    const table_row_t *row = table_rows_put (rows, change->key, change->value);
+    const table_row_t *row = table_rows_put (rows, change->key, change->value, is_collection);
     if (!row)
         s_fail (self, ZGRID_NOMEM, NULL);
     else if (!self->is_loading)
-        s_notify (self, ZGRID_TABLE_SET, row->key, row->value);
+        s_report_row (self, row, was_visible);
 }
 
 static void
@@ -150,12 +165,14 @@ s_swap_in_snapshot (zgrid_table_t *self)
     self->snapshot = (table_rows_t) { .bytes = 0 };
     self->is_loading = false;
     for (const table_row_t *row = NULL; (row = table_rows_next (&old, &place, row));)
-        if (!table_rows_find (&self->rows, row->key))
+        if (!row->is_collection && !table_rows_find (&self->rows, row->key))
             s_notify (self, ZGRID_TABLE_DEL, row->key, zgrid_str (""));
     place = 0;
-    for (const table_row_t *row = NULL; (row = table_rows_next (&self->rows, &place, row));)
-        if (!s_has_value (table_rows_find (&old, row->key), row->value))
-            s_notify (self, ZGRID_TABLE_SET, row->key, row->value);
+    for (const table_row_t *row = NULL; (row = table_rows_next (&self->rows, &place, row));) {
+        const table_row_t *before = table_rows_find (&old, row->key);
+        if (!s_has_value (before, row->value, row->is_collection))
+            s_report_row (self, row, s_is_visible (before));
+    }
     table_rows_clear (&old);
 }
 
@@ -341,15 +358,15 @@ bool
 zgrid_table_get (const zgrid_table_t *self, zgrid_bytes_t key, zgrid_bytes_t *value)
 {
     const table_row_t *row = table_rows_find (&self->rows, key);
-    if (row && value)
+    if (s_is_visible (row) && value)
         *value = row->value;
-    return row != NULL;
+    return s_is_visible (row);
 }
 
 size_t
 zgrid_table_size (const zgrid_table_t *self)
 {
-    return self->rows.index.count;
+    return self->rows.index.count - self->rows.collections;
 }
 
 void
@@ -357,5 +374,6 @@ zgrid_table_each (const zgrid_table_t *self, zgrid_table_fn *fn, void *arg)
 {
     size_t place = 0;
     for (const table_row_t *row = NULL; (row = table_rows_next (&self->rows, &place, row));)
-        fn (arg, ZGRID_TABLE_SET, row->key, row->value);
+        if (!row->is_collection)
+            fn (arg, ZGRID_TABLE_SET, row->key, row->value);
 }

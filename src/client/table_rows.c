@@ -38,7 +38,7 @@ s_copy (char *to, zgrid_bytes_t from)
 }
 
 const table_row_t *
-table_rows_put (table_rows_t *self, zgrid_bytes_t key, zgrid_bytes_t value)
+table_rows_put (table_rows_t *self, zgrid_bytes_t key, zgrid_bytes_t value, bool is_collection)
 {
     if (!self->index.room && getrandom (self->seed, sizeof self->seed, GRND_NONBLOCK) < 0)
         memset (self->seed, 0, sizeof self->seed); // Any seed gives correct results
@@ -50,10 +50,12 @@ table_rows_put (table_rows_t *self, zgrid_bytes_t key, zgrid_bytes_t value)
     row->link.hash = s_hash (self, key);
     row->key = s_copy (row->data, key);
     row->value = s_copy (row->data + key.size + 1, value);
+    row->is_collection = is_collection;
     if (old)
         table_rows_remove (self, old);
     hash_table_add (&self->index, &row->link);
     self->bytes += key.size + value.size;
+    self->collections += is_collection;
     return row;
 }
 
@@ -61,6 +63,7 @@ void
 table_rows_remove (table_rows_t *self, table_row_t *row)
 {
     self->bytes -= row->key.size + row->value.size;
+    self->collections -= row->is_collection;
     hash_table_remove (&self->index, &row->link);
     mem_free (row);
 }

@@ -10,6 +10,7 @@
 typedef struct {
     hash_link_t link;
     zgrid_bytes_t key, value; // Both point into `data`, and each is followed by a zero byte
+    bool is_collection;       // Hidden from the program. The value names its type
     char data[];
 } table_row_t;
 
@@ -17,6 +18,7 @@ typedef struct {
 typedef struct {
     hash_table_t index;
     uint64_t bytes;   // Of all keys and values
+    size_t collections;
     uint8_t seed[16]; // Random, so that writers cannot choose keys that collide
 } table_rows_t;
 
@@ -26,7 +28,7 @@ table_rows_find (const table_rows_t *self, zgrid_bytes_t key);
 
 //  Adds or replaces a row, and returns it. Returns NULL, and changes nothing, if out of memory.
 const table_row_t *
-table_rows_put (table_rows_t *self, zgrid_bytes_t key, zgrid_bytes_t value);
+table_rows_put (table_rows_t *self, zgrid_bytes_t key, zgrid_bytes_t value, bool is_collection);
 
 void
 table_rows_remove (table_rows_t *self, table_row_t *row);

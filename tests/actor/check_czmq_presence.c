@@ -174,13 +174,18 @@ TEST (the_actors_report_only_real_differences)
     zactor_t *writer = zgrid_czmq_client_actor (one_node_connect ());
     zstr_sendx (writer, "PUSH", "t", "m", "w/queue", "job", NULL);
     EXPECT (table, "SKIPPED|w/queue|list");
+    zmsg_t *reply = zmsg_recv (writer);
+    zmsg_destroy (&reply);
+    zstr_sendx (writer, "PUSH", "t", "m", "w/queue", "another job", NULL);
+    reply = zmsg_recv (writer);
+    zmsg_destroy (&reply);
     zactor_destroy (&writer);
-    zstr_sendx (table, "LIMIT", "1", "0", NULL);
+    zstr_sendx (table, "LIMIT", "2", "0", NULL);
     zstr_sendx (table, "LIMIT", "many", NULL);
     EXPECT (table, "ERROR|MALFORMED|*");
     s_put ("w/3", "f");
     EXPECT (table, "STALE");
-    EXPECT (table, "ERROR|TOOBIG|*1 entries*");
+    EXPECT (table, "ERROR|TOOBIG|*2 entries*");
     zactor_destroy (&table);
 }
 
