@@ -134,7 +134,7 @@ typedef struct {
     uint64_t number, sent_at;     // Of the current batch; 0: the check has not started
     contents_place_t place, next; // Where that batch begins and ends
     unsigned unanswered;          // How often that batch has been repeated
-    bool is_surplus;              // Only this check keeps the replica, so it may give up
+    bool is_surplus;              // Only this check keeps a moved replica, so it may give up
     bool is_last, has_passed;
 } contents_check_t;
 

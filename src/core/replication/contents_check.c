@@ -150,14 +150,13 @@ s_send_batch (storage_t *self, partition_t *part, uint64_t now)
 }
 
 //  `left` is empty if the replica has been saved already, or is only a learner's data. A restore discards
-//  all earlier data on purpose, and a disk that accepts no writes could not save anything.
+//  all earlier data on purpose. A full disk is no exception: the replica then waits for room to be saved.
 static bool
 s_is_possible (const storage_t *self, const partition_t *part)
 {
     uint64_t last = part->recovery.left.last;
     return self->cluster.view->level >= FEATURE_CONTENTS_CHECK && last
-           && !replica_precedes_restore (self, last) && self->cluster.halt < HALT_FULL
-           && !LEFT_OUT (contents_saved);
+           && !replica_precedes_restore (self, last) && !LEFT_OUT (contents_saved);
 }
 
 static bool
@@ -168,10 +167,11 @@ s_is_due (const storage_t *self, const partition_t *part)
 }
 
 bool
-contents_check_keeps_surplus (const storage_t *self, partition_t *part)
+contents_check_keeps_surplus (const storage_t *self, partition_t *part, bool is_from_disk)
 {
-    part->recovery.contents.is_surplus = s_is_possible (self, part) && !LEFT_OUT (contents_moved);
-    return part->recovery.contents.is_surplus;
+    bool keeps = s_is_possible (self, part) && !LEFT_OUT (contents_moved);
+    part->recovery.contents.is_surplus = keeps && !is_from_disk;
+    return keeps;
 }
 
 bool
@@ -192,6 +192,16 @@ s_is_leaving (const member_t *member)
     return member && member->status == MEMBER_LEAVING;
 }
 
+//  Nothing is known about a replica that could not be compared, so a member with a disk saves it.
+static void
+s_give_up (storage_t *self, partition_t *part)
+{
+    if (self->config.member)
+        diverged_mark (self, part, FORK_UNCONFIRMED);
+    else
+        part->recovery.contents.has_passed = true;
+}
+
 //  A leaving member takes all its replicas with it, so it also checks those that it would otherwise keep.
 void
 contents_check_tick (storage_t *self, partition_t *part, uint64_t now)
@@ -204,7 +214,7 @@ contents_check_tick (storage_t *self, partition_t *part, uint64_t now)
         return;
     //  An unreachable primary must not hold up a drain, or tie up the memory that a move was meant to free.
     if (part->role == ROLE_NONE && (check->is_surplus || is_leaving) && ++check->unanswered > S_REPEATS)
-        check->has_passed = true;
+        s_give_up (self, part);
     else
         s_send_batch (self, part, now);
 }

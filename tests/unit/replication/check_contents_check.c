@@ -271,17 +271,44 @@ TEST (a_leaving_member_asks_to_stay_until_its_replica_is_saved)
     ck_assert_uint_eq (s_copies.asked[PEER_LINGER], 0);
 }
 
-TEST_LOOP (a_move_does_not_wait_forever_for_an_unreachable_primary, S_MOVED, S_ROUTES)
+TEST_LOOP (a_full_disk_keeps_a_differing_replica_until_it_is_saved, S_DROPPED, S_ROUTES)
+{
+    s_open (_i, true);
+    s_corrupt_primary ();
+    storage_halt (s_copies.storage[1], HALT_FULL, s_copies.now);
+    s_replace (_i);
+    s_expect_saved_first (_i);
+}
+
+TEST_LOOP (a_full_disk_drops_an_equal_replica, S_DROPPED, S_ROUTES)
+{
+    s_open (_i, true);
+    storage_halt (s_copies.storage[1], HALT_FULL, s_copies.now);
+    s_replace (_i);
+    s_expect_replaced (_i);
+}
+
+TEST_LOOP (a_move_saves_a_replica_that_an_unreachable_primary_cannot_judge, S_MOVED, S_ROUTES)
 {
     s_open (_i, true);
     s_copies.cut[1][0] = true;
     s_replace (_i);
-    ck_assert (s_has_old_value ());
+    ck_assert_uint_eq (diverged_next (s_copies.storage[1]), DIVERGED_NONE);
     s_pass (15 * s_copies.storage[1]->config.silence);
-    s_expect_replaced (_i);
+    ck_assert (diverged_is_unconfirmed (s_copies.storage[1], 0));
+    s_expect_saved_first (_i);
 }
 
-TEST (a_move_does_not_wait_forever_for_memory)
+TEST (a_move_without_a_disk_does_not_wait_forever_for_an_unreachable_primary)
+{
+    s_open (S_DRAINED, false);
+    s_copies.cut[1][0] = true;
+    s_replace (S_DRAINED);
+    s_pass (15 * s_copies.storage[1]->config.silence);
+    s_expect_replaced (S_DRAINED);
+}
+
+TEST (a_move_saves_a_replica_if_the_check_lacks_memory)
 {
     s_open (S_MOVED, true);
     s_copies.cut[1][0] = true;
@@ -290,7 +317,7 @@ TEST (a_move_does_not_wait_forever_for_memory)
     mem_fail_at (1);
     s_pass (15 * s_copies.storage[1]->config.silence);
     mem_fail_at (0);
-    s_expect_replaced (S_MOVED);
+    s_expect_saved_first (S_MOVED);
 }
 
 TEST (a_member_without_a_disk_reports_the_difference)
