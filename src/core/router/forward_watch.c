@@ -18,6 +18,8 @@
 #define S_IDLE_MS 5000     // How long a watcher is kept for the client's next request
 #define S_CONFIRM_MS 500   // On an isolated member, how long the primaries have to answer
 #define S_PROGRESS_MS 200  // A snapshot that finds no keys reports its progress after this time
+#define S_CROWD 8          // From this many watchers on, long waits end together
+#define S_WAIT_STEP_MS 250 // They then end at a multiple of this
 #define S_MARKS_BYTES 2048 // A checkpoint replaces the client's cursor once its marks exceed this size
 #define S_MARKS_SHARE 4 // They must also exceed this share of the rest, or long cursors would flood the reply
 
@@ -633,6 +635,16 @@ s_close (forward_t *self, group_t *group, const request_t *request, const option
     return status;
 }
 
+//  Waking up costs the router more than an empty reply does, so a crowd's waits end at the same moments.
+//  Only a client that has asked for checkpoints expects a reply before the end of its wait.
+static uint64_t
+s_end_of_wait (const forward_t *self, const options_t *options, uint64_t wait, uint64_t now)
+{
+    bool may_end_early = (options->given & OPT_checkpoints) && wait >= 4 * S_WAIT_STEP_MS
+                         && self->watchers.timers.count >= S_CROWD;
+    return now + wait - (may_end_early ? (now + wait) % S_WAIT_STEP_MS : 0);
+}
+
 void
 forward_watch_request (forward_t *self, group_t *group, const request_t *request, const options_t *options,
                        uint64_t now)
@@ -666,7 +678,7 @@ forward_watch_request (forward_t *self, group_t *group, const request_t *request
     options_list_ignored (request->options, options, &watcher->ignored);
     reader->most = options->given & OPT_count ? (uint32_t) options->count : WATCH_COUNT_DEFAULT;
     watcher->since = now;
-    watcher->until = now + wait;
+    watcher->until = s_end_of_wait (self, options, wait, now);
     watcher->deadline = watcher->until + record_timeout (self, group, options);
     reader->has_progress = false;
     watcher->wants_checkpoints = options->given & OPT_checkpoints;

@@ -79,6 +79,27 @@ TEST_LOOP (an_idle_crowd_polls_like_one_watcher, 0, 2)
     ck_assert (s_all[7].reachable && !s_all[7].more);
 }
 
+TEST_LOOP (the_waits_of_a_crowd_end_together_if_it_allows_early_replies, 0, 2)
+{
+    uint64_t asked_at[S_CLIENTS];
+    unsigned moments = 0;
+    for (unsigned client = 0; client < S_CLIENTS; client++)
+        s_open_as (client, "p", OPT_prefix);
+    for (s_client = 0; s_client < S_CLIENTS; s_client++, s_run (10)) {
+        asked_at[s_client] = s_rig.moment.now;
+        const options_t options = { .given = OPT_wait | (_i ? OPT_checkpoints : 0), .wait = 1500 };
+        ck_assert_int_eq (s_ask_in ("m", NULL, s_got.cursor, options), -1);
+    }
+    s_run (1600);
+    for (unsigned client = 0; client < S_CLIENTS; client++) {
+        ck_assert (s_all[client].count == 1 && s_all[client].status == ZGRID_OK);
+        ck_assert_uint_le (s_all[client].at - asked_at[client], 1500);
+        ck_assert_uint_ge (s_all[client].at - asked_at[client], _i ? 1250 : 1500);
+        moments += client == 0 || s_all[client].at != s_all[client - 1].at;
+    }
+    ck_assert (_i ? moments <= 3 : moments == S_CLIENTS);
+}
+
 TEST (the_polls_end_with_the_last_watcher)
 {
     s_gather_crowd (8, true);
