@@ -70,11 +70,14 @@ def drain_saves_the_intact_replica(site):
     site.tool("set", "copies", "2")
     partition, _, _ = site.corrupt("drained", 0)
     intact = site.row(partition)[1]
-    check("than the leaving member " + intact in site.tool("drain", intact), "the drain does not warn")
-    check(glob.glob(os.path.join(site.path(intact), "diverged-*", "manifest")), "the drain has saved nothing")
-    if site.nodes[intact].alive:  # It is not a member any more, so it must not answer the next command
-        site.nodes[intact].kill()
-    check("than the leaving member " + intact in site.tool("verify"), "verify does not name the drained member")
+    check("leaves only once this is resolved" in site.tool("drain", intact, code=1), "the drain does not say why it waits")
+    check(reports(site, "diverged"), "the health check does not report the drained member")
+    manifests = glob.glob(os.path.join(site.path(intact), "diverged-*", "manifest"))
+    check(len(manifests) == 1, "the drain has saved %r" % manifests)
+    shutil.rmtree(os.path.dirname(manifests[0]))
+    wait("the member has left", lambda: (site.nodes[intact].state(10) or {}).get("state") == "LEFT", 30)
+    tool_text = tool("--server", site.nodes[intact].endpoint, "--key", site.admin_key, "verify", code=3)
+    check("has left the cluster" in tool_text, "verify does not say that the member has left")
 
 
 def scenario():

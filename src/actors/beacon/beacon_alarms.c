@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "checkup/stuck_threads.h"
+#include "cluster/feature.h"
 
 #define S_SKEW_MS 1000         // A clock error that is reported…
 #define S_SKEW_STEADY_MS 1500  // …once it has lasted for so long
@@ -296,9 +297,6 @@ s_wording (finding_kind_t kind)
         return (s_wording_t) { "this member had committed writes that the cluster has continued without, "
                                "or has other contents for",
                                "this member keeps no diverged replica any more", "detail" };
-    if (kind == FINDING_LEFT_DIVERGED)
-        return (s_wording_t) { "a leaving member has other contents for a partition; keep its data directory",
-                               "the notice about a leaving member's contents has ended", "member" };
     if (kind == FINDING_UNCONFIRMED)
         return (s_wording_t) { "unconfirmed writes were saved; run `zgrid check`",
                                "the backups of unconfirmed writes were removed", "detail" };
@@ -371,13 +369,30 @@ s_report_over (beacon_t *self, unsigned at)
     beacon_happened (self, EVENT_ALARM_OVER, UINT32_MAX, self->id, info->name);
 }
 
+//  A member's alarms leave the cluster with it, and its disk may be erased next. So a drain does not end
+//  while the member reports diverged replicas. Returns the milliseconds until the request must be repeated.
+static uint64_t
+s_ask_to_stay (beacon_t *self)
+{
+    beacon_alarms_t *alarms = &self->alarms;
+    if (!self->view || self->view->level < FEATURE_CONTENTS_CHECK
+        || !member_is (self->view, self->id, MEMBER_LEAVING)
+        || !alarm_is_on (&alarms->sum.list[FINDING_DIVERGED - ALARM_FIRST], self->now))
+        return UINT64_MAX;
+    if (self->now >= alarms->stay_at) {
+        alarms->stay_at = self->now + self->timing.detection / 8 + 1;
+        cluster_request (self->cluster, PEER_STAY, 0, 0, 0, self->now);
+    }
+    return alarms->stay_at - self->now;
+}
+
 uint64_t
 beacon_alarms_turn (beacon_t *self)
 {
     beacon_alarms_t *alarms = &self->alarms;
-    uint64_t next = UINT64_MAX;
     if (!alarms->any)
-        return next;
+        return UINT64_MAX;
+    uint64_t next = s_ask_to_stay (self);
     for (unsigned at = 0; at < ALARM_COUNT; at++) {
         alarm_word_t word = alarm_report (&alarms->voices[at], &alarms->sum.list[at], self->now, &next);
         if (word == ALARM_HAPPENED)

@@ -53,6 +53,7 @@ typedef struct {
     int64_t skew;       // Last reported value
     uint64_t skew_at;   // Since when it is different; 0: it is not
     uint64_t link_report_at; // When the coordinator is next told of unreachable members
+    uint64_t stay_at; // When STAY may be sent again
     uint32_t unreached; // Last reported number of members
     uint64_t certificates_at, keyring_version; // When they are checked next, and the state last checked
     alarm_voice_t voices[ALARM_COUNT];

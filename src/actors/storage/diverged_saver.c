@@ -114,6 +114,8 @@ s_write (void *arg)
              && sync_name (self->path)))
         self->error = errno;
     close (directory.folder);
+    if (self->error && !archive_rows (&self->manifest)) // An empty directory would look like a backup
+        (void) rmdir (self->path);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -108,10 +108,12 @@ s_wait (progress_wait_t *self, FILE *out)
 //  drain
 
 typedef struct {
+    const tool_t *tool;
     const char *name; // Of the member, or its id
     char id[20];      // "": no such member was seen yet
     bool leaving;     // It was seen leaving
     bool lingers;     // It must not be stopped until it has left, because it compares its former replicas
+    bool has_warned;  // About its unconfirmed writes
     double since;
     int64_t total;
 } drain_t;
@@ -176,6 +178,30 @@ s_follow (drain_t *self, json_t *tree)
     return member;
 }
 
+//  The operator may erase the member's disk next, so the saved replicas on it are mentioned now. Diverged ones
+//  keep the member in the cluster, and waiting would not change that.
+static int
+s_judge_saved_replicas (drain_t *self, const char *member, char *why, size_t room)
+{
+    int status;
+    json_auto_t *tree = cluster_fetch (self->tool->client, self->tool->map, NULL, &status);
+    JSON_EACH (finding, json_object_get (tree, "findings")) {
+        const char *name = cluster_text (finding, "name"), *text = cluster_text (finding, "text");
+        if (strcmp (cluster_text (finding, "member"), member) != 0)
+            continue;
+        if (strcmp (name, "diverged") == 0) {
+            snprintf (why, room, "%s has handed over its data, but leaves only once this is resolved: %s",
+                      self->name, text);
+            return EXIT_NO;
+        }
+        if (strcmp (name, "unconfirmed writes") == 0 && !self->has_warned) {
+            tool_warn (self->tool, "%s", text);
+            self->has_warned = true;
+        }
+    }
+    return -1;
+}
+
 static int
 s_judge_drain (void *arg, json_t *tree, migration_progress_sample_t *sample, char *why, size_t room)
 {
@@ -196,7 +222,7 @@ s_judge_drain (void *arg, json_t *tree, migration_progress_sample_t *sample, cha
     if (strcmp (status, "LEAVING") == 0) {
         self->leaving = true;
         if (left == 0 && self->lingers)
-            return -1;
+            return s_judge_saved_replicas (self, cluster_text (member, "name"), why, room);
         if (left == 0) {
             snprintf (why, room, "%s holds no more data and can be stopped", self->name);
             return EXIT_DONE;
@@ -225,7 +251,7 @@ COMMAND (drain, HELP_ADMIN + 4, 1, 1, "MEMBER [--no-wait | --wait TIME] | drain 
     if (s_options.cancel && (s_options.no_wait || s_options.wait_ms))
         return tool_complain (tool, "--cancel cannot be used with --wait or --no-wait");
     zgrid_entry_t entry;
-    drain_t drain = { .name = tool->operands[0], .since = progress_now () };
+    drain_t drain = { .tool = tool, .name = tool->operands[0], .since = progress_now () };
     int code = EXIT_DONE;
     json_auto_t *tree = cluster_read (tool, &code);
     if (!tree)
@@ -242,7 +268,7 @@ COMMAND (drain, HELP_ADMIN + 4, 1, 1, "MEMBER [--no-wait | --wait TIME] | drain 
         return s_print_result (tool, EXIT_NO, "no other member can take over its data");
     if (member && !cluster_flag (member, "witness"))
         durability_warn_drain (tool, tree, drain.id);
-    if (member) // Its findings leave the cluster with it
+    if (member && (!drain.lingers || s_options.no_wait)) // Its findings leave the cluster with it
         verify_warn_about_saved_replicas (tool, cluster_text (member, "name"));
     const char *words[] = { "drain", drain.name };
     if (s_options.no_wait)
@@ -251,10 +277,7 @@ COMMAND (drain, HELP_ADMIN + 4, 1, 1, "MEMBER [--no-wait | --wait TIME] | drain 
     if (status != ZGRID_OK)
         return cluster_refused (tool, status, &entry);
     progress_wait_t wait = { tool, s_judge_drain, &drain };
-    code = s_wait (&wait, stderr);
-    if (code == EXIT_DONE && drain.lingers) // The operator may erase the member's disk next
-        verify_warn_about_saved_replicas (tool, NULL);
-    return code;
+    return s_wait (&wait, stderr);
 }
 
 //  ----------------------------------------------------------------------------------------------

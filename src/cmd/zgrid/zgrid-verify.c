@@ -56,6 +56,8 @@ s_open (s_run_t *self, tool_t *tool)
     json_int_t level = cluster_number (tree, "level");
     self->copies = (uint32_t) cluster_number (tree, "copies_now");
     int64_t number = 0;
+    if (strcmp (cluster_text (tree, "state"), "LEFT") == 0)
+        return tool_report (tool, ZGRID_UNAVAILABLE, "this node has left the cluster; ask a current member");
     if (level < FEATURE_VERIFY)
         return tool_report (tool, ZGRID_BADOP,
                             "comparing replicas requires format level 5; upgrade all members and run "
@@ -293,7 +295,7 @@ verify_warn_about_saved_replicas (const tool_t *tool, const char *member)
     JSON_EACH (finding, json_object_get (tree, "findings")) {
         const char *name = cluster_text (finding, "name");
         bool is_saved = strcmp (name, "diverged") == 0
-                        || strcmp (name, member ? "unconfirmed writes" : "diverged on leaving") == 0;
+                        || (member && strcmp (name, "unconfirmed writes") == 0);
         if (is_saved && (!member || strcmp (cluster_text (finding, "member"), member) == 0))
             tool_warn (tool, "%s", cluster_text (finding, "text"));
     }

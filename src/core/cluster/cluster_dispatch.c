@@ -70,6 +70,7 @@ static cluster_handler_fn *const s_handlers[PEER_LIMIT] = {
     [PEER_SEAL] = coordinator_on_request,
     [PEER_JUMP] = coordinator_on_request,
     [PEER_LINGER] = coordinator_on_request,
+    [PEER_STAY] = coordinator_on_request,
     [PEER_EXTEND] = coordinator_on_request,
     [PEER_CLAIM] = coordinator_on_request,
     [PEER_LOADING] = recovery_on_loading,

@@ -148,6 +148,7 @@ typedef struct {
     uint64_t repeated_start; // The last start number that it listed in the same block as the one before
     uint64_t listed_at;             // When it listed a new start of the member, or 0
     uint64_t linger_until; // A leaving member without replicas stays in the view until then; 0: not set yet
+    uint64_t stay_until;   // It stays until then even if it is silent, because it has diverged replicas
     uint64_t deaf_hold, held_until; // How long a flapping member stays SUSPECT, and until when
     bool stops;                     // The member itself has asked to leave
     uint32_t offered;               // One bit for each operator's request that it has answered with OFFER
@@ -539,8 +540,6 @@ bool
 //  True if heartbeats with that member work in both directions. Can be passed to view_quorum.
 bool
     cluster_hears (const void *cluster, node_id_t id);
-bool
-    member_is (const view_t *view, node_id_t id, member_status_t status);
 //  Makes a member SUSPECT for a time that doubles with each occasion, so that it does not flap.
 void
     member_hold (const cluster_t *self, peer_t *peer);

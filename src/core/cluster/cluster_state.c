@@ -139,13 +139,6 @@ cluster_foreign (const cluster_t *self)
     return *self->foreign && self->now - self->foreign_at < CLUSTER_FOREIGN_MS ? self->foreign : "";
 }
 
-bool
-member_is (const view_t *view, node_id_t id, member_status_t status)
-{
-    const member_t *member = view_member (view, id);
-    return member && member->status == status;
-}
-
 void
 member_hold (const cluster_t *self, peer_t *peer)
 {

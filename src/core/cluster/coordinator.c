@@ -157,6 +157,12 @@ coordinator_accept (cluster_t *self, const coordinator_request_t *ask)
             peer->coord.linger_until = 0; // The wait starts again
         return;
     }
+    if (ask->what == PEER_STAY) {
+        peer_t *peer = peer_find (self, ask->from);
+        if (peer) // If the member fails, it is SUSPECT before this time has passed
+            peer->coord.stay_until = self->now + 3 * self->config.timing.detection;
+        return;
+    }
     if (ask->what == PEER_OFFER)
         recovery_on_offer (self, ask);
     if (!s_is_current (&self->known->view->parts[ask->partition], ask))

@@ -228,7 +228,7 @@ s_remove_drained (draft_t *draft)
             continue;
         if (!is_leaving || member->id == draft->cluster->id || s_used (draft->view, member->id))
             peer->coord.linger_until = 0;
-        else if (!s_lingers (draft, member, peer)) {
+        else if (!s_lingers (draft, member, peer) && draft->cluster->now >= peer->coord.stay_until) {
             view_remove_member (draft->view, member->id);
             draft->changed = true;
         }

@@ -444,8 +444,13 @@ health_find (const health_t *self, health_fn *report, void *arg)
     view_health_t health = view_health (view);
     uint32_t copies = view_copies (view), voters = voters_wanted (view);
     s_report (&reporter, FINDING_GONE, self->gone, 0);
-    if (self->gone)
+    if (self->gone) {
+        //  Its data directory must not be erased while it has saved replicas.
+        for (uint32_t at = 0; at < self->alarms_count; at++)
+            if (self->alarms[at].kind == FINDING_DIVERGED || self->alarms[at].kind == FINDING_UNCONFIRMED)
+                report (arg, &self->alarms[at]);
         return;
+    }
     if (!self->coordinator)
         s_report (&reporter,
                   view_quorum (view, s_is_running, view) ? FINDING_ELECTING : FINDING_NO_COORDINATOR, 1, 0);

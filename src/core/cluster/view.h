@@ -352,4 +352,11 @@ node_is_among (const node_id_t *nodes, size_t count, node_id_t node)
     return false;
 }
 
+static inline bool
+member_is (const view_t *view, node_id_t id, member_status_t status)
+{
+    const member_t *member = view_member (view, id);
+    return member && member->status == status;
+}
+
 #endif

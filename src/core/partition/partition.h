@@ -135,6 +135,7 @@ typedef struct {
     contents_place_t place, next; // Where that batch begins and ends
     unsigned unanswered;          // How often that batch has been repeated
     bool is_surplus;              // Only this check keeps a moved replica, so it may give up
+    bool is_probe, was_probed;    // A probe is an empty batch, by which the primary judges only the log
     bool is_last, has_passed;
 } contents_check_t;
 

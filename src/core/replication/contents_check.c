@@ -123,6 +123,7 @@ s_send_batch (storage_t *self, partition_t *part, uint64_t now)
     contents_check_t *check = &part->recovery.contents;
     s_writer_t writer = { .storage = self, .commit = part->recovery.left.commit };
     contents_place_t place = check->place;
+    writer.work = check->is_probe ? S_BATCH_WORK : 0; // This leaves no room for fingerprints
     place.lock = s_write_locks (&writer, &part->locks, place.lock);
     const map_t *map;
     while ((map = map_numbered (self, place.map)) != NULL && s_has_room (&writer)) {
@@ -179,17 +180,12 @@ contents_check_allows_discard (storage_t *self, partition_t *part, uint64_t now)
 {
     if (!s_is_due (self, part))
         return !part->recovery.diverged;
-    if (part->recovery.contents.number == 0) {
+    if (part->recovery.contents.number == 0 || part->recovery.contents.is_probe) {
+        part->recovery.contents.is_probe = false;
         part->recovery.contents.number = ++self->cluster.snapshots;
         s_send_batch (self, part, now);
     }
     return false;
-}
-
-static bool
-s_is_leaving (const member_t *member)
-{
-    return member && member->status == MEMBER_LEAVING;
 }
 
 //  Nothing is known about a replica that could not be compared, so a member with a disk saves it.
@@ -202,14 +198,31 @@ s_give_up (storage_t *self, partition_t *part)
         part->recovery.contents.has_passed = true;
 }
 
+//  A replica that was loaded waits for up to a minute before it is resynced or dropped. Another history must
+//  be reported sooner, and the end of the log shows that, so an empty batch is enough.
+static void
+s_probe (storage_t *self, partition_t *part, uint64_t now)
+{
+    contents_check_t *check = &part->recovery.contents;
+    if (check->is_probe && part->role != ROLE_NONE) // The primary would postpone a learner's snapshot for it
+        check->number = 0;
+    if (check->number || check->was_probed || part->role != ROLE_NONE
+        || !replica_is (part, REPLICA_HEAD_START) || !s_is_due (self, part))
+        return;
+    check->is_probe = check->was_probed = true;
+    check->number = ++self->cluster.snapshots;
+    s_send_batch (self, part, now);
+}
+
 //  A leaving member takes all its replicas with it, so it also checks those that it would otherwise keep.
 void
 contents_check_tick (storage_t *self, partition_t *part, uint64_t now)
 {
     contents_check_t *check = &part->recovery.contents;
-    bool is_leaving = s_is_leaving (view_member (self->cluster.view, self->cluster.self));
+    bool is_leaving = member_is (self->cluster.view, self->cluster.self, MEMBER_LEAVING);
     if (is_leaving && !contents_check_allows_discard (self, part, now))
         replica_request (self, part, PEER_LINGER, 0, now);
+    s_probe (self, part, now);
     if (check->number == 0 || now - check->sent_at < self->config.silence / 2 || !s_is_due (self, part))
         return;
     //  An unreachable primary must not hold up a drain, or tie up the memory that a move was meant to free.
@@ -228,6 +241,8 @@ s_on_answer (storage_t *self, partition_t *part, const fingerprints_ack_msg_t *a
     check->unanswered = 0;
     if (answer->verdict >= FORK_DIVERGED)
         diverged_mark (self, part, FORK_DIVERGED);
+    else if (check->is_probe)
+        check->number = 0;
     else if (answer->verdict == FORK_UNCONFIRMED && self->config.member)
         diverged_mark (self, part, FORK_UNCONFIRMED);
     else if (check->is_last)
@@ -365,8 +380,6 @@ s_on_batch (storage_t *self, partition_t *part, node_id_t from, const fingerprin
                                                      : s_judge_log (self, part, message);
     replica_post (self, part, from, part->id % sender->actors,
                   PEER_MESSAGE (FINGERPRINTS_ACK, .number = message->number, .verdict = verdict));
-    if (verdict == FORK_DIVERGED && s_is_leaving (sender)) // Its own alarm will leave the cluster with it
-        alarms_raise (&self->alarms, FINDING_LEFT_DIVERGED, part->id, 0, bytes_str (sender->name), now);
     if (from == part->primary.learner.id)
         replica_snapshot_postpone (self, part, message->is_last || verdict != FORK_CONTAINED, now);
     return true;

@@ -256,12 +256,28 @@ TEST (older_locks_and_fences_are_not_saved)
     s_expect_replaced (S_REBUILT);
 }
 
+TEST_LOOP (a_loaded_replica_has_its_log_judged_before_anything_replaces_it, 0, 2)
+{
+    s_has_disks = true;
+    storage_config_t config = s_config ();
+    copies_open_settled (&s_copies, 3, 2, &config);
+    for (unsigned number = 0; number < 10; number++)
+        s_write (OP_PUT, number);
+    s_pass (2000);
+    if (_i) // The primary's history has skipped the replica's last entries
+        s_copies.storage[0]->partitions->recovery.jumps[0] = (part_jump_t) { .from = 2, .to = UINT64_MAX };
+    s_restart_backup ();
+    s_set_row (0, 0);
+    s_pass (1000);
+    ck_assert_uint_eq (diverged_next (s_copies.storage[1]), _i ? 0 : DIVERGED_NONE);
+    ck_assert (_i || replica_is (s_copies.storage[1]->partitions, REPLICA_HEAD_START));
+}
+
 TEST (a_leaving_member_asks_to_stay_until_its_replica_is_saved)
 {
     s_open (S_DRAINED, true);
     s_corrupt_primary ();
     s_replace (S_DRAINED);
-    ck_assert_uint_gt (s_copies.storage[0]->alarms.list[FINDING_LEFT_DIVERGED - ALARM_FIRST].count, 0);
     s_copies.asked[PEER_LINGER] = 0;
     s_pass (s_copies.storage[1]->config.silence / 4);
     ck_assert_uint_gt (s_copies.asked[PEER_LINGER], 0);
