@@ -74,10 +74,12 @@ def drain_saves_the_intact_replica(site):
     check(reports(site, "diverged"), "the health check does not report the drained member")
     manifests = glob.glob(os.path.join(site.path(intact), "diverged-*", "manifest"))
     check(len(manifests) == 1, "the drain has saved %r" % manifests)
-    shutil.rmtree(os.path.dirname(manifests[0]))
+    backup = os.path.dirname(manifests[0])
+    os.rename(backup, backup + "-unconfirmed")  # Such a backup is only a hint, and does not keep its member
     wait("the member has left", lambda: (site.nodes[intact].state(10) or {}).get("state") == "LEFT", 30)
-    tool_text = tool("--server", site.nodes[intact].endpoint, "--key", site.admin_key, "verify", code=3)
-    check("has left the cluster" in tool_text, "verify does not say that the member has left")
+    departed = ("--server", site.nodes[intact].endpoint, "--key", site.admin_key)
+    check("has left the cluster" in tool(*departed, "verify", code=3), "verify does not say that the member has left")
+    check("diverged-*-unconfirmed" in tool(*departed, "check", code=1), "the node that has left hides its backup")
 
 
 def scenario():

@@ -58,6 +58,8 @@ checkup_t *
 checkup_new (cluster_t *cluster, node_id_t own_id, uint64_t survey, uint64_t now)
 {
     checkup_t *self = mem_alloc_zero (1, sizeof *self);
+    if (self && cluster_state (cluster) == CLUSTER_LEFT) // No view lists this node any more
+        s_add_alarms (self, own_id, true, cluster_report (cluster, survey, own_id), now);
     if (!self || !cluster_view (cluster))
         return self;
     view_t *view = self->view = cluster_observe (cluster, survey);

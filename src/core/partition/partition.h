@@ -134,7 +134,8 @@ typedef struct {
     uint64_t number, sent_at;     // Of the current batch; 0: the check has not started
     contents_place_t place, next; // Where that batch begins and ends
     unsigned unanswered;          // How often that batch has been repeated
-    bool is_surplus;              // Only this check keeps a moved replica, so it may give up
+    bool is_surplus;              // Only this check keeps the replica, so it may give up
+    bool is_unjudged;             // It was loaded and may be of another history, so the check never gives up
     bool is_probe, was_probed;    // A probe is an empty batch, by which the primary judges only the log
     bool is_last, has_passed;
 } contents_check_t;

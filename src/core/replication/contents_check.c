@@ -168,11 +168,10 @@ s_is_due (const storage_t *self, const partition_t *part)
 }
 
 bool
-contents_check_keeps_surplus (const storage_t *self, partition_t *part, bool is_from_disk)
+contents_check_keeps_surplus (const storage_t *self, partition_t *part)
 {
-    bool keeps = s_is_possible (self, part) && !LEFT_OUT (contents_moved);
-    part->recovery.contents.is_surplus = keeps && !is_from_disk;
-    return keeps;
+    part->recovery.contents.is_surplus = s_is_possible (self, part) && !LEFT_OUT (contents_moved);
+    return part->recovery.contents.is_surplus;
 }
 
 bool
@@ -221,12 +220,13 @@ contents_check_tick (storage_t *self, partition_t *part, uint64_t now)
     contents_check_t *check = &part->recovery.contents;
     bool is_leaving = member_is (self->cluster.view, self->cluster.self, MEMBER_LEAVING);
     if (is_leaving && !contents_check_allows_discard (self, part, now))
-        replica_request (self, part, PEER_LINGER, 0, now);
+        replica_request (self, part, check->is_unjudged ? PEER_STAY : PEER_LINGER, 0, now);
     s_probe (self, part, now);
     if (check->number == 0 || now - check->sent_at < self->config.silence / 2 || !s_is_due (self, part))
         return;
     //  An unreachable primary must not hold up a drain, or tie up the memory that a move was meant to free.
-    if (part->role == ROLE_NONE && (check->is_surplus || is_leaving) && ++check->unanswered > S_REPEATS)
+    bool may_give_up = part->role == ROLE_NONE && (check->is_surplus || is_leaving) && !check->is_unjudged;
+    if (may_give_up && ++check->unanswered > S_REPEATS)
         s_give_up (self, part);
     else
         s_send_batch (self, part, now);
@@ -239,6 +239,7 @@ s_on_answer (storage_t *self, partition_t *part, const fingerprints_ack_msg_t *a
     if (check->number == 0 || answer->number != check->number || !s_is_due (self, part))
         return;
     check->unanswered = 0;
+    check->is_unjudged = false;
     if (answer->verdict >= FORK_DIVERGED)
         diverged_mark (self, part, FORK_DIVERGED);
     else if (check->is_probe)

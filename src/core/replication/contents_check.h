@@ -30,9 +30,9 @@ bool
 contents_check_allows_discard (storage_t *self, partition_t *part, uint64_t now);
 
 //  Call after diverged_on_leave if nothing else needs the replica, as after a move. Returns true if it must
-//  stay until it has been checked. One that was just loaded waits however long its primary takes to start.
+//  stay until it has been checked.
 bool
-contents_check_keeps_surplus (const storage_t *self, partition_t *part, bool is_from_disk);
+contents_check_keeps_surplus (const storage_t *self, partition_t *part);
 
 //  Repeats a batch that has not been answered, and keeps a leaving member in the view until the replica has
 //  been checked or saved. Call it regularly for each replica outside the in-sync set.

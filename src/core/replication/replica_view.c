@@ -279,10 +279,11 @@ s_set_aside (storage_t *self, partition_t *part, const part_t *row, bool brought
         replica_apply (self, part, part->sequence, now);
     }
     diverged_on_leave (self, part);
+    part->recovery.contents.is_unjudged = brought;
     bool is_needed = brought ? is_head_start
                              : self->cluster.halt < HALT_FULL && !s_is_covered (self->cluster.view, row);
     bool kept = brought ? self->config.returns : usable;
-    kept = kept && (is_needed || contents_check_keeps_surplus (self, part, brought));
+    kept = kept && (is_needed || contents_check_keeps_surplus (self, part));
     kept = diverged_detect (self, part, row) || kept;
     replica_state_t leftover = part->role == ROLE_PRIMARY ? REPLICA_DEMOTED : REPLICA_LEFTOVER;
     replica_state_set (&part->state, !kept ? REPLICA_NORMAL : brought ? REPLICA_HEAD_START : leftover);

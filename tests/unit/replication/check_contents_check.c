@@ -315,6 +315,23 @@ TEST_LOOP (a_move_saves_a_replica_that_an_unreachable_primary_cannot_judge, S_MO
     s_expect_saved_first (_i);
 }
 
+TEST (a_loaded_replica_keeps_its_leaving_member_until_a_primary_has_judged_it)
+{
+    s_open (S_DRAINED, true);
+    s_copies.cut[1][0] = true;
+    s_restart_backup ();
+    s_set_row (0, 0);
+    s_pass (15 * s_copies.storage[1]->config.silence);
+    ck_assert (s_has_old_value ());
+    ck_assert_uint_eq (diverged_next (s_copies.storage[1]), DIVERGED_NONE);
+    ck_assert_uint_gt (s_copies.asked[PEER_STAY], 0);
+    s_copies.cut[1][0] = false;
+    s_pass (2 * s_copies.storage[1]->config.silence);
+    s_copies.asked[PEER_STAY] = s_copies.asked[PEER_LINGER] = 0;
+    s_pass (1000);
+    ck_assert_uint_eq (s_copies.asked[PEER_STAY] + s_copies.asked[PEER_LINGER], 0);
+}
+
 TEST (a_move_without_a_disk_does_not_wait_forever_for_an_unreachable_primary)
 {
     s_open (S_DRAINED, false);
