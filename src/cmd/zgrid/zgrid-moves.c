@@ -178,7 +178,7 @@ s_follow (drain_t *self, json_t *tree)
     return member;
 }
 
-//  The operator may erase the member's disk next, so the saved replicas on it are mentioned now. Diverged ones
+//  The operator may erase the member's disk next, so its saved replicas are mentioned now. Diverged ones
 //  keep the member in the cluster, and waiting would not change that.
 static int
 s_judge_saved_replicas (drain_t *self, const char *member, char *why, size_t room)
