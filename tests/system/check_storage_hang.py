@@ -7,9 +7,11 @@ SPDX-License-Identifier: MPL-2.0
 import concurrent.futures
 import glob
 import http.client
+import json
 import os
 import pathlib
 import shutil
+import socket
 import subprocess
 import time
 
@@ -136,6 +138,38 @@ def member_hang(site, number):
     return took
 
 
+def pipeline_outruns_the_disk():
+    """The waves of a pipeline wait for each other's execution, not for each other's syncs."""
+    commands = 60
+
+    def send(prefix):
+        client.sendall(b"".join(b"*3\r\n$3\r\nSET\r\n$3\r\n%s%02d\r\n$1\r\nv\r\n" % (prefix, number) for number in range(commands)))
+
+    def receive():
+        check(replies.read(5 * commands) == b"+OK\r\n" * commands, "a SET has failed")
+
+    def counter(name):
+        return json.loads(tool(disk.node, "--json", "stats")[1])[name]
+
+    def commands_overlap():
+        """They do not until the node has found out that no transaction was left unfinished at its last stop."""
+        before = counter("journal_syncs")
+        send(b"a")
+        receive()
+        return counter("journal_syncs") - before < commands
+
+    with Disk(power=True, sets={"node.routers": 3, "storage.actors": 6, "storage.borrow": "false"}) as disk:
+        disk.begin()
+        host, _, port = disk.node.endpoint.removeprefix("tcp://").rpartition(":")
+        with socket.create_connection((host, int(port)), 30) as client, client.makefile("rb") as replies:
+            wait("commands overlap", commands_overlap, 30)
+            disk.power.fault("hung")
+            send(b"b")
+            wait("all commands are executed", lambda: counter("entries") == 2 * commands, 20)
+            disk.power.fault("")
+            receive()
+
+
 def slow_voter():
     """The only voter is elected although its votes take longer than the beacon waits for them."""
     with Site(1, 1, power=True, profile="lan") as site:
@@ -149,8 +183,9 @@ def slow_voter():
 
 def scenario():
     need_power()
+    parts = standalone_hang, standalone, slow_voter, pipeline_outruns_the_disk
     with concurrent.futures.ThreadPoolExecutor() as pool, Site(power=True, profile="lan") as site:
-        others = [pool.submit(part) for part in (standalone_hang, standalone, slow_voter)]  # They mostly wait
+        others = [pool.submit(part) for part in parts]  # They mostly wait
         site.begin_all()
         site.wait_safe(3)
         slowest = max(member_hang(site, number) for number in range(rounds(1)))

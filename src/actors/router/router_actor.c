@@ -58,14 +58,29 @@ s_is_disconnected (void *arg, node_id_t node)
 }
 
 static uint64_t
-s_busy_actors (void *arg)
+s_actors_with_messages (const router_t *self)
 {
-    const router_t *self = arg;
-    uint64_t busy = forward_has_due (self->forward) ? UINT64_MAX : 0;
+    uint64_t busy = 0;
     for (uint32_t actor = 0; actor < self->actors; actor++)
         if (self->directory->routers[self->index].queued[actor])
             busy |= UINT64_C (1) << actor;
     return busy;
+}
+
+//  The next wave may start as soon as a message has been executed, but its reply waits for the disk. The
+//  queues are read again after the flag is set, because an actor may have finished just before.
+static uint64_t
+s_busy_actors (void *arg)
+{
+    router_t *self = arg;
+    if (forward_has_due (self->forward)) {
+        self->has_delayed_waves = true;
+        return UINT64_MAX;
+    }
+    if (!s_actors_with_messages (self))
+        return 0;
+    self->directory->routers[self->index].awaits_execution = true;
+    return s_actors_with_messages (self);
 }
 
 static void
@@ -270,7 +285,9 @@ s_turn (void *arg, const timestamps_t *moment)
         forward_abandon_waits (self->forward, client_socket_is_connected, self->clients, now);
         return 0;
     }
-    uint64_t due = self->maintenance_due ? now : sooner (self->maintain_at, self->flush_at);
+    bool has_work = self->maintenance_due || self->has_delayed_waves;
+    self->has_delayed_waves = false;
+    uint64_t due = has_work ? now : sooner (self->maintain_at, self->flush_at);
     return due == UINT64_MAX ? next : sooner (next, due - now);
 }
 

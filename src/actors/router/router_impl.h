@@ -48,6 +48,7 @@ typedef struct router {
     cluster_time_t *time;
     bool serving;  // This node has been a member in some view
     bool borrowed; // Another actor's thread is running this router, and may hold a storage actor
+    bool has_delayed_waves; // They were waiting for unsent records, so the gateway needs another turn
     bool maintenance_due;
     uint64_t maintain_at, flush_at; // When router_maintain and router_flush must run again; UINT64_MAX: never
     stats_t counters;

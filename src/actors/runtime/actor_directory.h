@@ -18,6 +18,7 @@ typedef struct {
     _Atomic (void *) parked; // The router's state while it waits for `visiting`, otherwise NULL
     //  For each storage actor, this router's messages that it has not executed yet
     _Atomic uint32_t queued[VIEW_ACTORS_MAX];
+    _Atomic bool awaits_execution; // Requests wait for those messages, so the router must be woken after them
     _Atomic uint32_t push_clients; // Routers have no alarms, so a storage actor checks this limit for them
 } directory_router_t;
 

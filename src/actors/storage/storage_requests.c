@@ -201,7 +201,10 @@ storage_actor_receive_router (storage_actor_t *self, const timestamps_t *moment)
         && storage_actor_execute (self, &arrival, moment, &back, output) == EXECUTE_ANSWERED)
         s_collect_reply (self,
                          &(storage_reply_t) { requester, 1, output->frames[0], output->records, false });
-    self->directory->routers[requester->data[0]].queued[self->index]--;
+    directory_router_t *router = &self->directory->routers[requester->data[0]];
+    if (--router->queued[self->index] == 0 && atomic_exchange (&router->awaits_execution, false)
+        && !(self->replies_due >> requester->data[0] & 1)) // Replies wake it too
+        actor_wake (router->actor);
     storage_output_trim (output, STORAGE_OUTPUT_KEEP);
     if (self->replies[requester->data[0]].size > S_COLLECT_MAX)
         storage_actor_send_replies (self);
