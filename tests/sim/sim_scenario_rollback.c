@@ -432,7 +432,9 @@ s_wait_for_dead_member_ends (sim_t *sim)
     for (uint32_t partition = 0; partition < sim->plan.partitions; partition++) {
         const process_t *primary = process_of (sim, check_newest (sim)->parts[partition].primary);
         if (!primary->alive
-            || storage_partition_state (primary->actors[0].storage, partition).role != ROLE_PRIMARY)
+            || storage_partition_state (primary->actors[partition % primary->actors_count].storage, partition)
+                       .role
+                   != ROLE_PRIMARY)
             sim_fail (sim, "p%" PRIu32 " is still waiting", partition);
     }
     step_expect (sim, 'c', false);

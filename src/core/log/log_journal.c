@@ -100,7 +100,6 @@ s_add_entries (storage_t *self, partition_t *part, buf_t *out)
     part->journal.unjoined = part->journal.unjoined && !joined;
     part->journal.commit = record.commit;
     part->journal.tenure = record.tenure;
-    part->journal.commit_at = self->cluster.now;
     return true;
 }
 
@@ -153,14 +152,14 @@ replica_write (storage_t *self, const uint32_t *locals, uint32_t count)
 }
 
 //  Durability 21: else a returned copy would not count its last writes, although nothing has changed since.
-void
+bool
 replica_write_commit (storage_t *self, partition_t *part)
 {
     replication_t *cluster = &self->cluster;
     if (part->journal.commit >= part->commit || part->journal.written != part->commit
         || (part->role != ROLE_PRIMARY && part->role != ROLE_BACKUP) || !part->journal.stored
         || part->journal.state == DISK_RESET_DUE || !replica_is (part, REPLICA_VERIFIED) || cluster->halt)
-        return;
+        return false;
     journal_record_t record = { .partition = (uint16_t) part->id,
                                 .what = JOURNAL_ENTRIES,
                                 .commit = part->commit,
@@ -170,6 +169,7 @@ replica_write_commit (storage_t *self, partition_t *part)
     journal_record_end (out, journal_record_begin (&record, out));
     if (s_added (out, before))
         part->journal.commit = part->commit;
+    return true;
 }
 
 journal_what_t

@@ -19,8 +19,8 @@ replica_set_disk_state (replica_journal_t *self, replica_disk_state_t next);
 //  Gives the partitions' new log entries to the journal.
 void
 replica_write (storage_t *self, const uint32_t *locals, uint32_t count);
-//  Tells the disk of a commit that no later entry has told it of.
-void
+//  Tells the disk of a commit that no later entry has told it of. Returns false if there is none.
+bool
 replica_write_commit (storage_t *self, partition_t *part);
 //  Gives a piece that a learner has taken to the journal. Returns its batch; 0: out of memory.
 uint64_t

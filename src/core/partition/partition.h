@@ -114,7 +114,7 @@ typedef enum {
 //  What the journal has of the replica, in any role.
 typedef struct {
     uint64_t written, synced;           // The last log entry given to the journal, and the last one on disk
-    uint64_t commit, tenure, commit_at; // The commit index and tenure last given to the journal, and when
+    uint64_t commit, tenure; // The commit index and tenure last given to the journal
     uint64_t sync_first, sync_last;     // The sync points that may not be on disk (replica_intents.c)
     bool stored;                        // The disk has something of this replica
     bool unjoined;    // The disk has a learner's chunks, but no record that the learner joined

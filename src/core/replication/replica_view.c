@@ -450,7 +450,6 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
     if (part->journal.state == DISK_CHECKPOINTING && role != old)
         storage_cut_end (self);
     part->primary.requested_at = 0;
-    part->journal.commit_at = now;
     part->epoch = row->epoch;
     if (role != ROLE_PRIMARY && old == ROLE_PRIMARY)
         parking_redirect (self, part, now);

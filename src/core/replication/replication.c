@@ -321,6 +321,8 @@ storage_replicate (storage_t *self, uint64_t now)
                    || (cluster->view
                        && now - cluster->replicated_at > replica_suspect_silence (self) * 3 / 4);
     cluster->replicated_at = now;
+    //  Each round of commit indexes costs a sync, so all partitions write theirs together.
+    bool notes_commits = self->config.member && now - cluster->commits_noted_at >= REPLICA_IDLE / 2;
     bool busy = cluster->pending_replies.count != 0, has_new_primaries = false;
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         partition_t *part = &self->partitions[local];
@@ -335,8 +337,8 @@ storage_replicate (storage_t *self, uint64_t now)
             replica_snapshot_woke (&part->primary, now);
         if (replica_state_is_leftover (part->state))
             replica_tick_leftover (self, part, now);
-        if (self->config.member && now - part->journal.commit_at >= REPLICA_IDLE / 2)
-            replica_write_commit (self, part);
+        if (notes_commits && replica_write_commit (self, part))
+            cluster->commits_noted_at = now;
         if (part->check.is_candidate) {
             has_new_primaries = s_tick_candidate (self, part, now) || has_new_primaries;
             busy = true;

@@ -78,6 +78,7 @@ typedef struct {
     buf_t body;                           // Scratch buffer for rebuilt replies
     uint64_t now;                         // Time of the turn
     uint64_t replicated_at, replicate_at; // Times of the last and the next storage_replicate
+    uint64_t commits_noted_at; // When commit indexes were last written without entries
     uint64_t idle_at;                     // When a message to an idle copy was last due
     uint64_t sessions_checked;            // The last view version whose expired sessions have been dropped
     uint64_t snapshots;                   // Counter for snapshot ids
