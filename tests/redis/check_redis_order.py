@@ -77,8 +77,10 @@ def data_precedes_its_signal(grid):
 
 
 def scenario():
-    for routers, borrow in (3, "true"), (3, "false"), (1, "false"):
-        with servers.one_node(shared=True, **{"node.routers": routers, "storage.actors": 4, "storage.borrow": borrow}) as grid:
+    #  Four storage actors execute the writes as batches, and six as waves.
+    for routers, actors, borrow in (3, 4, "true"), (3, 6, "true"), (3, 4, "false"), (1, 4, "false"):
+        settings = {"node.routers": routers, "storage.actors": actors, "storage.borrow": borrow}
+        with servers.one_node(shared=True, **settings) as grid:
             total_order(grid.up(), 1000)
     with servers.Grid(shared=True) as grid:
         data_precedes_its_signal(grid.up(3))

@@ -29,6 +29,10 @@ typedef struct {
     bool is_pipeline; // The commands are independent, so the run is declined where one of them would fail
 } in_place_job_t;
 
+//  With at most this many storage actors, a pipeline borrows them in ascending order even if it has to take
+//  some that it may not need. The pipelines of several routers then take turns instead of being declined.
+#define IN_PLACE_FEW_ACTORS 4
+
 //  Returns NULL if out of memory.
 in_place_t *
 in_place_new (const storage_t *storage);

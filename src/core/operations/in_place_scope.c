@@ -96,6 +96,17 @@ s_borrow (in_place_t *self, uint32_t index)
     return true;
 }
 
+static bool
+s_borrow_up_to (in_place_t *self, uint32_t index)
+{
+    const storage_config_t *config = &self->call->storage->config;
+    bool is_ascending = self->job->is_pipeline && config->actors <= IN_PLACE_FEW_ACTORS;
+    for (uint32_t at = config->index + 1; is_ascending && at < index; at++)
+        if (!self->actors[at].call && !s_borrow (self, at))
+            return false;
+    return s_borrow (self, index);
+}
+
 op_context_t *
 in_place_enter (in_place_t *self, bytes_t key)
 {
@@ -106,7 +117,7 @@ in_place_enter (in_place_t *self, bytes_t key)
         in_place_give_up (self, IN_PLACE_SPANS);
         return NULL;
     }
-    if (!self->actors[index].call && !s_borrow (self, index)) {
+    if (!self->actors[index].call && !s_borrow_up_to (self, index)) {
         in_place_give_up (self, IN_PLACE_DECLINED);
         return NULL;
     }

@@ -6,6 +6,7 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
+#include "operations/in_place.h"
 #include "redis/connection/acl.h"
 #include "redis/connection/cluster_redirect.h"
 #include "redis/connection/slots.h"
@@ -55,13 +56,25 @@ s_may_merge_key (s_scan_t *self, const command_t *command, uint32_t slot)
            || !(self->pushed_before[at] & bit);
 }
 
+//  A batch runs at the storage actor of its key, and can wait only for higher ones (in_place_scope.c). Where
+//  other routers compete for them, it should therefore start at the lowest actor that it needs.
+static bool
+s_may_start_lower (const s_scan_t *self)
+{
+    const gateway_config_t *config = &self->connection->gateway->config;
+    return config->routers > 1 && self->may_span && !self->plan.is_merged
+           && !(self->plan.flags & BATCH_ONE_SLOT) && self->plan.partition % config->actors != 0;
+}
+
 static bool
 s_add_key (s_scan_t *self, const command_t *command, bytes_t key)
 {
+    const gateway_config_t *config = &self->connection->gateway->config;
     batch_plan_t *plan = &self->plan;
-    uint32_t slot = slot_of_key (key),
-             partition = slot_partition (slot, self->connection->gateway->config.partitions);
-    if (plan->slot == S_NO_SLOT) {
+    uint32_t slot = slot_of_key (key), partition = slot_partition (slot, config->partitions);
+    bool is_first = plan->slot == S_NO_SLOT, is_elsewhere = !is_first && partition != plan->partition;
+    if (is_first
+        || (s_may_start_lower (self) && partition % config->actors < plan->partition % config->actors)) {
         plan->slot = slot;
         plan->partition = partition;
         plan->key_offset = (uint32_t) (key.data - self->input.data);
@@ -69,7 +82,7 @@ s_add_key (s_scan_t *self, const command_t *command, bytes_t key)
     }
     if (plan->is_merged)
         return s_may_merge_key (self, command, slot);
-    plan->spans = plan->spans || partition != plan->partition;
+    plan->spans = plan->spans || is_elsewhere;
     self->is_scattered = plan->flags & BATCH_ONE_SLOT ? slot != plan->slot : plan->spans && !self->may_span;
     return !self->is_scattered;
 }
@@ -80,7 +93,7 @@ s_add_keys (s_scan_t *self, const command_t *command)
     const batch_plan_t *plan = &self->plan;
     command_keys_t keys;
     command_keys (command, self->parsed.args, self->parsed.count, &keys);
-    bool takes_any_key = plan->spans
+    bool takes_any_key = (plan->spans && !s_may_start_lower (self))
                          || (self->connection->gateway->config.partitions == 1 && plan->slot != S_NO_SLOT
                              && !(plan->flags & BATCH_ONE_SLOT));
     for (uint32_t at = 0; at < keys.count && !takes_any_key; at++)
@@ -114,10 +127,7 @@ s_add_plain (s_scan_t *self, const command_t *command)
         || command->rights & ~self->rights || command->group == COMMAND_GROUP_OLRIC
         || command->id == COMMAND_ID_COPY)
         return false;
-    if (writes)
-        self->direct += command->id == COMMAND_ID_SET && gateway_is_standalone (self->connection->gateway);
-    else
-        self->direct += command->group == COMMAND_GROUP_STRING;
+    self->direct += !writes && command->group == COMMAND_GROUP_STRING;
     plan->has_waits = plan->has_waits
                       || (writes && plan->reads && !gateway_is_standalone (self->connection->gateway));
     plan->reads = plan->reads || !writes;
@@ -172,13 +182,15 @@ s_scan_command (s_scan_t *self)
     return true;
 }
 
-//  GET reads memory directly. And plain commands must not hold the actors that other routers need.
+//  GET reads memory directly. Other plain commands hold the actors that other routers need. That is cheaper
+//  than waves for writes (ADR 94), but would leave most cores of a larger machine idle.
 static bool
 s_is_better_alone (const s_scan_t *self)
 {
     const batch_plan_t *plan = &self->plan;
-    return self->direct >= plan->count
-           || (plan->spans && !plan->has_waits && self->connection->gateway->config.routers > 1);
+    const gateway_config_t *config = &self->connection->gateway->config;
+    bool may_hold = config->routers < 2 || (plan->writes && config->actors <= IN_PLACE_FEW_ACTORS);
+    return self->direct >= plan->count || (plan->spans && !plan->has_waits && !may_hold);
 }
 
 //  Takes as many whole commands and transactions as possible.
