@@ -271,7 +271,9 @@ s_container (mp_reader_t *self, mp_kind_t kind, uint32_t *count)
 {
     const uint8_t *before = self->at;
     mp_token_t token;
-    if (mp_next (self, &token) && token.kind == kind) {
+    if (!mp_at_end (self) && (*before & 0xf0) == (kind == MP_MAP ? 0x80 : 0x90)
+            ? s_fixed (self, &token, kind, *before & 0x0fu)
+            : mp_next (self, &token) && token.kind == kind) {
         *count = (uint32_t) token.integer;
         return true;
     }

@@ -70,36 +70,32 @@ bool
 bool
     mp_uint_slow (mp_reader_t *self, uint64_t *value);
 
-//  The same, with a fast path for numbers of one, two, four and eight bytes, like ids and versions.
+//  The same, with a fast path for the unsigned formats.
 static inline bool
 mp_uint (mp_reader_t *self, uint64_t *value)
 {
     const uint8_t *at = self->at;
-    if (self->end - at >= 5) {
-        if (at[0] <= 0x7f) {
-            *value = at[0];
-            self->at += 1;
-            return true;
-        }
-        if (at[0] == 0xce) {
-            *value = (uint64_t) at[1] << 24 | (uint64_t) at[2] << 16 | (uint64_t) at[3] << 8 | at[4];
-            self->at += 5;
-            return true;
-        }
-        if (at[0] == 0xcd) {
-            *value = (uint64_t) at[1] << 8 | at[2];
-            self->at += 3;
-            return true;
-        }
-        if (at[0] == 0xcf && self->end - at >= 9) {
-            uint64_t bits;
-            memcpy (&bits, at + 1, sizeof bits);
-            *value = be64toh (bits);
-            self->at += 9;
-            return true;
-        }
-    }
-    return mp_uint_slow (self, value);
+    ptrdiff_t left = self->end - at;
+    if (left < 1)
+        return false;
+    if (at[0] <= 0x7f) {
+        *value = at[0];
+        self->at += 1;
+    } else if (at[0] == 0xcf && left >= 9) {
+        *value = be64toh (bytes_load8 (at + 1));
+        self->at += 9;
+    } else if (at[0] == 0xce && left >= 5) {
+        *value = be32toh (bytes_load4 (at + 1));
+        self->at += 5;
+    } else if (at[0] == 0xcd && left >= 3) {
+        *value = (uint64_t) at[1] << 8 | at[2];
+        self->at += 3;
+    } else if (at[0] == 0xcc && left >= 2) {
+        *value = at[1];
+        self->at += 2;
+    } else
+        return mp_uint_slow (self, value);
+    return true;
 }
 
 //  Reads bytes (bin or str).

@@ -218,7 +218,7 @@ s_is_new (op_context_t *call)
             if (!sessions_admit (call) && !election_is_announcement (call))
                 return s_full (call,
                                "memory is too full for another session; reuse clients or raise memory.limit");
-            if (dedup_reserve (&part->sessions, &call->request_key))
+            if (done.has_room || dedup_reserve (&part->sessions, &call->request_key))
                 return true;
             call->storage->stats->nomem++;
             return call_refuse (call, ZGRID_NOMEM, "out of memory");

@@ -4,7 +4,7 @@
 
 #include <assert.h>
 
-#include "wire/wire.h"
+#include "wire/wire_impl.h"
 
 static const char *const s_names[PEER_LIMIT] = {
 #define LAYOUT(name, fields)
@@ -58,7 +58,15 @@ peer_name (unsigned type)
 //  ------------------------------------------------------------------------------------------------
 //  Encoding. Each s_write_… returns the number of array elements that it has written.
 
-#define s_write_uint(out, value) (wire_add_uint (out, *(value)), 1)
+//  Replication writes about twenty numbers for each entry, so this must not be a call.
+static inline unsigned
+s_write_uint (buf_t *out, const uint64_t *value)
+{
+    if (buf_reserve (out, WIRE_HEAD_MAX))
+        out->size = (size_t) (wire_poke_uint (out->data + out->size, *value) - out->data);
+    return 1;
+}
+
 #define s_write_counter s_write_uint
 #define s_write_bytes(out, value) (wire_add_bytes (out, *(value)), 1)
 #define s_write_text(out, value) (wire_add_str (out, *(value)), 1)

@@ -112,6 +112,7 @@ s_search (const session_t *session, uint64_t id)
 request_verdict_t
 dedup_find (const dedup_t *self, const request_key_t *request, request_done_t *done)
 {
+    done->has_room = false;
     if (dedup_era (request->session) < self->floor)
         return REQUEST_EXPIRED;
     const session_t *session = s_find (self, request->session);
@@ -127,6 +128,7 @@ dedup_find (const dedup_t *self, const request_key_t *request, request_done_t *d
     }
     if (request->id < session->ack)
         return REQUEST_STALE;
+    done->has_room = session->first + session->count < session_capacity (session->order);
     if (session->count < SESSION_WINDOW)
         return REQUEST_NEW;
     uint32_t acknowledged = s_search (session, request->ack) - session->first;
@@ -231,7 +233,8 @@ s_update_session (session_table_t *table, session_t *session, s_action_t action,
     if (!(session = s_make_room (table, session, 1)))
         return false;
     session_request_t *added = &session->done[session->first + at];
-    memmove (added + 1, added, (session->count - at) * sizeof *added);
+    if (at < session->count)
+        memmove (added + 1, added, (session->count - at) * sizeof *added);
     added->id = request->id;
     added->seq = done.seq;
     session->count++;
@@ -294,13 +297,13 @@ dedup_record_commit (dedup_t *self, bytes_t outcome, uint64_t seq)
 bool
 dedup_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result)
 {
-    return s_update (self, S_RECORD, request, (request_done_t) { seq, result });
+    return s_update (self, S_RECORD, request, (request_done_t) { .seq = seq, .result = result });
 }
 
 bool
 dedup_record_whole (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result)
 {
-    return s_update (self, S_RECORD_WHOLE, request, (request_done_t) { seq, result });
+    return s_update (self, S_RECORD_WHOLE, request, (request_done_t) { .seq = seq, .result = result });
 }
 
 bool

@@ -58,6 +58,7 @@ typedef enum {
 typedef struct {
     uint64_t seq; // Of its log entry
     bytes_t result;
+    bool has_room; // For REQUEST_NEW: dedup_reserve is not needed
 } request_done_t;
 
 //  Looks up a request. Requests acknowledged by this one no longer count against the limits.

@@ -6,12 +6,6 @@
 #include "collection/pages.h"
 
 static void
-s_put32 (buf_t *out, uint32_t number)
-{
-    buf_add (out, &number, sizeof number);
-}
-
-static void
 s_put64 (buf_t *out, uint64_t number)
 {
     buf_add (out, &number, sizeof number);
@@ -29,10 +23,12 @@ static void
 s_add_change (buf_t *out, const uint8_t head[4], bytes_t map, bytes_t key, bytes_t first, bytes_t second,
               uint64_t left)
 {
-    buf_add (out, head, 4);
-    s_put32 (out, (uint32_t) key.size);
-    s_put32 (out, (uint32_t) (first.size + second.size));
-    s_put64 (out, left);
+    const uint32_t sizes[] = { (uint32_t) key.size, (uint32_t) (first.size + second.size) };
+    uint8_t fixed[LOG_ENTRY_CHANGE_HEAD];
+    memcpy (fixed, head, 4);
+    memcpy (fixed + 4, sizes, sizeof sizes);
+    memcpy (fixed + 4 + sizeof sizes, &left, sizeof left);
+    buf_add (out, fixed, sizeof fixed);
     buf_add (out, map.data, map.size);
     buf_add (out, key.data, key.size);
     buf_add (out, first.data, first.size);
@@ -103,9 +99,7 @@ log_entry_session (buf_t *out, size_t begin, const request_key_t *request, bytes
     uint32_t at = (uint32_t) (out->size - begin);
     if (!out->failed)
         memcpy (out->data + begin + 4, &at, sizeof at);
-    buf_add (out, request->session, SESSION_SIZE);
-    s_put64 (out, request->id);
-    s_put64 (out, request->ack);
+    buf_add (out, request, LOG_ENTRY_SESSION_HEAD); // dedup.c asserts that it has no padding
     buf_add (out, result.data, result.size);
 }
 
@@ -161,7 +155,7 @@ s_change (const uint8_t **at, const uint8_t *end, change_t *change)
 }
 
 bool
-log_entry_open (bytes_t bytes, log_entry_t *decoded)
+log_entry_reopen (bytes_t bytes, log_entry_t *decoded)
 {
     if (bytes.size < LOG_ENTRY_HEAD)
         return false;
@@ -184,6 +178,14 @@ log_entry_open (bytes_t bytes, log_entry_t *decoded)
         decoded->request.ack = bytes_load8 (at + SESSION_SIZE + 8);
         decoded->result = bytes_of (at + LOG_ENTRY_SESSION_HEAD, size - session_at - LOG_ENTRY_SESSION_HEAD);
     }
+    return true;
+}
+
+bool
+log_entry_open (bytes_t bytes, log_entry_t *decoded)
+{
+    if (!log_entry_reopen (bytes, decoded))
+        return false;
     const uint8_t *at = decoded->at;
     change_t change;
     while (at < decoded->end)

@@ -166,6 +166,9 @@ typedef struct {
 } log_entry_t;
 bool
 log_entry_open (bytes_t bytes, log_entry_t *decoded);
+//  The same for an entry that log_entry_open has accepted before. Its changes are not checked in advance.
+bool
+log_entry_reopen (bytes_t bytes, log_entry_t *decoded);
 
 //  True if the first change of a valid entry is in this map. Much faster than log_entry_open.
 static inline bool

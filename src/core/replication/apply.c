@@ -60,7 +60,7 @@ replica_prefetch (storage_t *self, const partition_t *part, uint64_t seq, replic
     log_entry_t decoded;
     ahead->store = NULL;
     if (seq <= part->sequence && seq > part->log.base
-        && log_entry_open (oplog_entry (&part->log, seq), &decoded))
+        && log_entry_reopen (oplog_entry (&part->log, seq), &decoded))
         replica_prefetch_entry (self, part, &decoded, ahead);
 }
 
@@ -284,7 +284,7 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
 {
     log_entry_t decoded;
     change_t change;
-    if (!log_entry_open (entry, &decoded))
+    if (!log_entry_reopen (entry, &decoded))
         return true; // Was validated on arrival
     history_recorder_t recorder = { .storage = self, .part = part, .seq = seq, .now = now };
     while (log_entry_next (&decoded, &change)) {

@@ -3,6 +3,7 @@
 #include "forward_impl.h"
 #include "base/mem.h"
 #include "security/audit.h"
+#include "wire/wire_impl.h"
 
 #define S_WITH_ID INT64_MAX // No record has this ID, so a refusal of WITH is ignored
 
@@ -195,17 +196,18 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
         wire_add_named_uint (out, "fwd", 1);
     if (after)
         wire_add_named_uint (out, "after", after);
-    if (has_session || after) {
-        wire_add_text (out, "session");
-        wire_add_bytes (out, bytes_of ((predecessor ? predecessor : record)->session, SESSION_SIZE));
-    }
-    if (!has_session)
+    const uint8_t *session = (predecessor ? predecessor : record)->session;
+    if (!has_session) {
+        if (after) {
+            wire_add_text (out, "session");
+            wire_add_bytes (out, bytes_of (session, SESSION_SIZE));
+        }
         return;
+    }
     const router_session_t *own = &self->owned[record->partition].own[record->policy.blocks];
-    wire_add_named_uint (out, "ack",
-                         record->session_owner == SESSION_OWNER_ROUTER ? TAILQ_FIRST (&own->records)->wire_id
-                                                                       : record->ack);
-    wire_add_named_uint (out, "deadline", record->deadline - now);
+    bool is_own = record->session_owner == SESSION_OWNER_ROUTER;
+    options_add_session (out, session, is_own ? TAILQ_FIRST (&own->records)->wire_id : record->ack,
+                         record->deadline - now);
     //  Maps in ap mode have no sessions: a delayed duplicate must not become the last write
     if (record->served_by == SERVED_BY_ANY)
         wire_add_named_uint (out, "epoch", self->view->parts[record->partition].epoch);

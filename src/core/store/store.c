@@ -196,6 +196,15 @@ s_account (store_t *self, const entry_t *entry, bool add)
     s_note_hidden (self, entry, add);
 }
 
+//  True if replacing one entry with the other changes none of the totals, and no observer needs to know.
+static inline bool
+s_counts_the_same (const store_t *self, const entry_t *old, const entry_t *entry)
+{
+    return !self->hidden && !entry_is_collection (old) && !entry_is_collection (entry)
+           && entry_value (old).size == entry_value (entry).size && entry_size (old) == entry_size (entry)
+           && !entry_deadline (old) == !entry_deadline (entry);
+}
+
 //  Replaces the value in place if it fits into the entry's block and no reader can be using it.
 static bool
 s_set_in_place (store_t *self, lookup_t *place, bytes_t first, bytes_t second, uint64_t life,
@@ -304,9 +313,11 @@ s_set (store_t *self, lookup_t *place, bytes_t first, bytes_t second, uint64_t v
     entry_t *entry = s_new_entry (self, place->key, first, second, life, deadline, version, flags);
     if (!entry)
         return false;
+    bool changes_totals = !place->entry || !s_counts_the_same (self, place->entry, entry);
     if (place->entry) {
         entry_set_marks (entry, entry_marks (place->entry));
-        s_account (self, place->entry, false);
+        if (changes_totals)
+            s_account (self, place->entry, false);
         index_replace (place->slot, entry, index_code (deadline));
         if (self->pool->undo.is_open
             && (!entry_is_collection (place->entry) || s_needs_undo (self, place->entry, version)))
@@ -324,7 +335,8 @@ s_set (store_t *self, lookup_t *place, bytes_t first, bytes_t second, uint64_t v
         place->slot = NULL; // Rarely needed; the next search finds it
     }
     place->entry = entry;
-    s_account (self, entry, true);
+    if (changes_totals)
+        s_account (self, entry, true);
     return true;
 }
 

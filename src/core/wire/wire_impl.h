@@ -24,10 +24,10 @@ wire_write (void *out, const char *data, size_t size)
 static inline uint8_t *
 wire_poke_big (uint8_t *at, uint8_t head, uint64_t number, unsigned width)
 {
-    *at++ = head;
-    while (width--)
-        *at++ = (uint8_t) (number >> (8 * width));
-    return at;
+    uint64_t big_endian = htobe64 (number);
+    *at = head;
+    memcpy (at + 1, (const uint8_t *) &big_endian + sizeof big_endian - width, width);
+    return at + 1 + width;
 }
 
 static inline uint8_t *
@@ -37,13 +37,9 @@ wire_poke_uint (uint8_t *at, uint64_t number)
         *at = (uint8_t) number;
         return at + 1;
     }
-    if (number <= 0xff)
-        return wire_poke_big (at, 0xcc, number, 1);
-    if (number <= 0xffff)
-        return wire_poke_big (at, 0xcd, number, 2);
-    if (number <= 0xffffffff)
-        return wire_poke_big (at, 0xce, number, 4);
-    return wire_poke_big (at, 0xcf, number, 8);
+    if (number > 0xffff)
+        return number > 0xffffffff ? wire_poke_big (at, 0xcf, number, 8) : wire_poke_big (at, 0xce, number, 4);
+    return number > 0xff ? wire_poke_big (at, 0xcd, number, 2) : wire_poke_big (at, 0xcc, number, 1);
 }
 
 static inline uint8_t *
@@ -135,6 +131,11 @@ wire_pack_value (msgpack_packer *packer, buf_t *out, value_t value)
 //  Decodes the next value of any type. False: incomplete, or nested too deeply.
 bool
     wire_value (mp_reader_t *reader, value_t *value);
+
+//  Appends three pairs to an options map: session (16 bytes), ack and deadline. A router adds them to every
+//  write that it forwards, so options_decode has a fast path for a map that has only these.
+void
+options_add_session (buf_t *out, const uint8_t *session, uint64_t ack, uint64_t deadline);
 
 //  Appends the options map.
 void

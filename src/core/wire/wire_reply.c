@@ -210,6 +210,11 @@ wire_add_nil (buf_t *out)
 void
 wire_add_str (buf_t *out, bytes_t text)
 {
+    if (text.size <= UINT8_MAX) {
+        if (buf_reserve (out, WIRE_HEAD_MAX + text.size))
+            out->size = (size_t) (wire_poke_text (out->data + out->size, text) - out->data);
+        return;
+    }
     msgpack_packer packer;
     msgpack_packer_init (&packer, out, wire_write);
     wire_pack_text (&packer, text);

@@ -101,6 +101,67 @@ s_short_bytes (mp_reader_t *reader, bytes_t *bytes)
     return true;
 }
 
+//  What precedes each value of options_add_session: the option's name, and for the session its size.
+#define S_SESSION "\xa7session\xc4\x10"
+#define S_SESSION_BYTES 16
+#define S_ACK                                                                                                \
+    "\xa3"                                                                                                   \
+    "ack"
+#define S_DEADLINE                                                                                           \
+    "\xa8"                                                                                                   \
+    "deadline"
+#define S_LITERAL(text) bytes_of (text, sizeof text - 1)
+
+void
+options_add_session (buf_t *out, const uint8_t *session, uint64_t ack, uint64_t deadline)
+{
+    if (!buf_reserve (out, sizeof (S_SESSION S_ACK S_DEADLINE) + S_SESSION_BYTES + 2 * WIRE_HEAD_MAX))
+        return;
+    uint8_t *at = wire_poke_body (out->data + out->size, S_LITERAL (S_SESSION));
+    at = wire_poke_body (at, bytes_of (session, S_SESSION_BYTES));
+    at = wire_poke_uint (wire_poke_body (at, S_LITERAL (S_ACK)), ack);
+    at = wire_poke_uint (wire_poke_body (at, S_LITERAL (S_DEADLINE)), deadline);
+    out->size = (size_t) (at - out->data);
+}
+
+static inline bool
+s_skip_literal (mp_reader_t *reader, bytes_t literal)
+{
+    if ((size_t) (reader->end - reader->at) < literal.size
+        || memcmp (reader->at, literal.data, literal.size) != 0)
+        return false;
+    reader->at += literal.size;
+    return true;
+}
+
+//  Reads a map with only the pairs of options_add_session. For any other, it returns false and does not move.
+static inline bool
+s_session_options (mp_reader_t *reader, bytes_t *session, uint64_t *ack, uint64_t *deadline)
+{
+    mp_reader_t walk = *reader;
+    if (!s_skip_literal (&walk, S_LITERAL ("\x83" S_SESSION)) || walk.end - walk.at < S_SESSION_BYTES)
+        return false;
+    *session = bytes_of (walk.at, S_SESSION_BYTES);
+    walk.at += S_SESSION_BYTES;
+    if (!s_skip_literal (&walk, S_LITERAL (S_ACK)) || !mp_uint (&walk, ack)
+        || !s_skip_literal (&walk, S_LITERAL (S_DEADLINE)) || !mp_uint (&walk, deadline))
+        return false;
+    *reader = walk;
+    return true;
+}
+
+static inline bool
+s_raw_options (mp_reader_t *reader, bytes_t *options)
+{
+    const uint8_t *start = reader->at;
+    bytes_t session;
+    uint64_t ack, deadline;
+    if (!s_session_options (reader, &session, &ack, &deadline) && !mp_skip (reader))
+        return false;
+    *options = bytes_of (start, (size_t) (reader->at - start));
+    return true;
+}
+
 //  Fast path for nearly all records: short elements, and perhaps options. False: another format; the reader
 //  has not moved.
 static bool
@@ -126,7 +187,7 @@ s_plain_request (mp_reader_t *reader, request_t *request)
         return false;
     request->options = bytes_of (NULL, 0);
     if (elements > 5
-        && (mp_at_end (&walk) || (*walk.at & 0xf0) != 0x80 || !mp_raw (&walk, &request->options)))
+        && (mp_at_end (&walk) || (*walk.at & 0xf0) != 0x80 || !s_raw_options (&walk, &request->options)))
         return false;
     request->op = op_find (op);
     if (request->op == OP_NONE)
@@ -455,8 +516,13 @@ options_decode (bytes_t encoded, options_t *options, const char **why)
     options->ignored = 0;
     if (encoded.size == 0)
         return true;
-    *options = (options_t) { .given = 0 };
     mp_reader_t reader = mp_of (encoded);
+    if (s_session_options (&reader, &options->session.bytes, &options->ack, &options->deadline)) {
+        options->session.kind = VALUE_BYTES;
+        options->given = OPT_session | OPT_ack | OPT_deadline;
+        return true;
+    }
+    *options = (options_t) { .given = 0 };
     uint32_t count;
     if (!mp_map (&reader, &count)) {
         *why = "the options must be a map";

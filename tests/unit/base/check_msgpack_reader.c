@@ -93,6 +93,29 @@ TEST_LOOP (a_scalar_cut_anywhere_is_refused_and_nothing_moves, 0, (int) S_TOKENS
     block_free (whole);
 }
 
+TEST (an_unsigned_number_is_read_up_to_the_last_byte_and_not_beyond)
+{
+    static const struct {
+        const char *hex;
+        uint64_t value;
+    } numbers[] = { { "7f", 0x7f },
+                    { "ccfe", 0xfe },
+                    { "cdfe01", 0xfe01 },
+                    { "cefe010203", 0xfe010203 },
+                    { "cffe01020304050607", UINT64_C (0xfe01020304050607) } };
+    for (size_t at = 0; at < sizeof numbers / sizeof numbers[0]; at++) {
+        bytes_t whole = block_hex (numbers[at].hex);
+        for (size_t size = 0; size <= whole.size; size++) {
+            mp_reader_t reader = mp_of (bytes_of (whole.data, size));
+            uint64_t value;
+            bool is_read = mp_uint (&reader, &value);
+            ck_assert (is_read == (size == whole.size));
+            ck_assert (is_read ? value == numbers[at].value && mp_at_end (&reader) : reader.at == whole.data);
+        }
+        block_free (whole);
+    }
+}
+
 TEST (real_numbers_read_in_both_widths)
 {
     bytes_t half = block_hex ("ca 3fc00000");

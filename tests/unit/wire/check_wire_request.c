@@ -5,6 +5,7 @@
 #include "lib/block.h"
 #include "lib/test.h"
 #include "wire/op_options.h"
+#include "wire/wire_impl.h"
 
 typedef enum { FLAG, UINT, INT, BYTES, VALUE, NUMBER, LIST } s_type_t;
 
@@ -281,4 +282,33 @@ TEST (no_write_ignores_a_condition_on_the_stored_value)
             ck_assert ((options.given ^ options.ignored) == bit);
             ck_assert (!op_info (op)->writes || !(options.ignored & (OPT_ifversion | OPT_ifeq)));
         }
+}
+
+TEST_LOOP (the_session_options_of_a_router_are_ordinary_options, 0, 64)
+{
+    static const uint8_t session[] = "0123456789abcdef";
+    const uint64_t ack = UINT64_MAX >> _i, deadline = UINT64_C (1) << _i;
+    buf_t fast = BUF_INIT, plain = BUF_INIT;
+    options_t options;
+    const char *why;
+    wire_add_map (&fast, 3);
+    options_add_session (&fast, session, ack, deadline);
+    wire_add_map (&plain, 3);
+    wire_add_text (&plain, "session");
+    wire_add_bytes (&plain, bytes_of (session, sizeof session - 1));
+    wire_add_named_uint (&plain, "ack", ack);
+    wire_add_named_uint (&plain, "deadline", deadline);
+    ck_assert (bytes_equal (buf_bytes (&fast), buf_bytes (&plain)));
+
+    ck_assert (options_decode (buf_bytes (&fast), &options, &why));
+    ck_assert (options.given == (OPT_session | OPT_ack | OPT_deadline) && !options.unknown);
+    ck_assert (options.ack == ack && options.deadline == deadline && options.session.kind == VALUE_BYTES);
+    ck_assert (bytes_is (options.session.bytes, "0123456789abcdef"));
+    for (size_t size = 1; size < fast.size; size++) {
+        bytes_t truncated = block_of (fast.data, size);
+        ck_assert (!options_decode (truncated, &options, &why));
+        block_free (truncated);
+    }
+    buf_clear (&fast);
+    buf_clear (&plain);
 }
