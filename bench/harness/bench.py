@@ -108,6 +108,13 @@ class Bench:
             raise processes.Failed (f'{endpoint} does not answer')
         return stats
 
+    def is_balanced (self, endpoint: str, members: int, *flags: str) -> bool:
+        if not self.is_safe (endpoint, members, *flags):
+            return False
+        state = self.ask (endpoint, *flags, 'status')
+        primaries = [member ['primaries'] for member in state ['members']]
+        return not state ['moves'] ['left'] and bool (max (primaries) - min (primaries) <= 2)
+
     def is_safe (self, endpoint: str, members: int, *flags: str) -> bool:
         """True if this many members are up, and every partition has two copies."""
         state = self.ask (endpoint, *flags, 'status')

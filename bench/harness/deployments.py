@@ -69,7 +69,7 @@ def in_memory (bench: Bench) -> list [Line]:
         peers ['best peer, memcached'] = partial (servers.memcached, bench)
     return _lines (bench, 'Standalone in memory', partial (servers.Zgrid, bench), peers,
                    [Case (Shape ('put', 50), 1.0), Case (Shape ('get', 50), 1.0),
-                    Case (Shape ('put', 50, 64)), Case (Shape ('get', 50, 64))])
+                    Case (Shape ('put', 50, 64), 1.05), Case (Shape ('get', 50, 64))])
 
 
 def synced (bench: Bench) -> list [Line]:
@@ -84,9 +84,23 @@ def replicated (bench: Bench) -> list [Line]:
     return _lines (bench, '3 members in memory', partial (servers.Zgrid, bench, members=3),
                    _valkey (bench, 'a replica, `WAIT 1 0`', replica=True),
                    [Case (Shape ('put'), 0.65), Case (Shape ('put'), 0.9, at_primary=True),
-                    Case (Shape ('put', 50), 1.0), Case (Shape ('put', 50, 64), 1.2),
+                    Case (Shape ('put', 50), 1.0), Case (Shape ('put', 50, 64), 1.25),
                     Case (Shape ('get'), 0.5), Case (Shape ('get'), 0.95, at_primary=True),
                     Case (Shape ('get', 50), 0.8), Case (Shape ('get', 50, 64), 1.0)])
+
+
+def deep_pipelines (bench: Bench) -> list [Line]:
+    """Like `replicated`, from plain DEALER sockets that send one request in each message."""
+    zgrid = cache (partial (servers.Zgrid, bench, members=3))
+    (name, start), = _valkey (bench, 'a replica, `WAIT 1 0`', replica=True).items ()
+    valkey = cache (start)
+
+    def rate (is_zgrid: bool, shape: Shape) -> float:
+        return load.run (bench, zgrid ().target ('zgrid') if is_zgrid else valkey (), shape) ['per_second']
+
+    return [Line (f'3 members in memory: {shape}, one native request in each message', RATE, partial (rate, True, shape),
+                  {name: partial (rate, False, shape)}, target)
+            for shape, target in ((Shape ('put', 50, 64), 1.4), (Shape ('get', 50, 64), 1.1))]
 
 
 def one_partition (bench: Bench) -> list [Line]:

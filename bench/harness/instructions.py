@@ -37,6 +37,16 @@ SCRIPTS = {'limiter': RATE_LIMITER, 'job': """
 CONSTANTS = {'value': 'x' * VALUE_SIZE, **{name: hashlib.sha1 (text.encode ()).hexdigest () for name, text in SCRIPTS.items ()}}
 
 
+class Layout (NamedTuple):
+    """The threads of each node, the partitions of a cluster, and the clients."""
+
+    routers: int = 1
+    actors: int = 2
+    partitions: int = 1
+    connections: int = CONNECTIONS
+    depth: int = DEPTH
+
+
 class Workload (NamedTuple):
     """Semicolons separate commands. `_expand` fills in their placeholders."""
 
@@ -52,6 +62,7 @@ HASH = 'HSET hash field:{index} {number}', 20
 LIST = 'RPUSH list {value}', 2000
 SCORES = 'ZADD scores {number} member:{index}', ELEMENTS
 COUNTERS = 'INCR counter:{key}; HSET hash:{key} owner nobody count 1 status new', KEYS
+SCATTERED_SET = Workload ('SET', 'SET string:{index} {value}', (0, 0), 'SET string:{index} {value}', ELEMENTS)
 WORKLOADS = [
     Workload ('GET', 'GET string:{key}', (0.6, 0.6), *STRINGS),
     Workload ('SET', 'SET string:{key} {value}', (0.8, 0.6), *STRINGS),
@@ -111,14 +122,15 @@ class Connection:
 class Deployment:
     """Servers under callgrind. Against three members, Valkey has one replica."""
 
-    def __init__ (self, bench: Bench, is_zgrid: bool, replicated: bool) -> None:
+    def __init__ (self, bench: Bench, is_zgrid: bool, replicated: bool, layout: Layout = Layout ()) -> None:
+        self._layout = layout
         self._bench, self._directory = bench, Path (bench.directory ())
         self._controls: list [socket.socket] = []
         self._awaits_replica = replicated and not is_zgrid
         processes.output (['cc', '-O2', '-shared', '-fPIC', '-pthread', '-o', str (self._directory / 'hooks.so'),
                            str (Path (__file__).parents [1] / 'callgrind_hooks.c')])
         port = self._start_zgrid (3 if replicated else 1) if is_zgrid else self._start_valkey ()
-        self._connections = [Connection (port) for _ in range (CONNECTIONS)]
+        self._connections = [Connection (port) for _ in range (layout.connections)]
         for text in SCRIPTS.values ():
             self._connections [0].call ('SCRIPT', 'LOAD', text)
 
@@ -138,10 +150,12 @@ class Deployment:
 
     def _start_zgrid (self, members: int) -> int:
         clients, peers = ([f'tcp://127.0.0.1:{processes.free_port ()}' for _ in range (members)] for _ in range (2))
-        settings = ['log.level=error', 'node.routers=1', 'storage.actors=2', 'gateway.deadline=60000', 'stats.slow=60000000']
+        settings = ['log.level=error', f'node.routers={self._layout.routers}', f'storage.actors={self._layout.actors}',
+                    'gateway.deadline=60000', 'stats.slow=60000000']
         for index in range (members):
             cluster = ['--peer', peers [index], '--seeds', ','.join (peers), '--expect', str (members),
-                       '--set', 'cluster.partitions=1', '--set', 'cluster.profile=wan'] if members > 1 else []
+                       '--set', f'cluster.partitions={self._layout.partitions}',
+                       '--set', 'cluster.profile=wan'] if members > 1 else []
             self._start (self._bench.program ('zgridd'), '--name', f'member{index}', '--client', clients [index], *cluster,
                          *(word for setting in settings for word in ('--set', setting)))
         ports = [processes.port_of (client) for client in clients]
@@ -149,7 +163,7 @@ class Deployment:
             processes.until ('zgridd under callgrind', partial (processes.is_listening, port))
         if members == 1:
             return ports [0]
-        processes.until ('a cluster under callgrind', lambda: self._bench.is_safe (clients [0], members), pause=0.5)
+        processes.until ('a cluster under callgrind', lambda: self._bench.is_balanced (clients [0], members), pause=0.5)
         return ports [int (self._bench.ask (clients [0], 'partitions') [0] ['primary'].removeprefix ('member'))]
 
     def _start_valkey (self) -> int:
@@ -185,13 +199,13 @@ class Deployment:
 
     def _run (self, workload: Workload, pipelines: int, dice: random.Random) -> float:
         for _ in range (pipelines):
-            batches = [_expand (workload.commands, dice.sample (range (ELEMENTS), DEPTH), workload.size, dice)
+            batches = [_expand (workload.commands, dice.sample (range (ELEMENTS), self._layout.depth), workload.size, dice)
                        for _ in self._connections]
             for connection, batch in zip (self._connections, batches):
                 connection.send (batch)
             for connection in self._connections:
                 connection.receive ()
-        return self._count () / (pipelines * CONNECTIONS * DEPTH)
+        return self._count () / (pipelines * self._layout.connections * self._layout.depth)
 
     def measure (self, workload: Workload) -> float:
         dice, connection = random.Random (1), self._connections [0]
@@ -217,3 +231,22 @@ def instructions (bench: Bench) -> list [Line]:
     return [Line (f'Instructions for {workload.name}: {label}', INSTRUCTIONS, partial (count, True, index > 0, workload),
                   {peer: partial (count, False, index > 0, workload)}, workload.targets [index])
             for index, label in enumerate (DEPLOYMENTS) for workload in WORKLOADS]
+
+
+def scattered (bench: Bench) -> list [Line]:
+    """Pipelines of SET whose keys are in many partitions."""
+    @bench.once_per_round
+    def count (replicated: bool, layout: Layout) -> float:
+        try:
+            return Deployment (bench, True, replicated, layout).measure (SCATTERED_SET)
+        except OSError as error:
+            raise processes.Failed (f'SET: {error}')
+        finally:
+            processes.kill_all ()
+
+    shallow, deep = Layout (partitions=271), Layout (partitions=271, connections=50, depth=64)
+    return [*(Line (f'Instructions for SET: through one of 3 members, {layout.connections} x {layout.depth}', INSTRUCTIONS,
+                    partial (count, True, layout), target=14000) for layout in (shallow, deep)),
+            Line ('Instructions for SET: standalone, 3 routers and 4 storage actors, 50 x 64', INSTRUCTIONS,
+                  partial (count, False, deep._replace (routers=3, actors=4)),
+                  {'1 router and 2 storage actors': partial (count, False, deep)}, 1.1)]

@@ -2,7 +2,7 @@
 #  SPDX-License-Identifier: MPL-2.0
 from . import (bad_input, bullmq, c_client, copies, cpu, datatypes, deployments, embedded, expiry, failover, fanout, gateway,
                imports, instructions, memory, monitoring, pipelines, registry, round_trips, scale, several_keys, single,
-               storage, watch)
+               storage, syncs, watch)
 from .rounds import Row
 
 DEPLOYMENTS: dict [str, Row] = {
@@ -10,7 +10,8 @@ DEPLOYMENTS: dict [str, Row] = {
     'replicated': deployments.replicated, 'synced': deployments.synced, 'beside-writers': deployments.beside_writers,
     'in-memory': deployments.in_memory, 'syscalls': cpu.syscalls, 'threads': cpu.threads, 'idle': cpu.idle,
     'authenticated-primary': deployments.authenticated_primary,
-    'one-partition': deployments.one_partition, 'tail': deployments.tail, 'failover': failover.failover}
+    'deep-pipelines': deployments.deep_pipelines, 'one-partition': deployments.one_partition,
+    'tail': deployments.tail, 'failover': failover.failover}
 BASICS: dict [str, Row] = {
     'pipelined': c_client.pipelined, 'batches': c_client.batches, 'single': single.single, 'client': c_client.client,
     'latency': c_client.latency, 'unpipelined': c_client.unpipelined, 'embedded': embedded.embedded,
@@ -26,7 +27,8 @@ COLLECTIONS: dict [str, Row] = {
     'collection-memory': datatypes.memory, 'collection-removal': datatypes.removal, 'bullmq': bullmq.bullmq,
     'several-keys': several_keys.several_keys, 'pipelines': pipelines.pipelines,
     'small-collections': datatypes.small_memory, 'bullmq-synced': bullmq.synced}
-COUNTS: dict [str, Row] = {'instructions': instructions.instructions, 'round-trips': round_trips.round_trips}
+COUNTS: dict [str, Row] = {'instructions': instructions.instructions, 'round-trips': round_trips.round_trips,
+                           'scattered-instructions': instructions.scattered, 'syncs': syncs.syncs}
 REGISTRY: dict [str, Row] = {
     'registry-idle': registry.idle, 'registry-changes': registry.changes, 'idle-watchers': registry.watchers,
     'registry-failures': registry.failures}

@@ -4,6 +4,7 @@ import binascii
 import itertools
 import os
 import secrets
+from functools import partial
 
 from . import load, machine, processes
 from .bench import Bench
@@ -39,7 +40,7 @@ class Zgrid:
         self.endpoints = {f'member{index}': endpoint for index, (_, endpoint) in enumerate (nodes)}
         self.endpoint = nodes [0] [1]
         if members > 1:
-            processes.until ('a balanced cluster', self._is_balanced)
+            processes.until ('a balanced cluster', partial (bench.is_balanced, self.endpoint, members, *self._admin))
         if filled:
             load.fill (bench, self.target ('batch'))
 
@@ -71,13 +72,6 @@ class Zgrid:
         self._login = {'zgrid': curve, 'batch': curve, 'redis': ('-u', 'app', '-a', fields ['secret'])}
         self._admin = ('--key', admin)
         return keys
-
-    def _is_balanced (self) -> bool:
-        if not self.bench.is_safe (self.endpoint, len (self.processes), *self._admin):
-            return False
-        state = self.bench.ask (self.endpoint, *self._admin, 'status')
-        primaries = [member ['primaries'] for member in state ['members']]
-        return not state ['moves'] ['left'] and bool (max (primaries) - min (primaries) <= 2)
 
     def target (self, protocol: str, endpoint: str | None = None) -> Target:
         return Target (protocol, processes.port_of (endpoint or self.endpoint), self._login.get (protocol, ()))
