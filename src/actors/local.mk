@@ -10,6 +10,7 @@ libzgrid_inner_la_SOURCES += \
     src/actors/journal/journal_files.c src/actors/journal/journal_load.c src/actors/journal/journal_newest.c \
     src/actors/journal/journal_sound.c src/actors/journal/journal_votes.c src/actors/journal/journal_writer.c \
     src/actors/net/conn_queue.c src/actors/net/conn_table.c src/actors/net/listeners.c src/actors/net/owner_connections.c \
+    src/actors/net/handshakes.c \
     src/actors/net/peer_links.c src/actors/net/relay.c src/actors/net/server.c src/actors/net/tcp_listen.c \
     src/actors/net/tcp_server.c src/actors/net/zmtp_client.c src/actors/net/zmtp_server.c \
     src/actors/pubsub/peer_subscriptions.c src/actors/pubsub/pubsub_actor.c src/actors/pubsub/sub_rights.c \

@@ -4,6 +4,8 @@
 
 #include <stdatomic.h>
 
+#define S_RESERVE 8 // One part in this many is kept for clients that hold memory already
+
 static _Atomic uint64_t s_most = UINT64_MAX, s_bytes, s_refused;
 static _Atomic uint32_t s_silent;
 
@@ -26,6 +28,13 @@ guests_hold (uint64_t *held, uint64_t bytes)
         s_bytes += more;
     *held = bytes;
     return true;
+}
+
+bool
+guests_are_crowded (void)
+{
+    uint64_t most = s_most;
+    return s_bytes > most - most / S_RESERVE;
 }
 
 bool

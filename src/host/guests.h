@@ -16,6 +16,10 @@ void
 bool
     guests_hold (uint64_t *held, uint64_t bytes);
 
+//  True if so much memory is in use that the rest should be left to the clients that hold some already.
+bool
+guests_are_crowded (void);
+
 //  Counts a connection that stays open although it has sent nothing, as those of a pool do. Returns false if
 //  there are `most` already, or if half of the memory is in use, which is left to clients that log in.
 bool

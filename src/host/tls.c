@@ -44,6 +44,7 @@ struct tls {
     size_t left;             // Bytes of it that the socket has taken
     size_t owed;             // Bytes of the caller whose encrypted form is in `out`
     uint64_t arrived;        // Bytes during the handshake
+    bool replied;            // OpenSSL has written something
     bool more;               // The caller's room was full
     bool open, failed;       // The handshake has succeeded; or anything has gone wrong
     const char *failure;     // Why the handshake failed, if that is known
@@ -89,6 +90,7 @@ s_bio_write (BIO *bio, const char *data, int size)
     tls_t *self = BIO_get_data (bio);
     BIO_clear_retry_flags (bio);
     buf_add (&self->out, data, (size_t) size);
+    self->replied = true;
     return self->out.failed ? -1 : size;
 }
 
@@ -223,6 +225,12 @@ bool
 tls_is_open (const tls_t *self)
 {
     return self->open;
+}
+
+bool
+tls_has_replied (const tls_t *self)
+{
+    return self->replied;
 }
 
 const char *
@@ -430,6 +438,13 @@ tls_send (tls_t *self, int fd, const void *data, size_t size)
 
 bool
 tls_is_open (const tls_t *self)
+{
+    (void) self;
+    return false;
+}
+
+bool
+tls_has_replied (const tls_t *self)
 {
     (void) self;
     return false;

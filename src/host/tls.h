@@ -13,7 +13,6 @@
 
 #define TLS_FIRST_BYTE 0x16       // Of every client; nothing else that is spoken here begins with it
 #define TLS_HANDSHAKE_MAX 65536   // Bytes of a client before its connection is open
-#define TLS_HANDSHAKE_MS 3000     // Timeout of a handshake, for its owner
 #define TLS_HANDSHAKE_BYTES 40960 // Memory that one takes, at most (guests.h)
 #define TLS_ROOM (65536 + 16384)  // With so much room tls_recv leaves nothing
 
@@ -29,6 +28,9 @@ const char *
 //  True once the handshake has succeeded.
 bool
     tls_is_open (const tls_t *self);
+//  True once the client's first message is complete and has been answered.
+bool
+tls_has_replied (const tls_t *self);
 //  Why the handshake of a connection that is being closed did not succeed; NULL: it did. A constant text.
 const char *
     tls_failure (const tls_t *self);

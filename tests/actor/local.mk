@@ -57,6 +57,7 @@ LIBRARY_TESTS += tests/actor/check_router_pubsub
 LIBRARY_TESTS += tests/actor/check_routers
 LIBRARY_TESTS += tests/actor/check_sealed_ports
 LIBRARY_TESTS += tests/actor/check_storage_actor
+LIBRARY_TESTS += tests/actor/check_handshakes
 LIBRARY_TESTS += tests/actor/check_topic
 LIBRARY_TESTS += tests/actor/check_tracking
 LIBRARY_TESTS += tests/actor/check_zmtp_server

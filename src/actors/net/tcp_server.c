@@ -257,7 +257,7 @@ s_begin (tcp_server_t *self, tcp_conn_t *conn)
     char address[TCP_NAME_MAX], local[TCP_NAME_MAX];
     tcp_name (conn->base.watch.fd, true, address);
     tcp_name (conn->base.watch.fd, false, local);
-    server_set_deadline (&self->base, &conn->base, 0);
+    server_end_handshake (&self->base, &conn->base);
     conn->connection = self->protocol->open (self->service, address, local, conn->base.tls != NULL, conn);
     return conn->connection != NULL;
 }
@@ -311,7 +311,7 @@ s_add (void *arg, moved_conn_t *from, bool queued)
     }
     LIST_INSERT_HEAD (&self->all, conn, all);
     if (self->base.certificate && !from->tls && !from->in.size)
-        server_set_deadline (&self->base, &conn->base, self->base.now + TLS_HANDSHAKE_MS);
+        server_begin_handshake (&self->base, &conn->base, SERVER_HANDSHAKE_MS);
     else if (!s_begin (self, conn) || !s_replay (self, conn, buf_bytes (&from->in)))
         s_end (self, conn);
     buf_clear (&from->in);
@@ -396,11 +396,11 @@ static bool
 s_meet (tcp_server_t *self, tcp_conn_t *conn)
 {
     uint8_t first;
+    if (conn->ended)
+        return false;
     if (server_end_silence (&conn->base))
-        server_set_deadline (&self->base, &conn->base, self->base.now + TLS_HANDSHAKE_MS);
-    ssize_t size = conn->base.tls && !server_may_handshake (&self->base)
-                       ? 0
-                       : server_peek (&self->base, &conn->base, &first);
+        server_begin_handshake (&self->base, &conn->base, SERVER_HANDSHAKE_MS);
+    ssize_t size = server_peek (&self->base, &conn->base, &first);
     return size == 0 || (size > 0 && s_begin (self, conn) && s_read (self, conn));
 }
 

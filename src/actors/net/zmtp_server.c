@@ -13,12 +13,11 @@
 #include "wire/zmtp_conn.h"
 #include "stats/stats.h"
 
-#define S_HANDSHAKE_MS 3000 // Timeout of the handshake
-#define S_READY_MS 2000     // A SUB that is taken for a DEALER gives up permanently
-#define S_READ 65536        // Bytes read at once
-#define S_WRITE 65536       // More reply bytes than this are written before the end of the turn
-#define S_QUIET_KEEP 4096   // The largest output buffer that a quiet connection keeps
-#define S_BUSY_WRITES 8     // It is busy after this many larger writes, each within S_BUSY_MS of the last
+#define S_READY_MS 2000   // A SUB that is taken for a DEALER gives up permanently
+#define S_READ 65536      // Bytes read at once
+#define S_WRITE 65536     // More reply bytes than this are written before the end of the turn
+#define S_QUIET_KEEP 4096 // The largest output buffer that a quiet connection keeps
+#define S_BUSY_WRITES 8   // It is busy after this many larger writes, each within S_BUSY_MS of the last
 #define S_BUSY_MS 1000
 #define S_KEEP 65536 // Buffer size that is kept for the next message
 //  Connections that may keep a buffer of that size for the rest of a message; others keep only what they need
@@ -30,10 +29,10 @@ typedef struct conn {
     server_conn_t base; // It has a deadline during its handshake
     zmtp_conn_t zmtp;
     uint64_t counted; // Its bytes in the common counter
-    uint64_t timeout; // When its handshake must be complete
     uint64_t large_write_at;
     uint8_t large_writes; // See S_BUSY_WRITES
     uint64_t guest;       // Bytes held for it during its handshake
+    bool is_overdue;      // The first deadline of its handshake has passed
     bool blocked;         // The socket's buffer is full: waits for its descriptor
     bool paused;          // Its socket is not read
     bool changed;         // In the list of those to be written
@@ -170,8 +169,8 @@ s_is_welcome (const zmtp_server_t *self, conn_t *conn)
 static void
 s_begin_handshake (zmtp_server_t *self, conn_t *conn)
 {
-    conn->timeout = self->base.now + S_HANDSHAKE_MS;
-    server_set_deadline (&self->base, &conn->base, self->base.now + S_READY_MS);
+    conn->is_overdue = false;
+    server_begin_handshake (&self->base, &conn->base, S_READY_MS);
 }
 
 //  Takes a new connection, or one whose handshake another server has completed. False without memory.
@@ -226,7 +225,8 @@ zmtp_server_new (const zmtp_server_config_t *config, stats_t *counters)
                                    .table = config->table,
                                    .door = config->door,
                                    .counts = config->counts,
-                                   .denials = config->denials };
+                                   .denials = config->denials,
+                                   .has_curve = config->curve != NULL };
     if (!server_open (&self->base))
         zmtp_server_destroy (&self);
     return self;
@@ -498,7 +498,7 @@ s_shake_hands (zmtp_server_t *self, conn_t *conn)
         self->counters->handshakes += zmtp_user (&conn->zmtp.peer) != NULL;
         conn->is_member = self->config.is_member
                           && self->config.is_member (self->config.is_member_arg, &conn->zmtp.peer);
-        server_set_deadline (&self->base, &conn->base, 0);
+        server_end_handshake (&self->base, &conn->base);
         guests_hold (&conn->guest, 0);
     }
     conn->leaves = open && conn->zmtp.peer.is_sub && !self->config.only_subs;
@@ -545,8 +545,7 @@ s_handle_events (zmtp_server_t *self, conn_t *conn, uint32_t events)
         return;
     if (server_end_silence (&conn->base))
         s_begin_handshake (self, conn);
-    if (conn->zmtp.peer.state != ZMTP_OPEN
-        && ((conn->zmtp.peer.curve && !server_may_handshake (&self->base)) || s_pass (self, conn)))
+    if (conn->zmtp.peer.state != ZMTP_OPEN && s_pass (self, conn))
         return;
     if (s_read (self, conn))
         self->current = conn;
@@ -715,11 +714,13 @@ s_write_all (zmtp_server_t *self)
 static void
 s_handle_deadline (zmtp_server_t *self, conn_t *conn)
 {
-    bool late = self->base.now >= conn->timeout;
+    bool late = conn->is_overdue;
     bool is_silent = !conn->zmtp.peer.greeted && !conn->zmtp.in.size && !conn->broken;
     if (late && is_silent && self->config.redis && server_keep_silent (&self->base, &conn->base))
         return;
-    server_set_deadline (&self->base, &conn->base, late ? 0 : conn->timeout);
+    conn->is_overdue = true;
+    server_set_deadline (&self->base, &conn->base,
+                         late ? 0 : conn->base.deadline.at + SERVER_HANDSHAKE_MS - S_READY_MS);
     self->counters->handshakes_late += late && !conn->broken;
     if (late)
         s_break (self, conn);

@@ -14,8 +14,9 @@ static const uint8_t s_rest[S_REST] = { 0, 'N', 'U', 'L', 'L' };
 static const uint8_t s_curve[S_REST] = { 0, 'C', 'U', 'R', 'V', 'E' };
 static const uint8_t s_plain[S_REST] = { 0, 'P', 'L', 'A', 'I', 'N' };
 
-#define S_AS_SERVER 21 // In the rest
-#define S_READY 6      // Bytes of the name of READY
+#define S_MEMBER_MARK 'M' // The first byte of the signature's padding
+#define S_AS_SERVER 21    // In the rest
+#define S_READY 6         // Bytes of the name of READY
 
 //  A command: its name and one property.
 static const uint8_t s_router[] = "\x05READY\x0bSocket-Type\0\0\0\x06ROUTER";
@@ -105,7 +106,16 @@ zmtp_connect (zmtp_t *self, curve_t *curve, buf_t *out)
 void
 zmtp_connect_as_member (zmtp_t *self, curve_t *curve, buf_t *out)
 {
+    size_t begin = out->size;
     s_connect (self, curve, bytes_of (s_member, sizeof s_member - 1), out);
+    if (curve && !out->failed)
+        out->data[begin + 1] = S_MEMBER_MARK;
+}
+
+bool
+zmtp_has_member_mark (bytes_t first)
+{
+    return first.size >= ZMTP_MEMBER_MARK_SIZE && first.data[1] == S_MEMBER_MARK;
 }
 
 //  The signature: a length that no version 1 message has, and a byte whose lowest bit is set.

@@ -11,6 +11,7 @@
 
 #define ZMTP_FIRST_BYTE 0xff    // Of every client; no command of Redis and no HTTP request begins with it
 #define ZMTP_HANDSHAKE_MAX 2048 // Bytes of a peer before the connection is open
+#define ZMTP_MEMBER_MARK_SIZE 2 // Bytes that zmtp_has_member_mark needs
 
 //  Errors that a client reports to its user
 #define ZMTP_WANTS_KEY "the server requires authentication with a key"
@@ -38,6 +39,12 @@ zmtp_connect (zmtp_t *self, curve_t *curve, buf_t *out);
 //  The same for a connection to another member. If it has no key to show that, it says so in its READY.
 void
 zmtp_connect_as_member (zmtp_t *self, curve_t *curve, buf_t *out);
+
+//  True if these first bytes come from zmtp_connect_as_member, which marks the padding of the signature.
+//  Every release ignores that padding otherwise. Anybody can send the mark, so it must not grant any
+//  permission.
+bool
+zmtp_has_member_mark (bytes_t first);
 
 //  Server: the public key that the client of an open connection has proven to own. NULL: none.
 const uint8_t *
