@@ -142,6 +142,7 @@ libzgrid_core_la_SOURCES += \
     src/core/router/member_request.c src/core/router/mode_guard.c src/core/router/split.c src/core/router/transact.c \
     src/core/router/transact_check.c src/core/router/watch_feed.c src/core/router/watch_monitor.c \
     src/core/router/watch_reader.c \
+    src/core/security/decoy_hash.c \
     src/core/security/audit.c src/core/security/keys.c src/core/security/password_queue.c src/core/security/permission.c \
     src/core/security/users.c \
     src/core/state/alarm.c src/core/state/budget.c src/core/state/cache_exemption.c src/core/state/call.c \

@@ -32,6 +32,7 @@ struct keyring {
     pthread_mutex_t lock;
     _Atomic uint64_t version;
     s_shared_t *present;
+    password_cache_t *passwords;
     //  A reload on its own thread
     async_task_t task;
     bool good;
@@ -146,7 +147,7 @@ keyring_new (const char *folder, const char *host, bool optional, buf_t *why)
     self->version = 1;
     if (!key_pair_start ())
         text_printf (why, "cannot get random bytes from the operating system");
-    else if (self->folder && self->host)
+    else if (self->folder && self->host && (self->passwords = password_cache_new ()))
         self->present = s_load (self, why);
     if (self->present) {
         memcpy (self->served, self->present->state.servers, sizeof self->served);
@@ -164,12 +165,19 @@ keyring_destroy (keyring_t **self_p)
         return;
     async_task_join (&self->task);
     s_drop (self->present);
+    password_cache_destroy (&self->passwords);
     pthread_mutex_destroy (&self->lock);
     pthread_mutex_destroy (&self->reloads);
     mem_free (self->folder);
     mem_free (self->host);
     mem_free (self);
     *self_p = NULL;
+}
+
+password_cache_t *
+keyring_passwords (const keyring_t *self)
+{
+    return self->passwords;
 }
 
 void
@@ -230,6 +238,7 @@ s_reload (keyring_t *self, buf_t *why)
     atomic_fetch_add (&self->version, 1);
     s_drop (before);
     pthread_mutex_unlock (&self->lock);
+    password_cache_retain (self->passwords, next->state.users);
     if (self->changed)
         self->changed (self->changed_arg);
     return true;

@@ -5,6 +5,7 @@
 #define KEYRING_H_INCLUDED
 
 #include "certificate.h"
+#include "password_cache.h"
 #include "security/users.h"
 
 typedef struct keyring keyring_t;
@@ -66,6 +67,10 @@ const keyring_state_t *
     keyring_acquire (keyring_t *self, uint64_t *version);
 void
     keyring_release (keyring_t *self, const keyring_state_t *state);
+
+//  The verified passwords of its users. A reload keeps those whose hashes have not changed.
+password_cache_t *
+keyring_passwords (const keyring_t *self);
 
 //  Who has proven to own a key: a user, or user_member. NULL: nobody who is known.
 const user_t *

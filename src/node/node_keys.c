@@ -266,8 +266,9 @@ node_open_keys (zgrid_node_t *self)
         keys->zap = actor_new (&zap_actor_spec, &args, &why);
         snprintf (keys->passwords_inproc, sizeof keys->passwords_inproc, "inproc://zgrid-%p-passwords",
                   (void *) self);
+        password_actor_args_t passwords = { keys->passwords_inproc, keyring_passwords (keys->keyring) };
         if (keys->zap)
-            keys->passwords = actor_new (&password_actor_spec, keys->passwords_inproc, &why);
+            keys->passwords = actor_new (&password_actor_spec, &passwords, &why);
     }
     bool open = keys && keys->passwords && keys->shown && s_open_relay (self);
     if (open)

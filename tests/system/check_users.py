@@ -105,17 +105,19 @@ def wrong_passwords(boss):
     return next(int(line.split()[1]) for line in tool(*boss, "stats", "process").splitlines() if "passwords_wrong" in line)
 
 
-def check_guessers(port, server):
+def check_guessers(port, server, keys):
     """Another user waits for the guess that is being checked, not for the others: of eleven answers to guessers, most come
     after his. bench/tls measures how long that is. GUESS_SECONDS=300 goes on for five minutes."""
     guessers, end, passed = Guessers(port), time.monotonic() + int(os.environ.get("GUESS_SECONDS", "0")), []
     while len(passed) < 8 or time.monotonic() < end:
-        tool(*server, "reload")  # His password is checked anew
+        name = "newcomer%d" % len(passed)  # A password that is not cached yet
+        tool("keys", "user", name, "read:*", "--password", "--folder", keys, said="sesame\n")
+        tool(*server, "reload")
         user = Redis(port, "127.0.0.%d" % (20 if len(passed) % 2 else 1))
         check(user.ask("PING").startswith(b"-NOAUTH"), "a stranger is served")
         for _ in guessers.links:
             guessers.go_on(select.select(guessers.links, [], [], 60)[0])
-        user.link.sendall(b"AUTH report sesame\r\n")
+        user.link.sendall(b"AUTH %s sesame\r\n" % name.encode())
         check(user.link.recv(100) == b"+OK\r\n", "the user is refused")
         passed.append(len(select.select(guessers.links, [], [], 0)[0]))
         user.link.close()
@@ -264,7 +266,7 @@ def main():
             app = check_redis(port, secret)
             check_commands(port, secrets)
             check(app.ask("GET k") == b"$1\r\nv\r\n" and app.ask("DBSIZE") == b":1\r\n", "a refused command had effect")
-            check_guessers(port, server)
+            check_guessers(port, server, keys)
             check_bad_passwords(port, server, app)
             check_bad_files(server, keys, app)
             check_redis(int(words["client"].rsplit(":", 1)[1]), secret).link.close()

@@ -22,6 +22,9 @@ EXTRA_DIST += tests/system/zgridd.sh
 dist_check_SCRIPTS += tests/system/check_tools_in_between.py tests/system/check_terminal_output.py
 TESTS += tests/system/check_tools_in_between.py tests/system/check_terminal_output.py
 EXTRA_DIST += tests/system/switchboard.py
+#  Many handshakes and logins at once
+dist_check_SCRIPTS += tests/system/check_bursts.py
+TESTS += tests/system/check_bursts.py
 #  Subscriptions and connections that come and go
 dist_check_SCRIPTS += tests/system/check_churn.py
 TESTS += tests/system/check_churn.py

@@ -223,6 +223,7 @@ CORE_TESTS += tests/unit/router/check_watch_feed
 EXTRA_DIST += tests/lib/watch_rig.h
 
 CORE_TESTS += tests/unit/security/check_audit
+CORE_TESTS += tests/unit/security/check_decoy_hash
 CORE_TESTS += tests/unit/security/check_keys
 CORE_TESTS += tests/unit/security/check_password_queue
 CORE_TESTS += tests/unit/security/check_permission

@@ -12,6 +12,7 @@
 #include "host/files.h"
 #include "host/guests.h"
 #include "host/tls.h"
+#include "password_actor.h"
 #include "proofs.h"
 
 //  Reads a number after a word at the beginning of a line.
@@ -112,6 +113,7 @@ s_numbers (const node_info_t *info, const certificate_t *certificate, uint64_t n
         { "guests_refused", guests_refused () },
         { "passwords_wrong", proofs_wrong () },
         { "passwords_refused", proofs_refused () },
+        { "passwords_checked", password_actor_checks () },
     };
     uint32_t count = sizeof numbers / sizeof numbers[0];
     wire_add_map (out, count + 10);

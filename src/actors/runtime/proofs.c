@@ -8,26 +8,23 @@
 
 #include "actors/runtime/actor.h"
 #include "actors/base/multipart.h"
+#include "base/hash_table.h"
 #include "base/mem.h"
 #include "host/context.h"
 #include "security/password_queue.h"
 
-#define S_WAITING PASSWORD_QUEUE_PLACES
-#define S_JOINED 256 // Questions that wait for the answer to another one, because the password is the same
-#define S_KNOWN 256  // Passwords remembered as right, a power of two
-#define S_DIGEST 32
+#define S_JOINED_MAX 65536 // Questions that wait for the answer to an equal one
 
+//  A password that waits for its check.
 typedef struct {
-    void *question; // NULL: free
-    uint8_t *texts; // The password, then its hash with the final zero
+    hash_link_t link; // Its hash is the beginning of the digest
+    password_attempt_t attempt;
+    void *question;
+    void **joined; // Further questions with the same attempt
+    uint32_t joined_count, joined_room;
     size_t password_size, hash_size;
-    uint8_t digest[S_DIGEST];
-} s_waiting_t;
-
-typedef struct {
-    void *question; // NULL: free
-    uint64_t place; // Of the other one
-} s_joined_t;
+    uint8_t texts[]; // The password, then its hash with the final zero
+} s_check_t;
 
 struct proofs {
     keyring_t *ring;
@@ -38,12 +35,11 @@ struct proofs {
     void *socket;
     multipart_t frames;
     password_queue_t queue;
-    uint32_t unsent;                // The place whose check has begun, until the actor has its password
-    s_waiting_t waiting[S_WAITING]; // By their places in the queue
-    s_joined_t joined[S_JOINED];
-    uint8_t secret[crypto_generichash_KEYBYTES]; // Of the digests
+    uint32_t unsent; // The place whose check has begun, until the actor has its password
+    s_check_t *checks[PASSWORD_QUEUE_PLACES]; // By their places in the queue; NULL: free
+    hash_table_t by_digest;                   // The same checks
+    uint32_t joined;                          // Questions that have joined any of them
     uint8_t source_secret[crypto_shorthash_KEYBYTES];
-    uint8_t known[S_KNOWN][S_DIGEST];
 };
 
 static _Atomic uint64_t s_wrong, s_refused;
@@ -59,7 +55,6 @@ proofs_new (keyring_t *ring, const char *endpoint, const proofs_port_t *port)
     self->state = keyring_acquire (ring, &self->version);
     self->socket = sock_new (ZMQ_DEALER);
     self->unsent = PASSWORD_QUEUE_NONE;
-    randombytes_buf (self->secret, sizeof self->secret);
     randombytes_buf (self->source_secret, sizeof self->source_secret);
     if (!self->socket || sock_connect (self->socket, endpoint) != 0) {
         proofs_destroy (&self);
@@ -74,19 +69,16 @@ proofs_new (keyring_t *ring, const char *endpoint, const proofs_port_t *port)
 static void
 s_answer (proofs_t *self, uint64_t place, bool good)
 {
-    s_waiting_t *waiting = &self->waiting[place];
-    void *questions[1 + S_JOINED] = { waiting->question };
-    size_t count = 1;
-    sodium_memzero (waiting->texts, waiting->password_size);
-    mem_free (waiting->texts);
-    *waiting = (s_waiting_t) { .question = NULL };
-    for (size_t at = 0; at < S_JOINED; at++)
-        if (self->joined[at].question && self->joined[at].place == place) {
-            questions[count++] = self->joined[at].question;
-            self->joined[at].question = NULL;
-        }
-    for (size_t at = 0; at < count; at++)
-        self->port.proven (self->port.arg, questions[at], good);
+    s_check_t *check = self->checks[place];
+    self->checks[place] = NULL;
+    hash_table_remove (&self->by_digest, &check->link);
+    self->joined -= check->joined_count;
+    self->port.proven (self->port.arg, check->question, good);
+    for (uint32_t at = 0; at < check->joined_count; at++)
+        self->port.proven (self->port.arg, check->joined[at], good);
+    mem_free (check->joined);
+    sodium_memzero (check, sizeof *check + check->password_size);
+    mem_free (check);
 }
 
 void
@@ -96,9 +88,10 @@ proofs_destroy (proofs_t **self_p)
     if (!self)
         return;
     self->closing = true;
-    for (size_t at = 0; at < S_WAITING; at++)
-        if (self->waiting[at].question)
+    for (size_t at = 0; at < PASSWORD_QUEUE_PLACES; at++)
+        if (self->checks[at])
             s_answer (self, at, false);
+    hash_table_clear (&self->by_digest, NULL);
     multipart_close (&self->frames);
     sock_close (&self->socket);
     keyring_release (self->ring, self->state);
@@ -113,35 +106,34 @@ proofs_socket (const proofs_t *self)
     return self->socket;
 }
 
-//  Of a password with its hash, so that it says nothing about another user's.
-static void
-s_digest (const proofs_t *self, bytes_t password, const char *hash, uint8_t digest[S_DIGEST])
+static uint64_t
+s_digest_hash (const password_attempt_t *attempt)
 {
-    crypto_generichash_state state;
-    uint64_t size = password.size;
-    crypto_generichash_init (&state, self->secret, sizeof self->secret, S_DIGEST);
-    crypto_generichash_update (&state, (const uint8_t *) &size, sizeof size);
-    crypto_generichash_update (&state, password.data, password.size);
-    crypto_generichash_update (&state, (const uint8_t *) hash, strlen (hash));
-    crypto_generichash_final (&state, digest, S_DIGEST);
-    sodium_memzero (&state, sizeof state);
+    uint64_t hash;
+    memcpy (&hash, attempt->digest, sizeof hash);
+    return hash;
 }
 
-//  False: nobody has this password checked at present.
-static bool
-s_join (proofs_t *self, void *question, const uint8_t digest[S_DIGEST])
+//  Returns the check that waits for an equal attempt, or NULL.
+static s_check_t *
+s_find (const proofs_t *self, const password_attempt_t *attempt)
 {
-    uint64_t place = 0;
-    while (place < S_WAITING
-           && !(self->waiting[place].question
-                && sodium_memcmp (self->waiting[place].digest, digest, S_DIGEST) == 0))
-        place++;
-    for (size_t at = 0; place < S_WAITING && at < S_JOINED; at++)
-        if (!self->joined[at].question) {
-            self->joined[at] = (s_joined_t) { question, place };
-            return true;
-        }
-    return false;
+    hash_link_t *link = hash_table_find (&self->by_digest, s_digest_hash (attempt));
+    while (link
+           && sodium_memcmp (((s_check_t *) link)->attempt.digest, attempt->digest, PASSWORD_DIGEST_SIZE))
+        link = hash_table_next (link);
+    return (s_check_t *) link;
+}
+
+static bool
+s_join (proofs_t *self, s_check_t *check, void *question)
+{
+    if (self->joined == S_JOINED_MAX
+        || !mem_reserve (&check->joined, &check->joined_room, check->joined_count, sizeof (void *)))
+        return false;
+    check->joined[check->joined_count++] = question;
+    self->joined++;
+    return true;
 }
 
 static uint64_t
@@ -153,12 +145,13 @@ s_hash (const proofs_t *self, const char *text, size_t size)
 }
 
 static password_source_t
-s_source (const proofs_t *self, const char *address)
+s_source (const proofs_t *self, const char *address, uint64_t account)
 {
     const char *port = strrchr (address, ':');
     size_t size = strlen (address);
     return (password_source_t) { .address = s_hash (self, address, port ? (size_t) (port - address) : size),
-                                 .connection = s_hash (self, address, size) };
+                                 .connection = s_hash (self, address, size),
+                                 .account = account };
 }
 
 //  Passes the next password to the actor, if it has none of ours. Sending can fail only without memory: then
@@ -171,9 +164,9 @@ s_send_next (proofs_t *self)
     uint64_t place = self->unsent;
     if (place == PASSWORD_QUEUE_NONE)
         return;
-    const s_waiting_t *waiting = &self->waiting[place];
-    bytes_t frames[] = { bytes_of (&place, sizeof place), bytes_of (waiting->texts, waiting->password_size),
-                         bytes_of (waiting->texts + waiting->password_size, waiting->hash_size) };
+    const s_check_t *check = self->checks[place];
+    bytes_t frames[] = { bytes_of (&place, sizeof place), bytes_of (check->texts, check->password_size),
+                         bytes_of (check->texts + check->password_size, check->hash_size) };
     if (multipart_send (self->socket, bytes_of (NULL, 0), frames, 3, NULL) == 0)
         self->unsent = PASSWORD_QUEUE_NONE;
 }
@@ -189,35 +182,48 @@ proofs_turn (proofs_t *self)
     self->state = keyring_acquire (self->ring, &self->version);
     self->port.use (self->port.arg, self->state);
     keyring_release (self->ring, before);
-    sodium_memzero (self->known, sizeof self->known);
+}
+
+//  False: too many checks are waiting, or there is no memory.
+static bool
+s_add (proofs_t *self, const s_check_t *head, bytes_t password, const char *hash, const char *address)
+{
+    s_check_t *check = !self->closing && hash_table_reserve (&self->by_digest)
+                           ? mem_alloc (sizeof *check + head->password_size + head->hash_size)
+                           : NULL;
+    password_source_t source = s_source (self, address, head->attempt.account);
+    uint32_t place = check ? password_queue_add (&self->queue, source, actor_moment ().now)
+                           : PASSWORD_QUEUE_NONE;
+    if (place == PASSWORD_QUEUE_NONE) {
+        mem_free (check);
+        return false;
+    }
+    *check = *head;
+    if (password.size)
+        memcpy (check->texts, password.data, password.size);
+    memcpy (check->texts + password.size, hash, check->hash_size);
+    check->link.hash = s_digest_hash (&check->attempt);
+    hash_table_add (&self->by_digest, &check->link);
+    self->checks[place] = check;
+    s_send_next (self);
+    return true;
 }
 
 user_proof_t
 proofs_prove (proofs_t *self, void *question, bytes_t password, const char *hash, const char *address)
 {
-    s_waiting_t waiting = { .question = question,
-                            .password_size = password.size,
-                            .hash_size = strlen (hash) + 1 };
-    s_digest (self, password, hash, waiting.digest);
-    if (sodium_memcmp (self->known[waiting.digest[0] % S_KNOWN], waiting.digest, S_DIGEST) == 0)
+    password_cache_t *cache = keyring_passwords (self->ring);
+    s_check_t head = { .attempt = password_cache_identify (cache, password, hash),
+                       .question = question,
+                       .password_size = password.size,
+                       .hash_size = strlen (hash) + 1 };
+    if (password_cache_has (cache, &head.attempt))
         return USER_PROOF_GOOD;
-    if (s_join (self, question, waiting.digest))
+    s_check_t *equal = s_find (self, &head.attempt);
+    if (equal ? s_join (self, equal, question) : s_add (self, &head, password, hash, address))
         return USER_PROOF_LATER;
-    waiting.texts = self->closing ? NULL : mem_alloc (waiting.password_size + waiting.hash_size);
-    uint32_t place = waiting.texts
-                         ? password_queue_add (&self->queue, s_source (self, address), actor_moment ().now)
-                         : PASSWORD_QUEUE_NONE;
-    if (place == PASSWORD_QUEUE_NONE) {
-        mem_free (waiting.texts);
-        s_refused++;
-        return USER_PROOF_BUSY;
-    }
-    if (password.size)
-        memcpy (waiting.texts, password.data, password.size);
-    memcpy (waiting.texts + password.size, hash, waiting.hash_size);
-    self->waiting[place] = waiting;
-    s_send_next (self);
-    return USER_PROOF_LATER;
+    s_refused++;
+    return USER_PROOF_BUSY;
 }
 
 bool
@@ -230,9 +236,6 @@ proofs_receive (proofs_t *self)
         return true;
     bool good = frames[1].data[0] == 1;
     uint32_t place = password_queue_end (&self->queue, good, actor_moment ().now);
-    const s_waiting_t *waiting = &self->waiting[place];
-    if (good)
-        memcpy (self->known[waiting->digest[0] % S_KNOWN], waiting->digest, S_DIGEST);
     s_wrong += !good;
     s_send_next (self);
     s_answer (self, place, good);

@@ -3,6 +3,8 @@
 #include "visitor.h"
 
 #include <sodium.h>
+
+#include "security/decoy_hash.h"
 #include <stdio.h>
 
 #define S_MAX 1280 // Bytes of a name, a colon and a password
@@ -36,9 +38,8 @@ s_read (bytes_t credentials, char room[S_MAX], bytes_t *name, bytes_t *password)
 
 //  Has the password checked. False: the client was answered instead.
 static void
-s_check_password (const visitors_t *self, http_connection_t *client, const user_t *user, bytes_t password)
+s_check_password (const visitors_t *self, http_connection_t *client, const char *hash, bytes_t password)
 {
-    const char *hash = user && user->password ? user->password : USERS_NO_HASH;
     switch (self->prove (self->arg, http_question (client), password, hash, http_address (client))) {
         case USER_PROOF_LATER:
             break;
@@ -60,8 +61,9 @@ s_find (const visitors_t *self, http_connection_t *client, bytes_t name, bytes_t
         return user;
     http_verdict_t verdict = http_verdict (client);
     *asked = verdict == HTTP_UNPROVEN && self->prove;
+    char decoy[DECOY_HASH_SIZE];
     if (*asked)
-        s_check_password (self, client, user, password);
+        s_check_password (self, client, decoy_hash_or_own (user, name, decoy), password);
     return verdict == HTTP_PROVEN && user && user->password ? user : NULL;
 }
 

@@ -373,6 +373,16 @@ TEST (a_password_is_checked_elsewhere)
     ck_assert (bytes_equal (buf_bytes (&s_rig.said[3]), bytes_str (WRONG "\r\n")));
 }
 
+TEST (a_reload_does_not_fail_a_login_whose_password_is_unchanged)
+{
+    s_set ("app password=" HASH " read:*");
+    redis_rig_send (&s_rig, 0, bytes_str ("AUTH app open\r\n"));
+    s_set ("other nopass read:*\napp password=" HASH " read:*");
+    gateway_proven (s_rig.gateway, s_rig.question, true);
+    redis_rig_turn (&s_rig);
+    redis_rig_says (&s_rig, "", "+OK\r\n");
+}
+
 TEST (a_changed_user_has_the_new_rights_and_a_removed_one_is_disconnected)
 {
     s_set ("a nopass read:*\nb nopass read:*\nc key=" PUBLIC);

@@ -197,7 +197,7 @@ TEST (commands_after_an_interrupted_login_do_not_run_as_the_previous_user)
     static const char users[] = "default nopass read,write:*\napp password=" S_HASH " read:*";
     s_set_users (users);
     s_send ("AUTH app correct\r\nSET k v\r\n");
-    s_set_users (users);
+    s_set_users ("default nopass read,write:*\napp password=" S_HASH "x read:*");
     gateway_proven (s_rig.gateway, s_rig.question, true);
     redis_rig_turn (&s_rig);
     ck_assert (!s_rig.talks[0] && s_rig.records == 0);

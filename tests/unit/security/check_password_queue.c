@@ -21,7 +21,7 @@ s_setup (void)
 static uint32_t
 s_add (uint64_t address, uint64_t connection)
 {
-    return password_queue_add (&s_queue, (password_source_t) { address, connection }, s_now);
+    return password_queue_add (&s_queue, (password_source_t) { address, connection, 0 }, s_now);
 }
 
 //  Checks one password; that at `right` is right. A guesser sends the next one at once. Returns the place.
@@ -100,4 +100,64 @@ TEST (a_failure_is_forgotten)
     s_now += PASSWORD_QUEUE_MEMORY_MS;
     uint32_t later = s_add (S_USER, ++s_connections);
     ck_assert_uint_ne (s_check (later, false), later);
+}
+
+static uint32_t
+s_add_for (uint64_t account, uint64_t address)
+{
+    return password_queue_add (&s_queue, (password_source_t) { address, ++s_connections, account }, s_now);
+}
+
+static uint32_t
+s_finish_next (bool good)
+{
+    ck_assert_uint_ne (password_queue_begin (&s_queue, s_now), PASSWORD_QUEUE_NONE);
+    return password_queue_end (&s_queue, good, s_now);
+}
+
+TEST (a_thousand_users_at_one_address_may_wait_and_delay_no_other_address)
+{
+    for (unsigned account = 1; account <= 1000; account++) {
+        ck_assert_uint_ne (s_add_for (account, 1), PASSWORD_QUEUE_NONE);
+        if (account % 100 == 0)
+            s_finish_next (true);
+    }
+    uint32_t own = s_add_for (5000, S_USER);
+    ck_assert (s_finish_next (true) == own || s_finish_next (true) == own);
+}
+
+TEST (one_mistake_does_not_limit_the_other_users_at_its_address)
+{
+    s_add_for (1, 1);
+    s_finish_next (false);
+    for (unsigned account = 2; account <= 120; account++)
+        ck_assert_uint_ne (s_add_for (account, 1), PASSWORD_QUEUE_NONE);
+}
+
+TEST (few_guesses_for_one_account_may_wait)
+{
+    unsigned waiting = 0;
+    for (unsigned address = 1; address <= 1000; address++)
+        waiting += s_add_for (1, address) != PASSWORD_QUEUE_NONE;
+    ck_assert_uint_eq (waiting, 1 + PASSWORD_QUEUE_OF_RANK);
+}
+
+TEST (guessing_across_accounts_is_limited_once_it_has_failed)
+{
+    unsigned waiting = 0, account = 0;
+    while (s_add_for (++account, 1) != PASSWORD_QUEUE_NONE)
+        waiting++;
+    ck_assert_uint_eq (waiting, PASSWORD_QUEUE_PLAUSIBLE / 2 + PASSWORD_QUEUE_OF_ADDRESS);
+    ck_assert_uint_ne (s_add_for (++account, S_USER), PASSWORD_QUEUE_NONE);
+
+    memset (&s_queue, 0, sizeof s_queue);
+    for (account = 1; account <= 100; account++)
+        s_add_for (account, 1);
+    for (unsigned at = 0; at < PASSWORD_QUEUE_TOLERATED; at++)
+        s_finish_next (false);
+    uint32_t newcomer = s_add_for (++account, 1);
+    for (waiting = 1; s_add_for (++account, 1) != PASSWORD_QUEUE_NONE;)
+        waiting++;
+    ck_assert_uint_eq (waiting, PASSWORD_QUEUE_OF_ADDRESS);
+    ck_assert_uint_eq (s_finish_next (true), newcomer);
 }

@@ -2,14 +2,17 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "proof.h"
 
+#include <stdio.h>
+
 #include "connection_impl.h"
 #include "gateway_impl.h"
 #include "request_impl.h"
+#include "security/decoy_hash.h"
 
 typedef struct {
     proof_fn *then;
     char name[KEYS_USER_MAX + 1];
-    uint64_t changes; // users_changes of the gateway
+    char hash[USERS_PASSWORD_MAX + 1]; // The one that the password is checked against
 } s_proof_t;
 
 //  The client has no reason to expect this failure, so later commands may already be on their way. If the
@@ -28,12 +31,14 @@ s_proven (redis_request_t *request, const reply_t *reply, uint64_t mark)
     (void) mark;
     const s_proof_t *proof = request->memory;
     const gateway_t *gateway = request_gateway (request);
-    const user_t *user = reply->status == ZGRID_OK && proof->changes == gateway->users_changes
+    const user_t *user = reply->status == ZGRID_OK && gateway->users
                              ? users_find (gateway->users, bytes_str (proof->name))
                              : NULL;
+    if (user && (!user->password || strcmp (user->password, proof->hash) != 0))
+        user = NULL;
     if (reply->status == ZGRID_OK && !user)
         s_close_if_authenticated (request);
-    proof->then (request, user && user->password ? user : NULL);
+    proof->then (request, user);
 }
 
 void
@@ -54,10 +59,11 @@ proof_check (redis_request_t *request, bytes_t name, bytes_t password, proof_fn 
         return;
     }
     proof->then = then;
-    proof->changes = gateway->users_changes;
     if (user)
         memcpy (proof->name, user->name, sizeof proof->name);
-    const char *hash = user && user->password ? user->password : USERS_NO_HASH;
+    char decoy[DECOY_HASH_SIZE];
+    const char *hash = decoy_hash_or_own (user, name, decoy);
+    snprintf (proof->hash, sizeof proof->hash, "%s", hash);
     switch (gateway->port.prove (gateway->port.arg, request, password, hash, request->connection->address)) {
         case USER_PROOF_LATER:
             request->pending++;
