@@ -52,6 +52,7 @@ EXTRA_DIST += bench/README.md bench/run bench/clients bench/clients.mjs bench/Cl
     bench/harness/__init__.py bench/harness/bad_input.py bench/harness/bench.py bench/harness/c_client.py \
     bench/harness/copies.py bench/harness/cpu.py bench/harness/deployments.py bench/harness/document.py \
     bench/harness/embedded.py bench/harness/expiry.py bench/harness/fanout.py bench/harness/gateway.py \
+    bench/harness/admission.py \
     bench/harness/imports.py bench/harness/datatypes.py bench/harness/bullmq.py bench/bullmq.js \
     bench/harness/failover.py bench/harness/pipelines.py bench/harness/several_keys.py \
     bench/harness/lines.py bench/harness/load.py bench/harness/machine.py bench/harness/memory.py \
