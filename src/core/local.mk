@@ -136,7 +136,7 @@ libzgrid_core_la_SOURCES += \
     src/core/replication/snapshot_sender.c src/core/replication/verifier.c src/core/replication/verifier_backup.c \
     src/core/replication/verifier_pass.c src/core/replication/verifier_repair.c \
     src/core/router/fan_in.c src/core/router/forward.c src/core/router/forward_answer.c \
-    src/core/router/forward_connection.c src/core/router/forward_group.c src/core/router/forward_permission.c \
+    src/core/router/forward_connection.c src/core/router/forward_group.c src/core/router/forward_large.c src/core/router/forward_permission.c \
     src/core/router/forward_record.c src/core/router/forward_send.c src/core/router/forward_step.c \
     src/core/router/forward_watch.c src/core/router/handoff.c src/core/router/history_sweep.c \
     src/core/router/member_request.c src/core/router/mode_guard.c src/core/router/split.c src/core/router/transact.c \
@@ -166,7 +166,7 @@ libzgrid_core_la_SOURCES += \
     src/core/watch/watch_poll.c \
     src/core/wire/curve.c src/core/wire/first_line.c src/core/wire/op_options.c src/core/wire/proxy_route.c \
     src/core/wire/queue_keys.c src/core/wire/slot.c src/core/wire/wire_reply.c src/core/wire/wire_request.c \
-    src/core/wire/zap.c src/core/wire/zmtp.c src/core/wire/zmtp_conn.c
+    src/core/wire/zap.c src/core/wire/zmtp.c src/core/wire/zmtp_conn.c src/core/wire/zmtp_slices.c
 #  The page for browsers, as C source
 OVERVIEW = src/core/http/overview.html src/core/http/overview.css src/core/http/overview.js
 src/core/http/overview.inc: $(OVERVIEW) tools/embed-page.sh

@@ -106,6 +106,22 @@ s_detour (void *arg, node_id_t node)
     return self->detour;
 }
 
+static bool
+s_send_large (void *arg, node_id_t node, uint32_t actor, uint64_t mark, buf_t *body, bool may_be_passed)
+{
+    owners_t *self = arg;
+    self->large_bodies++;
+    self->passable_bodies += may_be_passed;
+    return s_send (self, node, actor, mark, buf_bytes (body));
+}
+
+static bool
+s_is_slicing (void *arg, node_id_t node, uint32_t actor)
+{
+    const owners_t *self = arg;
+    return self->is_slicing;
+}
+
 owners_t *
 owners_new (const forward_config_t *config)
 {
@@ -118,7 +134,9 @@ owners_new (const forward_config_t *config)
                             .reply = s_reply,
                             .session = s_session,
                             .ready = s_ready,
-                            .detour = s_detour };
+                            .detour = s_detour,
+                            .send_large = s_send_large,
+                            .is_slicing = s_is_slicing };
     self->now = 1000;
     self->era = 1;
     self->level = VIEW_LEVEL;

@@ -78,11 +78,13 @@ typedef struct {
     const char *refuse_why;               // And this meta.error, if not NULL
     bool astray;                          // Members 1 and 2 each say that it is the other
     bool no_sessions;
+    bool is_slicing; // Every connection claims to carry a large message
     bool ap;     // By the next view the map is in ap mode, and all serve it
     bool hold;   // Parcels stay where they are
     bool locked; // Every LOCK is parked until owners_grant
     //  What happened
     uint32_t bodies, records, sessions;
+    uint32_t large_bodies, passable_bodies; // The second are those large ones that later bodies may pass
     uint32_t run_count, answer_count, messages, known_count;
     run_t runs[8192];
     answer_t answers[8192];

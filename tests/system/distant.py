@@ -126,11 +126,11 @@ class DelayedNetwork:
 
 
 class DistantSite(SecuredSite):
-    """`round_trip` is in seconds, and `actors` is the number of storage actors."""
+    """`round_trip` is in seconds, and `actors` is the number of storage actors. `net` replaces the DelayedNetwork."""
 
-    def __init__(self, round_trip, actors=4, sets=(), **options):
+    def __init__(self, round_trip, actors=4, sets=(), net=None, **options):
         self.actors = actors
-        super().__init__(sets={**dict(sets), "storage.actors": actors}, net=DelayedNetwork(round_trip), **options)
+        super().__init__(sets={**dict(sets), "storage.actors": actors}, net=net or DelayedNetwork(round_trip), **options)
 
     def add(self, *names):
         super().add(*names)

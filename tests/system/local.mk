@@ -48,6 +48,8 @@ dist_check_SCRIPTS += tests/system/check_cluster_settings.py
 TESTS += tests/system/check_cluster_settings.py
 dist_check_SCRIPTS += tests/system/check_changed_limits.py
 TESTS += tests/system/check_changed_limits.py
+dist_check_SCRIPTS += tests/system/check_large_values.py
+TESTS += tests/system/check_large_values.py
 #  Nodes that find each other
 dist_check_SCRIPTS += tests/system/check_discover.sh
 TESTS += tests/system/check_discover.sh

@@ -211,6 +211,7 @@ CORE_TESTS += tests/unit/router/check_fan_in
 CORE_TESTS += tests/unit/router/check_member_request
 CORE_TESTS += tests/unit/router/check_forward
 CORE_TESTS += tests/unit/router/check_forward_connection
+CORE_TESTS += tests/unit/router/check_forward_large
 CORE_TESTS += tests/unit/router/check_forward_locks
 CORE_TESTS += tests/unit/router/check_forward_refusals
 CORE_TESTS += tests/unit/router/check_forward_sessions
@@ -305,6 +306,7 @@ CORE_TESTS += tests/unit/wire/check_wire_request
 CORE_TESTS += tests/unit/wire/check_zap
 CORE_TESTS += tests/unit/wire/check_zmtp
 CORE_TESTS += tests/unit/wire/check_zmtp_conn
+CORE_TESTS += tests/unit/wire/check_zmtp_slices
 
 #  Code outside src/core
 LIBRARY_TESTS += tests/unit/actors/check_journal_faults

@@ -9,6 +9,7 @@
 #include "base/hash_table.h"
 #include "base/mem.h"
 #include "base/timer_heap.h"
+#include "cluster/feature.h"
 #include "host/context.h"
 #include "router/forward.h"
 #include "wire/wire.h"
@@ -51,6 +52,7 @@ struct owner_connections {
     LIST_HEAD (, owner_connection) unflushed;
     zmtp_client_t *current; // The one whose messages are being received
     uint64_t maintain_at;
+    bool uses_slices; // All members know slices
 };
 
 owner_connections_t *
@@ -183,17 +185,27 @@ owner_connections_open (owner_connections_t *self, node_id_t node, uint32_t acto
     return true;
 }
 
-static bool
-s_send (owner_connections_t *self, owner_connection_t *conn, uint64_t mark, bytes_t body)
+static void
+s_flush_later (owner_connections_t *self, owner_connection_t *conn)
+{
+    if (!conn->unflushed)
+        LIST_INSERT_HEAD (&self->unflushed, conn, link);
+    conn->unflushed = true;
+}
+
+//  memory: holds the body if that is to be sent in slices, and is NULL otherwise.
+static inline bool
+s_send (owner_connections_t *self, owner_connection_t *conn, uint64_t mark, bytes_t body, buf_t *memory)
 {
     uint8_t envelope[S_MARK_SIZE] = { S_MARK };
     memcpy (envelope + 1, &mark, sizeof mark);
     const bytes_t frames[] = { bytes_of (envelope, sizeof envelope), bytes_of (NULL, 0), body };
-    if (!zmtp_client_send (conn->client, mark ? frames : &body, mark ? 3 : 1))
+    const bytes_t *first = mark ? frames : &body;
+    size_t count = mark ? 3 : 1;
+    if (!(memory ? zmtp_client_send_large (conn->client, first, count, memory)
+                 : zmtp_client_send (conn->client, first, count)))
         return false;
-    if (!conn->unflushed)
-        LIST_INSERT_HEAD (&self->unflushed, conn, link);
-    conn->unflushed = true;
+    s_flush_later (self, conn);
     return true;
 }
 
@@ -202,12 +214,39 @@ owner_connections_send (owner_connections_t *self, node_id_t node, uint32_t acto
                         bytes_t body, uint64_t now)
 {
     owner_connection_t *conn = s_find (self, node, actor);
-    if (!conn || !s_send (self, conn, mark, body))
+    if (!conn || !s_send (self, conn, mark, body, NULL))
         return false;
     conn->used = now;
     if (!conn->since && mark != FORWARD_PARKED)
         conn->since = now;
     return true;
+}
+
+bool
+owner_connections_send_large (owner_connections_t *self, node_id_t node, uint32_t actor, uint64_t mark,
+                              buf_t *body, uint64_t now)
+{
+    owner_connection_t *conn = s_find (self, node, actor);
+    if (!conn || !zmtp_client_uses_slices (conn->client))
+        return owner_connections_send (self, node, actor, mark, buf_bytes (body), now);
+    conn->used = now; // `since` stays, because a late reply to this body says nothing about the connection
+    return s_send (self, conn, mark, buf_bytes (body), body);
+}
+
+bool
+owner_connections_is_slicing (const owner_connections_t *self, node_id_t node, uint32_t actor)
+{
+    const owner_connection_t *conn = s_find (self, node, actor);
+    return conn && zmtp_client_is_slicing (conn->client);
+}
+
+static void
+s_offer_slices (owner_connections_t *self, owner_connection_t *conn)
+{
+    if (!self->uses_slices || conn->actor == FORWARD_ROUTER)
+        return;
+    zmtp_client_use_slices (conn->client);
+    s_flush_later (self, conn);
 }
 
 static void
@@ -217,7 +256,7 @@ s_ping (owner_connections_t *self, owner_connection_t *conn)
     wire_begin (&body);
     wire_request (&body, 1, OP_PING, bytes_str (""), NULL, NULL, NULL);
     if (!body.failed)
-        s_send (self, conn, S_PING_MARK, buf_bytes (&body));
+        s_send (self, conn, S_PING_MARK, buf_bytes (&body), NULL);
     buf_clear (&body);
 }
 
@@ -284,8 +323,10 @@ static void
 s_track_state (owner_connections_t *self, owner_connection_t *conn)
 {
     zmtp_client_state_t state = zmtp_client_state (conn->client);
-    if (state == ZMTP_CLIENT_OPEN && !conn->open)
+    if (state == ZMTP_CLIENT_OPEN && !conn->open) {
+        s_offer_slices (self, conn);
         s_ping (self, conn);
+    }
     if (state == ZMTP_CLIENT_CLOSED)
         self->maintain_at = 0;
     conn->open = state == ZMTP_CLIENT_OPEN;
@@ -341,6 +382,7 @@ void
 owner_connections_set_view (owner_connections_t *self, const view_t *before, const view_t *view)
 {
     size_t index = 0;
+    self->uses_slices = self->uses_slices || view->level >= FEATURE_SLICED_MESSAGES;
     for (owner_connection_t *conn = s_each (self, &index, NULL), *next; conn; conn = next) {
         next = s_each (self, &index, conn);
         const member_t *member = view_member (view, conn->node);
@@ -349,6 +391,8 @@ owner_connections_set_view (owner_connections_t *self, const view_t *before, con
         if (!member || (member->status == MEMBER_SUSPECT && !member->quarantined)
             || (was && member_starts (was) != member_starts (member)))
             s_close (self, conn);
+        else
+            s_offer_slices (self, conn);
     }
 }
 

@@ -68,6 +68,16 @@ bool
     owner_connections_send (owner_connections_t *self, node_id_t node, uint32_t actor, uint64_t mark,
                             bytes_t body, uint64_t now);
 
+//  Like owner_connections_send, for a large body that later ones may pass. It travels in slices if the
+//  connection uses them, and then the buffer is taken over and left empty.
+bool
+owner_connections_send_large (owner_connections_t *self, node_id_t node, uint32_t actor, uint64_t mark,
+                              buf_t *body, uint64_t now);
+
+//  True while a large request or reply is on its way through that connection.
+bool
+owner_connections_is_slicing (const owner_connections_t *self, node_id_t node, uint32_t actor);
+
 //  Receives a message without blocking. False: there is none. body: valid until the next call; empty if it
 //  was not a reply.
 bool

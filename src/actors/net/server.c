@@ -393,6 +393,7 @@ server_read (const server_base_t *self, server_conn_t *conn, void *data, size_t 
 ssize_t
 server_write (const server_base_t *self, server_conn_t *conn, bytes_t data)
 {
+    data.size = data.size < SERVER_WRITE_MAX ? data.size : SERVER_WRITE_MAX;
     ssize_t size = conn->tls ? tls_send (conn->tls, conn->watch.fd, data.data, data.size)
                              : send (conn->watch.fd, data.data, data.size, MSG_NOSIGNAL | MSG_DONTWAIT);
     if (size < 0 && errno == ECONNRESET)

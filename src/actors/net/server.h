@@ -11,6 +11,10 @@
 #include "handshakes.h"
 #include "listeners.h"
 
+//  A turn writes about this many bytes to one connection at most, and the next one continues. Otherwise a
+//  client that reads a large value quickly would keep the thread until it has all of it.
+#define SERVER_WRITE_MAX (2 << 20)
+
 #define SERVER_HANDSHAKE_MS 3000 // The client's time for a handshake
 
 typedef enum {

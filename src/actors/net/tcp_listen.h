@@ -23,4 +23,9 @@ int
 void
     tcp_name (int fd, bool peer, char name[TCP_NAME_MAX]);
 
+//  Makes a connection accept no more output while this many bytes wait in the kernel for the network. The
+//  socket's buffer would otherwise put megabytes of a large message ahead of each small one.
+void
+tcp_limit_unsent (int fd, int bytes);
+
 #endif

@@ -435,13 +435,13 @@ s_write (tcp_server_t *self, tcp_conn_t *conn)
 {
     if (conn->linger_until)
         return self->protocol->end (conn->connection) != TCP_DEAD;
-    for (;;) {
+    for (size_t written = 0;;) {
         bytes_t output = self->protocol->output (conn->connection);
         if (self->protocol->end (conn->connection) == TCP_DEAD)
             return false;
         if (output.size == 0)
             break;
-        ssize_t size = server_write (&self->base, &conn->base, output);
+        ssize_t size = written < SERVER_WRITE_MAX ? server_write (&self->base, &conn->base, output) : 0;
         if (size == 0) {
             s_wait_for (self, conn, conn->base.watch.wanted | EPOLLOUT);
             s_count (conn, output.size); // One reply is always allowed
@@ -449,6 +449,7 @@ s_write (tcp_server_t *self, tcp_conn_t *conn)
         }
         if (size < 0)
             return false;
+        written += (size_t) size;
         self->protocol->wrote (conn->connection, (size_t) size);
     }
     s_count (conn, 0);

@@ -10,9 +10,11 @@
 #include "base/mem.h"
 #include "host/keepalive.h"
 #include "host/resolver.h"
+#include "tcp_listen.h"
 
-#define S_READ 65536 // Bytes read at once
-#define S_KEEP 65536 // Buffer size that is kept for the next message
+#define S_READ 65536              // Bytes read at once
+#define S_KEEP 65536              // Buffer size that is kept for the next message
+#define S_SLICED_MAX (256U << 20) // Queued bytes of large messages, unless there is only one
 #define S_HANDSHAKE_MS 3000
 #define S_RESOLVE_MS 20 // Interval of checks while a host name has no address
 #define S_BACKOFF_MS 50
@@ -27,6 +29,9 @@ struct zmtp_client {
     uint64_t failures;          // Attempts since the connection was last open
     int fd;
     zmtp_conn_t conn;
+    zmtp_slices_t *slices; // NULL: the connection does not use slices
+    bool has_sliced;       // `slices` has messages to send
+    bool has_taken;        // The owner is reading a message in `slices`
 };
 
 zmtp_client_t *
@@ -57,6 +62,7 @@ zmtp_client_destroy (zmtp_client_t **self_p)
         return;
     s_close (self);
     zmtp_conn_clear (&self->conn);
+    zmtp_slices_destroy (&self->slices);
     mem_free (self);
     *self_p = NULL;
 }
@@ -80,6 +86,8 @@ s_dial (zmtp_client_t *self, const curve_config_t *keys)
 {
     const resolver_address_t *address = &self->address;
     zmtp_conn_clear (&self->conn);
+    zmtp_slices_destroy (&self->slices);
+    self->has_sliced = self->has_taken = false;
     self->fd = socket (address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (self->fd < 0)
         return;
@@ -129,10 +137,23 @@ zmtp_client_state (const zmtp_client_t *self)
     return self->conn.peer.state == ZMTP_OPEN ? ZMTP_CLIENT_OPEN : ZMTP_CLIENT_OPENING;
 }
 
+//  Adds a slice only when the previous one is gone, so a small message waits behind one slice at most.
+static void
+s_add_slice (zmtp_client_t *self)
+{
+    if (zmtp_conn_unsent (&self->conn) >= ZMTP_SLICE_SIZE)
+        return;
+    if (!zmtp_slices_send (self->slices, &self->conn))
+        s_close (self);
+    self->has_sliced = zmtp_slices_queued (self->slices) > 0;
+}
+
 static void
 s_write (zmtp_client_t *self)
 {
     zmtp_conn_t *conn = &self->conn;
+    if (self->has_sliced)
+        s_add_slice (self);
     if (self->fd < 0 || zmtp_conn_unsent (conn) == 0)
         return;
     ssize_t size = send (self->fd, conn->out.data + conn->written, zmtp_conn_unsent (conn), MSG_NOSIGNAL);
@@ -141,7 +162,8 @@ s_write (zmtp_client_t *self)
         return;
     }
     zmtp_conn_wrote (conn, (size_t) MAX (size, 0), S_KEEP);
-    poll_watch_change (&self->watch, zmtp_conn_unsent (conn) ? EPOLLIN | EPOLLOUT : EPOLLIN);
+    poll_watch_change (&self->watch,
+                       zmtp_conn_unsent (conn) || self->has_sliced ? EPOLLIN | EPOLLOUT : EPOLLIN);
 }
 
 static void
@@ -192,8 +214,8 @@ zmtp_client_next (poll_source_t *source)
     return self;
 }
 
-size_t
-zmtp_client_receive (zmtp_client_t *self, bytes_t *frames, size_t capacity)
+static inline size_t
+s_receive (zmtp_client_t *self, bytes_t *frames, size_t capacity)
 {
     zmtp_conn_t *conn = &self->conn;
     if (self->fd < 0 || conn->peer.state != ZMTP_OPEN)
@@ -212,6 +234,35 @@ zmtp_client_receive (zmtp_client_t *self, bytes_t *frames, size_t capacity)
     return 0;
 }
 
+//  Consumes slices, starting with the one in `frames`, until there is a whole message or no more input.
+static size_t
+s_reassemble (zmtp_client_t *self, bytes_t *frames, size_t capacity)
+{
+    size_t count = 2;
+    while (zmtp_is_slice (frames, count)) {
+        zmtp_conn_step_t step = zmtp_slices_receive (self->slices, frames[1], &self->config.limits);
+        if (step == ZMTP_CONN_COMPLETE) {
+            self->has_taken = true;
+            return zmtp_slices_take (self->slices, frames, capacity);
+        }
+        if (step != ZMTP_CONN_INCOMPLETE)
+            s_close (self);
+        count = s_receive (self, frames, capacity);
+    }
+    return count;
+}
+
+size_t
+zmtp_client_receive (zmtp_client_t *self, bytes_t *frames, size_t capacity)
+{
+    if (self->has_taken) {
+        zmtp_slices_release (self->slices);
+        self->has_taken = false;
+    }
+    size_t count = s_receive (self, frames, capacity);
+    return count == 2 && self->slices ? s_reassemble (self, frames, capacity) : count;
+}
+
 bool
 zmtp_client_send (zmtp_client_t *self, const bytes_t *frames, size_t count)
 {
@@ -219,6 +270,39 @@ zmtp_client_send (zmtp_client_t *self, const bytes_t *frames, size_t count)
     return zmtp_client_state (self) == ZMTP_CLIENT_OPEN
            && (unsent == 0 || unsent + frames[count - 1].size <= self->config.limits.output_max)
            && zmtp_conn_send (&self->conn, frames, count);
+}
+
+void
+zmtp_client_use_slices (zmtp_client_t *self)
+{
+    if (zmtp_client_state (self) != ZMTP_CLIENT_OPEN || self->slices)
+        return;
+    self->slices = zmtp_slices_new ();
+    if (self->slices && !zmtp_slices_offer (&self->conn))
+        zmtp_slices_destroy (&self->slices);
+}
+
+bool
+zmtp_client_uses_slices (const zmtp_client_t *self)
+{
+    return self->fd >= 0 && self->slices;
+}
+
+bool
+zmtp_client_send_large (zmtp_client_t *self, const bytes_t *frames, size_t count, buf_t *memory)
+{
+    if ((self->has_sliced && zmtp_slices_queued (self->slices) + frames[count - 1].size > S_SLICED_MAX)
+        || !zmtp_slices_add (self->slices, frames, count, memory))
+        return false;
+    tcp_limit_unsent (self->fd, ZMTP_SLICE_SIZE);
+    self->has_sliced = true;
+    return true;
+}
+
+bool
+zmtp_client_is_slicing (const zmtp_client_t *self)
+{
+    return zmtp_client_uses_slices (self) && (self->has_sliced || zmtp_slices_held (self->slices));
 }
 
 void
@@ -231,5 +315,5 @@ zmtp_client_flush (zmtp_client_t *self)
 bool
 zmtp_client_is_idle (const zmtp_client_t *self)
 {
-    return zmtp_conn_unsent (&self->conn) == 0;
+    return zmtp_conn_unsent (&self->conn) == 0 && !self->has_sliced;
 }

@@ -8,7 +8,7 @@
 
 #include "base/endpoint.h"
 #include "actors/base/poller.h"
-#include "wire/zmtp_conn.h"
+#include "wire/zmtp_slices.h"
 
 typedef struct zmtp_client zmtp_client_t;
 
@@ -58,6 +58,23 @@ zmtp_client_receive (zmtp_client_t *self, bytes_t *frames, size_t capacity);
 //  Queues a message until zmtp_client_flush. False: the connection is not open, or the queue is full.
 bool
 zmtp_client_send (zmtp_client_t *self, const bytes_t *frames, size_t count);
+
+//  Lets large messages travel in slices until the connection ends, in both directions. The server must be a
+//  storage actor that knows slices. Has no effect unless the connection is open.
+void
+zmtp_client_use_slices (zmtp_client_t *self);
+
+bool
+zmtp_client_uses_slices (const zmtp_client_t *self);
+
+//  Like zmtp_client_send, on a connection that uses slices, for a message that later ones may pass. If it
+//  succeeds, it takes over `memory`, which holds the last frame.
+bool
+zmtp_client_send_large (zmtp_client_t *self, const bytes_t *frames, size_t count, buf_t *memory);
+
+//  True while a large message is being sent or received in slices.
+bool
+zmtp_client_is_slicing (const zmtp_client_t *self);
 
 //  Writes what the socket accepts. The rest is written by zmtp_client_next.
 void

@@ -9,8 +9,9 @@
 #include "host/guests.h"
 #include "state/size_ceilings.h"
 #include "server.h"
+#include "tcp_listen.h"
 #include "wire/first_line.h"
-#include "wire/zmtp_conn.h"
+#include "wire/zmtp_slices.h"
 #include "stats/stats.h"
 
 #define S_READY_MS 2000   // A SUB that is taken for a DEALER gives up permanently
@@ -28,7 +29,10 @@
 typedef struct conn {
     server_conn_t base; // It has a deadline during its handshake
     zmtp_conn_t zmtp;
-    uint64_t counted; // Its bytes in the common counter
+    zmtp_slices_t *slices; // NULL until the client has sent a slice
+    uint64_t sliced_bytes; // The memory that `slices` holds
+    bool has_sliced;       // `slices` has messages to send
+    uint64_t counted;      // Its bytes in the common counter
     uint64_t large_write_at;
     uint8_t large_writes; // See S_BUSY_WRITES
     uint64_t guest;       // Bytes held for it during its handshake
@@ -91,10 +95,20 @@ s_count (zmtp_server_t *self, conn_t *conn)
         conn_entry_set (&conn->base.entry.waiting_bytes, bytes);
     if (conn->zmtp.in.room > 2 * S_KEEP)
         bytes += conn->zmtp.in.room;
+    bytes += conn->sliced_bytes;
     if (bytes == conn->counted)
         return;
     atomic_fetch_add (&self->config.waiting->bytes, bytes - conn->counted);
     conn->counted = bytes;
+}
+
+static void
+s_count_slices (zmtp_server_t *self, conn_t *conn)
+{
+    uint64_t queued = zmtp_slices_queued (conn->slices);
+    conn->has_sliced = queued > 0;
+    conn->sliced_bytes = queued + zmtp_slices_held (conn->slices);
+    s_count (self, conn);
 }
 
 static void
@@ -141,6 +155,7 @@ s_drop (zmtp_server_t *self, conn_t *conn, conn_queue_t *to)
             moved_conn_close (&moved);
     }
     zmtp_conn_clear (&conn->zmtp);
+    zmtp_slices_destroy (&conn->slices);
     mem_free (conn);
 }
 
@@ -337,6 +352,13 @@ s_may_buffer (const zmtp_server_t *self, const conn_t *conn, uint64_t bytes)
                && atomic_load (&waiting->bytes) - conn->counted < atomic_load (&waiting->most));
 }
 
+static void
+s_report_arrival (const zmtp_server_t *self, const zmtp_conn_t *zmtp)
+{
+    if (self->config.arriving)
+        self->config.arriving (self->config.arriving_arg, zmtp->in.size + zmtp->missing, zmtp->in.size);
+}
+
 //  Reads once. True if the input may now have a complete message.
 static bool
 s_read (zmtp_server_t *self, conn_t *conn)
@@ -363,6 +385,8 @@ s_read (zmtp_server_t *self, conn_t *conn)
     if (size < 0)
         return s_break (self, conn);
     zmtp_conn_received (&conn->zmtp, (size_t) size);
+    if (large)
+        s_report_arrival (self, &conn->zmtp);
     return conn->zmtp.missing == 0;
 }
 
@@ -372,6 +396,10 @@ s_put_aside (zmtp_server_t *self, conn_t *conn)
 {
     if (zmtp_conn_unsent (&conn->zmtp) && !conn->blocked) // The handshake, or the answer to a command
         s_mark (self, conn);
+    if (conn->sliced_bytes) {
+        zmtp_slices_release (conn->slices);
+        s_count_slices (self, conn);
+    }
     //  A large buffer is given up as soon as its message has been consumed.
     bool shrinks = conn->zmtp.in.room > 2 * S_KEEP ? conn->zmtp.begin > 0
                                                    : !conn->half && self->halves >= S_HALVES;
@@ -439,12 +467,25 @@ s_output_to_keep (conn_t *conn, uint64_t now)
     return conn->large_writes == S_BUSY_WRITES ? S_KEEP : S_QUIET_KEEP;
 }
 
+//  Adds a slice only when the previous one is gone, so a small reply waits behind one slice at most.
+static void
+s_add_slice (zmtp_server_t *self, conn_t *conn)
+{
+    if (zmtp_conn_unsent (&conn->zmtp) < ZMTP_SLICE_SIZE && !zmtp_slices_send (conn->slices, &conn->zmtp))
+        s_break (self, conn);
+    s_count_slices (self, conn);
+}
+
 static void
 s_write (zmtp_server_t *self, conn_t *conn)
 {
     zmtp_conn_t *zmtp = &conn->zmtp;
+    if (conn->has_sliced)
+        s_add_slice (self, conn);
     size_t keep = s_output_to_keep (conn, self->base.now);
-    for (ssize_t size = 1; size > 0 && zmtp_conn_unsent (zmtp) && !conn->broken;) {
+    for (ssize_t size = 1, written = 0;
+         size > 0 && zmtp_conn_unsent (zmtp) && !conn->broken && written < SERVER_WRITE_MAX;
+         written += size) {
         size = server_write (&self->base, &conn->base,
                              bytes_of (zmtp->out.data + zmtp->written, zmtp_conn_unsent (zmtp)));
         if (size < 0)
@@ -452,7 +493,7 @@ s_write (zmtp_server_t *self, conn_t *conn)
         else
             zmtp_conn_wrote (zmtp, (size_t) size, keep);
     }
-    bool blocked = zmtp_conn_unsent (zmtp) && !conn->broken;
+    bool blocked = (zmtp_conn_unsent (zmtp) || conn->has_sliced) && !conn->broken;
     if (blocked != conn->blocked) {
         conn->blocked = blocked;
         s_update_events (conn);
@@ -524,15 +565,47 @@ s_scan (zmtp_server_t *self, conn_t *conn, bool ahead)
     return false;
 }
 
+//  The message has the route and so many other frames.
+static void
+s_set_count (multipart_t *message, size_t frames)
+{
+    message->overflow = frames >= MULTIPART_MAX;
+    message->count = message->overflow ? MULTIPART_MAX : frames + 1;
+}
+
 static void
 s_deliver (conn_t *conn, multipart_t *message)
 {
     memcpy (message->route, conn->base.entry.id, ZMTP_SERVER_ROUTE);
     message->frames[0] = bytes_of (message->route, ZMTP_SERVER_ROUTE);
     message->address = conn->base.entry.address;
-    size_t count = 1 + zmtp_conn_take (&conn->zmtp, message->frames + 1, MULTIPART_MAX - 1);
-    message->overflow = count > MULTIPART_MAX;
-    message->count = message->overflow ? MULTIPART_MAX : count;
+    s_set_count (message, zmtp_conn_take (&conn->zmtp, message->frames + 1, MULTIPART_MAX - 1));
+}
+
+//  Consumes the slice in `message`. Returns true if it completes a message, which then replaces it.
+static bool
+s_reassemble (zmtp_server_t *self, conn_t *conn, multipart_t *message)
+{
+    if (!conn->slices)
+        conn->slices = zmtp_slices_new ();
+    size_t wanted = conn->slices ? zmtp_slices_wanted (conn->slices) : 0;
+    if (!conn->slices || (wanted && !s_may_buffer (self, conn, wanted))) {
+        self->counters->busy++;
+        return s_break (self, conn);
+    }
+    zmtp_conn_step_t step = zmtp_slices_receive (conn->slices, message->frames[2],
+                                                 conn->is_member ? &self->member_limits : &self->limits);
+    s_count_slices (self, conn);
+    if (step == ZMTP_CONN_INCOMPLETE) {
+        s_report_arrival (self, zmtp_slices_incoming (conn->slices));
+        return false;
+    }
+    if (step != ZMTP_CONN_COMPLETE) {
+        ++*(step == ZMTP_CONN_TOO_LARGE ? &self->counters->toobig : &self->counters->foreign);
+        return s_break (self, conn);
+    }
+    s_set_count (message, zmtp_slices_take (conn->slices, message->frames + 1, MULTIPART_MAX - 1));
+    return true;
 }
 
 //  Sets self->current if the connection may have a message.
@@ -571,7 +644,11 @@ zmtp_server_receive (zmtp_server_t *self, multipart_t *message, uint64_t now)
             if (self->config.counts)
                 conn_entry_add (&conn->base.entry.messages, 1);
             s_deliver (conn, message);
-            return true;
+            if (!zmtp_is_slice (message->frames + 1, message->count - 1) || !self->config.is_member
+                || s_reassemble (self, conn, message))
+                return true;
+            message->count = 0;
+            continue;
         }
         if (conn && !conn->broken)
             s_put_aside (self, conn);
@@ -622,6 +699,27 @@ backpressure_sent_t
 zmtp_server_send_to (zmtp_server_t *self, uint32_t place, const bytes_t *frames, size_t count)
 {
     return s_send (self, s_at (self, place), frames, count);
+}
+
+bool
+zmtp_server_uses_slices (const zmtp_server_t *self, bytes_t route)
+{
+    const conn_t *conn = s_find (self, route);
+    return conn && conn->slices;
+}
+
+bool
+zmtp_server_send_large (zmtp_server_t *self, bytes_t route, const bytes_t *frames, size_t count,
+                        buf_t *memory)
+{
+    conn_t *conn = s_find (self, route);
+    if (!conn || !conn->slices || (conn->has_sliced && !s_has_room (self, frames[count - 1].size))
+        || !zmtp_slices_add (conn->slices, frames, count, memory))
+        return false;
+    tcp_limit_unsent (conn->base.watch.fd, ZMTP_SLICE_SIZE);
+    s_count_slices (self, conn);
+    s_mark (self, conn);
+    return true;
 }
 
 bool

@@ -49,6 +49,9 @@ typedef struct {
     //  apply to its frames. NULL: none is
     bool (*is_member) (void *arg, const zmtp_t *peer);
     void *is_member_arg;
+    //  Called whenever more of a large message has arrived. May be NULL
+    void (*arriving) (void *arg, size_t size, size_t arrived);
+    void *arriving_arg;
 } zmtp_server_config_t;
 
 typedef struct zmtp_server zmtp_server_t;
@@ -105,6 +108,17 @@ zmtp_server_place (bytes_t route)
 
 backpressure_sent_t
 zmtp_server_send_to (zmtp_server_t *self, uint32_t place, const bytes_t *frames, size_t count);
+
+//  True if the client has said that it reads slices (wire/zmtp_slices.h). Only a server for members takes
+//  part.
+bool
+zmtp_server_uses_slices (const zmtp_server_t *self, bytes_t route);
+
+//  Queues a message for such a client, which later messages may pass. If it succeeds, it takes over `memory`,
+//  which holds the last frame.
+bool
+zmtp_server_send_large (zmtp_server_t *self, bytes_t route, const bytes_t *frames, size_t count,
+                        buf_t *memory);
 
 bool
 zmtp_server_is_connected (const zmtp_server_t *self, bytes_t route);

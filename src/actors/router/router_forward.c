@@ -46,6 +46,27 @@ s_send (void *arg, node_id_t node, uint32_t actor, uint64_t mark, bytes_t body)
     return sent;
 }
 
+static bool
+s_send_large (void *arg, node_id_t node, uint32_t actor, uint64_t mark, buf_t *body, bool may_be_passed)
+{
+    router_t *self = arg;
+    if (!may_be_passed)
+        return s_send (self, node, actor, mark, buf_bytes (body));
+    if (node == self->node)
+        return router_hand_to_storage (self, actor, mark, body);
+    bool sent = router_open_line (self, node, actor)
+                && owner_connections_send_large (self->owners, node, actor, mark, body, self->now);
+    self->counters.forwarded += sent;
+    return sent;
+}
+
+static bool
+s_is_slicing (void *arg, node_id_t node, uint32_t actor)
+{
+    const router_t *self = arg;
+    return owner_connections_is_slicing (self->owners, node, actor);
+}
+
 static void
 s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_count, bytes_t body,
          uint64_t records)
@@ -284,7 +305,9 @@ router_join (router_t *self, const router_actor_args_t *given, buf_t *why)
                             router_detour,
                             router_execute_forwarded,
                             s_reply_singly,
-                            router_log_slow };
+                            router_log_slow,
+                            s_send_large,
+                            s_is_slicing };
     owner_connections_config_t owners = { .most = S_OWNERS_MAX,
                                           .frame_max = FRAME_CEILING + given->client_socket.flow.window_bytes,
                                           .idle = S_LINE_IDLE_MS,

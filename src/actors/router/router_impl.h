@@ -158,6 +158,9 @@ router_execute_forwarded (void *arg, uint32_t actor, uint64_t mark, bytes_t body
 //  Sends a body. kind: REQUESTER_FORWARD or REQUESTER_STATS. False: the queue is full.
 bool
 router_send_to_storage (router_t *self, uint32_t actor, uint8_t kind, uint64_t number, bytes_t body);
+//  The same for a large forwarded body that later ones may pass. It takes the buffer over.
+bool
+router_hand_to_storage (router_t *self, uint32_t actor, uint64_t mark, buf_t *body);
 bool
 router_receive_storage (router_t *self);
 void

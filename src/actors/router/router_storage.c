@@ -3,6 +3,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "router_impl.h"
 
+#include "actors/base/inflight_bytes.h"
+#include "actors/base/inner_msg.h"
 #include "host/context.h"
 
 //  The requester of a body that forward.h or STATS has numbered.
@@ -78,6 +80,28 @@ router_send_to_storage (router_t *self, uint32_t actor, uint8_t kind, uint64_t n
     bytes_t frames[] = { bytes_of (&requester, sizeof requester), body };
     if (++*queued > self->queue_max
         || multipart_send (self->storages, STORAGE_MSG_ID (actor), frames, 2, NULL) != 0) {
+        --*queued;
+        return false;
+    }
+    self->counters.forwarded++;
+    return true;
+}
+
+bool
+router_hand_to_storage (router_t *self, uint32_t actor, uint64_t mark, buf_t *body)
+{
+    _Atomic uint32_t *queued = &self->directory->routers[self->index].queued[actor];
+    s_requester_t requester = s_requester (self, REQUESTER_FORWARD, actor, mark);
+    bytes_t id = STORAGE_MSG_ID (actor);
+    zmq_msg_t frame;
+    const bytes_t empty = bytes_of (NULL, 0);
+    bool is_begun = ++*queued <= self->queue_max && inflight_bytes_message (body, &frame);
+    if (is_begun && zmq_send (self->storages, id.data, id.size, ZMQ_SNDMORE | ZMQ_DONTWAIT) < 0) {
+        zmq_msg_close (&frame);
+        is_begun = false;
+    }
+    if (!is_begun
+        || !inner_msg_send (self->storages, &empty, bytes_of (&requester, sizeof requester), &frame)) {
         --*queued;
         return false;
     }

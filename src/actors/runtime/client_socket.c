@@ -209,7 +209,9 @@ s_make_server (client_socket_t *self, const client_socket_config_t *config, stat
                                     .defers_close = s_defers_close,
                                     .defers_close_arg = self,
                                     .is_member = config->serves_members ? s_is_member : NULL,
-                                    .is_member_arg = self };
+                                    .is_member_arg = self,
+                                    .arriving = config->arriving,
+                                    .arriving_arg = config->arriving_arg };
     return zmtp_server_new (&server, counters);
 }
 
@@ -609,6 +611,30 @@ client_socket_reply (client_socket_t *self, bytes_t route, const bytes_t *envelo
         backpressure_keep (self->flow, route, all, all_count, records, now);
     else if (sent == BACKPRESSURE_GONE)
         self->counters->dropped++;
+}
+
+bool
+client_socket_uses_slices (const client_socket_t *self, bytes_t route)
+{
+    return self->server && zmtp_server_uses_slices (self->server, route);
+}
+
+void
+client_socket_reply_large (client_socket_t *self, bytes_t route, const bytes_t *envelope,
+                           size_t envelope_count, bytes_t body, buf_t *memory, uint64_t records, uint64_t now)
+{
+    bytes_t all[WIRE_ENVELOPE_MAX + 1];
+    for (size_t at = 0; at < envelope_count; at++)
+        all[at] = envelope[at];
+    all[envelope_count] = body;
+    if (!zmtp_server_send_large (self->server, route, all, envelope_count + 1, memory)) {
+        client_socket_reply (self, route, envelope, envelope_count, &body, 1, records, now);
+        return;
+    }
+    self->counters->bytes_out += body.size;
+    client_stat_t *client = self->client_stats ? client_stats_find (self->client_stats, route) : NULL;
+    if (client)
+        client->bytes_out += body.size;
 }
 
 const client_stat_t *

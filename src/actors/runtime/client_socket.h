@@ -43,6 +43,9 @@ typedef struct {
     //  Called when a TCP or IPC connection has ended, but not during client_socket_destroy. May be NULL.
     void (*closed) (void *arg, bytes_t route);
     void *closed_arg;
+    //  As in zmtp_server_config_t. May be NULL.
+    void (*arriving) (void *arg, size_t size, size_t arrived);
+    void *arriving_arg;
 } client_socket_config_t;
 
 typedef struct client_socket client_socket_t;
@@ -118,6 +121,17 @@ client_socket_has_more (client_socket_t *self);
 void
 client_socket_reply (client_socket_t *self, bytes_t route, const bytes_t *envelope, size_t envelope_count,
                      const bytes_t *frames, size_t count, uint64_t records, uint64_t now);
+
+//  True if the client is a router that reads slices (wire/zmtp_slices.h).
+bool
+client_socket_uses_slices (const client_socket_t *self, bytes_t route);
+
+//  Like client_socket_reply, for such a client and a large body that later replies may pass. `memory` holds
+//  the body, and may be taken over.
+void
+client_socket_reply_large (client_socket_t *self, bytes_t route, const bytes_t *envelope,
+                           size_t envelope_count, bytes_t body, buf_t *memory, uint64_t records,
+                           uint64_t now);
 
 //  Sends a push (a backpressure_send_fn; arg is the client socket): never queued, BACKPRESSURE_FULL if the
 //  client accepts nothing.

@@ -2,7 +2,8 @@
 //
 //  A request has two frames: a *requester* and a body. The first byte of the requester is the router's index,
 //  and only that router interprets the rest. A storage actor collects the replies for one router during a
-//  round, and sends them as one frame.
+//  round, and sends them as one frame. An empty frame before the requester marks a large request that later
+//  ones may pass.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef STORAGE_MSG_H_INCLUDED
 #define STORAGE_MSG_H_INCLUDED

@@ -76,6 +76,7 @@ s_destroy (void **self_p)
         storage_write_commits (self->storage);
     }
     multipart_close (&self->router_frames);
+    storage_actor_drop_large (self);
     sock_close_bound (&self->routers);
     for (size_t router = 0; router < NODE_ROUTERS_MAX; router++)
         buf_clear (&self->replies[router]);
@@ -167,6 +168,8 @@ s_create (const void *args, buf_t *why)
     clients.cluster = &self->info.cluster;
     clients.closed = s_forget_client;
     clients.closed_arg = self;
+    clients.arriving = storage_actor_expect;
+    clients.arriving_arg = self;
     clients.logger = given->logger;
     clients.serves_members = given->data_endpoint != NULL;
     self->clients = client_socket_new (&clients, endpoints, 3, self->counters, why);
@@ -304,6 +307,8 @@ s_turn (void *arg, const timestamps_t *moment)
     storage_actor_set_time (self, moment->now);
     self->wall = storage_actor_wall (self, moment);
     uint64_t now = self->now;
+    if (self->large.is_waiting)
+        storage_actor_continue_large (self);
     storage_turn (self->storage, now);
     if (now >= self->tick_at) {
         uint64_t next = storage_tick (self->storage, now);
@@ -318,7 +323,7 @@ s_turn (void *arg, const timestamps_t *moment)
         next = sooner (next, journal_link_turn (self->journal, self->storage, self->now));
     if (self->saver)
         next = sooner (next, diverged_saver_turn (self->saver, (timestamps_t) { self->now, self->wall }));
-    return self->replies_due || client_socket_wants_turn (self->clients) ? 0 : next;
+    return self->replies_due || self->large.is_waiting || client_socket_wants_turn (self->clients) ? 0 : next;
 }
 
 static bool
@@ -326,7 +331,8 @@ s_drained (void *arg, const timestamps_t *moment)
 {
     storage_actor_t *self = arg;
     (void) moment;
-    return client_socket_is_idle (self->clients) && (!self->journal || journal_link_is_idle (self->journal));
+    return !self->large.is_waiting && client_socket_is_idle (self->clients)
+           && (!self->journal || journal_link_is_idle (self->journal));
 }
 
 const actor_spec_t storage_actor_spec = {

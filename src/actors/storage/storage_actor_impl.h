@@ -37,6 +37,10 @@ typedef struct {
     client_socket_t *clients;
     void *routers;
     multipart_t router_frames;
+    struct { // A router's large request that waits while memory is prepared for it
+        bool is_waiting;
+        zmq_msg_t requester, body;
+    } large;
     actor_directory_t *directory;
     const storage_lender_t *lender;
     struct in_place *spanning; // For storage_actor_call; NULL until it is needed
@@ -189,5 +193,16 @@ storage_actor_turn_clients (storage_actor_t *self, uint64_t now);
 //  Sends the notifications. Called once a turn; returns as storage_actor_turn_cluster.
 uint64_t
 storage_actor_notify (storage_actor_t *self);
+
+//  storage_requests.c: prepares memory for a large message that is arriving
+//  (client_socket_config_t.arriving).
+void
+storage_actor_expect (void *arg, size_t size, size_t arrived);
+//  Takes the next step for the large request that waits, or executes it.
+void
+storage_actor_continue_large (storage_actor_t *self);
+//  Frees that request, if there is one.
+void
+storage_actor_drop_large (storage_actor_t *self);
 
 #endif

@@ -6,6 +6,7 @@
 #include "actors/base/inner_msg.h"
 #include "partition/pending_replies.h"
 #include "stats/stats.h"
+#include "wire/zmtp_slices.h"
 
 #define S_HELD_MAX (256u << 20)    // Bytes of replies that wait for a commit; above it, requests are refused
 #define S_DELIVER_MAX 4096         // More reply bytes than this are left to the router's own thread
@@ -113,6 +114,69 @@ storage_actor_execute (storage_actor_t *self, const client_msg_t *arrival, const
     return EXECUTE_ANSWERED;
 }
 
+//  Finds the replies from the first large one to the last, and counts them. The result is empty if no single
+//  reply is large.
+static bytes_t
+s_find_large_replies (bytes_t body, uint64_t *count)
+{
+    mp_reader_t reader;
+    bytes_t reply, span = bytes_of (NULL, 0);
+    uint64_t seen = 0;
+    for (bool is_open = wire_open (body, &reader);
+         is_open && !mp_at_end (&reader) && mp_raw (&reader, &reply);) {
+        bool is_large = reply.size >= ZMTP_SLICED_MIN;
+        if (is_large && !span.data)
+            span.data = reply.data;
+        seen += span.data != NULL;
+        if (is_large) {
+            span.size = (size_t) (reader.at - span.data);
+            *count = seen;
+        }
+    }
+    return span;
+}
+
+//  Sends a large body to another member's router in slices, and may take its buffer over. Without an
+//  envelope, the small replies in it may be for other clients, so they go ahead in a message of their own.
+//  Returns false if nothing was sent.
+static bool
+s_reply_in_slices (storage_actor_t *self, const bytes_t *before, size_t before_count, buf_t *body,
+                   uint64_t records)
+{
+    bytes_t large = buf_bytes (body);
+    uint64_t count = records;
+    if (before_count == 1) {
+        bytes_t span = s_find_large_replies (large, &count);
+        if (span.size == 0)
+            return false;
+        size_t start = (size_t) (span.data - body->data), end = start + span.size;
+        buf_t small = BUF_INIT;
+        buf_add (&small, body->data, start);
+        buf_add (&small, body->data + end, body->size - end);
+        bytes_t frame = buf_bytes (&small);
+        bool is_split = !small.failed;
+        if (is_split && small.size > WIRE_SIGNATURE_SIZE)
+            client_socket_reply (self->clients, before[0], NULL, 0, &frame, 1,
+                                 records - sooner (count, records), self->now);
+        buf_clear (&small);
+        if (!is_split)
+            return false;
+        start -= WIRE_SIGNATURE_SIZE;
+        memmove (body->data + start, body->data, WIRE_SIGNATURE_SIZE);
+        large = bytes_of (body->data + start, end - start);
+    }
+    client_socket_reply_large (self->clients, before[0], before + 1, before_count - 1, large, body, count,
+                               self->now);
+    return true;
+}
+
+static inline bool
+s_needs_slices (const storage_actor_t *self, bytes_t route, const bytes_t *frames, size_t count)
+{
+    return frames[0].size >= ZMTP_SLICED_MIN && count == 1
+           && client_socket_uses_slices (self->clients, route);
+}
+
 bool
 storage_actor_receive_client (storage_actor_t *self, bool plain, const timestamps_t *moment)
 {
@@ -138,7 +202,9 @@ storage_actor_receive_client (storage_actor_t *self, bool plain, const timestamp
         if (outcome == EXECUTE_HELD)
             client_socket_flight (self->clients, arrival.route, 1);
         //  WITH alone has no reply
-        if (outcome == EXECUTE_ANSWERED && output->body.size > WIRE_SIGNATURE_SIZE)
+        if (outcome == EXECUTE_ANSWERED && output->body.size > WIRE_SIGNATURE_SIZE
+            && !(s_needs_slices (self, arrival.route, output->frames, output->count)
+                 && s_reply_in_slices (self, before, back.before_count, &output->body, output->records)))
             client_socket_reply (self->clients, arrival.route, arrival.envelope, arrival.envelope_count,
                                  output->frames, output->count, output->records, moment->now);
         self->arrival = NULL;
@@ -178,19 +244,11 @@ storage_actor_send_replies (storage_actor_t *self)
     }
 }
 
-//  Handles a message of one of this node's routers: [routing ID][requester][body].
-bool
-storage_actor_receive_router (storage_actor_t *self, const timestamps_t *moment)
+static inline void
+s_execute_for_router (storage_actor_t *self, const bytes_t *requester, bytes_t body,
+                      const timestamps_t *moment)
 {
-    multipart_t *in = &self->router_frames;
-    if (!multipart_receive (in, self->routers))
-        return false;
-    const bytes_t *requester = &in->frames[1];
-    if (in->count != 3 || requester->size == 0 || requester->data[0] >= NODE_ROUTERS_MAX) {
-        self->counters->foreign++;
-        return true;
-    }
-    client_msg_t arrival = { .body = in->frames[2] };
+    client_msg_t arrival = { .body = body };
     reply_route_t back = { .way = REPLY_TO_ROUTER, .late = true, .before = requester, .before_count = 1 };
     storage_output_t *output = &self->output;
     if (self->op_stats) {
@@ -201,11 +259,100 @@ storage_actor_receive_router (storage_actor_t *self, const timestamps_t *moment)
         && storage_actor_execute (self, &arrival, moment, &back, output) == EXECUTE_ANSWERED)
         s_collect_reply (self,
                          &(storage_reply_t) { requester, 1, output->frames[0], output->records, false });
-    directory_router_t *router = &self->directory->routers[requester->data[0]];
+}
+
+void
+storage_actor_expect (void *arg, size_t size, size_t arrived)
+{
+    storage_actor_t *self = arg;
+    storage_prepare_entry (self->storage, size, arrived);
+    self->idle = false; // A tick frees the memory if the message never comes
+}
+
+void
+storage_actor_drop_large (storage_actor_t *self)
+{
+    if (!self->large.is_waiting)
+        return;
+    zmq_msg_close (&self->large.requester);
+    zmq_msg_close (&self->large.body);
+    self->large.is_waiting = false;
+}
+
+static bytes_t
+s_frame_bytes (zmq_msg_t *frame)
+{
+    return bytes_of (zmq_msg_data (frame), zmq_msg_size (frame));
+}
+
+static void
+s_execute_large (storage_actor_t *self)
+{
+    const timestamps_t moment = { self->now, self->wall };
+    const bytes_t requester = s_frame_bytes (&self->large.requester);
+    storage_clocks (self->storage, moment);
+    s_execute_for_router (self, &requester, s_frame_bytes (&self->large.body), &moment);
+    storage_output_trim (&self->output, STORAGE_OUTPUT_KEEP);
+    storage_actor_read_feed (self);
+    storage_actor_drop_large (self);
+    self->idle = false;
+}
+
+void
+storage_actor_continue_large (storage_actor_t *self)
+{
+    size_t size = zmq_msg_size (&self->large.body);
+    if (storage_prepare_entry (self->storage, size, size))
+        s_execute_large (self);
+}
+
+static void
+s_dequeue (const storage_actor_t *self, uint32_t index)
+{
+    directory_router_t *router = &self->directory->routers[index];
     if (--router->queued[self->index] == 0 && atomic_exchange (&router->awaits_execution, false)
-        && !(self->replies_due >> requester->data[0] & 1)) // Replies wake it too
+        && !(self->replies_due >> index & 1)) // Replies wake it too
         actor_wake (router->actor);
-    storage_output_trim (output, STORAGE_OUTPUT_KEEP);
+}
+
+//  Only one large request can wait, so an earlier one is executed now.
+static void
+s_postpone_large (storage_actor_t *self, multipart_t *in)
+{
+    s_dequeue (self, in->frames[2].data[0]);
+    if (self->large.is_waiting)
+        s_execute_large (self);
+    zmq_msg_init (&self->large.requester);
+    zmq_msg_init (&self->large.body);
+    zmq_msg_move (&self->large.requester, &in->messages[2]);
+    zmq_msg_move (&self->large.body, &in->messages[3]);
+    self->large.is_waiting = true;
+}
+
+static inline bool
+s_is_requester (bytes_t frame)
+{
+    return frame.size && frame.data[0] < NODE_ROUTERS_MAX;
+}
+
+//  Handles a message of one of this node's routers (storage_msg.h).
+bool
+storage_actor_receive_router (storage_actor_t *self, const timestamps_t *moment)
+{
+    multipart_t *in = &self->router_frames;
+    if (!multipart_receive (in, self->routers))
+        return false;
+    const bytes_t *requester = &in->frames[1];
+    if (in->count != 3 || !s_is_requester (*requester)) {
+        if (in->count == 4 && s_is_requester (in->frames[2]))
+            s_postpone_large (self, in);
+        else
+            self->counters->foreign++;
+        return true;
+    }
+    s_execute_for_router (self, requester, in->frames[2], moment);
+    s_dequeue (self, requester->data[0]);
+    storage_output_trim (&self->output, STORAGE_OUTPUT_KEEP);
     if (self->replies[requester->data[0]].size > S_COLLECT_MAX)
         storage_actor_send_replies (self);
     return true;
@@ -225,6 +372,14 @@ storage_actor_release (void *arg, unsigned tag, const bytes_t *before, size_t be
         return;
     }
     client_socket_flight (self->clients, before[0], partial ? 0 : -1);
+    if (s_needs_slices (self, before[0], frames, count)) {
+        buf_t copy = BUF_INIT;
+        buf_add (&copy, frames[0].data, frames[0].size);
+        bool is_sent = !copy.failed && s_reply_in_slices (self, before, before_count, &copy, records);
+        buf_clear (&copy);
+        if (is_sent)
+            return;
+    }
     client_socket_reply (self->clients, before[0], before + 1, before_count - 1, frames, count, records,
                          self->now);
 }

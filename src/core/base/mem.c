@@ -9,6 +9,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+//  From this size on, malloc maps fresh memory for every block, and its page faults cost three times as much
+//  as the copy that fills it. Huge pages avoid most of them.
+#define S_HUGE_MIN (32U << 20)
+
 static _Atomic uint64_t s_fail_at; // 0: never
 static _Atomic uint64_t s_count;   // Counts only while the hook is set
 
@@ -33,10 +37,21 @@ mem_alloc_zero (size_t count, size_t size)
     return s_refused () ? NULL : calloc (count, size);
 }
 
+//  The advice covers whole pages, because realloc has to copy a block whose mapping has been split.
+static __attribute__ ((noinline)) void *
+s_resize_huge (void *block, size_t size)
+{
+    uint8_t *resized = realloc (block, size);
+    size_t lead = (uintptr_t) resized & ((uintptr_t) getpagesize () - 1);
+    if (resized)
+        mem_enlarge_pages ((void *) ((uintptr_t) resized - lead), lead + size);
+    return resized;
+}
+
 void *
 mem_resize (void *block, size_t size)
 {
-    return s_refused () ? NULL : realloc (block, size);
+    return s_refused () ? NULL : size < S_HUGE_MIN ? realloc (block, size) : s_resize_huge (block, size);
 }
 
 void
@@ -82,7 +97,16 @@ s_map (size_t size, int flags)
 void *
 mem_map (size_t size)
 {
-    return s_map (size, MAP_POPULATE);
+    if (size < S_HUGE_MIN / 4)
+        return s_map (size, MAP_POPULATE);
+    void *block = s_map (size, 0);
+    if (!block)
+        return NULL;
+    mem_enlarge_pages (block, size);
+#ifdef MADV_POPULATE_WRITE
+    madvise (block, size, MADV_POPULATE_WRITE); // An old kernel allocates each page when it is written
+#endif
+    return block;
 }
 
 void *

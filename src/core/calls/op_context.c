@@ -12,6 +12,7 @@
 #include "limits/sessions.h"
 #include "limits/storage_limits.h"
 #include "limits/storage_maps.h"
+#include "log/prepared_log.h"
 #include "log/fence_expiry.h"
 #include "log/min_sync.h"
 #include "log/replica_lock.h"
@@ -412,6 +413,7 @@ s_open (op_context_t *call, size_t changes)
     call->result_room = s_result_room (call);
     size_t room = LOG_ENTRY_HEAD + changes
                   + (call->has_session ? LOG_ENTRY_SESSION_HEAD + call->result_room : 0);
+    prepared_log_use (call->storage->pool.heap, &part->log, room);
     if (!oplog_open (&part->log, room))
         return false;
     call->entry_at = log_entry_begin (oplog_bytes (&part->log));

@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "cluster/feature.h"
+#include "log/prepared_log.h"
 #include "state/accepted_sizes.h"
 #include "stats/stats.h"
 #include "log_check.h"
@@ -252,6 +253,7 @@ s_append_assembled (storage_t *self, partition_t *part)
         return;
     }
     log_entry_age (entry->data, self->cluster.now - part->follower.partial_at);
+    prepared_log_use (self->pool.heap, &part->log, entry->size);
     if (!s_append (self, part, decoded.entry)) // The primary sends it again
         replica_decline (self, part, ZGRID_NOMEM);
 }
@@ -284,6 +286,7 @@ replica_part (storage_t *self, partition_t *part, const repl_part_msg_t *message
         part->follower.partial_seq = 0;
         return;
     }
+    slab_prepare (self->pool.heap, message->total, part->follower.partial.size, true);
     if (part->follower.partial.size < message->total)
         return;
     s_append_assembled (self, part);

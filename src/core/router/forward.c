@@ -76,6 +76,8 @@ forward_destroy (forward_t **self_p)
     mem_free (self->owned);
     buf_clear (&self->body);
     buf_clear (&self->step);
+    buf_clear (&self->large);
+    buf_clear (&self->prepared);
     view_destroy (&self->view);
     slab_destroy (&self->slab);
     mem_free (self);

@@ -11,6 +11,9 @@
 //  write before it in the option `after`, so that the primary keeps their order (ADR 72). A write after a
 //  read waits for the read's reply, because a resent read would see it.
 //
+//  Other clients' records may pass a large record on its way (ADR 112). It is not part of any run, and its
+//  own client's later records for the partition wait for its reply.
+//
 //  A LOCK that may wait is answered late: it delays no other record, and is sent again at once when owner or
 //  epoch change, so that it keeps its place.
 //
@@ -82,6 +85,12 @@ typedef struct {
     void (*reply_singly) (void *arg, bytes_t route, bytes_t body, uint64_t records);
     //  Reports a slow request of a client that has a route. Needed only with forward_config_t.slow.
     void (*slow) (void *arg, unsigned op, slow_log_record_t *record);
+    //  Like `send`, for a body with one large record. It may take the buffer over. may_be_passed: later
+    //  bodies may arrive before it. NULL: `send` is used.
+    bool (*send_large) (void *arg, node_id_t node, uint32_t actor, uint64_t mark, buf_t *body,
+                        bool may_be_passed);
+    //  True while a large request or reply is on its way to or from that storage actor. May be NULL.
+    bool (*is_slicing) (void *arg, node_id_t node, uint32_t actor);
 } forward_port_t;
 
 //  NULL without memory. The caller owns it.

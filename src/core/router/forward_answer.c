@@ -399,6 +399,16 @@ forward_give (forward_t *self, uint64_t number, bytes_t raw, uint64_t now)
         self->stats.late++;
 }
 
+//  True if the record or its reply may be part of a large transfer, which a retry would only repeat. It may
+//  also have been lost, so there is still a retry before the deadline.
+static bool
+s_awaits_transfer (const forward_t *self, const forward_record_t *record, uint64_t now)
+{
+    return record->state == RECORD_SENT && self->port.is_slicing
+           && now + 2 * self->config.silence < record_until (record)
+           && self->port.is_slicing (self->port.arg, record->sent_to, record->sent_actor);
+}
+
 void
 forward_wake (forward_t *self, uint64_t now)
 {
@@ -409,6 +419,10 @@ forward_wake (forward_t *self, uint64_t now)
                 record_renew_deadline (self, record, now);
             else
                 s_expire (self, record, now);
+            continue;
+        }
+        if (s_awaits_transfer (self, record, now)) {
+            record_wake (self, record, now + self->config.silence);
             continue;
         }
         if (record->state == RECORD_SENT) {

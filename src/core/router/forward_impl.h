@@ -202,6 +202,7 @@ struct forward_record {
     bool write;
     bool returns_old;  // Its result is the key's old value
     bool slow;         // Its execution may take long
+    bool is_large;     // It has at least ZMTP_SLICED_MIN bytes, and does not pass through
     bool by_partition; // The option partition is added. Otherwise a sum or scan asks a whole storage actor
     bool by_cursor;    // The option cursor is added
 
@@ -218,6 +219,7 @@ struct forward_record {
     bool is_behind;        // It waits for earlier records of its connection, so its deadline is suspended
     bool keeps_deadline;   // An earlier record has failed, so its deadline is not suspended any more
     bool was_held;
+    bool awaits_window;    // It is large, and was delayed for earlier large records
     bool parks;            // Its primary has offered to keep it until a locked key is free
     bool again;            // It was refused, or has no reply, so later records wait for it
 
@@ -308,10 +310,12 @@ struct forward {
     TAILQ_HEAD (, group) answered_steps;
     uint64_t steps_mark;  // Shared by the steps under clients' sessions in this flush; 0: none so far
     uint64_t last_number; // Last number of a group, mark or own id
-    uint32_t count, waiting;
+    uint32_t count, waiting, large_count;
     watchers_t watchers;
     watch_monitor_t monitor;
     buf_t body, step;
+    buf_t large; // Pointers to the gateway's large records, in order of arrival
+    buf_t prepared; // Memory for the body of a large record. Its size is the part that has been touched
     hash_secret_t secret;
 };
 
@@ -438,6 +442,18 @@ void
 records_abandon_waits (forward_t *self, forward_connected_fn *is_connected, void *arg, uint64_t now);
 void
 own_remove (forward_t *self, forward_record_t *record);
+
+//  forward_large.c: adds a large record to the window of large records, or removes it. Returns false if it
+//  counts in the usual windows instead.
+bool
+large_count (forward_t *self, forward_record_t *record, bool in);
+//  Returns the time until which a due record must wait for earlier large records or for the memory of its
+//  body, or 0 if it can be sent.
+uint64_t
+large_delay (forward_t *self, forward_record_t *record, uint64_t now);
+//  Makes the memory that large_delay has prepared the next body.
+void
+large_use_prepared (forward_t *self);
 
 //  forward_connection.c: starts the record's time limit again.
 void

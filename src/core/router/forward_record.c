@@ -7,9 +7,11 @@
 #include "wire/slot.h"
 #include "wire/status.h"
 #include "wire/wire_impl.h"
+#include "wire/zmtp_slices.h"
 #include "base/fault_rules.h"
 #include "cluster/released_features.h"
 
+#define S_BYTES_HEAD 5   // The type and the length of an inserted value
 #define S_SMALL_MAX 2048 // Larger records use malloc, because nothing trims the router's slab allocator
 
 //  ------------------------------------------------------------------------------------------------
@@ -19,7 +21,8 @@ forward_record_t *
 record_copy (forward_t *self, const forward_record_t *model, size_t data_size)
 {
     size_t size = sizeof *model + data_size;
-    forward_record_t *record = size <= S_SMALL_MAX ? slab_alloc (self->slab, size) : mem_alloc (size);
+    //  Unlike mem_alloc, mem_resize asks for huge pages for a large block.
+    forward_record_t *record = size <= S_SMALL_MAX ? slab_alloc (self->slab, size) : mem_resize (NULL, size);
     if (record) {
         *record = *model;
         record->slab_size = size <= S_SMALL_MAX ? (uint16_t) size : 0;
@@ -160,6 +163,17 @@ s_served_by (const forward_t *self, const request_t *request, const options_t *o
     return is_stale ? SERVED_BY_BACKUP : SERVED_BY_PRIMARY;
 }
 
+//  Writes the value as MessagePack's bin 32, straight into the record, because it may be large.
+static void
+s_insert_value (uint8_t *to, bytes_t value)
+{
+    *to++ = 0xc6;
+    for (int shift = 24; shift >= 0; shift -= 8)
+        *to++ = (uint8_t) (value.size >> shift);
+    if (value.size)
+        memcpy (to, value.data, value.size);
+}
+
 forward_record_t *
 record_new (forward_t *self, group_t *group, const request_t *request, const options_t *options,
             const bytes_t *attachments, size_t attachment_count, uint64_t now)
@@ -190,17 +204,23 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
     buf_t *rest = &self->body; // It is empty between messages
     buf_reset (rest);
     made.elements = s_find_elements (request, !attached, &elements);
+    made.elements_size = elements.size;
     if (attached)
-        wire_add_bytes (rest, attachments[request->value.integer]);
-    made.elements_size = elements.size + rest->size;
+        made.elements_size += S_BYTES_HEAD + attachments[request->value.integer].size;
     made.pair_count = s_copy_pairs (request->options, &made, rest);
-    made.pairs_size = elements.size + rest->size - made.elements_size;
-    forward_record_t *record = rest->failed ? NULL : record_copy (self, &made, elements.size + rest->size);
+    made.pairs_size = rest->size;
+    size_t size = made.elements_size + made.pairs_size;
+    //  Later records of its queue wait for one that is marked `again`, so none of them can pass it.
+    if (size >= ZMTP_SLICED_MIN && made.kind != RECORD_PASS_THROUGH)
+        made.is_large = made.again = true;
+    forward_record_t *record = rest->failed ? NULL : record_copy (self, &made, size);
     if (!record)
         return NULL;
     memcpy (record->data, elements.data, elements.size);
+    if (attached)
+        s_insert_value (record->data + elements.size, attachments[request->value.integer]);
     if (rest->size)
-        memcpy (record->data + elements.size, rest->data, rest->size);
+        memcpy (record->data + made.elements_size, rest->data, rest->size);
     if (info->routing == ROUTING_KEY) {
         record->partition = slot_partition (slot_of_key (request->key), self->view->partitions);
         bool is_in_order = !group->client->route_size && wire_id_is_in_order (request->id)
@@ -335,7 +355,7 @@ s_may_send (const forward_t *self, const partition_queue_t *order, forward_recor
             nearest = before;
     }
     record->follows = nearest && self->view->level >= FEATURE_RUNS && nearest->write && s_fits_run (nearest)
-                      && s_fits_run (record);
+                      && s_fits_run (record) && !record->is_large;
     return !nearest || record->follows;
 }
 
@@ -483,7 +503,7 @@ s_has_room (const forward_t *self, const forward_record_t *record)
 //  Records in flight count in their client's window, except those that wait for a lock, which would fill it
 //  for long.
 static void
-s_count (forward_t *self, const forward_record_t *record, bool in)
+s_count (forward_t *self, forward_record_t *record, bool in)
 {
     uint64_t one = in ? 1 : UINT64_MAX; // Modulo 2^64
     if (!record->group) {
@@ -493,13 +513,14 @@ s_count (forward_t *self, const forward_record_t *record, bool in)
     forward_client_t *client = record->group->client;
     record->group->pending += (uint32_t) one;
     self->count += (uint32_t) one;
-    self->stats.bytes += one * s_weight (record);
+    uint64_t one_size = record->is_large && large_count (self, record, in) ? 0 : one;
+    self->stats.bytes += one_size * s_weight (record);
     if (record->policy.blocks) {
         self->waiting += (uint32_t) one;
         client->waiting += one;
     } else if (!record->sum && record->policy.window != WINDOW_NONE) {
         client->records[record->policy.window] += one;
-        client->bytes[record->policy.window] += one * s_size (record);
+        client->bytes[record->policy.window] += one_size * s_size (record);
     }
     if (record->policy.is_ordered)
         client->ordered += one;

@@ -5,7 +5,8 @@
 #include "security/audit.h"
 #include "wire/wire_impl.h"
 
-#define S_WITH_ID INT64_MAX // No record has this ID, so a refusal of WITH is ignored
+#define S_WITH_ID INT64_MAX        // No record has this ID, so a refusal of WITH is ignored
+#define S_LARGE_BYTES_PER_MS 32768 // The rate at which a large write is expected to be stored and replicated
 
 //  Every copy can serve a map in ap mode: if the primary is not reachable, this node's own copy or another
 //  one.
@@ -302,6 +303,39 @@ s_resend_waits (forward_t *self, const target_t *target, uint64_t now)
     }
 }
 
+//  A duplicate of the record may arrive after later records, which is harmless only if the primary recognizes
+//  it by its session.
+static bool
+s_may_be_passed (const forward_record_t *record)
+{
+    return record->write && record->session_owner != SESSION_OWNER_NONE
+           && record->served_by == SERVED_BY_PRIMARY;
+}
+
+//  Sends the large record at the front of a target's list. Every attempt copies the record, so
+//  attempts are further apart than usual.
+static void
+s_send_large (forward_t *self, target_t *target, node_id_t detour, uint64_t now)
+{
+    forward_record_t *record = TAILQ_FIRST (&target->due);
+    TAILQ_REMOVE (&target->due, record, in_due);
+    large_use_prepared (self);
+    buf_reset (&self->body);
+    wire_begin (&self->body);
+    s_encode (self, record, detour != 0, now, &self->body);
+    uint64_t transfer_ms = self->body.size / S_LARGE_BYTES_PER_MS;
+    if (self->body.failed
+        || !self->port.send_large (self->port.arg, detour ? detour : target->node,
+                                   detour ? FORWARD_ROUTER : target->actor, record->mark, &self->body,
+                                   s_may_be_passed (record))) {
+        record_delay (self, record, now + RETRY_MOST_MS);
+        return;
+    }
+    self->stats.bodies++;
+    s_note_sent (self, record, target, now);
+    record_wake (self, record, record->wake.at + transfer_ms);
+}
+
 static void
 s_send_target (forward_t *self, target_t *target, uint64_t now)
 {
@@ -315,6 +349,10 @@ s_send_target (forward_t *self, target_t *target, uint64_t now)
         s_resend_waits (self, target, now);
     target->has_detour = detour != 0;
     while (!TAILQ_EMPTY (&target->due)) {
+        if (TAILQ_FIRST (&target->due)->is_large && self->port.send_large) {
+            s_send_large (self, target, detour, now);
+            continue;
+        }
         bool slow = false;
         forward_record_t *record, *last = s_fill (self, target, detour != 0, now, &slow);
         bytes_t body = buf_bytes (&self->body);
@@ -387,12 +425,15 @@ s_flush (forward_t *self, uint64_t now)
             record_renew_deadline (self, record, now);
         record->is_behind = false;
         uint32_t target = s_target (self, record, now);
+        uint64_t until;
         if (now >= record_until (record))
             record_wake (self, record, now);
         else if (target == TARGET_NONE || target == TARGET_PENDING)
             record_unavailable (self, record, target == TARGET_NONE, now);
         else if (record->path == PATH_LOCAL && self->targets[target].node != self->config.self)
             record_moved (self, record, target, now);
+        else if (record->is_large && (until = large_delay (self, record, now)))
+            record_delay (self, record, until);
         else if (!s_name (self, record))
             record_delay (self, record, now + RETRY_MOST_MS);
         else if (!s_continues_run (record))

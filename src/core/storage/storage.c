@@ -21,6 +21,7 @@
 #include "transactions/claims.h"
 #include "transactions/write_set.h"
 #include "housekeeping_impl.h"
+#include "store/slab_prepare.h"
 
 //  The sweep has found an expired entry.
 static bool
@@ -212,4 +213,10 @@ bool
 storage_is_alone (const storage_t *self)
 {
     return !self->cluster.waits;
+}
+
+bool
+storage_prepare_entry (storage_t *self, size_t size, size_t upto)
+{
+    return slab_prepare (self->pool.heap, size, upto, !self->cluster.alone || self->config.member);
 }

@@ -110,4 +110,8 @@ storage_set_readers (storage_t *self, bool readers);
 uint64_t
 storage_hash (const storage_t *self, bytes_t key);
 
+//  Prepares memory for the entry that a request of `size` bytes may store, as slab_prepare does.
+bool
+storage_prepare_entry (storage_t *self, size_t size, size_t upto);
+
 #endif

@@ -10,8 +10,11 @@
 
 #include <assert.h>
 #include <sys/queue.h>
+#include <unistd.h>
 
 #include "base/mem.h"
+#include "base/prefault.h"
+#include "slab_prepare.h"
 #include "page_runs.h"
 
 #define S_CLASSES 136
@@ -19,6 +22,8 @@
 #define S_RUN_MAX (PAGE_RUNS_MOST * (size_t) PAGE_RUNS_PAGE) // Larger blocks are mapped individually
 #define S_SPARES 4                                           // Number of free mapped blocks that are kept,
 #define S_SPARE_MAX (4u << 20)                               // and their maximum size, until slab_trim
+#define S_PREPARED_SLACK (128U << 10) // Room in a prepared block for the key and the header
+#define S_PREPARED_TRIMS 10           // Calls of slab_trim after which it is freed
 #define S_CHUNK_PAGES 64 // What unmapping a chunk counts as in slab_trim, because it is a single system call
 
 typedef struct {
@@ -65,8 +70,16 @@ typedef struct {
     bool old; // Already free at the last slab_trim
 } spare_t;
 
+typedef struct {
+    uint8_t *block; // NULL: none
+    size_t size, touched;
+    buf_t buffer;
+    unsigned trims; // Calls of slab_trim since the last step
+} prepared_t;
+
 struct slab {
     spare_t spares[S_SPARES];
+    prepared_t prepared;
     unsigned oldest; // Of the spares, if all are in use
     LIST_HEAD (, page) partial[S_CLASSES];
     TAILQ_HEAD (chunk_list, chunk) open[S_KINDS];
@@ -269,6 +282,14 @@ slab_new (void)
 }
 
 static void
+s_drop_prepared (slab_t *self)
+{
+    mem_unmap (self->prepared.block, self->prepared.size);
+    buf_clear (&self->prepared.buffer);
+    self->prepared = (prepared_t) { 0 };
+}
+
+static void
 s_unmap_spare (spare_t *spare)
 {
     if (!spare->block)
@@ -285,6 +306,7 @@ slab_drop_spares (slab_t *self)
 {
     for (unsigned at = 0; at < S_SPARES; at++)
         s_unmap_spare (&self->spares[at]);
+    s_drop_prepared (self);
 }
 
 void
@@ -306,9 +328,51 @@ slab_destroy (slab_t **self_p)
     *self_p = NULL;
 }
 
+bool
+slab_prepare (slab_t *self, size_t size, size_t upto, bool with_buffer)
+{
+    prepared_t *prepared = &self->prepared;
+    if (size < PREFAULT_MIN)
+        return true;
+    if (prepared->size < size) {
+        s_drop_prepared (self);
+        size_t mapped = (size + S_PREPARED_SLACK + MEM_PAGE_MAX - 1) / MEM_PAGE_MAX * MEM_PAGE_MAX;
+        prepared->block = mem_map_lazily (mapped);
+        if (!prepared->block)
+            return true;
+        prepared->size = mapped;
+        mem_enlarge_pages (prepared->block, mapped);
+    }
+    upto = upto < size ? upto : size;
+    prepared->trims = 0;
+    prepared->touched = prefault_step (prepared->block, prepared->touched, upto);
+    bool has_buffer = !with_buffer || prefault_buffer (&prepared->buffer, prepared->size, upto);
+    return has_buffer && prepared->touched >= upto;
+}
+
+buf_t *
+slab_prepared_buffer (slab_t *self)
+{
+    return &self->prepared.buffer;
+}
+
+static void *
+s_take_prepared (slab_t *self, size_t size)
+{
+    uint8_t *block = self->prepared.block;
+    size_t page = (size_t) getpagesize (), kept = (size + page - 1) / page * page;
+    if (kept < self->prepared.size)
+        mem_unmap (block + kept, self->prepared.size - kept);
+    self->prepared.block = NULL;
+    s_drop_prepared (self);
+    return block;
+}
+
 static void *
 s_map (slab_t *self, size_t size)
 {
+    if (size <= self->prepared.size && size > self->prepared.size / 2)
+        return s_take_prepared (self, size);
     for (unsigned at = 0; at < S_SPARES; at++) {
         spare_t *spare = &self->spares[at];
         if (!spare->block || spare->size != size)
@@ -513,7 +577,9 @@ slab_keep (slab_t *self, size_t bytes)
 size_t
 slab_trim (slab_t *self, size_t pages)
 {
-    size_t given = 0;
+    size_t given = self->prepared.block && pages; // The caller continues for as long as there is work
+    if (given && ++self->prepared.trims > S_PREPARED_TRIMS)
+        s_drop_prepared (self);
     for (unsigned at = 0; at < S_SPARES && given < pages; at++)
         if (self->spares[at].block) {
             if (self->spares[at].old)

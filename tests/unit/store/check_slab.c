@@ -1,6 +1,7 @@
 //  check_slab: blocks of all sizes, exact accounts, and memory that goes back.
 //  SPDX-License-Identifier: MPL-2.0
-#include "store/slab.h"
+#include "store/slab_prepare.h"
+#include "base/prefault.h"
 #include "lib/dice.h"
 #include "lib/test.h"
 #include "base/mem.h"
@@ -232,4 +233,35 @@ TEST (without_memory_nothing_is_counted)
     mem_fail_at (1);
     ck_assert_ptr_null (slab_new ());
     slab_free (s_heap, NULL, 10);
+}
+
+TEST (a_large_block_is_prepared_in_steps_and_no_faster_than_its_data_arrives)
+{
+    const size_t size = (size_t) 5 * PREFAULT_STEP;
+    const buf_t *buffer = slab_prepared_buffer (s_heap);
+    ck_assert (slab_prepare (s_heap, size, PREFAULT_PAGE, true));
+    ck_assert_uint_eq (buffer->size, PREFAULT_PAGE);
+    unsigned steps = 1;
+    while (!slab_prepare (s_heap, size, size, true))
+        steps++;
+    ck_assert_uint_eq (steps, 5);
+    mem_fail_at (1); // Only the prepared block can serve the allocation
+    uint8_t *block = slab_alloc (s_heap, size + 100);
+    mem_fail_at (0);
+    ck_assert_ptr_nonnull (block);
+    memset (block, 1, size + 100);
+    ck_assert_uint_eq (buffer->room, 0);
+    slab_free (s_heap, block, size + 100);
+}
+
+TEST (a_prepared_block_that_nobody_takes_is_freed)
+{
+    slab_prepare (s_heap, PREFAULT_MIN, PREFAULT_MIN, true);
+    while (slab_trim (s_heap, 100) > 0)
+        continue;
+    ck_assert_uint_eq (slab_prepared_buffer (s_heap)->room, 0);
+    mem_fail_at (1);
+    void *block = slab_alloc (s_heap, PREFAULT_MIN);
+    mem_fail_at (0);
+    ck_assert_ptr_null (block);
 }

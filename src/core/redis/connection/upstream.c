@@ -12,6 +12,7 @@
 #include "gateway_impl.h"
 #include "request_impl.h"
 #include "wire/slot.h"
+#include "wire/zmtp_slices.h"
 
 #define S_FIRST 1024
 #define S_SPARE_MAX 16 // Batches kept for reuse
@@ -38,6 +39,7 @@ struct body {
     uint32_t records;
     uint32_t refs; // Unanswered records
     bool is_sent;
+    bool is_in_cluster;     // As of its creation, so that its weight does not change
     bool alone;             // No other record may join it
     bool waits;             // For a lock: it does not count in the window, which would be full for long
     bytes_t value;          // Of its only record, if sent as an attachment
@@ -84,6 +86,7 @@ struct upstream {
     uint32_t spares;
     uint64_t bytes;
     uint64_t last_check;
+    bool is_in_cluster;
     bool has_waits;    // A LOCK may be waiting
     bool must_recheck; // Its client may have disconnected or lost the permission since the last check
 };
@@ -154,11 +157,13 @@ upstream_bytes (const upstream_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Batches
 
-//  Bytes that count against the window.
+//  Bytes that count against the window. A large record would fill it, and stop all other connections until it
+//  is answered. In a cluster, the router has a separate window for those (router/forward_large.c).
 static uint64_t
 s_weight (const body_t *body)
 {
-    return body->bytes.size + body->value.size;
+    uint64_t size = body->bytes.size + body->value.size;
+    return size >= ZMTP_SLICED_MIN && body->records == 1 && body->is_in_cluster ? 0 : size;
 }
 
 //  Returns the batch that a record of about this size would join, or NULL if it needs a new one.
@@ -215,6 +220,9 @@ s_open (upstream_t *self, s_queue_t *queue, const redis_request_t *request, uint
     body->alone = alone;
     body->waits = false;
     body->is_sent = false;
+    if (request->gateway) // Some of the server's own requests have none
+        self->is_in_cluster = !gateway_is_standalone (request->gateway);
+    body->is_in_cluster = self->is_in_cluster;
     body->queue = queue;
     body->connection = request->connection;
     if (queue->last)
