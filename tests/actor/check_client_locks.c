@@ -45,8 +45,6 @@ s_remote (const zgrid_node_t *node, bool indirect)
     zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
     options.endpoints = zgrid_node_endpoint (node);
     options.indirect = indirect;
-    //  Under TSan, the periodic resends of a thousand waiters can keep a storage actor busy for seconds.
-    options.timeout_ms = TEST_SANITIZED ? S_LONG / 2 : 0;
     zgrid_client_t *client;
     ck_assert_int_eq (zgrid_client_new (&client, &options), ZGRID_OK);
     return client;

@@ -14,6 +14,7 @@
 //  The restarts of an upgrade prolong old fences, which can double their number for a while.
 #define S_ALLOWANCE_FACTOR 2
 #define S_FREED_AT_ONCE 1024 // Larger tables are freed in steps
+#define S_BUCKETS_KEPT 64    // Larger tables of waiters are freed with their last waiter
 
 //  ------------------------------------------------------------------------------------------------
 //  Hash table
@@ -149,6 +150,13 @@ s_free (lock_t *lock)
     mem_free (lock);
 }
 
+static void
+s_free_waiter_tables (locks_t *self)
+{
+    hash_table_clear (&self->by_number, NULL);
+    hash_table_clear (&self->by_request, NULL);
+}
+
 //  Returns true once everything is freed.
 static bool
 s_free_contents (locks_t *self, uint32_t *steps)
@@ -161,6 +169,7 @@ s_free_contents (locks_t *self, uint32_t *steps)
     if (self->names.used)
         return false;
     linear_table_clear (&self->names);
+    s_free_waiter_tables (self);
     mem_free (self->timers.timers);
     mem_free (self->lapses.timers);
     return true;
@@ -230,16 +239,39 @@ locks_postpone (locks_t *self, heap_timer_t *timer, uint64_t at)
 //  ------------------------------------------------------------------------------------------------
 //  Queues
 
-waiter_t *
-lock_add_waiter (locks_t *self, lock_t *lock)
+static uint64_t
+s_number_hash (const lock_t *lock, uint64_t number)
 {
-    if (!s_reserve (self, 0, 1))
+    return hash_mix (lock->hash + number);
+}
+
+static uint64_t
+s_request_hash (const locks_t *self, const lock_t *lock, const lock_request_t *request)
+{
+    uint64_t session = hash_key (self->secret, bytes_of (request->session, LOCK_SESSION_SIZE));
+    return hash_mix ((session ^ lock->hash) + request->id);
+}
+
+waiter_t *
+lock_add_waiter (locks_t *self, lock_t *lock, uint64_t number, const lock_request_t *request)
+{
+    if (!s_reserve (self, 0, 1) || !hash_table_reserve (&self->by_number)
+        || !hash_table_reserve (&self->by_request))
         return NULL;
     waiter_t *waiter = mem_alloc_zero (1, sizeof (waiter_t));
     if (!waiter)
         return NULL;
     waiter->timer.kind = LOCK_TIMER_WAITER;
     waiter->lock = lock;
+    waiter->number = number;
+    waiter->by_number.hash = s_number_hash (lock, number);
+    hash_table_add (&self->by_number, &waiter->by_number);
+    if (request) {
+        waiter->has_request = true;
+        waiter->request = *request;
+        waiter->by_request.hash = s_request_hash (self, lock, request);
+        hash_table_add (&self->by_request, &waiter->by_request);
+    }
     TAILQ_INSERT_TAIL (&lock->queue, waiter, place);
     LIST_INSERT_HEAD (&self->all_waiters, waiter, in_table);
     lock->waiters++;
@@ -255,31 +287,43 @@ s_remove_waiter (locks_t *self, waiter_t *waiter)
     assert (!waiter->parked);
     TAILQ_REMOVE (&lock->queue, waiter, place);
     LIST_REMOVE (waiter, in_table);
+    hash_table_remove (&self->by_number, &waiter->by_number);
+    if (waiter->has_request)
+        hash_table_remove (&self->by_request, &waiter->by_request);
     timer_heap_unset (&self->timers, &waiter->timer);
     lock->waiters--;
     self->waiters--;
     self->bytes -= sizeof (waiter_t);
     mem_free (waiter);
+    if (self->waiters == 0 && self->by_number.room > S_BUCKETS_KEPT)
+        s_free_waiter_tables (self);
 }
 
 static waiter_t *
-s_numbered (const lock_t *lock, uint64_t number)
+s_numbered (const locks_t *self, const lock_t *lock, uint64_t number)
 {
-    waiter_t *waiter = lock ? TAILQ_FIRST (&lock->queue) : NULL;
-    while (waiter && waiter->number != number)
-        waiter = TAILQ_NEXT (waiter, place);
-    return waiter;
+    hash_link_t *link = hash_table_find (&self->by_number, s_number_hash (lock, number));
+    for (; link; link = hash_table_next (link)) {
+        waiter_t *waiter = (waiter_t *) (void *) ((uint8_t *) link - offsetof (waiter_t, by_number));
+        if (waiter->lock == lock && waiter->number == number)
+            return waiter;
+    }
+    return NULL;
 }
 
 waiter_t *
-lock_waiter (const lock_t *lock, const lock_request_t *request)
+lock_waiter (const locks_t *self, const lock_t *lock, const lock_request_t *request)
 {
-    waiter_t *waiter;
-    TAILQ_FOREACH (waiter, &lock->queue, place)
-        if (waiter->has_request && waiter->request.id == request->id
+    hash_link_t *link = lock->waiters
+                            ? hash_table_find (&self->by_request, s_request_hash (self, lock, request))
+                            : NULL;
+    for (; link; link = hash_table_next (link)) {
+        waiter_t *waiter = (waiter_t *) (void *) ((uint8_t *) link - offsetof (waiter_t, by_request));
+        if (waiter->lock == lock && waiter->request.id == request->id
             && memcmp (waiter->request.session, request->session, LOCK_SESSION_SIZE) == 0)
-            break;
-    return waiter;
+            return waiter;
+    }
+    return NULL;
 }
 
 void *
@@ -373,16 +417,13 @@ s_wait (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t now)
         return false;
     if (lock->waiters && TAILQ_LAST (&lock->queue, waiters)->number >= seq) // Already applied
         return true;
-    waiter_t *waiter = lock_add_waiter (self, lock);
+    waiter_t *waiter = lock_add_waiter (self, lock, seq, change->has_request ? &change->request : NULL);
     if (!waiter) {
         lock_drop (self, lock);
         return false;
     }
-    waiter->number = seq;
     waiter->lease = change->lease;
     waiter->ends = now + change->left;
-    waiter->has_request = change->has_request;
-    waiter->request = change->request;
     timer_heap_set (&self->timers, &waiter->timer, waiter->ends);
     s_set_lease (self, lock, now);
     return true;
@@ -394,7 +435,7 @@ s_grant (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t now)
     lock_t *lock = lock_make (self, change->map, change->key);
     if (!lock)
         return false;
-    waiter_t *waiter = change->number ? s_numbered (lock, change->number) : NULL;
+    waiter_t *waiter = change->number ? s_numbered (self, lock, change->number) : NULL;
     if (waiter)
         s_remove_waiter (self, waiter);
     self->held += lock->token == 0;
@@ -418,7 +459,7 @@ s_free_lock (locks_t *self, lock_t *lock, uint64_t seq, uint64_t now)
 static void
 s_leave (locks_t *self, lock_t *lock, const lock_change_t *change, uint64_t now)
 {
-    waiter_t *waiter = s_numbered (lock, change->number);
+    waiter_t *waiter = s_numbered (self, lock, change->number);
     if (!waiter)
         return;
     s_remove_waiter (self, waiter);

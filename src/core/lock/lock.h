@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "base/hash.h"
+#include "base/hash_table.h"
 #include "base/lazy_free.h"
 #include "base/linear_table.h"
 #include "base/timer_heap.h"
@@ -48,6 +49,7 @@ typedef struct waiter {
     struct lock *lock;
     TAILQ_ENTRY (waiter) place;
     LIST_ENTRY (waiter) in_table;
+    hash_link_t by_number, by_request; // by_request is used only with has_request
     uint64_t number; // Sequence number of its log entry: identifies it on every copy
     uint64_t lease;  // Requested lease in milliseconds
     uint64_t ends;   // End of the wait
@@ -105,6 +107,7 @@ typedef struct {
     uint64_t allowance; // Bytes of the partition's metadata that do not count toward memory.limit
     bool must_log_allowance; // A restart would lose the allowance
     LIST_HEAD (, waiter) all_waiters;
+    hash_table_t by_number, by_request; // Find a waiter without searching its queue
     struct lock_reader *readers;
     uint64_t generation; // Counts the readers that were ever opened
     bool is_retired; // These are the former contents of a cleared table
@@ -155,9 +158,9 @@ lock_key (const lock_t *lock)
 lock_t *
 locks_find (const locks_t *self, bytes_t map, bytes_t key);
 
-//  The waiter with that request; NULL: none. Searches the queue.
+//  The waiter with that request; NULL: none.
 waiter_t *
-lock_waiter (const lock_t *lock, const lock_request_t *request);
+lock_waiter (const locks_t *self, const lock_t *lock, const lock_request_t *request);
 
 //  Applies the change in log entry `seq`. Durations start now. Changes that do not match the state (wrong
 //  token, unknown waiter) have no effect. False: out of memory, nothing changed.

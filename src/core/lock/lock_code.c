@@ -125,14 +125,11 @@ s_decode_waiter (locks_t *self, lock_t *lock, bytes_t *from, uint64_t now)
         || !bytes_take (from, &request.id, 8) || left > LOCK_WAIT_MAX || lease > LOCK_LEASE_MAX
         || (lock->waiters && TAILQ_LAST (&lock->queue, waiters)->number >= number))
         return LOCKS_MALFORMED;
-    waiter_t *waiter = lock_add_waiter (self, lock);
+    waiter_t *waiter = lock_add_waiter (self, lock, number, has_request ? &request : NULL);
     if (!waiter)
         return LOCKS_NO_MEMORY;
-    waiter->number = number;
     waiter->lease = lease;
     waiter->ends = now + left;
-    waiter->has_request = has_request;
-    waiter->request = request;
     timer_heap_set (&self->timers, &waiter->timer, waiter->ends);
     return LOCKS_DECODED;
 }

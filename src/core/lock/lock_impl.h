@@ -8,9 +8,9 @@
 //  lock.c: finds or creates a lock. NULL if out of memory.
 lock_t *
     lock_make (locks_t *self, bytes_t map, bytes_t key);
-//  Appends a waiter to the queue. NULL if out of memory.
+//  Appends a waiter to the queue. The request is NULL if it has no session. Returns NULL if out of memory.
 waiter_t *
-    lock_add_waiter (locks_t *self, lock_t *lock);
+    lock_add_waiter (locks_t *self, lock_t *lock, uint64_t number, const lock_request_t *request);
 //  Sets a lock's floor, or removes it if `fence` is 0.
 void
 lock_set_fence (locks_t *self, lock_t *lock, uint64_t fence, uint64_t ends, uint64_t seq, uint64_t now);

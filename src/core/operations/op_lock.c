@@ -249,7 +249,7 @@ s_queued (op_context_t *call)
         return NULL;
     lock_request_t request = { .id = call->request_key.id };
     memcpy (request.session, call->request_key.session, SESSION_SIZE);
-    return lock_waiter (lock, &request);
+    return lock_waiter (&call->partition->locks, lock, &request);
 }
 
 //  True if the request is already in the queue. It keeps its place, and may shorten its wait, which is how a

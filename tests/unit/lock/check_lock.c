@@ -148,7 +148,7 @@ s_compare (m_t *self)
             ck_assert_uint_eq (waiter->number, model->queue[at].number);
             ck_assert_uint_eq (waiter->ends, model->queue[at].ends);
             lock_request_t request = { .id = model->queue[at].id };
-            ck_assert_ptr_eq (lock_waiter (lock, &request), waiter);
+            ck_assert_ptr_eq (lock_waiter (&self->table, lock, &request), waiter);
         }
     }
 }
@@ -169,6 +169,49 @@ TEST (the_table_does_what_a_simple_model_does)
         locks_clear (&m.table);
         ck_assert_uint_eq (m.table.bytes, 0);
     }
+}
+
+//  The steps that finding every item of a table takes.
+static unsigned
+s_search_steps (const hash_table_t *table)
+{
+    unsigned steps = 0;
+    for (uint32_t bucket = 0; bucket < table->room; bucket++) {
+        unsigned depth = 0;
+        for (const hash_link_t *link = table->buckets[bucket]; link; link = link->next)
+            steps += ++depth;
+    }
+    return steps;
+}
+
+TEST (a_waiter_is_found_without_searching_the_queue)
+{
+    m_t m;
+    s_open (&m, 1);
+    lock_change_t change = { .kind = LOCK_WAITS, .left = 100, .has_request = true };
+    s_name (&change, 0);
+    for (uint64_t number = 1; number <= LOCK_WAITERS_MAX; number++) {
+        change.request = (lock_request_t) { .session = { (uint8_t) (number % 64) }, .id = number / 64 };
+        ck_assert (locks_apply (&m.table, &change, number, m.now));
+    }
+    ck_assert_uint_le (s_search_steps (&m.table.by_request), 2 * LOCK_WAITERS_MAX);
+    ck_assert_uint_le (s_search_steps (&m.table.by_number), 2 * LOCK_WAITERS_MAX);
+
+    //  With the queue cut after its first waiter, a search could not reach the others.
+    lock_t *lock = s_find (&m, 0);
+    waiter_t *first = TAILQ_FIRST (&lock->queue), *second = TAILQ_NEXT (first, place);
+    TAILQ_NEXT (first, place) = NULL;
+    change.kind = LOCK_LEFT;
+    for (change.number = LOCK_WAITERS_MAX; change.number > 2; change.number--) {
+        lock_request_t request = { .session = { (uint8_t) (change.number % 64) }, .id = change.number / 64 };
+        const waiter_t *waiter = lock_waiter (&m.table, lock, &request);
+        ck_assert (waiter && waiter->number == change.number);
+        ck_assert (locks_apply (&m.table, &change, LOCK_WAITERS_MAX + 1, m.now));
+        ck_assert_ptr_null (lock_waiter (&m.table, lock, &request));
+    }
+    TAILQ_NEXT (first, place) = second;
+    ck_assert_uint_eq (lock->waiters, 2);
+    locks_clear (&m.table);
 }
 
 TEST (without_memory_a_change_is_not_made)
