@@ -291,9 +291,8 @@ s_is_gateway_full (gateway_t *self)
 bool
 redis_connection_is_full (const redis_connection_t *self)
 {
-    const gateway_config_t *config = &self->gateway->config;
     uint64_t waiting = self->output.size - self->written;
-    return self->requests >= config->requests_max || waiting > GATEWAY_OUTPUT_PAUSE || self->again
+    return (int32_t) self->requests >= self->requests_max || waiting > GATEWAY_OUTPUT_PAUSE || self->again
            || (self->requests - self->order.short_replies) * self->expected > GATEWAY_OUTPUT_PAUSE
            || s_is_gateway_full (self->gateway);
 }

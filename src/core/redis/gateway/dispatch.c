@@ -559,6 +559,7 @@ redis_connection_new (gateway_t *gateway, const char *address, const char *local
     hash_table_add (&gateway->by_id, &self->link);
     self->began = self->last_command_at = gateway->moment.wall;
     self->protocol = 2;
+    self->requests_max = (int32_t) gateway->config.requests_max;
     TAILQ_INIT (&self->deliveries);
     self->expected = GATEWAY_OUTPUT_PAUSE; // A slow start
     TAILQ_INSERT_TAIL (&gateway->connections, self, list);
