@@ -40,6 +40,8 @@ TESTS += tests/system/check_dead_letters.py
 #  Members at their memory limits
 dist_check_SCRIPTS += tests/system/check_cluster_memory.py
 TESTS += tests/system/check_cluster_memory.py
+dist_check_SCRIPTS += tests/system/check_large_evictions.py
+TESTS += tests/system/check_large_evictions.py
 dist_check_SCRIPTS += tests/system/check_many_fences.py
 TESTS += tests/system/check_many_fences.py
 dist_check_SCRIPTS += tests/system/check_fence_expiry.py

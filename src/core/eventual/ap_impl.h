@@ -236,9 +236,9 @@ bool
 //  The tombstone of an entry that a DESTROY has hidden.
 ap_record_t
     record_bury (const ap_t *self, const ap_record_t *present, uint64_t destroyed);
-//  True if the node's limits allow storing it there.
-bool
-    record_fits (const ap_t *self, const ap_record_t *record, const lookup_t *place, bool is_merge,
+//  Returns NULL if the node's limits allow storing it there, and otherwise the reason.
+const char *
+record_make_room (const ap_t *self, const ap_record_t *record, const lookup_t *place, bool is_merge,
                  uint64_t now);
 typedef enum {
     MERGE_REFUSED, // To be sent again later

@@ -244,8 +244,7 @@ limits_begin_map (storage_t *self, map_t *map)
 
 #define S_EVICT_MAX 64    // Most evictions for a small write, and one more for each
 #define S_EVICT_BYTES 32  // bytes of a large one
-#define S_EVICT_MOST 4096 // But at most so many, if what is missing then is less than one
-#define S_EVICT_LATER 16  // part in this many of the limit; ticks evict the rest
+#define S_EVICT_MOST 4096 // Extra evictions for all large writes of a turn; ticks evict the rest
 #define S_EVICT_TICK 512  // Evictions per step when a limit has become smaller
 #define S_FREE_STEPS 64   // Steps of lazy_free.h between two checks of the limit
 #define S_FREE_SLICES 256 // Most such rounds for one write
@@ -255,6 +254,8 @@ limits_begin_map (storage_t *self, map_t *map)
 
 #define S_MAP_FULL "the map has reached its max_entries or max_bytes limit"
 #define S_NODE_FULL "reached memory.limit, memory.process or memory.entries"
+
+typedef enum { S_HAS_ROOM, S_NO_ROOM, S_ROOM_LATER } s_room_t;
 
 typedef struct {
     uint64_t entries, bytes;
@@ -307,11 +308,13 @@ limits_spare_bytes (const storage_t *self)
     return self->limits->bytes.budget ? room / self->config.actors : room;
 }
 
+//  The debt counts as free, or one large write would make the node look full to locks, sessions and workers.
 static int64_t
 s_left (const portion_t *portion, uint64_t used)
 {
     int64_t unassigned = portion->budget ? atomic_load (&portion->budget->left) : 0;
-    return portion->share ? (int64_t) (portion->held - used) + unassigned : INT64_MAX;
+    return portion->share ? (int64_t) (portion->held - used + eviction_debt (portion)) + unassigned
+                          : INT64_MAX;
 }
 
 int64_t
@@ -445,18 +448,6 @@ limits_can_borrow (storage_t *self, uint64_t bytes, uint64_t now)
 //  ------------------------------------------------------------------------------------------------
 //  Writes
 
-//  Making room for a large value among small entries may take longer than one turn.
-static bool
-s_goes_on_later (const s_limit_t *limit, s_usage_t after, s_usage_t more)
-{
-    uint64_t needed = after.bytes + more.bytes, held = limit->bytes->held;
-    if (!portion_covers (limit->entries, after.entries + more.entries)
-        || needed > held + held / S_EVICT_LATER)
-        return false;
-    portion_overdraw (limit->bytes, needed);
-    return true;
-}
-
 //  Measurements lag behind a burst of writes, so a node that evicts by default needs them only to go far
 //  beyond its limit. That happens when queues or maps without a policy have taken all the memory.
 static bool
@@ -487,7 +478,7 @@ static bool
 s_is_in_debt (const portion_t *portion, uint64_t tolerance)
 {
     int64_t left = portion->budget && portion->share ? atomic_load (&portion->budget->left) : 0;
-    return left < 0 && (uint64_t) -left >= portion_most (portion) / S_EVICT_LATER + tolerance;
+    return left < 0 && (uint64_t) -left >= portion_most (portion) / S_BORROW + tolerance;
 }
 
 //  For an actor that cannot evict anything. If it holds queues, the other actors may hold only queues too,
@@ -499,33 +490,64 @@ s_is_full_of_queues (const storage_t *self, const s_limit_t *limit, const entry_
            && (s_is_in_debt (limit->entries, self->config.actors) || s_is_in_debt (limit->bytes, 1));
 }
 
-//  largest: size of the largest new entry in bytes.
+//  This is enough if a table that grew, or a limit that shrank, needs more than one write can evict.
 static bool
+s_has_not_grown (s_usage_t before, s_usage_t after, s_usage_t more)
+{
+    return after.entries + more.entries <= before.entries && after.bytes + more.bytes <= before.bytes;
+}
+
+//  Leaves the remaining evictions for a write to the ticks. The write need not wait for them, so small writes
+//  cannot take its room. As in s_others_will_evict, measurements decide only where there is reason for doubt.
+static s_room_t
+s_evict_later (storage_t *self, const s_limit_t *limit, s_usage_t before, s_usage_t more, uint64_t now)
+{
+    s_usage_t usage = s_usage (self, limit->eviction);
+    if (!eviction_debt_may_grow (self, limit->bytes)
+        || (usage.entries + more.entries > before.entries
+            && !portion_covers (limit->entries, usage.entries + more.entries)))
+        return S_ROOM_LATER;
+    bool is_cache = limit->bytes->budget && limits_policy (self) != MAP_POLICY_NONE;
+    if (!limit->eviction && (!is_cache || limits_is_far_over (self))
+        && !eviction_debt_can_be_repaid (self, sooner (more.bytes, s_missing (self, more.bytes)), now))
+        return S_NO_ROOM;
+    eviction_debt_add (self, limit->bytes, before.bytes, usage.bytes, more.bytes, now);
+    return S_HAS_ROOM;
+}
+
+//  largest: size of the largest new entry in bytes.
+static s_room_t
 s_make_room (storage_t *self, const s_limit_t *limit, const entry_t *keep, s_usage_t more, size_t largest,
              uint64_t now)
 {
     s_usage_t before = s_usage (self, limit->eviction), after = before;
     if ((more.entries == 0 && more.bytes == 0) || s_fits (limit, before, more))
-        return true;
+        return S_HAS_ROOM;
     if (limit->bytes->share && largest > portion_most (limit->bytes))
-        return false;
+        return S_NO_ROOM;
     uint64_t most = S_EVICT_MAX + more.entries + largest / S_EVICT_BYTES;
+    uint64_t tables = self->pool.index_bytes;
     bool left = true; // There may be more to evict
     for (uint64_t count = 0; left && count < most && !s_fits (limit, after, more); count++) {
-        if (count >= S_EVICT_MOST && s_goes_on_later (limit, after, more))
-            return true;
+        if (count >= S_EVICT_MAX + more.entries && self->limits->extra_evictions++ >= S_EVICT_MOST) {
+            s_room_t room = s_has_not_grown (before, after, more)
+                                ? S_HAS_ROOM
+                                : s_evict_later (self, limit, before, more, now);
+            if (room != S_ROOM_LATER || !self->limits->cannot_wait) // See eviction_debt_insist
+                return room;
+        }
         left = s_evict (self, limit->eviction, keep, now);
         after = s_usage (self, limit->eviction);
     }
+    if (!limit->eviction && self->pool.index_bytes > tables) // S3-FIFO has enlarged its table of evicted keys
+        before.bytes += self->pool.index_bytes - tables;
     //  A collection grows in small steps and is spared while it does, so it could overdraw without end.
     bool outgrows = keep && entry_is_collection (keep) && limit->bytes->share
                     && after.bytes + more.bytes > portion_most (limit->bytes);
     outgrows = outgrows || (!left && s_is_full_of_queues (self, limit, keep));
-    //  A table that grew, or a limit that shrank, may exceed what one write can evict: then the size must
-    //  only not grow
-    return s_fits (limit, after, more)
-           || (after.entries + more.entries <= before.entries && after.bytes + more.bytes <= before.bytes)
-           || (!left && !outgrows && s_overdraw (self, limit, after, more, now));
+    bool has_room = s_fits (limit, after, more) || s_has_not_grown (before, after, more)
+                    || (!left && !outgrows && s_overdraw (self, limit, after, more, now));
+    return has_room ? S_HAS_ROOM : S_NO_ROOM;
 }
 
 //  Of all actors, if the limit is shared.
@@ -547,8 +569,9 @@ s_make_map_room (storage_t *self, const map_t *map, const entry_t *keep, s_usage
     if (!map->eviction || (!map->eviction->entries.share && !map->eviction->bytes.share))
         return NULL;
     s_limit_t limit = s_map_limit (map->eviction);
-    if (s_make_room (self, &limit, keep, more, largest, now))
-        return NULL;
+    s_room_t room = s_make_room (self, &limit, keep, more, largest, now);
+    if (room != S_NO_ROOM)
+        return room == S_HAS_ROOM ? NULL : EVICTION_DEBT_REFUSAL;
     s_usage_t usage = s_usage (self, limit.eviction);
     bool entries = limit.entries->share && portion_room (limit.entries, usage.entries) < more.entries;
     self->limits->alarm_map_bytes = more.bytes;
@@ -600,9 +623,10 @@ s_make_node_room (storage_t *self, const entry_t *keep, s_usage_t more, size_t l
     s_limit_t limit = s_node_limit (self);
     if (limit.bytes->share)
         s_free_destroyed (self, more.bytes);
-    if ((!limit.entries->share && !limit.bytes->share)
-        || s_make_room (self, &limit, keep, more, largest, now))
-        return NULL;
+    bool is_limited = limit.entries->share || limit.bytes->share;
+    s_room_t room = is_limited ? s_make_room (self, &limit, keep, more, largest, now) : S_HAS_ROOM;
+    if (room != S_NO_ROOM)
+        return room == S_HAS_ROOM ? NULL : EVICTION_DEBT_REFUSAL;
     storage_alarm_full (self, more.bytes, now);
     return S_NODE_FULL;
 }
@@ -855,18 +879,19 @@ s_shrink (storage_t *self, const s_limit_t *limit, unsigned *budget, uint64_t no
     uint64_t bytes = usage.bytes;
     if (!limits_have_grace (self, s_left (limit->bytes, usage.bytes), now))
         bytes -= portion_owes (limit->bytes, usage.bytes);
-    if (usage.entries == entries && usage.bytes == bytes)
-        return false;
-    bool left = true;
+    uint64_t before = usage.bytes;
+    bool owes = usage.entries != entries || usage.bytes != bytes, left = true;
     while (left && *budget && (usage.entries > entries || usage.bytes > bytes)) {
         left = s_evict (self, limit->eviction, NULL, now);
         *budget -= left;
         usage = s_usage (self, limit->eviction);
     }
-    s_follow (self, limit);
+    if (owes)
+        s_follow (self, limit);
+    eviction_debt_repay (self, limit->bytes, before, usage.bytes, now);
     portion_done (limit->entries);
     portion_done (limit->bytes);
-    return left && *budget == 0;
+    return owes && left && *budget == 0;
 }
 
 static void
@@ -967,6 +992,8 @@ void
 limits_turn (storage_t *self, uint64_t now)
 {
     s_follow_usage (self);
+    self->limits->extra_evictions = 0;
+    self->limits->cannot_wait = false;
     if (now >= self->limits->metadata.due_at)
         metadata_follow (self, limits_bytes_left (self), now);
 }

@@ -4,9 +4,11 @@
 #define STORAGE_LIMITS_H_INCLUDED
 
 #include "state/storage_state.h"
+#include "eviction_debt.h"
 
 //  Makes room for an entry of `needed` bytes that replaces `keep` (may be NULL), which is
-//  not evicted. Returns NULL, or the limit that prevents it.
+//  not evicted. Returns NULL, or the reason why there is no room. If that needs too many evictions for one
+//  turn, the write may exceed the limit until ticks have done the rest (eviction_debt.h).
 const char *
 storage_make_room (storage_t *self, const map_t *map, const entry_t *keep, size_t needed, uint64_t now);
 //  True if that refusal is due to a limit of the node, and not to one of the map.

@@ -5,6 +5,7 @@
 
 #include "calls/op_context.h"
 #include "eventual/ap_impl.h"
+#include "limits/eviction_debt.h"
 #include "state/scan_page.h"
 #include "stats/stats.h"
 #include "wire/op_options.h"
@@ -108,8 +109,9 @@ s_store (s_run_t *run, bytes_t value, uint64_t ends)
         return s_no_memory (run);
     if (!run->share && !(run->share = ap_share (self, run->map, run->local, true)))
         return s_no_memory (run);
-    if (!record_fits (self, &record, &run->place, false, run->call->moment.now))
-        return ap_fail (run->call, ZGRID_NOMEM, "reached memory.limit, memory.process or memory.entries");
+    const char *why = record_make_room (self, &record, &run->place, false, run->call->moment.now);
+    if (why)
+        return ap_fail (run->call, eviction_debt_is_refusal (why) ? ZGRID_BUSY : ZGRID_NOMEM, why);
     if (!s_put (self, run->share, &run->place, &record, run->call->moment.now))
         return s_no_memory (run);
     ap_push (self, run->map, run->local);

@@ -79,6 +79,10 @@ s_make_room (in_place_t *self)
             why = storage_make_room_of_map (call->storage, call->map, actor->growth, call->moment.now);
         if (!why)
             why = storage_make_room_of_node (call->storage, actor->growth, call->moment.now);
+        if (why && eviction_debt_is_refusal (why)) { // A commit from a sandbox can wait
+            actor->growth = (room_t) { 0, 0 };
+            return in_place_give_up (self, IN_PLACE_DECLINED);
+        }
         if (why) {
             call->storage->stats->nomem += !self->job->is_pipeline;
             actor->growth = (room_t) { 0, 0 };

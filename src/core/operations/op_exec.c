@@ -357,13 +357,18 @@ s_make_room (s_exec_t *self)
         call->request = self->asked;
         return call_again (call, S_GARBAGE_RETRY_MS);
     }
-    const char *why = call->decided ? NULL
-                                    : exec_make_room (call, self->items + self->conditions,
-                                                      self->records + self->later, self->is_slice, &promise);
+    const char *why = NULL;
+    while (!call->decided) {
+        promise = (promise_t) { 0 };
+        why = exec_make_room (call, self->items + self->conditions, self->records + self->later,
+                              self->is_slice, &promise);
+        if (!why || !eviction_debt_insist (call->storage, wire_id_is_in_order (self->asked->id), why))
+            break;
+    }
     if (self->later)
         self->promise = promise;
     call->request = self->asked;
-    return !why || s_refuse (call, ZGRID_NOMEM, why);
+    return !why || call_refuse_room (call, why);
 }
 
 static bool

@@ -350,8 +350,7 @@ s_restore_entries (op_context_t *call, bytes_t chunk)
     }
     const char *why = storage_make_room_of_node (self, room, now);
     if (why) {
-        self->stats->nomem++;
-        call_refuse (call, ZGRID_NOMEM, why);
+        call_refuse_room (call, why);
         return;
     }
     //  What is in the log has to fit, here and on every copy

@@ -76,12 +76,15 @@ s_send (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message)
         peer_encode (out, message);
 }
 
-static bool
+static const char *
 s_room (void *arg, uint64_t entries, uint64_t bytes, bool is_merge, uint64_t now)
 {
     room_t room = { entries, bytes };
-    return !(is_merge ? storage_make_room_for_merge (arg, room, now)
-                      : storage_make_room_of_node (arg, room, now));
+    if (is_merge)
+        return storage_make_room_for_merge (arg, room, now);
+    const char *why = storage_make_room_of_node (arg, room, now);
+    //  The request is not known here, so it is assumed to be part of a pipeline.
+    return why && eviction_debt_insist (arg, true, why) ? storage_make_room_of_node (arg, room, now) : why;
 }
 
 static buf_t *

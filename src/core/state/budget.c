@@ -19,6 +19,7 @@
 #define S_GRACE_FACTOR 6 // A stored collection is up to this many times as large as its intents
 #define S_GRACE_MS 2000
 #define S_GARBAGE_MS 250           // Steps are a millisecond apart, but may reach a replica in bursts
+#define S_DEBT_MS 300              // Longer than the time between two ticks
 #define S_GRACE_BYTES_PER_MS 32768 // Deleted collections are freed faster than this
 
 void
@@ -97,6 +98,7 @@ portion_overdraw (portion_t *self, uint64_t needed)
         atomic_fetch_sub (&self->budget->left, (int64_t) (needed - self->held));
         self->held = needed;
         self->spared = S_SPARED_TICKS;
+        self->spared_below = UINT64_MAX;
     }
 }
 
@@ -124,7 +126,7 @@ portion_owes (portion_t *self, uint64_t used)
         return 0;
     if (!self->budget)
         return used > self->share ? used - self->share : 0;
-    if (self->spared) {
+    if (self->spared && used <= self->spared_below) {
         self->spared--;
         return 0;
     }
@@ -136,7 +138,8 @@ portion_owes (portion_t *self, uint64_t used)
                                              : debt / 16;
     if (above && atomic_exchange (&self->budget->wanted, false))
         owes = owes > above / 8 + 1 ? owes : above / 8 + 1;
-    self->claimed = owes < used ? owes : used;
+    uint64_t most = self->spared ? used - self->spared_below : used;
+    self->claimed = owes < most ? owes : most;
     if (self->claimed)
         atomic_fetch_add (&self->budget->claimed, (int64_t) self->claimed);
     return self->claimed;
@@ -170,7 +173,7 @@ struct budgets {
     _Atomic uint64_t working;             // See budgets_add_working
     uint64_t working_peak, working_until; // Its recent maximum, and for how long that counts
     uint64_t overhead;                    // What the process needed beyond its entries before that
-    _Atomic uint64_t grace_bytes, grace_until, garbage_until;
+    _Atomic uint64_t grace_bytes, grace_until, garbage_until, debt_until;
     _Atomic uint64_t history[SIZING_ACTORS_MAX]; // Bytes, by storage actor
     atomic_flag busy; // Guards the list; held briefly when a map or its limits come or go
     s_map_t *maps;
@@ -271,6 +274,19 @@ bool
 budgets_are_freeing_garbage (const budgets_t *self, uint64_t now)
 {
     return self && now < self->garbage_until;
+}
+
+void
+budgets_report_eviction_debt (budgets_t *self, uint64_t now)
+{
+    if (self)
+        self->debt_until = now + S_DEBT_MS;
+}
+
+bool
+budgets_have_eviction_debt (const budgets_t *self, uint64_t now)
+{
+    return self && now < self->debt_until;
 }
 
 //  The part of the process's growth that working memory explains.

@@ -9,6 +9,11 @@
 #include "base/bytes.h"
 #include "memory_limits.h"
 
+//  See limits/eviction_debt.h.
+typedef struct {
+    _Atomic uint64_t bytes, expires;
+} eviction_debt_t;
+
 typedef struct {
     _Atomic int64_t left;    // Not in any portion; negative: more is used than the limit allows
     _Atomic uint64_t limit;  // 0: none
@@ -18,6 +23,7 @@ typedef struct {
     //  What eviction could free, according to the actors' last measurements (footprint.h)
     _Atomic uint64_t evictable;
     _Atomic uint64_t metadata, metadata_debt; // See metadata_memory.h
+    eviction_debt_t debt;
 } budget_t;
 
 //  Several users may set the same limit.
@@ -30,6 +36,8 @@ typedef struct {
     uint64_t held;    // What it may use now
     uint64_t claimed; // What it has to free for others
     uint32_t spared;  // Calls of portion_owes during which it is not asked to free anything
+    uint64_t spared_below; // It is spared only this much of its use
+    eviction_debt_t debt;  // Used if there is no budget
 } portion_t;
 
 //  Sets or changes the limit. With a budget, budget_set was called before.
@@ -129,6 +137,12 @@ void
     budgets_report_garbage (budgets_t *self, uint64_t now);
 bool
     budgets_are_freeing_garbage (const budgets_t *self, uint64_t now);
+
+//  Actors report while large writes have to wait for evictions (eviction_debt.h). Both accept NULL.
+void
+budgets_report_eviction_debt (budgets_t *self, uint64_t now);
+bool
+budgets_have_eviction_debt (const budgets_t *self, uint64_t now);
 
 //  Reports how much history a storage actor holds, and returns how much it may hold: what the others leave
 //  of `actors` times `share`, or as much as the largest of them.

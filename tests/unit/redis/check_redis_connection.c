@@ -150,6 +150,72 @@ TEST (commands_that_wait_are_bounded)
     redis_rig_says (&s_rig, "GET a\r\n", text);
 }
 
+//  Gives the connection some input without running the grid, and returns how many commands it starts.
+static uint64_t
+s_start (const buf_t *input)
+{
+    uint64_t before = gateway_stats (s_rig.gateway)->commands;
+    for (size_t at = 0, room; at < input->size; at += room) {
+        uint8_t *to = redis_connection_room (s_rig.talks[0], &room);
+        room = room < input->size - at ? room : input->size - at;
+        memcpy (to, input->data + at, room);
+        redis_connection_read (s_rig.talks[0], room);
+    }
+    return gateway_stats (s_rig.gateway)->commands - before;
+}
+
+TEST (the_elements_that_a_connection_has_in_flight_are_bounded)
+{
+    enum { COMMANDS = 20, MEMBERS = 2000 };
+    buf_t input = BUF_INIT;
+    char text[32];
+    for (unsigned member = 0; member < COMMANDS * MEMBERS; member++) {
+        snprintf (text, sizeof text, "%s %u%s", member % MEMBERS ? "" : "SADD s", member,
+                  (member + 1) % MEMBERS ? "" : "\r\n");
+        buf_add_text (&input, text);
+    }
+    redis_rig_warm (&s_rig, 0);
+    for (int round = 0; round < 2; round++) { // The second shows that the replies have returned the room
+        ck_assert_uint_eq (s_start (&input), 5);
+        redis_rig_turn (&s_rig);
+        buf_reset (&s_rig.said[0]);
+        redis_rig_words (&s_rig, "SCARD s", ":40000");
+    }
+    buf_clear (&input);
+}
+
+//  The node may send such a write back, and the next command must not overtake it.
+TEST (large_writes_are_not_pipelined_while_the_node_is_behind_with_evictions)
+{
+    gateway_group_t group;
+    gateway_config_t config = redis_rig_config ();
+    buf_t input = BUF_INIT;
+    redis_rig_close (&s_rig);
+    redis_rig_open_group (&s_rig, 1, &group, &config);
+    budgets_t *budgets = group.working_memory.budgets = budgets_new ();
+    buf_add_text (&input, "SET a 1\r\nSET b 2\r\nSET c ");
+    for (int count = 0; count < 3000; count++)
+        buf_add_text (&input, "v");
+    buf_add_text (&input, "\r\nSET c 3\r\n");
+    for (int has_debt = 0; has_debt < 2; has_debt++) {
+        if (has_debt)
+            budgets_report_eviction_debt (budgets, s_rig.moment.now);
+        redis_rig_warm (&s_rig, 0);
+        redis_rig_pass (&s_rig, 1);
+        ck_assert_uint_eq (s_start (&input), has_debt ? 2 : 4);
+        s_rig.refuse = (unsigned) has_debt * 3;
+        for (int count = 0; count < 10 * has_debt; count++)
+            redis_rig_pass (&s_rig, 10);
+        redis_rig_turn (&s_rig);
+        buf_reset (&s_rig.said[0]);
+        redis_rig_words (&s_rig, "GET c", "$1\r\n3");
+    }
+    redis_rig_close (&s_rig);
+    redis_rig_open (&s_rig, NULL);
+    budgets_destroy (&budgets);
+    buf_clear (&input);
+}
+
 //  The rig does not read here.
 TEST (who_does_not_read_is_not_served_further)
 {

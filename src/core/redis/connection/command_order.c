@@ -17,6 +17,7 @@
 #define S_CHAIN_BYTES (32U << 10) // Larger arguments end a chain
 #define S_HELD_BYTES (1U << 20)   // Above this, commands stall instead of being held
 #define S_DISK_FAULT_MS 10000     // For this long after a MISCONF, any write is expected to get another
+#define S_LARGE_WRITE 2048        // A smaller write always does its own evictions
 #define S_FILTER_BITS 32768
 
 #define S_BIT(kind) (1U << (kind))
@@ -200,6 +201,19 @@ s_may_meet_lock (const gateway_t *gateway, const s_call_t *call)
     return false;
 }
 
+//  True if the command may store so much that it has to wait for evictions.
+static bool
+s_may_store_much (const s_call_t *call)
+{
+    const command_t *command = call->command;
+    size_t bytes = 0;
+    for (uint32_t at = 0; at < call->count && bytes < S_LARGE_WRITE; at++)
+        bytes += call->args[at].size;
+    return command->flags & COMMAND_DENYOOM
+           && (bytes >= S_LARGE_WRITE || command->group == COMMAND_GROUP_BITMAP
+               || word_is (call->args[0], "SETRANGE"));
+}
+
 static void
 s_classify_total (const redis_connection_t *connection, const s_call_t *call, order_place_t *place)
 {
@@ -207,8 +221,9 @@ s_classify_total (const redis_connection_t *connection, const s_call_t *call, or
     bool is_standalone = gateway_is_standalone (gateway);
     place->is_atomic = s_has_several_keys (call) && s_is_strict (gateway) && s_uses_cp_map (connection)
                        && !LEFT_OUT (order_atomic);
-    //  A standalone node refuses a request for a locked key, and later ones would overtake its retry.
-    if (place->is_atomic
+    //  A standalone node refuses a request for a locked key, and later ones would overtake its retry. The
+    //  same goes for a large write while the node is behind with its evictions.
+    if (place->is_atomic || (gateway->is_evicting && s_may_store_much (call))
         || (is_standalone && commits_may_lock_any (gateway->commits) && s_may_meet_lock (gateway, call))) {
         place->kind = ORDER_BARRIER;
         place->is_total = false;
@@ -438,7 +453,7 @@ s_cache (redis_connection_t *connection, const s_call_t *call, const order_place
     bool ignores_key = !place->is_total             ? place->lane == S_NO_LANE
                        : place->lane == S_NODE_LANE ? !commits_may_lock_any (gateway->commits)
                                                     : gateway->config.partitions == 1;
-    if (call->count > 3 || self->held || !ignores_key)
+    if (call->count > 3 || self->held || !ignores_key || gateway->is_evicting)
         return;
     self->cached_command = call->command;
     self->cached_count = call->count;

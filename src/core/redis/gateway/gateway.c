@@ -483,6 +483,7 @@ s_report_memory (gateway_t *self)
 uint64_t
 gateway_turn (gateway_t *self)
 {
+    self->is_evicting = budgets_have_eviction_debt (self->group->working_memory.budgets, self->moment.now);
     uint64_t upstream = upstream_turn (self->upstream, request_reply, self->moment.now);
     uint64_t rounds = subscriptions_turn (self->subscriptions, self->moment.now);
     rounds = sooner (rounds, subscriptions_turn (self->sentinel_subscriptions, self->moment.now));
