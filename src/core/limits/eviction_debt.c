@@ -5,8 +5,12 @@
 #include "stats/stats.h"
 #include "limits_impl.h"
 
-#define S_HIGH 16 // Above this fraction of the limit, no further debt is allowed
-#define S_RETRY_MS 50
+#define S_HIGH 16      // Above this fraction of the limit, no further debt is allowed
+#define S_WAIT_MS 2000 // Well below the default deadline of a request
+//  Sending a large value again is expensive, so the pause is about as long as the evictions will take.
+#define S_BYTES_PER_MS 32768
+#define S_RETRY_LEAST_MS 10
+#define S_RETRY_MOST_MS 700
 #define S_KEPT 4 // The writing actor keeps this fraction of its older data while the others catch up
 
 static eviction_debt_t *
@@ -22,9 +26,21 @@ s_is_high (const portion_t *portion, uint64_t tolerance)
 }
 
 bool
-eviction_debt_may_grow (const storage_t *storage, const portion_t *portion)
+eviction_debt_may_grow (storage_t *storage, const portion_t *portion, uint64_t now)
 {
-    return !s_is_high (portion, storage->limits->cannot_wait ? storage->config.value_max : 0);
+    struct limits *limits = storage->limits;
+    if (now > limits->debt_refused_at + S_WAIT_MS) // Whoever was waiting has given up
+        limits->debt_waiting_since = 0;
+    bool has_waited = limits->debt_waiting_since && now >= limits->debt_waiting_since + S_WAIT_MS;
+    if (!s_is_high (portion, limits->cannot_wait || has_waited ? storage->config.value_max : 0)) {
+        limits->debt_waiting_since = 0;
+        return true;
+    }
+    if (!limits->debt_waiting_since)
+        limits->debt_waiting_since = now;
+    limits->debt_refused_at = now;
+    limits->debt_retry_ms = sooner (eviction_debt (portion) / S_BYTES_PER_MS, S_RETRY_MOST_MS);
+    return false;
 }
 
 bool
@@ -94,7 +110,7 @@ bool
 call_refuse_room (op_context_t *call, const char *why)
 {
     if (eviction_debt_is_refusal (why))
-        return call_again (call, S_RETRY_MS);
+        return call_again (call, S_RETRY_LEAST_MS + call->storage->limits->debt_retry_ms);
     call->storage->stats->nomem++;
     return call_refuse (call, ZGRID_NOMEM, why);
 }

@@ -18,9 +18,10 @@ eviction_debt (const portion_t *portion)
     return atomic_load_explicit (&debt->bytes, memory_order_relaxed);
 }
 
-//  False if writes that would add to the debt have to wait, which they do above a sixteenth of the limit.
+//  False if writes that would add to the debt have to wait, which they do above a sixteenth of the limit. So
+//  that they do not time out on a slow machine, the debt may grow by another limits.value_max after two seconds.
 bool
-eviction_debt_may_grow (const storage_t *storage, const portion_t *portion);
+eviction_debt_may_grow (storage_t *storage, const portion_t *portion, uint64_t now);
 
 //  True if the node has enough evictable data for its debt and this many more bytes.
 bool

@@ -25,6 +25,7 @@ struct limits {
     bool grants_grace;      // See limits_report_intents
     uint64_t alarm_bytes;     // Size of the last write that memory.limit refused
     uint64_t alarm_map_bytes; // And of the last one that a map's limit refused
+    uint64_t debt_waiting_since, debt_refused_at, debt_retry_ms; // See eviction_debt_may_grow
     footprint_t footprint;
     metadata_memory_t metadata;
     //  Maps

@@ -244,7 +244,8 @@ limits_begin_map (storage_t *self, map_t *map)
 
 #define S_EVICT_MAX 64    // Most evictions for a small write, and one more for each
 #define S_EVICT_BYTES 32  // bytes of a large one
-#define S_EVICT_MOST 4096 // Extra evictions for all large writes of a turn; ticks evict the rest
+#define S_EVICT_TURN 1024 // Extra evictions for all large writes of a turn; ticks evict the rest
+#define S_EVICT_MOST 4096 // Evictions for a chunk from another member
 #define S_EVICT_TICK 512  // Evictions per step when a limit has become smaller
 #define S_FREE_STEPS 64   // Steps of lazy_free.h between two checks of the limit
 #define S_FREE_SLICES 256 // Most such rounds for one write
@@ -503,7 +504,7 @@ static s_room_t
 s_evict_later (storage_t *self, const s_limit_t *limit, s_usage_t before, s_usage_t more, uint64_t now)
 {
     s_usage_t usage = s_usage (self, limit->eviction);
-    if (!eviction_debt_may_grow (self, limit->bytes)
+    if (!eviction_debt_may_grow (self, limit->bytes, now)
         || (usage.entries + more.entries > before.entries
             && !portion_covers (limit->entries, usage.entries + more.entries)))
         return S_ROOM_LATER;
@@ -529,7 +530,7 @@ s_make_room (storage_t *self, const s_limit_t *limit, const entry_t *keep, s_usa
     uint64_t tables = self->pool.index_bytes;
     bool left = true; // There may be more to evict
     for (uint64_t count = 0; left && count < most && !s_fits (limit, after, more); count++) {
-        if (count >= S_EVICT_MAX + more.entries && self->limits->extra_evictions++ >= S_EVICT_MOST) {
+        if (count >= S_EVICT_MAX + more.entries && self->limits->extra_evictions++ >= S_EVICT_TURN) {
             s_room_t room = s_has_not_grown (before, after, more)
                                 ? S_HAS_ROOM
                                 : s_evict_later (self, limit, before, more, now);

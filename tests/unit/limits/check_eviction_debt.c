@@ -8,7 +8,7 @@
 
 #define LIMIT (8U << 20)
 #define LARGE (3U << 20)          // Takes the place of about 40,000 small entries
-#define MOST_PER_TURN (4096 + 65) // For a turn with one write
+#define MOST_PER_TURN (1024 + 65) // For a turn with one write
 #define MOST_PER_TICK 512
 #define IN_ORDER (WIRE_ID_GATEWAY | UINT64_C (1) << 32 | WIRE_ID_IN_ORDER)
 
@@ -165,6 +165,16 @@ TEST (the_next_large_write_waits_and_small_writes_cannot_starve_it)
     ck_assert_uint_eq (rig_stats (&s_rig).nomem, 0);
     rig_pass (&s_rig, 1000);
     ck_assert (!budgets_have_eviction_debt (s_budgets, s_rig.moment.now));
+}
+
+TEST (a_write_that_has_waited_for_two_seconds_is_admitted)
+{
+    s_open_full (1, MAP_POLICY_LRU, LIMIT);
+    s_put_large ("first");
+    for (int tries = 0; tries < 4; tries++, s_rig.moment.now += 500)
+        ck_assert_uint_eq (s_put ("m", "second", LARGE), ZGRID_TRYAGAIN);
+    ck_assert_uint_eq (s_put_large ("second"), 0);
+    ck_assert_uint_eq (s_put ("m", "third", LARGE), ZGRID_TRYAGAIN);
 }
 
 TEST (the_writes_of_a_turn_share_its_evictions)

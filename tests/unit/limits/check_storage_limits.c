@@ -204,7 +204,7 @@ TEST (after_destroy_there_is_room_at_once)
 //  A large value takes the place of thousands: not all of them go in its turn.
 TEST (one_large_value_evicts_in_pieces)
 {
-    enum { MOST = 4096 + 65 };
+    enum { MOST = 1024 + 65 };
     s_open (16 << 20, true, 7);
     uint32_t number = 0;
     while (rig_stats (&s_rig).evicted == 0 && s_ask (OP_PUT, "m", number, 40).status == ZGRID_OK)

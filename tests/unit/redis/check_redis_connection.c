@@ -176,7 +176,7 @@ TEST (the_elements_that_a_connection_has_in_flight_are_bounded)
     }
     redis_rig_warm (&s_rig, 0);
     for (int round = 0; round < 2; round++) { // The second shows that the replies have returned the room
-        ck_assert_uint_eq (s_start (&input), 5);
+        ck_assert_uint_eq (s_start (&input), 3);
         redis_rig_turn (&s_rig);
         buf_reset (&s_rig.said[0]);
         redis_rig_words (&s_rig, "SCARD s", ":40000");
@@ -213,6 +213,26 @@ TEST (large_writes_are_not_pipelined_while_the_node_is_behind_with_evictions)
     redis_rig_close (&s_rig);
     redis_rig_open (&s_rig, NULL);
     budgets_destroy (&budgets);
+    buf_clear (&input);
+}
+
+TEST (a_large_write_that_waits_for_its_retry_does_not_fill_the_window)
+{
+    static const uint8_t value[100000];
+    gateway_config_t config = redis_rig_config ();
+    buf_t input = BUF_INIT;
+    redis_rig_close (&s_rig);
+    config.window_bytes = 65536;
+    redis_rig_open (&s_rig, &config);
+    buf_add_text (&input, "*3\r\n$3\r\nSET\r\n$5\r\nlarge\r\n$100000\r\n");
+    buf_add (&input, value, sizeof value);
+    buf_add_text (&input, "\r\n");
+    s_rig.refuse = 1;
+    redis_rig_send (&s_rig, 1, buf_bytes (&input));
+    redis_rig_words (&s_rig, "SET small v", "+OK");
+    ck_assert_uint_eq (s_rig.said[1].size, 0);
+    redis_rig_pass (&s_rig, 100);
+    redis_rig_words (&s_rig, "STRLEN large", ":100000");
     buf_clear (&input);
 }
 

@@ -9,7 +9,6 @@
 #include "commands.h"
 
 #define S_MANY_ARGS 16 // From here on, a command also counts toward gateway.pipeline by its size
-#define S_ARGS_PER_COMMAND 2
 
 //  mark: the collection_shape_t.
 static void
@@ -38,7 +37,7 @@ s_send_many (redis_request_t *request, const grid_request_t *record, collection_
 {
     redis_connection_t *connection = request_connection (request);
     uint32_t most = request_gateway (request)->config.requests_max;
-    uint64_t weight = count / S_ARGS_PER_COMMAND < most ? count / S_ARGS_PER_COMMAND : most;
+    uint64_t weight = count < most ? count : most;
     if (request_in_multi (request) || request_gateway (request)->port.call_collection
         || connection->requests_max <= 0)
         request_send (request, record, s_replied, shape);

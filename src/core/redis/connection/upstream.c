@@ -44,6 +44,7 @@ struct body {
     bool waits;             // For a lock: it does not count in the window, which would be full for long
     bytes_t value;          // Of its only record, if sent as an attachment
     shared_buffer_t *owner; // Of the value; NULL: none
+    uint64_t refused_bytes; // The part of its weight that has left the window to wait for a retry
 };
 
 typedef struct {
@@ -217,6 +218,7 @@ s_open (upstream_t *self, s_queue_t *queue, const redis_request_t *request, uint
     body->next = NULL;
     LIST_INSERT_HEAD (&self->all, body, all);
     body->records = body->refs = 0;
+    body->refused_bytes = 0;
     body->alone = alone;
     body->waits = false;
     body->is_sent = false;
@@ -258,7 +260,7 @@ s_release (upstream_t *self, body_t *body)
         s_unqueue (body);
     else if (!body->waits) {
         body->queue->flying_records -= body->records;
-        body->queue->flying_bytes -= s_weight (body);
+        body->queue->flying_bytes -= s_weight (body) - body->refused_bytes;
     }
     self->bytes -= body->bytes.size;
     if (body->owner)
@@ -569,6 +571,13 @@ s_wait (upstream_t *self, uint32_t slot, uint64_t due)
     const s_slot_t *previous = &self->slots[self->waiting ? self->waiting_last : 0];
     bool follows = self->waiting && previous->id >> 32 == it->id >> 32 && previous->due > due;
     it->due = follows ? previous->due : due;
+    body_t *body = it->body;
+    if (body->is_sent
+        && !body->waits) { // A large record would otherwise stop all connections until its retry
+        uint64_t bytes = sooner (it->size + body->value.size, s_weight (body) - body->refused_bytes);
+        body->refused_bytes += bytes;
+        body->queue->flying_bytes -= bytes;
+    }
     s_append (self, slot);
     if (it->request->connection)
         it->request->connection->again++;
