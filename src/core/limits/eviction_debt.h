@@ -19,7 +19,7 @@ eviction_debt (const portion_t *portion)
 }
 
 //  False if writes that would add to the debt have to wait, which they do above a sixteenth of the limit. So
-//  that they do not time out on a slow machine, the debt may grow by another limits.value_max after two seconds.
+//  that they do not time out on a slow machine, it may grow by another limits.value_max after two seconds.
 bool
 eviction_debt_may_grow (storage_t *storage, const portion_t *portion, uint64_t now);
 

@@ -30,8 +30,8 @@ s_replied_to_many (redis_request_t *request, const reply_t *reply, uint64_t mark
     s_replied (request, reply, (uint32_t) mark);
 }
 
-//  In a large collection, each element costs about as much as a whole command. Without a limit on the elements
-//  in flight, other clients would queue behind a pipeline of hundreds of thousands.
+//  In a large collection, each element costs about as much as a whole command. Without a limit on the
+//  elements in flight, other clients would queue behind a pipeline of hundreds of thousands.
 static void
 s_send_many (redis_request_t *request, const grid_request_t *record, collection_shape_t shape, uint32_t count)
 {
