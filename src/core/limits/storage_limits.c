@@ -257,7 +257,6 @@ limits_begin_map (storage_t *self, map_t *map)
 #define S_NODE_FULL "reached memory.limit, memory.process or memory.entries"
 
 typedef enum { S_HAS_ROOM, S_NO_ROOM, S_ROOM_LATER } s_room_t;
-
 typedef struct {
     uint64_t entries, bytes;
 } s_usage_t;
@@ -504,6 +503,8 @@ static s_room_t
 s_evict_later (storage_t *self, const s_limit_t *limit, s_usage_t before, s_usage_t more, uint64_t now)
 {
     s_usage_t usage = s_usage (self, limit->eviction);
+    if (s_has_not_grown (before, usage, more))
+        return S_HAS_ROOM;
     if (!eviction_debt_may_grow (self, limit->bytes, now)
         || (usage.entries + more.entries > before.entries
             && !portion_covers (limit->entries, usage.entries + more.entries)))
@@ -526,14 +527,14 @@ s_make_room (storage_t *self, const s_limit_t *limit, const entry_t *keep, s_usa
         return S_HAS_ROOM;
     if (limit->bytes->share && largest > portion_most (limit->bytes))
         return S_NO_ROOM;
-    uint64_t most = S_EVICT_MAX + more.entries + largest / S_EVICT_BYTES;
-    uint64_t tables = self->pool.index_bytes;
+    uint64_t most = S_EVICT_MAX + more.entries + largest / S_EVICT_BYTES, tables = self->pool.index_bytes;
     bool left = true; // There may be more to evict
     for (uint64_t count = 0; left && count < most && !s_fits (limit, after, more); count++) {
-        if (count >= S_EVICT_MAX + more.entries && self->limits->extra_evictions++ >= S_EVICT_TURN) {
-            s_room_t room = s_has_not_grown (before, after, more)
-                                ? S_HAS_ROOM
-                                : s_evict_later (self, limit, before, more, now);
+        //  The extra evictions are not worth starting if those so far show that they would not be enough.
+        if (count >= S_EVICT_MAX + more.entries
+            && ((before.bytes - after.bytes) * (S_EVICT_TURN / S_EVICT_MAX) < more.bytes
+                || self->limits->extra_evictions++ >= S_EVICT_TURN)) {
+            s_room_t room = s_evict_later (self, limit, before, more, now);
             if (room != S_ROOM_LATER || !self->limits->cannot_wait) // See eviction_debt_insist
                 return room;
         }
@@ -877,10 +878,9 @@ s_shrink (storage_t *self, const s_limit_t *limit, unsigned *budget, uint64_t no
 {
     s_usage_t usage = s_usage (self, limit->eviction);
     uint64_t entries = usage.entries - portion_owes (limit->entries, usage.entries);
-    uint64_t bytes = usage.bytes;
+    uint64_t before = usage.bytes, bytes = before;
     if (!limits_have_grace (self, s_left (limit->bytes, usage.bytes), now))
         bytes -= portion_owes (limit->bytes, usage.bytes);
-    uint64_t before = usage.bytes;
     bool owes = usage.entries != entries || usage.bytes != bytes, left = true;
     while (left && *budget && (usage.entries > entries || usage.bytes > bytes)) {
         left = s_evict (self, limit->eviction, NULL, now);

@@ -212,7 +212,7 @@ TEST (one_large_value_evicts_in_pieces)
     for (uint32_t large = 0; large < 3; large++) {
         uint64_t evicted = rig_stats (&s_rig).evicted;
         ck_assert_uint_eq (s_ask (OP_PUT, "m", number + 1 + large, 1000000).status, ZGRID_OK);
-        ck_assert_uint_eq (rig_stats (&s_rig).evicted - evicted, MOST);
+        ck_assert_uint_le (rig_stats (&s_rig).evicted - evicted, MOST);
         ck_assert_uint_gt (s_held (), s_limit);
         ck_assert_uint_le (s_held (), s_limit + s_limit / 16 + (64 << 10));
         rig_pass (&s_rig, 100);
