@@ -1,6 +1,6 @@
 #  SPDX-License-Identifier: MPL-2.0
 #  Not built by make all: `make bench-programs`, and `make bench` measures.
-EXTRA_PROGRAMS = bench-echo bench-fanout bench-hiredis bench-hits bench-load bench-local bench-misses \
+EXTRA_PROGRAMS = bench-echo bench-fanout bench-hiredis bench-hits bench-load bench-local bench-minimal bench-misses \
     bench-near bench-operations bench-scale bench-scan bench-stream bench-watch
 CLEANFILES += $(EXTRA_PROGRAMS)
 bench_echo_CPPFLAGS = $(ZMQ_CFLAGS)
@@ -19,6 +19,8 @@ bench_load_LDADD = libzgrid-core.la $(SODIUM_LIBS)
 bench_local_CPPFLAGS = $(USER_CPPFLAGS)
 bench_local_SOURCES = bench/local_read.c bench/uthash.c bench/baseline.h
 bench_local_LDADD = libzgrid.la
+bench_minimal_SOURCES = bench/minimal_server.c
+bench_minimal_LDFLAGS = -pthread
 bench_misses_SOURCES = bench/misses.c
 bench_near_CPPFLAGS = $(USER_CPPFLAGS)
 bench_near_SOURCES = bench/near_cache.c bench/uthash.c bench/baseline.h
@@ -62,6 +64,8 @@ EXTRA_DIST += bench/README.md bench/run bench/clients bench/clients.mjs bench/Cl
     bench/harness/syncs.py bench/slow_sync.c \
     bench/round-trips bench/blocked-workers bench/harness/registry.py bench/registry/go.mod bench/registry/go.sum \
     bench/registry/main.go bench/registry/zgrid.go bench/registry/etcd.go bench/registry/etcd/main.go
+EXTRA_DIST += bench/harness/limit.py bench/harness/store_clusters.py bench/harness/stores.py \
+    $(addprefix bench/stores/,go.mod go.sum etcd.go goredis.go main.go measure.go nats.go olric.go rueidis.go valkey.go zgrid.go)
 
 bench-programs: $(EXTRA_PROGRAMS)
 bench: all

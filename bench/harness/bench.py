@@ -108,18 +108,18 @@ class Bench:
             raise processes.Failed (f'{endpoint} does not answer')
         return stats
 
-    def is_balanced (self, endpoint: str, members: int, *flags: str) -> bool:
-        if not self.is_safe (endpoint, members, *flags):
+    def is_balanced (self, endpoint: str, members: int, *flags: str, copies: int = 2) -> bool:
+        if not self.is_safe (endpoint, members, *flags, copies=copies):
             return False
         state = self.ask (endpoint, *flags, 'status')
         primaries = [member ['primaries'] for member in state ['members']]
         return not state ['moves'] ['left'] and bool (max (primaries) - min (primaries) <= 2)
 
-    def is_safe (self, endpoint: str, members: int, *flags: str) -> bool:
-        """True if this many members are up, and every partition has two copies."""
+    def is_safe (self, endpoint: str, members: int, *flags: str, copies: int = 2) -> bool:
+        """True if this many members are up, and every partition has this many copies."""
         state = self.ask (endpoint, *flags, 'status')
         if not state:
             return False
         up = [one for one in state ['members'] if one ['status'] == 'UP']
         safe = state.get ('safe_orderly', state ['safe'])  # Two members have a single voter
-        return len (up) == members and state ['copies_now'] == 2 and bool (safe)
+        return len (up) == members and state ['copies_now'] == copies and bool (safe)

@@ -81,6 +81,23 @@ def facts (source, build, valkey):
     ]
 
 
+class StolenTime:
+    """The share of all CPU time since its creation in which a hypervisor ran something else instead of this machine."""
+
+    def __init__ (self) -> None:
+        self._began = self._ticks ()
+
+    @staticmethod
+    def _ticks () -> list [int]:
+        """From user to steal. The guest times after these are already part of user and nice."""
+        with open ('/proc/stat') as stat:
+            return [int (word) for word in stat.readline ().split () [1:9]]
+
+    def fact (self) -> tuple [str, str]:
+        ticks = [now - before for now, before in zip (self._ticks (), self._began)]
+        return 'Stolen CPU time during the run', f'{ticks [-1] / max (1, sum (ticks)):.1%}'
+
+
 def touch_memory (size: int) -> None:
     """Uses large pages once: a virtual machine gets new ones from its host slowly, which would be measured."""
     block = b'x' * (2 << 20)

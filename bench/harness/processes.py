@@ -181,7 +181,7 @@ class Redis:
         stop (self.process)
         return False
 
-    def line (self):
+    def line (self) -> bytes:
         while b'\r\n' not in self.unread:
             some = self.link.recv (1 << 16)
             if not some:

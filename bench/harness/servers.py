@@ -18,11 +18,13 @@ def _partition (key: bytes, partitions: int) -> int:
 
 
 class Zgrid:
-    """A standalone node, or a cluster with two copies. Clients connect to the first member."""
+    """A standalone node, or a cluster. Clients connect to the first member."""
 
     def __init__ (self, bench: Bench, *flags: str, members: int = 1, synced: bool = False,
-                  authenticated: bool = False, filled: bool = True) -> None:
-        self.bench = bench
+                  authenticated: bool = False, filled: bool = True, copies: int = 2) -> None:
+        self.bench, self._copies = bench, copies
+        if copies != 2:
+            flags += ('--set', f'cluster.copies={copies}')
         self._admin: tuple [str, ...] = ()
         self._login: dict [str, tuple [str, ...]] = {}
         if authenticated:
@@ -40,7 +42,8 @@ class Zgrid:
         self.endpoints = {f'member{index}': endpoint for index, (_, endpoint) in enumerate (nodes)}
         self.endpoint = nodes [0] [1]
         if members > 1:
-            processes.until ('a balanced cluster', partial (bench.is_balanced, self.endpoint, members, *self._admin))
+            processes.until ('a balanced cluster', partial (bench.is_balanced, self.endpoint, members, *self._admin,
+                                                            copies=copies))
         if filled:
             load.fill (bench, self.target ('batch'))
 
@@ -50,8 +53,10 @@ class Zgrid:
             processes.until ('a member exits', lambda: self.processes [index].poll () is not None)
         for index, (process, _) in zip (indexes, processes.start_servers ([self._commands [index] for index in indexes])):
             self.processes [index] = process
-        processes.until ('a safe cluster', lambda: all (self.bench.is_safe (endpoint, len (self.processes), *self._admin)
-                                                        for endpoint in self.endpoints.values ()))
+        processes.until ('a safe cluster', lambda: all (map (self._is_safe, self.endpoints.values ())))
+
+    def _is_safe (self, endpoint: str) -> bool:
+        return self.bench.is_safe (endpoint, len (self.processes), *self._admin, copies=self._copies)
 
     def has_failed_over (self, index: int) -> bool:
         """True if other members have taken over all of this member's partitions."""

@@ -23,8 +23,8 @@ look_python ()
 look_go ()
 {
     command -v gofmt && cd clients/go || return 77
-    ! gofmt -l . ../../bench/go ../../bench/registry ../../examples/registry ../../tests/redis/go \
-        | grep . \
+    ! gofmt -l . ../../bench/go ../../bench/registry ../../bench/stores ../../examples/registry \
+        ../../tests/redis/go | grep . \
         && GOFLAGS=-mod=readonly GOPROXY=off GOTOOLCHAIN=local GOWORK=off go vet .
 }
 
