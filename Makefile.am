@@ -152,4 +152,5 @@ endif
 -include $(top_srcdir)/tools/test-groups.mk
 -include $(top_srcdir)/tools/test-defaults.mk
 -include $(top_srcdir)/tools/compile.mk
-EXTRA_DIST += tools/compile.mk tools/archive.sh tools/link-test.sh tools/link-library.sh tools/seal-archive.sh
+EXTRA_DIST += tools/compile.mk tools/archive.sh tools/link-test.sh tools/link-library.sh tools/seal-archive.sh \
+    tools/optimize.mk tools/train.sh

@@ -24,6 +24,8 @@ OBJECT_FILES := $(sort $(foreach list,$(filter am_%_OBJECTS,$(.VARIABLES)),$($(l
 DEPENDENCY_FILES := $(wildcard $(OBJECT_FILES:=.dep))
 include $(DEPENDENCY_FILES)
 
+include $(top_srcdir)/tools/optimize.mk
+
 #  Reads and writes do not pass through this code, so COLD_CFLAGS can save time by optimizing it less. It is the
 #  command-line tool, startup, settings, the dashboard, administration, and the cluster's control plane.
 COLD_PREFIXES = src/cmd/ src/node/node src/node/settings src/core/http/ src/core/checkup/ src/actors/http/ \
