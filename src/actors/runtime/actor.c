@@ -545,7 +545,7 @@ s_borrow_turn (actor_t *self, uint64_t timeout_ns)
     uint64_t began = actor_nanoseconds ();
     while (!locked && actor_nanoseconds () - began < S_SPIN_NS)
         locked = pthread_mutex_trylock (&self->turn) == 0;
-    //  A borrower that may only spin must not enter the kernel, where it could close a cycle of waiting threads.
+    //  One that may only spin must not enter the kernel, where it could close a cycle of waiting threads.
     locked = locked || (timeout_ns > S_SPIN_NS && s_wait_for_turn (self, timeout_ns));
     self->borrow_wait_ns += actor_nanoseconds () - began;
     return locked;

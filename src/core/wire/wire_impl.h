@@ -37,8 +37,10 @@ wire_poke_uint (uint8_t *at, uint64_t number)
         *at = (uint8_t) number;
         return at + 1;
     }
+    if (number > 0xffffffff)
+        return wire_poke_big (at, 0xcf, number, 8);
     if (number > 0xffff)
-        return number > 0xffffffff ? wire_poke_big (at, 0xcf, number, 8) : wire_poke_big (at, 0xce, number, 4);
+        return wire_poke_big (at, 0xce, number, 4);
     return number > 0xff ? wire_poke_big (at, 0xcd, number, 2) : wire_poke_big (at, 0xcc, number, 1);
 }
 
