@@ -186,12 +186,11 @@ proofs_turn (proofs_t *self)
 
 //  False: too many checks are waiting, or there is no memory.
 static bool
-s_add (proofs_t *self, const s_check_t *head, bytes_t password, const char *hash, const char *address)
+s_add (proofs_t *self, const s_check_t *head, bytes_t password, const char *hash, password_source_t source)
 {
     s_check_t *check = !self->closing && hash_table_reserve (&self->by_digest)
                            ? mem_alloc (sizeof *check + head->password_size + head->hash_size)
                            : NULL;
-    password_source_t source = s_source (self, address, head->attempt.account);
     uint32_t place = check ? password_queue_add (&self->queue, source, actor_moment ().now)
                            : PASSWORD_QUEUE_NONE;
     if (place == PASSWORD_QUEUE_NONE) {
@@ -217,10 +216,12 @@ proofs_prove (proofs_t *self, void *question, bytes_t password, const char *hash
                        .question = question,
                        .password_size = password.size,
                        .hash_size = strlen (hash) + 1 };
-    if (password_cache_has (cache, &head.attempt))
+    password_source_t source = s_source (self, address, head.attempt.account);
+    if (!password_queue_is_flooded (&self->queue, source, actor_moment ().now)
+        && password_cache_has (cache, &head.attempt))
         return USER_PROOF_GOOD;
     s_check_t *equal = s_find (self, &head.attempt);
-    if (equal ? s_join (self, equal, question) : s_add (self, &head, password, hash, address))
+    if (equal ? s_join (self, equal, question) : s_add (self, &head, password, hash, source))
         return USER_PROOF_LATER;
     s_refused++;
     return USER_PROOF_BUSY;

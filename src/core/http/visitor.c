@@ -3,9 +3,9 @@
 #include "visitor.h"
 
 #include <sodium.h>
+#include <stdio.h>
 
 #include "security/decoy_hash.h"
-#include <stdio.h>
 
 #define S_MAX 1280 // Bytes of a name, a colon and a password
 

@@ -72,6 +72,21 @@ s_survey (const password_queue_t *self, password_source_t source, unsigned rank,
     return found;
 }
 
+bool
+password_queue_is_flooded (const password_queue_t *self, password_source_t source, uint64_t now)
+{
+    const password_flood_t *flood = &self->floods[source.address % PASSWORD_QUEUE_FAILURES];
+    return now < flood->until && (flood->has_other_accounts || flood->account == source.account);
+}
+
+static void
+s_note_flood (password_queue_t *self, password_source_t source, uint64_t now)
+{
+    password_flood_t *flood = &self->floods[source.address % PASSWORD_QUEUE_FAILURES];
+    bool has_others = now < flood->until && (flood->has_other_accounts || flood->account != source.account);
+    *flood = (password_flood_t) { now + PASSWORD_QUEUE_FLOOD_MS, source.account, has_others };
+}
+
 uint32_t
 password_queue_add (password_queue_t *self, password_source_t source, uint64_t now)
 {
@@ -83,8 +98,10 @@ password_queue_add (password_queue_t *self, password_source_t source, uint64_t n
                         && found.plausible < PASSWORD_QUEUE_PLAUSIBLE
                         && found.plausible_of_address < PASSWORD_QUEUE_PLAUSIBLE / 2;
     bool has_room = found.of_rank < PASSWORD_QUEUE_OF_RANK && found.of_address < PASSWORD_QUEUE_OF_ADDRESS;
-    if (found.free == PASSWORD_QUEUE_NONE || !(is_plausible || has_room))
+    if (found.free == PASSWORD_QUEUE_NONE || !(is_plausible || has_room)) {
+        s_note_flood (self, source, now);
         return PASSWORD_QUEUE_NONE;
+    }
     self->places[found.free] = (password_place_t) { source, ++self->last_number, found.round, is_plausible };
     self->end += found.free == self->end;
     return found.free;

@@ -23,6 +23,8 @@
 #define PASSWORD_QUEUE_MEMORY_MS 600000 // For so long
 #define PASSWORD_QUEUE_PASSED 8 // Times that the last rank is passed by the middle one, at most
 
+#define PASSWORD_QUEUE_FLOOD_MS 1000 // See password_queue_is_flooded
+
 //  Who sends a password: hashes that he cannot choose.
 typedef struct {
     uint64_t address, connection;
@@ -41,6 +43,12 @@ typedef struct {
     bool is_plausible;
 } password_place_t;
 
+//  The passwords of an address that found no place. Addresses whose hashes collide share it.
+typedef struct {
+    uint64_t until, account;
+    bool has_other_accounts;
+} password_flood_t;
+
 //  All zero: empty.
 typedef struct {
     password_place_t places[PASSWORD_QUEUE_PLACES];
@@ -52,7 +60,13 @@ typedef struct {
     uint32_t passed;  // Checks of the middle rank since one of the last
     password_failure_t addresses[PASSWORD_QUEUE_FAILURES], connections[PASSWORD_QUEUE_FAILURES];
     password_failure_t accounts[PASSWORD_QUEUE_FAILURES];
+    password_flood_t floods[PASSWORD_QUEUE_FAILURES];
 } password_queue_t;
+
+//  True if a password of this address for this account has just found no place. Its sender must not get
+//  answers from a cache then, because a refusal would tell it at no cost that a guess was wrong.
+bool
+password_queue_is_flooded (const password_queue_t *self, password_source_t source, uint64_t now);
 
 //  Returns the place of a new password. PASSWORD_QUEUE_NONE: too many like it wait.
 uint32_t

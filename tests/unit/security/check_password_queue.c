@@ -161,3 +161,20 @@ TEST (guessing_across_accounts_is_limited_once_it_has_failed)
     ck_assert_uint_eq (waiting, PASSWORD_QUEUE_OF_ADDRESS);
     ck_assert_uint_eq (s_finish_next (true), newcomer);
 }
+
+TEST (a_refused_guess_closes_the_cache_for_its_address_and_account)
+{
+    static password_queue_t queue;
+    const password_source_t guesser = { 1, 1, 1 }, neighbor = { 1, 2, 2 }, elsewhere = { 2, 3, 1 };
+    while (password_queue_add (&queue, guesser, 1) != PASSWORD_QUEUE_NONE)
+        ck_assert (!password_queue_is_flooded (&queue, guesser, 1));
+    ck_assert (password_queue_is_flooded (&queue, guesser, PASSWORD_QUEUE_FLOOD_MS));
+    ck_assert (!password_queue_is_flooded (&queue, guesser, PASSWORD_QUEUE_FLOOD_MS + 1));
+    ck_assert (!password_queue_is_flooded (&queue, neighbor, 1));
+
+    while (password_queue_add (&queue, neighbor, 1) != PASSWORD_QUEUE_NONE)
+        ;
+    ck_assert (password_queue_is_flooded (&queue, guesser, 1)
+               && password_queue_is_flooded (&queue, neighbor, 1));
+    ck_assert (!password_queue_is_flooded (&queue, elsewhere, 1));
+}
