@@ -4,10 +4,10 @@
 #include <zgrid_error.h>
 
 #include "redis/connection/collection_reply.h"
-#include "redis/connection/connection_impl.h"
-#include "redis/connection/gateway_impl.h"
 #include "commands.h"
 
+//  In a large collection, each element costs about as much as a whole command. Without a limit on the
+//  elements in flight, other clients would queue behind a pipeline of hundreds of thousands.
 #define S_MANY_ARGS 16 // From here on, a command also counts toward gateway.pipeline by its size
 
 //  mark: the collection_shape_t.
@@ -20,29 +20,6 @@ s_replied (redis_request_t *request, const reply_t *reply, uint64_t mark)
         request_count_lookup (request, &(reply_t) { .status = reply->version ? ZGRID_OK : ZGRID_NOTFOUND });
     collection_write (request_writer (request), reply->value, (collection_shape_t) mark);
     request_done (request);
-}
-
-//  mark: the command's weight in the upper half, and the shape in the lower.
-static void
-s_replied_to_many (redis_request_t *request, const reply_t *reply, uint64_t mark)
-{
-    request_connection (request)->requests_max += (int32_t) (mark >> 32);
-    s_replied (request, reply, (uint32_t) mark);
-}
-
-//  In a large collection, each element costs about as much as a whole command. Without a limit on the
-//  elements in flight, other clients would queue behind a pipeline of hundreds of thousands.
-static void
-s_send_many (redis_request_t *request, const grid_request_t *record, collection_shape_t shape, uint32_t count)
-{
-    redis_connection_t *connection = request_connection (request);
-    uint32_t most = request_gateway (request)->config.requests_max;
-    uint64_t weight = count < most ? count : most;
-    if (request_in_multi (request) || request_gateway (request)->port.call_collection
-        || connection->requests_max <= 0)
-        request_send (request, record, s_replied, shape);
-    else if (request_send (request, record, s_replied_to_many, weight << 32 | shape))
-        connection->requests_max -= (int32_t) weight;
 }
 
 static void
@@ -63,10 +40,10 @@ s_send (redis_request_t *request, const collection_command_t *command, bytes_t k
         return;
     }
     grid_request_t record = collection_record (request, id, key, args, count, request_words (request));
+    if (count >= S_MANY_ARGS)
+        request_set_weight (request, count);
     if (record.value.kind == VALUE_NIL)
         request_fail (request, REDIS_OOM);
-    else if (count >= S_MANY_ARGS)
-        s_send_many (request, &record, shape, count);
     else
         request_send (request, &record, s_replied, shape);
 }

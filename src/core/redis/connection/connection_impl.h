@@ -77,7 +77,7 @@ struct connection {
     shared_buffer_t *shared_input;         // Keeps the input buffer alive; NULL: no part of it is shared
     redis_request_t *first, *last;         // Commands that are not fully answered
     uint32_t requests;
-    int32_t requests_max; // gateway.pipeline, less the weight of large commands in flight (cmd_collection.c)
+    int32_t requests_max; // gateway.pipeline, less the weight of large commands in flight
     command_order_t order;
     struct wave_queue *waves; // NULL until it is needed
     batching_t batching;

@@ -34,6 +34,7 @@ s_allocate (gateway_t *gateway)
     self->in_multi = self->mute = false;
     self->order = (order_place_t) { 0 };
     self->tracked = 0;
+    self->weight = 0;
     self->timing.is_timed = self->timing.has_failed = false;
     return self;
 }
@@ -242,6 +243,16 @@ request_is_done (const redis_request_t *request)
     return request->state >= REQUEST_ANSWERED;
 }
 
+void
+request_set_weight (redis_request_t *request, uint32_t weight)
+{
+    redis_connection_t *connection = request->connection;
+    if (!connection || request->in_multi || request->weight || connection->requests_max <= 0)
+        return;
+    request->weight = (int32_t) sooner (weight, request->gateway->config.requests_max);
+    connection->requests_max -= request->weight;
+}
+
 bool
 request_in_multi (const redis_request_t *request)
 {
@@ -325,6 +336,7 @@ s_advance (redis_connection_t *connection)
         redis_request_t *request = connection->first;
         connection->first = request->next;
         connection->requests--;
+        connection->requests_max += request->weight;
         if (request->tracked && connection->tracker)
             connection->listener->replied (request);
         request_leave (request);

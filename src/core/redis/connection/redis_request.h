@@ -151,6 +151,10 @@ request_is_done (const redis_request_t *request);
 uint32_t
 request_pending (const redis_request_t *request);
 
+//  Makes the request count for this many more commands toward gateway.pipeline, until it has been answered.
+void
+request_set_weight (redis_request_t *request, uint32_t weight);
+
 //  True for a command within EXEC; its first requests are then executed atomically with the others'.
 bool
 request_in_multi (const redis_request_t *request);

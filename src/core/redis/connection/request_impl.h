@@ -34,6 +34,7 @@ struct request {
     uint32_t count;
     uint32_t pending; // Requests to the grid without a reply
     uint32_t writes;  // Those of them that write
+    int32_t weight;   // See request_set_weight
     redis_request_state_t state;
     bool in_multi;           // A command within EXEC
     bool mute;               // CLIENT REPLY OFF or SKIP: the reply is discarded
