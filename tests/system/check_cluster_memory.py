@@ -76,11 +76,17 @@ def move_by_hand(site):
     check(site.tool("n1", "move", partition, "--unpin")[0] == 0, "the partition cannot be unpinned")
 
 
+def passes_with_warning(site):
+    """The load may have started a move that evens out the bytes, and both commands fail until that ends."""
+    status, text = site.tool("n2", "safe")
+    return "the others lack" in text and status == site.tool("n2", "check")[0] == 0
+
+
 def no_eviction(site):
     start(site)
     load(site, "data", 9500)
     wait("safe warns", lambda: "the others lack" in site.tool("n2", "safe")[1], 10)
-    check(site.tool("n2", "safe")[0] == site.tool("n2", "check")[0] == 0, "the warning has changed the exit status")
+    wait("safe and check pass despite the warning", lambda: passes_with_warning(site), 30)
     check(site.tool("n2", "safe", "--capacity")[0] == 1, "safe --capacity does not fail")
     move_by_hand(site)
     say("moved")

@@ -143,7 +143,8 @@ def pipeline_outruns_the_disk():
     commands = 60
 
     def send(prefix):
-        client.sendall(b"".join(b"*3\r\n$3\r\nSET\r\n$3\r\n%s%02d\r\n$1\r\nv\r\n" % (prefix, number) for number in range(commands)))
+        command = b"*3\r\n$3\r\nSET\r\n$3\r\n%s%02d\r\n$1\r\nv\r\n"
+        client.sendall(b"".join(command % (prefix, number) for number in range(commands)))
 
     def receive():
         check(replies.read(5 * commands) == b"+OK\r\n" * commands, "a SET has failed")
