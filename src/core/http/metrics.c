@@ -329,6 +329,7 @@ static const s_fact_t s_process[] = {
     { "process_guest", "bytes", S_GAUGE, "guest_bytes", "Memory used by unauthenticated clients", 1 },
     { "process_refused_guests", "", S_COUNTER, "guests_refused",
       "Clients rejected because of limits.guest_bytes", 1 },
+    { "process_checked_passwords", "", S_COUNTER, "passwords_checked", "Passwords checked with Argon2id", 1 },
     { "process_wrong_passwords", "", S_COUNTER, "passwords_wrong", "Failed password checks", 1 },
     { "process_refused_passwords", "", S_COUNTER, "passwords_refused",
       "Password checks rejected because the queue was full", 1 },
