@@ -257,7 +257,10 @@ TEST (a_copy_keeps_entries_whose_times_others_reckon_differently)
     copies_part (&s_copies)->epoch++;
     copies_publish (&s_copies, -1);
     s_pass (500);
-    ck_assert_uint_eq (s_copies.journal[1].size, before);
+    bytes_t added = bytes_after (buf_bytes (&s_copies.journal[1]), before);
+    for (journal_record_t record; journal_record_next (&record, &added);) // At most a commit index
+        ck_assert (record.what == JOURNAL_ENTRIES && record.count == 0 && record.body.size == 0);
+    ck_assert_uint_eq (added.size, 0);
     ck_assert_uint_eq (storage_partition_state (s_copies.storage[1], 0).commit,
                        storage_partition_state (s_copies.storage[0], 0).last);
     copies_close (&s_copies);
