@@ -279,6 +279,7 @@ s_intact_member_loads_slowly (sim_t *sim)
 static void
 s_intact_member_starts_slowly (sim_t *sim)
 {
+    step_run_for (sim, 600); // Serves as a seed, because only about every second schedule needs the rule
     uint32_t slow = s_lose_last_write (sim, 0);
     s_load_slowly (sim, slow, 5000);
     process_start (sim, slow);
