@@ -11,7 +11,7 @@
 static void
 s_two_histories (sim_t *sim)
 {
-    step_run_for (sim, 600); // Serves as a seed, because only about every second schedule needs the rule
+    step_run_for (sim, 500); // Serves as a seed: the second run wins the election, but needs the rule
     step_snapshot_all (sim);
     step_stop_all (sim);
     step_start_all_but (sim, STEP_MEMBERS);
