@@ -47,11 +47,11 @@ def tool(*words: str) -> str:
 class Server:
     """A node with three routers, and with all ports for clients."""
 
-    def __init__(self, folder: str, *settings: str) -> None:
-        self.admin = folder + "/admin.key"
+    def __init__(self, directory: str, *settings: str) -> None:
+        self.admin = directory + "/admin.key"
         words = [BUILD + "/zgridd", "--client", f"tcp://{HOST}:0"]
-        for setting in (f"node.keys={folder}/keys", "node.routers=3", f"gateway.endpoint=tcp://{HOST}:*",
-                        f"http.endpoint=tcp://{HOST}:*", f"log.file={folder}/log", *settings):
+        for setting in (f"node.keys={directory}/keys", "node.routers=3", f"gateway.endpoint=tcp://{HOST}:*",
+                        f"http.endpoint=tcp://{HOST}:*", f"log.file={directory}/log", *settings):
             words += ["--set", setting]
         self.process = subprocess.Popen(words, stdout=subprocess.PIPE, text=True)
         assert self.process.stdout
@@ -242,18 +242,18 @@ def check_logins(server: Server, users_file: str) -> None:
 
 def main() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], 20000),) * 2)
-    with tempfile.TemporaryDirectory() as folder:
-        keys = folder + "/keys"
-        tool("keys", "new", keys, "--members", HOST, "--key", folder + "/admin.key")
+    with tempfile.TemporaryDirectory() as directory:
+        keys = directory + "/keys"
+        tool("keys", "new", keys, "--members", HOST, "--key", directory + "/admin.key")
         subprocess.run([BUILD + "/zgrid", "keys", "user", "app", "monitor", "--password", "--dir", keys], input="sesame\n",
                        text=True, stdout=subprocess.DEVNULL, check=True)
         with open(keys + "/users", "a", encoding="utf-8") as file:
             file.writelines(f"user{number} password={cheap_hash(f'password{number}')} monitor\n" for number in range(USERS))
-        with contextlib.closing(Server(folder)) as server:
+        with contextlib.closing(Server(directory)) as server:
             check_logins(server, keys + "/users")
         if not os.path.exists(keys + "/tls.crt"):
             return
-        with contextlib.closing(Server(folder, "limits.guest_bytes=2MiB")) as server:
+        with contextlib.closing(Server(directory, "limits.guest_bytes=2MiB")) as server:
             check_tls_burst(server)
             check_suspension(server)
             check_abandoned(server)

@@ -4,7 +4,7 @@
 //
 //  A machine with many clients may be slower than the server, and would miss its deadlines if it got all the
 //  answers at once. So TLS handshakes start at most a window ahead of the latest one that has finished.
-//  Clients that stop answering cannot hold the window shut, because it moves on by itself after a short time.
+//  Clients that stop answering cannot hold the window shut, because it advances after a short timeout.
 //
 //  The length of the queues is limited by the number of descriptors.
 //  SPDX-License-Identifier: MPL-2.0

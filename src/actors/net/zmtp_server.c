@@ -565,7 +565,7 @@ s_scan (zmtp_server_t *self, conn_t *conn, bool ahead)
     return false;
 }
 
-//  The message has the route and so many other frames.
+//  The message has the route and this many other frames.
 static void
 s_set_count (multipart_t *message, size_t frames)
 {

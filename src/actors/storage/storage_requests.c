@@ -137,7 +137,7 @@ s_find_large_replies (bytes_t body, uint64_t *count)
 }
 
 //  Sends a large body to another member's router in slices, and may take its buffer over. Without an
-//  envelope, the small replies in it may be for other clients, so they go ahead in a message of their own.
+//  envelope, the small replies in it may be for other clients, so they go ahead in a separate message.
 //  Returns false if nothing was sent.
 static bool
 s_reply_in_slices (storage_actor_t *self, const bytes_t *before, size_t before_count, buf_t *body,

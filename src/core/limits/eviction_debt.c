@@ -29,7 +29,7 @@ bool
 eviction_debt_may_grow (storage_t *storage, const portion_t *portion, uint64_t now)
 {
     struct limits *limits = storage->limits;
-    if (now > limits->debt_refused_at + S_WAIT_MS) // Whoever was waiting has given up
+    if (now > limits->debt_refused_at + S_WAIT_MS) // The waiting client has given up
         limits->debt_waiting_since = 0;
     bool has_waited = limits->debt_waiting_since && now >= limits->debt_waiting_since + S_WAIT_MS;
     if (!s_is_high (portion, limits->cannot_wait || has_waited ? storage->config.value_max : 0)) {

@@ -1,7 +1,7 @@
 //  forward_large: decides when a large record is sent (ADR 112). It first waits until the memory for its body
 //  has been touched.
 //
-//  The large records of a gateway also have a window of their own. In the window that all its connections
+//  The large records of a gateway also have a separate window. In the window that all its connections
 //  share, one such record would stop the others. Without any window, large records would compete for the
 //  network and the disk until they all time out. So they are sent in order of arrival, a few megabytes or one
 //  at a time. gateway.memory limits how many can wait.

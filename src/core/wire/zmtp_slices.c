@@ -95,7 +95,7 @@ zmtp_slices_queued (const zmtp_slices_t *self)
     return self->queued;
 }
 
-//  The head travels in a slice of its own, so that the receiver can check the size before it allocates.
+//  The head travels in a separate slice, so that the receiver can check the size before it allocates.
 bool
 zmtp_slices_send (zmtp_slices_t *self, zmtp_conn_t *conn)
 {
