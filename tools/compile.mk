@@ -31,7 +31,7 @@ include $(top_srcdir)/tools/optimize.mk
 COLD_PREFIXES = src/cmd/ src/node/node src/node/settings src/core/http/ src/core/checkup/ src/actors/http/ \
     src/actors/beacon/ $(addprefix src/core/cluster/,about admin agreed_settings bootstrap cluster consensus \
     coordinator event forks health heartbeat map_admin map_change map_settings_text planned_stop quarantine recovery \
-    late_members second_opinion settings_ slow_members standby survey swim voters) \
+    diverged_members late_members second_opinion settings_ slow_members standby survey swim voters) \
     $(addprefix src/core/redis/control/,cmd_acl cmd_config cmd_info cmd_latency cmd_olric_stats cmd_sentinel \
     cmd_slowlog info) $(addprefix src/host/,certificate key_pair keyring resolver secret_file)
 COLD_EXCEPTIONS = src/cmd/bench/% src/node/node_topic.lo

@@ -25,7 +25,7 @@ libzgrid_core_la_SOURCES += \
     src/core/cluster/cluster_tick.c src/core/cluster/consensus.c src/core/cluster/coordinator.c \
     src/core/cluster/coordinator_bytes.c src/core/cluster/coordinator_copies.c src/core/cluster/coordinator_events.c \
     src/core/cluster/coordinator_failover.c src/core/cluster/coordinator_members.c src/core/cluster/coordinator_voters.c \
-    src/core/cluster/jumps.c src/core/cluster/late_members.c \
+    src/core/cluster/diverged_members.c src/core/cluster/jumps.c src/core/cluster/late_members.c \
     src/core/cluster/era.c src/core/cluster/event.c src/core/cluster/forks.c src/core/cluster/health.c \
     src/core/cluster/heartbeat.c src/core/cluster/loads.c src/core/cluster/map_admin.c src/core/cluster/map_change.c \
     src/core/cluster/map_settings_text.c src/core/cluster/member_fit.c src/core/cluster/migration.c \

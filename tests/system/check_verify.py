@@ -74,6 +74,7 @@ def drain_saves_the_intact_replica(site):
     check(reports(site, "diverged"), "the health check does not report the drained member")
     manifests = glob.glob(os.path.join(site.path(intact), "diverged-*", "manifest"))
     check(len(manifests) == 1, "the drain has saved %r" % manifests)
+    site.tool("drain", intact, "--accept-data-loss", code=1)
     backup = os.path.dirname(manifests[0])
     os.rename(backup, backup + "-unconfirmed")  # Such a backup is only a hint, and does not keep its member
     wait("the member has left", lambda: (site.nodes[intact].state(10) or {}).get("state") == "LEFT", 30)

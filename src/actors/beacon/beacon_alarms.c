@@ -9,7 +9,6 @@
 #include <stdio.h>
 
 #include "checkup/stuck_threads.h"
-#include "cluster/feature.h"
 
 #define S_SKEW_MS 1000         // A clock error that is reported…
 #define S_SKEW_STEADY_MS 1500  // …once it has lasted for so long
@@ -369,15 +368,13 @@ s_report_over (beacon_t *self, unsigned at)
     beacon_happened (self, EVENT_ALARM_OVER, UINT32_MAX, self->id, info->name);
 }
 
-//  A member's alarms leave the cluster with it, and its disk may be erased next. So a drain does not end
-//  while the member reports diverged replicas. Returns the milliseconds until the request must be repeated.
+//  A member's alarms leave the cluster with it, and its disk may be erased next. So it stays in the view
+//  while it reports diverged replicas. Returns the milliseconds until the request must be repeated.
 static uint64_t
 s_ask_to_stay (beacon_t *self)
 {
     beacon_alarms_t *alarms = &self->alarms;
-    if (!self->view || self->view->level < FEATURE_CONTENTS_CHECK
-        || !member_is (self->view, self->id, MEMBER_LEAVING)
-        || !alarm_is_on (&alarms->sum.list[FINDING_DIVERGED - ALARM_FIRST], self->now))
+    if (!alarm_is_on (&alarms->sum.list[FINDING_DIVERGED - ALARM_FIRST], self->now))
         return UINT64_MAX;
     if (self->now >= alarms->stay_at) {
         alarms->stay_at = self->now + self->timing.detection / 8 + 1;

@@ -19,7 +19,7 @@
 #define SETTLE 5.0       // Seconds after which the server knows the coordinator's decision
 
 static struct {
-    bool no_wait, cancel, dry_run, pause, resume, unpin;
+    bool no_wait, cancel, dry_run, pause, resume, unpin, accept_data_loss;
     const char *rate;
     uint64_t wait_ms;
 } s_options;
@@ -243,11 +243,19 @@ s_judge_drain (void *arg, json_t *tree, migration_progress_sample_t *sample, cha
     return EXIT_NO;
 }
 
-COMMAND (drain, HELP_ADMIN + 4, 1, 1, "MEMBER [--no-wait | --wait TIME] | drain --cancel MEMBER",
+COMMAND (drain, HELP_ADMIN + 4, 1, 1,
+         "MEMBER [--no-wait | --wait TIME] | drain --cancel MEMBER | drain MEMBER --accept-data-loss",
          "Move all data off a member and remove it from the cluster", .examples = "drain n3 --wait 10m",
          OPTIONS (WAIT (s_options.wait_ms), S_NO_WAIT,
-                  FLAG ("cancel", s_options.cancel, "Cancel the drain and keep the member")))
+                  FLAG ("cancel", s_options.cancel, "Cancel the drain and keep the member"),
+                  FLAG ("accept-data-loss", s_options.accept_data_loss,
+                        "Give up the diverged replicas of an unreachable member", .excludes = "cancel")))
 {
+    if (s_options.accept_data_loss && (s_options.no_wait || s_options.wait_ms))
+        return tool_complain (tool, "--accept-data-loss cannot be used with --wait or --no-wait");
+    if (s_options.accept_data_loss)
+        return cluster_carry_out (tool, (const char *[]) { "drain", tool->operands[0], "accept-data-loss" },
+                                  3);
     if (s_options.cancel && (s_options.no_wait || s_options.wait_ms))
         return tool_complain (tool, "--cancel cannot be used with --wait or --no-wait");
     zgrid_entry_t entry;

@@ -317,6 +317,22 @@ s_take_back (draft_t *draft, order_t *request, bytes_t word)
     }
 }
 
+//  Lets the cluster forget an unreachable member although its data directory has diverged replicas.
+static void
+s_abandon (draft_t *draft, order_t *request, bytes_t word)
+{
+    member_t *member = s_member (draft->view, request, word);
+    if (!member)
+        return;
+    if (member->status != MEMBER_SUSPECT || member->quarantined)
+        s_refuse (request, ZGRID_MISMATCH,
+                  "that member is running; move any diverged-* backups out of its data directory instead");
+    else {
+        draft->changed |= member->diverged;
+        member->diverged = false;
+    }
+}
+
 //  The partition of a request; NULL: the request has been answered.
 static part_t *
 s_part (draft_t *draft, order_t *request, bytes_t word)
@@ -575,6 +591,8 @@ s_words (draft_t *draft, order_t *request)
         s_drain (draft, request, words[1]);
     else if (count == 3 && bytes_is (words[0], "drain") && bytes_is (words[2], "cancel"))
         s_take_back (draft, request, words[1]);
+    else if (count == 3 && bytes_is (words[0], "drain") && bytes_is (words[2], "accept-data-loss"))
+        s_abandon (draft, request, words[1]);
     else if (count == 3 && bytes_is (words[0], "handover"))
         s_hand_over (draft, request, words);
     else if (count == 3 && bytes_is (words[0], "learner"))

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "agreed_settings.h"
 #include "cluster_impl.h"
+#include "diverged_members.h"
 #include "planned_stop.h"
 #include "recovery.h"
 
@@ -70,7 +71,7 @@ static cluster_handler_fn *const s_handlers[PEER_LIMIT] = {
     [PEER_SEAL] = coordinator_on_request,
     [PEER_JUMP] = coordinator_on_request,
     [PEER_LINGER] = coordinator_on_request,
-    [PEER_STAY] = coordinator_on_request,
+    [PEER_STAY] = diverged_members_on_message,
     [PEER_EXTEND] = coordinator_on_request,
     [PEER_CLAIM] = coordinator_on_request,
     [PEER_LOADING] = recovery_on_loading,
@@ -142,6 +143,10 @@ cluster_submit (cluster_t *self, peer_type_t what, const request_msg_t *request,
         unsigned cause;
         wait_summary_t summary = wait_summary_unpack (request->epoch, &cause);
         slow_members_report (self, request->node, (link_kind_t) cause, summary);
+        return;
+    }
+    if (what == PEER_STAY) {
+        diverged_members_note (self);
         return;
     }
     peer_message_t message = { what, .request = *request };

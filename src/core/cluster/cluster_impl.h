@@ -138,6 +138,8 @@ typedef struct {
     uint64_t whole_version;               // It has requested this version in full
 } peer_voter_t;
 
+typedef enum { MARK_UNCHANGED, MARK_SET, MARK_CLEAR } mark_request_t;
+
 //  What only the coordinator tracks about a member.
 typedef struct {
     uint64_t suspect_at;            // When it saw the status SUSPECT committed; 0 for any other status
@@ -148,7 +150,7 @@ typedef struct {
     uint64_t repeated_start; // The last start number that it listed in the same block as the one before
     uint64_t listed_at;             // When it listed a new start of the member, or 0
     uint64_t linger_until; // A leaving member without replicas stays in the view until then; 0: not set yet
-    uint64_t stay_until;   // It stays until then even if it is silent, because it has diverged replicas
+    mark_request_t mark_request; // Its latest STAY, until a proposal has used it
     uint64_t deaf_hold, held_until; // How long a flapping member stays SUSPECT, and until when
     bool stops;                     // The member itself has asked to leave
     uint32_t offered;               // One bit for each operator's request that it has answered with OFFER
@@ -427,6 +429,9 @@ struct cluster {
     bool leaving; // This process is shutting down
     bool stopping; // Likewise, but it will return with its data directory
     catch_up_t catch_up;
+    struct {
+        uint64_t until, ask_at; // Until when this member counts as diverged, and when STAY may be repeated
+    } diverged;
     bool drained; // An operator drained it, and has not cancelled that
 
     peer_t *peers;

@@ -3,6 +3,7 @@
 #include "base/timer_heap.h"
 #include "agreed_settings.h"
 #include "cluster_impl.h"
+#include "diverged_members.h"
 #include "member_fit.h"
 #include "planned_stop.h"
 #include "recovery.h"
@@ -92,6 +93,7 @@ cluster_tick (cluster_t *self, uint64_t now)
         agreed_settings_tick (self);
         member_fit_tick (self);
         admin_tick (self);
+        diverged_members_tick (self);
         planned_stop_announce (self);
         planned_stop_watch_catch_up (self);
     }

@@ -49,8 +49,10 @@ s_on_elected (cluster_t *self)
     memset (coord->pleas, 0, sizeof coord->pleas);
     memset (coord->lost, 0, self->config.partitions);
     memset (coord->former, 0, self->config.partitions * sizeof *coord->former);
-    for (uint32_t index = 0; index < self->peers_count; index++)
+    for (uint32_t index = 0; index < self->peers_count; index++) {
         self->peers[index].coord.suspect_at = self->peers[index].coord.linger_until = 0;
+        self->peers[index].coord.mark_request = MARK_UNCHANGED;
+    }
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -155,12 +157,6 @@ coordinator_accept (cluster_t *self, const coordinator_request_t *ask)
         peer_t *peer = peer_find (self, ask->from);
         if (peer)
             peer->coord.linger_until = 0; // The wait starts again
-        return;
-    }
-    if (ask->what == PEER_STAY) {
-        peer_t *peer = peer_find (self, ask->from);
-        if (peer) // If the member fails, it is SUSPECT before this time has passed
-            peer->coord.stay_until = self->now + 3 * self->config.timing.detection;
         return;
     }
     if (ask->what == PEER_OFFER)

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "cluster_impl.h"
+#include "diverged_members.h"
 #include "feature.h"
 #include "late_members.h"
 #include "recovery.h"
@@ -69,7 +70,9 @@ s_list (draft_t *draft, member_t *member, const member_t *now)
         peer->liveness.heard = false;
         peer->liveness.gone_at = 0;
     }
+    uint8_t diverged = member->diverged;
     *member = *now;
+    member->diverged = diverged;
     member->status = MEMBER_UP;
     member->generation = member_starts (now) << MEMBER_STARTS_SHIFT | back;
     draft->changed = true;
@@ -228,7 +231,7 @@ s_remove_drained (draft_t *draft)
             continue;
         if (!is_leaving || member->id == draft->cluster->id || s_used (draft->view, member->id))
             peer->coord.linger_until = 0;
-        else if (!s_lingers (draft, member, peer) && draft->cluster->now >= peer->coord.stay_until) {
+        else if (!s_lingers (draft, member, peer) && !member->diverged) {
             view_remove_member (draft->view, member->id);
             draft->changed = true;
         }
@@ -242,7 +245,8 @@ s_forgettable (const draft_t *draft, const member_t *member)
 {
     const cluster_t *self = draft->cluster;
     const peer_t *peer = peer_find (self, member->id);
-    if (member->id == self->id || !peer || member->status != MEMBER_SUSPECT)
+    if (member->id == self->id || !peer || member->status != MEMBER_SUSPECT
+        || member_has_diverged_disk (member))
         return false;
     //  A quarantined member stays for as long as it lives, so that it can return when its links are repaired.
     if (member->quarantined && !s_replaced (draft->view, member))
@@ -266,6 +270,7 @@ coordinator_members (draft_t *draft)
         s_list (draft, own, &self->config.self);
     else if (own && own->status == MEMBER_SUSPECT)
         s_come_back (draft, own);
+    diverged_members_decide (draft);
     s_remove_drained (draft);
     for (uint32_t index = 0; index < draft->view->members_count; index++)
         if (draft->view->members[index].id != self->id)

@@ -138,6 +138,13 @@ s_find_members (const view_t *view, const s_reporter_t *reporter)
         } else
             finding.kind = view_is_voter (view, member->id) ? FINDING_SILENT_VOTER : FINDING_SILENT;
         reporter->report (reporter->arg, &finding);
+        if (member->status == MEMBER_SUSPECT && !member->quarantined && member_has_diverged_disk (member)) {
+            char id[S_ID_SIZE]; // A replacement may have taken its name
+            snprintf (id, sizeof id, "%016" PRIx64, member->id);
+            reporter->report (
+                reporter->arg,
+                &(finding_t) { .kind = FINDING_SILENT_DIVERGED, .node = member->id, .map = id });
+        }
     }
 }
 

@@ -93,6 +93,7 @@ typedef struct {
     uint8_t fit;         // member_fit_t
     uint8_t syncs;       // It has a data directory, and storage.sync is always
     uint8_t stopping;    // It is handing over its work, and will return with its data (planned_stop.h)
+    uint8_t diverged;    // It may have the only copy of committed writes (diverged_members.h)
     bool unleased;       // Only in an observed view (health.h): it reports that it has no lease
     bool heard;          // Only in an observed view: its heartbeats arrive, even if it is SUSPECT
 } member_t;
@@ -130,6 +131,13 @@ static inline bool
 member_takes_replicas (const member_t *self)
 {
     return self->status == MEMBER_UP && !self->witness && !self->stopping && !member_is_too_small (self);
+}
+
+//  True if the member must not be forgotten until an operator gives up the writes in its data directory.
+static inline bool
+member_has_diverged_disk (const member_t *self)
+{
+    return self->diverged && member_starts (self) != 0;
 }
 
 //  The lower half, for people.

@@ -157,24 +157,6 @@ TEST_LOOP (a_drained_member_stays_while_it_asks_to, 0, 2)
     grid_until (&s_grid, 1000, s_gone);
 }
 
-TEST_LOOP (a_drained_member_with_diverged_replicas_stays_even_if_it_fails, 0, 2)
-{
-    s_victim = (grid_begin (&s_grid, 4) + 1) % 4;
-    ck_assert_uint_eq (s_ask (0, "drain n%u", s_victim, NULL), ZGRID_OK);
-    grid_until (&s_grid, 20000, s_may_be_stopped);
-    for (unsigned step = 0; step < 50; step++) {
-        cluster_request (s_grid.nodes[s_victim].cluster, PEER_STAY, 0, 0, 0, s_grid.now);
-        grid_run (&s_grid, 100);
-    }
-    ck_assert_int_eq (s_status (s_victim), MEMBER_LEAVING);
-    if (_i) {
-        grid_kill (&s_grid, s_victim);
-        grid_run (&s_grid, 8000);
-        ck_assert_int_eq (s_status (s_victim), MEMBER_SUSPECT);
-    } else
-        grid_until (&s_grid, 8000, s_gone);
-}
-
 //  A drained coordinator cannot remove itself, and its successor is elected only after it has gone silent.
 TEST_LOOP (a_drained_coordinator_that_is_stopped_immediately_is_removed, 0, 4)
 {

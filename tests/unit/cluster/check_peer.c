@@ -115,7 +115,7 @@ static const sample_t s_samples[] = {
     SAMPLE (SEAL, "\x94\x56\1\2\3", ROW, .node = 3),
     SAMPLE (JUMP, "\x94\x57\1\2\3", ROW, .node = 3),
     SAMPLE (LINGER, "\x94\x58\1\2\3", ROW, .node = 3),
-    SAMPLE (STAY, "\x94\x59\1\2\3", ROW, .node = 3),
+    SAMPLE (STAY, "\x93\x59\2\1", .starts = 2, .is_diverged = 1),
     SAMPLE (LOADING, "\x91\x4b", .has_more = false),
     SAMPLE (RELOADING, "\x91\x4a", .has_more = false),
     SAMPLE (PROBE, "\x94\x32\1\2\xc4\1x", .actor = 1, .sent_at = 2, .padding = RAW ("x")),
