@@ -211,6 +211,7 @@ CORE_TESTS += tests/unit/replication/check_verifier
 CORE_TESTS += tests/unit/router/check_fan_in
 CORE_TESTS += tests/unit/router/check_member_request
 CORE_TESTS += tests/unit/router/check_forward
+CORE_TESTS += tests/unit/router/check_forward_batch
 CORE_TESTS += tests/unit/router/check_forward_connection
 CORE_TESTS += tests/unit/router/check_forward_large
 CORE_TESTS += tests/unit/router/check_forward_locks

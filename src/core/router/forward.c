@@ -31,6 +31,8 @@ forward_new (const forward_config_t *config, const forward_port_t *port)
     self->port = *port;
     TAILQ_INIT (&self->due);
     TAILQ_INIT (&self->replying);
+    TAILQ_INIT (&self->batches.unsent);
+    TAILQ_INIT (&self->batches.spare);
     TAILQ_INIT (&self->watchers.idle);
     TAILQ_INIT (&self->monitor.by_turn);
     TAILQ_INIT (&self->monitor.by_release);
@@ -60,6 +62,7 @@ forward_destroy (forward_t **self_p)
         return;
     self->port.reply = NULL;
     forward_watch_clear (self);
+    batches_clear (self);
     while (self->wakes.count)
         record_fail (self, record_at (self, 0), ZGRID_UNAVAILABLE, NULL, 0);
     while (!TAILQ_EMPTY (&self->answered_steps)) {
@@ -112,7 +115,7 @@ forward_abandon_waits (forward_t *self, forward_connected_fn *is_connected, void
 bool
 forward_has_due (const forward_t *self)
 {
-    return !TAILQ_EMPTY (&self->due);
+    return !TAILQ_EMPTY (&self->due) || !TAILQ_EMPTY (&self->batches.unsent);
 }
 
 bool
@@ -174,12 +177,9 @@ void
 forward_note_silence (forward_t *self, const forward_record_t *record, bool silent, uint64_t now)
 {
     uint32_t target;
-    if ((!silent && self->silences == 0)
-        || !forward_find_target (self, record->sent_to, record->sent_actor, &target))
-        return;
-    bool was = self->targets[target].silent_until != 0;
-    self->targets[target].silent_until = silent ? now + SILENT_MS : 0;
-    self->silences += (uint32_t) silent - was;
+    if ((silent || self->silences)
+        && forward_find_target (self, record->sent_to, record->sent_actor, &target))
+        target_note_silence (self, &self->targets[target], silent, now);
 }
 
 //  A SUSPECT has no lease, so it serves no requests: another copy takes over, if there is one.
@@ -223,8 +223,8 @@ s_make_targets (forward_t *self, const view_t *view)
             count++;
         }
     for (uint32_t at = 0; first && at < view->partitions; at++) {
-        TAILQ_INIT (&owned[at].own[false].records);
-        TAILQ_INIT (&owned[at].own[true].records);
+        TAILQ_INIT (&owned[at].own[false].writes);
+        TAILQ_INIT (&owned[at].own[true].writes);
     }
     mem_free (self->targets);
     self->targets = targets;
@@ -264,6 +264,8 @@ forward_set_view (forward_t *self, view_t **view_p)
     *view_p = NULL;
     bool newer = !self->view
                  || (view->version > self->view->version && view->partitions == self->view->partitions);
+    if (newer)
+        batches_split_all (self);
     if (!newer || !s_make_targets (self, view)) {
         view_destroy (&view);
         return;
@@ -371,6 +373,8 @@ forward_record (forward_t *self, group_t *group, const request_t *request, const
         s_try_again (group, request->id, "this node has not joined a cluster yet");
         return;
     }
+    if (batches_add (self, group, request, options, now))
+        return;
     const char *fault = s_fault (self, group, request, options);
     if (fault) {
         group_reply_error (group, request->id, ZGRID_MALFORMED, fault);

@@ -283,13 +283,6 @@ s_expired_session (forward_t *self, forward_record_t *record, uint64_t now)
 //  ------------------------------------------------------------------------------------------------
 //  Replies
 
-static bool
-s_is_refusal (unsigned status)
-{
-    return status == ZGRID_MOVED || status == ZGRID_TRYAGAIN || status == ZGRID_BUSY
-           || status == ZGRID_UNAVAILABLE;
-}
-
 //  The record may be waiting for a write that only its client can send again. A retry here would hold that
 //  write up.
 static bool
@@ -304,7 +297,7 @@ s_answer (forward_t *self, forward_record_t *record, const reply_t *reply, bytes
 {
     unsigned status = reply->status;
     forward_note_silence (self, record, false, now);
-    bool refused = s_is_refusal (status) || status == ZGRID_TIMEOUT || status == ZGRID_SESSION_EXPIRED;
+    bool refused = status_is_refusal (status) || status == ZGRID_TIMEOUT || status == ZGRID_SESSION_EXPIRED;
     if (refused && record->unknown && record->last_attempt != ATTEMPT_REFUSED) {
         record->unknown--;
         record->last_attempt = ATTEMPT_REFUSED;
@@ -313,7 +306,7 @@ s_answer (forward_t *self, forward_record_t *record, const reply_t *reply, bytes
         record->refused_since = 0;
     if (!record->policy.is_retried || s_client_must_retry (record, status))
         s_finish (self, record, reply, raw, now);
-    else if (s_is_refusal (status) && !(record->path == PATH_LOCAL && status == ZGRID_MOVED))
+    else if (status_is_refusal (status) && !(record->path == PATH_LOCAL && status == ZGRID_MOVED))
         s_refused (self, record, reply, now);
     else if (status == ZGRID_TIMEOUT)
         s_expire (self, record, now);
@@ -352,9 +345,12 @@ forward_receive (forward_t *self, uint64_t mark, bytes_t body, uint64_t now)
             const uint8_t *start = reader.at;
             if ((step = wire_next_reply (&reader, &reply)) != WIRE_RECORD)
                 break;
+            bytes_t raw = bytes_of (start, (size_t) (reader.at - start));
+            if (mark == 0 && self->batches.sent_count && batches_answer (self, &reply, raw, now))
+                continue;
             forward_record_t *record = s_find (self, mark, reply.id);
             if (record)
-                s_answer (self, record, &reply, bytes_of (start, (size_t) (reader.at - start)), now);
+                s_answer (self, record, &reply, raw, now);
             else
                 self->stats.late++;
         }

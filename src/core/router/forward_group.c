@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "forward_impl.h"
 #include "base/mem.h"
+#include "wire/wire_impl.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Clients
@@ -244,10 +245,13 @@ group_reply_raw (forward_t *self, group_t *group, uint64_t id, bytes_t record, b
         wire_reply_error (out, id, ZGRID_MAYBE, "invalid reply");
     else if (full && spare)
         wire_reply_error (out, id, ZGRID_BUSY, "the replies exceed limits.window_bytes");
-    else {
-        wire_add_array (out, count);
-        wire_add_uint (out, id);
-        buf_add (out, rest.data, rest.size);
+    else if (buf_reserve (out, 2 * WIRE_HEAD_MAX + rest.size)) {
+        uint8_t *at = out->data + out->size;
+        if (count > 15)
+            at = wire_poke_big (at, 0xdd, count, 4);
+        else
+            *at++ = (uint8_t) (0x90 | count);
+        out->size = (size_t) (wire_poke_body (wire_poke_uint (at, id), rest) - out->data);
     }
     group->said++;
 }

@@ -23,6 +23,13 @@ table_hash (uint64_t one, uint64_t other)
 
 typedef struct forward_record forward_record_t;
 typedef TAILQ_HEAD (forward_records, forward_record) forward_records_t;
+typedef struct forward_batch forward_batch_t;
+
+//  An unanswered write under one of the router's own sessions.
+typedef struct session_write {
+    TAILQ_ENTRY (session_write) place;
+    uint64_t id;
+} session_write_t;
 
 //  ------------------------------------------------------------------------------------------------
 //  Clients
@@ -94,6 +101,27 @@ typedef struct {
 } partition_queue_t;
 
 #define ORDER_ACTIVE_MAX 64
+
+//  Identifies the requests of one connection for one partition, whether they are in a queue or in batches.
+typedef struct {
+    forward_client_t *client;
+    uint32_t connection, partition;
+    uint64_t hash;
+} lane_t;
+
+static inline uint32_t
+lane_connection (const forward_client_t *client, uint64_t client_id)
+{
+    return client->route_size ? 0 : (uint32_t) (client_id >> 32);
+}
+
+static inline lane_t
+lane_of (forward_client_t *client, uint64_t client_id, uint32_t partition)
+{
+    uint32_t connection = lane_connection (client, client_id);
+    return (lane_t) { client, connection, partition,
+                      table_hash ((uintptr_t) client, (uint64_t) connection << 32 | (partition + 1)) };
+}
 
 //  ------------------------------------------------------------------------------------------------
 //  Records
@@ -167,7 +195,7 @@ typedef void (record_done_fn) (forward_t *self, void *owner, unsigned status, by
 struct forward_record {
     hash_link_t link; // By mark and wire id
     TAILQ_ENTRY (forward_record) in_order, in_due;
-    TAILQ_ENTRY (forward_record) in_own; // Writes under the partition's own session, by wire id
+    session_write_t in_own; // While it is a write under the partition's own session
     partition_queue_t *order;
     group_t *group;       // NULL for a POLL of this router,
     record_done_fn *done; // which has these two instead
@@ -246,6 +274,7 @@ typedef struct target {
     uint32_t actor;
     uint64_t silent_until; // Until then it is avoided, because it did not reply
     bool has_detour;       // Its last records went through another member
+    forward_batch_t *batch; // The one that takes further requests, or NULL
     forward_records_t due; // During s_flush
     struct target *next;   // The next one with due records
 } target_t;
@@ -258,7 +287,7 @@ typedef struct {
     bool has_session;
     uint32_t era; // Of the session
     uint8_t session[SESSION_SIZE];
-    forward_records_t records; // Without a reply
+    TAILQ_HEAD (, session_write) writes; // Those without a reply, by ID
 } router_session_t;
 
 typedef struct {
@@ -266,6 +295,16 @@ typedef struct {
     //  Blocking records use the second session, because they would hold back the ack of the others.
     router_session_t own[2];
 } owned_t;
+
+//  The state of forward_batch.c.
+typedef struct {
+    hash_table_t lanes; // All items
+    TAILQ_HEAD (, forward_batch) unsent, spare;
+    forward_batch_t **sent; // By their IDs, and therefore by age
+    forward_batch_t *last_answered;
+    uint32_t count, sent_count, spare_count;
+    uint64_t last_serial;
+} forward_batches_t;
 
 //  The state of forward_watch.c and watch_feed.c.
 typedef struct watcher watcher_t;
@@ -311,6 +350,7 @@ struct forward {
     uint64_t steps_mark;  // Shared by the steps under clients' sessions in this flush; 0: none so far
     uint64_t last_number; // Last number of a group, mark or own id
     uint32_t count, waiting, large_count;
+    forward_batches_t batches;
     watchers_t watchers;
     watch_monitor_t monitor;
     buf_t body, step;
@@ -330,6 +370,90 @@ struct forward {
 #define SKIP_MOST_MS 200
 #define MARGIN_MOST_MS 100
 #define WAIT_SLACK_MS 5000 // How much longer than the lock's wait its reply is expected
+
+//  True if the router's limits allow one more record with this much data.
+static inline bool
+forward_has_room (const forward_t *self, uint64_t size)
+{
+    return self->count < self->config.records_max
+           && (self->stats.bytes == 0
+               || self->stats.bytes + sizeof (forward_record_t) + size <= self->config.bytes_max);
+}
+
+//  The same for a window of its client.
+static inline bool
+window_has_room (const forward_t *self, const forward_client_t *client, client_window_t window, uint64_t size)
+{
+    return client->records[window] < self->config.window_records
+           && (client->bytes[window] == 0 || client->bytes[window] + size <= self->config.window_bytes);
+}
+
+static inline bool
+status_is_refusal (unsigned status)
+{
+    return status == ZGRID_MOVED || status == ZGRID_TRYAGAIN || status == ZGRID_BUSY
+           || status == ZGRID_UNAVAILABLE;
+}
+
+//  True if a reply with this status goes to the client as it is.
+static inline bool
+status_is_final (unsigned status)
+{
+    return !status_is_refusal (status) && status != ZGRID_TIMEOUT && status != ZGRID_MAYBE
+           && status != ZGRID_SESSION_EXPIRED && status != ZGRID_STALE_REQUEST;
+}
+
+//  Records whether a storage actor has replied, so that others can be preferred.
+static inline void
+target_note_silence (forward_t *self, target_t *target, bool silent, uint64_t now)
+{
+    self->silences += (uint32_t) silent - (target->silent_until != 0);
+    target->silent_until = silent ? now + SILENT_MS : 0;
+}
+
+//  forward_batch.c: adds a request to the batch of its storage actor. Returns false if it must become a
+//  record instead.
+bool
+batches_add (forward_t *self, group_t *group, const request_t *request, const options_t *options, uint64_t now);
+//  Sends the new batches. Those that cannot be sent become due records.
+void
+batches_send (forward_t *self, uint64_t now);
+//  Returns true if the reply has ended an item. Otherwise it belongs to a record, which may be a new one.
+bool
+batches_answer (forward_t *self, const reply_t *reply, bytes_t raw, uint64_t now);
+//  Splits the batches that are late. Returns the milliseconds until the next one is, or UINT64_MAX.
+uint64_t
+batches_wake (forward_t *self, uint64_t now);
+//  Turns the items of a lane into records. Returns false if some remain for lack of memory.
+bool
+batches_split_lane (forward_t *self, const lane_t *lane);
+void
+batches_split_all (forward_t *self);
+void
+batches_clear (forward_t *self);
+
+//  forward_send.c: creates or renews one of the router's own sessions if necessary. False: not possible.
+bool
+session_prepare (forward_t *self, router_session_t *own);
+//  Gives a record the ID under which it is sent and answered.
+void
+record_set_id (forward_t *self, forward_record_t *record, uint64_t id);
+//  Notes that a record was sent in the message with that body_number.
+void
+record_note_sent (forward_t *self, forward_record_t *record, const target_t *target, uint32_t message,
+                  uint64_t now);
+//  Starts self->body. is_mixed: its requests may come from several clients.
+void
+body_begin (forward_t *self, const target_t *target, bool is_mixed);
+//  Sends or executes self->body, through the member `detour` unless that is 0. False: nothing was sent.
+bool
+body_send (forward_t *self, const target_t *target, node_id_t detour, uint64_t mark, bool is_slow);
+//  Identifies the last message that was sent. It is never 0.
+static inline uint32_t
+body_number (const forward_t *self)
+{
+    return (uint32_t) self->stats.bodies | 1U << 31;
+}
 
 //  forward_group.c: checks whether the group has replies to send; frees it if it is complete.
 void
@@ -352,6 +476,10 @@ record_copy (forward_t *self, const forward_record_t *model, size_t data_size);
 //  Frees a record that is not in the table. Accepts NULL.
 void
 record_free (forward_t *self, forward_record_t *record);
+//  Finds the elements between the ID and the options, and returns their number. Without `with_value`, the
+//  value is left out.
+uint8_t
+record_find_elements (const request_t *request, bool with_value, bytes_t *elements);
 //  Creates a record, not yet in the table. NULL without memory.
 forward_record_t *
 record_new (forward_t *self, group_t *group, const request_t *request, const options_t *options,
@@ -380,9 +508,22 @@ record_set_session (const group_t *group, const options_t *options, forward_reco
 //  Adds it to the table, after others of its queue. False: no room.
 bool
 record_place (forward_t *self, forward_record_t *record);
+//  Adds a record that replaces an item of a batch, so it neither needs room nor waits. The caller makes it due
+//  or sent. Returns false if out of memory.
+bool
+record_adopt (forward_t *self, forward_record_t *record);
 //  Removes an answered record, and its group if that is complete.
 void
 record_end (forward_t *self, forward_record_t *record, uint64_t now);
+//  True if a request must be reported as slow. The gateway reports its own commands.
+static inline bool
+forward_is_slow (const forward_t *self, const forward_client_t *client, uint64_t arrived, uint64_t now)
+{
+    return self->config.slow && now >= arrived + self->config.slow && client->route_size;
+}
+void
+forward_report_slow (const forward_t *self, const forward_client_t *client, unsigned op, bytes_t elements,
+                     unsigned status, uint64_t took);
 //  Reports a record that is about to end if it was slow.
 void
 record_check_slow (const forward_t *self, const forward_record_t *record, unsigned status, uint64_t now);
@@ -488,7 +629,7 @@ forward_watch_check (forward_t *self, permission_fn *may, void *arg, uint64_t no
 void
 forward_watch_clear (forward_t *self);
 
-//  forward.c: records whether a storage actor has replied, so that others can be preferred.
+//  forward.c: calls target_note_silence for the storage actor to which a record was sent.
 void
 forward_note_silence (forward_t *self, const forward_record_t *record, bool silent, uint64_t now);
 //  Finds the target of a storage actor. False: there is none.

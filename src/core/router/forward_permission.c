@@ -37,6 +37,7 @@ forward_check_permissions (forward_t *self, permission_fn *may, void *arg, uint6
 {
     denial_t denial;
     forward_watch_check (self, may, arg, now);
+    batches_split_all (self);
     //  Ending a record moves others in the heap, so a pass can miss some.
     for (bool has_ended = true; has_ended;) {
         has_ended = false;

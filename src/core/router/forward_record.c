@@ -75,10 +75,8 @@ s_copy_pairs (bytes_t options, const forward_record_t *record, buf_t *out)
     return kept;
 }
 
-//  Finds the elements between the ID and the options, and returns their number. Without `with_value`, the
-//  value is left out.
-static uint8_t
-s_find_elements (const request_t *request, bool with_value, bytes_t *elements)
+uint8_t
+record_find_elements (const request_t *request, bool with_value, bytes_t *elements)
 {
     mp_reader_t reader = mp_of (request->raw);
     uint32_t count = 1;
@@ -203,7 +201,7 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
     bytes_t elements;
     buf_t *rest = &self->body; // It is empty between messages
     buf_reset (rest);
-    made.elements = s_find_elements (request, !attached, &elements);
+    made.elements = record_find_elements (request, !attached, &elements);
     made.elements_size = elements.size;
     if (attached)
         made.elements_size += S_BYTES_HEAD + attachments[request->value.integer].size;
@@ -292,16 +290,15 @@ s_size (const forward_record_t *record)
 //  ------------------------------------------------------------------------------------------------
 //  Queues
 
-//  Finds or creates the queue of a record for a partition. NULL without memory.
+//  Finds or creates the queue of a lane. NULL without memory.
 static partition_queue_t *
-s_order (forward_t *self, const forward_record_t *record, uint32_t partition)
+s_queue (forward_t *self, const lane_t *lane)
 {
-    forward_client_t *client = record->group->client;
-    uint32_t connection = client->route_size ? 0 : (uint32_t) (record->client_id >> 32);
-    uint64_t hash = table_hash ((uintptr_t) client, (uint64_t) connection << 32 | (partition + 1));
-    for (hash_link_t *link = hash_table_find (&self->orders, hash); link; link = hash_table_next (link)) {
+    for (hash_link_t *link = hash_table_find (&self->orders, lane->hash); link;
+         link = hash_table_next (link)) {
         partition_queue_t *order = (partition_queue_t *) link;
-        if (order->client == client && order->connection == connection && order->partition == partition)
+        if (order->client == lane->client && order->connection == lane->connection
+            && order->partition == lane->partition)
             return order;
     }
     partition_queue_t *order = hash_table_reserve (&self->orders)
@@ -309,13 +306,22 @@ s_order (forward_t *self, const forward_record_t *record, uint32_t partition)
                                    : NULL;
     if (!order)
         return NULL;
-    order->link.hash = hash;
+    order->link.hash = lane->hash;
     TAILQ_INIT (&order->records);
-    order->client = client;
-    order->connection = connection;
-    order->partition = partition;
+    order->client = lane->client;
+    order->connection = lane->connection;
+    order->partition = lane->partition;
     hash_table_add (&self->orders, &order->link);
     return order;
+}
+
+//  Returns the queue in which a record waits for a partition, with all earlier requests of its lane in it.
+static partition_queue_t *
+s_order (forward_t *self, const forward_record_t *record, uint32_t partition)
+{
+    lane_t lane = lane_of (record->group->client, record->client_id, partition);
+    bool is_complete = !self->batches.count || LEFT_OUT (batch_split) || batches_split_lane (self, &lane);
+    return is_complete ? s_queue (self, &lane) : NULL;
 }
 
 //  True if two records must keep their order: they concern the same key, and one of them writes.
@@ -478,7 +484,6 @@ record_aim (forward_t *self, forward_record_t *record, uint32_t partition)
 static bool
 s_has_room (const forward_t *self, const forward_record_t *record)
 {
-    uint64_t weight = s_weight (record);
     if (!record->group)
         return self->watchers.polls < POLLS_MAX;
     if (record->kind == RECORD_PASS_THROUGH || record->group->step) // See forward_is_full and forward_step
@@ -486,8 +491,7 @@ s_has_room (const forward_t *self, const forward_record_t *record)
     if (record->is_pipelined
         && !record->sum) // The gateway has its own window, and a retry would be overtaken
         return true;
-    if (self->count >= self->config.records_max
-        || (self->stats.bytes && self->stats.bytes + weight > self->config.bytes_max))
+    if (!forward_has_room (self, s_size (record)))
         return false;
     if (record->sum)
         return true;
@@ -495,9 +499,7 @@ s_has_room (const forward_t *self, const forward_record_t *record)
     if (record->policy.blocks) // A gateway waits for thousands of clients, but must leave room for others
         return client->waiting
                < (client->route_size ? self->config.window_records : self->config.records_max / 4 * 3);
-    uint64_t bytes = client->bytes[record->policy.window];
-    return client->records[record->policy.window] < self->config.window_records
-           && (bytes == 0 || bytes + s_size (record) <= self->config.window_bytes);
+    return window_has_room (self, client, record->policy.window, s_size (record));
 }
 
 //  Records in flight count in their client's window, except those that wait for a lock, which would fill it
@@ -526,11 +528,32 @@ s_count (forward_t *self, forward_record_t *record, bool in)
         client->ordered += one;
 }
 
+static bool
+s_reserve (forward_t *self, uint32_t timers)
+{
+    return timer_heap_reserve (&self->wakes, self->wakes.count + timers) && hash_table_reserve (&self->sent);
+}
+
+bool
+record_adopt (forward_t *self, forward_record_t *record)
+{
+    lane_t lane = lane_of (record->group->client, record->client_id, record->partition);
+    partition_queue_t *order = s_reserve (self, 1) ? s_queue (self, &lane) : NULL;
+    if (!order)
+        return false;
+    s_count (self, record, true);
+    timer_heap_set (&self->wakes, &record->wake, record_until (record));
+    record->order = order;
+    TAILQ_INSERT_TAIL (&order->records, record, in_order);
+    order->active++;
+    return true;
+}
+
 bool
 record_place (forward_t *self, forward_record_t *record)
 {
-    if (!s_has_room (self, record) || !timer_heap_reserve (&self->wakes, self->wakes.count + 1)
-        || !hash_table_reserve (&self->sent))
+    //  Splitting the record's lane takes timers too.
+    if (!s_has_room (self, record) || !s_reserve (self, 1 + (self->batches.count ? ORDER_ACTIVE_MAX : 0)))
         return false;
     partition_queue_t *order = NULL;
     if (record->policy.is_queued && !(order = s_order (self, record, record->partition)))
@@ -550,7 +573,7 @@ own_remove (forward_t *self, forward_record_t *record)
 {
     if (record->session_owner != SESSION_OWNER_ROUTER)
         return;
-    TAILQ_REMOVE (&self->owned[record->partition].own[record->policy.blocks].records, record, in_own);
+    TAILQ_REMOVE (&self->owned[record->partition].own[record->policy.blocks].writes, &record->in_own, place);
     record->session_owner = SESSION_OWNER_NONE;
 }
 
@@ -574,27 +597,32 @@ record_end (forward_t *self, forward_record_t *record, uint64_t now)
 }
 
 void
-record_check_slow (const forward_t *self, const forward_record_t *record, unsigned status, uint64_t now)
+forward_report_slow (const forward_t *self, const forward_client_t *client, unsigned op, bytes_t elements,
+                     unsigned status, uint64_t took)
 {
-    if (!self->config.slow || !record->arrived || now < record->arrived + self->config.slow
-        || !record->group->client->route_size)
-        return;
-    const forward_client_t *client = record->group->client;
-    unsigned op = record->kind == RECORD_DELEGATED ? OP_TRANSACT : record->op;
     slow_log_record_t slow = { .op = bytes_str (op_info (op)->name),
                                .status = bytes_str (status_name ((int) status)),
-                               .took = (now - record->arrived) * 1000000,
+                               .took = took * 1000000,
                                .group = 1,
-                               .bytes_in = record->elements_size,
+                               .bytes_in = elements.size,
                                .client = bytes_of (client->route, client->route_size) };
-    mp_reader_t elements = mp_of (bytes_of (record->data, op == OP_TRANSACT ? 0 : record->elements_size));
+    mp_reader_t reader = mp_of (bytes_of (elements.data, op == OP_TRANSACT ? 0 : elements.size));
     bytes_t name;
-    if (mp_skip (&elements) && mp_bytes (&elements, &name)) {
+    if (mp_skip (&reader) && mp_bytes (&reader, &name)) {
         slow.map = name;
-        slow.key = mp_bytes (&elements, &name) ? name : bytes_of (NULL, 0);
+        slow.key = mp_bytes (&reader, &name) ? name : bytes_of (NULL, 0);
     }
     if (op != OP_RUN && !bytes_equal (slow.map, intent_map ()))
         self->port.slow (self->port.arg, op, &slow);
+}
+
+void
+record_check_slow (const forward_t *self, const forward_record_t *record, unsigned status, uint64_t now)
+{
+    if (record->arrived && forward_is_slow (self, record->group->client, record->arrived, now))
+        forward_report_slow (self, record->group->client,
+                             record->kind == RECORD_DELEGATED ? OP_TRANSACT : record->op,
+                             bytes_of (record->data, record->elements_size), status, now - record->arrived);
 }
 
 //  True for the commands that may announce data and reach the router early (redis/connection/announcing.h).

@@ -72,21 +72,30 @@ s_target (const forward_t *self, const forward_record_t *record, uint64_t now)
 //  ------------------------------------------------------------------------------------------------
 //  The router's own sessions
 
+bool
+session_prepare (forward_t *self, router_session_t *own)
+{
+    if (own->has_session && own->era == self->view->era)
+        return true;
+    if (!self->port.session (self->port.arg, own->session))
+        return false;
+    own->has_session = true;
+    own->era = self->view->era;
+    return true;
+}
+
 //  Gives a write without session one of the partition's, so that unanswered writes to other partitions do not
 //  hold back its ack. False: not possible.
 static bool
-s_accept_session (forward_t *self, forward_record_t *record)
+s_accept_session (forward_t *self, forward_record_t *record, uint64_t id)
 {
     router_session_t *own = &self->owned[record->partition].own[record->policy.blocks];
-    if (!own->has_session || own->era != self->view->era) {
-        if (!self->port.session (self->port.arg, own->session))
-            return false;
-        own->has_session = true;
-        own->era = self->view->era;
-    }
+    if (!session_prepare (self, own))
+        return false;
     memcpy (record->session, own->session, SESSION_SIZE);
     record->session_owner = SESSION_OWNER_ROUTER;
-    TAILQ_INSERT_TAIL (&own->records, record, in_own);
+    record->in_own.id = id;
+    TAILQ_INSERT_TAIL (&own->writes, &record->in_own, place);
     return true;
 }
 
@@ -110,6 +119,22 @@ s_is_decision (const forward_record_t *record)
     return record->session_owner == SESSION_OWNER_CLIENT && record->group->step;
 }
 
+//  The storage actor of a standalone node keeps a connection's order by the gateway's IDs.
+static bool
+s_keeps_id (const forward_t *self, const forward_record_t *record)
+{
+    return record->kind == RECORD_PASS_THROUGH && !record->group->client->route_size
+           && wire_id_is_in_order (record->client_id) && !s_is_known (self, record->mark, record->client_id);
+}
+
+void
+record_set_id (forward_t *self, forward_record_t *record, uint64_t id)
+{
+    record->wire_id = id;
+    record->link.hash = table_hash (record->mark, id);
+    hash_table_add (&self->sent, &record->link);
+}
+
 //  Sets the id for sending. With a client's session it is the client's id, and the mark distinguishes it from
 //  others'. Ids under the router's own sessions increase, as they are assigned at the first sending.
 static bool
@@ -117,25 +142,20 @@ s_name (forward_t *self, forward_record_t *record)
 {
     if (record->wire_id)
         return true;
+    uint64_t id = record->client_id;
     if (record->session_owner == SESSION_OWNER_CLIENT && record->write) {
-        record->wire_id = record->client_id;
         record->mark = record->sum ? ++self->last_number : record->group->number;
         if (s_is_decision (record))
             record->mark = self->steps_mark = self->steps_mark ? self->steps_mark : record->mark;
-        if (s_is_known (self, record->mark, record->wire_id))
+        if (s_is_known (self, record->mark, id))
             record->mark = ++self->last_number;
-    } else if (record->kind == RECORD_PASS_THROUGH && !record->group->client->route_size
-               && wire_id_is_in_order (record->client_id)
-               && !s_is_known (self, record->mark, record->client_id))
-        record->wire_id = record->client_id; // The storage actor keeps the connection's order by this ID
-    else {
+    } else if (!s_keeps_id (self, record)) {
+        id = ++self->last_number;
         if (record->write && record->policy.is_retried && !record->group->repeatable
-            && !s_accept_session (self, record))
+            && !s_accept_session (self, record, id))
             return false;
-        record->wire_id = ++self->last_number;
     }
-    record->link.hash = table_hash (record->mark, record->wire_id);
-    hash_table_add (&self->sent, &record->link);
+    record_set_id (self, record, id);
     return true;
 }
 
@@ -207,7 +227,7 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
     }
     const router_session_t *own = &self->owned[record->partition].own[record->policy.blocks];
     bool is_own = record->session_owner == SESSION_OWNER_ROUTER;
-    options_add_session (out, session, is_own ? TAILQ_FIRST (&own->records)->wire_id : record->ack,
+    options_add_session (out, session, is_own ? TAILQ_FIRST (&own->writes)->id : record->ack,
                          record->deadline - now);
     //  Maps in ap mode have no sessions: a delayed duplicate must not become the last write
     if (record->served_by == SERVED_BY_ANY)
@@ -217,20 +237,40 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
 //  ------------------------------------------------------------------------------------------------
 //  Bodies
 
+void
+body_begin (forward_t *self, const target_t *target, bool is_mixed)
+{
+    static const options_t split = { .given = OPT_split };
+    buf_reset (&self->body);
+    wire_begin (&self->body);
+    //  No client should wait for another one's commit.
+    if (is_mixed && (target->node == self->config.self || self->view->level >= FEATURE_SPLIT_REPLIES))
+        wire_request (&self->body, S_WITH_ID, OP_WITH, bytes_of (NULL, 0), NULL, NULL, &split);
+}
+
+bool
+body_send (forward_t *self, const target_t *target, node_id_t detour, uint64_t mark, bool is_slow)
+{
+    bytes_t body = buf_bytes (&self->body);
+    bool executes = self->port.execute && target->node == self->config.self && !is_slow
+                    && body.size <= EXECUTE_BYTES_MAX;
+    bool taken = !self->body.failed
+                 && ((executes && self->port.execute (self->port.arg, target->actor, mark, body))
+                     || self->port.send (self->port.arg, detour ? detour : target->node,
+                                         detour ? FORWARD_ROUTER : target->actor, mark, body));
+    self->stats.bodies += taken;
+    return taken;
+}
+
 //  Takes records with the same mark from the front of a target's list, for one body. A body has one reply, so
 //  records with late replies are sent alone. Returns the last one.
 static forward_record_t *
 s_fill (forward_t *self, const target_t *target, bool relayed, uint64_t now, bool *slow)
 {
-    static const options_t split = { .given = OPT_split };
     forward_record_t *last = NULL, *record = TAILQ_FIRST (&target->due);
     uint32_t count = 0, scripts = 0;
-    buf_reset (&self->body);
-    wire_begin (&self->body);
-    //  These records may come from several clients, none of which should wait for another one's commit
-    if ((record->mark == 0 || s_is_decision (record)) && TAILQ_NEXT (record, in_due) && !relayed
-        && (target->node == self->config.self || self->view->level >= FEATURE_SPLIT_REPLIES))
-        wire_request (&self->body, S_WITH_ID, OP_WITH, bytes_of (NULL, 0), NULL, NULL, &split);
+    body_begin (self, target,
+                (record->mark == 0 || s_is_decision (record)) && TAILQ_NEXT (record, in_due) && !relayed);
     TAILQ_FOREACH (record, &target->due, in_due) {
         uint64_t size = record->elements_size + record->pairs_size + 112;
         bool full = count >= self->config.body_records || self->body.size + size > self->config.body_bytes;
@@ -245,15 +285,15 @@ s_fill (forward_t *self, const target_t *target, bool relayed, uint64_t now, boo
     return last;
 }
 
-static void
-s_note_sent (forward_t *self, forward_record_t *record, const target_t *target, uint64_t now)
+void
+record_note_sent (forward_t *self, forward_record_t *record, const target_t *target, uint32_t message,
+                  uint64_t now)
 {
-    record->last_message = (uint32_t) self->stats.bodies | 1U << 31;
+    record->last_message = message;
     if (!record->first_message)
         record->first_message = record->last_message;
     else if (record->order)
         record->order->has_retried = true;
-    self->stats.sent++;
     self->stats.resent += record->last_attempt != ATTEMPT_NONE;
     record->last_attempt = ATTEMPT_SENT;
     record->epoch = self->view->parts[record->partition].epoch;
@@ -265,6 +305,13 @@ s_note_sent (forward_t *self, forward_record_t *record, const target_t *target, 
     unsigned shift = record->tries < 3 ? record->tries : 3;
     bool sent_once = !record->policy.is_retried || record->mark == FORWARD_PARKED;
     record_wake (self, record, sent_once ? record->deadline : now + (self->config.silence << shift));
+}
+
+static void
+s_note_sent (forward_t *self, forward_record_t *record, const target_t *target, uint64_t now)
+{
+    self->stats.sent++;
+    record_note_sent (self, record, target, body_number (self), now);
 }
 
 //  Without a connection nothing is sent, so that it stays certain that the record was not executed. If there
@@ -355,14 +402,7 @@ s_send_target (forward_t *self, target_t *target, uint64_t now)
         }
         bool slow = false;
         forward_record_t *record, *last = s_fill (self, target, detour != 0, now, &slow);
-        bytes_t body = buf_bytes (&self->body);
-        bool executes = self->port.execute && target->node == self->config.self && !slow
-                        && body.size <= EXECUTE_BYTES_MAX;
-        bool taken = !self->body.failed
-                     && ((executes && self->port.execute (self->port.arg, target->actor, last->mark, body))
-                         || self->port.send (self->port.arg, detour ? detour : target->node,
-                                             detour ? FORWARD_ROUTER : target->actor, last->mark, body));
-        self->stats.bodies += taken;
+        bool taken = body_send (self, target, detour, last->mark, slow);
         do {
             record = TAILQ_FIRST (&target->due);
             TAILQ_REMOVE (&target->due, record, in_due);
@@ -456,12 +496,18 @@ s_until_first (const timer_heap_t *heap, uint64_t now)
 uint64_t
 forward_turn (forward_t *self, uint64_t now)
 {
+    uint64_t next_split = self->batches.count ? batches_wake (self, now) : UINT64_MAX;
     forward_wake (self, now);
     forward_watch_turn (self, now);
-    s_flush (self, now);
+    s_flush (self, now); // A LOCK has already left its lane, so later requests in a batch must not go first
+    if (!TAILQ_EMPTY (&self->batches.unsent)) {
+        batches_send (self, now);
+        next_split = batches_wake (self, now);
+        s_flush (self, now);
+    }
     groups_turn (self, now);
     uint64_t next = sooner (s_until_first (&self->wakes, now), s_until_first (&self->watchers.timers, now));
-    next = sooner (next, s_until_first (&self->watchers.feed_timers, now));
+    next = sooner (sooner (next, next_split), s_until_first (&self->watchers.feed_timers, now));
     if (!TAILQ_EMPTY (&self->due)) // Became due during the flush
         next = 0;
     if (!TAILQ_EMPTY (&self->replying)) {
