@@ -7,6 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "prefetch.h"
+
 typedef struct hash_link {
     struct hash_link *next;
     uint64_t hash;
@@ -47,6 +49,13 @@ static inline hash_link_t *
 hash_table_find (const hash_table_t *self, uint64_t hash)
 {
     return self->room ? hash_table_same (self->buckets[hash & (self->room - 1)], hash) : NULL;
+}
+
+//  Loads the bucket of a hash. The table must not be empty.
+PREFETCH_INLINE void
+hash_table_prefetch (const hash_table_t *self, uint64_t hash)
+{
+    __builtin_prefetch (&self->buckets[hash & (self->room - 1)], 1);
 }
 
 static inline hash_link_t *

@@ -65,6 +65,7 @@ s_drop_oldest_tables (dedup_t *self, uint32_t count)
         session_table_discard (self->tables[at], self->lazy);
     }
     self->tables_count -= count;
+    self->recent = NULL;
     if (count)
         memmove (self->tables, self->tables + count, self->tables_count * sizeof (session_table_t *));
 }
@@ -78,9 +79,18 @@ dedup_clear (dedup_t *self)
     self->tables_room = self->floor = 0;
 }
 
+static inline bool
+s_is_recent (const dedup_t *self, const uint8_t *id)
+{
+    return self->recent && memcmp (self->recent->id, id + SESSION_ERA_SIZE, sizeof self->recent->id) == 0
+           && self->recent_table->era == dedup_era (id);
+}
+
 static const session_t *
 s_find (const dedup_t *self, const uint8_t *id)
 {
+    if (s_is_recent (self, id))
+        return self->recent;
     const session_table_t *table = s_find_table (self, dedup_era (id));
     return table ? session_table_find (table, id) : NULL;
 }
@@ -212,26 +222,27 @@ s_keep_result (session_table_t *table, session_t *session, session_request_t *do
 
 typedef enum { S_RESERVE, S_ACKNOWLEDGE, S_RECORD, S_RECORD_WHOLE } s_action_t;
 
-static bool
+//  Returns the session, which may have moved, or NULL if out of memory.
+static session_t *
 s_update_session (session_table_t *table, session_t *session, s_action_t action, const request_key_t *request,
                   request_done_t done)
 {
     if (session->ack == SESSION_ENDED)
-        return true;
+        return session;
     if (action == S_RESERVE)
-        return s_make_room (table, session, 1) != NULL;
+        return s_make_room (table, session, 1);
     s_acknowledge (table, session, request->ack);
     if (session->ack == SESSION_ENDED) {
-        (void) session_table_resize (table, session, 0); // Without memory it keeps its size
-        return true;
+        session_t *smaller = session_table_resize (table, session, 0);
+        return smaller ? smaller : session;
     }
     if (action == S_ACKNOWLEDGE || request->id < session->ack)
-        return true;
+        return session;
     uint32_t at = s_search (session, request->id) - session->first;
     if (at < session->count && session->done[session->first + at].id == request->id)
-        return true;
+        return session;
     if (!(session = s_make_room (table, session, 1)))
-        return false;
+        return NULL;
     session_request_t *added = &session->done[session->first + at];
     if (at < session->count)
         memmove (added + 1, added, (session->count - at) * sizeof *added);
@@ -239,7 +250,7 @@ s_update_session (session_table_t *table, session_t *session, s_action_t action,
     added->seq = done.seq;
     session->count++;
     s_keep_result (table, session, added, done.result, action == S_RECORD_WHOLE);
-    return true;
+    return session;
 }
 
 //  Every change of a session goes through here, which creates it if necessary and keeps the totals.
@@ -249,16 +260,18 @@ s_update (dedup_t *self, s_action_t action, const request_key_t *request, reques
     uint32_t era = dedup_era (request->session);
     if (era < self->floor)
         return true;
-    session_table_t *table = s_make_table (self, era);
+    bool is_recent = s_is_recent (self, request->session);
+    session_table_t *table = is_recent ? self->recent_table : s_make_table (self, era);
     if (!table)
         return false;
     size_t other_bytes = self->bytes - table->bytes;
-    session_t *session = session_table_find (table, request->session);
+    session_t *session = is_recent ? self->recent : session_table_find (table, request->session);
     if (!session && (session = session_table_add (table, request->session)))
         self->count++;
-    bool is_updated = session && s_update_session (table, session, action, request, done);
+    self->recent = session ? s_update_session (table, session, action, request, done) : NULL;
+    self->recent_table = table;
     self->bytes = other_bytes + table->bytes;
-    return is_updated;
+    return self->recent != NULL;
 }
 
 bool
@@ -276,9 +289,10 @@ dedup_reserve_many (dedup_t *self, const request_key_t *request, uint32_t count)
         return true;
     session_table_t *table = s_find_table (self, dedup_era (request->session));
     size_t other_bytes = self->bytes - table->bytes;
-    bool has_room = s_make_room (table, session_table_find (table, request->session), count) != NULL;
+    self->recent = s_make_room (table, session_table_find (table, request->session), count);
+    self->recent_table = table;
     self->bytes = other_bytes + table->bytes;
-    return has_room;
+    return self->recent != NULL;
 }
 
 _Static_assert(sizeof (request_key_t) == SESSION_SIZE + 16, "the log holds this structure as it is");

@@ -6,6 +6,7 @@
 #define DEDUP_H_INCLUDED
 
 #include "base/buf.h"
+#include "base/prefetch.h"
 #include "base/lazy_free.h"
 
 #ifndef SESSION_SIZE
@@ -29,11 +30,23 @@ typedef struct {
 typedef struct dedup {
     struct session_table **tables; // One for each era that has sessions, oldest first
     uint32_t tables_count, tables_room;
+    //  The session that was changed last, and its table. A router sends many writes in a row under one session.
+    struct session *recent;
+    struct session_table *recent_table;
     uint32_t floor; // Sessions of older eras have been dropped
     uint64_t count; // Sessions, including those that have ended
     size_t bytes;       // Total memory
     lazy_queue_t *lazy; // Frees memory in the background; NULL: immediately
 } dedup_t;
+
+//  Loads what the next write will probably need.
+PREFETCH_INLINE void
+dedup_prefetch (const dedup_t *self)
+{
+    __builtin_prefetch (self->recent_table, 1);
+    for (uintptr_t line = 0; line < 3; line++)
+        __builtin_prefetch ((const void *) ((uintptr_t) self->recent + line * 64), 1);
+}
 
 static inline uint32_t
 dedup_era (const uint8_t session[SESSION_SIZE])

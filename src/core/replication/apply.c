@@ -51,6 +51,7 @@ replica_prefetch_entry (storage_t *self, const partition_t *part, const log_entr
     ahead->hash = hash_key (&self->secret, change.key);
     index_prefetch_bucket (&ahead->store->index, ahead->hash, &ahead->hint);
     replica_prefetch_history (self, part, change.map);
+    dedup_prefetch (&part->sessions);
     return true;
 }
 

@@ -504,6 +504,11 @@ s_find (forward_batches_t *batches, uint64_t id)
         batches->last_answered = batch;
     }
     s_item_t *item = &batch->items[id - batch->first_id];
+    if (item + 2 < batch->items + batch->count) { // Replies usually arrive in order
+        __builtin_prefetch (&item[2].link, 1);
+        __builtin_prefetch (&item[2].writes, 1);
+        hash_table_prefetch (&batches->lanes, item[1].link.hash);
+    }
     return item->group ? item : NULL;
 }
 

@@ -107,6 +107,7 @@ s_prefetch (storage_t *self, s_item_t *items, unsigned count)
         if (items[at].store && op_info (items[at].request.op)->writes) {
             const partition_t *part = &self->partitions[items[at].store->partition];
             oplog_prefetch (&part->log);
+            dedup_prefetch (&part->sessions);
             replica_prefetch_history (self, part, items[at].request.map);
         }
 }

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 
 //  Items and bytes that are worth a barrier
+#define S_PREFETCH_AHEAD 8
 #define S_MANY 64
 #define S_LARGE (1u << 20)
 #define S_LARGE_ITEM (64u << 10)
@@ -209,8 +210,11 @@ reclaim_tick (reclaim_t *self)
     for (; self->fresh; self->fresh--)
         self->items[(self->first + self->count - self->fresh) & (self->room - 1)].epoch = epoch;
     uint64_t oldest = s_oldest (self->epochs);
-    while (self->count && self->items[self->first].epoch < oldest)
+    while (self->count && self->items[self->first].epoch < oldest) {
+        if (self->count > S_PREFETCH_AHEAD) // Freeing a block writes to it
+            __builtin_prefetch (self->items[(self->first + S_PREFETCH_AHEAD) & (self->room - 1)].what, 1);
         s_release_first (self);
+    }
 }
 
 size_t

@@ -435,8 +435,6 @@ slab_alloc (slab_t *self, size_t size)
         block = start + page->free * block_size;
         MEM_UNPOISON (block, block_size);
         memcpy (&page->free, block, sizeof page->free);
-        if (page->free != S_NONE) // The next allocation reads it, and it has probably left the cache
-            __builtin_prefetch (start + page->free * block_size, 1);
     } else {
         block = start + page->fresh++ * block_size;
         MEM_UNPOISON (block, block_size);
@@ -445,8 +443,18 @@ slab_alloc (slab_t *self, size_t size)
             page->held = (uint32_t) (page->fresh * block_size);
         }
     }
-    if (++page->used == page->room)
+    if (++page->used == page->room) {
         LIST_REMOVE (page, partial);
+        page = LIST_FIRST (&self->partial[class]);
+        start = page ? s_page_start (page, s_kind_of (class)) : NULL;
+    }
+    //  The next allocation reads this block and its caller fills it, but it has probably left the cache.
+    if (page && page->free != S_NONE) {
+        __builtin_prefetch (start + page->free * block_size, 1);
+        __builtin_prefetch (start + page->free * block_size + block_size / 2, 1);
+        __builtin_prefetch (start + page->free * block_size + block_size - 1, 1);
+        __builtin_prefetch (LIST_NEXT (page, partial), 1);
+    }
     self->used += block_size;
     return block;
 }

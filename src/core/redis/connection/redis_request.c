@@ -335,6 +335,10 @@ s_advance (redis_connection_t *connection)
     while (connection->first && request_is_done (connection->first)) {
         redis_request_t *request = connection->first;
         connection->first = request->next;
+        if (request->next && request->next->next) {
+            request_prefetch_reply (request->next->next);
+            request_prefetch (request->next->next->next, offsetof (redis_request_t, timing));
+        }
         connection->requests--;
         connection->requests_max += request->weight;
         if (request->tracked && connection->tracker)

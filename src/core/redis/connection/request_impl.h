@@ -66,6 +66,16 @@ request_prefetch (const redis_request_t *request, size_t size)
         __builtin_prefetch ((const uint8_t *) request + size - 1, 1);
 }
 
+//  Loads the beginning of a request's reply, which is a separate allocation. It accepts NULL.
+PREFETCH_INLINE void
+request_prefetch_reply (const redis_request_t *request)
+{
+    if (!request)
+        return;
+    __builtin_prefetch (request->reply.data, 1);
+    __builtin_prefetch ((const void *) ((uintptr_t) request->reply.data + 64), 1);
+}
+
 redis_request_t *
 request_new (redis_connection_t *connection, const bytes_t *args, uint32_t count);
 //  A command within EXEC: it is not in the connection's list, and its output stays in `reply`. args must live

@@ -686,6 +686,8 @@ upstream_receive (upstream_t *self, bytes_t body, upstream_reply_fn *fn, uint64_
             request_prefetch (self->slots[s_slot_of (self, &replies[at])].request,
                               offsetof (redis_request_t, timing.words));
         for (size_t at = 0; at < count; at++)
+            request_prefetch_reply (self->slots[s_slot_of (self, &replies[at])].request);
+        for (size_t at = 0; at < count; at++)
             s_receive (self, &replies[at], fn, now);
     }
     self->stats->broken += step == WIRE_BROKEN;
