@@ -312,6 +312,7 @@ CORE_TESTS += tests/unit/wire/check_zmtp_conn
 CORE_TESTS += tests/unit/wire/check_zmtp_slices
 
 #  Code outside src/core
+LIBRARY_TESTS += tests/unit/actors/check_diverged_saver
 LIBRARY_TESTS += tests/unit/actors/check_journal_faults
 LIBRARY_TESTS += tests/unit/actors/check_journal_writer
 tests_unit_actors_check_journal_faults_LDFLAGS = $(AM_LDFLAGS) \
