@@ -238,7 +238,7 @@ ap_record_t
     record_bury (const ap_t *self, const ap_record_t *present, uint64_t destroyed);
 //  Returns NULL if the node's limits allow storing it there, and otherwise the reason.
 const char *
-record_make_room (const ap_t *self, const ap_record_t *record, const lookup_t *place, bool is_merge,
+record_make_room (const ap_t *self, const ap_record_t *record, const lookup_t *place, ap_change_t change,
                  uint64_t now);
 typedef enum {
     MERGE_REFUSED, // To be sent again later

@@ -29,10 +29,12 @@ bool
 eviction_debt_may_grow (storage_t *storage, const portion_t *portion, uint64_t now)
 {
     struct limits *limits = storage->limits;
+    if (limits->cannot_wait)
+        return true;
     if (now > limits->debt_refused_at + S_WAIT_MS) // The waiting client has given up
         limits->debt_waiting_since = 0;
     bool has_waited = limits->debt_waiting_since && now >= limits->debt_waiting_since + S_WAIT_MS;
-    if (!s_is_high (portion, limits->cannot_wait || has_waited ? storage->config.value_max : 0)) {
+    if (!s_is_high (portion, has_waited ? storage->config.value_max : 0)) {
         limits->debt_waiting_since = 0;
         return true;
     }
@@ -104,6 +106,12 @@ eviction_debt_insist (storage_t *storage, bool is_in_order, const char *why)
         return false;
     storage->limits->cannot_wait = true;
     return true;
+}
+
+void
+eviction_debt_stop_insisting (storage_t *storage)
+{
+    storage->limits->cannot_wait = false;
 }
 
 bool

@@ -40,12 +40,13 @@ eviction_debt_repay (storage_t *storage, portion_t *portion, uint64_t before, ui
 bool
 eviction_debt_is_refusal (const char *why);
 
-//  A pipelined Redis command on a standalone node cannot wait, because the next one would overtake it. The
-//  gateway stops pipelining large writes while the debt is high, but some may already be on their way. For
-//  these, this returns true, and the caller makes room again. The debt may then grow by another
-//  limits.value_max. Beyond that, memory matters more than latency, and a write does all its evictions.
+//  A pipelined Redis command on a standalone node cannot wait, because the next one would overtake it. For
+//  such a command this returns true. The caller then makes room again, which may add any amount to the debt,
+//  and calls eviction_debt_stop_insisting. The gateway limits how much it pipelines (command_order.c).
 bool
 eviction_debt_insist (storage_t *storage, bool is_in_order, const char *why);
+void
+eviction_debt_stop_insisting (storage_t *storage);
 
 //  Replies TRYAGAIN for such a reason, and NOMEM for the others. Returns false.
 bool

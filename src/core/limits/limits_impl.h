@@ -17,7 +17,7 @@ struct limits {
     portion_t entries, bytes; // Of the node's limits
     uint32_t follow;          // Next map whose portions are adjusted
     uint32_t extra_evictions; // By large writes in this turn
-    bool cannot_wait;         // Set for the rest of a turn by eviction_debt_insist
+    bool cannot_wait;         // See eviction_debt_insist
     bool maps_declared;       // In the last view
     bool limits_due;          // Out of memory: call limits_refresh again
     uint8_t fit;              // This member's member_fit_t; FIT_ENOUGH where no verdict will come

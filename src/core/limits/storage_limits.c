@@ -505,14 +505,16 @@ s_evict_later (storage_t *self, const s_limit_t *limit, s_usage_t before, s_usag
     s_usage_t usage = s_usage (self, limit->eviction);
     if (s_has_not_grown (before, usage, more))
         return S_HAS_ROOM;
-    if (!eviction_debt_may_grow (self, limit->bytes, now)
-        || (usage.entries + more.entries > before.entries
-            && !portion_covers (limit->entries, usage.entries + more.entries)))
+    bool lacks_entries = usage.entries + more.entries > before.entries
+                         && !portion_covers (limit->entries, usage.entries + more.entries);
+    if (!eviction_debt_may_grow (self, limit->bytes, now) || (lacks_entries && !self->limits->cannot_wait))
         return S_ROOM_LATER;
     bool is_cache = limit->bytes->budget && limits_policy (self) != MAP_POLICY_NONE;
     if (!limit->eviction && (!is_cache || limits_is_far_over (self))
         && !eviction_debt_can_be_repaid (self, sooner (more.bytes, s_missing (self, more.bytes)), now))
         return S_NO_ROOM;
+    if (lacks_entries)
+        portion_overdraw (limit->entries, usage.entries + more.entries);
     eviction_debt_add (self, limit->bytes, before.bytes, usage.bytes, more.bytes, now);
     return S_HAS_ROOM;
 }
@@ -533,11 +535,8 @@ s_make_room (storage_t *self, const s_limit_t *limit, const entry_t *keep, s_usa
         //  The extra evictions are not worth starting if those so far show that they would not be enough.
         if (count >= S_EVICT_MAX + more.entries
             && ((before.bytes - after.bytes) * (S_EVICT_TURN / S_EVICT_MAX) < more.bytes
-                || self->limits->extra_evictions++ >= S_EVICT_TURN)) {
-            s_room_t room = s_evict_later (self, limit, before, more, now);
-            if (room != S_ROOM_LATER || !self->limits->cannot_wait) // See eviction_debt_insist
-                return room;
-        }
+                || self->limits->extra_evictions++ >= S_EVICT_TURN))
+            return s_evict_later (self, limit, before, more, now);
         left = s_evict (self, limit->eviction, keep, now);
         after = s_usage (self, limit->eviction);
     }
@@ -994,7 +993,6 @@ limits_turn (storage_t *self, uint64_t now)
 {
     s_follow_usage (self);
     self->limits->extra_evictions = 0;
-    self->limits->cannot_wait = false;
     if (now >= self->limits->metadata.due_at)
         metadata_follow (self, limits_bytes_left (self), now);
 }

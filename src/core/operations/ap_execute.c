@@ -109,7 +109,8 @@ s_store (s_run_t *run, bytes_t value, uint64_t ends)
         return s_no_memory (run);
     if (!run->share && !(run->share = ap_share (self, run->map, run->local, true)))
         return s_no_memory (run);
-    const char *why = record_make_room (self, &record, &run->place, false, run->call->moment.now);
+    ap_change_t change = wire_id_is_in_order (request->id) ? AP_PIPELINED_WRITE : AP_WRITE;
+    const char *why = record_make_room (self, &record, &run->place, change, run->call->moment.now);
     if (why)
         return ap_fail (run->call, eviction_debt_is_refusal (why) ? ZGRID_BUSY : ZGRID_NOMEM, why);
     if (!s_put (self, run->share, &run->place, &record, run->call->moment.now))

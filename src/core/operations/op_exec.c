@@ -365,6 +365,7 @@ s_make_room (s_exec_t *self)
         if (!why || !eviction_debt_insist (call->storage, wire_id_is_in_order (self->asked->id), why))
             break;
     }
+    eviction_debt_stop_insisting (call->storage);
     if (self->later)
         self->promise = promise;
     call->request = self->asked;

@@ -77,14 +77,17 @@ s_send (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message)
 }
 
 static const char *
-s_room (void *arg, uint64_t entries, uint64_t bytes, bool is_merge, uint64_t now)
+s_room (void *arg, uint64_t entries, uint64_t bytes, ap_change_t change, uint64_t now)
 {
     room_t room = { entries, bytes };
-    if (is_merge)
+    if (change == AP_MERGE)
         return storage_make_room_for_merge (arg, room, now);
     const char *why = storage_make_room_of_node (arg, room, now);
-    //  The request is not known here, so it is assumed to be part of a pipeline.
-    return why && eviction_debt_insist (arg, true, why) ? storage_make_room_of_node (arg, room, now) : why;
+    if (why && eviction_debt_insist (arg, change == AP_PIPELINED_WRITE, why)) {
+        why = storage_make_room_of_node (arg, room, now);
+        eviction_debt_stop_insisting (arg);
+    }
+    return why;
 }
 
 static buf_t *

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "cluster/view.h"
 #include "base/sizing.h"
 
 #define S_BLOCKS 64 // A portion follows its share's size in so many steps, small ones one by one;
@@ -174,6 +175,7 @@ struct budgets {
     uint64_t working_peak, working_until; // Its recent maximum, and for how long that counts
     uint64_t overhead;                    // What the process needed beyond its entries before that
     _Atomic uint64_t grace_bytes, grace_until, garbage_until, debt_until;
+    _Atomic bool evicts;
     _Atomic uint64_t history[SIZING_ACTORS_MAX]; // Bytes, by storage actor
     atomic_flag busy; // Guards the list; held briefly when a map or its limits come or go
     s_map_t *maps;
@@ -212,6 +214,7 @@ budgets_set_limits (budgets_t *self, const memory_limits_t *limits)
 {
     self->process = limits->process;
     self->bytes = memory_limits_bytes (limits);
+    self->evicts = limits->policy != MAP_POLICY_NODE && limits->policy != MAP_POLICY_NONE;
     self->step_at = 0;
     self->state = PRESSURE_NONE;
     self->node.bytes.target = 0;
@@ -221,6 +224,12 @@ budgets_set_limits (budgets_t *self, const memory_limits_t *limits)
         budget_set (&self->node.bytes, self->bytes);
     if (limits->entries)
         budget_set (&self->node.entries, limits->entries);
+}
+
+bool
+budgets_evict (const budgets_t *self)
+{
+    return self && self->evicts;
 }
 
 bool

@@ -104,6 +104,10 @@ budget_pair_t *
 void
     budgets_set_limits (budgets_t *self, const memory_limits_t *limits);
 
+//  True if memory.policy evicts entries. Accepts NULL.
+bool
+budgets_evict (const budgets_t *self);
+
 //  True if memory.process is set.
 bool
     budgets_bounded (const budgets_t *self);

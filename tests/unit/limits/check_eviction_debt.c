@@ -192,11 +192,14 @@ TEST (pipelined_redis_commands_on_a_standalone_node_are_never_sent_back)
 {
     enum { SIZE = 1 << 20 };
     s_open_full (1, MAP_POLICY_LRU, 2 * SIZE);
-    uint64_t before = s_evicted ();
-    ck_assert_uint_eq (s_put_together (IN_ORDER, 3, SIZE), 3);
-    ck_assert_uint_le (s_evicted () - before, MOST_PER_TURN + 3 * 65);
-    ck_assert_uint_eq (s_put_together (IN_ORDER, 3, SIZE), 3);
-    ck_assert_uint_le (s_held (), LIMIT + LIMIT / 16 + 4 * SIZE);
+    for (int turn = 0; turn < 2; turn++) {
+        uint64_t before = s_evicted ();
+        ck_assert_uint_eq (s_put_together (IN_ORDER, 3, SIZE), 3);
+        ck_assert_uint_le (s_evicted () - before, MOST_PER_TURN + 3 * 65);
+    }
+    ck_assert_uint_eq (s_put_together (1, 1, SIZE), 0);
+    s_await_limit (LIMIT);
+    rig_verify (&s_rig);
 }
 
 TEST (a_write_is_rejected_if_too_little_could_be_evicted)

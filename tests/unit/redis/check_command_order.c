@@ -6,6 +6,7 @@
 #include "lib/test.h"
 #include "redis/connection/gateway_impl.h"
 #include "redis/connection/command_order.h"
+#include "redis/connection/upstream.h"
 #include "redis/scripting/script_runner.h"
 #include "wire/slot.h"
 
@@ -177,6 +178,49 @@ TEST_LOOP (a_standalone_node_sends_waves_until_one_times_out, 0, 2)
     s_expect_rounds (_i ? "aa|" : "aa|b|a|");
     redis_rig_turn (&s_rig);
     ck_assert (gateway_is_idle (s_rig.gateway));
+}
+
+static void
+s_become_standalone (map_policy_t policy)
+{
+    view_t *view = view_copy (s_rig.gateway->view);
+    view->members_count = 1;
+    ck_assert (view_set_map (view, &(map_settings_t) { .name = "cache", .min_sync = 1, .policy = policy }));
+    gateway_set_view (s_rig.gateway, &view);
+    redis_rig_pass (&s_rig, 1000); // Commands run alone until it has looked for abandoned transactions
+}
+
+//  A write that runs alone can be sent back if it has to wait for evictions. The others cannot.
+TEST_LOOP (a_standalone_cache_pipelines_a_limited_amount_of_large_writes, 0, 2)
+{
+    char text[ORDER_LARGE_WRITE + 16];
+    s_become_standalone (_i ? MAP_POLICY_LRU : MAP_POLICY_NONE);
+    s_rig.gateway->config.window_bytes = 65536;
+    s_type ("SET a 1;");
+    for (int count = 0; count < 200; count++) {
+        snprintf (text, sizeof text, "SET b %0*d;", ORDER_LARGE_WRITE, count);
+        s_type (text);
+    }
+    ck_assert_int_eq (upstream_bytes (s_rig.gateway->upstream) <= 4 * 65536 + 100, _i);
+    while (s_round (ZGRID_OK))
+        continue;
+    ck_assert_uint_gt (s_keys.size, 200);
+    ck_assert_uint_lt (s_keys.size, 220);
+}
+
+static const char *const s_offset_writes[][2] = {
+    { "SETRANGE a 9000 x;SETBIT b 90000 1;SET c 1;", "abc|" },
+    { "SET a 1;SETRANGE b 900000 x;SETRANGE c 900000 x;SET d 1;", "a|b|c|d|" },
+    { "SETBIT a 8000000 1;SETBIT a 7000000 1;SETBIT a 8000008 1;SETBIT a 9000000 1;SET b 1;", "a|aa|a|b|" },
+    { "SET a 1;BITFIELD b GET u8 9000000 SET u8 0 1;BITFIELD c INCRBY u8 #900000 1;SET d 1;", "ab|c|d|" },
+};
+
+TEST_LOOP (a_write_that_may_lengthen_a_cached_string_by_much_runs_alone, 0, 4)
+{
+    redis_rig_set_view (&s_rig, 2, FEATURE_STRING_EDITS, 3);
+    s_become_standalone (MAP_POLICY_LRU);
+    s_type (s_offset_writes[_i][0]);
+    s_expect_rounds (s_offset_writes[_i][1]);
 }
 
 //  Returns how often the client has received this text.

@@ -11,13 +11,17 @@
 #include "gateway_impl.h"
 #include "commits.h"
 #include "request_impl.h"
+#include "state/budget.h"
+#include "upstream.h"
 #include "wire/slot.h"
 
 #define S_CHAIN_MAX 32            // Scripts of one connection that are prepared at a time
 #define S_CHAIN_BYTES (32U << 10) // Larger arguments end a chain
 #define S_HELD_BYTES (1U << 20)   // Above this, commands stall instead of being held
 #define S_DISK_FAULT_MS 10000     // For this long after a MISCONF, any write is expected to get another
-#define S_LARGE_WRITE 2048        // A smaller write always does its own evictions
+#define S_LARGE_WINDOWS 4         // Large writes are pipelined while fewer windows of bytes are unanswered
+#define S_GROWTH_MAX (16U << 10)  // A pipelined write at an offset may lengthen its string by this much
+#define S_EXTENT_MS 10000         // How long a string is assumed to keep its length
 #define S_FILTER_BITS 32768
 
 #define S_BIT(kind) (1U << (kind))
@@ -62,8 +66,12 @@ order_note_view (gateway_t *gateway)
 {
     const view_t *view = gateway->view;
     uint32_t min_sync = 1;
-    for (uint32_t at = 0; view && at < view->maps_count; at++)
-        min_sync = view->maps[at].min_sync > min_sync ? view->maps[at].min_sync : min_sync;
+    gateway->has_evicting_maps = false;
+    for (uint32_t at = 0; view && at < view->maps_count; at++) {
+        const map_settings_t *map = &view->maps[at];
+        min_sync = map->min_sync > min_sync ? map->min_sync : min_sync;
+        gateway->has_evicting_maps |= map->policy != MAP_POLICY_NODE && map->policy != MAP_POLICY_NONE;
+    }
     gateway->lacks_replicas = false;
     for (uint32_t at = 0; view && at < view->partitions && !gateway->lacks_replicas; at++)
         gateway->lacks_replicas = view_live (view, &view->parts[at]) < min_sync;
@@ -201,17 +209,83 @@ s_may_meet_lock (const gateway_t *gateway, const s_call_t *call)
     return false;
 }
 
-//  True if the command may store so much that it has to wait for evictions.
-static bool
-s_may_store_much (const s_call_t *call)
+//  The offset of a bit, or of a field if it begins with "#". A field has at most eight bytes.
+static uint64_t
+s_bit_offset_in_bytes (bytes_t word)
 {
-    const command_t *command = call->command;
-    size_t bytes = 0;
-    for (uint32_t at = 0; at < call->count && bytes < S_LARGE_WRITE; at++)
+    uint64_t number;
+    if (word.size && word.data[0] == '#')
+        return word_uint (bytes_of (word.data + 1, word.size - 1), &number) ? sooner (number, UINT32_MAX) * 8
+                                                                            : 0;
+    return word_uint (word, &number) ? number / 8 : 0;
+}
+
+//  The highest offset at which a command writes into a string, in bytes. It is 0 for all other commands.
+static uint64_t
+s_reach (const s_call_t *call)
+{
+    uint64_t reach = 0;
+    if (call->command->group != COMMAND_GROUP_BITMAP)
+        return word_is (call->args[0], "SETRANGE") && word_uint (call->args[2], &reach) ? reach : 0;
+    if (word_is (call->args[0], "SETBIT"))
+        return s_bit_offset_in_bytes (call->args[2]);
+    for (uint32_t at = 2; at + 2 < call->count; at++) {
+        bool writes = word_is (call->args[at], "SET") || word_is (call->args[at], "INCRBY");
+        uint64_t offset = writes ? s_bit_offset_in_bytes (call->args[at + 2]) : 0;
+        reach = offset > reach ? offset : reach;
+    }
+    return reach;
+}
+
+//  Returns the record of the command's string. It starts over if it is too old, or was another string's.
+static order_extent_t *
+s_extent (const redis_connection_t *connection, const s_call_t *call)
+{
+    gateway_t *gateway = connection->gateway;
+    uint64_t hash = hash_key (&gateway->secret, call->args[1]) + connection->database;
+    order_extent_t *extent = &gateway->extents[hash % ORDER_EXTENTS];
+    if (extent->hash != hash || gateway->moment.now >= extent->until)
+        *extent = (order_extent_t) { .hash = hash, .until = gateway->moment.now + S_EXTENT_MS };
+    return extent;
+}
+
+//  Any map with a policy can be made to evict, because all maps share the node's limit.
+static bool
+s_may_evict (const gateway_t *gateway)
+{
+    return gateway->has_evicting_maps || budgets_evict (gateway->group->working_memory.budgets);
+}
+
+//  A write that has to wait for evictions is sent back, which is only safe if nothing follows it. A pipelined
+//  write is stored instead, and adds to the debt (limits/eviction_debt.h). This function keeps that debt
+//  bounded: it returns true if the command must run alone.
+static bool
+s_may_store_too_much (const redis_connection_t *connection, const s_call_t *call)
+{
+    const gateway_t *gateway = connection->gateway;
+    uint64_t bytes = 0, reach = s_reach (call);
+    for (uint32_t at = 1; at < call->count; at++)
         bytes += call->args[at].size;
-    return command->flags & COMMAND_DENYOOM
-           && (bytes >= S_LARGE_WRITE || command->group == COMMAND_GROUP_BITMAP
-               || word_is (call->args[0], "SETRANGE"));
+    if (bytes < ORDER_LARGE_WRITE && reach < ORDER_LARGE_WRITE)
+        return false;
+    if (gateway->is_evicting || !gateway_is_standalone (gateway) || !s_may_evict (gateway))
+        return gateway->is_evicting;
+    return upstream_bytes (gateway->upstream) + bytes > S_LARGE_WINDOWS * gateway->config.window_bytes
+           || (reach > S_GROWTH_MAX && reach - S_GROWTH_MAX > s_extent (connection, call)->length);
+}
+
+//  Once a write has lengthened a string, further writes into that string can be pipelined. While the node is
+//  behind with its evictions, the write may be sent back, or the string may soon be gone.
+static void
+s_note_reach (const redis_connection_t *connection, const s_call_t *call)
+{
+    bool may_write = call->command->flags & COMMAND_DENYOOM && command_has_arity (call->command, call->count);
+    uint64_t reach = may_write ? s_reach (call) : 0;
+    if (reach <= S_GROWTH_MAX || reach >= connection->gateway->config.value_max || !connection->authenticated
+        || connection->gateway->is_evicting)
+        return;
+    order_extent_t *extent = s_extent (connection, call);
+    extent->length = reach > extent->length ? reach : extent->length;
 }
 
 static void
@@ -222,8 +296,9 @@ s_classify_total (const redis_connection_t *connection, const s_call_t *call, or
     place->is_atomic = s_has_several_keys (call) && s_is_strict (gateway) && s_uses_cp_map (connection)
                        && !LEFT_OUT (order_atomic);
     //  A standalone node refuses a request for a locked key, and later ones would overtake its retry. The
-    //  same goes for a large write while the node is behind with its evictions.
-    if (place->is_atomic || (gateway->is_evicting && s_may_store_much (call))
+    //  same goes for a large write that has to wait for evictions.
+    if (place->is_atomic
+        || (call->command->flags & COMMAND_DENYOOM && s_may_store_too_much (connection, call))
         || (is_standalone && commits_may_lock_any (gateway->commits) && s_may_meet_lock (gateway, call))) {
         place->kind = ORDER_BARRIER;
         place->is_total = false;
@@ -453,7 +528,7 @@ s_cache (redis_connection_t *connection, const s_call_t *call, const order_place
     bool ignores_key = !place->is_total             ? place->lane == S_NO_LANE
                        : place->lane == S_NODE_LANE ? !commits_may_lock_any (gateway->commits)
                                                     : gateway->config.partitions == 1;
-    if (call->count > 3 || self->held || !ignores_key || gateway->is_evicting)
+    if (call->count > 3 || self->held || !ignores_key)
         return;
     self->cached_command = call->command;
     self->cached_count = call->count;
@@ -480,6 +555,8 @@ order_decide (redis_connection_t *connection, const command_t *command, const by
     order_verdict_t verdict = s_verdict (connection, &call, place);
     if (verdict == ORDER_START && place->kind == ORDER_PLAIN)
         s_cache (connection, &call, place);
+    else if (verdict == ORDER_START && place->kind == ORDER_BARRIER && command)
+        s_note_reach (connection, &call);
     return verdict == ORDER_HOLD && !s_make_room_to_hold (&connection->order, &call) ? ORDER_STALL : verdict;
 }
 

@@ -11,6 +11,13 @@
 #include "redis_request.h"
 
 #define ORDER_CANCELLED "TIMEOUT The command was not executed because an earlier one timed out; retry it"
+#define ORDER_LARGE_WRITE 2048 // A smaller write always does its own evictions
+#define ORDER_EXTENTS 1024
+
+//  The length that a string has reached through a recent SETRANGE, SETBIT or BITFIELD.
+typedef struct {
+    uint64_t hash, length, until;
+} order_extent_t;
 
 //  A request's place in the order. It is all zero for one that nothing waits for.
 typedef struct {
@@ -60,11 +67,12 @@ order_decide (redis_connection_t *connection, const command_t *command, const by
              order_place_t *place);
 //  A shortcut for pipelines that repeat a plain command. Returns true if the verdict is ORDER_START.
 static inline bool
-order_decide_as_before (const command_order_t *self, const command_t *command, uint32_t count,
-                        order_place_t *place)
+order_decide_as_before (const command_order_t *self, const command_t *command, const bytes_t *args,
+                        uint32_t count, order_place_t *place)
 {
     *place = self->cached_place;
-    return count == self->cached_count && command == self->cached_command && self->kinds == 1U << ORDER_PLAIN;
+    return count == self->cached_count && command == self->cached_command && self->kinds == 1U << ORDER_PLAIN
+           && args[count - 1].size < ORDER_LARGE_WRITE;
 }
 
 //  Registers the request for an admitted command, just before its handler is called.

@@ -8,6 +8,7 @@
 
 #include "base/hash_table.h"
 #include "blocking.h"
+#include "command_order.h"
 #include "command_stats.h"
 #include "delivery.h"
 #include "sentinel.h"
@@ -99,6 +100,7 @@ struct gateway {
     uint64_t full_until;        // See gateway_is_full
     uint64_t disk_fault_until;  // Until then, writes are expected to fail with MISCONF
     bool is_evicting;           // Large writes may have to wait (limits/eviction_debt.h)
+    bool has_evicting_maps;     // Some map has its own eviction policy
     bool lacks_replicas;        // Some partition has too few replicas for the writes of some map
     uint64_t no_spanning_until; // A standalone node has declined a batch for several partitions
     uint32_t batch_seed;        // For the random numbers of scripts
@@ -112,6 +114,7 @@ struct gateway {
     info_sample_t samples[2]; // The last one and the one before it, at least a second apart
     uint64_t probe_at;        // When a plain INFO looks at all databases again
     sentinel_master_t sentinel_master; // The last one that was announced
+    order_extent_t extents[ORDER_EXTENTS];
 };
 
 //  Finds a connection by its id. Returns NULL if there is none.

@@ -356,7 +356,7 @@ s_decide (redis_connection_t *self, const command_t *command, const bytes_t *arg
           order_place_t *place)
 {
     order_verdict_t verdict;
-    if (order_decide_as_before (&self->order, command, count, place))
+    if (order_decide_as_before (&self->order, command, args, count, place))
         return ORDER_START;
     while ((verdict = order_decide (self, command, args, count, place)) != ORDER_START
            && self->gateway->reads_count)
