@@ -281,6 +281,7 @@ forward_set_view (forward_t *self, view_t **view_p)
     //  Backwards, because postponing a record only moves those behind it
     for (uint32_t at = self->wakes.count; at-- > 0;)
         s_follow (self, record_at (self, at));
+    records_sort_due (self);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -6,6 +6,8 @@
 //  refused, when the owner changes, and when no reply arrives. Writes bear a session, so that none runs
 //  twice.
 //
+//  Most requests never need a record, because their first attempt is part of a batch (forward_batch.c).
+//
 //  Records of one client for one partition are sent in order of arrival, but do not wait for an earlier one
 //  that is being retried. Records for the same key form a *run* of writes followed by reads. Each names the
 //  write before it in the option `after`, so that the primary keeps their order (ADR 72). A write after a

@@ -375,6 +375,7 @@ forward_ready (forward_t *self, node_id_t node, uint32_t actor)
         record_due (self, record);
         record_wake (self, record, record->deadline);
     }
+    records_sort_due (self);
 }
 
 void

@@ -202,8 +202,10 @@ s_split_item (forward_t *self, s_item_t *item)
     group_t without_with = { .client = item->group->client }; // A later WITH does not apply to this request
     forward_record_t *record = record_new (self, &without_with, &request, &options, NULL, 0,
                                            batch->opened_at);
-    if (record)
+    if (record) {
         record->group = item->group;
+        record->serial = item->serial;
+    }
     if (!record || !record_adopt (self, record)) {
         record_free (self, record);
         return false;
@@ -370,7 +372,7 @@ batches_add (forward_t *self, group_t *group, const request_t *request, const op
     item->group = group;
     item->batch = batch;
     item->client_id = request->id;
-    item->serial = ++self->batches.last_serial;
+    item->serial = ++self->last_serial;
     item->offset = (uint32_t) batch->data.size;
     item->elements_at = (uint16_t) (elements.data - request->raw.data);
     item->elements_size = (uint16_t) elements.size;

@@ -202,6 +202,7 @@ struct forward_record {
     void *owner;
     fanout_t *sum; // The sum that it is a part of, or NULL
     uint64_t client_id;
+    uint64_t serial; // Its order of arrival
     uint64_t mark, wire_id; // 0 until it is sent for the first time
     uint64_t arrived;       // When its client's request arrived; 0: it is not timed
     uint64_t deadline;
@@ -303,7 +304,6 @@ typedef struct {
     forward_batch_t **sent; // By their IDs, and therefore by age
     forward_batch_t *last_answered;
     uint32_t count, sent_count, spare_count;
-    uint64_t last_serial;
 } forward_batches_t;
 
 //  The state of forward_watch.c and watch_feed.c.
@@ -348,6 +348,7 @@ struct forward {
     TAILQ_HEAD (, group) replying;
     TAILQ_HEAD (, group) answered_steps;
     uint64_t steps_mark;  // Shared by the steps under clients' sessions in this flush; 0: none so far
+    uint64_t last_serial; // Of a record or an item of a batch
     uint64_t last_number; // Last number of a group, mark or own id
     uint32_t count, waiting, large_count;
     forward_batches_t batches;
@@ -541,6 +542,10 @@ bool
 record_aim (forward_t *self, forward_record_t *record, uint32_t partition);
 void
 record_due (forward_t *self, forward_record_t *record);
+//  Puts the due records back into their order of arrival, after a walk through the timers has made them due.
+//  Waiters for a lock would otherwise get their places in the order of the heap.
+void
+records_sort_due (forward_t *self);
 void
 record_delay (forward_t *self, forward_record_t *record, uint64_t until);
 //  The deadline. For a write that was certainly not executed it is slightly earlier, so that the reply

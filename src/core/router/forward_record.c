@@ -558,6 +558,7 @@ record_place (forward_t *self, forward_record_t *record)
     partition_queue_t *order = NULL;
     if (record->policy.is_queued && !(order = s_order (self, record, record->partition)))
         return false;
+    record->serial = ++self->last_serial;
     s_count (self, record, true);
     timer_heap_set (&self->wakes, &record->wake, record_until (record));
     if (order)
@@ -702,6 +703,42 @@ record_due (forward_t *self, forward_record_t *record)
         return;
     record->state = RECORD_DUE;
     TAILQ_INSERT_TAIL (&self->due, record, in_due);
+}
+
+//  A merge sort on the list itself, so that it cannot fail for lack of memory.
+static void
+s_sort (forward_records_t *records, uint32_t count)
+{
+    if (count < 2)
+        return;
+    forward_records_t front = TAILQ_HEAD_INITIALIZER (front);
+    for (uint32_t moved = 0; moved < count / 2; moved++) {
+        forward_record_t *record = TAILQ_FIRST (records);
+        TAILQ_REMOVE (records, record, in_due);
+        TAILQ_INSERT_TAIL (&front, record, in_due);
+    }
+    s_sort (&front, count / 2);
+    s_sort (records, count - count / 2);
+    forward_record_t *later = TAILQ_FIRST (records);
+    for (forward_record_t *record; (record = TAILQ_FIRST (&front));) {
+        TAILQ_REMOVE (&front, record, in_due);
+        while (later && later->serial < record->serial)
+            later = TAILQ_NEXT (later, in_due);
+        if (later)
+            TAILQ_INSERT_BEFORE (later, record, in_due);
+        else
+            TAILQ_INSERT_TAIL (records, record, in_due);
+    }
+}
+
+void
+records_sort_due (forward_t *self)
+{
+    uint32_t count = 0;
+    const forward_record_t *record;
+    TAILQ_FOREACH (record, &self->due, in_due)
+        count++;
+    s_sort (&self->due, count);
 }
 
 void

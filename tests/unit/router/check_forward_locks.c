@@ -253,3 +253,29 @@ TEST (a_parked_wait_follows_other_requests_on_a_detour)
     ck_assert_uint_eq (net->detoured, 2);
     net_all_gone ();
 }
+
+//  The waiters either had no connection to their primary, or must follow the partition to another member.
+TEST_LOOP (waiters_reach_the_primary_in_their_order_of_arrival, 0, 2)
+{
+    const options_t wait = { .given = OPT_wait, .wait = 60000 };
+    uint32_t first = (uint32_t) (net->owner[4] - owners_id (0));
+    char client[] = "c0";
+    net->locked = true;
+    net->apart[first] = true;
+    for (int64_t number = 1; number <= 9; number++) {
+        client[1] = (char) ('0' + number);
+        owners_ask (net, client, 1, OP_LOCK, 4, number, &wait);
+        owners_pass (net, 1);
+    }
+    if (_i) {
+        net->owner[4] = net->listed[4] = owners_id (first == 1 ? 2 : 1);
+        owners_publish (net);
+    } else {
+        net->apart[first] = false;
+        forward_ready (net->forward, net->owner[4], 4 % OWNERS_ACTORS);
+    }
+    owners_run (net);
+    ck_assert_uint_eq (net->parked_count, 9);
+    for (uint32_t at = 0; at < 9; at++)
+        ck_assert_int_eq (net->parked[at].run.value, at + 1);
+}
