@@ -82,6 +82,25 @@ s_faults (const totals_t *totals)
            + totals->stalls + totals->isolations + totals->weather + totals->leaves + totals->arrivals;
 }
 
+//  The cluster keeps a member whose disk may have unique writes. If that disk is gone, the operator says so.
+static void
+s_give_up_lost_members (sim_t *sim)
+{
+    process_t *via = nemesis_coordinator (sim);
+    for (uint32_t at = 0; via && via->view && at < via->view->members_count; at++) {
+        const member_t *member = &via->view->members[at];
+        const process_t *process = process_of (sim, member->id);
+        if (member->diverged != DIVERGED_RETAINED || (process && sim->at[process->slot] == process))
+            continue;
+        char id[17];
+        snprintf (id, sizeof id, "%016" PRIx64, member->id);
+        const bytes_t words[] = { bytes_str ("drain"), bytes_str (id), bytes_str ("accept-data-loss") };
+        TRACE (sim, "an operator gives up the writes of %s", id);
+        process_admin (via, words, 3);
+        return;
+    }
+}
+
 //  From time to time: has this phase come to its end?
 static void
 s_on_look (sim_t *sim, event_t *event)
@@ -105,6 +124,7 @@ s_on_look (sim_t *sim, event_t *event)
             break;
         case PHASE_HEAL:
         case PHASE_JUDGE:
+            s_give_up_lost_members (sim);
             if (!clients_done (sim))
                 snprintf (run->missing, sizeof run->missing, "clients wait for answers");
             else if (check_settled (sim, run->missing, sizeof run->missing)

@@ -66,6 +66,22 @@ def evidence_decides(site, replica, map_name):
         expect_saved(site, member)
 
 
+def failed_member_is_not_forgotten(site, member):
+    """The report survives the member and a restart of the others. It returns with the member, even after the override."""
+    site.end(*site.names)
+    others = [name for name in site.names if name != member]
+    for name in others:
+        site.begin(name)
+    for name in others:
+        site.nodes[name].ready()
+    wait("the failed member's backup is reported", lambda: reports(site, "diverged and unreachable"), 60)
+    check("are given up" in site.tool("drain", member, "--accept-data-loss"), "the override is not confirmed")
+    wait("that finding ends", lambda: reports(site, "diverged and unreachable") is False, 30)
+    site.begin_all()
+    wait("the backup is reported again", lambda: reports(site, "diverged"), 60)
+    site.wait_settled(3)
+
+
 def drain_saves_the_intact_replica(site):
     site.tool("set", "copies", "2")
     partition, _, _ = site.corrupt("drained", 0)
@@ -75,6 +91,8 @@ def drain_saves_the_intact_replica(site):
     manifests = glob.glob(os.path.join(site.path(intact), "diverged-*", "manifest"))
     check(len(manifests) == 1, "the drain has saved %r" % manifests)
     site.tool("drain", intact, "--accept-data-loss", code=1)
+    failed_member_is_not_forgotten(site, intact)
+    site.tool("drain", intact, code=1)
     backup = os.path.dirname(manifests[0])
     os.rename(backup, backup + "-unconfirmed")  # Such a backup is only a hint, and does not keep its member
     wait("the member has left", lambda: (site.nodes[intact].state(10) or {}).get("state") == "LEFT", 30)

@@ -75,7 +75,7 @@ s_look_for_obstacles (json_t *tree, char *text, size_t room)
         snprintf (text, room, "a quorum of voters");
     else if (cluster_has_finding (tree, "memory missing"))
         snprintf (text, room, "more memory; see zgrid check");
-    else if (s_suspects (tree, names, sizeof names))
+    else if (cluster_number (cluster_health (tree), "suspects") && s_suspects (tree, names, sizeof names))
         snprintf (text, room, "%s (unreachable; removed after a minute unless it returns)", names);
     else if (lost)
         snprintf (text, room, "%lld partitions with no replica; see zgrid check", lost);

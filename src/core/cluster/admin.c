@@ -324,13 +324,20 @@ s_abandon (draft_t *draft, order_t *request, bytes_t word)
     member_t *member = s_member (draft->view, request, word);
     if (!member)
         return;
-    if (member->status != MEMBER_SUSPECT || member->quarantined)
+    //  `zgrid check` reports a silent member before it is SUSPECT, which can take long after a restart.
+    if (coordinator_is_responsive (draft->cluster, member->id)) {
         s_refuse (request, ZGRID_MISMATCH,
-                  "that member is running; move any diverged-* backups out of its data directory instead");
-    else {
-        draft->changed |= member->diverged;
-        member->diverged = false;
+                  "that member is running; for one that it has replaced, use the ID from `zgrid check`");
+        return;
     }
+    snprintf (request->text, sizeof request->text, "%s",
+              member->diverged ? "its diverged replicas are given up, so the cluster can forget that member"
+                               : "no diverged replicas are recorded for that member");
+    draft->changed |= member->diverged != DIVERGED_NO;
+    if (member->diverged == DIVERGED_RETAINED)
+        view_remove_member (draft->view, member->id);
+    else
+        member->diverged = DIVERGED_NO;
 }
 
 //  The partition of a request; NULL: the request has been answered.

@@ -484,7 +484,7 @@ s_look (moving_t *moving)
     }
     for (uint32_t index = 0; index < view->members_count; index++) {
         const member_t *member = &view->members[index];
-        moving->missing |= !member->witness && (member->status == MEMBER_SUSPECT || member->stopping);
+        moving->missing |= member_pauses_balancing (member);
         moving->returning += coordinator_awaits (draft->cluster, member);
     }
     return needs;

@@ -70,9 +70,9 @@ s_list (draft_t *draft, member_t *member, const member_t *now)
         peer->liveness.heard = false;
         peer->liveness.gone_at = 0;
     }
-    uint8_t diverged = member->diverged;
+    bool is_diverged = member->diverged != DIVERGED_NO;
     *member = *now;
-    member->diverged = diverged;
+    member->diverged = is_diverged ? DIVERGED_YES : DIVERGED_NO;
     member->status = MEMBER_UP;
     member->generation = member_starts (now) << MEMBER_STARTS_SHIFT | back;
     draft->changed = true;
@@ -108,6 +108,7 @@ s_come_back (draft_t *draft, member_t *member)
     //  (replication 4)
     member->status = MEMBER_UP;
     member->quarantined = LINK_NONE;
+    member->diverged = member->diverged ? DIVERGED_YES : DIVERGED_NO;
     member->generation++;
     draft->changed = true;
 }
@@ -216,6 +217,13 @@ s_lingers (const draft_t *draft, const member_t *member, peer_t *peer)
            && self->now < peer->coord.linger_until && coordinator_is_responsive (self, member->id);
 }
 
+//  A member without a disk has only its report to offer, which must not delay its shutdown.
+static bool
+s_stays_for_its_writes (const member_t *member, const peer_t *peer)
+{
+    return member_has_diverged_disk (member) || (member->diverged && !peer->coord.stops);
+}
+
 //  Removes leaving members that have handed everything over. This must come before failure detection, because
 //  such a member may be stopped at any moment. A drained coordinator is usually silent by the time that its
 //  successor gets here, and would otherwise stay in the view as SUSPECT.
@@ -231,7 +239,7 @@ s_remove_drained (draft_t *draft)
             continue;
         if (!is_leaving || member->id == draft->cluster->id || s_used (draft->view, member->id))
             peer->coord.linger_until = 0;
-        else if (!s_lingers (draft, member, peer) && !member->diverged) {
+        else if (!s_lingers (draft, member, peer) && !s_stays_for_its_writes (member, peer)) {
             view_remove_member (draft->view, member->id);
             draft->changed = true;
         }
@@ -245,8 +253,7 @@ s_forgettable (const draft_t *draft, const member_t *member)
 {
     const cluster_t *self = draft->cluster;
     const peer_t *peer = peer_find (self, member->id);
-    if (member->id == self->id || !peer || member->status != MEMBER_SUSPECT
-        || member_has_diverged_disk (member))
+    if (member->id == self->id || !peer || member->status != MEMBER_SUSPECT)
         return false;
     //  A quarantined member stays for as long as it lives, so that it can return when its links are repaired.
     if (member->quarantined && !s_replaced (draft->view, member))
@@ -277,11 +284,14 @@ coordinator_members (draft_t *draft)
             s_look_at (draft, &draft->view->members[index]);
     quarantine_decide (draft);
     for (uint32_t index = draft->view->members_count; index-- > 0;) {
-        const member_t *member = &draft->view->members[index];
-        if (s_forgettable (draft, member)) {
+        member_t *member = &draft->view->members[index];
+        if (member->diverged == DIVERGED_RETAINED || !s_forgettable (draft, member))
+            continue;
+        if (member_has_diverged_disk (member))
+            member->diverged = DIVERGED_RETAINED;
+        else
             view_remove_member (draft->view, member->id);
-            draft->changed = true;
-        }
+        draft->changed = true;
     }
     s_admit_joiners (draft);
     era_decide (draft);

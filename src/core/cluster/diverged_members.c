@@ -27,7 +27,7 @@ diverged_members_tick (cluster_t *self)
     if (own->diverged && self->leased_until <= self->now)
         s_extend (self);
     bool is_diverged = self->now < self->diverged.until;
-    if (is_diverged == own->diverged || self->now < self->diverged.ask_at)
+    if (is_diverged == (own->diverged != DIVERGED_NO) || self->now < self->diverged.ask_at)
         return;
     self->diverged.ask_at = self->now + cluster_heartbeat (self) / 2;
     const peer_message_t *message = PEER_MESSAGE (STAY, .starts = member_starts (&self->config.self),
@@ -62,8 +62,8 @@ diverged_members_decide (draft_t *draft)
             continue;
         bool is_diverged = peer->coord.mark_request == MARK_SET;
         peer->coord.mark_request = MARK_UNCHANGED;
-        if (view->level >= FEATURE_CONTENTS_CHECK && member->diverged != is_diverged) {
-            member->diverged = is_diverged;
+        if (view->level >= FEATURE_CONTENTS_CHECK && is_diverged != (member->diverged != DIVERGED_NO)) {
+            member->diverged = is_diverged ? DIVERGED_YES : DIVERGED_NO;
             draft->changed = true;
         }
     }

@@ -31,7 +31,7 @@ s_revert (const view_t *view, map_settings_t *map, char why[MAP_SENTENCE_MAX])
     if (view->level < FEATURE_MAP_REVERT)
         return s_refuse (why, ZGRID_MISMATCH, "reverting a map needs format level 5; see `zgrid upgrade`");
     for (uint32_t at = 0; at < view->members_count; at++)
-        if (view->members[at].status == MEMBER_SUSPECT)
+        if (member_is_missing (&view->members[at]))
             return s_refuse (why, ZGRID_MISMATCH,
                              "a member is unreachable and may still accept writes to this map; try again "
                              "when `zgrid members` shows no SUSPECT member");

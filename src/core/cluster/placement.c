@@ -79,7 +79,7 @@ s_look_at_members (placement_t *self)
     uint32_t takers = 0;
     for (uint32_t place = 0; place < self->members; place++) {
         const member_t *member = &self->view->members[place];
-        self->frozen |= !member->witness && (member->status == MEMBER_SUSPECT || member->stopping);
+        self->frozen |= member_pauses_balancing (member);
         self->takes[place] = member_takes_replicas (member) && member->weight > 0;
         takers += self->takes[place];
         if (!self->takes[place] || seen[self->zone[place]])

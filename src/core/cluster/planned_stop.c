@@ -95,7 +95,7 @@ s_expects_learner (const cluster_t *self, const view_t *view)
             continue;
         if (member->status == MEMBER_SUSPECT && recovery_was_loading (self, member->id))
             return true;
-        has_absent |= member->status == MEMBER_SUSPECT;
+        has_absent |= member_is_missing (member);
         has_taker |= member_takes_replicas (member) && s_stays (self, member->id);
     }
     return has_taker && !has_absent && s_quorum_stays (self);

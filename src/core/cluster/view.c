@@ -205,7 +205,7 @@ view_health (const view_t *self)
 {
     view_health_t health = { .swapping = self->voters_new_count > 0 };
     for (uint32_t index = 0; index < self->members_count; index++)
-        if (self->members[index].status == MEMBER_SUSPECT) {
+        if (member_is_missing (&self->members[index])) {
             health.suspects++;
             health.voters_suspect += view_is_voter (self, self->members[index].id);
         }

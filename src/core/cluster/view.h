@@ -68,6 +68,13 @@ typedef enum {
 typedef enum { FIT_UNCHECKED, FIT_ENOUGH, FIT_TOO_SMALL } member_fit_t;
 #define FIT_FACTOR 2 // A member is too small only if its replicas exceed a limit by more than this factor
 
+//  Whether a member may have the only copy of committed writes (diverged_members.h).
+typedef enum {
+    DIVERGED_NO,
+    DIVERGED_YES,
+    DIVERGED_RETAINED // It has been gone for so long that nothing else keeps it in the view
+} member_diverged_t;
+
 typedef struct {
     node_id_t id;
     char name[VIEW_NAME_MAX + 1];
@@ -93,7 +100,7 @@ typedef struct {
     uint8_t fit;         // member_fit_t
     uint8_t syncs;       // It has a data directory, and storage.sync is always
     uint8_t stopping;    // It is handing over its work, and will return with its data (planned_stop.h)
-    uint8_t diverged;    // It may have the only copy of committed writes (diverged_members.h)
+    uint8_t diverged;    // member_diverged_t
     bool unleased;       // Only in an observed view (health.h): it reports that it has no lease
     bool heard;          // Only in an observed view: its heartbeats arrive, even if it is SUSPECT
 } member_t;
@@ -138,6 +145,19 @@ static inline bool
 member_has_diverged_disk (const member_t *self)
 {
     return self->diverged && member_starts (self) != 0;
+}
+
+//  True for a SUSPECT member that the cluster still expects back.
+static inline bool
+member_is_missing (const member_t *self)
+{
+    return self->status == MEMBER_SUSPECT && self->diverged != DIVERGED_RETAINED;
+}
+
+static inline bool
+member_pauses_balancing (const member_t *self)
+{
+    return !self->witness && (self->status == MEMBER_SUSPECT ? member_is_missing (self) : self->stopping);
 }
 
 //  The lower half, for people.

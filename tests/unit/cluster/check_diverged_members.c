@@ -102,10 +102,41 @@ TEST_LOOP (a_failed_member_stays_until_an_operator_gives_up_its_writes, 0, 8)
     ck_assert_ptr_nonnull (s_member ());
     ck_assert_int_eq (s_member ()->status, MEMBER_SUSPECT);
     ck_assert_uint_eq (s_findings (), 1);
+    ck_assert (!member_pauses_balancing (s_member ()));
+    health_t health = { .view = grid_view (&s_grid), .leased = true, .coordinator = 1 };
+    ck_assert (health_is_safe (&health, HEALTH_STOP_ORDERLY));
 
     ck_assert_uint_eq (s_drain (" accept-data-loss"), ZGRID_OK);
-    grid_until (&s_grid, 10000, s_is_gone);
+    ck_assert_ptr_null (s_member ());
     grid_until (&s_grid, 10000, grid_healthy);
+}
+
+//  It either starts again or was only cut off.
+TEST_LOOP (a_retained_member_that_returns_is_still_marked, 0, 2)
+{
+    s_victim = (grid_begin (&s_grid, 4) + 1) % 4;
+    s_report_for (200);
+    s_grid.nodes[s_victim].cut = true;
+    if (_i)
+        grid_kill (&s_grid, s_victim);
+    grid_run (&s_grid, 2 * s_grid.config.return_wait + 20000);
+    ck_assert_uint_eq (s_member ()->diverged, DIVERGED_RETAINED);
+    s_grid.nodes[s_victim].cut = false;
+    if (_i)
+        grid_return (&s_grid, s_victim);
+    s_report_for (10000);
+    ck_assert_int_eq (s_member ()->status, MEMBER_UP);
+    ck_assert_uint_eq (s_member ()->diverged, DIVERGED_YES);
+}
+
+TEST (a_member_without_a_disk_can_shut_down)
+{
+    s_grid.disks = false;
+    s_victim = (grid_begin (&s_grid, 4) + 1) % 4;
+    s_report_for (200);
+    cluster_leave (s_grid.nodes[s_victim].cluster, s_grid.now);
+    s_report_for (5000);
+    ck_assert_ptr_null (s_member ());
 }
 
 TEST (the_mark_survives_a_restart_until_the_member_has_looked_at_its_disk)
