@@ -20,7 +20,17 @@
 #define S_ALARMS_MS 200
 #define S_SIZES_MS 500
 
+#define S_ENDPOINTS 32
+
+//  Formatting an endpoint takes more instructions than sending a small message, so recent ones are kept.
+typedef struct {
+    node_id_t node; // 0: unused
+    uint32_t actor;
+    char text[VIEW_HOST_MAX + 32];
+} s_endpoint_t;
+
 struct cluster_link {
+    s_endpoint_t endpoints[S_ENDPOINTS]; // According to the present view
     uint32_t index;
     char name[32]; // In the log
     stats_t *counters;
@@ -156,6 +166,7 @@ cluster_link_set_view (cluster_link_t *self, view_t **view_p)
     view_destroy (&self->view);
     self->view = *view_p;
     *view_p = NULL;
+    memset (self->endpoints, 0, sizeof self->endpoints);
     peer_links_set_view (self->links, self->view);
 }
 
@@ -171,9 +182,15 @@ cluster_link_send (cluster_link_t *self, node_id_t to, uint32_t actor, bytes_t b
     const member_t *member = self->view ? view_member (self->view, to) : NULL;
     if (!member || actor >= member->actors || member->peer_ports[actor] == 0)
         return; // The view with its new place has not arrived yet, or this one is outdated
-    char endpoint[VIEW_HOST_MAX + 32];
-    snprintf (endpoint, sizeof endpoint, "tcp://%s:%u", member->host, (unsigned) member->peer_ports[actor]);
-    peer_links_send (self->links, to, endpoint, body, now);
+    size_t place = (size_t) (member - self->view->members) * member->actors + actor;
+    s_endpoint_t *endpoint = &self->endpoints[place % S_ENDPOINTS];
+    if (endpoint->node != to || endpoint->actor != actor) {
+        endpoint->node = to;
+        endpoint->actor = actor;
+        snprintf (endpoint->text, sizeof endpoint->text, "tcp://%s:%u", member->host,
+                  (unsigned) member->peer_ports[actor]);
+    }
+    peer_links_send (self->links, to, endpoint->text, body, now);
 }
 
 bool
