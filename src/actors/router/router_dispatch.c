@@ -226,11 +226,11 @@ s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const r
         default:
             if (request->op == OP_CHANGES) // The watch monitor may be idle
                 self->maintain_at = sooner (self->maintain_at, self->now + WATCH_MONITOR_ROUND_MS);
-            if (open)
-                forward_record (self->forward, group, request, &options, arrival->attachments,
-                                arrival->attachment_count, self->now);
-            else
+            if (!open)
                 router_too_early (self, group, request->id);
+            else if (!forward_record (self->forward, group, request, &options, arrival->attachments,
+                                      arrival->attachment_count, self->now))
+                return false;
     }
     if (options.unknown || options.ignored)
         op_options_report (request, &options, forward_replies (group), from);

@@ -74,6 +74,7 @@ forward_destroy (forward_t **self_p)
     hash_table_clear (&self->clients, NULL);
     hash_table_clear (&self->orders, NULL);
     hash_table_clear (&self->sent, NULL);
+    hash_table_clear (&self->locks, NULL);
     mem_free (self->wakes.timers);
     mem_free (self->targets);
     mem_free (self->owned);
@@ -366,40 +367,42 @@ s_fault (const forward_t *self, const group_t *group, const request_t *request, 
     return NULL;
 }
 
-void
+bool
 forward_record (forward_t *self, group_t *group, const request_t *request, const options_t *options,
                 const bytes_t *attachments, size_t attachment_count, uint64_t now)
 {
     if (!self->view) {
         s_try_again (group, request->id, "this node has not joined a cluster yet");
-        return;
+        return true;
     }
     if (batches_add (self, group, request, options, now))
-        return;
+        return true;
     const char *fault = s_fault (self, group, request, options);
     if (fault) {
         group_reply_error (group, request->id, ZGRID_MALFORMED, fault);
-        return;
+        return true;
     }
     if (request->op == OP_CHANGES) {
         forward_watch_request (self, group, request, options, now);
-        return;
+        return true;
     }
     if ((options->given & OPT_detach) && record_abandon (self, group->client, request->id, now))
-        return; // The reply to the waiting LOCK answers both
+        return false; // The reply to the waiting LOCK answers both
     bool fans = op_info (request->op)->routing == ROUTING_PART && request->op != OP_SCAN;
     if (fans && !(options->given & OPT_partition)) {
         s_fan_out (self, group, request, options, now);
-        return;
+        return true;
     }
     forward_record_t *record = record_new (self, group, request, options, attachments, attachment_count, now);
+    bool is_merged = record && record->policy.blocks && record_merge_resend (self, record);
     if (record && record->by_cursor && !s_aim_scan (self, record, options))
         group_reply_error (group, request->id, ZGRID_MALFORMED, "invalid cursor");
-    else if (record && record_place (self, record))
-        return;
-    else
+    else if (!is_merged && record && record_place (self, record))
+        return true;
+    else if (!is_merged)
         s_busy (self, group, request->id);
     record_free (self, record);
+    return !is_merged;
 }
 
 //  The actor that answers the record may never see its options, so the record keeps the ignored ones.

@@ -141,8 +141,9 @@ void
 forward_with (group_t *group, const options_t *options);
 
 //  Adds a record that names a key or partitions, or a CHANGES. options: its own, decoded. If there is no
-//  room, or it cannot be sent, it is answered at once.
-void
+//  room, or it cannot be sent, it is answered at once. Returns false if it gets no separate reply, because it
+//  only changes a LOCK that is waiting.
+bool
 forward_record (forward_t *self, group_t *group, const request_t *request, const options_t *options,
                 const bytes_t *attachments, size_t attachment_count, uint64_t now);
 

@@ -195,6 +195,7 @@ typedef void (record_done_fn) (forward_t *self, void *owner, unsigned status, by
 struct forward_record {
     hash_link_t link; // By mark and wire id
     TAILQ_ENTRY (forward_record) in_order, in_due;
+    hash_link_t in_locks; // While it is a waiting LOCK that its client can resend
     session_write_t in_own; // While it is a write under the partition's own session
     partition_queue_t *order;
     group_t *group;       // NULL for a POLL of this router,
@@ -248,6 +249,7 @@ struct forward_record {
     bool is_behind;        // It waits for earlier records of its connection, so its deadline is suspended
     bool keeps_deadline;   // An earlier record has failed, so its deadline is not suspended any more
     bool was_held;
+    bool is_resendable;    // It is in forward_t.locks
     bool awaits_window;    // It is large, and was delayed for earlier large records
     bool parks;            // Its primary has offered to keep it until a locked key is free
     bool again;            // It was refused, or has no reply, so later records wait for it
@@ -341,7 +343,7 @@ struct forward {
     uint32_t targets_count;
     uint32_t silences; // Number of targets with silent_until
     owned_t *owned;    // By partition
-    hash_table_t clients, orders, sent;
+    hash_table_t clients, orders, sent, locks;
     slab_t *slab; // For records and their queues: malloc is slow when thousands of them come and go
     timer_heap_t wakes;
     forward_records_t due;
@@ -583,6 +585,10 @@ record_wake (forward_t *self, forward_record_t *record, uint64_t at);
 //  Ends the wait of a client's LOCK that has no session. False: there is none with that id.
 bool
 record_abandon (forward_t *self, const forward_client_t *client, uint64_t id, uint64_t now);
+//  If a new record repeats a waiting LOCK of its client, sends that one again and returns true. Its reply
+//  then answers both. Otherwise each resend would stay until the wait ends, and they would fill the window.
+bool
+record_merge_resend (forward_t *self, const forward_record_t *resend);
 //  The part of forward_abandon_waits that concerns locks.
 void
 records_abandon_waits (forward_t *self, forward_connected_fn *is_connected, void *arg, uint64_t now);

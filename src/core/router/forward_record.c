@@ -528,6 +528,42 @@ s_count (forward_t *self, forward_record_t *record, bool in)
         client->ordered += one;
 }
 
+//  A message with an envelope needs a separate reply, so its LOCK cannot share one.
+static bool
+s_is_resendable (const forward_record_t *record)
+{
+    return record->kind == RECORD_BLOCKING && record->op == OP_LOCK
+           && record->session_owner == SESSION_OWNER_CLIENT && !record->group->whole;
+}
+
+static uint64_t
+s_lock_hash (const forward_t *self, const forward_record_t *record)
+{
+    return table_hash ((uintptr_t) record->group->client
+                           ^ hash_key (&self->secret, bytes_of (record->session, SESSION_SIZE)),
+                       record->client_id);
+}
+
+bool
+record_merge_resend (forward_t *self, const forward_record_t *resend)
+{
+    if (!s_is_resendable (resend))
+        return false;
+    for (hash_link_t *link = hash_table_find (&self->locks, s_lock_hash (self, resend)); link;
+         link = hash_table_next (link)) {
+        forward_record_t *record = (void *) ((uint8_t *) link - offsetof (forward_record_t, in_locks));
+        if (record->group->client != resend->group->client || record->client_id != resend->client_id
+            || memcmp (record->session, resend->session, SESSION_SIZE) != 0
+            || record->withdrawal != WITHDRAWAL_NONE)
+            continue;
+        record->wait_until = sooner (record->wait_until, resend->wait_until);
+        if (record->state != RECORD_WAITING)
+            record_due (self, record);
+        return true;
+    }
+    return false;
+}
+
 static bool
 s_reserve (forward_t *self, uint32_t timers)
 {
@@ -559,6 +595,11 @@ record_place (forward_t *self, forward_record_t *record)
     if (record->policy.is_queued && !(order = s_order (self, record, record->partition)))
         return false;
     record->serial = ++self->last_serial;
+    record->is_resendable = s_is_resendable (record) && hash_table_reserve (&self->locks);
+    if (record->is_resendable) {
+        record->in_locks.hash = s_lock_hash (self, record);
+        hash_table_add (&self->locks, &record->in_locks);
+    }
     s_count (self, record, true);
     timer_heap_set (&self->wakes, &record->wake, record_until (record));
     if (order)
@@ -586,6 +627,8 @@ record_end (forward_t *self, forward_record_t *record, uint64_t now)
         TAILQ_REMOVE (&self->due, record, in_due);
     if (record->wire_id)
         hash_table_remove (&self->sent, &record->link);
+    if (record->is_resendable)
+        hash_table_remove (&self->locks, &record->in_locks);
     own_remove (self, record);
     timer_heap_unset (&self->wakes, &record->wake);
     if (record->order)

@@ -279,3 +279,26 @@ TEST_LOOP (waiters_reach_the_primary_in_their_order_of_arrival, 0, 2)
     for (uint32_t at = 0; at < 9; at++)
         ck_assert_int_eq (net->parked[at].run.value, at + 1);
 }
+
+TEST (a_resent_lock_shares_the_first_record_and_can_shorten_its_wait)
+{
+    options_t options = { .given = OPT_wait | OPT_session,
+                          .wait = 60000,
+                          .session = value_bytes (bytes_str ("0123456789abcdef")) };
+    net->locked = true;
+    for (unsigned round = 0; round < 5; round++) {
+        owners_ask (net, "ann", 1, OP_LOCK, 4, 0, &options);
+        owners_run (net);
+    }
+    ck_assert_uint_eq (forward_count (net->forward), 1);
+    options.wait = 1;
+    owners_ask (net, "ann", 1, OP_LOCK, 4, 0, &options);
+    owners_run (net);
+    ck_assert_uint_eq (net->parked_count, 1);
+    ck_assert_uint_eq (net->parked[0].wait, 1);
+    owners_grant (net, 0, 7, false);
+    owners_run (net);
+    net_answered ("ann", 1, ZGRID_OK, 7);
+    ck_assert_uint_eq (net->answer_count, 1);
+    net_all_gone ();
+}
