@@ -409,6 +409,7 @@ s_awaits_transfer (const forward_t *self, const forward_record_t *record, uint64
 void
 forward_wake (forward_t *self, uint64_t now)
 {
+    bool has_waiters = false;
     while (self->wakes.count && self->wakes.timers[0]->at <= now) {
         forward_record_t *record = record_at (self, 0);
         if (now >= record_until (record)) {
@@ -428,7 +429,10 @@ forward_wake (forward_t *self, uint64_t now)
         }
         if ((record->state == RECORD_SENT || record->state == RECORD_DISCONNECTED) && !record->policy.blocks)
             forward_note_silence (self, record, true, now);
+        has_waiters |= record->op == OP_LOCK;
         record_due (self, record);
         record_wake (self, record, record->deadline);
     }
+    if (has_waiters)
+        records_sort_due (self);
 }

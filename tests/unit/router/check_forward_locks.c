@@ -254,6 +254,20 @@ TEST (a_parked_wait_follows_other_requests_on_a_detour)
     net_all_gone ();
 }
 
+TEST (waiters_that_were_refused_together_keep_their_order)
+{
+    const options_t wait = { .given = OPT_wait, .wait = 60000 };
+    net->locked = true;
+    net->refuse = ZGRID_TRYAGAIN;
+    net->refuse_count = 3 * 9;
+    for (uint32_t number = 1; number <= 9; number++)
+        owners_ask (net, "ann", number, OP_LOCK, 4, number, &wait);
+    owners_pass (net, 100);
+    ck_assert_uint_eq (net->parked_count, 9);
+    for (uint32_t at = 0; at < 9; at++)
+        ck_assert_int_eq (net->parked[at].run.value, at + 1);
+}
+
 //  The waiters either had no connection to their primary, or must follow the partition to another member.
 TEST_LOOP (waiters_reach_the_primary_in_their_order_of_arrival, 0, 2)
 {
