@@ -137,7 +137,8 @@ libzgrid_core_la_SOURCES += \
     src/core/replication/snapshot_sender.c src/core/replication/verifier.c src/core/replication/verifier_backup.c \
     src/core/replication/verifier_pass.c src/core/replication/verifier_repair.c \
     src/core/router/fan_in.c src/core/router/forward.c src/core/router/forward_answer.c \
-    src/core/router/forward_batch.c src/core/router/forward_connection.c src/core/router/forward_group.c src/core/router/forward_large.c src/core/router/forward_permission.c \
+    src/core/router/forward_attempt.c src/core/router/forward_batch.c \
+    src/core/router/forward_connection.c src/core/router/forward_group.c src/core/router/forward_large.c src/core/router/forward_permission.c \
     src/core/router/forward_record.c src/core/router/forward_send.c src/core/router/forward_step.c \
     src/core/router/forward_watch.c src/core/router/handoff.c src/core/router/history_sweep.c \
     src/core/router/member_request.c src/core/router/mode_guard.c src/core/router/split.c src/core/router/transact.c \

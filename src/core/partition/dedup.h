@@ -30,7 +30,7 @@ typedef struct {
 typedef struct dedup {
     struct session_table **tables; // One for each era that has sessions, oldest first
     uint32_t tables_count, tables_room;
-    //  The session that was changed last, and its table. A router sends many writes in a row under one session.
+    //  The session that was changed last, and its table. A router sends all its writes under one session.
     struct session *recent;
     struct session_table *recent_table;
     uint32_t floor; // Sessions of older eras have been dropped

@@ -303,6 +303,12 @@ s_busy (forward_t *self, group_t *group, uint64_t id)
     group_reply_error (group, id, ZGRID_BUSY, "too many requests are waiting for their primaries");
 }
 
+static bool
+s_place (forward_t *self, forward_record_t *record)
+{
+    return batches_make_way (self, record, record->partition) && record_place (self, record);
+}
+
 //  SIZE and DESTROY without partition: one record for each partition, or for each storage actor if they pass
 //  through.
 static void
@@ -326,7 +332,7 @@ s_fan_out (forward_t *self, group_t *group, const request_t *request, const opti
             record->partition = partition;
             record->sum = sum;
         }
-        if (!record || !record_place (self, record)) {
+        if (!record || !s_place (self, record)) {
             record_free (self, record);
             sum_answer (sum, partition, NULL);
         }
@@ -397,7 +403,7 @@ forward_record (forward_t *self, group_t *group, const request_t *request, const
     bool is_merged = record && record->policy.blocks && record_merge_resend (self, record);
     if (record && record->by_cursor && !s_aim_scan (self, record, options))
         group_reply_error (group, request->id, ZGRID_MALFORMED, "invalid cursor");
-    else if (!is_merged && record && record_place (self, record))
+    else if (!is_merged && record && s_place (self, record))
         return true;
     else if (!is_merged)
         s_busy (self, group, request->id);

@@ -108,7 +108,7 @@ s_page (forward_t *self, forward_record_t *record, const reply_t *reply, uint64_
         bool empty = reply->value.kind == VALUE_TREE && reply->value.bytes.size == 1;
         if (empty && meta.cursor && now < record->skip_until
             && split_scan (meta.cursor, self->view->partitions, &scan)
-            && record_aim (self, record, scan.partition)) {
+            && batches_make_way (self, record, scan.partition) && record_aim (self, record, scan.partition)) {
             record->cursor = scan.cursor;
             return false;
         }

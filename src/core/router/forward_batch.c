@@ -241,9 +241,12 @@ s_oldest (const forward_t *self, const lane_t *lane)
 }
 
 bool
-batches_split_lane (forward_t *self, const lane_t *lane)
+batches_make_way (forward_t *self, const forward_record_t *record, uint32_t partition)
 {
-    for (s_item_t *item; (item = s_oldest (self, lane));)
+    if (!self->batches.count || !record->policy.is_queued || LEFT_OUT (batch_split))
+        return true;
+    const lane_t lane = lane_of (record->group->client, record->client_id, partition);
+    for (s_item_t *item; (item = s_oldest (self, &lane));)
         if (!s_split_item (self, item))
             return false;
     return true;
@@ -384,8 +387,7 @@ batches_add (forward_t *self, group_t *group, const request_t *request, const op
     item->partition = (uint16_t) partition;
     item->elements = element_count;
     item->writes = op_info (request->op)->writes;
-    memcpy (batch->data.data + batch->data.size, request->raw.data, request->raw.size);
-    batch->data.size += request->raw.size;
+    buf_add (&batch->data, request->raw.data, request->raw.size);
     hash_table_add (&self->batches.lanes, &item->link);
     s_count (self, item, 1);
     return true;

@@ -417,7 +417,8 @@ target_note_silence (forward_t *self, target_t *target, bool silent, uint64_t no
 //  forward_batch.c: adds a request to the batch of its storage actor. Returns false if it must become a
 //  record instead.
 bool
-batches_add (forward_t *self, group_t *group, const request_t *request, const options_t *options, uint64_t now);
+batches_add (forward_t *self, group_t *group, const request_t *request, const options_t *options,
+             uint64_t now);
 //  Sends the new batches. Those that cannot be sent become due records.
 void
 batches_send (forward_t *self, uint64_t now);
@@ -427,15 +428,16 @@ batches_answer (forward_t *self, const reply_t *reply, bytes_t raw, uint64_t now
 //  Splits the batches that are late. Returns the milliseconds until the next one is, or UINT64_MAX.
 uint64_t
 batches_wake (forward_t *self, uint64_t now);
-//  Turns the items of a lane into records. Returns false if some remain for lack of memory.
+//  Turns the items that a record must follow in this partition into records. It must be called before
+//  record_place and record_aim. Returns false if some remain for lack of memory.
 bool
-batches_split_lane (forward_t *self, const lane_t *lane);
+batches_make_way (forward_t *self, const forward_record_t *record, uint32_t partition);
 void
 batches_split_all (forward_t *self);
 void
 batches_clear (forward_t *self);
 
-//  forward_send.c: creates or renews one of the router's own sessions if necessary. False: not possible.
+//  forward_attempt.c: creates or renews one of the router's own sessions if necessary. False: not possible.
 bool
 session_prepare (forward_t *self, router_session_t *own);
 //  Gives a record the ID under which it is sent and answered.
@@ -511,8 +513,8 @@ record_set_session (const group_t *group, const options_t *options, forward_reco
 //  Adds it to the table, after others of its queue. False: no room.
 bool
 record_place (forward_t *self, forward_record_t *record);
-//  Adds a record that replaces an item of a batch, so it neither needs room nor waits. The caller makes it due
-//  or sent. Returns false if out of memory.
+//  Adds a record that replaces an item of a batch, so it neither needs room nor waits. The caller makes it
+//  due or sent. Returns false if out of memory.
 bool
 record_adopt (forward_t *self, forward_record_t *record);
 //  Removes an answered record, and its group if that is complete.

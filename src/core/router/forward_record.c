@@ -290,15 +290,16 @@ s_size (const forward_record_t *record)
 //  ------------------------------------------------------------------------------------------------
 //  Queues
 
-//  Finds or creates the queue of a lane. NULL without memory.
+//  Finds or creates the queue of a record for a partition. NULL without memory.
 static partition_queue_t *
-s_queue (forward_t *self, const lane_t *lane)
+s_order (forward_t *self, const forward_record_t *record, uint32_t partition)
 {
-    for (hash_link_t *link = hash_table_find (&self->orders, lane->hash); link;
+    const lane_t lane = lane_of (record->group->client, record->client_id, partition);
+    for (hash_link_t *link = hash_table_find (&self->orders, lane.hash); link;
          link = hash_table_next (link)) {
         partition_queue_t *order = (partition_queue_t *) link;
-        if (order->client == lane->client && order->connection == lane->connection
-            && order->partition == lane->partition)
+        if (order->client == lane.client && order->connection == lane.connection
+            && order->partition == lane.partition)
             return order;
     }
     partition_queue_t *order = hash_table_reserve (&self->orders)
@@ -306,22 +307,13 @@ s_queue (forward_t *self, const lane_t *lane)
                                    : NULL;
     if (!order)
         return NULL;
-    order->link.hash = lane->hash;
+    order->link.hash = lane.hash;
     TAILQ_INIT (&order->records);
-    order->client = lane->client;
-    order->connection = lane->connection;
-    order->partition = lane->partition;
+    order->client = lane.client;
+    order->connection = lane.connection;
+    order->partition = lane.partition;
     hash_table_add (&self->orders, &order->link);
     return order;
-}
-
-//  Returns the queue in which a record waits for a partition, with all earlier requests of its lane in it.
-static partition_queue_t *
-s_order (forward_t *self, const forward_record_t *record, uint32_t partition)
-{
-    lane_t lane = lane_of (record->group->client, record->client_id, partition);
-    bool is_complete = !self->batches.count || LEFT_OUT (batch_split) || batches_split_lane (self, &lane);
-    return is_complete ? s_queue (self, &lane) : NULL;
 }
 
 //  True if two records must keep their order: they concern the same key, and one of them writes.
@@ -565,16 +557,15 @@ record_merge_resend (forward_t *self, const forward_record_t *resend)
 }
 
 static bool
-s_reserve (forward_t *self, uint32_t timers)
+s_reserve (forward_t *self)
 {
-    return timer_heap_reserve (&self->wakes, self->wakes.count + timers) && hash_table_reserve (&self->sent);
+    return timer_heap_reserve (&self->wakes, self->wakes.count + 1) && hash_table_reserve (&self->sent);
 }
 
 bool
 record_adopt (forward_t *self, forward_record_t *record)
 {
-    lane_t lane = lane_of (record->group->client, record->client_id, record->partition);
-    partition_queue_t *order = s_reserve (self, 1) ? s_queue (self, &lane) : NULL;
+    partition_queue_t *order = s_reserve (self) ? s_order (self, record, record->partition) : NULL;
     if (!order)
         return false;
     s_count (self, record, true);
@@ -588,8 +579,7 @@ record_adopt (forward_t *self, forward_record_t *record)
 bool
 record_place (forward_t *self, forward_record_t *record)
 {
-    //  Splitting the record's lane takes timers too.
-    if (!s_has_room (self, record) || !s_reserve (self, 1 + (self->batches.count ? ORDER_ACTIVE_MAX : 0)))
+    if (!s_has_room (self, record) || !s_reserve (self))
         return false;
     partition_queue_t *order = NULL;
     if (record->policy.is_queued && !(order = s_order (self, record, record->partition)))

@@ -5,7 +5,6 @@
 #include "security/audit.h"
 #include "wire/wire_impl.h"
 
-#define S_WITH_ID INT64_MAX        // No record has this ID, so a refusal of WITH is ignored
 #define S_LARGE_BYTES_PER_MS 32768 // The rate at which a large write is expected to be stored and replicated
 
 //  Every copy can serve a map in ap mode: if the primary is not reachable, this node's own copy or another
@@ -72,18 +71,6 @@ s_target (const forward_t *self, const forward_record_t *record, uint64_t now)
 //  ------------------------------------------------------------------------------------------------
 //  The router's own sessions
 
-bool
-session_prepare (forward_t *self, router_session_t *own)
-{
-    if (own->has_session && own->era == self->view->era)
-        return true;
-    if (!self->port.session (self->port.arg, own->session))
-        return false;
-    own->has_session = true;
-    own->era = self->view->era;
-    return true;
-}
-
 //  Gives a write without session one of the partition's, so that unanswered writes to other partitions do not
 //  hold back its ack. False: not possible.
 static bool
@@ -125,14 +112,6 @@ s_keeps_id (const forward_t *self, const forward_record_t *record)
 {
     return record->kind == RECORD_PASS_THROUGH && !record->group->client->route_size
            && wire_id_is_in_order (record->client_id) && !s_is_known (self, record->mark, record->client_id);
-}
-
-void
-record_set_id (forward_t *self, forward_record_t *record, uint64_t id)
-{
-    record->wire_id = id;
-    record->link.hash = table_hash (record->mark, id);
-    hash_table_add (&self->sent, &record->link);
 }
 
 //  Sets the id for sending. With a client's session it is the client's id, and the mark distinguishes it from
@@ -237,31 +216,6 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
 //  ------------------------------------------------------------------------------------------------
 //  Bodies
 
-void
-body_begin (forward_t *self, const target_t *target, bool is_mixed)
-{
-    static const options_t split = { .given = OPT_split };
-    buf_reset (&self->body);
-    wire_begin (&self->body);
-    //  No client should wait for another one's commit.
-    if (is_mixed && (target->node == self->config.self || self->view->level >= FEATURE_SPLIT_REPLIES))
-        wire_request (&self->body, S_WITH_ID, OP_WITH, bytes_of (NULL, 0), NULL, NULL, &split);
-}
-
-bool
-body_send (forward_t *self, const target_t *target, node_id_t detour, uint64_t mark, bool is_slow)
-{
-    bytes_t body = buf_bytes (&self->body);
-    bool executes = self->port.execute && target->node == self->config.self && !is_slow
-                    && body.size <= EXECUTE_BYTES_MAX;
-    bool taken = !self->body.failed
-                 && ((executes && self->port.execute (self->port.arg, target->actor, mark, body))
-                     || self->port.send (self->port.arg, detour ? detour : target->node,
-                                         detour ? FORWARD_ROUTER : target->actor, mark, body));
-    self->stats.bodies += taken;
-    return taken;
-}
-
 //  Takes records with the same mark from the front of a target's list, for one body. A body has one reply, so
 //  records with late replies are sent alone. Returns the last one.
 static forward_record_t *
@@ -283,28 +237,6 @@ s_fill (forward_t *self, const target_t *target, bool relayed, uint64_t now, boo
         *slow = *slow || record->slow || scripts >= FORWARD_MANY_SCRIPTS;
     }
     return last;
-}
-
-void
-record_note_sent (forward_t *self, forward_record_t *record, const target_t *target, uint32_t message,
-                  uint64_t now)
-{
-    record->last_message = message;
-    if (!record->first_message)
-        record->first_message = record->last_message;
-    else if (record->order)
-        record->order->has_retried = true;
-    self->stats.resent += record->last_attempt != ATTEMPT_NONE;
-    record->last_attempt = ATTEMPT_SENT;
-    record->epoch = self->view->parts[record->partition].epoch;
-    record->unknown++;
-    record->sent_to = target->node;
-    record->sent_actor = target->actor;
-    record->hint = 0;
-    record->state = RECORD_SENT;
-    unsigned shift = record->tries < 3 ? record->tries : 3;
-    bool sent_once = !record->policy.is_retried || record->mark == FORWARD_PARKED;
-    record_wake (self, record, sent_once ? record->deadline : now + (self->config.silence << shift));
 }
 
 static void

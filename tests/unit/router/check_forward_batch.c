@@ -88,6 +88,19 @@ TEST_LOOP (a_write_does_not_overtake_a_lost_request_for_its_key, 0, 2)
     net_all_gone ();
 }
 
+TEST (a_request_for_the_whole_map_waits_for_a_batched_write)
+{
+    net->lose_requests = 1;
+    net_ask (1, OP_PUT, 4, 8);
+    owners_run (net);
+    net_ask (2, OP_SIZE, 0, 0);
+    owners_pass (net, 400);
+    net_open_still (2);
+    owners_pass (net, 200);
+    ck_assert_ptr_nonnull (owners_answer (net, "ann", 2));
+    net_all_gone ();
+}
+
 TEST (a_refusal_holds_up_later_requests_for_its_partition_only)
 {
     net->refuse = ZGRID_TRYAGAIN;
