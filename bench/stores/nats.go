@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -54,8 +55,19 @@ func (s natsStore) read(key string) (string, error) {
 
 func (s natsStore) beginSwaps(key, first string) (swap, error) {
 	revision, err := s.bucket.PutString(background, key, first)
-	return func(value string) (err error) {
-		revision, err = s.bucket.Update(background, key, []byte(value), revision)
-		return err
+	return func(value string) error {
+		for {
+			next, err := s.bucket.Update(background, key, []byte(value), revision)
+			if !isStillInFlight(err) {
+				revision = next
+				return err
+			}
+		}
 	}, err
+}
+
+// NATS refuses an update while it counts the key's previous write as in flight, which can outlast that write's reply.
+func isStillInFlight(err error) bool {
+	var refusal *jetstream.APIError
+	return errors.As(err, &refusal) && refusal.ErrorCode == jetstream.JSErrCodeStreamWrongLastSequenceConstant
 }
