@@ -217,11 +217,13 @@ proofs_prove (proofs_t *self, void *question, bytes_t password, const char *hash
                        .password_size = password.size,
                        .hash_size = strlen (hash) + 1 };
     password_source_t source = s_source (self, address, head.attempt.account);
-    if (!password_queue_is_flooded (&self->queue, source, actor_moment ().now)
-        && password_cache_has (cache, &head.attempt))
+    uint64_t now = actor_moment ().now;
+    if (!password_queue_is_flooded (&self->queue, source, now) && password_cache_has (cache, &head.attempt))
         return USER_PROOF_GOOD;
+    //  Refusing an equal attempt does not prolong the flood, or a fleet's retries would keep it going.
     s_check_t *equal = s_find (self, &head.attempt);
-    if (equal ? s_join (self, equal, question) : s_add (self, &head, password, hash, source))
+    if (equal ? password_queue_may_share (&self->queue, source, now) && s_join (self, equal, question)
+              : s_add (self, &head, password, hash, source))
         return USER_PROOF_LATER;
     s_refused++;
     return USER_PROOF_BUSY;

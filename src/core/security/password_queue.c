@@ -79,12 +79,21 @@ password_queue_is_flooded (const password_queue_t *self, password_source_t sourc
     return now < flood->until && (flood->has_other_accounts || flood->account == source.account);
 }
 
+bool
+password_queue_may_share (const password_queue_t *self, password_source_t source, uint64_t now)
+{
+    return !password_queue_is_flooded (self, source, now)
+           || self->floods[source.address % PASSWORD_QUEUE_FAILURES].refusals < PASSWORD_QUEUE_SHARED;
+}
+
 static void
 s_note_flood (password_queue_t *self, password_source_t source, uint64_t now)
 {
     password_flood_t *flood = &self->floods[source.address % PASSWORD_QUEUE_FAILURES];
     bool has_others = now < flood->until && (flood->has_other_accounts || flood->account != source.account);
-    *flood = (password_flood_t) { now + PASSWORD_QUEUE_FLOOD_MS, source.account, has_others };
+    uint32_t refusals = now < flood->until ? flood->refusals : 0;
+    *flood = (password_flood_t) { now + PASSWORD_QUEUE_FLOOD_MS, source.account, has_others,
+                                  refusals + (refusals < PASSWORD_QUEUE_SHARED) };
 }
 
 uint32_t

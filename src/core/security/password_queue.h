@@ -23,6 +23,7 @@
 #define PASSWORD_QUEUE_MEMORY_MS 600000 // For so long
 #define PASSWORD_QUEUE_PASSED 8 // Times that the last rank is passed by the middle one, at most
 
+#define PASSWORD_QUEUE_SHARED 64 // See password_queue_may_share
 #define PASSWORD_QUEUE_FLOOD_MS 1000 // See password_queue_is_flooded
 
 //  Who sends a password: hashes that he cannot choose.
@@ -47,6 +48,7 @@ typedef struct {
 typedef struct {
     uint64_t until, account;
     bool has_other_accounts;
+    uint32_t refusals; // Since the flood began
 } password_flood_t;
 
 //  All zero: empty.
@@ -67,6 +69,11 @@ typedef struct {
 //  answers from a cache then, because a refusal would tell it at no cost that a guess was wrong.
 bool
 password_queue_is_flooded (const password_queue_t *self, password_source_t source, uint64_t now);
+
+//  True if an attempt may wait for an equal one instead of being refused. That shows the sender that another
+//  client has the same password, so it ends after PASSWORD_QUEUE_SHARED refusals in one flood.
+bool
+password_queue_may_share (const password_queue_t *self, password_source_t source, uint64_t now);
 
 //  Returns the place of a new password. PASSWORD_QUEUE_NONE: too many like it wait.
 uint32_t

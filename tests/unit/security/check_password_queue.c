@@ -178,3 +178,18 @@ TEST (a_refused_guess_closes_the_cache_for_its_address_and_account)
                && password_queue_is_flooded (&queue, neighbor, 1));
     ck_assert (!password_queue_is_flooded (&queue, elsewhere, 1));
 }
+
+TEST (a_long_flood_cannot_compare_its_guesses_with_the_waiting_passwords)
+{
+    static password_queue_t queue;
+    const password_source_t guesser = { 1, 1, 1 }, elsewhere = { 2, 3, 1 };
+    for (unsigned refusals = 0; refusals < PASSWORD_QUEUE_SHARED;) {
+        ck_assert (password_queue_may_share (&queue, guesser, 1));
+        refusals += password_queue_add (&queue, guesser, 1) == PASSWORD_QUEUE_NONE;
+    }
+    ck_assert (!password_queue_may_share (&queue, guesser, 1));
+    ck_assert (password_queue_may_share (&queue, elsewhere, 1));
+    ck_assert_uint_eq (password_queue_add (&queue, guesser, PASSWORD_QUEUE_FLOOD_MS + 1),
+                       PASSWORD_QUEUE_NONE);
+    ck_assert (password_queue_may_share (&queue, guesser, PASSWORD_QUEUE_FLOOD_MS + 1));
+}
