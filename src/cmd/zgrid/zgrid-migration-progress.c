@@ -70,12 +70,15 @@ s_look_for_obstacles (json_t *tree, char *text, size_t room)
 {
     char names[100];
     long long lost = (long long) cluster_number (cluster_health (tree), "lost");
+    //  A member that stays only for its diverged replicas holds nothing up, and is not counted as a suspect.
+    bool is_only_retained = cluster_has_finding (tree, "diverged and unreachable")
+                            && cluster_number (cluster_health (tree), "suspects") == 0;
     *text = 0;
     if (s_without_majority (tree))
         snprintf (text, room, "a quorum of voters");
     else if (cluster_has_finding (tree, "memory missing"))
         snprintf (text, room, "more memory; see zgrid check");
-    else if (cluster_number (cluster_health (tree), "suspects") && s_suspects (tree, names, sizeof names))
+    else if (!is_only_retained && s_suspects (tree, names, sizeof names))
         snprintf (text, room, "%s (unreachable; removed after a minute unless it returns)", names);
     else if (lost)
         snprintf (text, room, "%lld partitions with no replica; see zgrid check", lost);
