@@ -24,6 +24,7 @@
 #include "base/stall_timer.h"
 #include "base/text.h"
 
+#define S_CLOCK_TRIES 8
 #define S_MESSAGES_PER_TURN 64   // From one socket, before others are read
 #define S_WAIT_MAX 60000         // Milliseconds
 #define S_UNWANTED_MS 50         // Interval for writing replies while no requests are read
@@ -91,15 +92,19 @@ timestamps_t
 actor_moment (void)
 {
     static _Atomic int64_t s_difference;
-    uint64_t now = clocks_ms (CLOCK_BOOTTIME);
-    int64_t seen = (int64_t) (clocks_ms (CLOCK_REALTIME) - now);
-    int64_t difference = atomic_load_explicit (&s_difference, memory_order_relaxed);
-    bool differs = seen - difference > 1 || difference - seen > 1;
-    if (differs && clocks_ms (CLOCK_BOOTTIME) == now) // Else this thread may have stood still between the two
-        atomic_store_explicit (&s_difference, difference = seen, memory_order_relaxed);
-    else if (difference == 0)
-        difference = seen;
-    return (timestamps_t) { now, now + (uint64_t) difference };
+    for (unsigned tries = 1;; tries++) {
+        uint64_t now = clocks_ms (CLOCK_BOOTTIME);
+        int64_t seen = (int64_t) (clocks_ms (CLOCK_REALTIME) - now);
+        int64_t difference = atomic_load_explicit (&s_difference, memory_order_relaxed);
+        bool differs = seen - difference > 1 || difference - seen > 1;
+        //  If the boot clock has moved on, this thread may have been suspended between the two readings. The
+        //  first call has no earlier difference to fall back on, so it reads them again.
+        if (differs && clocks_ms (CLOCK_BOOTTIME) == now)
+            atomic_store_explicit (&s_difference, difference = seen, memory_order_relaxed);
+        else if (differs && difference == 0 && tries < S_CLOCK_TRIES)
+            continue;
+        return (timestamps_t) { now, now + (uint64_t) (difference ? difference : seen) };
+    }
 }
 
 uint64_t
