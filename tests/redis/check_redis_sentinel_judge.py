@@ -131,7 +131,7 @@ class Labels:
         for name, role in self.roles.items():
             value = re.sub(r"\b%d\b" % self.site.servers[name][1], role, value)
             value = re.sub(r"\b%d\b" % self.site.sentinels[name][1], role + "'s Sentinel", value)
-        return re.sub(r"[0-9a-f]{40}", "ID", re.sub(r"127\.0\.\d+\.\d+", "HOST", re.sub(r"(offset|lag)=\d+", r"\1", value)))
+        return re.sub(r"[0-9a-f]{40}", "ID", re.sub(r"127\.0\.\d+\.\d+", "HOST", re.sub(r"(offset|lag)=-?\d+", r"\1", value)))
 
     def value(self, reply):
         if isinstance(reply, Error):
