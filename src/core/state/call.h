@@ -20,7 +20,7 @@ typedef struct op_context {
     lookup_t place; // The key's place, also if absent; never an expired entry
     buf_t *out;
     reply_t *decoded; // If not NULL, simple replies are stored here instead of being encoded
-    //  Copies and sessions
+    //  Copies and sessions. The fields from here to `result_room` start as zero.
     unsigned status;  // Of the last reply
     size_t out_at;    // Offset of the reply in `out`
     size_t out_first; // The same for the first reply

@@ -345,13 +345,11 @@ s_execute (storage_t *self, request_batch_t *batch, s_item_t *item, buf_t *out)
     call.out = out;
     call.decoded = NULL;
     call.options.given = call.options.ignored = call.options.unknown = 0;
-    call.status = ZGRID_OK;
+    //  The flags and counters are cleared as one range, so that a new one cannot be forgotten.
+    _Static_assert(ZGRID_OK == 0, "the status starts as OK");
+    memset ((uint8_t *) &call + offsetof (op_context_t, status), 0,
+            offsetof (op_context_t, request_key) - offsetof (op_context_t, status));
     call.out_at = call.out_first = out->size;
-    call.saw = 0;
-    call.note = NULL;
-    call.has_session = call.open = call.settled = call.stale = call.parked = call.grouped = false;
-    call.decided = call.frees = call.keeps_result = call.forgets_result = false;
-    call.command = call.type = 0;
     self->stats->records++;
     batch->records++;
     if (wire_id_is_in_order (item->request.id) && self->cluster.alone)

@@ -277,3 +277,30 @@ TEST (the_ceilings_are_the_highest_values_of_the_settings)
     ck_assert_uint_eq (limits_value_max, VALUE_CEILING);
     ck_assert_uint_eq (limits_frame_max, FRAME_CEILING);
 }
+
+//  Consecutive requests use the same memory for their state, so nothing of the first may be left in it.
+TEST (the_option_oversize_does_not_apply_to_the_next_request)
+{
+    static char medium[3000];
+    rig_t rig;
+    storage_config_t config = rig_config (1, 1);
+    const bytes_t map = bytes_str ("m"), key = bytes_str ("key");
+    const value_t value = value_bytes (bytes_of (medium, sizeof medium));
+    config.value_max = 2000;
+    ck_assert (rig_open_with (&rig, &config, NULL));
+    s_begin_exec (1);
+    wire_request (&s_tree, 1, OP_PUT, map, &key, &value, NULL);
+    const value_t records = { .kind = VALUE_TREE, .bytes = buf_bytes (&s_tree) };
+    buf_reset (&rig.body);
+    wire_begin (&rig.body);
+    wire_request (&rig.body, 1, OP_EXEC, intent_map (), &key, &records,
+                  &(options_t) { .given = OPT_oversize });
+    wire_request (&rig.body, 2, OP_PUT, map, &key, &value, NULL);
+    ck_assert_uint_eq (rig_run (&rig, 0), 2);
+    mp_reader_t reader = mp_of (buf_bytes (&rig.out));
+    reply_t reply;
+    ck_assert (wire_next_reply (&reader, &reply) == WIRE_RECORD && reply.status == ZGRID_OK);
+    ck_assert (wire_next_reply (&reader, &reply) == WIRE_RECORD);
+    ck_assert_uint_eq (reply.status, ZGRID_TOOBIG);
+    rig_close (&rig);
+}
