@@ -340,6 +340,9 @@ server_peek (server_base_t *self, server_conn_t *conn, uint8_t *first)
         if (size != 1 || *first != TLS_FIRST_BYTE || !self->certificate)
             return size;
         conn->tls = tls_new (self->certificate);
+        //  A pooled connection may have been silent until just before its deadline.
+        if (conn->deadline.at < self->now + SERVER_HANDSHAKE_MS)
+            server_set_deadline (self, conn, self->now + SERVER_HANDSHAKE_MS);
     }
     if (!conn->tls) {
         denial_log_handshake (self->denials, "TLS", tls_unavailable (self->certificate), conn->entry.address,
