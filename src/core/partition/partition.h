@@ -134,8 +134,9 @@ typedef struct {
     uint64_t number, sent_at;     // Of the current batch; 0: the check has not started
     contents_place_t place, next; // Where that batch begins and ends
     unsigned unanswered;          // How often that batch has been repeated
-    bool is_surplus;              // Only this check keeps the replica, so it may give up
-    bool is_unjudged;             // It was loaded and may be of another history, so the check never gives up
+    node_id_t backup;             // The in-sync replica that is asked instead of a silent primary, or 0
+    bool is_surplus;              // Only this check keeps the replica
+    bool is_unjudged;             // It was loaded and may be of another history, which only the primary can tell
     bool is_probe, was_probed;    // A probe is an empty batch, by which the primary judges only the log
     bool is_last, has_passed;
 } contents_check_t;

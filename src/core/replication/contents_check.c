@@ -11,7 +11,8 @@
 #define S_BATCH_MAX (8 * S_BATCH_BYTES)
 #define S_BATCH_WORK (1u << 20) // Bytes of values per batch; hashing them takes less than a millisecond
 #define S_BUCKET_WORK 256       // What visiting a bucket counts for, so that a sparse table ends a batch too
-#define S_REPEATS 20 // A check that may give up does so after this many repeats, or ten detection times
+#define S_JUDGE_REPEATS 4       // Another in-sync replica is asked after this many repeats of a batch
+#define S_REPEATS 20            // The check is stuck after this many, or ten detection times
 
 typedef struct {
     uint64_t hash;
@@ -116,6 +117,34 @@ s_write_group (s_writer_t *writer, bytes_t name, store_t *store, uint64_t positi
     return position;
 }
 
+static node_id_t
+s_judge (const storage_t *self, const partition_t *part)
+{
+    node_id_t backup = part->recovery.contents.backup;
+    bool is_usable = part->role == ROLE_NONE && part_has (&self->cluster.view->parts[part->id], backup);
+    return is_usable ? backup : part->primary_id;
+}
+
+//  A broken link to the primary must not hold up a drain, or tie up the memory that a move was meant to free.
+//  Every in-sync replica has the committed entries, so they take turns.
+static void
+s_choose_next_judge (const storage_t *self, partition_t *part)
+{
+    const part_t *row = &self->cluster.view->parts[part->id];
+    node_id_t current = s_judge (self, part);
+    for (uint32_t at = 0; at < row->reps_count; at++)
+        if (row->reps[at] == current)
+            part->recovery.contents.backup = row->reps[(at + 1) % row->reps_count];
+}
+
+static void
+s_post (storage_t *self, const partition_t *part, node_id_t node, peer_message_t *message)
+{
+    const member_t *member = view_member (self->cluster.view, node);
+    if (member && member->actors)
+        replica_post (self, part, node, part->id % member->actors, message);
+}
+
 //  The tables do not change meanwhile, so a lost batch is simply read again. So is one that lacked memory.
 static void
 s_send_batch (storage_t *self, partition_t *part, uint64_t now)
@@ -136,14 +165,13 @@ s_send_batch (storage_t *self, partition_t *part, uint64_t now)
     if (!s_has_failed (&writer)) {
         check->next = place;
         check->is_last = map == NULL && place.lock == LINEAR_TABLE_END;
-        replica_reply (self, part,
-                       PEER_MESSAGE (FINGERPRINTS, .number = check->number, .commit = writer.commit,
-                                     .is_last = check->is_last, .batch = buf_bytes (&writer.batch),
-                                     .holders = buf_bytes (&writer.holders),
-                                     .fences = buf_bytes (&writer.fences), .last = part->recovery.left.last,
-                                     .tenure = part->recovery.left.tenure,
-                                     .jumped_from = part->recovery.jumps[0].from,
-                                     .jumped_to = part->recovery.jumps[0].to));
+        s_post (self, part, s_judge (self, part),
+                PEER_MESSAGE (FINGERPRINTS, .number = check->number, .commit = writer.commit,
+                              .is_last = check->is_last, .batch = buf_bytes (&writer.batch),
+                              .holders = buf_bytes (&writer.holders), .fences = buf_bytes (&writer.fences),
+                              .last = part->recovery.left.last, .tenure = part->recovery.left.tenure,
+                              .jumped_from = part->recovery.jumps[0].from,
+                              .jumped_to = part->recovery.jumps[0].to));
     }
     buf_clear (&writer.batch);
     buf_clear (&writer.holders);
@@ -187,16 +215,6 @@ contents_check_allows_discard (storage_t *self, partition_t *part, uint64_t now)
     return false;
 }
 
-//  Nothing is known about a replica that could not be compared, so a member with a disk saves it.
-static void
-s_give_up (storage_t *self, partition_t *part)
-{
-    if (self->config.member)
-        diverged_mark (self, part, FORK_UNCONFIRMED);
-    else
-        part->recovery.contents.has_passed = true;
-}
-
 //  A replica that was loaded waits for up to a minute before it is resynced or dropped. Another history must
 //  be reported sooner, and the end of the log shows that, so an empty batch is enough.
 static void
@@ -219,15 +237,18 @@ contents_check_tick (storage_t *self, partition_t *part, uint64_t now)
 {
     contents_check_t *check = &part->recovery.contents;
     bool is_leaving = member_is (self->cluster.view, self->cluster.self, MEMBER_LEAVING);
+    bool is_stuck = check->unanswered >= S_REPEATS;
     if (is_leaving && !contents_check_allows_discard (self, part, now))
-        replica_request (self, part, check->is_unjudged ? PEER_STAY : PEER_LINGER, 0, now);
+        replica_request (self, part, check->is_unjudged || is_stuck ? PEER_STAY : PEER_LINGER, 0, now);
     s_probe (self, part, now);
     if (check->number == 0 || now - check->sent_at < self->config.silence / 2 || !s_is_due (self, part))
         return;
-    //  An unreachable primary must not hold up a drain, or tie up the memory that a move was meant to free.
-    bool may_give_up = part->role == ROLE_NONE && (check->is_surplus || is_leaving) && !check->is_unjudged;
-    if (may_give_up && ++check->unanswered > S_REPEATS)
-        s_give_up (self, part);
+    //  Only the primary can judge a loaded replica, because its log may be about to jump.
+    bool is_urgent = part->role == ROLE_NONE && (check->is_surplus || is_leaving) && !check->is_unjudged;
+    if (is_urgent && ++check->unanswered % S_JUDGE_REPEATS == 0)
+        s_choose_next_judge (self, part);
+    if (is_urgent && is_stuck && !self->config.member) // Without a disk, waiting could not save anything
+        check->has_passed = true;
     else
         s_send_batch (self, part, now);
 }
@@ -256,7 +277,7 @@ s_on_answer (storage_t *self, partition_t *part, const fingerprints_ack_msg_t *a
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  The primary
+//  The judge, which is usually the primary
 
 typedef struct {
     uint64_t hash;
@@ -290,6 +311,8 @@ s_conflicts (const storage_t *self, store_t *store, s_fingerprint_t theirs, uint
 static bool
 s_compare_batch (storage_t *self, const partition_t *part, const fingerprints_msg_t *message, bool *conflicts)
 {
+    //  Only a primary records its last removal, so a backup must assume that any entry was one.
+    uint64_t removed = part->role == ROLE_PRIMARY ? part->removed : part->sequence;
     bytes_t rest = message->batch;
     while (rest.size) {
         uint32_t head[2];
@@ -299,7 +322,7 @@ s_compare_batch (storage_t *self, const partition_t *part, const fingerprints_ms
         rest = bytes_of (rest.data + name.size, rest.size - name.size);
         store_t *store = map_find_store (self, part, name);
         //  Freeing the nodes of a collection does not count as a removal.
-        bool may_lack = part->removed > message->commit || is_companion (name);
+        bool may_lack = removed > message->commit || is_companion (name);
         for (uint32_t at = 0; at < head[1]; at++) {
             s_fingerprint_t theirs;
             if (!bytes_take (&rest, &theirs, sizeof theirs))
@@ -379,11 +402,18 @@ s_on_batch (storage_t *self, partition_t *part, node_id_t from, const fingerprin
     fork_verdict_t verdict = self->cluster.restoring ? FORK_CONTAINED
                              : conflicts             ? FORK_DIVERGED
                                                      : s_judge_log (self, part, message);
-    replica_post (self, part, from, part->id % sender->actors,
-                  PEER_MESSAGE (FINGERPRINTS_ACK, .number = message->number, .verdict = verdict));
-    if (from == part->primary.learner.id)
+    s_post (self, part, from, PEER_MESSAGE (FINGERPRINTS_ACK, .number = message->number, .verdict = verdict));
+    if (part->role == ROLE_PRIMARY && from == part->primary.learner.id)
         replica_snapshot_postpone (self, part, message->is_last || verdict != FORK_CONTAINED, now);
     return true;
+}
+
+//  A backup's tables lag behind its log, so it stays silent until they have what the sender has committed.
+static bool
+s_can_judge (const partition_t *part, const fingerprints_msg_t *message)
+{
+    return part->role == ROLE_PRIMARY
+           || (part->role == ROLE_BACKUP && !part->check.unchecked && part->commit >= message->commit);
 }
 
 bool
@@ -395,8 +425,9 @@ contents_check_receive (storage_t *self, node_id_t from, const peer_message_t *m
     if (message->row.epoch != part->epoch)
         return true;
     if (message->type == PEER_FINGERPRINTS)
-        return part->role != ROLE_PRIMARY || s_on_batch (self, part, from, &message->fingerprints, now);
-    if (from == part->primary_id)
+        return !s_can_judge (part, &message->fingerprints)
+               || s_on_batch (self, part, from, &message->fingerprints, now);
+    if (from == part->primary_id || from == s_judge (self, part))
         s_on_answer (self, part, &message->fingerprints_ack, now);
     return true;
 }

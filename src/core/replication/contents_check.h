@@ -6,6 +6,7 @@
 //  (cluster/jumps.h), if it has other contents under the same version, or if it lacks a key although it has
 //  removed nothing since. Entries that are merely older, and deadlines, never conflict. The holders of locks
 //  and the fencing floors are compared in the same way, with the log entry that set them as their version.
+//  If the primary does not answer a replica that has moved, an in-sync backup is asked instead.
 //
 //      batch       = group…
 //      group       = name size u32, count u32, the map's name, fingerprint…

@@ -304,15 +304,40 @@ TEST_LOOP (a_full_disk_drops_an_equal_replica, S_DROPPED, S_ROUTES)
     s_expect_replaced (_i);
 }
 
-TEST_LOOP (a_move_saves_a_replica_that_an_unreachable_primary_cannot_judge, S_MOVED, S_ROUTES)
+TEST_LOOP (a_backup_judges_a_moved_replica_if_the_primary_is_unreachable, 0, 4)
+{
+    int route = _i % 2 ? S_MOVED : S_DRAINED;
+    bool differs = _i / 2;
+    s_open (route, true);
+    if (differs)
+        s_corrupt_primary (); // The new backup copies this value
+    s_set_row (2, 3);
+    s_pass (1000);
+    s_copies.cut[1][0] = true;
+    s_set_row (3, 0);
+    for (unsigned number = 0; number < 200; number++)
+        s_write (number % 3 ? OP_PUT : OP_DEL, number);
+    s_pass (3 * s_copies.storage[1]->config.silence);
+    ck_assert_uint_eq (s_copies.asked[PEER_STAY], 0);
+    if (differs) {
+        ck_assert (!diverged_is_unconfirmed (s_copies.storage[1], 0));
+        s_expect_saved_first (route);
+    } else
+        s_expect_replaced (route);
+}
+
+TEST_LOOP (a_moved_replica_is_kept_until_any_replica_has_judged_it, S_MOVED, S_ROUTES)
 {
     s_open (_i, true);
-    s_copies.cut[1][0] = true;
+    s_copies.cut[1][0] = s_copies.cut[1][2] = true;
     s_replace (_i);
-    ck_assert_uint_eq (diverged_next (s_copies.storage[1]), DIVERGED_NONE);
     s_pass (15 * s_copies.storage[1]->config.silence);
-    ck_assert (diverged_is_unconfirmed (s_copies.storage[1], 0));
-    s_expect_saved_first (_i);
+    ck_assert (s_has_old_value ());
+    ck_assert_uint_eq (diverged_next (s_copies.storage[1]), DIVERGED_NONE);
+    ck_assert_int_eq (s_copies.asked[PEER_STAY] > 0, _i == S_DRAINED);
+    s_copies.cut[1][0] = false;
+    s_pass (3 * s_copies.storage[1]->config.silence);
+    s_expect_replaced (_i);
 }
 
 TEST (a_loaded_replica_keeps_its_leaving_member_until_a_primary_has_judged_it)
@@ -335,13 +360,13 @@ TEST (a_loaded_replica_keeps_its_leaving_member_until_a_primary_has_judged_it)
 TEST (a_move_without_a_disk_does_not_wait_forever_for_an_unreachable_primary)
 {
     s_open (S_DRAINED, false);
-    s_copies.cut[1][0] = true;
+    s_copies.cut[1][0] = s_copies.cut[1][2] = true;
     s_replace (S_DRAINED);
     s_pass (15 * s_copies.storage[1]->config.silence);
     s_expect_replaced (S_DRAINED);
 }
 
-TEST (a_move_saves_a_replica_if_the_check_lacks_memory)
+TEST (a_move_keeps_a_replica_while_the_check_lacks_memory)
 {
     s_open (S_MOVED, true);
     s_copies.cut[1][0] = true;
@@ -350,7 +375,9 @@ TEST (a_move_saves_a_replica_if_the_check_lacks_memory)
     mem_fail_at (1);
     s_pass (15 * s_copies.storage[1]->config.silence);
     mem_fail_at (0);
-    s_expect_saved_first (S_MOVED);
+    ck_assert (s_has_old_value ());
+    s_pass (3 * s_copies.storage[1]->config.silence);
+    s_expect_replaced (S_MOVED);
 }
 
 TEST (a_member_without_a_disk_reports_the_difference)
