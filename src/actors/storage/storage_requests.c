@@ -350,6 +350,8 @@ storage_actor_receive_router (storage_actor_t *self, const timestamps_t *moment)
             self->counters->foreign++;
         return true;
     }
+    if (self->large.is_waiting && in->frames[2].size >= ZMTP_SLICED_MIN) // It may be a retry of that request
+        s_execute_large (self);
     s_execute_for_router (self, requester, in->frames[2], moment);
     s_dequeue (self, requester->data[0]);
     storage_output_trim (&self->output, STORAGE_OUTPUT_KEEP);

@@ -282,13 +282,22 @@ s_resend_waits (forward_t *self, const target_t *target, uint64_t now)
     }
 }
 
-//  A duplicate of the record may arrive after later records, which is harmless only if the primary recognizes
-//  it by its session.
+//  A duplicate of a write may arrive after later ones, which is harmless only if the primary recognizes it by
+//  its session. Other writes, such as those to AP maps, can therefore be passed only in their first attempt.
 static bool
 s_may_be_passed (const forward_record_t *record)
 {
-    return record->write && record->session_owner != SESSION_OWNER_NONE
-           && record->served_by == SERVED_BY_PRIMARY;
+    bool is_recognized = record->session_owner != SESSION_OWNER_NONE
+                         && record->served_by == SERVED_BY_PRIMARY;
+    return record->write && (is_recognized || record->last_attempt == ATTEMPT_NONE);
+}
+
+//  The first attempt would become such a late duplicate if a retry passed its slices.
+static bool
+s_must_follow_slices (const forward_t *self, const forward_record_t *record, const target_t *target)
+{
+    return record->write && !s_may_be_passed (record) && self->port.is_slicing
+           && self->port.is_slicing (self->port.arg, target->node, target->actor);
 }
 
 //  Sends the large record at the front of a target's list. Every attempt copies the record, so
@@ -298,6 +307,10 @@ s_send_large (forward_t *self, target_t *target, node_id_t detour, uint64_t now)
 {
     forward_record_t *record = TAILQ_FIRST (&target->due);
     TAILQ_REMOVE (&target->due, record, in_due);
+    if (s_must_follow_slices (self, record, target)) {
+        record_delay (self, record, now + RETRY_MOST_MS);
+        return;
+    }
     large_use_prepared (self);
     buf_reset (&self->body);
     wire_begin (&self->body);

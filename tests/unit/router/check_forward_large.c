@@ -80,12 +80,30 @@ TEST (large_writes_take_turns_and_their_wait_does_not_count_toward_the_deadline)
     net_all_gone ();
 }
 
-TEST (nothing_passes_a_large_write_to_an_ap_map)
+TEST (only_the_first_attempt_of_a_large_write_to_an_ap_map_can_be_passed)
 {
     net->ap = true;
     owners_publish (net);
+    net->lose_requests = 1;
     s_put_large (S_ID (1, 1), 4, S_LARGE);
-    ck_assert (net->large_bodies == 1 && net->passable_bodies == 0);
+    ck_assert (net->large_bodies == 1 && net->passable_bodies == 1);
+    owners_pass (net, 1000);
+    ck_assert (s_is_stored (S_ID (1, 1)));
+    ck_assert (net->large_bodies == 2 && net->passable_bodies == 1);
+}
+
+TEST (a_retry_of_a_large_write_to_an_ap_map_never_passes_slices)
+{
+    net->ap = true;
+    owners_publish (net);
+    net->lose_requests = 1;
+    net->is_slicing = true;
+    s_put_large (S_ID (1, 1), 4, S_LARGE);
+    owners_pass (net, 4500);
+    ck_assert_uint_eq (net->large_bodies, 1);
+    net->is_slicing = false;
+    owners_pass (net, 300);
+    ck_assert (s_is_stored (S_ID (1, 1)));
 }
 
 TEST (the_memory_for_a_body_is_prepared_over_several_turns)
