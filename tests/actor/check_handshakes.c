@@ -2,12 +2,16 @@
 //  the server's clock, and plays the CURVE clients on plain sockets.
 //  SPDX-License-Identifier: MPL-2.0
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <sodium.h>
+#include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "actors/net/handshakes.h"
+#include "actors/net/server.h"
 #include "actors/net/zmtp_server.h"
+#include "host/certificate_make.h"
 #include "lib/test.h"
 #include "stats/stats.h"
 #include "wire/zmtp_conn.h"
@@ -85,13 +89,20 @@ s_flush (s_client_t *client)
 }
 
 static s_client_t *
-s_connect (bool is_member)
+s_connect_silently (void)
 {
     s_client_t *client = &s_clients[s_count++];
     struct sockaddr_in to = { .sin_family = AF_INET, .sin_addr.s_addr = htonl (INADDR_LOOPBACK) };
     to.sin_port = htons ((uint16_t) strtoul (strrchr (s_endpoint, ':') + 1, NULL, 10));
     *client = (s_client_t) { .fd = socket (AF_INET, SOCK_STREAM, 0) };
     ck_assert_int_eq (connect (client->fd, (struct sockaddr *) &to, sizeof to), 0);
+    return client;
+}
+
+static s_client_t *
+s_connect (bool is_member)
+{
+    s_client_t *client = s_connect_silently ();
     (is_member ? zmtp_connect_as_member
                : zmtp_connect) (&client->conn.peer, curve_new (&s_client_keys, false), &client->conn.out);
     s_flush (client);
@@ -170,6 +181,46 @@ TEST (clients_that_stop_answering_time_out_and_lock_nobody_out)
     while (s_counters.handshakes_late < S_CLIENTS)
         s_turn (S_CLIENTS);
     ck_assert (!last->is_closed);
+}
+
+static void
+s_make_certificate (certificate_t *certificate)
+{
+    static const char *const names[] = { "tls.crt", "tls.key" };
+    char directory[] = "/tmp/check_handshakes.XXXXXX", paths[2][64];
+    buf_t texts[2] = { BUF_INIT, BUF_INIT }, why = BUF_INIT;
+    ck_assert_ptr_nonnull (mkdtemp (directory));
+    ck_assert (certificate_make ("", bytes_of (NULL, 0), &texts[0], &texts[1], &why));
+    for (int at = 0; at < 2; at++) {
+        snprintf (paths[at], sizeof paths[at], "%s/%s", directory, names[at]);
+        int file = open (paths[at], O_WRONLY | O_CREAT, 0600);
+        ck_assert_int_eq (write (file, texts[at].data, texts[at].size), (ssize_t) texts[at].size);
+        close (file);
+        buf_clear (&texts[at]);
+    }
+    ck_assert (certificate_read (certificate, directory, "", &why));
+    ck_assert (unlink (paths[0]) == 0 && unlink (paths[1]) == 0 && rmdir (directory) == 0);
+    buf_clear (&why);
+}
+
+//  A pooled connection may be silent until just before its first deadline.
+TEST (the_deadline_of_a_tls_handshake_starts_with_its_first_byte)
+{
+    if (!certificate_is_possible ())
+        return;
+    certificate_t certificate = { 0 };
+    s_make_certificate (&certificate);
+    zmtp_server_set_certificate (s_server, &certificate);
+    const s_client_t *client = s_connect_silently ();
+    for (uint64_t until = s_now + SERVER_HANDSHAKE_MS - 3 * S_TURN_MS; s_now < until;)
+        s_turn (s_count);
+    ck_assert_int_eq (send (client->fd, "\x16\x03\x01", 3, MSG_NOSIGNAL), 3);
+    uint64_t began = s_now;
+    while (s_counters.handshakes_late == 0)
+        s_turn (s_count);
+    ck_assert_uint_ge (s_now - began, SERVER_HANDSHAKE_MS);
+    zmtp_server_set_certificate (s_server, NULL);
+    certificate_clear (&certificate);
 }
 
 TEST (new_handshakes_yield_to_begun_ones_but_not_forever)

@@ -173,17 +173,6 @@ def check_suspension(server: Server) -> None:
     check(disconnected == 0, "the server has counted its own time")
 
 
-def check_late_start(server: Server) -> None:
-    """A pooled connection that begins its handshake just before its first deadline still has time to finish."""
-    links = [server.connect(port) for port in ("client", "redis")]
-    clients = [TlsClient() for _ in links]
-    time.sleep(HANDSHAKE_SECONDS - 0.3)
-    for client, link in zip(clients, links):
-        client.begin(link)
-    time.sleep(0.5)
-    check(finish(clients) == 0, "the time before the handshake has counted")
-
-
 def check_abandoned(server: Server) -> None:
     """A client that has given up gets no signature."""
     client = TlsClient()
@@ -267,7 +256,6 @@ def main() -> None:
         with contextlib.closing(Server(directory, "limits.guest_bytes=2MiB")) as server:
             check_tls_burst(server)
             check_suspension(server)
-            check_late_start(server)
             check_abandoned(server)
             check_stalled(server)
 
