@@ -141,15 +141,9 @@ s_open (forward_t *self, target_t *target, size_t size, uint64_t now)
 static inline void
 s_count (forward_t *self, const s_item_t *item, uint64_t one)
 {
-    forward_client_t *client = item->group->client;
     uint64_t size = (uint64_t) item->elements_size + item->size - item->pairs_at;
-    item->group->pending += (uint32_t) one;
     item->batch->pending += (uint32_t) one;
-    self->count += (uint32_t) one;
-    self->stats.bytes += one * (sizeof (forward_record_t) + size);
-    client->records[WINDOW_REQUESTS] += one;
-    client->bytes[WINDOW_REQUESTS] += one * size;
-    client->ordered += one;
+    forward_count_request (self, item->group, record_policies[RECORD_ORDINARY], one, size, true);
 }
 
 //  Removes an item, and its batch if it was the last one there.
@@ -408,18 +402,9 @@ static bool
 s_encode (forward_t *self, s_item_t *item, uint64_t id, uint64_t age, buf_t *out)
 {
     const uint8_t *request = item->batch->data.data + item->offset;
-    uint32_t pair_count = item->pair_count + (item->writes ? 3u : 0u);
-    uint8_t *at = out->data + out->size;
-    *at++ = (uint8_t) (0x90 | (pair_count ? 6 : item->elements + 1));
-    at = wire_poke_body (wire_poke_uint (at, id), s_elements (item));
-    for (unsigned elements = item->elements; pair_count && elements < 4; elements++)
-        *at++ = 0xc0;
-    if (pair_count > 15)
-        at = wire_poke_big (at, 0xde, pair_count, 2);
-    else if (pair_count)
-        *at++ = (uint8_t) (0x80 | pair_count);
-    at = wire_poke_body (at, bytes_of (request + item->pairs_at, (size_t) item->size - item->pairs_at));
-    out->size = (size_t) (at - out->data);
+    forward_encode_request (out, id, s_elements (item), item->elements,
+                            bytes_of (request + item->pairs_at, (size_t) item->size - item->pairs_at),
+                            item->pair_count + (item->writes ? 3U : 0U));
     if (!item->writes)
         return true;
     router_session_t *own = &self->owned[item->partition].own[false];

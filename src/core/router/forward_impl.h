@@ -13,6 +13,7 @@
 #include "lock/lock.h"
 #include "store/slab.h"
 #include "wire/status.h"
+#include "wire/wire_impl.h"
 
 static inline uint64_t
 table_hash (uint64_t one, uint64_t other)
@@ -458,6 +459,49 @@ static inline uint32_t
 body_number (const forward_t *self)
 {
     return (uint32_t) self->stats.bodies | 1U << 31;
+}
+
+#define FORWARD_REQUEST_HEAD 20 // The most that forward_encode_request adds to the elements and options
+
+//  Appends a client's request under a new ID. `pair_count` includes the options that the caller appends
+//  next. `out` must have room for the request.
+static inline void
+forward_encode_request (buf_t *out, uint64_t id, bytes_t elements, unsigned element_count, bytes_t pairs,
+                        uint32_t pair_count)
+{
+    uint8_t *at = out->data + out->size;
+    *at++ = (uint8_t) (0x90 | (pair_count ? 6 : element_count + 1));
+    at = wire_poke_body (wire_poke_uint (at, id), elements);
+    for (; pair_count && element_count < 4; element_count++)
+        *at++ = 0xc0;
+    if (pair_count > 0xffff)
+        at = wire_poke_big (at, 0xdf, pair_count, 4);
+    else if (pair_count > 15)
+        at = wire_poke_big (at, 0xde, pair_count, 2);
+    else if (pair_count)
+        *at++ = (uint8_t) (0x80 | pair_count);
+    out->size = (size_t) (wire_poke_body (at, pairs) - out->data);
+}
+
+//  Counts a client's request in flight, or takes it out again if `one` is UINT64_MAX. `counts_bytes` is false
+//  for a large request that has a separate window.
+static inline void
+forward_count_request (forward_t *self, group_t *group, record_policy_t policy, uint64_t one, uint64_t size,
+               bool counts_bytes)
+{
+    forward_client_t *client = group->client;
+    group->pending += (uint32_t) one;
+    self->count += (uint32_t) one;
+    self->stats.bytes += counts_bytes ? one * (sizeof (forward_record_t) + size) : 0;
+    if (policy.blocks) { // A request that waits for a lock would fill the window for long
+        self->waiting += (uint32_t) one;
+        client->waiting += one;
+    } else if (policy.window != WINDOW_NONE) {
+        client->records[policy.window] += one;
+        client->bytes[policy.window] += counts_bytes ? one * size : 0;
+    }
+    if (policy.is_ordered)
+        client->ordered += one;
 }
 
 //  forward_group.c: checks whether the group has replies to send; frees it if it is complete.

@@ -274,12 +274,6 @@ record_send_poll (forward_t *self, const poll_request_t *request, uint64_t now)
     return NULL;
 }
 
-static uint64_t
-s_weight (const forward_record_t *record)
-{
-    return sizeof (forward_record_t) + record->elements_size + record->pairs_size;
-}
-
 //  What it takes of its client's window: not more than the client counts (doc/reference/protocol.md, R43).
 static uint64_t
 s_size (const forward_record_t *record)
@@ -494,8 +488,6 @@ s_has_room (const forward_t *self, const forward_record_t *record)
     return window_has_room (self, client, record->policy.window, s_size (record));
 }
 
-//  Records in flight count in their client's window, except those that wait for a lock, which would fill it
-//  for long.
 static void
 s_count (forward_t *self, forward_record_t *record, bool in)
 {
@@ -504,20 +496,11 @@ s_count (forward_t *self, forward_record_t *record, bool in)
         self->watchers.polls += (uint32_t) one;
         return;
     }
-    forward_client_t *client = record->group->client;
-    record->group->pending += (uint32_t) one;
-    self->count += (uint32_t) one;
-    uint64_t one_size = record->is_large && large_count (self, record, in) ? 0 : one;
-    self->stats.bytes += one_size * s_weight (record);
-    if (record->policy.blocks) {
-        self->waiting += (uint32_t) one;
-        client->waiting += one;
-    } else if (!record->sum && record->policy.window != WINDOW_NONE) {
-        client->records[record->policy.window] += one;
-        client->bytes[record->policy.window] += one_size * s_size (record);
-    }
-    if (record->policy.is_ordered)
-        client->ordered += one;
+    record_policy_t policy = record->policy;
+    if (record->sum)
+        policy.window = WINDOW_NONE;
+    bool has_own_window = record->is_large && large_count (self, record, in);
+    forward_count_request (self, record->group, policy, one, s_size (record), !has_own_window);
 }
 
 //  A message with an envelope needs a separate reply, so its LOCK cannot share one.

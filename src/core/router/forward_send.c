@@ -168,17 +168,11 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
         pairs += record->served_by == SERVED_BY_ANY ? 4 : 3;
     if (record->policy.blocks)
         pairs += record->withdrawal == WITHDRAWAL_DETACHED ? 2 : 1;
-    uint8_t elements = record->elements;
-    wire_add_array (out, pairs ? 6 : elements + 1u);
-    wire_add_uint (out, record->wire_id);
-    buf_add (out, record->data, record->elements_size);
-    if (pairs == 0)
+    if (!buf_reserve (out, FORWARD_REQUEST_HEAD + record->elements_size + record->pairs_size))
         return;
-    static const uint8_t s_nil = 0xc0;
-    while (elements++ < 4)
-        buf_add (out, &s_nil, 1);
-    wire_add_map (out, pairs);
-    buf_add (out, record->data + record->elements_size, record->pairs_size);
+    forward_encode_request (out, record->wire_id, bytes_of (record->data, record->elements_size),
+                            record->elements,
+                            bytes_of (record->data + record->elements_size, record->pairs_size), pairs);
     if (record->by_partition)
         wire_add_named_uint (out, "partition", record->partition);
     if (record->by_cursor)
