@@ -101,6 +101,41 @@ def drain_saves_the_intact_replica(site):
     check("diverged-*-unconfirmed" in tool(*departed, "check", code=1), "the node that has left hides its backup")
 
 
+def replaced_member_is_retained():
+    """A failed member is forgotten after a minute, or at once if a new one takes its address, unless it has saved a replica."""
+    with VerifiedSite(profile="lan", sets={"cluster.moves": 32, "cluster.return_wait": 0}) as site:
+        site.serve()
+        member = site.names[-1]
+        old_id = site.ids()[member]
+        override = ("drain", old_id, "--accept-data-loss")
+        site.tool("backup", os.path.join(site.path(member), "diverged-1-0"))
+        site.end(member)
+
+        def status():
+            return {row["id"]: row["status"] for row in wait("a view", site.newest, 30)["members"]}.get(old_id)
+
+        def dies_marked():
+            """The mark shows only after a failure, and a member that has just started may not have it yet."""
+            site.serve()
+            wait("the saved replica is reported", lambda: reports(site, "diverged"), 30)
+            site.end(member)
+            site.wait_healed(2)
+            return reports(site, "diverged and unreachable")
+
+        wait("the failed member's backup is reported", dies_marked, 30)
+        check("are given up" in site.tool(*override), "the override is not confirmed")
+        check("no diverged replicas" in site.tool(*override), "the repeated override has found something to give up")
+        wait("it is reported again after the member's return", dies_marked, 30)
+        shutil.rmtree(site.path(member))
+        site.serve()
+        check(status() == "SUSPECT", "the replaced member was forgotten")
+        check(" ".join(override) in site.tool("check", code=1), "check does not name the override")
+        site.tool("safe")
+        check("are given up" in site.tool(*override), "the override is not confirmed for a retained member")
+        wait("the member is forgotten", lambda: status() is None, 30)
+        wait("the finding ends", lambda: reports(site, "diverged and unreachable") is False, 30)
+
+
 def scenario():
     with VerifiedSite() as site:
         site.serve()
@@ -122,6 +157,7 @@ def scenario():
         site.serve()
         check(site.verify()["equal"] == site.partitions, "the replicas differ after a restart")
         drain_saves_the_intact_replica(site)
+    replaced_member_is_retained()
 
 
 main("verify", scenario)
