@@ -364,7 +364,7 @@ s_drop_surplus (moving_t *moving, uint32_t partition)
 bool
 coordinator_awaits (const cluster_t *self, const member_t *member)
 {
-    bool is_away = member->status == MEMBER_SUSPECT || (member->status == MEMBER_UP && member->stopping);
+    bool is_away = member_is_missing (member) || (member->status == MEMBER_UP && member->stopping);
     const peer_t *peer = is_away ? peer_find (self, member->id) : NULL;
     //  The time is not set yet if it becomes SUSPECT with this draft
     uint64_t waited = peer && peer->coord.suspect_at ? self->now - peer->coord.suspect_at : 0;
