@@ -125,5 +125,7 @@ diverged_read (storage_t *self, uint32_t partition, uint64_t piece, timestamps_t
 void
 diverged_release (storage_t *self, uint32_t partition)
 {
-    replica_find (self, partition)->recovery.diverged = false;
+    partition_t *part = replica_find (self, partition);
+    part->recovery.diverged = false;
+    part->recovery.keep_until = 0; // If it stayed on disk, the next start would save it again
 }

@@ -271,6 +271,14 @@ TEST_LOOP (a_loaded_replica_has_its_log_judged_before_anything_replaces_it, 0, 2
     s_pass (1000);
     ck_assert_uint_eq (diverged_next (s_copies.storage[1]), _i ? 0 : DIVERGED_NONE);
     ck_assert (_i || replica_is (s_copies.storage[1]->partitions, REPLICA_HEAD_START));
+    if (!_i)
+        return;
+    s_set_row (0, 3);
+    s_pass (1000);
+    s_set_row (3, 0);
+    diverged_release (s_copies.storage[1], 0);
+    s_pass (1000);
+    ck_assert_uint_eq (s_copies.storage[1]->tallies[0].entries, 0); // Or the next start would save it again
 }
 
 TEST (a_leaving_member_asks_to_stay_until_its_replica_is_saved)
