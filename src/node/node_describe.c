@@ -293,7 +293,7 @@ s_member (const zgrid_node_t *self, const beacon_question_t *question, const mem
         primaries += view->parts[partition].primary == member->id;
         copies += part_has (&view->parts[partition], member->id);
     }
-    wire_add_map (out, 16);
+    wire_add_map (out, 17);
     s_hex (out, "id", member->id);
     wire_add_named_text (out, "name", member->name);
     wire_add_named_text (out, "zone", member->zone);
@@ -304,6 +304,7 @@ s_member (const zgrid_node_t *self, const beacon_question_t *question, const mem
     s_flag (out, "witness", member->witness);
     wire_add_named_uint (out, "weight", member->weight);
     s_flag (out, "voter", view_is_voter (view, member->id));
+    s_flag (out, "diverged", member->diverged != DIVERGED_NO);
     wire_add_named_text (out, "router", s_public (self, member, false, text, sizeof text));
     *text = 0;
     if (member->gateway_port)

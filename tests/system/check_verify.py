@@ -103,7 +103,7 @@ def drain_saves_the_intact_replica(site):
 
 def replaced_member_is_retained():
     """A failed member is forgotten after a minute, or at once if a new one takes its address, unless it has saved a replica."""
-    with VerifiedSite(profile="lan", sets={"cluster.moves": 32, "cluster.return_wait": 0}) as site:
+    with VerifiedSite(profile="lan", sets={"cluster.moves": 32}) as site:
         site.serve()
         member = site.names[-1]
         old_id = site.ids()[member]
@@ -111,28 +111,29 @@ def replaced_member_is_retained():
         site.tool("backup", os.path.join(site.path(member), "diverged-1-0"))
         site.end(member)
 
-        def status():
-            return {row["id"]: row["status"] for row in wait("a view", site.newest, 30)["members"]}.get(old_id)
+        def row():
+            return {row["id"]: row for row in wait("a view", site.newest, 30)["members"]}.get(old_id)
 
-        def dies_marked():
-            """The mark shows only after a failure, and a member that has just started may not have it yet."""
+        def mark_and_kill():
             site.serve()
-            wait("the saved replica is reported", lambda: reports(site, "diverged"), 30)
+            wait("the member is marked", lambda: row()["diverged"], 30)
             site.end(member)
-            site.wait_healed(2)
-            return reports(site, "diverged and unreachable")
+            wait("the failed member's backup is reported", lambda: reports(site, "diverged and unreachable"), 30)
 
-        wait("the failed member's backup is reported", dies_marked, 30)
+        mark_and_kill()
+        wait("the override is possible", lambda: row()["status"] == "SUSPECT" and not row()["primaries"], 30)
+        check("balancing waits until member" in site.tool("rebalance", "--wait", "100ms", code=3), "rebalance hides why it waits")
         check("are given up" in site.tool(*override), "the override is not confirmed")
         check("no diverged replicas" in site.tool(*override), "the repeated override has found something to give up")
-        wait("it is reported again after the member's return", dies_marked, 30)
+        mark_and_kill()
         shutil.rmtree(site.path(member))
-        site.serve()
-        check(status() == "SUSPECT", "the replaced member was forgotten")
+        site.begin(member)
+        site.wait_settled(3, 30)  # Waiting for the replaced member would take a minute
+        check(row()["status"] == "SUSPECT", "the replaced member was forgotten")
         check(" ".join(override) in site.tool("check", code=1), "check does not name the override")
         site.tool("safe")
         check("are given up" in site.tool(*override), "the override is not confirmed for a retained member")
-        wait("the member is forgotten", lambda: status() is None, 30)
+        wait("the member is forgotten", lambda: row() is None, 30)
         wait("the finding ends", lambda: reports(site, "diverged and unreachable") is False, 30)
 
 

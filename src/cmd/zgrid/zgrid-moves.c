@@ -109,11 +109,12 @@ s_wait (progress_wait_t *self, FILE *out)
 
 typedef struct {
     const tool_t *tool;
-    const char *name; // Of the member, or its id
-    char id[20];      // "": no such member was seen yet
-    bool leaving;     // It was seen leaving
-    bool lingers;     // It must not be stopped until it has left, because it compares its former replicas
-    bool has_warned;  // About its unconfirmed writes
+    const char *name;   // Of the member, or its id
+    char id[20];        // "": no such member was seen yet
+    bool leaving;       // It was seen leaving
+    bool lingers;       // It must not be stopped until it has left, because it compares its former replicas
+    bool has_warned;    // About its unconfirmed writes
+    bool has_explained; // That it waits for a comparison
     double since;
     int64_t total;
 } drain_t;
@@ -185,6 +186,7 @@ s_judge_saved_replicas (drain_t *self, const char *member, char *why, size_t roo
 {
     int status;
     json_auto_t *tree = cluster_fetch (self->tool->client, self->tool->map, NULL, &status);
+    const char *waits = NULL;
     JSON_EACH (finding, json_object_get (tree, "findings")) {
         const char *name = cluster_text (finding, "name"), *text = cluster_text (finding, "text");
         if (strcmp (cluster_text (finding, "member"), member) != 0)
@@ -198,7 +200,12 @@ s_judge_saved_replicas (drain_t *self, const char *member, char *why, size_t roo
             tool_warn (self->tool, "%s", text);
             self->has_warned = true;
         }
+        if (strcmp (name, "leaving with its replicas") == 0)
+            waits = text;
     }
+    if (waits && !self->has_explained)
+        tool_warn (self->tool, "%s", waits);
+    self->has_explained |= waits != NULL;
     return -1;
 }
 
@@ -236,10 +243,15 @@ s_judge_drain (void *arg, json_t *tree, migration_progress_sample_t *sample, cha
     }
     if (!self->leaving && progress_now () - self->since < SETTLE)
         return -1;
-    snprintf (why, room, "%s is not leaving: it is %s%s", self->name, status,
-              self->leaving && strcmp (status, "SUSPECT") == 0
-                  ? "; the drain resumes if it becomes reachable again"
-                  : "");
+    //  The member that was asked may be the only one that cannot reach it.
+    if (strcmp (status, "SUSPECT") == 0)
+        snprintf (
+            why, room,
+            "%s is unreachable from the member that was asked (SUSPECT); the drain continues if the others "
+            "reach it, and otherwise resumes when it is back",
+            self->name);
+    else
+        snprintf (why, room, "%s is not leaving: it is %s", self->name, status);
     return EXIT_NO;
 }
 
@@ -346,6 +358,18 @@ s_judge_rebalance (void *arg, json_t *tree, migration_progress_sample_t *sample,
     return -1;
 }
 
+//  Nothing is moved for balance while a member may come back, so "balanced" alone would mislead.
+static void
+s_warn_about_missing_members (tool_t *tool)
+{
+    int status;
+    json_auto_t *tree = cluster_fetch (tool->client, tool->map, NULL, &status);
+    JSON_EACH (finding, json_object_get (tree, "findings"))
+        if (strncmp (cluster_text (finding, "name"), "silent", strlen ("silent")) == 0)
+            tool_warn (tool, "balancing waits until member %s is back, or has been forgotten",
+                       cluster_text (finding, "member"));
+}
+
 //  Sends one request; the reply's text is converted if it is a number. Returns an exit code.
 static int
 s_order (tool_t *self, const char *word, const char *value, int64_t *number)
@@ -415,6 +439,7 @@ COMMAND (rebalance, HELP_ADMIN + 5, 0, 0,
             printf ("%" PRId64 " moves\n", number);
         return EXIT_DONE;
     }
+    s_warn_about_missing_members (tool);
     progress_wait_t wait = { tool, s_judge_rebalance, &rebalance };
     return s_wait (&wait, stderr);
 }

@@ -139,6 +139,8 @@ s_find_members (const view_t *view, const s_reporter_t *reporter)
             finding.kind = view_is_voter (view, member->id) ? FINDING_SILENT_VOTER : FINDING_SILENT;
         if (member->diverged != DIVERGED_RETAINED) // It holds nothing, so other members can safely be stopped
             reporter->report (reporter->arg, &finding);
+        if (member->status == MEMBER_LEAVING && member_has_diverged_disk (member))
+            reporter->report (reporter->arg, &(finding_t) { .kind = FINDING_UNCOMPARED, .node = member->id });
         if (member->status == MEMBER_SUSPECT && !member->quarantined && member_has_diverged_disk (member)) {
             char id[S_ID_SIZE]; // A replacement may have taken its name
             snprintf (id, sizeof id, "%016" PRIx64, member->id);

@@ -57,18 +57,24 @@ s_drain (const char *last_word)
     return grid_admin (&s_grid, (s_victim + 1) % 4, words, NULL);
 }
 
+typedef struct {
+    finding_kind_t kind;
+    unsigned count;
+} s_counted_t;
+
 static void
 s_count (void *arg, const finding_t *finding)
 {
-    *(unsigned *) arg += finding->kind == FINDING_SILENT_DIVERGED;
+    s_counted_t *counted = arg;
+    counted->count += finding->kind == counted->kind;
 }
 
 static unsigned
-s_findings (void)
+s_findings (finding_kind_t kind)
 {
-    unsigned count = 0;
-    health_find (&(health_t) { .view = grid_view (&s_grid), .leased = true }, s_count, &count);
-    return count;
+    s_counted_t counted = { kind, 0 };
+    health_find (&(health_t) { .view = grid_view (&s_grid), .leased = true }, s_count, &counted);
+    return counted.count;
 }
 
 TEST_CASE ("diverged members", .setup = s_setup, .teardown = s_teardown, .timeout = TEST_TIMEOUT);
@@ -81,7 +87,8 @@ TEST_LOOP (a_drained_member_leaves_once_its_report_ends, 0, 2)
     s_report_for (15000);
     ck_assert_int_eq (s_member ()->status, MEMBER_LEAVING);
     ck_assert_uint_eq (s_drain (" accept-data-loss"), ZGRID_MISMATCH);
-    ck_assert_uint_eq (s_findings (), 0);
+    ck_assert_uint_eq (s_findings (FINDING_SILENT_DIVERGED), 0);
+    ck_assert_uint_eq (s_findings (FINDING_UNCOMPARED), 1);
     grid_until (&s_grid, 4000, s_is_gone);
 }
 
@@ -101,7 +108,7 @@ TEST_LOOP (a_failed_member_stays_until_an_operator_gives_up_its_writes, 0, 8)
     grid_run (&s_grid, 2 * s_grid.config.return_wait + 20000);
     ck_assert_ptr_nonnull (s_member ());
     ck_assert_int_eq (s_member ()->status, MEMBER_SUSPECT);
-    ck_assert_uint_eq (s_findings (), 1);
+    ck_assert_uint_eq (s_findings (FINDING_SILENT_DIVERGED), 1);
     ck_assert (!member_pauses_balancing (s_member ()));
     health_t health = { .view = grid_view (&s_grid), .leased = true, .coordinator = 1 };
     ck_assert (health_is_safe (&health, HEALTH_STOP_ORDERLY));
@@ -164,6 +171,6 @@ TEST (a_member_without_a_disk_is_forgotten)
     ck_assert (s_member ()->diverged);
     grid_kill (&s_grid, s_victim);
     grid_run (&s_grid, 2000);
-    ck_assert_uint_eq (s_findings (), 0);
+    ck_assert_uint_eq (s_findings (FINDING_SILENT_DIVERGED), 0);
     grid_until (&s_grid, 20000, s_is_gone);
 }
