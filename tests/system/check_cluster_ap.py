@@ -125,12 +125,29 @@ def dropped(cluster):
     return total
 
 
+def late_write_is_refused(cluster):
+    """A write that has waited at a paused primary must not overwrite the one that followed its retry."""
+    state = wait("the partitions are spread", lambda: spread(cluster), 60)
+    key = b"late"
+    primary = next(node for node in cluster.living if node.name == state["table"][zgp.partition_of(key, 16)][2])
+    client = Side(next(node for node in cluster.living if node is not primary))
+    check_status(client.all("PUT", [key], lambda _: b"first"), [key])
+    primary.pause()
+    for value in b"second", b"third":
+        check_status(client.all("PUT", [key], lambda _, value=value: value), [key])
+    primary.resume()
+    sides = [Side(node) for node in cluster.living]
+    wait("the cluster has settled", lambda: spread(cluster), 60)
+    wait("all members have the last write", lambda: all(side.all("GET", [key])[key][1] == b"third" for side in sides), 30)
+
+
 def scenario():
     with net.make() as network, Cluster(copies=2, partitions=16, net=network, profile="lan") as cluster:
         cluster.up(3)
         cluster.admin("map", MAP, "mode", "ap", "min_sync", "1")
         wait("all know the map", lambda: all(cluster.state(node)["maps"] for node in cluster.living), 20)
         played = [play(cluster, network, number) for number in range(rounds(1))]
+        late_write_is_refused(cluster)
     return "%d keys written on both sides, %d writes dropped" % tuple(map(sum, zip(*played)))
 
 

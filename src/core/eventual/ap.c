@@ -3,10 +3,14 @@
 #include "cluster/feature.h"
 #include "ap_impl.h"
 
-#define S_BUCKETS 4096  // Buckets scanned in one sweep
-#define S_RESTAMPED 256 // Buckets per tick for the access clock
-#define S_FREED 2048    // Steps of lazy_free.h per tick
-#define S_TRIM 1024     // Pages returned per tick, for each heap
+#define S_STALL_MS 400   // Routers and clients ask another replica after 500 ms of silence
+#define S_WATCH_MS 200   // An idle actor wakes this often, so that it can tell a stall from having no work
+#define S_BACKLOG_MS 100 // For reading the requests that arrived during a stall
+#define S_BYTES_PER_MS 32768 // The rest of a large one is expected to arrive at this rate
+#define S_BUCKETS 4096       // Buckets scanned in one sweep
+#define S_RESTAMPED 256      // Buckets per tick for the access clock
+#define S_FREED 2048         // Steps of lazy_free.h per tick
+#define S_TRIM 1024          // Pages returned per tick, for each heap
 
 ap_t *
 ap_new (const ap_config_t *config, const uint8_t seed[HASH_SEED_SIZE], node_id_t self_id,
@@ -152,11 +156,35 @@ s_sweep (ap_t *self, uint64_t now)
     return moving;
 }
 
+//  Returns false if stalls do not matter, because no other member could have taken a write.
+static bool
+s_watch_for_stalls (ap_t *self, uint64_t now)
+{
+    bool matters = false;
+    for (uint32_t at = 0; self->view->members_count > 1 && at < self->view->maps_count && !matters; at++)
+        matters = self->view->maps[at].mode == MAP_AP;
+    if (self->ran_at && now >= self->ran_at + S_STALL_MS)
+        self->resumed_at = now;
+    self->ran_at = matters ? now : 0;
+    return matters;
+}
+
+bool
+ap_may_be_stale (ap_t *self, size_t size, uint64_t now)
+{
+    if (self->ran_at && now >= self->ran_at + S_STALL_MS)
+        self->ran_at = self->resumed_at = now;
+    return self->resumed_at && now < self->resumed_at + S_BACKLOG_MS + size / S_BYTES_PER_MS;
+}
+
 uint64_t
 ap_tick (ap_t *self, uint64_t now)
 {
-    if (!self->clock_known || !self->view)
+    if (!self->view)
         return UINT64_MAX;
+    uint64_t limit = s_watch_for_stalls (self, now) ? S_WATCH_MS : UINT64_MAX;
+    if (!self->clock_known)
+        return limit;
     access_clock_time (&self->ages, now);
     bool restamping = access_clock_sweep (&self->ages, S_RESTAMPED);
     bool moving = s_sweep (self, now);
@@ -170,7 +198,7 @@ ap_tick (ap_t *self, uint64_t now)
         wait = AP_TICK;
     if (freeing || burying)
         wait = 1;
-    return self->maps_count ? wait : UINT64_MAX;
+    return self->maps_count && wait < limit ? wait : limit;
 }
 
 const pool_t *

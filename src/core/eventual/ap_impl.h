@@ -98,6 +98,7 @@ struct ap {
     ap_map_t *vacant; // Stands in for removed maps, so that the others keep their numbers
     uint32_t maps_count, last_map;
     uint64_t review_at; // When to look for empty maps again
+    uint64_t ran_at, resumed_at; // When the actor last ran, and when it continued after a stall; 0: never
     uint64_t live;          // Readable entries of all shares
     share_t *destroyed;     // Shares with tombstones still to write
     uint64_t tombstones_at; // When tombstones were last written

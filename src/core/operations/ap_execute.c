@@ -497,6 +497,10 @@ ap_try_execute (ap_t *self, const view_t *view, struct op_context *call)
     }
     if (!s_ignore_options (call) || (request->op == OP_PUT && !call_value (call, &wanted.value)))
         return true;
+    if (info->writes && ap_may_be_stale (self, wanted.value.size, call->moment.now)) {
+        call_refuse (call, ZGRID_TRYAGAIN, "this member was paused, so the write may be outdated");
+        return true;
+    }
     //  Removals bypass the journal's own check, so that they can use the reserve of a full disk
     if ((request->op == OP_DEL || request->op == OP_DESTROY) && call_is_halted (call)) {
         call_refuse_halt (call);

@@ -426,6 +426,8 @@ s_nobody_ask (void *arg, peer_type_t what, const request_msg_t *request)
     (void) request;
 }
 
+static uint64_t s_now = 5000;
+
 static reply_t
 s_batch (storage_t *storage, op_t op, const char *map, const char *key, value_t value,
          const options_t *options)
@@ -436,10 +438,10 @@ s_batch (storage_t *storage, op_t op, const char *map, const char *key, value_t 
     wire_begin (&s_body);
     bytes_t name = bytes_str (key);
     wire_request (&s_body, 1, op, bytes_str (map), key ? &name : NULL, &value, options);
-    request_batch_t batch = { .moment = { 5000, 1700000005000 }, .body_size = s_body.size };
+    request_batch_t batch = { .moment = { s_now, 1700000000000 + s_now }, .body_size = s_body.size };
     ck_assert (wire_open (buf_bytes (&s_body), &batch.reader));
     ck_assert (!storage_batch (storage, &batch, &s_answer, 1u << 20));
-    ck_assert_int_eq (storage_settle (storage, &batch, &s_answer, 5000), STORAGE_SEND);
+    ck_assert_int_eq (storage_settle (storage, &batch, &s_answer, s_now), STORAGE_SEND);
     mp_reader_t reader = mp_of (buf_bytes (&s_answer));
     reply_t reply;
     ck_assert_int_eq (wire_next_reply (&reader, &reply), WIRE_RECORD);
@@ -482,6 +484,17 @@ TEST (a_storage_serves_both_kinds)
     ck_assert_uint_eq (stats->ap_entries, 1);
     ck_assert_uint_eq (stats->puts, 1);
     ck_assert_uint_eq (stats->entries, 0);
+
+    //  An idle actor serves writes at once, but one that was stalled refuses those that may have waited.
+    while (s_now < 20000)
+        s_now += storage_replicate (storage, s_now);
+    ck_assert_uint_eq (s_batch (storage, OP_PUT, "m", "a", x, NULL).status, ZGRID_OK);
+    s_now += 500;
+    ck_assert_uint_eq (s_batch (storage, OP_GET, "m", "a", value_nil (), NULL).status, ZGRID_OK);
+    ck_assert_uint_eq (s_batch (storage, OP_DEL, "m", "a", value_nil (), NULL).status, ZGRID_TRYAGAIN);
+    s_now += 100;
+    ck_assert_uint_eq (s_batch (storage, OP_DEL, "m", "a", value_nil (), NULL).status, ZGRID_OK);
+    s_now = 5000;
     storage_destroy (&storage);
     ap_net_stop ();
 }
