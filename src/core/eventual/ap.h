@@ -107,8 +107,8 @@ bool
 uint64_t
     ap_tick (ap_t *self, uint64_t now);
 
-//  True if a write of this size may have waited here while the actor was not running. Its sender may then have
-//  repeated it at another replica and continued, so executing it now could overwrite a later write.
+//  True if a write of this size may have waited here while the actor was not running. Its sender may then
+//  have repeated it at another replica and continued, so executing it now could overwrite a later write.
 bool
 ap_may_be_stale (ap_t *self, size_t size, uint64_t now);
 

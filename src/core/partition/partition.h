@@ -136,7 +136,7 @@ typedef struct {
     unsigned unanswered;          // How often that batch has been repeated
     node_id_t backup;             // The in-sync replica that is asked instead of a silent primary, or 0
     bool is_surplus;              // Only this check keeps the replica
-    bool is_unjudged;             // It was loaded and may be of another history, which only the primary can tell
+    bool is_unjudged;             // It was loaded, and only the primary can tell if its history differs
     bool is_probe, was_probed;    // A probe is an empty batch, by which the primary judges only the log
     bool is_last, has_passed;
 } contents_check_t;
