@@ -90,6 +90,9 @@ def drain_saves_the_intact_replica(site):
     check(reports(site, "diverged"), "the health check does not report the drained member")
     manifests = glob.glob(os.path.join(site.path(intact), "diverged-*", "manifest"))
     check(len(manifests) == 1, "the drain has saved %r" % manifests)
+    others = [node for name, node in site.nodes.items() if name != intact]
+    wait("another member coordinates",  # The drained one may have done so until it lost its vote
+         lambda: all((node.state(10) or {}).get("coordinator") in {other.name for other in others} for node in others), 30)
     site.tool("drain", intact, "--accept-data-loss", code=1)
     failed_member_is_not_forgotten(site, intact)
     site.tool("drain", intact, code=1)

@@ -26,7 +26,7 @@ int
 cluster_refused (const tool_t *self, int status, const zgrid_entry_t *entry)
 {
     //  For any other operation, TIMEOUT means that the request was not executed.
-    if (status == ZGRID_TIMEOUT)
+    if (status == ZGRID_TIMEOUT || status == ZGRID_MAYBE)
         return tool_report (self, status,
                             "no coordinator answered in time; the request may still take effect, so run "
                             "`zgrid status` before you repeat it");
