@@ -149,6 +149,7 @@ gateway_config_t
 node_gateway_config (zgrid_node_t *self)
 {
     bool sentinel_mode = settings_are_for_sentinel (self->settings);
+    bool single_mode = settings_are_for_single (self->settings);
     return (gateway_config_t) {
         .limits = { .bulk_max = s_number (self, SETTING_gateway_request_bytes),
                     .request_max = s_number (self, SETTING_gateway_request_bytes),
@@ -160,7 +161,8 @@ node_gateway_config (zgrid_node_t *self)
         .actors = self->actors,
         .databases = (uint32_t) s_number (self, SETTING_gateway_databases),
         .password = node_text (self, SETTING_gateway_password),
-        .redirect = sentinel_mode ? REDIRECT_NEVER : s_redirect (node_text (self, SETTING_gateway_redirect)),
+        .redirect = sentinel_mode || single_mode ? REDIRECT_NEVER
+                                                 : s_redirect (node_text (self, SETTING_gateway_redirect)),
         .requests_max = (uint32_t) s_number (self, SETTING_gateway_pipeline),
         .input_max = s_number (self, SETTING_gateway_input_bytes),
         .output_hard = s_number (self, SETTING_gateway_output_hard),
@@ -175,7 +177,9 @@ node_gateway_config (zgrid_node_t *self)
         .strict_order = strcmp (node_text (self, SETTING_gateway_order), "strict") == 0,
         .deadline = s_number (self, SETTING_gateway_deadline),
         .pop_lease = s_number (self, SETTING_gateway_pop_lease),
+        .version = node_text (self, SETTING_gateway_version),
         .sentinel_mode = sentinel_mode,
+        .single_mode = single_mode,
         .sentinel_names = node_text (self, SETTING_gateway_sentinel_names),
         .sentinel_anonymous = settings_bool (self->settings, SETTING_gateway_sentinel_anonymous),
         .clock = actor_nanoseconds,

@@ -61,6 +61,9 @@ bool
 //  True if gateway.mode is sentinel.
 bool
     settings_are_for_sentinel (const settings_t *self);
+//  True if gateway.mode is single.
+bool
+settings_are_for_single (const settings_t *self);
 
 //  True if gateway.sentinel_names lists more than one name.
 bool

@@ -15,6 +15,12 @@ settings_are_for_sentinel (const settings_t *self)
     return strcmp (settings_text (self, SETTING_gateway_mode), "sentinel") == 0;
 }
 
+bool
+settings_are_for_single (const settings_t *self)
+{
+    return strcmp (settings_text (self, SETTING_gateway_mode), "single") == 0;
+}
+
 //  NULL restores the setting's usual default.
 static bool
 s_set_default (settings_t *self, setting_t id, const char *value)
@@ -52,10 +58,16 @@ settings_have_several_masters (const settings_t *self)
     return comma && comma[1];
 }
 
-static const char *
-s_find_conflict (const settings_t *self)
+static bool
+s_redirects (const settings_t *self)
 {
     const char *redirect = settings_text (self, SETTING_gateway_redirect);
+    return strcmp (redirect, "always") == 0 || strcmp (redirect, "endpoint") == 0;
+}
+
+static const char *
+s_find_sentinel_conflict (const settings_t *self)
+{
     const char *server = settings_text (self, SETTING_gateway_endpoint);
     const char *client = settings_text (self, SETTING_node_client);
     if (strchr (settings_text (self, SETTING_gateway_sentinel_names), ','))
@@ -67,15 +79,48 @@ s_find_conflict (const settings_t *self)
         return "gateway.mode: sentinel requires gateway.endpoint, the address of the Redis server";
     if (endpoint_port (server) && endpoint_port (server) == endpoint_port (client))
         return "gateway.endpoint: in sentinel mode, its port must differ from that of node.client";
-    if (strcmp (redirect, "always") == 0 || strcmp (redirect, "endpoint") == 0)
-        return "gateway.redirect: sentinel mode has no cluster support, so it cannot redirect clients";
-    return NULL;
+    return s_redirects (self)
+               ? "gateway.redirect: sentinel mode has no cluster support, so it cannot redirect clients"
+               : NULL;
+}
+
+static const char *
+s_find_single_conflict (const settings_t *self)
+{
+    if (*settings_text (self, SETTING_gateway_sentinel_names))
+        return "gateway.sentinel_names: single mode rejects SENTINEL; use gateway.mode=sentinel";
+    return s_redirects (self)
+               ? "gateway.redirect: single mode has no cluster support, so it cannot redirect clients"
+               : NULL;
+}
+
+//  Clients parse the version, and some of them crash if it has any other form.
+static bool
+s_is_version (const char *text)
+{
+    for (int part = 0; part < 3; part++) {
+        size_t digits = strspn (text, "0123456789");
+        if (digits == 0 || text[digits] != (part < 2 ? '.' : 0))
+            return false;
+        text += digits + 1;
+    }
+    return true;
+}
+
+static const char *
+s_find_conflict (const settings_t *self)
+{
+    if (!s_is_version (settings_text (self, SETTING_gateway_version)))
+        return "gateway.version: expected three numbers, such as 7.2.4";
+    if (settings_are_for_single (self))
+        return s_find_single_conflict (self);
+    return settings_are_for_sentinel (self) ? s_find_sentinel_conflict (self) : NULL;
 }
 
 int
 settings_check_sentinel (const settings_t *self, buf_t *why)
 {
-    const char *conflict = settings_are_for_sentinel (self) ? s_find_conflict (self) : NULL;
+    const char *conflict = s_find_conflict (self);
     if (conflict)
         text_printf (why, "%s%s", why && why->size ? "\n" : "", conflict);
     return conflict ? ZGRID_MALFORMED : ZGRID_OK;

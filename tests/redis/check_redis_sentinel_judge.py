@@ -24,7 +24,6 @@ DIFFERENCES = {
     r"INFO slave_read_only$": "for the same reason, it does not claim to be read-only",
     r"Sentinel PUBLISH$": "members do not find each other through hello messages, so PUBLISH is unknown",
     r"Sentinel SENTINEL FAILOVER$": "the cluster is managed with the zgrid command",
-    r"(MASTER|REPLICAS|SENTINELS) .* s-down-time$": "members do not record since when another has been down",
     r"^failed over .* old master (master-host|master-port|role-reported|runid)$":
         "Sentinel knows nothing yet about a replica that it has never reached in that role",
 }
@@ -139,7 +138,7 @@ class Labels:
         return [self.value(part) for part in reply] if isinstance(reply, list) else self.text(reply)
 
     def fields(self, label, fields):
-        return {"%s %s" % (label, name): "present" if VOLATILE.fullmatch(name) and name != "s-down-time" else self.text(value)
+        return {"%s %s" % (label, name): "present" if VOLATILE.fullmatch(name) else self.text(value)
                 for name, value in fields.items()}
 
 
@@ -158,11 +157,15 @@ def question_sentinel(wire, labels):
         label = "SENTINEL " + " ".join(words[:1] if words[0] == "FAILOVER" else words)
         answers[label] = labels.value(wire.value("SENTINEL", *words))
     answers.update(labels.fields("HELLO", hello_of(wire)))
-    answers.update(labels.fields("MASTER fields", pairs(wire.value("SENTINEL", "MASTER", NAME))))
+    master = pairs(wire.value("SENTINEL", "MASTER", NAME))
+    answers.update(labels.fields("MASTER fields", master), **{"MASTER order": list(master)})
+    answers["CLIENT TRACKING"] = [labels.value(wire.value("CLIENT", *words.split()))
+                                  for words in ("TRACKING ON OPTIN", "CACHING YES", "TRACKING OFF")]
     answers["MASTERS"] = [labels.text(pairs(entry)["port"]) for entry in wire.value("SENTINEL", "MASTERS")]
     for kind in "REPLICAS", "SENTINELS":
         for entry in map(pairs, wire.value("SENTINEL", kind, NAME)):
             answers.update(labels.fields("%s %s" % (kind, labels.text(entry["port"])), entry))
+            answers["%s %s order" % (kind, labels.text(entry["port"]))] = list(entry)
     info = wire.value("INFO")
     answers["INFO sections"] = sorted(re.findall(rb"# (\w+)", info))
     answers.update(labels.fields("INFO", {name: value for name, value in info_fields(info).items()

@@ -157,6 +157,17 @@ s_log (void *arg, unsigned level, const char *text)
     self->logger.line (self->logger.arg, level > 2 ? LOG_FN_WARNING : LOG_FN_INFO, "script log", pairs);
 }
 
+static void
+s_probed (void *arg)
+{
+    const gateway_host_t *self = arg;
+    const char *const pairs[] = { "hint", "set gateway.mode=single unless your clients need Redis Cluster",
+                                  NULL };
+    self->logger.line (self->logger.arg, LOG_FN_INFO,
+                       "a Redis client has sent CLUSTER, and may take this standalone node for a cluster",
+                       pairs);
+}
+
 static user_proof_t
 s_prove (void *arg, void *question, bytes_t password, const char *hash, const char *address)
 {
@@ -349,6 +360,7 @@ s_make (gateway_host_t *self, const gateway_host_args_t *given, buf_t *why)
                             .random = s_random,
                             .setting = s_setting,
                             .log = given->logger.line ? s_log : NULL,
+                            .probed = given->logger.line ? s_probed : NULL,
                             .prove = given->ring ? s_prove : NULL,
                             .evaluate = self->scripts[0] ? s_evaluate : NULL,
                             .hold = s_hold,

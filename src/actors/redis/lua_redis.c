@@ -585,7 +585,7 @@ machine_open_redis (lua_State *lua)
                     { "LOG_NOTICE", 2 },        { "LOG_WARNING", 3 },
                     { "REPL_NONE", 0 },         { "REPL_AOF", 1 },
                     { "REPL_SLAVE", 2 },        { "REPL_REPLICA", 2 },
-                    { "REPL_ALL", S_REPL_ALL }, { "REDIS_VERSION_NUM", 0x070000 } };
+                    { "REPL_ALL", S_REPL_ALL }, { "REDIS_VERSION_NUM", 0x070204 } };
     lua_newtable (lua);
     for (const luaL_Reg *function = functions; function->name; function++) {
         lua_pushcfunction (lua, function->func);
@@ -595,7 +595,7 @@ machine_open_redis (lua_State *lua)
         lua_pushinteger (lua, numbers[at].value);
         lua_setfield (lua, -2, numbers[at].name);
     }
-    lua_pushliteral (lua, "7.0.0");
+    lua_pushliteral (lua, "7.2.4");
     lua_setfield (lua, -2, "REDIS_VERSION");
 }
 

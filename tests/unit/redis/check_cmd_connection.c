@@ -89,13 +89,13 @@ TEST (hello_chooses_the_protocol)
     s_says ("HELLO 3 AUTH other x\r\n", S_WRONGPASS);
     s_says ("GET nosuch\r\n", "$-1\r\n"); // What was refused has changed nothing
     s_says ("HELLO 3 AUTH default x SETNAME me\r\nGET nosuch\r\nCLIENT GETNAME\r\n",
-            "%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$6\r\n7.0.15\r\n$5\r\nproto\r\n:3\r\n"
+            "%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.2.4\r\n$5\r\nproto\r\n:3\r\n"
             "$2\r\nid\r\n:1"
             "\r\n$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n"
             "_\r\n"
             "$2\r\nme\r\n");
     s_says ("HELLO 2\r\n",
-            "*14\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$6\r\n7.0.15\r\n$5\r\nproto\r\n:2\r\n"
+            "*14\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.2.4\r\n$5\r\nproto\r\n:2\r\n"
             "$2\r\nid\r\n:1"
             "\r\n$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n");
     redis_rig_close (&s_rig);
@@ -259,7 +259,7 @@ TEST (what_there_is_nothing_of_is_said_as_redis_says_it)
     s_says ("LATENCY GRAPH a\r\n", "-ERR No samples available for event 'a'\r\n");
     s_says ("ROLE\r\nROLE x\r\n",
             "*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n-ERR wrong number of arguments for 'role' command\r\n");
-    s_says ("LOLWUT\r\n", "$18\r\nRedis ver. 7.0.15\n\r\n");
+    s_says ("LOLWUT\r\n", "$17\r\nRedis ver. 7.2.4\n\r\n");
     s_says ("ACL WHOAMI\r\nMODULE LIST\r\n", "$7\r\ndefault\r\n*0\r\n");
     s_says ("TIME x\r\n", "-ERR wrong number of arguments for 'time' command\r\n");
     redis_rig_close (&s_rig);
@@ -300,7 +300,7 @@ TEST (info_counts_keys)
             "Keyspace\r\ndb0:keys=2,expires=0,avg_ttl=0\r\ndb1:keys=1,expires=0,"
             "avg_ttl=0\r\n\r\n");
     const char *all = s_ask ("HELLO 3\r\nINFO\r\n");
-    ck_assert_ptr_nonnull (strstr (all, "\r\ntxt:# Server\r\nredis_version:7.0.15\r\n"));
+    ck_assert_ptr_nonnull (strstr (all, "\r\ntxt:# Server\r\nredis_version:7.2.4\r\n"));
     ck_assert_ptr_nonnull (strstr (all, "\r\nprocess_id:77\r\n"));
     ck_assert_ptr_nonnull (strstr (all, "\r\nused_memory:4096\r\nused_memory_human:4.00K\r\n"));
     ck_assert_ptr_nonnull (strstr (all, "\r\nloading:0\r\n"));

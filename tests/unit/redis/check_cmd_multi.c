@@ -5,6 +5,7 @@
 
 #include "lib/redis_rig.h"
 #include "lib/test.h"
+#include "redis/connection/gateway_impl.h"
 #include "base/mem.h"
 #include "commit/resolver.h"
 
@@ -31,6 +32,17 @@ s_other (const char *line)
     redis_rig_send (&s_rig, 1, bytes_str ("\r\n"));
     ck_assert_uint_gt (s_rig.said[1].size, 0);
     buf_reset (&s_rig.said[1]);
+}
+
+//  Makes the gateway's node the primary of all partitions in a cluster, because only that has cluster clients.
+static void
+s_lead_cluster (void)
+{
+    redis_rig_set_view (&s_rig, 1, VIEW_LEVEL, 3);
+    view_t *view = s_rig.gateway->view;
+    s_rig.gateway->config.node = 1;
+    for (uint32_t at = 0; at < view->partitions; at++)
+        view->parts[at] = (part_t) { .primary = 1, .reps_count = 1, .reps = { 1 } };
 }
 
 TEST_CASE ("transactions", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
@@ -434,6 +446,7 @@ TEST (transactions_over_slots_take_turns)
 
 TEST (cluster_clients_have_all_keys_in_one_slot)
 {
+    s_lead_cluster ();
     static const redis_line_t lines[] = {
         { "READWRITE", "+OK" },
         { "WATCH a b", "-CROSSSLOT Keys in request don't hash to the same slot" },
@@ -602,6 +615,7 @@ TEST (a_cluster_is_asked_before_a_command_is_queued)
     config.redirect = REDIRECT_ALWAYS;
     redis_rig_close (&s_rig);
     redis_rig_open (&s_rig, &config);
+    s_lead_cluster ();
     static const redis_line_t lines[] = {
         { "MULTI", "+OK" },
         { "MGET a b", "-CROSSSLOT Keys in request don't hash to the same slot" },

@@ -8,6 +8,7 @@
 #include "wire/wire.h"
 
 static const info_gateway_t s_gateway = { .version = "9.9",
+                                          .redis_version = "7.2.4",
                                           .mode = "standalone",
                                           .role_lines = { (const void *) "role:master\r\n", 13 },
                                           .run_id = "0123",
@@ -51,7 +52,7 @@ TEST (lines_are_as_clients_read_them)
     ck_assert_str_eq (s_text (&facts, &s_gateway, 1u << INFO_cluster | 1u << INFO_errorstats),
                       "# Errorstats\r\nerrorstat_ERR:count=2\r\n\r\n# Cluster\r\ncluster_enabled:0\r\n");
     const char *text = s_text (&facts, &s_gateway, info_section (bytes_str ("all")));
-    static const char *const lines[] = { "# Server\r\nredis_version:7.0.15\r\n",
+    static const char *const lines[] = { "# Server\r\nredis_version:7.2.4\r\n",
                                          "\r\nredis_mode:standalone\r\n",
                                          "\r\nzgrid_version:9.9\r\n",
                                          "\r\nprocess_id:77\r\n",

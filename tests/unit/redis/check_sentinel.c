@@ -4,6 +4,7 @@
 
 #include "lib/redis_rig.h"
 #include "lib/test.h"
+#include "redis/connection/gateway_impl.h"
 
 #define S_ASK "SENTINEL get-master-addr-by-name jobs"
 #define S_ADDRESS(host) "*2\r\n$3\r\n" host "\r\n$4\r\n6379"
@@ -215,4 +216,65 @@ TEST_LOOP (anonymous_clients_can_only_find_the_master, 0, 2)
     s_send (1, "HELLO 3\r\nSUBSCRIBE +switch-master\r\nGET k\r\n");
     s_apply (s_view (2, 0));
     ck_assert (s_got (1, S_NOAUTH) && s_got (1, ">3\r\n$7\r\nmessage"));
+}
+
+//  The rig's connections arrive at port 6380.
+static void
+s_open_in_sentinel_mode (bool at_sentinel)
+{
+    s_config.sentinel_mode = true;
+    s_config.sentinel_names = "jobs";
+    s_config.redirect = REDIRECT_NEVER;
+    s_config.server_port = at_sentinel ? 6379 : 6380;
+    s_open ();
+}
+
+TEST (a_promoted_replica_answers_what_has_begun_and_then_disconnects)
+{
+    s_config.node = 2;
+    s_config.sentinel_mode = true;
+    s_config.server_port = 6380;
+    redis_rig_open (&s_rig, &s_config);
+    s_rig.gateway->is_replica = true; // As after a start, which precedes all connections
+    s_apply (s_view (1, 0));
+    s_apply (s_view (3, 0));
+    ck_assert (s_rig.talks[0] && s_rig.talks[1]);
+    s_rig.hold = OP_PUT;
+    s_send (1, "SET k v\r\n");
+    s_apply (s_view (2, 0));
+    ck_assert (!s_rig.talks[0] && s_rig.talks[1]);
+    s_rig.hold = 0;
+    redis_rig_pass (&s_rig, 1000);
+    ck_assert (s_got (1, "+OK") && !s_rig.talks[1]);
+}
+
+static const char *const s_probes[] = { "HELLO 3\r\n", "PING\r\n", "SUBSCRIBE +switch-master\r\n" };
+
+TEST_LOOP (a_cut_off_member_disconnects_instead_of_sending_clusterdown, 0, 2 * 3)
+{
+    s_open_in_sentinel_mode (_i % 2);
+    s_rig.gateway->isolated = true; // As for a connection that was accepted at the same moment
+    s_send (0, s_probes[_i / 2]);
+    ck_assert (!s_rig.talks[0] && s_rig.said[0].size == 0);
+}
+
+TEST (a_starting_sentinel_disconnects_instead_of_sending_loading)
+{
+    s_open_in_sentinel_mode (true);
+    gateway_set_waiting (s_rig.gateway, "starting");
+    s_send (0, "HELLO 3\r\n");
+    ck_assert (!s_rig.talks[0] && s_rig.said[0].size == 0);
+}
+
+TEST (an_anonymous_client_can_turn_on_tracking_at_a_sentinel_but_tracks_nothing)
+{
+    s_config.password = "secret";
+    s_config.sentinel_anonymous = true;
+    s_open_in_sentinel_mode (true);
+    static const redis_line_t lines[] = { { "CLIENT TRACKING ON OPTIN", "+OK" },
+                                          { "CLIENT CACHING YES", "+OK" },
+                                          { "CLIENT TRACKING ON BCAST", "+OK" },
+                                          { "SENTINEL get-primary-addr-by-name jobs", S_ADDRESS ("::1") } };
+    REDIS_PLAY (&s_rig, lines);
+    ck_assert_ptr_null (s_rig.gateway->tracking);
 }

@@ -150,7 +150,16 @@ bool
 cluster_is_aware (const redis_connection_t *connection)
 {
     gateway_redirect_t redirect = connection->gateway->config.redirect;
-    return redirect == REDIRECT_ALWAYS || (redirect != REDIRECT_NEVER && connection->clustered);
+    return (redirect == REDIRECT_ALWAYS || (redirect != REDIRECT_NEVER && connection->clustered))
+           && !gateway_is_standalone (connection->gateway);
+}
+
+void
+cluster_note_probe (gateway_t *gateway)
+{
+    if (gateway->port.probed && gateway_is_standalone (gateway) && gateway->config.redirect == REDIRECT_AUTO
+        && !atomic_exchange (&gateway->group->was_probed, true))
+        gateway->port.probed (gateway->port.arg);
 }
 
 bool

@@ -10,6 +10,8 @@
 #include "gateway_group.h"
 #include "redis/protocol/resp_parser.h"
 
+#define GATEWAY_VERSION "7.2.4" // The version of Redis that Valkey reports too
+
 typedef struct gateway gateway_t;
 struct grid_request;     // redis_request.h
 struct interpreter_port; // interpreter.h
@@ -64,7 +66,8 @@ typedef struct {
     uint64_t script_time;                       // Milliseconds; 0: no limit
     uint64_t transaction_bytes;                 // 0: commits are never sliced
     struct audience *audience;                  // See pubsub/audience.h; NULL: there are no subscribers
-    bool sentinel_mode;                         // gateway.mode is sentinel
+    const char *version;                        // Of Redis, as reported to clients; NULL: GATEWAY_VERSION
+    bool sentinel_mode, single_mode;            // gateway.mode
     uint32_t server_port;                       // The local port of gateway.endpoint
     const char *sentinel_names;                 // Comma-separated; NULL or "": not configured
     bool sentinel_anonymous;                    // Sentinel clients need no AUTH
@@ -146,6 +149,8 @@ typedef struct {
     void (*random) (void *arg, uint8_t *bytes, size_t size);
     //  Writes a line of a script to the node's log. level: 2: a notice, 3: a warning. NULL: there is no log.
     void (*log) (void *arg, unsigned level, const char *text);
+    //  Called when a client first asks this standalone node about its cluster. May be NULL.
+    void (*probed) (void *arg);
     //  A value for INFO or CONFIG that only the node knows, by name. "": unknown. Valid until the next call.
     const char *(*setting) (void *arg, const char *name);
     //  Checks a password, which takes long: LATER: on another thread, then gateway_proven is called once with

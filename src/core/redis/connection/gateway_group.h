@@ -49,6 +49,7 @@ typedef struct {
     working_memory_t working_memory;
     subscriptions_totals_t subscriptions;
     gateway_inbox_t inboxes[GATEWAY_GROUP_MAX];
+    _Atomic bool was_probed;           // See gateway_port_t.probed
     _Atomic bool has_sentinel_clients; // SENTINEL has been used since the start
     sentinel_names_t sentinel_names;
     subscriptions_totals_t sentinel_subscriptions;

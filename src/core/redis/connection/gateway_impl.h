@@ -114,6 +114,7 @@ struct gateway {
     info_sample_t samples[2]; // The last one and the one before it, at least a second apart
     uint64_t probe_at;        // When a plain INFO looks at all databases again
     sentinel_master_t sentinel_master; // The last one that was announced
+    bool is_replica;                   // In sentinel mode, the role in which its clients have found it
     order_extent_t extents[ORDER_EXTENTS];
 };
 
@@ -138,6 +139,19 @@ static inline bool
 gateway_is_standalone (const gateway_t *self)
 {
     return !self->view || self->view->members_count < 2;
+}
+
+//  True if it presents itself as a Redis server without cluster support.
+static inline bool
+gateway_hides_cluster (const gateway_t *self)
+{
+    return self->config.sentinel_mode || self->config.single_mode;
+}
+
+static inline const char *
+gateway_version (const gateway_t *self)
+{
+    return self->config.version ? self->config.version : GATEWAY_VERSION;
 }
 
 //  True if a write was recently refused for lack of memory. Commands then share no commits, or producers

@@ -421,11 +421,32 @@ s_fail (redis_request_t *request)
     request_done (request);
 }
 
+static bool
+s_has_code (const char *error, const char *code)
+{
+    return strncmp (error, code, strlen (code)) == 0;
+}
+
+//  A real Sentinel never sends these errors, nor does a server without cluster support send CLUSTERDOWN. Some
+//  clients give up on them, but all of them try another member after a broken connection.
+static bool
+s_must_disconnect (const redis_request_t *request, const char *error)
+{
+    const gateway_t *gateway = request->gateway;
+    if (s_has_code (error, "LOADING "))
+        return request->connection->is_sentinel;
+    return gateway_hides_cluster (gateway) && (gateway->isolated || gateway->lacks_lease)
+           && s_has_code (error, "CLUSTERDOWN ");
+}
+
 bool
 request_fail (redis_request_t *request, const char *text)
 {
     info_count_errors (&request->gateway->error_codes, text, 1);
-    resp_write_error (request_writer (request), text);
+    if (s_must_disconnect (request, text))
+        redis_connection_close (request->connection, CONNECTION_DEAD);
+    else
+        resp_write_error (request_writer (request), text);
     s_fail (request);
     return false;
 }

@@ -65,17 +65,20 @@ sentinel_find_master (const redis_request_t *request, sentinel_master_t *master)
     return true;
 }
 
+bool
+sentinel_is_replica (const gateway_t *gateway)
+{
+    sentinel_server_t master = sentinel_choose_master (gateway, gateway->view).server;
+    bool is_other = master.place.port && (master.node != gateway->config.node || master.is_down);
+    return gateway->config.sentinel_mode && (gateway->waiting || is_other);
+}
+
 sentinel_role_t
 sentinel_role (const redis_request_t *request)
 {
-    const gateway_t *gateway = request_gateway (request);
-    if (!gateway->config.sentinel_mode)
-        return SENTINEL_ROLE_MASTER;
     if (request_connection (request)->is_sentinel)
         return SENTINEL_ROLE_SENTINEL;
-    sentinel_server_t master = sentinel_choose_master (gateway, gateway->view).server;
-    bool is_other = master.place.port && (master.node != gateway->config.node || master.is_down);
-    return gateway->waiting || is_other ? SENTINEL_ROLE_REPLICA : SENTINEL_ROLE_MASTER;
+    return sentinel_is_replica (request_gateway (request)) ? SENTINEL_ROLE_REPLICA : SENTINEL_ROLE_MASTER;
 }
 
 void

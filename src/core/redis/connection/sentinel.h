@@ -49,6 +49,10 @@ uint32_t
 sentinel_count (const gateway_t *gateway, const sentinel_master_t *master, sentinel_list_t list,
                 bool counts_down);
 
+//  True in sentinel mode if this member's server is not the master.
+bool
+sentinel_is_replica (const gateway_t *gateway);
+
 //  What this member is to the client of this request. In the default mode, it is always a master.
 sentinel_role_t
 sentinel_role (const redis_request_t *request);
@@ -77,7 +81,7 @@ sentinel_accept_name (gateway_t *gateway, bytes_t name);
 bool
 sentinel_check_handshake (redis_request_t *request);
 
-//  In sentinel mode, true if this connection's port offers the command, which is not a subcommand.
+//  In sentinel and single mode, true if this connection's port offers the command, which is not a subcommand.
 bool
 sentinel_offers (const redis_connection_t *connection, const command_t *command);
 

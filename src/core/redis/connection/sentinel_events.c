@@ -18,7 +18,7 @@ typedef struct {
 static bool
 s_expects (const redis_connection_t *connection, bytes_t channel)
 {
-    if (connection->gateway->config.sentinel_mode)
+    if (gateway_hides_cluster (connection->gateway))
         return connection->is_sentinel;
     return sentinel_is_in_use (connection->gateway)
            || subscriber_has (connection->subscriber, SUBSCRIPTION_CHANNEL, channel);
@@ -144,9 +144,10 @@ s_may_use_master (const redis_connection_t *connection)
     return !connection->clustered && !connection->uses_sentinel;
 }
 
-//  Several libraries ask for the master only when they connect. Commands that have begun are still answered.
+//  Several libraries ask for the master, or for a server's role, only when they connect. Commands that have
+//  begun are still answered.
 static void
-s_step_down (gateway_t *gateway)
+s_disconnect_clients (gateway_t *gateway)
 {
     redis_connection_t *connection;
     TAILQ_FOREACH (connection, &gateway->connections, list)
@@ -155,8 +156,18 @@ s_step_down (gateway_t *gateway)
 }
 
 void
+sentinel_check_role (gateway_t *gateway)
+{
+    bool is_replica = sentinel_is_replica (gateway);
+    if (is_replica != gateway->is_replica)
+        s_disconnect_clients (gateway);
+    gateway->is_replica = is_replica;
+}
+
+void
 sentinel_view_changed (gateway_t *gateway, const view_t *before)
 {
+    sentinel_check_role (gateway);
     sentinel_server_t former = gateway->sentinel_master.server;
     sentinel_master_t master = sentinel_choose_master (gateway, gateway->view);
     if (master.server.place.port)
@@ -176,7 +187,7 @@ sentinel_view_changed (gateway_t *gateway, const view_t *before)
         if (is_down && earlier && earlier->status == MEMBER_SUSPECT) // Otherwise the comparison reports it
             s_announce_server (gateway, "+sdown", SENTINEL_REPLICAS, &former);
         if (former.node == gateway->config.node && sentinel_is_configured (gateway))
-            s_step_down (gateway);
+            s_disconnect_clients (gateway);
     }
     s_compare_list (gateway, before, SENTINEL_REPLICAS);
     if (gateway->config.sentinel_mode)

@@ -14,4 +14,8 @@ sentinel_view_changed (gateway_t *gateway, const view_t *before);
 void
 sentinel_isolated (gateway_t *gateway);
 
+//  In sentinel mode, disconnects the server's clients if its role has changed.
+void
+sentinel_check_role (gateway_t *gateway);
+
 #endif

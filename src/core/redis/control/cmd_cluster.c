@@ -106,6 +106,7 @@ cmd_cluster_slots (redis_request_t *request)
 {
     s_runs_t all;
     cluster_mark_client (request);
+    cluster_note_probe (request_gateway (request));
     if (!s_collect (request, &all))
         return;
     resp_write_array (request_writer (request), all.count);
@@ -190,6 +191,7 @@ cmd_cluster_shards (redis_request_t *request)
 {
     s_runs_t all;
     cluster_mark_client (request);
+    cluster_note_probe (request_gateway (request));
     node_id_t *nodes = request_state (request, VIEW_MEMBERS_MAX * sizeof *nodes);
     if (!nodes || !s_collect (request, &all))
         return;
@@ -273,6 +275,7 @@ cmd_cluster_nodes (redis_request_t *request)
     buf_t *out = request_scratch (request);
     s_runs_t all;
     cluster_mark_client (request);
+    cluster_note_probe (request_gateway (request));
     if (!s_collect (request, &all))
         return;
     s_sort (&all);
@@ -306,6 +309,7 @@ cmd_cluster_info (redis_request_t *request)
         size += view->members[at].actors > 0;
     if (!view)
         assigned = SLOT_COUNT;
+    cluster_note_probe (request_gateway (request));
     bool is_ok = assigned == SLOT_COUNT && !request_is_isolated (request);
     char text[600];
     unsigned long long epoch = view ? view->version : 0;

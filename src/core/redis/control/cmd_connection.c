@@ -8,7 +8,6 @@
 #include "redis/connection/request_impl.h"
 #include "redis/tracking/tracking.h"
 #include "redis/connection/multi.h"
-#include "info.h"
 #include "redis/connection/proof.h"
 #include "redis/connection/sentinel.h"
 #include "base/args.h"
@@ -176,7 +175,7 @@ s_write_hello (redis_request_t *request)
     resp_write_text (writer, "server");
     resp_write_text (writer, "redis");
     resp_write_text (writer, "version");
-    resp_write_text (writer, INFO_VERSION);
+    resp_write_text (writer, gateway_version (request_gateway (request)));
     resp_write_text (writer, "proto");
     resp_write_int (writer, connection->protocol);
     resp_write_text (writer, "id");

@@ -129,6 +129,7 @@ s_fill (const redis_request_t *request, info_gateway_t *about)
     const gateway_config_t *config = &gateway->config;
     char room[CONFIG_ROOM];
     *about = (info_gateway_t) { .version = ZGRID_VERSION, .run_id = config->run_id, .port = config->port };
+    about->redis_version = gateway_version (gateway);
     about->mode = cluster_mode_name (request_connection (request));
     about->slots = config->redirect != REDIRECT_NEVER; // redis-py expects it even with a single node
     about->waiting = gateway->waiting;

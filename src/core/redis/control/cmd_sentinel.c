@@ -56,7 +56,8 @@ s_write_flags (redis_request_t *request, const sentinel_server_t *server, const 
     s_write_text (request_writer (request), "flags", flags);
 }
 
-//  Begins the description of a server. The caller adds `more` fields.
+//  Begins the description of a server. The caller adds `more` fields. All fields are in Valkey's order, because
+//  Predis reads them by position.
 static void
 s_write_server (redis_request_t *request, bytes_t name, const sentinel_server_t *server, const char *kind,
                 unsigned more)
@@ -70,7 +71,10 @@ s_write_server (redis_request_t *request, bytes_t name, const sentinel_server_t 
         slots_id (server->node, id);
     else
         sentinel_run_id (request_gateway (request), server->node, id);
-    resp_write_map (writer, 6 + S_COUNT (unused) + more);
+    //  rueidis ignores the flags, and looks for the first of these instead.
+    static const char *const down_times[] = { "s-down-time", "o-down-time" };
+    size_t down_count = !server->is_down ? 0 : strcmp (kind, "master") == 0 ? 2 : 1;
+    resp_write_map (writer, 6 + S_COUNT (unused) + down_count + more);
     resp_write_text (writer, "name");
     resp_write_bulk (writer, name);
     s_write_text (writer, "ip", server->place.host);
@@ -78,18 +82,26 @@ s_write_server (redis_request_t *request, bytes_t name, const sentinel_server_t 
     s_write_text (writer, "runid", id);
     s_write_flags (request, server, kind);
     s_write_zeros (writer, unused, S_COUNT (unused));
+    s_write_zeros (writer, down_times, down_count);
     s_write_number (writer, "down-after-milliseconds", view ? view->agreed.detection : 0);
+}
+
+static void
+s_write_role (resp_writer_t writer, const char *role)
+{
+    s_write_number (writer, "info-refresh", 0);
+    s_write_text (writer, "role-reported", role);
+    s_write_number (writer, "role-reported-time", 0);
 }
 
 static void
 s_write_master (redis_request_t *request, const sentinel_master_t *master, bytes_t name)
 {
-    static const char *const unused[] = { "info-refresh", "role-reported-time", "failover-timeout",
-                                          "parallel-syncs" };
+    static const char *const unused[] = { "failover-timeout", "parallel-syncs" };
     resp_writer_t writer = request_writer (request);
     const gateway_t *gateway = request_gateway (request);
-    s_write_server (request, name, &master->server, "master", 5 + S_COUNT (unused));
-    s_write_text (writer, "role-reported", "master");
+    s_write_server (request, name, &master->server, "master", 7 + S_COUNT (unused));
+    s_write_role (writer, "master");
     s_write_number (writer, "config-epoch", master->epoch);
     s_write_number (writer, "num-slaves", sentinel_count (gateway, master, SENTINEL_REPLICAS, true));
     s_write_number (writer, "num-other-sentinels",
@@ -101,33 +113,32 @@ s_write_master (redis_request_t *request, const sentinel_master_t *master, bytes
 static void
 s_write_replica (redis_request_t *request, const sentinel_server_t *master, const sentinel_server_t *replica)
 {
-    static const char *const unused[] = { "info-refresh", "role-reported-time", "master-link-down-time",
-                                          "slave-repl-offset" };
     resp_writer_t writer = request_writer (request);
     char name[CLUSTER_ADDRESS_MAX];
     snprintf (name, sizeof name, "%s:%u", replica->place.host, replica->place.port);
-    s_write_server (request, bytes_str (name), replica, "slave", 6 + S_COUNT (unused));
-    s_write_text (writer, "role-reported", "slave");
+    s_write_server (request, bytes_str (name), replica, "slave", 10);
+    s_write_role (writer, "slave");
+    s_write_number (writer, "master-link-down-time", 0);
     s_write_text (writer, "master-link-status", master->is_down || replica->is_down ? "err" : "ok");
     s_write_text (writer, "master-host", master->place.host);
     s_write_number (writer, "master-port", master->place.port);
     s_write_number (writer, "slave-priority", 100);
+    s_write_number (writer, "slave-repl-offset", 0);
     s_write_number (writer, "replica-announced", 1);
-    s_write_zeros (writer, unused, S_COUNT (unused));
 }
 
 static void
 s_write_sentinel (redis_request_t *request, const sentinel_server_t *sentinel)
 {
-    static const char *const unused[] = { "last-hello-message", "voted-leader-epoch" };
     char name[CLUSTER_ADDRESS_MAX];
     if (request_config (request)->sentinel_mode)
         slots_id (sentinel->node, name);
     else
         snprintf (name, sizeof name, "%s:%u", sentinel->place.host, sentinel->place.port);
-    s_write_server (request, bytes_str (name), sentinel, "sentinel", 1 + S_COUNT (unused));
+    s_write_server (request, bytes_str (name), sentinel, "sentinel", 3);
+    s_write_number (request_writer (request), "last-hello-message", 0);
     s_write_text (request_writer (request), "voted-leader", "?");
-    s_write_zeros (request_writer (request), unused, S_COUNT (unused));
+    s_write_number (request_writer (request), "voted-leader-epoch", 0);
 }
 
 //  Returns false, after sending an error, if there is no master.
@@ -275,8 +286,11 @@ cmd_sentinel (redis_request_t *request)
         bool has_name;
         command_fn *run;
     } table[] = { { "GET-MASTER-ADDR-BY-NAME", true, s_address },
+                  { "GET-PRIMARY-ADDR-BY-NAME", true, s_address },
                   { "MASTER", true, s_master },
+                  { "PRIMARY", true, s_master },
                   { "MASTERS", false, s_masters },
+                  { "PRIMARIES", false, s_masters },
                   { "REPLICAS", true, s_replicas },
                   { "SLAVES", true, s_replicas },
                   { "SENTINELS", true, s_sentinels },

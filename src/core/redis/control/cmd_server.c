@@ -2,12 +2,12 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
+#include "base/text.h"
 #include "redis/connection/cluster_redirect.h"
 #include "redis/commands/commands.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
 #include "state/script_clock.h"
-#include "info.h"
 
 void
 cmd_time (redis_request_t *request)
@@ -34,8 +34,8 @@ cmd_lastsave (redis_request_t *request)
 void
 cmd_lolwut (redis_request_t *request)
 {
-    resp_write_verbatim (request_writer (request), "txt", bytes_str ("Redis ver. " INFO_VERSION "\n"));
-    request_done (request);
+    text_printf (request_scratch (request), "Redis ver. %s\n", gateway_version (request_gateway (request)));
+    request_text (request);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -241,7 +241,8 @@ s_switch (redis_request_t *request, const s_words_t *words)
 {
     redis_connection_t *connection = request_connection (request);
     bytes_t word = request_arg (request, 2);
-    if (word_is (word, "OFF")) {
+    //  Libraries turn it on for all their connections, but a Sentinel has no keys to track.
+    if (word_is (word, "OFF") || (connection->is_sentinel && word_is (word, "ON"))) {
         tracker_destroy (&connection->tracker);
         request_ok (request);
         return;
@@ -270,7 +271,9 @@ cmd_client_caching (redis_request_t *request)
     tracker_t *tracker = request_connection (request)->tracker;
     tracker_mode_t mode = tracker ? tracker_options (tracker)->mode : TRACKER_ALL;
     bool yes = word_is (request_arg (request, 2), "YES"), no = word_is (request_arg (request, 2), "NO");
-    if (mode != TRACKER_OPTIN && mode != TRACKER_OPTOUT)
+    if (request_connection (request)->is_sentinel && (yes || no))
+        request_ok (request);
+    else if (mode != TRACKER_OPTIN && mode != TRACKER_OPTOUT)
         request_fail (
             request,
             "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or "

@@ -130,7 +130,7 @@ static void
 s_server (const info_facts_t *facts, const info_gateway_t *gateway, buf_t *out)
 {
     uint64_t seconds = gateway->uptime / 1000;
-    LINE ("redis_version:" INFO_VERSION);
+    LINE ("redis_version:%s", gateway->redis_version);
     LINE ("redis_git_sha1:00000000");
     LINE ("redis_git_dirty:0");
     LINE ("redis_build_id:0");

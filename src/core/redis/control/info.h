@@ -7,7 +7,6 @@
 #include "redis/connection/command_stats.h"
 #include "redis/connection/info_counters.h"
 
-#define INFO_VERSION "7.0.15" // The Redis version whose behaviour is implemented
 #define INFO_DATABASES_MAX 64 // Databases listed in the reply
 
 //  Bits, in the order of the output.
@@ -40,6 +39,7 @@ typedef struct {
 //  Values from the gateways themselves.
 typedef struct {
     const char *version; // Of zgrid; "": not shown
+    const char *redis_version;
     const char *run_id;
     const char *waiting; // Why the node does not serve yet; NULL: it serves
     const char *mode; // See cluster_mode_name

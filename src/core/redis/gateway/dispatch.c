@@ -265,15 +265,13 @@ s_fail_waiting (redis_request_t *request)
         request_fail (request, text);
 }
 
-//  In sentinel mode, each port has only the commands of its counterpart in Redis. Returns false after sending
-//  an error.
+//  In sentinel and single mode, each port has only the commands of its counterpart in Redis. Returns false
+//  after sending an error.
 static bool
 s_check_port (redis_request_t *request, const command_t *command)
 {
     if (!sentinel_offers (request->connection, command))
         s_unknown (request);
-    else if (request->connection->is_sentinel && request->command->id == COMMAND_ID_CLIENT_TRACKING)
-        s_unknown_sub (request, command);
     else if (command->group == COMMAND_GROUP_CLUSTER)
         request_fail (request, "ERR This instance has cluster support disabled");
     else
@@ -287,7 +285,7 @@ s_may (redis_request_t *request, const command_t *command, const command_t *inne
 {
     const redis_connection_t *connection = request_connection (request);
     uint32_t count = request_count (request);
-    if (request->gateway->config.sentinel_mode && command && !s_check_port (request, command))
+    if (gateway_hides_cluster (request->gateway) && command && !s_check_port (request, command))
         return false;
     if (inner && inner->state == COMMAND_ABSENT && s_is_for_collections (inner))
         s_unsupported (request, inner);

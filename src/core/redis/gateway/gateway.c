@@ -244,6 +244,8 @@ void
 gateway_set_waiting (gateway_t *self, const char *reason)
 {
     self->waiting = reason;
+    if (reason) // Otherwise the view follows, which decides the role
+        sentinel_check_role (self);
 }
 
 void

@@ -350,7 +350,7 @@ executor_new (const gateway_config_t *config, const storage_t *storage)
     own.partitions = 1;
     own.map = own.password = "";
     own.redirect = REDIRECT_NEVER;
-    own.sentinel_mode = false;
+    own.sentinel_mode = own.single_mode = false;
     own.interpreter = NULL;
     memcpy (own.seed, storage->secret.bytes, sizeof own.seed);
     self->interpreter = config->interpreter;

@@ -220,7 +220,7 @@ rehearsal_new (const gateway_config_t *config)
     own.partitions = 1;
     own.password = "";
     own.redirect = REDIRECT_NEVER;
-    own.sentinel_mode = false;
+    own.sentinel_mode = own.single_mode = false;
     own.interpreter = NULL; // A script that gets here is a built-in lock script
     self->storage = storage_new (&storage, NULL);
     if (self->storage)
