@@ -100,7 +100,7 @@ def check_starting(site):
     """A member that starts alone has no quorum, and so cannot name a master."""
     site.end(*site.names)
     site.begin("n1")
-    servers.answers(site.sentinels["n1"])
+    servers.answers(site.servers["n1"])
     with Wire(site.sentinels["n1"]) as wire, site.connect(site.servers["n1"]) as server:
         wire.send(b"SENTINEL REPLICAS mymaster\r\n")
         check(wire.is_closed() == b"", "it answers before it knows the master")

@@ -562,9 +562,9 @@ TEST (listings_see_the_earlier_commands_only)
 
 TEST_LOOP (what_cannot_keep_its_place_is_refused, 0, 3)
 {
-    static const char *const commands[] = { "RANDOMKEY", "AUTH secret", "CONFIG SET maxmemory 1" };
+    static const char *const refused[] = { "RANDOMKEY", "AUTH secret", "CONFIG SET maxmemory 1" };
     redis_rig_says (&s_rig, "MULTI\r\nSET a 1\r\n", "+OK\r\n+QUEUED\r\n");
-    redis_rig_words (&s_rig, commands[_i], "+QUEUED");
+    redis_rig_words (&s_rig, refused[_i], "+QUEUED");
     redis_rig_words (&s_rig, "SET b 1", "+QUEUED");
     redis_rig_send (&s_rig, 0, bytes_str ("EXEC\r\n"));
     ck_assert_mem_eq (s_rig.said[0].data, "-EXECABORT", 10);
