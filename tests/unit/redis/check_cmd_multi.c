@@ -34,7 +34,7 @@ s_other (const char *line)
     buf_reset (&s_rig.said[1]);
 }
 
-//  Makes the gateway's node the primary of all partitions in a cluster, because only that has cluster clients.
+//  Makes the node the primary of all partitions in a cluster, as a standalone one never sends CROSSSLOT.
 static void
 s_lead_cluster (void)
 {

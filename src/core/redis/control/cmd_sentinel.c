@@ -56,8 +56,8 @@ s_write_flags (redis_request_t *request, const sentinel_server_t *server, const 
     s_write_text (request_writer (request), "flags", flags);
 }
 
-//  Begins the description of a server. The caller adds `more` fields. All fields are in Valkey's order, because
-//  Predis reads them by position.
+//  Begins the description of a server. The caller adds `more` fields. All fields are in Valkey's order,
+//  because Predis reads them by position.
 static void
 s_write_server (redis_request_t *request, bytes_t name, const sentinel_server_t *server, const char *kind,
                 unsigned more)
