@@ -49,6 +49,7 @@ struct tls {
     bool open, failed;       // The handshake has succeeded; or anything has gone wrong
     const char *failure;     // Why the handshake failed, if that is known
     bool ended;              // The client sends nothing more
+    bool defers_check;       // A client certificate is required, but the handshake succeeds without one
     uint64_t guest;          // Bytes of its handshake
 };
 
@@ -203,6 +204,22 @@ tls_new (const certificate_t *certificate)
         SSL_set_cert_cb (self->ssl, s_choose, self);
     SSL_set_accept_state (self->ssl);
     return self;
+}
+
+void
+tls_defer_certificate_check (tls_t *self)
+{
+    int mode = SSL_get_verify_mode (self->ssl);
+    if (!(mode & SSL_VERIFY_FAIL_IF_NO_PEER_CERT))
+        return;
+    self->defers_check = true;
+    SSL_set_verify (self->ssl, mode & ~SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+}
+
+bool
+tls_lacks_certificate (const tls_t *self)
+{
+    return self->defers_check && !SSL_get0_peer_certificate (self->ssl);
 }
 
 void
@@ -405,6 +422,19 @@ tls_new (const certificate_t *certificate)
 {
     (void) certificate;
     return NULL;
+}
+
+void
+tls_defer_certificate_check (tls_t *self)
+{
+    (void) self;
+}
+
+bool
+tls_lacks_certificate (const tls_t *self)
+{
+    (void) self;
+    return false;
 }
 
 void

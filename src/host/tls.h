@@ -22,6 +22,13 @@ typedef struct tls tls_t;
 //  certificate.
 tls_t *
     tls_new (const certificate_t *certificate);
+//  Lets the handshake succeed without a client certificate, although one is required. An invalid one still
+//  fails it. Call this before the first tls_recv, and check tls_lacks_certificate before serving the client.
+void
+tls_defer_certificate_check (tls_t *self);
+//  True if a client certificate is required, and the handshake has completed without one.
+bool
+tls_lacks_certificate (const tls_t *self);
 //  The reason why tls_new has returned NULL.
 const char *
     tls_unavailable (const certificate_t *certificate);

@@ -228,6 +228,7 @@ s_start_router (zgrid_node_t *self, uint32_t index)
     args.client_socket.subs = &self->subs;
     args.client_socket.redis = node_shares_redis (self) ? &self->redis_clients : NULL;
     args.client_socket.http = node_shares_http (self) ? &self->http_clients : NULL;
+    args.client_socket.serves_probes = !node_has_http_port (self);
     args.client_socket.shared = self->accepted.lanes ? &self->accepted : NULL;
     args.client_socket.lane = index;
     buf_t why = BUF_INIT;

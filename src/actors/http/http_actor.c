@@ -37,6 +37,8 @@ s_protocol_open (void *service, const char *address, const char *local, bool sea
     http_connection_t *self = http_connection_new (service, owner);
     if (self)
         http_connection_meet (self, address, sealed);
+    if (self && tcp_server_lacks_certificate (owner))
+        http_connection_limit_to_probes (self);
     return self;
 }
 
@@ -130,6 +132,7 @@ s_protocol_count_slow (void *service)
 }
 
 static const tcp_protocol_t s_protocol = { .door = "http",
+                                           .checks_certificates = true,
                                            .open = s_protocol_open,
                                            .close = s_protocol_close,
                                            .room = s_protocol_room,

@@ -340,6 +340,8 @@ server_peek (server_base_t *self, server_conn_t *conn, uint8_t *first)
         if (size != 1 || *first != TLS_FIRST_BYTE || !self->certificate)
             return size;
         conn->tls = tls_new (self->certificate);
+        if (conn->tls && self->checks_certificates)
+            tls_defer_certificate_check (conn->tls);
         //  A pooled connection may have been silent until just before its deadline.
         if (conn->deadline.at < self->now + SERVER_HANDSHAKE_MS)
             server_set_deadline (self, conn, self->now + SERVER_HANDSHAKE_MS);

@@ -52,6 +52,7 @@ typedef struct {
     bool counts;           // Their bytes are counted there
     denial_log_t *denials; // For failed handshakes; may be NULL
     bool has_curve;        // ZeroMQ clients may use CURVE
+    bool checks_certificates; // The owner deals with clients that lack a required certificate
     //  Kept up to date by the owner
     const certificate_t *certificate; // NULL: no TLS
     uint64_t now;

@@ -186,6 +186,13 @@ tcp_server_reset (void *owner)
     server_reset (&((tcp_conn_t *) owner)->base);
 }
 
+bool
+tcp_server_lacks_certificate (const void *owner)
+{
+    const tls_t *tls = ((const tcp_conn_t *) owner)->base.tls;
+    return tls && tls_lacks_certificate (tls);
+}
+
 bytes_t
 tcp_server_id (const void *owner)
 {
@@ -339,6 +346,7 @@ tcp_server_new (const tcp_protocol_t *protocol, const tcp_server_config_t *confi
                                    .table = config->table,
                                    .door = protocol->door,
                                    .counts = true,
+                                   .checks_certificates = protocol->checks_certificates,
                                    .denials = config->denials };
     if (server_open (&self->base)
         && (!config->endpoint || s_bind (self, config->endpoint, config->backlog, why)))

@@ -19,6 +19,9 @@ typedef enum { TCP_OPEN, TCP_LAST, TCP_DEAD } tcp_end_t;
 typedef struct {
     const char *door; // Its name in the table `clients`
     bool has_pools;   // Its clients may connect long before their first request
+    //  Clients that lack a required certificate pass the TLS handshake, so `open` must ask
+    //  tcp_server_lacks_certificate.
+    bool checks_certificates;
     //  address, local: "host:port", to be copied. sealed: it is encrypted. owner: returned by `ready`. NULL:
     //  out of memory.
     void *(*open) (void *service, const char *address, const char *local, bool sealed, void *owner);
@@ -121,6 +124,9 @@ uint64_t
     tcp_server_in_transit (void *owner);
 void
     tcp_server_reset (void *owner);
+//  True if the client had to present a TLS certificate, and did not.
+bool
+tcp_server_lacks_certificate (const void *owner);
 //  The connection's ID in the table `clients`.
 bytes_t
 tcp_server_id (const void *owner);

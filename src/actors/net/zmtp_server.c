@@ -241,7 +241,8 @@ zmtp_server_new (const zmtp_server_config_t *config, stats_t *counters)
                                    .door = config->door,
                                    .counts = config->counts,
                                    .denials = config->denials,
-                                   .has_curve = config->curve != NULL };
+                                   .has_curve = config->curve != NULL,
+                                   .checks_certificates = config->serves_probes };
     if (!server_open (&self->base))
         zmtp_server_destroy (&self);
     return self;
@@ -296,12 +297,25 @@ s_read_first_line (zmtp_server_t *self, conn_t *conn)
     return first_line_protocol (buf_bytes (&conn->zmtp.in));
 }
 
+//  Disconnects a client that is not speaking HTTP if it lacks a required certificate. Returns true if it did.
+static bool
+s_reject_without_certificate (zmtp_server_t *self, conn_t *conn)
+{
+    if (!conn->base.tls || !tls_lacks_certificate (conn->base.tls))
+        return false;
+    denial_log_handshake (self->config.denials, "TLS", "peer did not return a certificate",
+                          conn->base.entry.address, self->base.now);
+    s_break (self, conn);
+    return true;
+}
+
 //  Passes on a connection that does not speak ZMTP as soon as its protocol is known, or closes it.
 static void
 s_pass_foreign (zmtp_server_t *self, conn_t *conn)
 {
     first_line_t protocol = self->config.http ? s_read_first_line (self, conn) : FIRST_LINE_REDIS;
-    if (protocol == FIRST_LINE_INCOMPLETE)
+    if (protocol == FIRST_LINE_INCOMPLETE
+        || (protocol != FIRST_LINE_HTTP && s_reject_without_certificate (self, conn)))
         return;
     conn_queue_t *to = protocol == FIRST_LINE_HTTP ? self->config.http : self->config.redis;
     if (!to) {
@@ -313,7 +327,7 @@ s_pass_foreign (zmtp_server_t *self, conn_t *conn)
     s_drop (self, conn, to);
 }
 
-//  True: the connection does not speak ZMTP, or its first byte has not arrived yet.
+//  True: the connection does not speak ZMTP, its first byte has not arrived yet, or it was rejected.
 static bool
 s_pass (zmtp_server_t *self, conn_t *conn)
 {
@@ -326,7 +340,7 @@ s_pass (zmtp_server_t *self, conn_t *conn)
         if (size < 0)
             s_break (self, conn);
         if (size <= 0 || first == ZMTP_FIRST_BYTE)
-            return size <= 0;
+            return size <= 0 || s_reject_without_certificate (self, conn);
         conn->foreign = true;
     }
     s_pass_foreign (self, conn);

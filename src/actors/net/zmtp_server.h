@@ -30,6 +30,7 @@ typedef struct {
     //  Where connections go that do not speak ZMTP. NULL: those of HTTP go with those of Redis, and those are
     //  closed. Not owned
     conn_queue_t *redis, *http;
+    bool serves_probes; // HTTP clients are passed on even if they lack a required TLS certificate
     const curve_config_t *curve; // Keys of the server; NULL: no encryption. Not owned
     denial_log_t *denials;       // For failed handshakes. NULL: they are not logged. Not owned
     denial_log_t *mistakes;      // The same only for wrong socket types, if `denials` is NULL

@@ -198,6 +198,7 @@ s_make_server (client_socket_t *self, const client_socket_config_t *config, stat
                                     .counts = !config->client_stats_max,
                                     .redis = config->redis,
                                     .http = config->http,
+                                    .serves_probes = config->serves_probes,
                                     .subs = config->subs,
                                     .shared = config->shared,
                                     .lane = config->lane,

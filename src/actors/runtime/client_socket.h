@@ -33,6 +33,7 @@ typedef struct {
     const bytes_t *cluster;    // The cluster's current ID, which is empty while unknown. Not owned
     conn_table_t *table;       // Lists its connections over TCP and ipc. NULL: none does. Not owned
     conn_queue_t *redis, *http, *subs; // Take the connections of other clients (zmtp_server.h)
+    bool serves_probes; // There is no separate HTTP port, so health probes arrive here
     conn_queue_t *shared; // This and `lane` as in zmtp_server_config_t
     uint32_t lane;
     const curve_config_t *curve;             // Keys of the server; NULL: no encryption. Not owned

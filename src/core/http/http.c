@@ -25,6 +25,7 @@ struct http_connection {
     bool dead;
     bool finished; // The client has closed its side
     bool bare;     // Not encrypted, and from another machine
+    bool is_limited_to_probes;
     unsigned mark;
     uint64_t question; // While its password is checked; 0: it is not
     http_verdict_t verdict;
@@ -179,6 +180,12 @@ const char *
 http_address (const http_connection_t *self)
 {
     return self->address;
+}
+
+bool
+http_is_limited_to_probes (const http_connection_t *self)
+{
+    return self->is_limited_to_probes;
 }
 
 static const char *
@@ -374,6 +381,12 @@ http_connection_meet (http_connection_t *self, const char *address, bool sealed)
 {
     snprintf (self->address, sizeof self->address, "%s", address);
     self->bare = !sealed && self->http->guarded && !endpoint_is_near (address);
+}
+
+void
+http_connection_limit_to_probes (http_connection_t *self)
+{
+    self->is_limited_to_probes = true;
 }
 
 uint8_t *

@@ -71,6 +71,9 @@ void
 //  "host:port" of the client; "" if unknown.
 const char *
     http_address (const http_connection_t *self);
+//  True after http_connection_limit_to_probes.
+bool
+http_is_limited_to_probes (const http_connection_t *self);
 
 typedef struct {
     unsigned status;
@@ -94,6 +97,9 @@ void
 //  address: who it is, "host:port". sealed: it is encrypted.
 void
     http_connection_meet (http_connection_t *self, const char *address, bool sealed);
+//  For a client that lacks a required TLS certificate, as the kubelet does.
+void
+http_connection_limit_to_probes (http_connection_t *self);
 uint8_t *
     http_connection_room (http_connection_t *self, size_t *room);
 void

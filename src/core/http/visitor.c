@@ -73,6 +73,12 @@ visitor_admit (const visitors_t *self, http_connection_t *client)
     char room[S_MAX];
     bytes_t name, password;
     bool asked = false;
+    //  This comes first, so that a client without a certificate cannot try out passwords.
+    if (http_is_limited_to_probes (client)) {
+        s_refuse (client, 403,
+                  "a TLS client certificate is required; it must be signed by a CA in tls-clients.crt\n");
+        return false;
+    }
     if (!self->users)
         return true;
     bool given = s_read (http_request_of (client)->credentials, room, &name, &password);

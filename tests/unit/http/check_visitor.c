@@ -118,6 +118,17 @@ TEST (who_says_nothing_or_nonsense_is_asked_for_a_name)
     ck_assert (s_admits (ASK ("")));
 }
 
+TEST (a_client_without_a_required_certificate_is_rejected_before_its_password_is_checked)
+{
+    http_connection_limit_to_probes (s_client);
+    ck_assert (!s_admits (ASK (ANN)));
+    ck_assert_str_eq (s_answer (), "HTTP/1.1 403 Forbidden");
+    ck_assert_uint_eq (s_question, 0);
+    s_read_users ("default nopass monitor\n");
+    ck_assert (!s_admits (ASK ("")));
+    ck_assert_str_eq (s_answer (), "HTTP/1.1 403 Forbidden");
+}
+
 TEST (a_password_is_checked_elsewhere_meanwhile)
 {
     ck_assert (!s_admits (ASK (ANN)));
