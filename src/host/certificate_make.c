@@ -18,6 +18,8 @@
 
 #    define S_DAY 86400
 #    define S_NAME_MAX (ENDPOINT_HOST_MAX + 8)
+//  The most bytes of names in a certificate. Java rejects handshake messages that are larger than 32 KiB.
+#    define S_NAMES_MAX 16384
 
 //  Clients reject a wildcard directly below a top-level domain, so the domain must have a dot.
 static bool
@@ -131,20 +133,19 @@ s_read_next (BIO *bio)
     return certificate;
 }
 
-//  True if one of the certificates in this PEM text lists exactly this name.
-static bool
-s_lists (bytes_t text, GENERAL_NAME *name)
+//  Appends a name to a list such as "DNS:a,IP:10.0.0.1", unless it is empty or already there.
+static void
+s_list_name (buf_t *names, const char *name)
 {
-    BIO *bio = BIO_new_mem_buf (text.data, (int) text.size);
-    bool found = false;
-    for (X509 *certificate; !found && (certificate = s_read_next (bio)); X509_free (certificate)) {
-        GENERAL_NAMES *names = X509_get_ext_d2i (certificate, NID_subject_alt_name, NULL, NULL);
-        for (int at = 0; !found && at < sk_GENERAL_NAME_num (names); at++)
-            found = GENERAL_NAME_cmp (sk_GENERAL_NAME_value (names, at), name) == 0;
-        GENERAL_NAMES_free (names);
+    for (size_t at = 0; at < names->size;) {
+        const uint8_t *comma = memchr (names->data + at, ',', names->size - at);
+        size_t size = comma ? (size_t) (comma - names->data) - at : names->size - at;
+        if (bytes_is (bytes_of (names->data + at, size), name))
+            return;
+        at += size + 1;
     }
-    BIO_free (bio);
-    return found;
+    if (*name)
+        text_printf (names, ",%s", name);
 }
 
 //  Converts a host to the form of s_write_name. Returns false for other names, such as email addresses.
@@ -164,24 +165,45 @@ s_convert_name (const GENERAL_NAME *host, char name[S_NAME_MAX])
            && inet_ntop (size == 4 ? AF_INET : AF_INET6, data, name + 3, S_NAME_MAX - 3);
 }
 
-//  Appends a certificate for each host in `previous` that has none in `out` yet.
-static bool
-s_add_previous (EVP_PKEY *pair, bytes_t previous, buf_t *out, buf_t *why)
+//  Lists the hosts of all certificates in `previous`.
+static void
+s_list_previous (buf_t *names, bytes_t previous)
 {
     BIO *bio = previous.size ? BIO_new_mem_buf (previous.data, (int) previous.size) : NULL;
-    bool good = true;
-    for (X509 *certificate; good && (certificate = s_read_next (bio)); X509_free (certificate)) {
+    for (X509 *certificate; (certificate = s_read_next (bio)); X509_free (certificate)) {
         GENERAL_NAMES *hosts = X509_get_ext_d2i (certificate, NID_subject_alt_name, NULL, NULL);
-        for (int at = 0; good && at < sk_GENERAL_NAME_num (hosts); at++) {
+        for (int at = 0; at < sk_GENERAL_NAME_num (hosts); at++) {
             char name[S_NAME_MAX];
-            GENERAL_NAME *host = sk_GENERAL_NAME_value (hosts, at);
-            if (s_convert_name (host, name) && !s_lists (buf_bytes (out), host))
-                good = s_add (pair, name, out, why);
+            if (s_convert_name (sk_GENERAL_NAME_value (hosts, at), name))
+                s_list_name (names, name);
         }
         GENERAL_NAMES_free (hosts);
     }
     BIO_free (bio);
-    return good;
+}
+
+//  Writes all names of the new certificate as a null-terminated list. False: see why.
+static bool
+s_list_names (buf_t *names, const char *endpoints, bytes_t previous, buf_t *why)
+{
+    buf_add_text (names, "DNS:localhost,IP:127.0.0.1,IP:::1");
+    for (const char *at = endpoints; *at;) {
+        char name[S_NAME_MAX];
+        size_t size = strcspn (at, ",");
+        bytes_t host = bytes_of (at, size);
+        if (!(certificate_is_wildcard (at) ? s_write_wildcard (host, name, why)
+                                           : s_write_name (host, name, why)))
+            return false;
+        s_list_name (names, name);
+        at += size + (at[size] == ',');
+    }
+    s_list_previous (names, previous);
+    if (names->size > S_NAMES_MAX)
+        return text_fail (
+            why,
+            "too many hosts for one TLS certificate; use a wildcard in --members, such as *.example.com");
+    buf_add (names, "", 1);
+    return !names->failed || s_fail (why);
 }
 
 bool
@@ -210,17 +232,10 @@ certificate_make (const char *endpoints, bytes_t previous, buf_t *certificate, b
     BIO *bio = BIO_new (BIO_s_mem ());
     bool good = s_move_out (
         bio, pair && bio && PEM_write_bio_PKCS8PrivateKey (bio, pair, NULL, NULL, 0, NULL, NULL), key);
-    good = good ? s_add (pair, "DNS:localhost,IP:127.0.0.1,IP:::1", certificate, why) : s_fail (why);
-    for (const char *at = endpoints; good && *at;) {
-        char name[S_NAME_MAX];
-        size_t size = strcspn (at, ",");
-        bytes_t host = bytes_of (at, size);
-        good = (certificate_is_wildcard (at) ? s_write_wildcard (host, name, why)
-                                             : s_write_name (host, name, why))
-               && (!*name || s_add (pair, name, certificate, why));
-        at += size + (at[size] == ',');
-    }
-    good = good && s_add_previous (pair, previous, certificate, why);
+    buf_t names = BUF_INIT;
+    good = (good || s_fail (why)) && s_list_names (&names, endpoints, previous, why)
+           && s_add (pair, (const char *) names.data, certificate, why);
+    buf_clear (&names);
     EVP_PKEY_free (pair);
     return good;
 }

@@ -18,10 +18,10 @@ certificate_is_wildcard (const char *host)
     return host[0] == '*' && host[1] == '.';
 }
 
-//  Makes a key and its certificates in PEM format: one for localhost, and one for each entry of `endpoints`,
-//  a comma-separated list of endpoints and of wildcards such as *.example.com. The hosts of the certificates
-//  in `previous`, which is PEM text or empty, are covered too. Wipe the key afterwards. On failure, `why` has
-//  the reason.
+//  Makes a key and a certificate in PEM format. It covers localhost, each entry of `endpoints`, which is a
+//  comma-separated list of endpoints and of wildcards such as *.example.com, and the hosts of the
+//  certificates in `previous`, which is PEM text or empty. One certificate has them all, because many clients
+//  do not send the name that they will verify. Wipe the key afterwards. On failure, `why` has the reason.
 bool
 certificate_make (const char *endpoints, bytes_t previous, buf_t *certificate, buf_t *key, buf_t *why);
 

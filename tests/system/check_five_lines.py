@@ -1,6 +1,7 @@
 #!/usr/bin/python3 -B
 """check_five_lines: three machines become a cluster by the five steps of doc/deploying.md. It serves a user of pyzmq, one of
-redis-cli and one of the tool, each with a key or password of their own, and a fourth machine without a key learns nothing.
+redis-cli and one of the tool, each with a key or password of their own, and a fourth machine without a key learns
+nothing but the hosts in the certificate.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -135,7 +136,7 @@ def ask_as_stranger(hosts):
         unknown.setsockopt(option, value)
     for host in hosts:
         shown = certificate_of(host)
-        check([one for one in hosts if b"\x87\x04" + socket.inet_aton(one) in shown] == [host], "a certificate has other hosts")
+        check([one for one in hosts if b"\x87\x04" + socket.inet_aton(one) in shown] == hosts, "the certificate lacks a host")
         for tls in (False, True):
             print("redis", tls, answer(host, PORTS["client"], commands, tls))
             for path in ("/", "/metrics", "/safez", "/api/members", "/healthz", "/readyz"):

@@ -20,10 +20,11 @@ import warnings
 
 import zmq
 
-from cluster import BUILD, check, wait, zgp
+from cluster import BUILD, check, free_ports, wait, zgp
 
 HOST = "127.0.0.1"
 LOCAL = ["localhost", HOST, "0:0:0:0:0:0:0:1"]
+PROBES = "/healthz", "/readyz", "/caughtupz"
 
 
 def run(*words, code=0, env=None):
@@ -40,7 +41,7 @@ def tool(*words, code=0):
 class Node:
     """A server with keys, its certificate, and the secret of the user app."""
 
-    def __init__(self, folder, env=None):
+    def __init__(self, folder, env=None, one_port=False):
         self.folder, self.keys = folder, os.path.join(folder, "keys")
         self.admin, key = os.path.join(folder, "admin.key"), os.path.join(folder, "app.key")
         tool("keys", "new", self.keys, "--members", HOST, "--key", self.admin)
@@ -54,6 +55,9 @@ class Node:
         ports = ["--client", "tcp://%s:0" % HOST, "--set", "log.file=" + self.log]
         for name in "gateway.endpoint", "http.endpoint":
             ports += ["--set", "%s=tcp://%s:*" % (name, HOST)]
+        if one_port:
+            endpoint = "tcp://%s:%d" % (HOST, free_ports(HOST, 1)[0])
+            ports += ["--client", endpoint, "--set", "http.endpoint=" + endpoint]
         self.process = subprocess.Popen([BUILD + "/zgridd", "--name", "n1", "--set", "node.keys=" + self.keys, *ports],
                                         stdout=subprocess.PIPE, text=True, env=dict(os.environ, **(env or {})))
         words = dict(word.split("=", 1) for word in self.process.stdout.readline().split()[1:])
@@ -348,18 +352,40 @@ def check_renewal(node):
     link.close()
 
 
-def check_hosts(node):
-    """A client is shown the certificate for the host that it asks for, and verifies it; none names another member."""
-    tool("keys", "tls", node.keys, "--members", "a.example,b.example,192.0.2.7")
-    node.reload()
+def shown_hosts(node, name):
+    """The hosts of the certificate that a client gets if it sends this server name, which may be None."""
     context = node.context()
-    for name, hosts in ("a.example", ["a.example"]), ("b.example", ["b.example"]), ("localhost", LOCAL), (HOST, LOCAL):
-        with context.wrap_socket(socket.create_connection((HOST, node.ports[0]), 20), server_hostname=name) as link:
-            shown = [value for _, value in link.getpeercert()["subjectAltName"]]
-            check(shown == hosts, (name, shown))
     context.check_hostname = False
-    with context.wrap_socket(socket.create_connection((HOST, node.ports[0]), 20), server_hostname="c.example") as link:
-        check([value for _, value in link.getpeercert()["subjectAltName"]] == LOCAL, "a stranger is shown a member's host")
+    with context.wrap_socket(socket.create_connection((HOST, node.ports[0]), 20), server_hostname=name) as link:
+        return [value for _, value in link.getpeercert()["subjectAltName"]]
+
+
+def check_hosts(node):
+    """One certificate covers every host once, whichever name a client sends."""
+    tool("keys", "tls", node.keys, "--members", "a.example,b.example,192.0.2.7,tcp://a.example:3321," + HOST)
+    node.reload()
+    for name in None, "a.example", "localhost", "c.example":
+        check(shown_hosts(node, name) == LOCAL + ["a.example", "b.example", "192.0.2.7"], (name, shown_hosts(node, name)))
+
+
+def check_separate_certificates(node):
+    """Releases up to 0.5 made one certificate for each host. A client gets the one that it asks for."""
+    texts = [run("openssl", "req", "-x509", "-key", node.file("tls.key"), "-subj", "/CN=host %d" % number,
+                 "-addext", "subjectAltName=" + hosts)
+             for number, hosts in enumerate(("DNS:localhost,IP:127.0.0.1,IP:::1", "DNS:a.example", "DNS:b.example",
+                                             "IP:192.0.2.7"))]
+    put(node, "tls.crt", "".join(texts))
+    node.reload()
+    for name, hosts in ("a.example", ["a.example"]), ("b.example", ["b.example"]), ("localhost", LOCAL), (None, LOCAL), \
+                       ("c.example", LOCAL):
+        check(shown_hosts(node, name) == hosts, (name, shown_hosts(node, name)))
+    check_own_host(node)
+    config = os.path.join(node.folder, "config")
+    os.makedirs(os.path.join(config, "zgrid"))
+    shutil.copy(node.admin, os.path.join(config, "zgrid", "default.key"))
+    run(BUILD + "/zgrid", "keys", "tls", node.keys, env={"XDG_CONFIG_HOME": config})
+    node.reload()
+    check(shown_hosts(node, None) == LOCAL + ["a.example", "b.example", "192.0.2.7"], "a renewal does not merge them")
 
 
 def check_own_host(node):
@@ -387,7 +413,7 @@ def check_wildcard(node):
     tool("keys", "tls", node.keys, "--members", "*.db.example," + HOST)
     node.reload()
     with node.context().wrap_socket(socket.create_connection((HOST, node.ports[0]), 20), server_hostname="n9.db.example") as link:
-        check(link.getpeercert()["subjectAltName"] == (("DNS", "*.db.example"),), link.getpeercert())
+        check(link.getpeercert()["subjectAltName"][-1] == ("DNS", "*.db.example"), link.getpeercert())
 
 
 def check_advertised_host(node):
@@ -469,7 +495,7 @@ def put(node, name, text):
         file.write(text)
 
 
-def is_admitted(node, port, client=None, version=None):
+def is_admitted(node, port, client=None, version=None, first=b"PING\r\n\r\n"):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     context.maximum_version = version or ssl.TLSVersion.MAXIMUM_SUPPORTED
@@ -477,7 +503,7 @@ def is_admitted(node, port, client=None, version=None):
         context.load_cert_chain(*(os.path.join(node.folder, client + ending) for ending in (".crt", ".key")))
     try:
         with node.connect(port, context) as link:
-            link.sendall(b"PING\r\n\r\n")
+            link.sendall(first)
             return bool(link.recv(100))
     except (ssl.SSLError, ConnectionError):
         return False
@@ -502,6 +528,41 @@ def check_client_certificates(node):
     check(len(node.logged("did not return a certificate")) <= time.monotonic() - began + 3, "every failure is logged")
     check(not is_admitted(node, node.ports[0], "good", ssl.TLSVersion.TLSv1_2), "the system's minimum is lowered")
     node.wait_for_line("handshake failed", "unsupported protocol")
+
+
+def check_probes(node):
+    """Without a required certificate, a client gets the three probes and nothing else, even with valid credentials."""
+    login = {"Authorization": "Basic " + base64.b64encode(b"app:" + node.secret.encode()).decode()}
+    certified = node.context()
+    certified.load_cert_chain(*(os.path.join(node.folder, "good" + ending) for ending in (".crt", ".key")))
+    for context in node.context(), certified:
+        page = http.client.HTTPSConnection(HOST, node.http, timeout=20, context=context)
+        #  They share one connection, because a probe must not open it for other pages.
+        for path in *PROBES, "/metrics", "/", "/safez", "/api/", "/api/state", "/api/events":
+            page.request("GET", path, headers={} if path in PROBES else login)
+            answer = page.getresponse()
+            status, text = answer.status, answer.read()
+            if path in PROBES or context is certified:
+                check(status == 200 or (path, status) == ("/safez", 503), (path, status, text))
+            else:
+                check(status == 403 and b"client certificate is required" in text, (path, status, text))
+        page.close()
+
+
+def check_probes_on_one_port(folder):
+    """If HTTP has no port of its own, the client port serves probes, but not Redis or ZeroMQ clients without a certificate."""
+    node = Node(folder, one_port=True)
+    try:
+        put(node, "tls-clients.crt", issue(node, "root", authority=True))
+        issue(node, "good", "root")
+        node.reload()
+        check_probes(node)
+        for first in b"PING\r\n", b"*1\r\n$4\r\nPING\r\n", b"\xff" + bytes(8) + b"\x7f\x03":
+            check(is_admitted(node, node.http, "good", first=first) and not is_admitted(node, node.http, first=first), first)
+        node.wait_for_line("handshake failed", "did not return a certificate")
+    finally:
+        node.process.terminate()
+        check(node.process.wait(60) == 0, "the end")
 
 
 def check_damaged_files(node):
@@ -592,6 +653,7 @@ def check_strict_node(folder):
     node = Node(folder, {"OPENSSL_CONF": settings})
     try:
         check_client_certificates(node)
+        check_probes(node)
         check_damaged_files(node)
         check_expiry(node)
         check_audit(node)
@@ -617,7 +679,8 @@ def main():
             check_urls(node)
             check_renewal(node)
             check_hosts(node)
-            check_own_host(node)
+            if shutil.which("openssl"):
+                check_separate_certificates(node)
             check_wildcard(node)
             check_advertised_host(node)
         finally:
@@ -626,6 +689,8 @@ def main():
     if shutil.which("openssl"):
         with tempfile.TemporaryDirectory() as folder:
             check_strict_node(folder)
+        with tempfile.TemporaryDirectory() as folder:
+            check_probes_on_one_port(folder)
 
 
 if __name__ == "__main__":

@@ -191,7 +191,7 @@ s_write_file (buf_t *why, const char *path, bytes_t text)
                                     : s_create_shared (why, path, text);
 }
 
-//  Writes a new key, with certificates for the endpoints and for any wildcards in `members`. If that is
+//  Writes a new key, with a certificate for the endpoints and for any wildcards in `members`. If that is
 //  NULL, the hosts of the current certificates stay covered.
 static bool
 s_write_certificate (const tool_t *self, buf_t *why, const char *folder, const char *endpoints,
