@@ -21,6 +21,8 @@
 #define S_MODE 0600
 #define S_READ_MIN 65536
 #define S_WRITE_BACK (4u << 20) // Bytes in one step of folder_write_back
+#define S_FILL_PIECE 65536      // Bytes in one write of s_fill
+#define S_STAT_BLOCK 512        // The unit of st_blocks
 #define S_RETRIES 4
 #define S_RETRY_NS 10000000
 
@@ -345,6 +347,52 @@ folder_create (const folder_t *self, const char *name, uint64_t bytes)
     (void) folder_remove (self, name); // If it stays, it has no content
     errno = error;
     return -1;
+}
+
+static bool
+s_holds_space (const folder_t *self, const char *name, uint64_t bytes)
+{
+    struct stat info;
+    return s_stat (self->folder, name, &info) && (uint64_t) info.st_size == bytes
+           && (uint64_t) info.st_blocks * S_STAT_BLOCK >= bytes;
+}
+
+//  Writes random bytes, which a file system can neither compress nor deduplicate. The syncs reveal a lack of
+//  space that NFS reports late, and they show the watchdog that a slow disk is making progress.
+static bool
+s_fill (int file, uint64_t bytes)
+{
+    uint8_t piece[S_FILL_PIECE];
+    for (uint64_t at = 0, synced = 0; at < bytes;) {
+        ssize_t size;
+        S_RETRY (size, getrandom (piece, bytes - at < sizeof piece ? bytes - at : sizeof piece, 0));
+        if (size < 0 || !folder_write_bytes (file, bytes_of (piece, (size_t) size), at))
+            return false;
+        at += (uint64_t) size;
+        if (at < bytes && at - synced < S_WRITE_BACK)
+            continue;
+        if (!folder_sync_file (file, true))
+            return false;
+        synced = at;
+    }
+    return true;
+}
+
+bool
+folder_hold_space (const folder_t *self, const char *name, uint64_t bytes)
+{
+    if (s_holds_space (self, name, bytes))
+        return true;
+    int file = folder_create (self, name, bytes);
+    if (file < 0)
+        return false;
+    //  On ZFS, fallocate succeeds without allocating anything.
+    if (s_close (file, s_holds_space (self, name, bytes) || s_fill (file, bytes)))
+        return true;
+    int error = errno;
+    (void) folder_remove (self, name); // If it stays, the next call replaces it
+    errno = error;
+    return false;
 }
 
 bool

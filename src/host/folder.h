@@ -103,6 +103,11 @@ bool
 int
     folder_create (const folder_t *self, const char *name, uint64_t bytes);
 
+//  Makes sure that a file of this size exists and really occupies its space, which deleting it gives back.
+//  Where space cannot be preallocated, this writes the whole file. False: see errno.
+bool
+folder_hold_space (const folder_t *self, const char *name, uint64_t bytes);
+
 //  Gives a file another name; the list of files is not synced.
 bool
     folder_rename (const folder_t *self, const char *name, const char *to);

@@ -8,6 +8,7 @@ import concurrent.futures
 import contextlib
 import os
 import socket
+import zlib
 
 from cluster import check, main, say, wait, zgp
 from storage import Disk, Site, need_power
@@ -155,6 +156,28 @@ def starts_on_full_disk(sync):
         check(redis(node, "DEL key") == ":1", "the key cannot be deleted")
 
 
+def reserve_holds_space(fault):
+    """If fallocate allocates nothing, the reserve gets content that survives compression and deduplication."""
+    with Disk(power=True, sets={"storage.log_bytes": "2MiB"}) as disk:
+        path = os.path.join(disk.data, "reserve")
+        disk.power.fault(fault)
+        disk.begin()
+        written = os.stat(path)
+        with open(path, "rb") as file:
+            content = file.read()
+        check(written.st_blocks * 512 >= len(content) == 4 * MIB, "the reserve is sparse with " + fault)
+        check(len(zlib.compress(content, 1)) >= len(content), "the reserve can be compressed")
+        check(len({content[at:at + 4096] for at in range(0, len(content), 4096)}) == 1024, "blocks of the reserve repeat")
+        disk.node.kill()
+        disk.begin()
+        check(os.stat(path).st_mtime_ns == written.st_mtime_ns, "a restart writes the reserve again")
+        disk.node.kill()
+        os.truncate(path, MIB)
+        os.truncate(path, 4 * MIB)
+        disk.begin()
+        check(os.stat(path).st_blocks * 512 >= 4 * MIB, "a partly written reserve is kept")
+
+
 def peak(node):
     with open("/proc/%d/status" % node.process.pid, encoding="ascii") as status:
         return next(int(line.split()[1]) << 10 for line in status if line.startswith("VmHWM"))
@@ -183,6 +206,7 @@ def scenario():
         parts += [pool.submit(members_shrink), pool.submit(empties_full_cluster)]
         parts += [pool.submit(empties_full_disk, how) for how in ("flush", "delete", "ap")]
         parts += [pool.submit(starts_on_full_disk, sync) for sync in ("always", "second")]
+        parts += [pool.submit(reserve_holds_space, fault) for fault in ("sparse", "no fallocate")]
         for part in parts:
             part.result()
 

@@ -5,7 +5,8 @@
 //  POWER_LOG names the record. Lines: "w OFFSET SIZE FILE" before something is written, "b NUMBER FILE" when
 //  a sync begins, "s NUMBER FILE" when it has ended. POWER_FAULT names a file with the state of the disk:
 //  "full", "broken", "slow" (100 ms for a sync), "crawling" (400 ms), "throttled" (2.5 s) or "hung"; or
-//  "room BYTES" for its size, of which the files in the directory use a part.
+//  "room BYTES" for its size, of which the files in the directory use a part. With "sparse" or
+//  "no fallocate", fallocate only sets the size, as on ZFS, or is not supported.
 //  SPDX-License-Identifier: MPL-2.0
 #include <dirent.h>
 #include <dlfcn.h>
@@ -158,7 +159,11 @@ fallocate (int file, int mode, off_t offset, off_t size)
         errno = ENOSPC;
         return -1;
     }
-    return real (file, mode, offset, size);
+    if (s_is ("no fallocate")) {
+        errno = EOPNOTSUPP;
+        return -1;
+    }
+    return s_is ("sparse") ? ftruncate (file, offset + size) : real (file, mode, offset, size);
 }
 
 static int

@@ -626,10 +626,8 @@ s_removal_bytes (const journal_writer_t *self)
 static journal_outcome_t
 s_hold_back (journal_writer_t *self)
 {
-    int file = folder_create (self->folder, JOURNAL_RESERVE, s_reserve_bytes (self));
-    if (file < 0)
+    if (!folder_hold_space (self->folder, JOURNAL_RESERVE, s_reserve_bytes (self)))
         return journal_outcome_of_errno ();
-    close (file);
     self->short_of_room = false;
     return JOURNAL_WRITTEN;
 }

@@ -62,7 +62,6 @@ s_fails (const char *call)
     }
 
 // clang-format off
-WRAP (int, fstatat, -1, (int at, const char *name, struct stat *info, int flags), (at, name, info, flags))
 WRAP (int, fstatvfs, -1, (int file, struct statvfs *info), (file, info))
 WRAP (ssize_t, read, -1, (int file, void *data, size_t size), (file, data, size))
 WRAP (ssize_t, pread, -1, (int file, void *data, size_t size, off_t at), (file, data, size, at))
@@ -74,6 +73,7 @@ WRAP (int, unlinkat, -1, (int at, const char *name, int flags), (at, name, flags
 WRAP (int, mkdir, -1, (const char *name, mode_t mode), (name, mode))
 WRAP (DIR *, fdopendir, NULL, (int file), (file))
 WRAP (struct dirent *, readdir, NULL, (DIR *list), (list))
+DECLARE (int, fstatat, (int at, const char *name, struct stat *info, int flags));
 DECLARE (int, openat, (int at, const char *name, int flags, mode_t mode));
 DECLARE (int, fallocate, (int file, int mode, off_t at, off_t size));
 DECLARE (int, fsync, (int file));
@@ -98,6 +98,16 @@ __wrap_fallocate (int file, int mode, off_t at, off_t size)
 {
     (void) mode;
     return s_fails ("fallocate") ? -1 : __real_ftruncate (file, at + size);
+}
+
+//  Files must look allocated, or each run would fill the reserve.
+int
+__wrap_fstatat (int at, const char *name, struct stat *info, int flags)
+{
+    int result = s_fails ("fstatat") ? -1 : __real_fstatat (at, name, info, flags);
+    if (result == 0)
+        info->st_blocks = (info->st_size + 511) / 512;
+    return result;
 }
 
 int
