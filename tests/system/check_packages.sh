@@ -86,6 +86,8 @@ if command -v systemd-analyze > /dev/null; then
     sed "s|=/[^ ]*/zgridd |=$(command -v true) |" "$ZGRID_BUILD/packaging/zgridd.service" \
         > "$folder/zgridd.service"
     is "the unit names its program" 1 "$(grep -c "=$(command -v true) -c" "$folder/zgridd.service")"
+    is "the unit waits for the clock" 1 "$(grep -c '^After=.*time-sync.target' "$folder/zgridd.service")"
+    is "the unit needs no procps" 0 "$(grep -c '^Exec.*bin/kill' "$folder/zgridd.service")"
     cp "$ZGRID_BUILD/packaging/zgridd-prepare.service" "$folder"
     run systemd-analyze verify --man=no "$folder/zgridd.service" "$folder/zgridd-prepare.service"
     is "systemd understands the unit" "" "$(grep zgridd "$folder/err")"
