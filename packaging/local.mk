@@ -64,7 +64,7 @@ install-data-hook:
 	cd '$(DESTDIR)$(pkgconfigdir)' && sed -i 's|^prefix=.*|prefix=$(prefix)|' $(pkgconfig_DATA)
 
 EXTRA_DIST += $(DEBIAN) .dockerignore packaging/container/Containerfile packaging/container/entrypoint.sh \
-    packaging/kubernetes/zgrid.yaml \
+    packaging/kubernetes/zgrid.yaml packaging/kubernetes/backup.yaml packaging/kubernetes/restore.yaml \
     packaging/zgridd.service.in packaging/zgridd-prepare.service.in packaging/zgrid-backup.service.in \
     packaging/cmake/zgrid-config.cmake.in \
     packaging/cmake/zgrid-config-version.cmake.in packaging/zgrid.conf \

@@ -28,4 +28,6 @@ compare clients/node/package.json '  "version": "'
 compare clients/java/pom.xml '  <version>'
 compare clients/java/README.md '.*zgrid-client<\/artifactId><version>'
 compare packaging/kubernetes/zgrid.yaml ' *image: zgrid:'
+compare packaging/kubernetes/backup.yaml ' *image: zgrid:'
+compare packaging/kubernetes/restore.yaml ' *image: zgrid:'
 [ $failed -eq 0 ] && echo "$version"

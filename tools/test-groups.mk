@@ -15,6 +15,7 @@ GROUP_LONG = \
     tests/release/check_systemd.py \
     tests/system/check_configure.sh \
     tests/system/check_client_installed.py \
+    tests/system/check_object_storage.py \
     tests/system/check_kubernetes_life_cycle.py
 
 #  The step `variants` has slow scenarios for features that also have a test in the default run.

@@ -13,7 +13,7 @@ import tempfile
 
 import net
 from cluster import BUILD, SANITIZED, SOURCE, Failed, check, main, say
-from guides import CLUSTER_PAGES, LOCAL_PAGES, Block, Shell, read_blocks
+from guides import CLUSTER_PAGES, LOCAL_PAGES, OBJECT_STORAGE_PAGE, Block, Shell, read_blocks
 
 BUILD, SOURCE = os.path.abspath(BUILD), os.path.abspath(SOURCE)
 NOT_GUIDES = ("doc/README.md", "doc/benchmarks.md", "doc/consistency.md", "doc/limitations.md")
@@ -86,7 +86,7 @@ def play():
     check(not failures, "\n".join(failures))
     if not sys.argv[1:]:
         pages = {os.path.relpath(path, SOURCE) for path in glob.glob(os.path.join(SOURCE, "doc", "*.md"))}
-        untested = pages - {*LOCAL_PAGES, *CLUSTER_PAGES, *NOT_GUIDES}
+        untested = pages - {*LOCAL_PAGES, *CLUSTER_PAGES, OBJECT_STORAGE_PAGE, *NOT_GUIDES}
         check(not untested, "add these pages to a list in guides.py: %s" % sorted(untested))
 
 

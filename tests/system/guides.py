@@ -37,6 +37,7 @@ LOCAL_PAGES = ("README.md", "doc/getting-started.md", "doc/install.md", "doc/con
                "doc/cache.md", "doc/migrating.md", "doc/sentinel.md", "doc/storage.md", "doc/discovery.md")
 CLUSTER_PAGES = ("doc/deploying.md", "doc/security.md", "doc/monitoring.md", "doc/troubleshooting.md",
                  "doc/operations.md")
+OBJECT_STORAGE_PAGE = "doc/object-storage.md"  # check_object_storage.py runs it
 MARK = r"<!-- (file|output varies|on|setup|not run)(?:: (.*))? -->"
 TIMEOUT = 90
 

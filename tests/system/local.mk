@@ -191,6 +191,7 @@ CLUSTER_TESTS += tests/system/check_lock_supervisor.py
 CLUSTER_TESTS += tests/system/check_repeated_commands.py
 EXTRA_DIST += tests/system/hidden-entries.tar.gz tests/system/tool_runs.py
 CLUSTER_TESTS += tests/system/check_kubernetes_life_cycle.py
+CLUSTER_TESTS += tests/system/check_object_storage.py
 EXTRA_DIST += tests/system/manifest.py tests/system/pods.py tests/system/pod_client.py
 CLUSTER_TESTS += tests/system/check_operations.py tests/system/check_five_lines.py tests/system/check_kubernetes.py tests/system/check_confine.py
 dist_check_SCRIPTS += $(CLUSTER_TESTS) tests/system/check_clock.py tests/system/check_http.py \

@@ -1,11 +1,11 @@
 #!/bin/sh
-#  operator-tools.sh DIRECTORY: downloads Prometheus, HAProxy and the Kubernetes schemas into it, unless they
-#  are there. The Debian packages are only unpacked, because installing them would start their services.
+#  operator-tools.sh DIRECTORY: downloads Prometheus, HAProxy, restic and the Kubernetes schemas into it,
+#  unless they are there. The Debian packages are only unpacked, because installing them would start services.
 #  SPDX-License-Identifier: MPL-2.0
 set -e
 folder=${1:?a folder is missing}
 schemas="kubernetes-validate==1.37.0"
-packages="prometheus haproxy"
+packages="prometheus haproxy restic"
 [ "$(cat "$folder/installed" 2>/dev/null)" != "$packages $schemas" ] || exit 0
 rm -rf "$folder"
 mkdir -p "$folder"

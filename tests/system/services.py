@@ -5,6 +5,7 @@ has the unit.
 
 SPDX-License-Identifier: MPL-2.0
 """
+import glob
 import os
 import re
 import shlex
@@ -29,12 +30,17 @@ def unit(name):
                 yield [shutil.which(os.path.basename(program))] + words
 
 
-def run_oneshot(path, home, overrides=(), replace=lambda text: text):
+def run_oneshot(path, home, overrides=(), replace=lambda text: text, drop_ins=()):
     """Runs the commands of a unit in the environment that systemd gives a system service, which has no HOME."""
-    with open(path, encoding="utf-8") as file:
-        text = replace(file.read()).replace("\\\n", " ")
+    text = ""
+    for part in path, *drop_ins:
+        with open(part, encoding="utf-8") as file:
+            text += replace(file.read()).replace("\\\n", " ")
     text = re.sub(r"%h|%%|\$\$", lambda found: home if found[0] == "%h" else found[0][0], text)
     variables = dict(word.split("=", 1) for line in re.findall(r"^Environment=(.*)", text, re.M) for word in shlex.split(line))
+    for name in re.findall(r"^EnvironmentFile=(.*)", text, re.M):
+        with open(name, encoding="utf-8") as file:
+            variables.update(line.split("=", 1) for line in file.read().splitlines())
     for line in re.findall(r"^ExecStart\w*=(.*)", text, re.M):
         subprocess.run(shlex.split(line), env={"PATH": os.environ["PATH"], **variables, **dict(overrides)},
                        timeout=120, check=True)
@@ -44,7 +50,8 @@ def backup(verb, name):
     """Enabling the timer has no immediate effect."""
     if (verb, name) == ("start", "zgrid-backup"):
         run_oneshot(os.path.join(FOLDER, "zgrid-backup.service"), os.environ["HOME"],
-                    replace=lambda text: re.sub(r"exec \S+/zgrid ", "exec zgrid ", text))
+                    replace=lambda text: re.sub(r"exec \S+/zgrid ", "exec zgrid ", text),
+                    drop_ins=sorted(glob.glob("/etc/systemd/system/zgrid-backup.service.d/*.conf")))
 
 
 def running():
@@ -109,6 +116,8 @@ def main():
     if len(words) < len(sys.argv) - 1:
         subprocess.Popen([sys.argv[0], *words], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
                          stderr=subprocess.DEVNULL, start_new_session=True)
+        return
+    if words == ["daemon-reload"]:  # Units are read whenever they start
         return
     if "--now" in words:
         words = ["stop" if "disable" in words else "start", words[-1]]
