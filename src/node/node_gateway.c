@@ -163,6 +163,7 @@ node_gateway_config (zgrid_node_t *self)
         .password = node_text (self, SETTING_gateway_password),
         .redirect = sentinel_mode || single_mode ? REDIRECT_NEVER
                                                  : s_redirect (node_text (self, SETTING_gateway_redirect)),
+        .accepts_plaintext = settings_bool (self->settings, SETTING_gateway_plaintext),
         .requests_max = (uint32_t) s_number (self, SETTING_gateway_pipeline),
         .input_max = s_number (self, SETTING_gateway_input_bytes),
         .output_hard = s_number (self, SETTING_gateway_output_hard),

@@ -239,11 +239,26 @@ s_open_relay (zgrid_node_t *self)
     return self->keys->relay != NULL;
 }
 
+static void
+s_log_exposure (zgrid_node_t *self)
+{
+    bool has_keys = *node_text (self, SETTING_node_keys);
+    if (settings_password_leaves_ports_open (self->settings))
+        log_line (self->log, LEVEL_WARNING, "gateway.password " SETTINGS_OPEN_PORTS, NULL);
+    else if (has_keys && *node_text (self, SETTING_gateway_password))
+        log_line (self->log, LEVEL_WARNING, "gateway.password has no effect with node.keys", "hint",
+                  "give the password to a user with `zgrid keys user default PERMISSIONS --password`", NULL);
+    if (has_keys && settings_bool (self->settings, SETTING_gateway_plaintext))
+        log_line (self->log, LEVEL_INFO,
+                  "Redis clients may log in without TLS because gateway.plaintext is set", NULL);
+}
+
 bool
 node_open_keys (zgrid_node_t *self)
 {
     const char *folder = node_text (self, SETTING_node_keys);
     buf_t why = BUF_INIT;
+    s_log_exposure (self);
     if (!*folder)
         return true;
     node_keys_t *keys = self->keys = mem_alloc_zero (1, sizeof (node_keys_t));

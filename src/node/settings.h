@@ -83,6 +83,13 @@ uint64_t
 uint64_t
     settings_detection (const settings_t *self);
 
+//  True if Redis clients need gateway.password, while the other protocols need no credentials at all.
+bool
+settings_password_leaves_ports_open (const settings_t *self);
+#define SETTINGS_OPEN_PORTS                                                                                  \
+    "protects only the Redis protocol: anyone who can reach node.client (the Sentinel port) or a member "    \
+    "port can read and delete all data without it; use node.keys with gateway.plaintext instead"
+
 //  Writes the report for health checks (cluster/settings_report.h).
 void
     settings_review (settings_t *self, buf_t *report);

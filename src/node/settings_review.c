@@ -75,6 +75,16 @@ settings_detection (const settings_t *self)
     return s_timeout (self, SETTING_cluster_detection, 300);
 }
 
+bool
+settings_password_leaves_ports_open (const settings_t *self)
+{
+    bool requires_keys = *settings_text (self, SETTING_node_keys)
+                         && !settings_bool (self, SETTING_node_keys_optional);
+    bool listens = strcmp (settings_text (self, SETTING_node_client), "none") != 0
+                   || *settings_text (self, SETTING_node_peer);
+    return *settings_text (self, SETTING_gateway_password) && listens && !requires_keys;
+}
+
 void
 settings_review (settings_t *self, buf_t *report)
 {
@@ -88,6 +98,9 @@ settings_review (settings_t *self, buf_t *report)
                              is_secret ? SETTINGS_PLACEHOLDER : value);
     }
     s_check_units (self, report);
+    if (settings_password_leaves_ports_open (self))
+        settings_report_add (report, REPORTED_OPEN_PORTS, settings_name (SETTING_gateway_password),
+                             SETTINGS_OPEN_PORTS);
     if (settings_have_several_masters (self))
         settings_report_add (report, REPORTED_IMPLAUSIBLE, settings_name (SETTING_gateway_sentinel_names),
                              SETTINGS_SEVERAL_MASTERS);

@@ -176,7 +176,7 @@ s_compare_all (const s_check_t *check)
 static void
 s_check_members (const s_check_t *check)
 {
-    unsigned small = 0, implausible = 0;
+    unsigned small = 0, implausible = 0, open = 0;
     for (uint32_t index = 0; index < check->view->members_count; index++) {
         const member_t *member = &check->view->members[index];
         const member_settings_t *settings = s_settings (check, member);
@@ -188,6 +188,9 @@ s_check_members (const s_check_t *check)
         for (reported_setting_t item; settings_report_next (&reader, &item);)
             if (item.kind == REPORTED_IMPLAUSIBLE && implausible++ < S_NAMED_MAX)
                 s_report (check, FINDING_SETTING_IMPLAUSIBLE, member, "%.*s is %.*s", S_BYTES (item.name),
+                          S_BYTES (item.text));
+            else if (item.kind == REPORTED_OPEN_PORTS && open++ < S_NAMED_MAX)
+                s_report (check, FINDING_OPEN_PORTS, member, "%.*s %.*s", S_BYTES (item.name),
                           S_BYTES (item.text));
     }
 }

@@ -10,8 +10,9 @@
 #define SETTINGS_LEASE_MIN 100   // Milliseconds; ordinary scheduling delays would end a shorter lease
 
 typedef enum {
-    REPORTED_VALUE,      // The text is a value that should be the same on all members
-    REPORTED_IMPLAUSIBLE // The text is a value that is probably a mistake, with advice
+    REPORTED_VALUE,       // The text is a value that should be the same on all members
+    REPORTED_IMPLAUSIBLE, // The text is a value that is probably a mistake, with advice
+    REPORTED_OPEN_PORTS   // The text says what the setting leaves unprotected. It does not block a reload
 } reported_kind_t;
 
 typedef struct {

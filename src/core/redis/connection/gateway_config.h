@@ -70,6 +70,7 @@ typedef struct {
     bool sentinel_mode, single_mode;            // gateway.mode
     uint32_t server_port;                       // The local port of gateway.endpoint
     const char *sentinel_names;                 // Comma-separated; NULL or "": not configured
+    bool accepts_plaintext;                     // Users may log in from other hosts without TLS
     bool sentinel_anonymous;                    // Sentinel clients need no AUTH
     uint64_t (*clock) (void); // Nanoseconds, for timing commands; NULL: gateway_clock's time
     struct script_clock *script_clock; // The node's, for TIME; NULL: gateway_clock's time

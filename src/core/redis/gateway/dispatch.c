@@ -579,10 +579,12 @@ void
 redis_connection_bare (redis_connection_t *self)
 {
     const users_t *users = self->gateway->users;
-    if (!users || users_guest (users) || endpoint_is_near (self->address))
+    if (!users || users_guest (users) || self->gateway->config.accepts_plaintext
+        || endpoint_is_near (self->address))
         return;
     resp_write_error ((resp_writer_t) { &self->output, 2 },
-                      "DENIED remote clients must use TLS: connect with redis-cli --tls or rediss://");
+                      "DENIED remote clients must use TLS: connect with redis-cli --tls or rediss://, or set "
+                      "gateway.plaintext on the server");
     redis_connection_close (self, CONNECTION_REFUSED);
 }
 
