@@ -57,7 +57,7 @@ libzgrid_core_la_SOURCES += \
     src/core/journal/journal_table.c \
     src/core/limits/companion_sweep.c src/core/limits/eviction.c src/core/limits/footprint.c src/core/limits/map_review.c \
     src/core/limits/metadata_memory.c src/core/limits/replica_room.c src/core/limits/sessions.c \
-    src/core/limits/eviction_debt.c \
+    src/core/limits/eviction_debt.c src/core/limits/expiring_room.c \
     src/core/limits/request_limits.c src/core/limits/storage_limits.c src/core/limits/storage_maps.c \
     src/core/lock/keep_record.c \
     src/core/lock/lock.c src/core/lock/lock_change.c src/core/lock/lock_code.c src/core/lock/lock_reader.c \

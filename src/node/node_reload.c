@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "cluster/map_settings_text.h"
 #include "cluster/settings_report.h"
 #include "host/async_task.h"
 #include "host/files.h"
@@ -66,14 +67,14 @@ s_is_for_bootstrap (setting_t id)
 static memory_limits_t
 s_limits (const settings_t *settings)
 {
-    const char *policy = settings_text (settings, SETTING_memory_policy);
+    uint64_t policy = MAP_POLICY_NONE;
+    map_setting_read (MAP_SETTING_policy, bytes_str (settings_text (settings, SETTING_memory_policy)),
+                      &policy);
     return (memory_limits_t) { .bytes = settings_uint (settings, SETTING_memory_limit),
                                .process = settings_uint (settings, SETTING_memory_process),
                                .entries = settings_uint (settings, SETTING_memory_entries),
                                .container = cores_memory_limit (""),
-                               .policy = strcmp (policy, "lru") == 0      ? MAP_POLICY_LRU
-                                         : strcmp (policy, "s3fifo") == 0 ? MAP_POLICY_S3FIFO
-                                                                          : MAP_POLICY_NONE };
+                               .policy = (uint8_t) policy };
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -108,7 +108,7 @@ static void
 s_verify_limits (storage_t *self)
 {
     directory_t *directory = map_directory (self);
-    usage_t rest = { self->limits->eviction.all.entries, self->limits->eviction.all.used_bytes, NULL };
+    usage_t rest = self->limits->eviction.all;
     for (uint32_t number = 0; directory && number < directory->count; number++) {
         const map_t *map = directory->slots[directory->room + number];
         usage_t tally = { 0 };
@@ -117,7 +117,10 @@ s_verify_limits (storage_t *self)
             assert (!store || (store->tally != NULL) == self->partitions[local].primary.counted);
             tally.entries += store && store->tally && !store->hidden ? store_entries (store) : 0;
             tally.used_bytes += store && store->tally ? store->used_bytes : 0;
+            tally.expiring += store && store->tally && !store->hidden ? store->expiring : 0;
+            tally.expiring_bytes += store && store->tally ? store->expiring_bytes : 0;
         }
+        assert (tally.expiring == map->tally.expiring && tally.expiring_bytes == map->tally.expiring_bytes);
         assert (tally.entries == map->tally.entries && tally.used_bytes == map->tally.used_bytes);
         //  A companion's bytes count toward the limits of its map.
         companion_name_t name;
@@ -131,10 +134,11 @@ s_verify_limits (storage_t *self)
             assert (eviction->all.entries == tally.entries && eviction->all.used_bytes == tally.used_bytes);
         } else if (eviction == &self->limits->eviction) {
             rest.entries -= tally.entries;
+            rest.expiring -= tally.expiring;
             rest.used_bytes -= tally.used_bytes;
         }
     }
-    assert (rest.entries == 0 && rest.used_bytes == 0);
+    assert (rest.entries == 0 && rest.used_bytes == 0 && rest.expiring == 0);
 }
 
 void
@@ -219,7 +223,7 @@ locks_verify (const locks_t *self)
 
 typedef struct {
     uint64_t entries, expiring;
-    size_t data, used;
+    size_t data, used, expiring_bytes;
 } s_count_t;
 
 static void
@@ -231,6 +235,7 @@ s_count_one (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     entry_parts (entry, &key, &value);
     count->entries++;
     count->expiring += entry_deadline (entry) != 0;
+    count->expiring_bytes += entry_deadline (entry) ? slab_block_size (entry_size (entry)) : 0;
     count->data += key.size + value.size;
     count->used += slab_block_size (entry_size (entry));
     uint64_t code = atomic_load_explicit (slot, memory_order_relaxed) >> 56;
@@ -246,6 +251,7 @@ store_verify (store_t *self)
         at = index_visit (&self->index, at, s_count_one, &count);
     assert (count.entries == self->index.live);
     assert (count.expiring == self->expiring);
+    assert (self->hidden || count.expiring_bytes == self->expiring_bytes);
     assert (count.data == self->data_bytes);
     assert (count.used == self->used_bytes);
 }

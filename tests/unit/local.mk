@@ -244,6 +244,7 @@ CORE_TESTS += tests/unit/state/check_entry_ttl
 CORE_TESTS += tests/unit/state/check_script_clock
 CORE_TESTS += tests/unit/limits/check_eviction
 CORE_TESTS += tests/unit/limits/check_eviction_debt
+CORE_TESTS += tests/unit/limits/check_expiring_room
 CORE_TESTS += tests/unit/storage/check_faults
 CORE_TESTS += tests/unit/storage/check_house
 CORE_TESTS += tests/unit/storage/check_limits

@@ -116,8 +116,7 @@ s_is_named (json_t *settings, const char *map)
 static bool
 s_evicts (json_t *settings)
 {
-    return s_setting (settings, "policy") == MAP_POLICY_LRU
-           || s_setting (settings, "policy") == MAP_POLICY_S3FIFO;
+    return map_policy_evicts_all (s_setting (settings, "policy"));
 }
 
 //  CLIENT TRACKING declares its map without giving it any settings.
@@ -418,7 +417,9 @@ s_check_limit (const tool_t *tool, const char *limit, const char *unit, uint64_t
     if (evicts)
         tool_warn (tool, "%s, so entries will be evicted", text);
     else
-        tool_complain (tool, "%s; raise the limit, or set an eviction policy. Nothing was restored", text);
+        tool_complain (tool,
+                       "%s; raise the limit, or set the eviction policy lru or s3fifo. Nothing was restored",
+                       text);
     return evicts;
 }
 

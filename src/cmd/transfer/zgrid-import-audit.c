@@ -265,9 +265,10 @@ s_audit_eviction (s_audit_t *self, resp_client_t *client)
     if (!source_redis_info (client, "memory", &info))
         return false;
     bytes_t policy = source_info_field (info, "maxmemory_policy"), rest = policy;
-    if (source_info_number (info, "maxmemory") && bytes_strip_prefix (&rest, "volatile-"))
+    if (source_info_number (info, "maxmemory") && bytes_strip_prefix (&rest, "volatile-")
+        && !bytes_is (rest, "lru"))
         s_report (self, policy,
-                  "no eviction policy of zgrid spares keys without a TTL; keep those in a separate map");
+                  "zgrid lacks this policy; use volatile-lru, which also spares keys without a TTL");
     return true;
 }
 

@@ -46,16 +46,19 @@ s_estimate_idle (const s_impact_t *self)
     return answered ? self->entries * idle / answered : self->entries;
 }
 
-static bool
-s_evicts (const s_impact_t *self)
+//  The policy that will apply. MAP_POLICY_LRU stands for every node policy that can evict any entry.
+static map_policy_t
+s_policy (const s_impact_t *self)
 {
     if (self->after->policy != MAP_POLICY_NODE)
-        return self->after->policy != MAP_POLICY_NONE;
+        return (map_policy_t) self->after->policy;
     zgrid_entry_t reply;
     if (zgrid_client_call (self->tool->client, "STATS", self->map, NULL, NULL, NULL, &reply) != ZGRID_OK)
-        return true;
+        return MAP_POLICY_LRU;
     json_auto_t *stats = tree_to_json (reply.value);
-    return !stats || cluster_number (stats, "evicting");
+    if (!stats || cluster_number (stats, "evicting"))
+        return MAP_POLICY_LRU;
+    return cluster_number (stats, "evicting_volatile") ? MAP_POLICY_VOLATILE_LRU : MAP_POLICY_NONE;
 }
 
 //  Returns false if the size of the keys and values is unknown.
@@ -82,14 +85,22 @@ s_announce_limit (const s_impact_t *self, unsigned number, const char *setting)
         return self->entries;
     }
     uint64_t excess = map_change_excess (self->after, number, self->entries, bytes);
-    if (excess && !s_evicts (self)) {
+    if (excess == 0)
+        return 0;
+    map_policy_t policy = s_policy (self);
+    if (policy == MAP_POLICY_NONE) {
         removal_announce (self->tool,
                           "%s is too small for the %" PRIu64
                           " entries of map %s; none will be evicted, but new ones will be rejected",
                           setting, self->entries, self->map);
         return 0;
     }
-    if (excess)
+    if (policy == MAP_POLICY_VOLATILE_LRU)
+        removal_announce (self->tool,
+                          "%s will evict up to %" PRIu64 " of the %" PRIu64
+                          " entries of map %s, but only those with a TTL",
+                          setting, excess, self->entries, self->map);
+    else
         removal_announce (self->tool, "%s will evict about %" PRIu64 " of the %" PRIu64 " entries of map %s",
                           setting, excess, self->entries, self->map);
     return excess;

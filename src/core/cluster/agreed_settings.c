@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "feature.h"
+#include "map_settings_text.h"
 #include "renewals.h"
 #include "settings_report.h"
 
@@ -18,6 +19,14 @@ static bool
 s_equal (const agreed_settings_t *one, const agreed_settings_t *other)
 {
     return memcmp (one, other, sizeof *one) == 0;
+}
+
+//  A request as it counts at the cluster's format level.
+static agreed_settings_t
+s_at_level (const cluster_t *self, agreed_settings_t request)
+{
+    request.policy = map_policy_at_level (request.policy, self->known->view->level);
+    return request;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -43,7 +52,8 @@ agreed_settings_bootstrap (const cluster_t *self, view_t *view)
         return;
     view->agreed = settings_timing_is_usable (own) ? *own : (agreed_settings_t) { 0 };
     //  Chance decides which member bootstraps, so its word alone must not turn on eviction for the others.
-    view->agreed.policy = view->members_count == 1 ? own->policy : MAP_POLICY_NONE;
+    view->agreed.policy = view->members_count == 1 ? map_policy_at_level (own->policy, view->level)
+                                                   : MAP_POLICY_NONE;
     view->former_lease = view->lease_version = 0;
 }
 
@@ -93,7 +103,7 @@ s_send (cluster_t *self, node_id_t to, bytes_t report)
                                     .serial = self->settings.serial, .lease = own->lease,
                                     .detection = own->detection, .return_wait = own->return_wait,
                                     .slow_wait = own->slow_wait, .ap_grace = own->ap_grace,
-                                    .policy = own->policy, .report = report));
+                                    .policy = s_at_level (self, *own).policy, .report = report));
 }
 
 void
@@ -137,8 +147,8 @@ agreed_settings_on_message (cluster_t *self, node_id_t from, const peer_message_
 {
     const settings_msg_t *sent = &message->settings;
     if (MAX (MAX (sent->lease, sent->detection), MAX (sent->return_wait, sent->slow_wait)) > VIEW_TIMEOUT_MAX
-        || sent->ap_grace > VIEW_TTL_MAX || sent->policy < MAP_POLICY_NONE || sent->policy > MAP_POLICY_S3FIFO
-        || !settings_report_is_valid (sent->report))
+        || sent->ap_grace > VIEW_TTL_MAX || sent->policy < MAP_POLICY_NONE
+        || sent->policy > MAP_POLICY_VOLATILE_LRU || !settings_report_is_valid (sent->report))
         return false;
     peer_t *peer = peer_find (self, from);
     member_settings_t *known = peer ? &peer->settings : NULL;
@@ -187,8 +197,9 @@ s_widen (uint64_t *lowest, uint64_t *highest, uint64_t value)
 }
 
 static void
-s_count (s_tally_t *tally, const agreed_settings_t *request)
+s_count (s_tally_t *tally, agreed_settings_t values)
 {
+    const agreed_settings_t *request = &values;
     agreed_settings_t *lowest = &tally->lowest, *highest = &tally->highest;
     if (tally->requests++ == 0)
         *lowest = *highest = *request;
@@ -213,7 +224,7 @@ s_tally (const cluster_t *self, s_tally_t *tally)
         const member_settings_t *settings = agreed_settings_of (self, member);
         tally->members++;
         if (settings && (member->id == self->id || self->now < settings->expires_at))
-            s_count (tally, &settings->requested);
+            s_count (tally, s_at_level (self, settings->requested));
         else if ((member->status != MEMBER_SUSPECT || member->quarantined) && !LEFT_OUT (agreed_by_all))
             return false;
         else if (coordinator_awaits (self, member))
@@ -296,10 +307,11 @@ agreed_settings_tick (cluster_t *self)
     if (!s_is_enabled (self))
         return;
     const agreed_settings_t *agreed = &self->known->view->agreed;
+    agreed_settings_t own = s_at_level (self, self->settings.requested);
     if (consensus_coordinates (self)) {
         agreed_settings_t next = s_next_values (self);
         if (!s_equal (&next, agreed) || s_former_lease_has_ended (self))
             coordinator_wake (self);
-    } else if (!self->config.self.witness && !s_equal (&self->settings.requested, agreed))
+    } else if (!self->config.self.witness && !s_equal (&own, agreed))
         s_send_request (self);
 }

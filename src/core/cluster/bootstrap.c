@@ -336,6 +336,7 @@ s_declare_maps (const cluster_config_t *config, view_t *view, unsigned level)
         const map_settings_t *stored = view_map (view, bytes_str (map.name));
         map.protected = level >= map_settings_list[MAP_SETTING_protected].level
                         && (map.protected || stored->protected);
+        map.policy = (uint8_t) map_policy_at_level (map.policy, level);
         bool allowed = *stored->name ? stored->mode == map.mode && map_change_is_allowed (stored, &map, why)
                                      : view->maps_count < VIEW_MAPS_MAX;
         if (allowed && !view_set_map (view, &map))

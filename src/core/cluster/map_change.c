@@ -27,9 +27,10 @@ map_change_is_stricter (const map_settings_t *before, const map_settings_t *afte
         case MAP_SETTING_max_bytes:
             return s_is_lower (old_value, new_value) && after->policy != MAP_POLICY_NONE;
         case MAP_SETTING_policy:
-            //  The policy "node" may or may not evict, so it counts as stricter than "none" only.
+            //  The policy "node" may or may not evict, so it counts as stricter only than those that spare
+            //  some entries.
             return after->mode == MAP_CP && new_value != old_value && new_value != MAP_POLICY_NONE
-                   && (old_value == MAP_POLICY_NONE || old_value == MAP_POLICY_NODE);
+                   && !map_policy_evicts_all (old_value);
         default:
             return false;
     }
@@ -58,6 +59,9 @@ map_change_weakening (const map_settings_t *before, const map_settings_t *after,
         return "writes are acknowledged with fewer replicas";
     if (number == MAP_SETTING_policy && before->policy == MAP_POLICY_NONE && after->policy != MAP_POLICY_NONE)
         return "its entries may be evicted";
+    if (number == MAP_SETTING_policy && before->policy == MAP_POLICY_VOLATILE_LRU
+        && (after->policy == MAP_POLICY_NODE || map_policy_evicts_all (after->policy)))
+        return "its entries without a TTL may be evicted";
     return NULL;
 }
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/quantity.h"
+#include "feature.h"
 #include "wire/status.h"
 
 #define MAP_SETTINGS_FOR_OPERATORS
@@ -17,7 +18,7 @@ const map_setting_t map_settings_list[MAP_SETTINGS] = {
 };
 
 static const char *const s_modes[] = { "cp", "ap" };
-static const char *const s_policies[] = { "node", "none", "lru", "s3fifo" };
+static const char *const s_policies[] = { "node", "none", "lru", "s3fifo", "volatile-lru" };
 static const char *const s_flags[] = { "no", "yes", "false", "true", "off", "on" }; // Odd means yes
 static const char *const s_events[] = { "put", "delete", "expire", "evict" };       // By bit
 #define COUNT_OF(list) (sizeof (list) / sizeof (list)[0])
@@ -51,9 +52,18 @@ map_settings_put (map_settings_t *self, unsigned number, uint64_t value)
     }
 }
 
+map_policy_t
+map_policy_at_level (uint64_t policy, unsigned level)
+{
+    return policy == MAP_POLICY_VOLATILE_LRU && level < FEATURE_VOLATILE_LRU ? MAP_POLICY_NONE
+                                                                             : (map_policy_t) policy;
+}
+
 const char *
 map_settings_later (const map_settings_t *self, unsigned level)
 {
+    if (map_policy_at_level (self->policy, level) != self->policy)
+        return "the policy volatile-lru";
     for (unsigned number = 0; number < MAP_SETTINGS; number++)
         if (map_settings_list[number].level > level
             && map_settings_get (self, number) != map_settings_list[number].usual)
@@ -213,7 +223,7 @@ map_setting_range (unsigned number)
         [MAP_KIND_COUNT] = "a number",
         [MAP_KIND_TIME] = "milliseconds",
         [MAP_KIND_SIZE] = "bytes",
-        [MAP_KIND_POLICY] = "node, none, lru or s3fifo",
+        [MAP_KIND_POLICY] = "node, none, lru, s3fifo or volatile-lru",
         [MAP_KIND_EVENTS] = "all, none, or a comma-separated list of put, delete, expire and evict",
         [MAP_KIND_FLAG] = "yes or no"
     };

@@ -105,7 +105,7 @@ static bool
 s_may_evict (const cluster_t *self, const peer_t *own)
 {
     map_policy_t policy = view_policy (self->known->view);
-    return policy == MAP_POLICY_LRU || policy == MAP_POLICY_S3FIFO || s_sum (self, own, NULL).evictable > 0;
+    return (policy != MAP_POLICY_NODE && policy != MAP_POLICY_NONE) || s_sum (self, own, NULL).evictable > 0;
 }
 
 static bool

@@ -8,10 +8,11 @@
 
 #include "agreed_settings.h"
 #include "base/utf8.h"
+#include "map_settings_text.h"
 #include "settings_report.h"
 
 #define S_NAMED_MAX 8 // Limits the findings that concern a single member
-#define S_WORD_MAX 32
+#define S_WORD_MAX MAP_WORD_MAX
 #define S_BYTES(bytes) (int) (bytes).size, (const char *) (bytes).data // The arguments for "%.*s"
 
 typedef struct {
@@ -66,11 +67,10 @@ s_is_policy (const s_agreed_t *setting)
 static const char *
 s_format (const s_agreed_t *setting, const agreed_settings_t *values, char word[S_WORD_MAX])
 {
-    static const char *const s_policies[] = { "node", "none", "lru", "s3fifo" };
     uint64_t value;
     memcpy (&value, (const char *) values + setting->offset, sizeof value);
     if (s_is_policy (setting))
-        return s_policies[value];
+        return map_setting_print (MAP_SETTING_policy, value, word);
     snprintf (word, S_WORD_MAX, "%" PRIu64 " ms", value);
     return word;
 }
@@ -95,7 +95,12 @@ s_check_agreed (const s_check_t *check, const s_agreed_t *setting)
         const char *own = s_format (setting, &settings->requested, words[1]);
         if (strcmp (own, expected) == 0)
             continue;
-        if (first)
+        if (s_is_policy (setting)
+            && map_policy_at_level (settings->requested.policy, view->level) != settings->requested.policy)
+            s_report (check, FINDING_SETTING_IMPLAUSIBLE, member,
+                      "%s is %s, which counts as none until you run `zgrid upgrade finish`", setting->name,
+                      own);
+        else if (first)
             s_report (check, FINDING_SETTING_MIXED, member, "%s is %s on member %s, but %s on member %s",
                       setting->name, own, member->name, expected, first->name);
         else

@@ -200,7 +200,20 @@ typedef struct {
 
 typedef enum { MAP_CP, MAP_AP } map_mode_t;
 
-typedef enum { MAP_POLICY_NODE, MAP_POLICY_NONE, MAP_POLICY_LRU, MAP_POLICY_S3FIFO } map_policy_t;
+typedef enum {
+    MAP_POLICY_NODE,
+    MAP_POLICY_NONE,
+    MAP_POLICY_LRU,
+    MAP_POLICY_S3FIFO,
+    MAP_POLICY_VOLATILE_LRU // From level 6 on
+} map_policy_t;
+
+//  True if the policy may evict entries that have no TTL.
+static inline bool
+map_policy_evicts_all (uint64_t policy)
+{
+    return policy == MAP_POLICY_LRU || policy == MAP_POLICY_S3FIFO;
+}
 
 #define MAP_EVENT_PUT 1u
 #define MAP_EVENT_DELETE 2u

@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "feature.h"
+#include "map_settings_text.h"
 #include "wire/wire.h"
 #include "view_codec.h"
 #include "view_field.h"
@@ -125,11 +126,14 @@ part_encode (const view_t *self, const part_t *part, buf_t *out)
 void
 map_encode (const map_settings_t *self, unsigned at_level, buf_t *out)
 {
+    //  A removed member is told so with a view at level 1, and it may run an older release.
+    map_settings_t readable = *self;
+    readable.policy = (uint8_t) map_policy_at_level (self->policy, at_level);
     wire_add_array (out, MAP_FIELDS + (at_level > 1));
     wire_add_text (out, self->name);
 #define MAP_SETTING(type, name, level, kind, least, most, usual, purpose)                                    \
     if ((level) == 1)                                                                                        \
-        wire_add_uint (out, self->name);
+        wire_add_uint (out, readable.name);
 #include "map_setting.def"
 #undef MAP_SETTING
     if (at_level > 1)

@@ -272,4 +272,11 @@ head_may_have_nodes (bytes_t head)
     return head.size >= HEAD_SIZE && pages_load6 (head.data + HEAD_NEXT) != 0;
 }
 
+//  The number of elements that a collection has in nodes. Queues count as 0, because of head_queue_bytes.
+static inline size_t
+head_node_elements (bytes_t head)
+{
+    return head_may_have_nodes (head) && !head_is_queue (head) ? bytes_load4 (head.data + HEAD_COUNT) : 0;
+}
+
 #endif

@@ -13,6 +13,10 @@
 #define S_STALE 1024 // Stale queue items skipped at a time
 #define S_CLOCKS 16  // The clock ticks as if at least this fraction of all entries could be evicted
 
+//  For volatile LRU: the buckets that one sample may scan, with an empty pool of candidates and otherwise.
+#define S_SCAN_LONG 1024
+#define S_SCAN_SHORT 128
+
 //  The word of an item in the S3-FIFO queue holds the map (16 bits), the local partition (14 bits) and the
 //  access clock when it was added (34 bits).
 #define S_MAP_MAX (1u << 16)
@@ -76,16 +80,35 @@ s_collect_one (void *arg, slot_t *slot, entry_t *entry)
     sample->items[sample->count++].entry = entry;
 }
 
+//  Adds about `wanted` entries with a TTL from sample->store, and reads no other entries. Returns the number
+//  of buckets that it has scanned, which is at most `most`.
+static unsigned
+s_collect_expiring (s_sample_t *sample, unsigned wanted, unsigned most)
+{
+    static const index_codes_t s_any_deadline = { 0, 254 };
+    store_t *store = sample->store;
+    uint64_t enough = sooner (sample->count + sooner (wanted, store->expiring), S_SAMPLE + INDEX_BUCKET);
+    unsigned scanned = 0;
+    for (; scanned < most && sample->count < enough; scanned++)
+        store->sample_place = index_sweep (&store->index, store->sample_place, 1, s_any_deadline,
+                                           s_collect_one, sample);
+    return scanned;
+}
+
 static void
 s_collect (storage_t *storage, eviction_t *self, s_sample_t *sample)
 {
+    unsigned buckets = self->pool_count ? S_SCAN_SHORT : S_SCAN_LONG;
     sample->count = 0;
     for (unsigned spot = 0; spot < S_SPOTS && (spot < S_STORES || sample->count < S_SAMPLE); spot++) {
         sample->store = eviction_draw (storage, self);
         if (!sample->store || sample->count > S_SAMPLE + INDEX_BUCKET)
             return;
         index_t *index = &sample->store->index;
-        index_each (index, eviction_random (storage) % index_buckets (index), 1, s_collect_one, sample);
+        if (self->policy == MAP_POLICY_VOLATILE_LRU)
+            buckets -= s_collect_expiring (sample, S_SAMPLE / S_STORES + 1, buckets);
+        else
+            index_each (index, eviction_random (storage) % index_buckets (index), 1, s_collect_one, sample);
     }
 }
 
@@ -126,9 +149,24 @@ s_consider (eviction_t *self, const candidate_t *candidate)
         self->pool[youngest] = *candidate;
 }
 
+static eviction_t *
+s_eviction_of (const storage_t *storage, const map_t *map)
+{
+    return map->eviction ? map->eviction : &storage->limits->eviction;
+}
+
+static bool
+s_is_volatile (const storage_t *storage, const map_t *map)
+{
+    return s_eviction_of (storage, map)->policy == MAP_POLICY_VOLATILE_LRU;
+}
+
+//  This is checked again before a removal, because a candidate can lose its TTL while it is in the pool.
 static bool
 s_is_exempt (const storage_t *storage, const store_t *store, const entry_t *entry)
 {
+    if (!entry_deadline (entry) && s_is_volatile (storage, store->map))
+        return true;
     return entry_is_cache_exempt (&storage->partitions[store->partition], map_name (store->map), entry);
 }
 
@@ -187,7 +225,8 @@ s_remove (storage_t *storage, eviction_t *self, store_t *store, lookup_t *place,
         || !replica_remove (storage, store, place, reason, now))
         return false;
     uint64_t part = storage->pool.entries / S_CLOCKS;
-    access_clock_evicted (&storage->ages, self->all.entries > part ? self->all.entries : part);
+    uint64_t candidates = eviction_candidates (self);
+    access_clock_evicted (&storage->ages, candidates > part ? candidates : part);
     return true;
 }
 
@@ -203,6 +242,21 @@ s_evict_lru (storage_t *storage, eviction_t *self, const entry_t *keep, uint64_t
         do
             s_sample (storage, self, keep, now);
         while (self->pool_count < EVICTION_POOL / 2 && ++round < S_ROUNDS);
+        while (s_pop_oldest (storage, self, keep, &store, &place))
+            if (s_remove (storage, self, store, &place, now))
+                return true;
+    }
+    return false;
+}
+
+//  There is a second round only if the first made a short scan, and all candidates turned out to be stale.
+static bool
+s_evict_volatile (storage_t *storage, eviction_t *self, const entry_t *keep, uint64_t now)
+{
+    store_t *store;
+    lookup_t place;
+    for (int rounds = self->pool_count ? 2 : 1; rounds > 0; rounds--) {
+        s_sample (storage, self, keep, now);
         while (s_pop_oldest (storage, self, keep, &store, &place))
             if (s_remove (storage, self, store, &place, now))
                 return true;
@@ -335,6 +389,8 @@ eviction_evict (storage_t *storage, eviction_t *self, const entry_t *keep, uint6
             return s_evict_lru (storage, self, keep, now);
         case MAP_POLICY_S3FIFO:
             return s_evict_s3fifo (storage, self, keep, now);
+        case MAP_POLICY_VOLATILE_LRU:
+            return s_evict_volatile (storage, self, keep, now);
         case MAP_POLICY_NODE:
         case MAP_POLICY_NONE:
             break;
@@ -400,13 +456,20 @@ s_pick (const weights_t *self, uint64_t random)
     return low;
 }
 
+static uint64_t
+s_candidates (const storage_t *storage, const store_t *store)
+{
+    return s_is_volatile (storage, store->map) ? store->expiring : store_entries (store);
+}
+
 //  Only primaries evict; backups get the removals through the log.
 static store_t *
 s_usable (storage_t *storage, map_t *map, uint32_t local)
 {
     store_t *store = map_store (map, local);
-    return store && store_entries (store) && replica_serves (storage, &storage->partitions[local]) ? store
-                                                                                                   : NULL;
+    return store && s_candidates (storage, store) && replica_serves (storage, &storage->partitions[local])
+               ? store
+               : NULL;
 }
 
 static store_t *
@@ -417,7 +480,7 @@ s_draw_of_map (storage_t *storage, map_t *map)
         uint64_t sum = 0;
         for (uint32_t local = 0; local < count; local++) {
             store_t *store = s_usable (storage, map, local);
-            sum += store ? store_entries (store) : 0;
+            sum += store ? s_candidates (storage, store) : 0;
             map->weights.sums[local] = sum;
         }
     }
@@ -440,14 +503,16 @@ s_draw_of_map (storage_t *storage, map_t *map)
 static uint64_t
 s_weight (const eviction_t *self, const map_t *map)
 {
-    return map->tally.all == &self->all ? map->tally.entries : 0;
+    if (map->tally.all != &self->all)
+        return 0;
+    return self->policy == MAP_POLICY_VOLATILE_LRU ? map->tally.expiring : map->tally.entries;
 }
 
 store_t *
 eviction_draw (storage_t *storage, eviction_t *self)
 {
     directory_t *directory = map_directory (storage);
-    if (!directory || self->all.entries == 0)
+    if (!directory || eviction_candidates (self) == 0)
         return NULL;
     if (self->map)
         return s_draw_of_map (storage, self->map);
@@ -476,12 +541,6 @@ eviction_draw (storage_t *storage, eviction_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Eviction from one partition, for a member that has a replica of it
 
-static eviction_t *
-s_eviction_of (storage_t *storage, const map_t *map)
-{
-    return map->eviction ? map->eviction : &storage->limits->eviction;
-}
-
 store_t *
 eviction_draw_in_partition (storage_t *storage, uint32_t local)
 {
@@ -492,8 +551,8 @@ eviction_draw_in_partition (storage_t *storage, uint32_t local)
         store_t *store = s_usable (storage, map, local);
         if (!store || store->hidden || s_eviction_of (storage, map)->policy == MAP_POLICY_NONE)
             continue;
-        sum += store_entries (store);
-        if (eviction_random (storage) % sum < store_entries (store))
+        sum += s_candidates (storage, store);
+        if (eviction_random (storage) % sum < s_candidates (storage, store))
             chosen = store;
     }
     return chosen;
@@ -515,8 +574,11 @@ eviction_evict_from (storage_t *storage, store_t *store, uint64_t now)
     eviction_t *self = s_eviction_of (storage, store->map);
     s_sample_t sample = { .store = store };
     uint64_t buckets = index_buckets (&store->index), first = eviction_random (storage);
-    for (uint64_t step = 0; step < buckets && step < S_STALE && sample.count < S_SAMPLE; step++)
-        index_each (&store->index, (first + step) % buckets, 1, s_collect_one, &sample);
+    if (self->policy == MAP_POLICY_VOLATILE_LRU)
+        s_collect_expiring (&sample, S_SAMPLE, S_SCAN_LONG);
+    else
+        for (uint64_t step = 0; step < buckets && step < S_STALE && sample.count < S_SAMPLE; step++)
+            index_each (&store->index, (first + step) % buckets, 1, s_collect_one, &sample);
     lookup_t place = { .entry = NULL };
     for (unsigned at = 0; at < sample.count; at++) {
         entry_t *entry = sample.items[at].entry;

@@ -1,9 +1,13 @@
 //  eviction: chooses entries to remove when memory is short, either of one map, or of all maps without an
-//  eviction of their own. Two policies:
+//  eviction of their own. Three policies:
 //
 //  LRU: removes the least recently used entry, found by sampling. The oldest samples are kept as candidates
 //  for the next evictions (Sanfilippo, "Random notes on improving the Redis LRU algorithm", 2016). Sampling
 //  does not count as access.
+//
+//  Volatile LRU: the same, but only among the entries that have a TTL. These may be rare, so it finds them by
+//  scanning a limited part of the index, whose slots show which entries have one. If that finds nothing, the
+//  eviction fails, and the next one continues the scan.
 //
 //  S3-FIFO (Yang et al., "FIFO queues are all you need for cache eviction", SOSP 2023): new entries go to a
 //  short queue with a tenth of all entries. At its end, entries used twice move to the main entries, and
@@ -38,6 +42,7 @@ typedef struct eviction {
     usage_t all;              // Size of the entries it can choose from
     portion_t entries, bytes; // Share of the map's limits
     budget_pair_t *budgets;   // Where the limits are shared with other actors; NULL: they are not
+    uint64_t shared_entries, shared_bytes; // What it has added to budget_t.expiring
     weights_t weights;        // Of the maps, by number
     candidate_t pool[EVICTION_POOL];
     unsigned pool_count;
@@ -51,7 +56,24 @@ void
 void
     eviction_close (eviction_t *self);
 
-//  MAP_POLICY_NONE, LRU or S3FIFO. Resets all state of the previous policy.
+//  The number of entries that the policy may choose from.
+static inline uint64_t
+eviction_candidates (const eviction_t *self)
+{
+    return self->policy == MAP_POLICY_NONE           ? 0
+           : self->policy == MAP_POLICY_VOLATILE_LRU ? self->all.expiring
+                                                     : self->all.entries;
+}
+
+//  False if limits are enforced by rejecting writes: with the policy none, or with volatile-lru while no
+//  entry has a TTL.
+static inline bool
+eviction_is_active (const eviction_t *self)
+{
+    return map_policy_evicts_all (self->policy) || eviction_candidates (self) > 0;
+}
+
+//  Any policy except MAP_POLICY_NODE. Resets all state of the previous policy.
 void
     eviction_set_policy (eviction_t *self, map_policy_t policy);
 

@@ -13,11 +13,16 @@
 #define S_STORES_PER_MS 2000 // With very many maps and partitions, measurements become less frequent
 #define S_KEPT_PER_MS 20     // Each kept entry takes a lookup, so a large number is measured less often
 
+static map_policy_t
+s_policy (const storage_t *storage, const map_t *map)
+{
+    return (map_policy_t) (map->eviction ? map->eviction : &storage->limits->eviction)->policy;
+}
+
 static bool
 s_evicts (const storage_t *storage, const map_t *map)
 {
-    const eviction_t *eviction = map->eviction ? map->eviction : &storage->limits->eviction;
-    return eviction->policy != MAP_POLICY_NONE && !is_companion (map_name (map));
+    return s_policy (storage, map) != MAP_POLICY_NONE && !is_companion (map_name (map));
 }
 
 static const map_t *
@@ -27,14 +32,30 @@ s_companion (storage_t *storage, const map_t *map)
     return map_find (storage, companion_name (map_name (map), &name));
 }
 
+//  Nodes do not show whether their collection has a TTL, so their memory is split by element count.
+static uint64_t
+s_expiring_node_bytes (const store_t *store, const store_t *nodes)
+{
+    if (!nodes || store->expiring_node_elements == 0)
+        return 0;
+    uint64_t bytes = nodes->used_bytes - sooner (nodes->used_bytes, store->queue_bytes);
+    return (uint64_t) ((double) bytes * (double) store->expiring_node_elements
+                       / (double) store->node_elements);
+}
+
 //  The nodes of collections are evicted with their heads, so the companion counts too, except for queues.
 static void
-s_add_map (room_t *sum, const map_t *map, const map_t *companion, uint32_t local)
+s_add_map (const storage_t *storage, room_t *sum, const map_t *map, const map_t *companion, uint32_t local)
 {
     const store_t *store = map_store (map, local);
     if (!store || store_entries (store) == 0)
         return;
     const store_t *nodes = companion ? map_store (companion, local) : NULL;
+    if (s_policy (storage, map) == MAP_POLICY_VOLATILE_LRU) {
+        sum->entries += store->expiring;
+        sum->bytes += store->expiring_bytes + s_expiring_node_bytes (store, nodes);
+        return;
+    }
     uint64_t bytes = store->used_bytes + (nodes ? nodes->used_bytes : 0);
     sum->entries += store_entries (store);
     sum->bytes += bytes > store->queue_bytes ? bytes - store->queue_bytes : 0;
@@ -55,7 +76,7 @@ footprint_evictable (storage_t *storage, uint32_t local)
     const map_t *map;
     for (uint32_t number = 0; (map = map_numbered (storage, number)); number++)
         if (map_store (map, local) && s_evicts (storage, map))
-            s_add_map (&sum, map, s_companion (storage, map), local);
+            s_add_map (storage, &sum, map, s_companion (storage, map), local);
     return s_without_kept (sum, &storage->partitions[local]);
 }
 
@@ -72,10 +93,17 @@ s_measure_partitions (storage_t *storage)
             continue;
         const map_t *companion = s_companion (storage, map);
         for (uint32_t local = 0; local < storage->local_partitions; local++)
-            s_add_map (&storage->partitions[local].evictable, map, companion, local);
+            s_add_map (storage, &storage->partitions[local].evictable, map, companion, local);
         visited += storage->local_partitions;
     }
     return visited;
+}
+
+//  Kept entries have no TTL, so volatile-lru has not counted them as evictable in the first place.
+static bool
+s_counts_kept (const storage_t *storage, const map_t *map)
+{
+    return s_evicts (storage, map) && s_policy (storage, map) != MAP_POLICY_VOLATILE_LRU;
 }
 
 //  Any write can turn a kept entry into an ordinary one, so there is no running total. Returns the number of
@@ -87,7 +115,7 @@ s_measure_kept (storage_t *storage)
     for (uint32_t local = 0; local < storage->local_partitions; local++) {
         partition_t *part = &storage->partitions[local];
         uint32_t records = part->evictable.entries ? part->locks.lapses.count : 0;
-        part->kept = records ? kept_room (storage, part, s_evicts) : (room_t) { 0, 0 };
+        part->kept = records ? kept_room (storage, part, s_counts_kept) : (room_t) { 0, 0 };
         visited += records;
     }
     return visited;
@@ -123,6 +151,13 @@ footprint_measure (storage_t *storage, uint64_t now)
     if (storage->config.budgets && self->published != published)
         atomic_fetch_add (&budgets_node (storage->config.budgets)->bytes.evictable,
                           self->published - published);
+}
+
+uint64_t
+footprint_actor_evictable (const storage_t *storage)
+{
+    const footprint_t *self = &storage->limits->footprint;
+    return self->primaries.bytes + self->backups.bytes + self->learners.bytes;
 }
 
 uint64_t

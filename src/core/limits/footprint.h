@@ -24,6 +24,10 @@ footprint_evictable (storage_t *storage, uint32_t local);
 void
 footprint_measure (storage_t *storage, uint64_t now);
 
+//  The bytes that eviction could free in this actor's replicas, as last measured.
+uint64_t
+footprint_actor_evictable (const storage_t *storage);
+
 //  The bytes that eviction could free on the whole node, as last measured.
 uint64_t
 footprint_node_evictable (const storage_t *storage);

@@ -141,7 +141,7 @@ metadata_admit_write (storage_t *storage, int64_t left, uint64_t bytes, uint64_t
     if (excess == 0)
         return true;
     footprint_measure (storage, now);
-    uint64_t lag = storage->limits->eviction.policy != MAP_POLICY_NONE
+    uint64_t lag = eviction_is_active (&storage->limits->eviction)
                        ? portion_most (&storage->limits->bytes) / S_LAG
                        : 0;
     if (excess > footprint_node_evictable (storage) + lag)

@@ -10,6 +10,7 @@
 #include "eventual/ap.h"
 #include "transactions/intents.h"
 #include "companion_sweep.h"
+#include "expiring_room.h"
 #include "limits_impl.h"
 
 const size_t limits_state_size = sizeof (struct limits);
@@ -27,30 +28,15 @@ s_set_notes (storage_t *self, map_t *map, uint8_t notes)
     }
 }
 
-//  Moves the map's entries to the totals of another eviction state.
-static void
-s_move_tally (map_t *map, eviction_t *to)
-{
-    if (map->tally.all == &to->all)
-        return;
-    if (map->tally.all) {
-        map->tally.all->entries -= map->tally.entries;
-        map->tally.all->used_bytes -= map->tally.used_bytes;
-    }
-    map->tally.all = &to->all;
-    to->all.entries += map->tally.entries;
-    to->all.used_bytes += map->tally.used_bytes;
-}
-
 //  The bytes of a companion count toward the limits of its map. It has no entries that could be evicted.
 static void
 s_move_tallies (storage_t *self, map_t *map, eviction_t *to)
 {
     companion_name_t name;
     map_t *companion = map_find (self, companion_name (map_name (map), &name));
-    s_move_tally (map, to);
+    usage_move (&map->tally, &to->all);
     if (companion)
-        s_move_tally (companion, to);
+        usage_move (&companion->tally, &to->all);
 }
 
 static bool
@@ -76,6 +62,7 @@ limits_end_map (storage_t *self, map_t *map)
     if (!eviction)
         return;
     s_move_tallies (self, map, &self->limits->eviction);
+    expiring_room_withdraw (self, eviction);
     uint32_t at = 0;
     while (self->limits->evictors[at] != eviction)
         at++;
@@ -110,7 +97,8 @@ limits_apply (storage_t *self, map_t *map, const map_settings_t *settings)
 {
     if (is_companion (map_name (map))) {
         const map_t *owner = map_find (self, companion_owner (map_name (map)));
-        s_move_tally (map, owner && owner->eviction ? owner->eviction : &self->limits->eviction);
+        usage_move (&map->tally,
+                    &(owner && owner->eviction ? owner->eviction : &self->limits->eviction)->all);
         return true;
     }
     bool kept = bytes_equal (map_name (map), intent_map ()); // Never evicted
@@ -226,6 +214,7 @@ limits_close (storage_t *self)
     mem_free (self->limits->evictors);
     portion_set (&self->limits->entries, NULL, 0);
     portion_set (&self->limits->bytes, NULL, 0);
+    expiring_room_withdraw (self, &self->limits->eviction);
     eviction_close (&self->limits->eviction);
 }
 
@@ -351,18 +340,15 @@ static eviction_t *
 s_any_evictor (storage_t *self)
 {
     eviction_t *node = &self->limits->eviction;
-    uint64_t sum = node->policy != MAP_POLICY_NONE ? node->all.entries : 0;
+    uint64_t sum = eviction_candidates (node);
     for (uint32_t at = 0; at < self->limits->evictors_count; at++)
-        if (self->limits->evictors[at]->policy != MAP_POLICY_NONE)
-            sum += self->limits->evictors[at]->all.entries;
+        sum += eviction_candidates (self->limits->evictors[at]);
     uint64_t pick = sum ? eviction_random (self) % sum : 0;
     for (uint32_t at = 0; sum && at < self->limits->evictors_count; at++) {
         eviction_t *eviction = self->limits->evictors[at];
-        if (eviction->policy == MAP_POLICY_NONE)
-            continue;
-        if (pick < eviction->all.entries)
+        if (pick < eviction_candidates (eviction))
             return eviction;
-        pick -= eviction->all.entries;
+        pick -= eviction_candidates (eviction);
     }
     return node;
 }
@@ -448,14 +434,24 @@ limits_can_borrow (storage_t *self, uint64_t bytes, uint64_t now)
 //  ------------------------------------------------------------------------------------------------
 //  Writes
 
+static bool
+s_expiring_covers (storage_t *self, const s_limit_t *limit, s_usage_t usage, s_usage_t more)
+{
+    return expiring_room_covers (self, limit->eviction ? limit->eviction : &self->limits->eviction,
+                                 (room_t) { usage.entries, usage.bytes },
+                                 (room_t) { more.entries, more.bytes });
+}
+
 //  Measurements lag behind a burst of writes, so a node that evicts by default needs them only to go far
 //  beyond its limit. That happens when queues or maps without a policy have taken all the memory.
 static bool
 s_others_will_evict (storage_t *self, const s_limit_t *limit, s_usage_t usage, s_usage_t more, uint64_t now)
 {
+    if (s_expiring_covers (self, limit, usage, more))
+        return true;
     if (limit->eviction)
-        return limit->eviction->policy != MAP_POLICY_NONE;
-    if (self->limits->eviction.policy != MAP_POLICY_NONE)
+        return map_policy_evicts_all (limit->eviction->policy);
+    if (map_policy_evicts_all (limits_policy (self)))
         return !limits_is_far_over (self) || s_is_evictable (self, more.bytes, now);
     return portion_covers (limit->entries, usage.entries + more.entries) && s_missing (self, more.bytes)
            && limits_can_borrow (self, more.bytes, now);
@@ -509,7 +505,10 @@ s_evict_later (storage_t *self, const s_limit_t *limit, s_usage_t before, s_usag
                          && !portion_covers (limit->entries, usage.entries + more.entries);
     if (!eviction_debt_may_grow (self, limit->bytes, now) || (lacks_entries && !self->limits->cannot_wait))
         return S_ROOM_LATER;
-    bool is_cache = limit->bytes->budget && limits_policy (self) != MAP_POLICY_NONE;
+    bool is_cache = limit->bytes->budget && map_policy_evicts_all (limits_policy (self));
+    if (limit->eviction && limit->eviction->policy == MAP_POLICY_VOLATILE_LRU
+        && !s_expiring_covers (self, limit, usage, more))
+        return S_NO_ROOM;
     if (!limit->eviction && (!is_cache || limits_is_far_over (self))
         && !eviction_debt_can_be_repaid (self, sooner (more.bytes, s_missing (self, more.bytes)), now))
         return S_NO_ROOM;
@@ -578,7 +577,7 @@ s_make_map_room (storage_t *self, const map_t *map, const entry_t *keep, s_usage
     self->limits->alarm_map_bytes = more.bytes;
     s_raise (self, FINDING_MAP_FULL, entries ? limit.entries : limit.bytes,
              entries ? usage.entries : usage.bytes, map_name (map), now);
-    alarms_stand (&self->alarms, FINDING_MAP_FULL, map->eviction->policy == MAP_POLICY_NONE);
+    alarms_stand (&self->alarms, FINDING_MAP_FULL, !eviction_is_active (map->eviction));
     return S_MAP_FULL;
 }
 
@@ -600,9 +599,9 @@ s_free_destroyed (storage_t *self, uint64_t more)
 static bool
 s_evicts (const storage_t *self)
 {
-    bool evicts = self->limits->eviction.policy != MAP_POLICY_NONE;
+    bool evicts = eviction_is_active (&self->limits->eviction);
     for (uint32_t at = 0; at < self->limits->evictors_count; at++)
-        evicts = evicts || self->limits->evictors[at]->policy != MAP_POLICY_NONE;
+        evicts = evicts || eviction_is_active (self->limits->evictors[at]);
     return evicts;
 }
 
@@ -662,7 +661,7 @@ s_is_map_full (storage_t *self)
 {
     const alarm_t *alarm = &self->alarms.list[FINDING_MAP_FULL - ALARM_FIRST];
     const map_t *map = alarm->count ? map_find (self, bytes_str (alarm->map)) : NULL;
-    if (!map || !map->eviction || map->eviction->policy != MAP_POLICY_NONE)
+    if (!map || !map->eviction || eviction_is_active (map->eviction))
         return false;
     s_usage_t usage = s_usage (self, map->eviction);
     return s_is_full (&map->eviction->entries, usage.entries, 1)
@@ -757,7 +756,7 @@ storage_can_overdraw (const storage_t *self, const map_t *map, room_t room)
 bool
 storage_can_evict_later (storage_t *self, const map_t *map)
 {
-    return (map->eviction ? map->eviction : &self->limits->eviction)->policy != MAP_POLICY_NONE
+    return eviction_is_active (map->eviction ? map->eviction : &self->limits->eviction)
            && storage_can_overdraw (self, map, (room_t) { 0, 0 });
 }
 
@@ -792,8 +791,13 @@ limits_report_intents (storage_t *self, uint64_t now)
 const char *
 storage_check_evictable (storage_t *self, const map_t *map, uint64_t bytes, uint64_t now)
 {
-    if (map->eviction && map->eviction->bytes.share && bytes > portion_most (&map->eviction->bytes))
-        return S_MAP_FULL;
+    if (map->eviction && map->eviction->bytes.share) {
+        s_limit_t limit = s_map_limit (map->eviction);
+        if (bytes > portion_most (limit.bytes)
+            || !s_others_will_evict (self, &limit, s_usage (self, limit.eviction), (s_usage_t) { 0, bytes },
+                                     now))
+            return S_MAP_FULL;
+    }
     return s_is_evictable (self, bytes, now) ? NULL : S_NODE_FULL;
 }
 
@@ -828,7 +832,7 @@ limits_make_headroom (storage_t *self, const map_t *map, room_t room, uint64_t n
 {
     if (budgets_grace (self->config.budgets, now))
         return;
-    if (map && map->eviction && map->eviction->policy != MAP_POLICY_NONE)
+    if (map && map->eviction && eviction_is_active (map->eviction))
         s_make_headroom (self, s_map_limit (map->eviction), room, now);
     if (s_evicts (self))
         s_make_headroom (self, s_node_limit (self), room, now);
@@ -865,6 +869,7 @@ static void
 s_follow (const storage_t *self, const s_limit_t *limit)
 {
     s_usage_t usage = s_usage (self, limit->eviction);
+    expiring_room_share (self, limit->eviction ? limit->eviction : &self->limits->eviction);
     if (limit->entries->share)
         portion_follow (limit->entries, usage.entries);
     if (limit->bytes->share)
@@ -972,13 +977,6 @@ uint64_t
 limits_most_bytes (const storage_t *self)
 {
     return self->limits->bytes.share ? portion_most (&self->limits->bytes) : UINT64_MAX;
-}
-
-uint64_t
-limits_evictable_bytes (const storage_t *self)
-{
-    const footprint_t *footprint = &self->limits->footprint;
-    return footprint->primaries.bytes + footprint->backups.bytes + footprint->learners.bytes;
 }
 
 void

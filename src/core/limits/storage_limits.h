@@ -116,8 +116,6 @@ limits_exist (const storage_t *self);
 //  The most bytes that this actor could ever hold.
 uint64_t
 limits_most_bytes (const storage_t *self);
-uint64_t
-limits_evictable_bytes (const storage_t *self);
 //  Repeats a limits_refresh that ran out of memory.
 void
 limits_retry_refresh (storage_t *self);

@@ -22,6 +22,7 @@ typedef struct {
     _Atomic bool wanted;     // An actor with less than half of its share found nothing left
     //  What eviction could free, according to the actors' last measurements (footprint.h)
     _Atomic uint64_t evictable;
+    _Atomic uint64_t expiring; // See limits/expiring_room.h
     _Atomic uint64_t metadata, metadata_debt; // See metadata_memory.h
     eviction_debt_t debt;
 } budget_t;

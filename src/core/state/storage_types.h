@@ -46,7 +46,7 @@ typedef struct {
     uint64_t entries_limit;  // Entries for this actor, 0: none
     struct budgets *budgets; // budget.h: limits shared by the actors, of which the two above are the shares;
                              // NULL: not shared
-    map_policy_t policy;     // Eviction at a limit: MAP_POLICY_NONE (or NODE: the same), LRU, S3FIFO
+    map_policy_t policy;     // Eviction at a limit: MAP_POLICY_NODE means the same as MAP_POLICY_NONE
     uint64_t batch_max;      // Most records in one body
     uint64_t log_records;    // Most uncommitted entries in one partition's log; 0: 8,192
     uint64_t log_bytes;      // Their bytes; 0: 4 MiB

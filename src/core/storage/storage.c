@@ -83,6 +83,7 @@ storage_new (const storage_config_t *config, epochs_t *epochs)
     self->pool.expire = s_expire;
     self->pool.expire_arg = self;
     self->pool.queue_bytes = head_queue_bytes;
+    self->pool.node_elements = head_node_elements;
     self->ages.store_at = map_store_at;
     self->ages.owner = self;
     self->epochs = epochs;

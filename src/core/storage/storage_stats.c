@@ -8,6 +8,7 @@
 #include "collection/small_hash.h"
 #include "companion/draft.h"
 #include "limits/metadata_memory.h"
+#include "limits/footprint.h"
 #include "limits/storage_limits.h"
 #include "operations/ap_execute.h"
 #include "queues/queue_tracker.h"
@@ -52,8 +53,9 @@ storage_stats (storage_t *self)
     stats->maps_configured = self->cluster.view ? self->cluster.view->maps_count : 0;
     stats->capacity_bytes = self->config.memory_limit;
     stats->capacity_entries = self->config.entries_limit;
-    stats->evicting = limits_policy (self) != MAP_POLICY_NONE;
-    stats->evictable_bytes = limits_evictable_bytes (self);
+    stats->evicting = map_policy_evicts_all (limits_policy (self));
+    stats->evicting_volatile = limits_policy (self) == MAP_POLICY_VOLATILE_LRU;
+    stats->evictable_bytes = footprint_actor_evictable (self);
     stats->rehashes = pool->rehashes;
     if (self->cluster.ap) {
         ap_stats_t ap = ap_stats (self->cluster.ap);

@@ -132,33 +132,63 @@ store_find_hinted (const store_t *self, uint64_t hash, bytes_t key, const index_
     return s_place_of (index_find_hinted (&self->index, hash, key, hint), hash, key);
 }
 
+//  Adds `part` to a total and to those that include it. `sign` is 1, or -1 to subtract.
+static void
+s_add_usage (usage_t *total, const usage_t *part, int sign)
+{
+    for (usage_t *at = total; at; at = at->all) {
+        at->entries += (uint64_t) sign * part->entries;
+        at->used_bytes += (size_t) sign * part->used_bytes;
+        at->expiring += (uint64_t) sign * part->expiring;
+        at->expiring_bytes += (size_t) sign * part->expiring_bytes;
+    }
+}
+
+void
+usage_move (usage_t *self, usage_t *to)
+{
+    s_add_usage (self->all, self, -1);
+    self->all = to;
+    s_add_usage (to, self, 1);
+}
+
 void
 store_count (store_t *self, usage_t *tally)
 {
-    uint64_t entries = self->hidden ? 0 : self->index.live;
-    for (usage_t *at = self->tally; at; at = at->all) {
-        at->entries -= entries;
-        at->used_bytes -= self->used_bytes;
+    usage_t own = { .used_bytes = self->used_bytes, .all = self->tally };
+    if (!self->hidden) {
+        own.entries = self->index.live;
+        own.expiring = self->expiring;
+        own.expiring_bytes = self->expiring_bytes;
     }
+    usage_move (&own, tally);
     self->tally = tally;
-    for (usage_t *at = tally; at; at = at->all) {
-        at->entries += entries;
-        at->used_bytes += self->used_bytes;
+}
+
+static inline void
+s_add_expiring (store_t *self, uint64_t entries, size_t bytes)
+{
+    self->expiring += entries;
+    self->pool->expiring += entries;
+    if (self->hidden)
+        return;
+    self->expiring_bytes += bytes;
+    for (usage_t *at = self->tally; at; at = at->all) {
+        at->expiring += entries;
+        at->expiring_bytes += bytes;
     }
 }
 
 static inline void
-s_add_up (store_t *self, size_t data, size_t used, uint64_t expiring)
+s_add_up (store_t *self, size_t data, size_t used)
 {
     self->data_bytes += data;
     self->used_bytes += used;
-    self->expiring += expiring;
     self->pool->data_bytes += data;
     self->pool->used_bytes += used;
     self->pool->hidden_growth += self->hidden ? used : 0;
     if (self->transient)
         self->pool->transient_bytes += used;
-    self->pool->expiring += expiring;
     if (self->pool->tallies) {
         store_tally_t *tally = &self->pool->tallies[self->partition];
         tally->data_bytes += data;
@@ -189,10 +219,17 @@ s_account (store_t *self, const entry_t *entry, bool add)
     bytes_t key, value;
     entry_parts (entry, &key, &value);
     size_t sign = add ? 1 : (size_t) -1;
-    s_add_up (self, sign * (key.size + value.size), sign * slab_block_size (entry_size (entry)),
-              sign * (entry_deadline (entry) != 0));
-    if (entry_is_collection (entry) && self->pool->queue_bytes)
+    size_t used = sign * slab_block_size (entry_size (entry));
+    bool expires = entry_deadline (entry) != 0;
+    s_add_up (self, sign * (key.size + value.size), used);
+    if (expires)
+        s_add_expiring (self, add ? 1 : UINT64_MAX, used);
+    if (entry_is_collection (entry) && self->pool->queue_bytes) {
+        size_t elements = sign * self->pool->node_elements (value);
         self->queue_bytes += sign * self->pool->queue_bytes (value);
+        self->node_elements += elements;
+        self->expiring_node_elements += expires ? elements : 0;
+    }
     s_note_hidden (self, entry, add);
 }
 
@@ -397,7 +434,7 @@ store_overwrite (store_t *self, lookup_t *place, entry_t *spare, bytes_t value, 
             slab_free (self->pool->heap, old, entry_size (old));
     }
     place->entry = entry;
-    s_add_up (self, value.size - old_size, spare ? slab_block_size (entry_size (entry)) - old_block : 0, 0);
+    s_add_up (self, value.size - old_size, spare ? slab_block_size (entry_size (entry)) - old_block : 0);
 }
 
 bool
@@ -419,6 +456,7 @@ store_add (store_run_t *run, uint64_t hash, const index_hint_t *hint, bytes_t da
     s_note_hidden (self, entry, true);
     run->entries++;
     run->expiring += deadline != 0;
+    run->expiring_bytes += deadline ? slab_block_size (size) : 0;
     run->data_bytes += data.size;
     run->used_bytes += slab_block_size (size);
     return true;
@@ -429,7 +467,8 @@ store_end_run (store_run_t *run)
 {
     store_t *self = run->store;
     s_tally_entries (self, run->entries);
-    s_add_up (self, run->data_bytes, run->used_bytes, run->expiring);
+    s_add_up (self, run->data_bytes, run->used_bytes);
+    s_add_expiring (self, run->expiring, run->expiring_bytes);
     *run = (store_run_t) { .store = self };
 }
 
@@ -496,7 +535,7 @@ s_patch_in_place (store_t *self, const lookup_t *place, bytes_t patch, uint64_t 
     size_t before = entry_value (entry).size, after = string_patch_size (patch);
     string_patch_apply (patch, (uint8_t *) entry + s_value_offset (entry), before);
     entry_resize_value (entry, (uint32_t) after);
-    s_add_up (self, after - before, 0, 0);
+    s_add_up (self, after - before, 0);
     s_retime (self, place, version, deadline);
 }
 

@@ -52,6 +52,7 @@ typedef struct {
     const store_observer_t *observer; // May be NULL
     void *observer_arg;
     size_t (*queue_bytes) (bytes_t head); // For store_t.queue_bytes; may be NULL
+    size_t (*node_elements) (bytes_t head); // For store_t.node_elements; NULL only if queue_bytes is
     undo_log_t undo;                      // While it is open, each change needs undo_log_reserve first
 } pool_t;
 
@@ -60,8 +61,14 @@ typedef struct {
 typedef struct tally {
     uint64_t entries;
     size_t used_bytes;
-    struct tally *all; // A total that includes this one; may be NULL
+    uint64_t expiring;     // The entries that have a TTL
+    size_t expiring_bytes; // Their memory, without the nodes of collections
+    struct tally *all;     // A total that includes this one; may be NULL
 } usage_t;
+
+//  Moves a total out of the one that includes it, if any, and into another.
+void
+usage_move (usage_t *self, usage_t *to);
 
 //  What an access records, for eviction and max idle
 #define STORE_NOTES_TIME 1u // Its time
@@ -78,8 +85,12 @@ typedef struct store {
     usage_t *tally;        // See store_count; NULL: none
     index_t index;
     uint64_t expiring;
+    size_t expiring_bytes; // Memory of the entries with a TTL; 0 in a hidden store
     size_t data_bytes;
     size_t used_bytes;
+    //  The elements that its collections have in the companion, and those of collections with a TTL
+    size_t node_elements, expiring_node_elements;
+    uint64_t sample_place; // Where the search for entries with a TTL continues (limits/eviction.h)
     size_t queue_bytes;    // Estimated memory of its queues, including their nodes in the companion
     hash_table_t counters; // For the observer. The store frees the items
     uint64_t sweep_place;  // Position of the sweep for expired entries (index_sweep)
@@ -151,7 +162,7 @@ store_overwrite (store_t *self, lookup_t *place, entry_t *spare, bytes_t value, 
 typedef struct {
     store_t *store;
     uint64_t entries, expiring;
-    size_t data_bytes, used_bytes;
+    size_t data_bytes, used_bytes, expiring_bytes;
 } store_run_t;
 
 //  data: key and value. hint: from index_prefetch_bucket. False: not added, because a search is needed first,

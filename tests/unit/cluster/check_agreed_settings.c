@@ -4,6 +4,7 @@
 #include "cluster/settings_report.h"
 #include "lib/grid.h"
 #include "lib/test.h"
+#include "wire/status.h"
 
 static grid_t s_grid;
 static buf_t s_text;
@@ -216,7 +217,7 @@ TEST_LOOP (a_check_names_the_member_that_differs_from_the_majority, 0, 3)
 TEST (malformed_requests_are_rejected)
 {
     const settings_msg_t bad[] = { { .policy = 0 },
-                                   { .policy = 4 },
+                                   { .policy = MAP_POLICY_VOLATILE_LRU + 1 },
                                    { .policy = 1, .lease = VIEW_TIMEOUT_MAX + 1 },
                                    { .policy = 1, .report = bytes_str ("\1\xa1x") },
                                    { .policy = 1, .report = bytes_str ("\1\xa1x\xa1\xff") } };
@@ -224,4 +225,42 @@ TEST (malformed_requests_are_rejected)
     for (size_t at = 0; at < sizeof bad / sizeof *bad; at++)
         ck_assert (!agreed_settings_on_message (s_grid.nodes[0].cluster, grid_id (&s_grid, 1),
                                                 &(peer_message_t) { PEER_SETTINGS, .settings = bad[at] }));
+}
+
+TEST (volatile_lru_counts_as_none_until_the_upgrade_is_finished)
+{
+    const char *text;
+    s_grid.config.level = 5;
+    grid_begin (&s_grid, 3);
+    s_grid.config.level = VIEW_LEVEL;
+    for (unsigned node = 0; node < 3; node++) {
+        s_restart (node, 800, s_grid.config.timing.detection);
+        s_request_policy (node, MAP_POLICY_LRU);
+    }
+    ck_assert_uint_eq (s_agreed ()->policy, MAP_POLICY_LRU);
+    for (unsigned node = 0; node < 3; node++)
+        s_request_policy (node, MAP_POLICY_VOLATILE_LRU);
+    ck_assert_uint_eq (s_agreed ()->policy, MAP_POLICY_NONE);
+    s_expect_finding ("volatile-lru, which counts as none until");
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m policy volatile-lru", &text), ZGRID_MISMATCH);
+
+    ck_assert_msg (grid_admin (&s_grid, 0, "upgrade finish", &text) == ZGRID_OK, "%s", text);
+    grid_run (&s_grid, 2000);
+    ck_assert_uint_eq (s_agreed ()->policy, MAP_POLICY_VOLATILE_LRU);
+    ck_assert_str_eq (s_findings (), "");
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m policy volatile-lru", &text), ZGRID_OK);
+}
+
+//  This is how a member of any release learns that it has been removed.
+TEST (a_view_at_level_1_has_none_in_place_of_volatile_lru)
+{
+    const char *text;
+    grid_begin (&s_grid, 1);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m policy volatile-lru", &text), ZGRID_OK);
+    view_t old = *grid_view (&s_grid);
+    old.level = 1;
+    view_encode (&old, &s_text);
+    view_t *decoded = view_decode (buf_bytes (&s_text), &text);
+    ck_assert_uint_eq (view_map (decoded, bytes_str ("m"))->policy, MAP_POLICY_NONE);
+    view_destroy (&decoded);
 }

@@ -20,6 +20,10 @@ TEST (protection_allows_only_changes_that_keep_entries)
         { { .policy = MAP_POLICY_NONE }, { .policy = MAP_POLICY_NODE }, false },
         { { .policy = MAP_POLICY_NODE }, { .policy = MAP_POLICY_LRU }, false },
         { { .policy = MAP_POLICY_LRU }, { .policy = MAP_POLICY_S3FIFO }, true },
+        { { .policy = MAP_POLICY_LRU }, { .policy = MAP_POLICY_VOLATILE_LRU }, true },
+        { { .policy = MAP_POLICY_VOLATILE_LRU }, { .policy = MAP_POLICY_LRU }, false },
+        { { .policy = MAP_POLICY_VOLATILE_LRU }, { .policy = MAP_POLICY_NODE }, false },
+        { { .policy = MAP_POLICY_NONE }, { .policy = MAP_POLICY_VOLATILE_LRU }, false },
     };
     for (size_t at = 0; at < sizeof changes / sizeof *changes; at++) {
         map_settings_t before = changes[at].before, after = changes[at].after;

@@ -74,6 +74,7 @@ static const struct {
     { "max_bytes", "9223372036854775808", -1, -1 },
     { "max_bytes", "8388608T", -1, -1 },
     { "policy", "s3fifo", 3, 3 },
+    { "policy", "volatile-lru", 4, 4 },
     { "policy", "lfu", -1, -1 },
     { "events", "none", 0, 0 },
     { "events", "all", 15, 15 },

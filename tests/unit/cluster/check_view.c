@@ -323,7 +323,7 @@ s_spoil (view_t *view, int how)
             view->maps[0].max_bytes = UINT64_MAX;
             break;
         case 31:
-            view->maps[0].policy++;
+            view->maps[0].policy = MAP_POLICY_VOLATILE_LRU + 1;
             break;
         case 32:
             view->maps[0].events = MAP_EVENT_ALL + 1;

@@ -43,19 +43,26 @@ s_run (uint64_t milliseconds)
 }
 
 static void
-s_fill (const char *map, unsigned count)
+s_fill_expiring (const char *map, unsigned count, uint64_t ttl)
 {
     static char value[S_VALUE];
     memset (value, 'v', sizeof value - 1);
     for (unsigned at = 0; at < count; at++) {
         char key[24];
         snprintf (key, sizeof key, "key %u", (unsigned) ++s_id);
-        copies_ask (&s_copies, 0,
-                    &(copies_ask_t) { .op = OP_PUT, .id = s_id, .map = map, .key = key, .value = value });
+        copies_ask (
+            &s_copies, 0,
+            &(copies_ask_t) { .op = OP_PUT, .id = s_id, .map = map, .key = key, .value = value, .px = ttl });
         copies_pump (&s_copies);
         ck_assert_uint_eq (copies_reply (&s_copies, s_id)->status, ZGRID_OK);
         s_copies.reply_count = 0;
     }
+}
+
+static void
+s_fill (const char *map, unsigned count)
+{
+    s_fill_expiring (map, count, 0);
 }
 
 static void
@@ -124,6 +131,22 @@ TEST (entries_of_a_map_without_a_policy_are_never_evicted)
     s_fill ("cache", 50);
     s_run (1000);
     ck_assert_uint_eq (storage_stats (s_copies.storage[0])->evicted, 50);
+    ck_assert_uint_eq (s_size (1).kept, s_size (1).bytes);
+    s_expect_equal_replicas ();
+}
+
+TEST (under_volatile_lru_a_full_backup_gets_only_entries_with_a_ttl_evicted)
+{
+    s_open (2, VIEW_LEVEL, MAP_POLICY_VOLATILE_LRU);
+    s_fill ("cache", 100);
+    s_fill_expiring ("cache", 900, 3600000);
+    s_run (1000);
+    ck_assert_int_ge (limits_bytes_left (s_copies.storage[1]), 0);
+    ck_assert_int_lt (limits_bytes_left (s_copies.storage[1]), S_LIMIT / 10);
+    s_fill ("cache", 500);
+    s_run (1000);
+    ck_assert_uint_eq (storage_stats (s_copies.storage[0])->evicted, 900);
+    ck_assert_uint_eq (storage_stats (s_copies.storage[0])->entries, 600);
     ck_assert_uint_eq (s_size (1).kept, s_size (1).bytes);
     s_expect_equal_replicas ();
 }

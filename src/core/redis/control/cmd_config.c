@@ -7,6 +7,7 @@
 #include "base/glob.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "cluster/map_settings_text.h"
 #include "redis/commands/commands.h"
 #include "cmd_config.h"
 #include "redis/connection/gateway_impl.h"
@@ -65,14 +66,16 @@ s_memory_limit (const gateway_t *gateway)
 static const char *
 s_policy (const gateway_t *gateway)
 {
-    unsigned policy = gateway->view ? view_map (gateway->view, bytes_str (gateway->config.map))->policy
+    uint64_t policy = gateway->view ? view_map (gateway->view, bytes_str (gateway->config.map))->policy
                                     : MAP_POLICY_NODE;
     if (policy == MAP_POLICY_NODE)
         policy = view_policy (gateway->view);
-    const char *inherited = policy == MAP_POLICY_NODE ? s_node_setting (gateway, "memory.policy") : "";
-    if (policy == MAP_POLICY_LRU || strcmp (inherited, "lru") == 0)
-        return "allkeys-lru";
-    return policy == MAP_POLICY_S3FIFO || strcmp (inherited, "s3fifo") == 0 ? "allkeys-lfu" : "noeviction";
+    if (policy == MAP_POLICY_NODE)
+        map_setting_read (MAP_SETTING_policy, bytes_str (s_node_setting (gateway, "memory.policy")), &policy);
+    return policy == MAP_POLICY_LRU            ? "allkeys-lru"
+           : policy == MAP_POLICY_S3FIFO       ? "allkeys-lfu"
+           : policy == MAP_POLICY_VOLATILE_LRU ? "volatile-lru"
+                                               : "noeviction";
 }
 
 static const char *
