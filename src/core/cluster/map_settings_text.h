@@ -75,12 +75,12 @@ bool
 bool
     map_setting_read_units (unsigned number, bytes_t word, uint64_t *value);
 
-//  The wire form of a value. Returns `text`.
 //  The policy to use in a cluster at that format level. Older members do not know volatile-lru, so it becomes
 //  none, which also keeps every entry that has no TTL.
 map_policy_t
 map_policy_at_level (uint64_t policy, unsigned level);
 
+//  The wire form of a value. Returns `text`.
 #define MAP_WORD_MAX 32 // At least QUANTITY_TEXT_MAX
 const char *
     map_setting_print (unsigned number, uint64_t value, char text[MAP_WORD_MAX]);
