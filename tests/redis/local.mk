@@ -67,6 +67,8 @@ APPLICATION_TESTS = tests/redis/check_redis_app_exporter.py tests/redis/check_re
     tests/redis/check_redis_app_laravel.py tests/redis/check_redis_app_node_redis.py \
     tests/redis/check_redis_app_redisson.py tests/redis/check_redis_app_seaweedfs.py \
     tests/redis/check_redis_app_spring.py tests/redis/check_redis_app_symfony.py
+APPLICATION_TESTS += tests/redis/check_redis_app_matrix.py
+EXTRA_DIST += tests/redis/library_matrix.py tests/redis/matrix_sites.py tests/redis/matrix
 REDIS_TESTS += $(APPLICATION_TESTS)
 EXTRA_DIST += tests/redis/sentinel_applications.py tests/redis/applications
 EXTRA_DIST += tests/redis/random_commands.py

@@ -85,6 +85,7 @@ class Zgrid(JobSite, Deployment):
 
 class Valkey(contextlib.ExitStack, Deployment):
     """It syncs every write and suspects a server after one second, as zgrid does."""
+    roles = ["server", "sentinel"]
 
     def __init__(self, net: Net, program: str) -> None:
         super().__init__()
@@ -108,6 +109,9 @@ class Valkey(contextlib.ExitStack, Deployment):
         sentinel = [f"tls-port {SENTINEL_PORT}", f"sentinel monitor mymaster {first} 2",
                     f"sentinel auth-pass mymaster {self.password}", "sentinel down-after-milliseconds mymaster 1000",
                     "sentinel failover-timeout mymaster 5000"]
+        self._write_configuration(name, shared, server, sentinel)
+
+    def _write_configuration(self, name: str, shared: list[str], server: list[str], sentinel: list[str]) -> None:
         os.mkdir(self.path(name))
         for role, lines in ("server", server), ("sentinel", sentinel):
             with open(self.path(f"{name}/{role}.conf"), "w", encoding="utf-8") as file:
@@ -127,8 +131,9 @@ class Valkey(contextlib.ExitStack, Deployment):
 
     def begin(self, name: str) -> None:
         self.processes[name] = [
-            subprocess.Popen([*self.prefixes[name], self.program, self.path(f"{name}/{role}.conf"), *flags],
-                             stdout=subprocess.DEVNULL) for role, *flags in (["server"], ["sentinel", "--sentinel"])]
+            subprocess.Popen([*self.prefixes[name], self.program, self.path(f"{name}/{role}.conf"),
+                              *(["--sentinel"] if role == "sentinel" else [])], stdout=subprocess.DEVNULL)
+            for role in self.roles]
 
     def kill(self, name: str) -> None:
         for process in self.processes[name]:

@@ -46,6 +46,8 @@ install php from_debian_php trixie 'php-predis=2.4.*' 'php-illuminate-cache=10.4
     php-symfony-deprecation-contracts php-symfony-lock php-symfony-service-contracts \
     php-symfony-translation php-symfony-translation-contracts php-symfony-var-exporter
 
+sh "$here/../matrix/install.sh" matrix
+
 install exporter from_debian trixie 'prometheus-redis-exporter=1.69.*'
 
 if [ -x "$(command -v micromamba)" ]; then
