@@ -120,7 +120,8 @@ s_close (s_end_t *end)
 static void
 s_finish (port_relay_t *self, s_pair_t *pair)
 {
-    if (!pair->known && pair->heard && self->watch.refused)
+    //  Probes (host/probe.h), such as those of a member that is starting, leave before they name a mechanism.
+    if (!pair->known && pair->heard >= S_GREETING && self->watch.refused)
         self->watch.refused (self->watch.arg, pair->address, pair->domain);
     s_close (&pair->ends[0]);
     s_close (&pair->ends[1]);
