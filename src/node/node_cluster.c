@@ -308,7 +308,8 @@ s_log_waiting (zgrid_node_t *self, int state, uint64_t since)
     s_set_waiting (self, state, hint);
     snprintf (seconds, sizeof seconds, "%" PRIu64, waited / 1000);
     snprintf (expect, sizeof expect, "%" PRIu64, settings_uint (self->settings, SETTING_cluster_expect));
-    log_line (self->log, LEVEL_WARNING,
+    //  Members never start at exactly the same time, so a short wait is normal.
+    log_line (self->log, waited < S_SAY_MS ? LEVEL_INFO : LEVEL_WARNING,
               state == CLUSTER_MEETING   ? "waiting for a cluster"
               : self->disk.member        ? "waiting for voters"
               : state == CLUSTER_JOINING ? "waiting to become a member"

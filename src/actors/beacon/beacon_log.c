@@ -12,11 +12,12 @@ static const struct {
     cluster_event_t event;
     log_fn_level_t level;
     const char *text;
-} s_parts[] = {
+} s_parts[BEACON_LOG_SUMMARIES] = {
     { EVENT_FAILOVER, LOG_FN_WARNING, "partitions have a new primary" },
     { EVENT_LEARNER, LOG_FN_INFO, "partitions started copying to a new replica" },
     { EVENT_JOINED, LOG_FN_INFO, "partitions gained a replica" },
     { EVENT_REMOVED, LOG_FN_WARNING, "partitions have one replica fewer" },
+    { EVENT_REMOVED, LOG_FN_INFO, "partitions dropped a surplus replica" },
     { EVENT_HANDOVER, LOG_FN_INFO, "partitions were handed over" },
     { EVENT_PARTITION_LOST, LOG_FN_ERROR, "partitions have no reachable replica and none on disk" },
     { EVENT_PARTITION_UNAVAILABLE, LOG_FN_WARNING,
@@ -28,12 +29,13 @@ static const struct {
 };
 #define S_PARTS (sizeof s_parts / sizeof s_parts[0])
 
+//  A removal has a text if the replica was surplus, and then counts in the second of its two rows.
 static int
-s_part (cluster_event_t event)
+s_part (cluster_event_t event, const char *text)
 {
     for (size_t at = 0; at < S_PARTS; at++)
         if (s_parts[at].event == event)
-            return (int) at;
+            return (int) at + (event == EVENT_REMOVED && text);
     return -1;
 }
 
@@ -69,11 +71,12 @@ beacon_log_event (beacon_log_t *self, const view_t *view, cluster_event_t event,
                 NULL);
     if (event > EVENT_ADMIN && event != EVENT_MEMBER_QUARANTINED)
         return;
+    int row = s_part (event, text);
     if (event == EVENT_REFUSED)
         snprintf (self->refused, sizeof self->refused, "%s", text ? text : "");
-    else if (s_part (event) >= 0) {
-        if (self->counts[event]++ == 0)
-            self->first[event] = partition;
+    else if (row >= 0) {
+        if (self->counts[row]++ == 0)
+            self->first[row] = partition;
     } else if (event == EVENT_VOTERS)
         s_line (self, LOG_FN_INFO, "voters changed", "how", text ? text : "", NULL, NULL);
     else if (event == EVENT_ADMIN)
@@ -102,7 +105,7 @@ static bool
 s_waits (const beacon_log_t *self)
 {
     for (size_t at = 0; at < S_PARTS; at++)
-        if (self->counts[s_parts[at].event])
+        if (self->counts[at])
             return true;
     return false;
 }
@@ -117,13 +120,12 @@ beacon_log_turn (beacon_log_t *self, const view_t *view, uint64_t now)
     bool parts = s_waits (self);
     if (parts && now >= self->next_parts) {
         for (size_t at = 0; at < S_PARTS; at++) {
-            cluster_event_t event = s_parts[at].event;
-            if (self->counts[event] == 0)
+            if (self->counts[at] == 0)
                 continue;
-            snprintf (count, sizeof count, "%" PRIu64, self->counts[event]);
-            snprintf (first, sizeof first, "%u", self->first[event]);
+            snprintf (count, sizeof count, "%" PRIu64, self->counts[at]);
+            snprintf (first, sizeof first, "%u", self->first[at]);
             s_line (self, s_parts[at].level, s_parts[at].text, "count", count, "first", first);
-            self->counts[event] = 0;
+            self->counts[at] = 0;
         }
         self->next_parts = now + S_PARTS_MS;
         parts = false;

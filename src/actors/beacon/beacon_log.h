@@ -8,13 +8,14 @@
 #include "actors/runtime/reject_log.h"
 
 #define BEACON_LOG_LATE_MAX 32
+#define BEACON_LOG_SUMMARIES 11
 
 typedef struct {
     log_fn_t logger;
     reject_log_t reject_log;
-    uint64_t counts[EVENT_ADMIN + 1]; // Since the last line
-    uint32_t first[EVENT_ADMIN + 1];  // The first partition among them
-    char refused[160];                // Reason of the last refused message
+    uint64_t counts[BEACON_LOG_SUMMARIES]; // Since the last line
+    uint32_t first[BEACON_LOG_SUMMARIES];  // The first partition among them
+    char refused[160];                     // Reason of the last refused message
     uint64_t next_parts;
     struct {
         cluster_event_t event;

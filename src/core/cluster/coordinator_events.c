@@ -56,8 +56,9 @@ s_primary (cluster_t *self, uint32_t partition, const part_t *before, const part
 }
 
 static void
-s_part (cluster_t *self, uint32_t partition, const part_t *before, const part_t *after)
+s_part (cluster_t *self, const view_t *view, uint32_t partition, const part_t *before)
 {
+    const part_t *after = &view->parts[partition];
     if (before->primary != after->primary) {
         s_primary (self, partition, before, after);
         return;
@@ -70,7 +71,9 @@ s_part (cluster_t *self, uint32_t partition, const part_t *before, const part_t 
     for (unsigned index = 0; index < before->reps_count; index++)
         if (!part_has (after, before->reps[index])) {
             self->stats.removals++;
-            cluster_event (self, EVENT_REMOVED, partition, before->reps[index], NULL);
+            bool is_surplus = view_live (view, after) >= view_copies (view);
+            cluster_event (self, EVENT_REMOVED, partition, before->reps[index],
+                           is_surplus ? "surplus" : NULL);
         }
     if (after->learner && after->learner != before->learner)
         cluster_event (self, EVENT_LEARNER, partition, after->learner, NULL);
@@ -103,7 +106,7 @@ coordinator_events (cluster_t *self, const view_t *before, const view_t *after)
     s_members (self, before, after);
     for (uint32_t index = 0; index < after->partitions; index++)
         if (before->parts[index].epoch != after->parts[index].epoch)
-            s_part (self, index, &before->parts[index], &after->parts[index]);
+            s_part (self, after, index, &before->parts[index]);
     if (before->cfg != after->cfg) {
         if (before->voters_new_count == 0)
             self->stats.voter_swaps++;
