@@ -95,11 +95,17 @@ cluster_place (const redis_request_t *request, const member_t *member, cluster_p
     s_strip (place);
 }
 
+bool
+cluster_has_place (const member_t *member)
+{
+    return member->gateway_port && *member->host && !s_is_wildcard (member->host);
+}
+
 cluster_place_t
 cluster_plain_place (const gateway_t *gateway, const member_t *member)
 {
     cluster_place_t place = { .port = 0 };
-    if (!member->gateway_port || !*member->host || s_is_wildcard (member->host))
+    if (!cluster_has_place (member))
         return place;
     place.port = gateway->config.redirect == REDIRECT_ENDPOINT ? member->router_port
                                                                : slots_plain_port (member);

@@ -13,6 +13,10 @@ typedef struct {
 void
     cluster_place (const redis_request_t *request, const member_t *member, cluster_place_t *place);
 
+//  True if the member advertises an address for Redis clients.
+bool
+    cluster_has_place (const member_t *member);
+
 //  A member's advertised address for clients that expect no redirects. The port is 0 if it has none.
 cluster_place_t
     cluster_plain_place (const gateway_t *gateway, const member_t *member);

@@ -15,12 +15,6 @@
 //  ------------------------------------------------------------------------------------------------
 //  The master
 
-static bool
-s_is_ready (const gateway_t *gateway, const member_t *member)
-{
-    return member->status == MEMBER_UP && cluster_plain_place (gateway, member).port;
-}
-
 //  The first partition that has a live replica decides. Passing over one that is merely failing over would
 //  make clients switch twice.
 static uint32_t
@@ -33,6 +27,16 @@ s_deciding_partition (const view_t *view)
 }
 
 //  If the primary has no address for Redis clients, another member forwards for it.
+const member_t *
+sentinel_master_member (const view_t *view)
+{
+    const member_t *member = view_member (view, view->parts[s_deciding_partition (view)].primary);
+    for (uint32_t at = 0; member && at < view->members_count && !cluster_has_place (member); at++)
+        if (view->members[at].status == MEMBER_UP && cluster_has_place (&view->members[at]))
+            member = &view->members[at];
+    return member;
+}
+
 sentinel_master_t
 sentinel_choose_master (const gateway_t *gateway, const view_t *view)
 {
@@ -41,9 +45,7 @@ sentinel_choose_master (const gateway_t *gateway, const view_t *view)
     bool is_down = member && member->status == MEMBER_SUSPECT;
     if (!member || (is_down && !gateway->config.sentinel_mode))
         return (sentinel_master_t) { .epoch = 0 };
-    for (uint32_t at = 0; at < view->members_count && !cluster_plain_place (gateway, member).port; at++)
-        if (s_is_ready (gateway, &view->members[at]))
-            member = &view->members[at];
+    member = sentinel_master_member (view);
     return (sentinel_master_t) { { member->id, cluster_plain_place (gateway, member), is_down },
                                  partition,
                                  view->parts[partition].epoch };

@@ -26,6 +26,10 @@ typedef enum { SENTINEL_REPLICAS, SENTINEL_SENTINELS } sentinel_list_t;
 
 typedef enum { SENTINEL_ROLE_MASTER, SENTINEL_ROLE_REPLICA, SENTINEL_ROLE_SENTINEL } sentinel_role_t;
 
+//  Returns the member that is the master according to a view, or NULL if there is none.
+const member_t *
+sentinel_master_member (const view_t *view);
+
 //  Returns the master according to a view, which may be NULL. Its port is 0 if no member has an address for
 //  Redis clients.
 sentinel_master_t
