@@ -10,6 +10,7 @@
 #include "node_impl.h"
 
 #include "cluster/plan.h"
+#include "redis/connection/sentinel.h"
 #include "redis/connection/slots.h"
 #include "wire/wire.h"
 
@@ -293,7 +294,7 @@ s_member (const zgrid_node_t *self, const beacon_question_t *question, const mem
         primaries += view->parts[partition].primary == member->id;
         copies += part_has (&view->parts[partition], member->id);
     }
-    wire_add_map (out, 17);
+    wire_add_map (out, 18);
     s_hex (out, "id", member->id);
     wire_add_named_text (out, "name", member->name);
     wire_add_named_text (out, "zone", member->zone);
@@ -310,6 +311,8 @@ s_member (const zgrid_node_t *self, const beacon_question_t *question, const mem
     if (member->gateway_port)
         s_endpoint (member, slots_plain_port (member), text, sizeof text);
     wire_add_named_text (out, "redis", text);
+    s_flag (out, "master",
+            settings_are_for_sentinel (self->settings) && member == sentinel_master_member (view));
     wire_add_named_uint (out, "primaries", primaries);
     wire_add_named_uint (out, "copies", copies);
     wire_add_named_text (out, "release", about.release);

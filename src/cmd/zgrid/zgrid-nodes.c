@@ -15,6 +15,7 @@
 #include "zgrid-migration-progress.h"
 #include "zgrid-progress.h"
 #include "zgrid-server.h"
+#include "zgrid-terminal.h"
 #include "zgrid-text-table.h"
 
 #define NOBODY 0xffff // Owner of a partition that has none
@@ -151,6 +152,24 @@ s_has_status (json_t *tree, const char *name, const char *status)
     return false;
 }
 
+//  Returns NULL outside sentinel mode.
+static json_t *
+s_find_master (json_t *tree)
+{
+    JSON_EACH (member, json_object_get (tree, "members"))
+        if (cluster_flag (member, "master"))
+            return member;
+    return NULL;
+}
+
+static const char *
+s_redis_role (json_t *member, json_t *master)
+{
+    if (member == master)
+        return "master";
+    return master && cluster_number (member, "copies") ? "replica" : "-";
+}
+
 COMMAND (members, HELP_STATE + 1, 0, 0, "", "List the members of the cluster")
 {
     int code = EXIT_DONE;
@@ -161,16 +180,17 @@ COMMAND (members, HELP_STATE + 1, 0, 0, "", "List the members of the cluster")
     if (tool->json)
         return tool_print_json (json_incref (members));
     text_table_t table = { 0 };
-    text_table_add (
-        &table, "!NAME\t!STATUS:7\tROLE:7\t~ZONE\tROUTER\t?~REDIS\t~RELEASE:7\t!>PRIMARIES\t!>COPIES\t~ID\n");
+    json_t *master = s_find_master (tree);
+    text_table_add (&table, "!NAME\t!STATUS:7\tROLE:7\t~ZONE\tROUTER\t?~REDIS\t~RELEASE:7\t!>PRIMARIES\t"
+                            "!>COPIES\t~ID\t!?REDIS-ROLE\n");
     JSON_EACH (member, members) {
         const char *role = cluster_flag (member, "voter") ? "voter" : "-";
-        text_table_add (&table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%lld\t%lld\t%s\n", cluster_text (member, "name"),
-                        cluster_text (member, "status"), cluster_flag (member, "witness") ? "witness" : role,
-                        cluster_text (member, "zone"), cluster_text (member, "router"),
-                        cluster_text (member, "redis"), upgrade_release (member),
-                        cluster_number (member, "primaries"), cluster_number (member, "copies"),
-                        cluster_text (member, "id"));
+        text_table_add (
+            &table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%lld\t%lld\t%s\t%s\n", cluster_text (member, "name"),
+            cluster_text (member, "status"), cluster_flag (member, "witness") ? "witness" : role,
+            cluster_text (member, "zone"), cluster_text (member, "router"), cluster_text (member, "redis"),
+            upgrade_release (member), cluster_number (member, "primaries"), cluster_number (member, "copies"),
+            cluster_text (member, "id"), s_redis_role (member, master));
     }
     text_table_print (&table, stdout);
     return EXIT_DONE;
@@ -313,34 +333,105 @@ s_add_moves (text_table_t *table, json_t *moves)
                     cluster_flag (moves, "paused") ? ", paused" : "");
 }
 
+//  The verdicts are those of the dashboard.
 static void
-s_print_status (json_t *tree)
+s_add_health (text_table_t *table, json_t *tree)
+{
+    size_t problems = 0;
+    JSON_EACH (finding, json_object_get (tree, "findings")) {
+        const char *level = cluster_text (finding, "level");
+        problems += strcmp (level, "fault") == 0 || strcmp (level, "warning") == 0;
+    }
+    const char *verdict = "safe: any one member can stop without data loss";
+    if (!cluster_flag (tree, "ready"))
+        verdict = "this member is not serving requests; see `zgrid check`";
+    else if (cluster_number (cluster_health (tree), "unavailable"))
+        verdict = "some data is unavailable; see `zgrid check`";
+    else if (!cluster_flag (tree, "safe"))
+        verdict = "not safe: losing a member could lose data or the quorum; see `zgrid check`";
+    else if (problems)
+        verdict = "safe, but something needs attention; see `zgrid check`";
+    text_table_add (table, "health\t%s\n", verdict);
+}
+
+static void
+s_add_master (text_table_t *table, json_t *tree)
+{
+    json_t *master = s_find_master (tree);
+    if (master)
+        text_table_add (table, "master\t%s at %s%s\n", cluster_text (master, "name"),
+                        cluster_text (master, "redis"),
+                        strcmp (cluster_text (master, "status"), "SUSPECT") == 0 ? ", unreachable" : "");
+}
+
+static void
+s_add_identity (text_table_t *table, json_t *tree)
+{
+    text_table_add (table, "cluster\t%s, this node: %s\n", cluster_text (tree, "cluster"),
+                    cluster_text (tree, "state"));
+}
+
+static void
+s_add_voters (text_table_t *table, json_t *tree)
+{
+    json_auto_t *next = json_sprintf (", becoming %s", s_join (json_object_get (tree, "voters_new")));
+    text_table_add (table, "coordinator\t%s\n", cluster_text (tree, "coordinator"));
+    text_table_add (table, "voters\t%s%s\n", s_join (json_object_get (tree, "voters")),
+                    next && cluster_flag (cluster_health (tree), "swapping") ? json_string_value (next) : "");
+}
+
+static void
+s_add_replication (text_table_t *table, json_t *tree)
 {
     json_t *health = cluster_health (tree);
-    json_auto_t *next = json_sprintf (", becoming %s", s_join (json_object_get (tree, "voters_new")));
-    text_table_t table = { 0 };
-    text_table_add (&table, "\t\n");
-    text_table_add (&table, "cluster\t%s, this node: %s\n", cluster_text (tree, "cluster"),
-                    cluster_text (tree, "state"));
-    text_table_add (&table, "view\tversion %lld, voters' configuration %lld, era %lld\n",
-                    cluster_number (tree, "version"), cluster_number (tree, "cfg"),
-                    cluster_number (tree, "era"));
-    text_table_add (&table, "coordinator\t%s\n", cluster_text (tree, "coordinator"));
-    text_table_add (&table, "voters\t%s%s\n", s_join (json_object_get (tree, "voters")),
-                    next && cluster_flag (health, "swapping") ? json_string_value (next) : "");
-    text_table_add (&table, "members\t%zu up, %zu suspect, %zu leaving\n", s_count (tree, "UP"),
+    text_table_add (table, "members\t%zu up, %zu suspect, %zu leaving\n", s_count (tree, "UP"),
                     s_count (tree, "SUSPECT"), s_count (tree, "LEAVING"));
-    text_table_add (&table, "copies\t%lld of each partition, %lld wanted\n",
+    text_table_add (table, "copies\t%lld of each partition, %lld wanted\n",
                     cluster_number (tree, "copies_now"), cluster_number (tree, "copies"));
-    text_table_add (&table, "partitions\t%lld: %lld under-replicated, %lld lost, %lld moving\n",
+    text_table_add (table, "partitions\t%lld: %lld under-replicated, %lld lost, %lld moving\n",
                     cluster_number (tree, "partitions"), cluster_number (health, "under_replicated"),
                     cluster_number (health, "lost"), cluster_number (health, "moving"));
     if (cluster_number (health, "unavailable"))
-        text_table_add (&table, "unavailable\t%lld partitions do not answer; see `zgrid check`\n",
+        text_table_add (table, "unavailable\t%lld partitions do not answer; see `zgrid check`\n",
                         cluster_number (health, "unavailable"));
-    s_add_moves (&table, json_object_get (tree, "moves"));
-    text_table_add (&table, "ready\t%s\n", cluster_flag (tree, "ready") ? "yes" : "no");
-    text_table_add (&table, "safe\t%s\n", cluster_flag (tree, "safe") ? "yes" : "no");
+    s_add_moves (table, json_object_get (tree, "moves"));
+}
+
+static void
+s_add_status_for_terminal (text_table_t *table, json_t *tree)
+{
+    s_add_health (table, tree);
+    s_add_master (table, tree);
+    s_add_replication (table, tree);
+    s_add_voters (table, tree);
+    s_add_identity (table, tree);
+    text_table_add (table, "view\tversion %lld\n", cluster_number (tree, "version"));
+}
+
+//  Scripts depend on these lines and their order, so new ones go at the end.
+static void
+s_add_status_for_pipe (text_table_t *table, json_t *tree)
+{
+    s_add_identity (table, tree);
+    text_table_add (table, "view\tversion %lld, voters' configuration %lld, era %lld\n",
+                    cluster_number (tree, "version"), cluster_number (tree, "cfg"),
+                    cluster_number (tree, "era"));
+    s_add_voters (table, tree);
+    s_add_replication (table, tree);
+    text_table_add (table, "ready\t%s\n", cluster_flag (tree, "ready") ? "yes" : "no");
+    text_table_add (table, "safe\t%s\n", cluster_flag (tree, "safe") ? "yes" : "no");
+    s_add_master (table, tree);
+}
+
+static void
+s_print_status (json_t *tree)
+{
+    text_table_t table = { 0 };
+    text_table_add (&table, "\t\n");
+    if (terminal_is_attached (stdout))
+        s_add_status_for_terminal (&table, tree);
+    else
+        s_add_status_for_pipe (&table, tree);
     text_table_print (&table, stdout);
 }
 

@@ -5,7 +5,7 @@
 /**
  * @typedef {{name: string, level: string, unsafe: boolean, member: string, text: string}} Finding
  * @typedef {{id: string, name: string, status: string, primaries: number, copies: number, zone: string,
- *   release: string, voter: boolean, witness: boolean}} Member
+ *   release: string, voter: boolean, witness: boolean, redis: string, master?: boolean}} Member
  * @typedef {{partition: number, to: string, state: string, bytes: number, total: number}} Move
  * @typedef {{name: string, state: string, cluster: string, version: number, partitions: number, safe: boolean,
  *   ready: boolean, findings: Finding[], members: Member[],
@@ -228,6 +228,7 @@ function showState(now) {
     say(item.children[0], `${words[finding.level] ?? finding.level}: `);
     say(item.children[1], visible(finding.text));
   });
+  showMaster(now);
   showBackup(now);
   showMembers(now);
 }
@@ -242,6 +243,16 @@ function warnings({ members }) {
     found.push({ name: 'incomplete', level: 'quiet', text: `some statistics of ${silent.join(', ')} are missing; `
       + 'check for an older release, or a node.client port that this member cannot reach' });
   return found;
+}
+
+//  Only a cluster in sentinel mode has a master.
+/** @param {State} now */
+function showMaster({ members }) {
+  const master = members.find((member) => member.master);
+  $('master').hidden = !master;
+  if (master)
+    say($('master'), `Master: ${visible(master.name)} at ${visible(master.redis)}`
+      + (master.status === 'SUSPECT' ? ', unreachable' : ''));
 }
 
 /** @param {State} now */
@@ -325,7 +336,7 @@ function showMembers({ members, findings }) {
   }, (row, member) => {
     const button = /** @type {HTMLElement} */ (row.children[0].firstChild);
     const own = paints.get(member.name);
-    const role = member.name === table?.coordinator ? ', coordinator' : '';
+    const role = (member.master ? ', master' : '') + (member.name === table?.coordinator ? ', coordinator' : '');
     const status = quarantined.includes(member.name) ? 'Quarantined' : words[member.status] ?? member.status;
     row.className = member.status;
     button.dataset.name = member.name;
