@@ -76,6 +76,7 @@ libzgrid_core_la_SOURCES += \
     src/core/partition/session_table.c \
     src/core/pubsub/audience.c src/core/pubsub/backlog.c src/core/pubsub/event_heartbeat.c src/core/pubsub/key_event.c \
     src/core/pubsub/message.c src/core/pubsub/pubsub.c src/core/pubsub/pubsub_barrier.c src/core/pubsub/pubsub_query.c \
+    src/core/pubsub/pubsub_tally.c src/core/pubsub/tally.c \
     src/core/pubsub/sequencer.c src/core/pubsub/subscribers.c src/core/pubsub/topic.c src/core/pubsub/topics.c \
     src/core/queues/dead_letter.c src/core/queues/exec_jobs.c src/core/queues/job_grace.c src/core/queues/job_schedule.c \
     src/core/queues/op_jobs.c src/core/queues/op_queue.c src/core/queues/op_wait.c src/core/queues/queue_mark.c \

@@ -226,7 +226,7 @@ static void
 s_start_gateway (int node)
 {
     subscriptions_config_t config = { .subscriptions_max = 1000, .names_max = 100000, .seed = { 3 } };
-    subscriptions_port_t port = { NULL, s_follow, s_message, s_is_settled };
+    subscriptions_port_t port = { NULL, s_follow, s_message, s_is_settled, NULL };
     s_ear = redis_subscriber_new (pubsubs[node].gateway);
     static subscriptions_totals_t totals;
     config.totals = &totals;

@@ -60,7 +60,7 @@ REDIS_TESTS += tests/redis/check_redis_in_place.py tests/redis/check_redis_full_
 REDIS_TESTS += tests/redis/check_redis_rolling_restart.py
 EXTRA_DIST += tests/redis/rolling.py
 REDIS_TESTS += tests/redis/check_redis_sentinel_judge.py tests/redis/check_redis_sentinel_mode.py \
-    tests/redis/check_redis_sentinel_growth.py
+    tests/redis/check_redis_sentinel_growth.py tests/redis/check_redis_sentinel_operation.py
 EXTRA_DIST += tests/redis/sentinel_mode.py
 #  Whole applications, which only `./runtests all` runs
 APPLICATION_TESTS = tests/redis/check_redis_app_exporter.py tests/redis/check_redis_app_glide.py \

@@ -118,6 +118,9 @@ CORE_TESTS += tests/unit/lock/check_lock_reader
 
 CORE_TESTS += tests/unit/pubsub/check_backlog
 CORE_TESTS += tests/unit/pubsub/check_event_heartbeat
+CORE_TESTS += tests/unit/pubsub/check_tally
+CORE_TESTS += tests/unit/pubsub/check_pubsub_tally
+EXTRA_DIST += tests/unit/pubsub/two_members.h
 CORE_TESTS += tests/unit/pubsub/check_key_event
 CORE_TESTS += tests/unit/pubsub/check_message
 CORE_TESTS += tests/unit/pubsub/check_pubsub

@@ -88,9 +88,10 @@ pubsub_actor_send (void *arg, bytes_t topic, bytes_t body, bool here, bool membe
     if (zmq_msg_init_size (&message, body.size) != 0)
         return; // The numbers show the loss
     memcpy (zmq_msg_data (&message), body.data, body.size);
-    if (here) {
-        s_send (self->local, topic, &message, true);
+    if (here)
         s_send (self->gateway, topic, &message, true);
+    if (here && !bytes_equal (topic, TALLY_TOPIC)) { // Reports name the channels of all users
+        s_send (self->local, topic, &message, true);
         sub_server_send (self->clients, topic, body);
     }
     if (members)

@@ -53,6 +53,7 @@ pubsub_new (const pubsub_config_t *config, const pubsub_port_t *port)
     self->backlog = (backlog_t) { .node = config->node,
                                   .port = { port->arg, port->follow, port->reconnect } };
     self->streams = hash_bytes (bytes_of (config->seed, sizeof config->seed));
+    pubsub_tally_init (self);
     self->topics = topics_new (config->seed, config->idle_max);
     s_share_limits (self);
     if (!self->topics || !s_start_sequencer (self)) {
@@ -110,6 +111,7 @@ pubsub_set_view (pubsub_t *self, const view_t *view)
 {
     self->early = view->level < PUBSUB_LARGE_LEVEL;
     self->needs_short_channels = view->level < FEATURE_LONG_CHANNELS;
+    self->tallies.hops[TOPIC_HOP_MESH].is_too_early = view->level < FEATURE_MESSAGE_TALLIES;
     s_share_limits (self);
     backlog_set_view (&self->backlog, view);
     node_id_t *members = mem_alloc (((size_t) view->members_count + 1) * sizeof (node_id_t));
@@ -152,6 +154,8 @@ s_flush (pubsub_t *self, topic_t *topic)
         s_send (self, topic, buf_bytes (&topic->batch), true);
     buf_trim (&topic->batch, topic_wanted (topic) ? 2 * PUBSUB_BATCH : 0);
     buf_reset (&topic->batch);
+    topic->batched = 0;
+    pubsub_tally_changed (self, topic);
 }
 
 static void
@@ -173,6 +177,7 @@ s_add_to_batch (pubsub_t *self, topic_t *topic, bytes_t channel, bytes_t message
         && topic->batch.size + channel.size + message.size + MESSAGE_OVERHEAD > PUBSUB_BATCH)
         s_flush (self, topic);
     message_add (&topic->batch, &record);
+    topic->batched++;
     if (topic->waiting)
         return;
     topic->waiting = true;
@@ -209,6 +214,8 @@ s_distribute (pubsub_t *self, topic_t *topic, bytes_t channel, bytes_t message, 
     else
         topic->number++;
     self->stats.sent += topic_wanted (topic);
+    topic->passed++;
+    pubsub_tally_changed (self, topic);
     return count;
 }
 
@@ -227,6 +234,7 @@ pubsub_publish (pubsub_t *self, bytes_t channel, bytes_t message, bool own)
         return count;
     size_t matches = topics_match (self->topics, channel, &patterns, &failed);
     self->stats.dropped += failed;
+    self->tallies.failed_matches += failed;
     for (size_t at = 0; at < matches; at++)
         count += s_distribute (self, patterns[at], channel, message, own);
     return count;
@@ -410,6 +418,8 @@ s_send_heartbeat (pubsub_t *self, topic_t *topic)
     buf_t text = BUF_INIT;
     event_heartbeat_encode ((event_heartbeat_t) { events->stream + self->losses, events->number }, &text);
     message_t record = { self->config.node, topic_name (topic), ++topic->number, buf_bytes (&text) };
+    topic->passed++;
+    pubsub_tally_changed (self, topic);
     buf_reset (&self->body);
     message_add (&self->body, &record);
     if (!text.failed && !self->body.failed)
@@ -476,10 +486,16 @@ pubsub_relay (pubsub_t *self, bytes_t topic, bytes_t body)
         pubsub_synced (self, topic, node);
         return;
     }
+    if (bytes_equal (topic, TALLY_TOPIC)) {
+        pubsub_tally_receive (self, body);
+        return;
+    }
     self->stats.received += count;
-    const topic_t *known = topics_find (self->topics, kind, name);
-    if (known && known->here)
-        self->port.send (self->port.arg, topic, body, true, false);
+    topic_t *known = topics_find (self->topics, kind, name);
+    if (!known || !known->here)
+        return;
+    pubsub_tally_relayed (self, known, node, count);
+    self->port.send (self->port.arg, topic, body, true, false);
 }
 
 void
@@ -488,6 +504,7 @@ pubsub_sync_member (pubsub_t *self, bytes_t token)
     message_t record = { self->config.node, bytes_of (NULL, 0), 0, bytes_of (NULL, 0) };
     if (self->heartbeat_at == 0) // A subscriber's first heartbeat must arrive before the barrier's answer
         s_send_heartbeats (self);
+    pubsub_tally_report (self, TOPIC_HOP_MESH);
     buf_reset (&self->body);
     message_add (&self->body, &record);
     if (!self->body.failed)
@@ -508,6 +525,7 @@ s_changed (void *arg, topic_t *topic)
         audience_set_count (self->config.audience, (topic_kind_t) topic->kind, topic_name (topic),
                             topic->here + topic->there);
     s_update_heartbeats (self, topic);
+    pubsub_tally_subscribers_changed (self, topic);
     if (follow != topic->followed) {
         uint8_t frame[TOPIC_SIZE_MAX];
         size_t size = topic_write ((topic_kind_t) topic->kind, topic_name (topic), frame);
@@ -574,6 +592,7 @@ pubsub_turn (pubsub_t *self, uint64_t now)
     if (!LIST_EMPTY (&self->heartbeats))
         next = sooner (next, self->heartbeat_at - now);
     pubsub_sync_turn (self);
+    next = sooner (next, pubsub_tally_turn (self));
     next = sooner (next, backlog_turn (&self->backlog, now));
     return topics_sweep (self->topics, now) ? 0 : sooner (next, S_SWEEP_MS);
 }

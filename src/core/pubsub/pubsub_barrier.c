@@ -41,6 +41,7 @@ s_end (pubsub_t *self)
     pubsub_syncs_t *syncs = &self->syncs;
     const buf_t *now = &syncs->now;
     bytes_t body = bytes_of (WIRE_SIGNATURE, WIRE_SIGNATURE_SIZE);
+    pubsub_tally_report (self, TOPIC_HOP_LOCAL);
     for (size_t at = 0; at < now->size;) {
         uint16_t size;
         memcpy (&size, now->data + at, sizeof size);

@@ -19,6 +19,20 @@ typedef struct {
     uint32_t missing_count;
 } pubsub_syncs_t;
 
+//  The reports of one hop (tally.h). Each topic with receivers is in one of the queues.
+typedef struct {
+    struct topic_queue changed, reported;
+    uint64_t report_at, repeat_at;
+    bool is_wanted;    // A receiver subscribes to TALLY_CHANNEL
+    bool is_too_early; // The cluster's format level does not allow reports
+} pubsub_hop_t;
+
+typedef struct {
+    pubsub_hop_t hops[TOPIC_HOPS];
+    uint64_t process;        // Identifies this run of the node
+    uint64_t failed_matches; // Messages that reached no pattern for lack of memory
+} pubsub_tallies_t;
+
 struct pubsub {
     pubsub_config_t config;
     pubsub_port_t port;
@@ -33,6 +47,7 @@ struct pubsub {
     uint64_t streams;              // State of the generator of stream ids
     uint64_t losses;               // Counts the times that events were dropped before they were numbered
     pubsub_syncs_t syncs;
+    pubsub_tallies_t tallies;
     backlog_t backlog;
     node_id_t *members; // Other members that can answer
     uint32_t members_count;
@@ -42,6 +57,28 @@ struct pubsub {
     sequencer_t *sequencer;    // NULL without an audience
     uint64_t released_channel; // The hash of the channel of the last message from a publication
 };
+
+//  pubsub_tally.c
+
+void
+pubsub_tally_init (pubsub_t *self);
+//  Schedules a report of the topic's counts.
+void
+pubsub_tally_changed (pubsub_t *self, topic_t *topic);
+void
+pubsub_tally_subscribers_changed (pubsub_t *self, topic_t *topic);
+//  Counts messages of another member that are passed on to this node's subscribers.
+void
+pubsub_tally_relayed (pubsub_t *self, topic_t *topic, node_id_t member, uint64_t count);
+//  Checks another member's report.
+void
+pubsub_tally_receive (pubsub_t *self, bytes_t body);
+//  Reports all changed counts now.
+void
+pubsub_tally_report (pubsub_t *self, topic_hop_t hop);
+//  Sends the reports that are due. Returns the milliseconds until the next call, or UINT64_MAX.
+uint64_t
+pubsub_tally_turn (pubsub_t *self);
 
 //  pubsub_query.c
 

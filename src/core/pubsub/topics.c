@@ -52,6 +52,7 @@ s_free (void *held)
 {
     topic_t *topic = held;
     buf_clear (&topic->batch);
+    mem_free (topic->sources);
     mem_free (topic);
 }
 
@@ -157,7 +158,8 @@ topics_add (topics_t *self, topic_kind_t kind, bytes_t name)
         mem_free (topic);
         return NULL;
     }
-    if (s_matches_events (kind, name) && self->stats.key_events++ == 0)
+    topic->matches_events = s_matches_events (kind, name);
+    if (topic->matches_events && self->stats.key_events++ == 0)
         self->sent++; // Some may have been left out
     topic->number = topic->own = self->sent;
     hash_table_add (&self->topics, &topic->link);
@@ -170,7 +172,7 @@ s_remove (topics_t *self, topic_t *topic)
 {
     hash_table_remove (&self->topics, &topic->link);
     s_set_idle (self, topic, false);
-    self->stats.key_events -= s_matches_events ((topic_kind_t) topic->kind, topic_name (topic));
+    self->stats.key_events -= topic->matches_events;
     if (topic->kind == TOPIC_PATTERN) {
         topic_t *last = self->patterns[--self->patterns_count];
         self->patterns[topic->place] = last;

@@ -8,11 +8,21 @@
 
 #include "base/hash.h"
 #include "base/hash_table.h"
-#include "topic.h"
+#include "tally.h"
 
 #define TOPICS_KEEP_MS 60000 // Time that a topic without subscribers is kept
 
+//  The two hops of a message (tally.h): to other members, and to this node's subscribers.
+typedef enum { TOPIC_HOP_MESH, TOPIC_HOP_LOCAL, TOPIC_HOPS } topic_hop_t;
+
+//  The messages that have arrived from one other member.
+typedef struct {
+    uint64_t member;
+    message_tally_t tally;
+} topic_source_t;
+
 typedef struct topic topic_t;
+TAILQ_HEAD (topic_queue, topic);
 struct topic {
     hash_link_t link;
     uint64_t number, own; // Of the last message to all, and to this node's subscribers only
@@ -30,7 +40,17 @@ struct topic {
     uint64_t stream;                // For heartbeats; 0 after the topic has been without subscribers
     LIST_ENTRY (topic) heartbeats; // While it is a heartbeat channel with subscribers
     bool beats;                     // It is in that list
+    //  For pubsub_tally.c
+    struct {
+        struct topic_queue *queue; // NULL while this hop has no receivers
+        TAILQ_ENTRY (topic) link;
+    } hops[TOPIC_HOPS];
+    uint64_t passed; // Messages for this node's subscribers, including lost ones
+    topic_source_t *sources;
+    uint32_t sources_count;
+    uint32_t batched; // Messages in `batch`, which reports must not count yet
     uint32_t reported;
+    bool matches_events; // Key events may be published to it
     bool waiting, changed, followed;
     bool idle, charged, charged_there;
     uint8_t kind; // topic_kind_t

@@ -94,7 +94,7 @@ s_make (uint64_t subscriptions, uint64_t names, bool alone)
     subscriptions_config_t config = {
         .subscriptions_max = subscriptions, .names_max = names, .map = "default", .databases = 16
     };
-    subscriptions_port_t port = { NULL, alone ? NULL : s_follow, s_message, s_told };
+    subscriptions_port_t port = { NULL, alone ? NULL : s_follow, s_message, s_told, NULL };
     memcpy (config.seed, s_seed, sizeof s_seed);
     s_topics = topics_new (s_seed, 1000);
     s_audience = subscribers_new (&wishes, s_topics, &changes);
@@ -451,7 +451,7 @@ TEST (without_memory_nothing_changes)
     }
     for (uint64_t at = 1; at <= 2; at++) {
         subscriptions_config_t config = { .subscriptions_max = 1, .names_max = 1 };
-        subscriptions_port_t port = { NULL, s_follow, s_message, s_told };
+        subscriptions_port_t port = { NULL, s_follow, s_message, s_told, NULL };
         mem_fail_at (at);
         config.totals = &s_totals;
         subscriptions_t *subscriptions = subscriptions_new (&config, &port);

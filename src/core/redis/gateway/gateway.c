@@ -52,6 +52,18 @@ s_write_message (resp_writer_t writer, const received_message_t *message)
     resp_write_bulk (writer, message->message);
 }
 
+//  Redis never drops a message on an open connection, so its clients take a disconnect as the sign of a gap.
+static void
+s_lost (void *arg, void *owner)
+{
+    gateway_t *self = arg;
+    redis_connection_t *connection = owner;
+    if (!gateway_hides_cluster (self) || connection->state == CONNECTION_DEAD)
+        return;
+    self->stats.subscribers_dropped++;
+    redis_connection_close (connection, CONNECTION_DEAD);
+}
+
 //  Encodes the message once for all its receivers.
 static void
 s_message (void *arg, void *owner, const received_message_t *message)
@@ -69,9 +81,10 @@ s_message (void *arg, void *owner, const received_message_t *message)
     buf_t *encoded = &self->encoded[protocol - 2];
     if (encoded->size == 0)
         s_write_message ((resp_writer_t) { encoded, protocol }, message);
-    if (encoded->failed)
-        buf_reset (encoded);  // Out of memory: the message is lost, as with a full queue
-    else if (message->waiter) // s_settled sends it after the confirmation
+    if (encoded->failed) {
+        buf_reset (encoded);
+        s_lost (self, connection);
+    } else if (message->waiter) // s_settled sends it after the confirmation
         buf_add (request_scratch (message->waiter), encoded->data, encoded->size);
     else
         redis_connection_push (connection, buf_bytes (encoded));
@@ -119,7 +132,8 @@ gateway_new (const gateway_config_t *config, const gateway_port_t *port)
                                       .databases = config->databases,
                                       .totals = &self->group->subscriptions,
                                       .index = port->index };
-    subscriptions_port_t functions = { self, port->follow ? s_follow : NULL, s_message, s_settled };
+    subscriptions_port_t functions = { self, port->follow ? s_follow : NULL, s_message, s_settled,
+                                       gateway_hides_cluster (self) ? s_lost : NULL };
     memcpy (wanted.seed, config->seed, sizeof wanted.seed);
     self->subscriptions = subscriptions_new (&wanted, &functions);
     wanted.subscriptions_max = SENTINEL_SUBSCRIPTIONS_MAX;

@@ -24,7 +24,8 @@ subscriptions_new (const subscriptions_config_t *config, const subscriptions_por
     self->event_classes = UINT32_MAX;
     self->serial = hash_key (&self->secret, bytes_str ("rounds")) + config->index;
     self->event_subscribers = mem_alloc_zero ((size_t) config->databases + 1, sizeof (uint32_t));
-    if (!self->event_subscribers)
+    self->event_tallies = mem_alloc_zero ((size_t) config->databases + 1, sizeof (message_tally_t));
+    if (!self->event_subscribers || !self->event_tallies)
         subscriptions_destroy (&self);
     return self;
 }
@@ -38,6 +39,7 @@ subscriptions_destroy (subscriptions_t **self_p)
     hash_table_clear (&self->names, mem_free);
     hash_table_clear (&self->pairs, NULL);
     mem_free (self->event_subscribers);
+    mem_free (self->event_tallies);
     buf_clear (&self->event_key);
     buf_clear (&self->event_channel);
     mem_free (self);
@@ -106,6 +108,7 @@ subscriptions_watch (subscriptions_t *self, uint32_t database, bool on)
     self->event_subscribers[database] += on ? 1 : UINT32_MAX;
     if ((before && self->event_subscribers[database]) || !self->port.follow)
         return;
+    self->event_tallies[database] = (message_tally_t) { 0 };
     int length = database ? snprintf (map, sizeof map, "%s:%" PRIu32, self->config.map, database)
                           : snprintf (map, sizeof map, "%s", self->config.map);
     if (key_event_channel (bytes_of (map, (size_t) length), channel, &size)) {
@@ -128,7 +131,9 @@ subscriptions_update_events (subscriptions_t *self, subscribed_name_t *entry, bo
             subscriptions_watch (self, at, on);
     if (pattern && on)
         LIST_INSERT_HEAD (&self->event_patterns, entry, event_pattern);
-    else if (pattern)
+    else if (on)
+        LIST_INSERT_HEAD (&self->event_channels, entry, event_pattern);
+    else
         LIST_REMOVE (entry, event_pattern);
 }
 
@@ -291,6 +296,10 @@ subscriber_add (subscriber_t *self, subscription_kind_t kind, bytes_t name)
     if (!subscription || !entry) {
         mem_free (subscription);
         return SUBSCRIBER_NOMEM;
+    }
+    if (subscriptions->port.follow && subscriptions->port.lost && !subscriptions->follows_tallies) {
+        subscriptions->follows_tallies = true;
+        subscriptions->port.follow (subscriptions->port.arg, TALLY_TOPIC, true);
     }
     subscription->of = self;
     subscription->entry = entry;
@@ -567,6 +576,64 @@ s_event_database (const subscriptions_t *self, bytes_t channel, uint32_t *databa
            && self->event_subscribers[*database];
 }
 
+//  ------------------------------------------------------------------------------------------------
+//  Lost messages
+
+static void
+s_report_loss (const subscriptions_t *self, const subscribed_name_t *entry)
+{
+    const subscription_t *subscription;
+    LIST_FOREACH (subscription, &entry->subscriptions, siblings)
+        if (self->port.lost && subscription->barrier <= self->answered)
+            self->port.lost (self->port.arg, subscription->of->owner);
+}
+
+//  Reports the loss to the entries of a list that get this database's keyspace notifications.
+static void
+s_report_lost_events (const subscriptions_t *self, const subscribed_name_t *entry, uint32_t database)
+{
+    for (uint32_t wanted; entry; entry = LIST_NEXT (entry, event_pattern))
+        if (keyspace_event_wanted (subscriptions_name (entry), entry->kind == SUBSCRIPTION_PATTERN, &wanted)
+            && (wanted == KEYSPACE_EVENT_ALL || wanted == database))
+            s_report_loss (self, entry);
+}
+
+static void
+s_lose_events (const subscriptions_t *self, uint32_t database)
+{
+    s_report_lost_events (self, LIST_FIRST (&self->event_channels), database);
+    s_report_lost_events (self, LIST_FIRST (&self->event_patterns), database);
+}
+
+//  Returns NULL if the topic has no subscriptions.
+static subscribed_name_t *
+s_find_topic (const subscriptions_t *self, topic_kind_t kind, bytes_t name)
+{
+    if (kind == TOPIC_PATTERN)
+        return subscriptions_find (self, SUBSCRIPTION_PATTERN, name);
+    if (name.data[0] == SUBSCRIPTIONS_SHARD && name.size > 1)
+        return subscriptions_find (self, SUBSCRIPTION_SHARD, bytes_after (name, 1));
+    return subscriptions_find (self, SUBSCRIPTION_CHANNEL, name);
+}
+
+static void
+s_check_tallies (subscriptions_t *self, const message_t *report)
+{
+    mp_reader_t reader = mp_of (report->message);
+    uint32_t database;
+    for (tally_entry_t reported; tally_next_entry (&reader, &reported);) {
+        subscribed_name_t *entry = s_find_topic (self, reported.kind, reported.name);
+        if (entry && tally_shows_loss (&entry->tally, report->number, reported.count))
+            s_report_loss (self, entry);
+        if (reported.kind == TOPIC_CHANNEL && s_event_database (self, reported.name, &database)
+            && tally_shows_loss (&self->event_tallies[database], report->number, reported.count))
+            s_lose_events (self, database);
+    }
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Keyspace notifications
+
 //  On both channels, if its class and theirs are wanted.
 static void
 s_deliver_event (subscriptions_t *self, uint32_t database, const keyspace_event_t *change)
@@ -578,8 +645,10 @@ s_deliver_event (subscriptions_t *self, uint32_t database, const keyspace_event_
         message_t reported = { .message = keyspace_event_write (change, (keyspace_event_channel_t) which,
                                                                 database, &self->event_channel) };
         reported.channel = buf_bytes (&self->event_channel);
-        if (self->event_channel.failed)
+        if (self->event_channel.failed) {
+            s_lose_events (self, database);
             return;
+        }
         const subscribed_name_t *entry = topic_name_valid (reported.channel) ? subscriptions_find (
                                              self, SUBSCRIPTION_CHANNEL, reported.channel)
                                                                              : NULL;
@@ -596,7 +665,12 @@ s_deliver_events (subscriptions_t *self, uint32_t database, bytes_t json)
 {
     key_event_t event;
     keyspace_event_t change;
-    if (!key_event_decode (json, &self->event_key, &event) || !keyspace_event_translate (&event, &change))
+    if (!key_event_decode (json, &self->event_key, &event)) {
+        if (self->event_key.failed)
+            s_lose_events (self, database);
+        return;
+    }
+    if (!keyspace_event_translate (&event, &change))
         return;
     s_deliver_event (self, database, &change);
     if (!change.second)
@@ -629,17 +703,20 @@ subscriptions_receive (subscriptions_t *self, bytes_t topic, bytes_t body)
             subscriptions_answered (self);
         return true;
     }
-    subscription_kind_t kind = topic_kind == TOPIC_PATTERN ? SUBSCRIPTION_PATTERN : SUBSCRIPTION_CHANNEL;
-    if (kind == SUBSCRIPTION_CHANNEL && name.data[0] == SUBSCRIPTIONS_SHARD && name.size > 1) {
-        kind = SUBSCRIPTION_SHARD;
-        name = bytes_of (name.data + 1, name.size - 1);
+    if (bytes_equal (topic, TALLY_TOPIC)) {
+        while (message_next (&reader, &message, &broken))
+            s_check_tallies (self, &message);
+        return !broken;
     }
-    const subscribed_name_t *entry = subscriptions_find (self, kind, name);
+    subscribed_name_t *entry = s_find_topic (self, topic_kind, name);
     uint32_t database;
-    bool event_patterns = kind == SUBSCRIPTION_CHANNEL && s_event_database (self, name, &database);
+    bool event_patterns = topic_kind == TOPIC_CHANNEL && s_event_database (self, name, &database);
     while (message_next (&reader, &message, &broken)) {
-        if (entry
-            && (kind != SUBSCRIPTION_PATTERN || subscriptions_pattern_may_match (name, message.channel)))
+        if (entry)
+            entry->tally.count++;
+        if (event_patterns)
+            self->event_tallies[database].count++;
+        if (entry && (topic_kind != TOPIC_PATTERN || subscriptions_pattern_may_match (name, message.channel)))
             s_deliver (self, entry, &message);
         if (event_patterns)
             s_deliver_events (self, database, message.message);

@@ -49,6 +49,9 @@ typedef struct {
     void (*message) (void *arg, void *owner, const received_message_t *message);
     //  All members know the subscriptions that this connection had when it called subscriber_wait.
     void (*settled) (void *arg, void *owner, void *waiter);
+    //  Messages for a confirmed subscription of this connection were lost. The same restriction as for
+    //  `message` applies. NULL: losses are not detected.
+    void (*lost) (void *arg, void *owner);
 } subscriptions_port_t;
 
 //  What the limits apply to, summed over the gateways of a node.

@@ -6,6 +6,7 @@
 #include <sys/queue.h>
 
 #include "base/hash_table.h"
+#include "pubsub/tally.h"
 #include "subscriptions.h"
 
 //  One subscription: links a connection and a name.
@@ -23,8 +24,9 @@ typedef struct subscription {
 typedef struct subscribed_name {
     hash_link_t link;
     struct subscribed_name *next_changed;
-    LIST_ENTRY (subscribed_name) event_pattern; // For keyspace notifications
+    LIST_ENTRY (subscribed_name) event_pattern; // In event_patterns or event_channels
     LIST_HEAD (, subscription) subscriptions;
+    message_tally_t tally;
     uint32_t count, reported;
     bool changed;
     uint8_t kind; // subscription_kind_t
@@ -50,7 +52,9 @@ struct subscriptions {
     hash_table_t names;
     hash_table_t pairs; // Subscriptions, by connection and name
     subscribed_name_t *changed;
-    LIST_HEAD (, subscribed_name) event_patterns;
+    LIST_HEAD (, subscribed_name) event_patterns, event_channels; // Those that get keyspace notifications
+    message_tally_t *event_tallies; // Per database
+    bool follows_tallies;
     uint32_t *event_subscribers; // Per database: number of channels and patterns for keyspace notifications
     buf_t event_key, event_channel;
     uint32_t event_classes; // keyspace_event.h

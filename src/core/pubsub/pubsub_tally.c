@@ -1,0 +1,226 @@
+//  pubsub_tally: sends this node's reports of message counts, and checks those of other members (tally.h).
+//
+//  A new subscription can look like a loss, because a report may reach the receiver before the sender knows
+//  the subscription. Changed counts are therefore reported before every answer to a barrier. The mismatch
+//  then shows while the subscription is still unconfirmed, and gateways ignore it for such subscriptions.
+//  SPDX-License-Identifier: MPL-2.0
+#include "base/mem.h"
+#include "base/timer_heap.h"
+#include "pubsub_impl.h"
+
+#define S_SPARE_SOURCES 4 // Counts that a topic keeps for members that may return
+
+static bool
+s_has_receivers (const topic_t *topic, topic_hop_t hop)
+{
+    return hop == TOPIC_HOP_LOCAL ? topic->here > 0 : topic->members > 0;
+}
+
+static bool
+s_is_tally_channel (const topic_t *topic)
+{
+    return topic->kind == TOPIC_CHANNEL && bytes_equal (topic_name (topic), bytes_str (TALLY_CHANNEL));
+}
+
+//  Moves a topic to the end of a queue. NULL removes it from its present one.
+static void
+s_move (topic_t *topic, topic_hop_t hop, struct topic_queue *queue)
+{
+    if (topic->hops[hop].queue)
+        TAILQ_REMOVE (topic->hops[hop].queue, topic, hops[hop].link);
+    topic->hops[hop].queue = queue;
+    if (queue)
+        TAILQ_INSERT_TAIL (queue, topic, hops[hop].link);
+}
+
+void
+pubsub_tally_init (pubsub_t *self)
+{
+    self->tallies.process = hash_random (&self->streams) | 1;
+    for (topic_hop_t hop = 0; hop < TOPIC_HOPS; hop++) {
+        TAILQ_INIT (&self->tallies.hops[hop].changed);
+        TAILQ_INIT (&self->tallies.hops[hop].reported);
+    }
+}
+
+void
+pubsub_tally_changed (pubsub_t *self, topic_t *topic)
+{
+    for (topic_hop_t hop = 0; hop < TOPIC_HOPS; hop++) {
+        struct topic_queue *queue = s_has_receivers (topic, hop) ? &self->tallies.hops[hop].changed : NULL;
+        if (topic->hops[hop].queue != queue)
+            s_move (topic, hop, queue);
+    }
+}
+
+void
+pubsub_tally_subscribers_changed (pubsub_t *self, topic_t *topic)
+{
+    if (s_is_tally_channel (topic)) {
+        for (topic_hop_t hop = 0; hop < TOPIC_HOPS; hop++)
+            self->tallies.hops[hop].is_wanted = s_has_receivers (topic, hop);
+        return;
+    }
+    pubsub_tally_changed (self, topic);
+    if (topic->here)
+        return;
+    mem_free (topic->sources);
+    topic->sources = NULL;
+    topic->sources_count = 0;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Sending reports
+
+static bool
+s_is_active (const pubsub_hop_t *hop)
+{
+    return hop->is_wanted && !hop->is_too_early;
+}
+
+//  Some messages are lost before their topics are known. They count for every topic that they could match,
+//  except that a Redis client's pattern receives key events only if it names the server's channels.
+static uint64_t
+s_count (const pubsub_t *self, const topic_t *topic, topic_hop_t hop)
+{
+    bytes_t name = topic_name (topic);
+    bool has_events = topic->matches_events && bytes_strip_prefix (&name, "zgrid");
+    return (hop == TOPIC_HOP_LOCAL ? topic->passed : topic->number) - topic->batched
+           + (has_events ? self->losses : 0)
+           + (topic->kind == TOPIC_PATTERN ? self->tallies.failed_matches : 0);
+}
+
+//  Reports the topics at the head of a queue, as many as fit in one batch.
+static void
+s_send_report (pubsub_t *self, topic_hop_t hop, struct topic_queue *queue)
+{
+    buf_t report = BUF_INIT;
+    const topic_t *last = TAILQ_LAST (queue, topic_queue);
+    for (topic_t *topic = NULL; topic != last && report.size < PUBSUB_BATCH;) {
+        topic = TAILQ_FIRST (queue);
+        tally_entry_t entry = { (topic_kind_t) topic->kind, topic_name (topic), s_count (self, topic, hop) };
+        tally_add_entry (&report, &entry);
+        s_move (topic, hop, &self->tallies.hops[hop].reported);
+    }
+    message_t message = { self->config.node, bytes_str (TALLY_CHANNEL), self->tallies.process,
+                          buf_bytes (&report) };
+    buf_reset (&self->body);
+    message_add (&self->body, &message);
+    if (last && !report.failed && !self->body.failed)
+        self->port.send (self->port.arg, TALLY_TOPIC, buf_bytes (&self->body), hop == TOPIC_HOP_LOCAL,
+                         hop == TOPIC_HOP_MESH);
+    buf_clear (&report);
+}
+
+void
+pubsub_tally_report (pubsub_t *self, topic_hop_t hop)
+{
+    struct topic_queue *changed = &self->tallies.hops[hop].changed;
+    if (!s_is_active (&self->tallies.hops[hop]))
+        return;
+    while (!TAILQ_EMPTY (changed))
+        s_send_report (self, hop, changed);
+}
+
+static uint64_t
+s_turn (pubsub_t *self, topic_hop_t hop)
+{
+    pubsub_hop_t *state = &self->tallies.hops[hop];
+    if (!s_is_active (state))
+        return UINT64_MAX;
+    if (self->now >= state->repeat_at) {
+        s_send_report (self, hop, &state->reported);
+        state->repeat_at = self->now + TALLY_REPEAT_MS;
+    }
+    if (!TAILQ_EMPTY (&state->changed) && self->now >= state->report_at) {
+        pubsub_tally_report (self, hop);
+        state->report_at = self->now + TALLY_MS;
+    }
+    uint64_t next = state->repeat_at - self->now;
+    return TAILQ_EMPTY (&state->changed) ? next : sooner (next, state->report_at - self->now);
+}
+
+uint64_t
+pubsub_tally_turn (pubsub_t *self)
+{
+    uint64_t next = s_turn (self, TOPIC_HOP_MESH);
+    return sooner (next, s_turn (self, TOPIC_HOP_LOCAL));
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Checking the reports of other members
+
+static topic_source_t *
+s_find_source (const topic_t *topic, node_id_t member)
+{
+    for (uint32_t at = 0; at < topic->sources_count; at++)
+        if (topic->sources[at].member == member)
+            return &topic->sources[at];
+    return NULL;
+}
+
+static bool
+s_is_live (const pubsub_t *self, node_id_t member)
+{
+    for (uint32_t at = 0; at < self->members_count; at++)
+        if (self->members[at] == member)
+            return true;
+    return false;
+}
+
+//  Once a topic has many entries of members that are not live, one of those is reused. Returns NULL if out of
+//  memory.
+static topic_source_t *
+s_add_source (const pubsub_t *self, topic_t *topic, node_id_t member)
+{
+    uint32_t at = topic->sources_count > self->members_count + S_SPARE_SOURCES ? 0 : topic->sources_count;
+    while (at < topic->sources_count && s_is_live (self, topic->sources[at].member))
+        at++;
+    if (at == topic->sources_count) {
+        topic_source_t *sources = mem_resize (topic->sources, (at + 1) * sizeof *sources);
+        if (!sources)
+            return NULL;
+        topic->sources = sources;
+        topic->sources_count++;
+    }
+    topic->sources[at] = (topic_source_t) { .member = member };
+    return &topic->sources[at];
+}
+
+void
+pubsub_tally_relayed (pubsub_t *self, topic_t *topic, node_id_t member, uint64_t count)
+{
+    topic_source_t *source = s_find_source (topic, member);
+    if (source)
+        source->tally.count += count;
+    topic->passed += count;
+    pubsub_tally_changed (self, topic);
+}
+
+static void
+s_check_entry (pubsub_t *self, const message_t *report, const tally_entry_t *entry)
+{
+    topic_t *topic = topics_find (self->topics, entry->kind, entry->name);
+    if (!topic || !topic->here || s_is_tally_channel (topic))
+        return;
+    topic_source_t *source = s_find_source (topic, report->publisher);
+    if (!source)
+        source = s_add_source (self, topic, report->publisher);
+    if (source && tally_shows_loss (&source->tally, report->number, entry->count)) {
+        topic->passed++;
+        pubsub_tally_changed (self, topic);
+    }
+}
+
+void
+pubsub_tally_receive (pubsub_t *self, bytes_t body)
+{
+    mp_reader_t reader;
+    message_t report;
+    tally_entry_t entry;
+    bool broken;
+    if (!message_open (body, &reader) || !message_next (&reader, &report, &broken))
+        return;
+    for (reader = mp_of (report.message); tally_next_entry (&reader, &entry);)
+        s_check_entry (self, &report, &entry);
+}

@@ -1,0 +1,30 @@
+//  tally: see tally.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "tally.h"
+
+void
+tally_add_entry (buf_t *report, const tally_entry_t *entry)
+{
+    wire_add_uint (report, entry->kind);
+    wire_add_bytes (report, entry->name);
+    wire_add_uint (report, entry->count);
+}
+
+bool
+tally_next_entry (mp_reader_t *report, tally_entry_t *entry)
+{
+    uint64_t kind;
+    if (!mp_uint (report, &kind) || (kind != TOPIC_CHANNEL && kind != TOPIC_PATTERN))
+        return false;
+    entry->kind = (topic_kind_t) kind;
+    return mp_bytes (report, &entry->name) && topic_name_valid (entry->name)
+           && mp_uint (report, &entry->count);
+}
+
+bool
+tally_shows_loss (message_tally_t *self, uint64_t process, uint64_t count)
+{
+    bool is_lost = self->process == process && self->count != count;
+    *self = (message_tally_t) { process, count };
+    return is_lost;
+}
