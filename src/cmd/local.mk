@@ -46,6 +46,7 @@ zgrid_SOURCES = \
     src/cmd/zgrid/zgrid-keep.c \
     src/cmd/zgrid/zgrid-locks.c src/cmd/zgrid/zgrid-map-impact.c src/cmd/zgrid/zgrid-map-list.c src/cmd/zgrid/zgrid-map.c \
     src/cmd/zgrid/zgrid-maps.c src/cmd/zgrid/zgrid-member-clients.c src/cmd/zgrid/zgrid-member-link.c \
+    src/cmd/zgrid/zgrid-failover.c \
     src/cmd/zgrid/zgrid-migration-progress.c src/cmd/zgrid/zgrid-moves.c src/cmd/zgrid/zgrid-near.c \
     src/cmd/zgrid/zgrid-nodes.c src/cmd/zgrid/zgrid-plugin.c src/cmd/zgrid/zgrid-progress.c src/cmd/zgrid/zgrid-queue.c \
     src/cmd/zgrid/zgrid-queues.c src/cmd/zgrid/zgrid-removal.c src/cmd/zgrid/zgrid-screen.c src/cmd/zgrid/zgrid-server.c \

@@ -30,6 +30,7 @@ libzgrid_core_la_SOURCES += \
     src/core/cluster/heartbeat.c src/core/cluster/loads.c src/core/cluster/map_admin.c src/core/cluster/map_change.c \
     src/core/cluster/map_settings_text.c src/core/cluster/member_fit.c src/core/cluster/migration.c \
     src/core/cluster/numbering.c src/core/cluster/peer.c src/core/cluster/placement.c src/core/cluster/placement_flow.c \
+    src/core/cluster/master_role.c \
     src/core/cluster/plan.c src/core/cluster/planned_stop.c src/core/cluster/quarantine.c src/core/cluster/recovery.c \
     src/core/cluster/renewals.c src/core/cluster/second_opinion.c src/core/cluster/settings_findings.c \
     src/core/cluster/settings_report.c src/core/cluster/sizes.c src/core/cluster/slow_members.c src/core/cluster/standby.c \
@@ -106,6 +107,7 @@ libzgrid_core_la_SOURCES += \
     src/core/redis/control/cmd_config.c src/core/redis/control/cmd_connection.c src/core/redis/control/cmd_info.c \
     src/core/redis/control/cmd_latency.c src/core/redis/control/cmd_multi.c src/core/redis/control/cmd_olric_stats.c \
     src/core/redis/control/cmd_pubsub.c src/core/redis/control/cmd_replication.c src/core/redis/control/cmd_script.c \
+    src/core/redis/control/cmd_sentinel_failover.c \
     src/core/redis/control/cmd_sentinel.c src/core/redis/control/cmd_server.c src/core/redis/control/cmd_slowlog.c \
     src/core/redis/control/cmd_tracking.c src/core/redis/control/handlers.c src/core/redis/control/info.c \
     src/core/redis/gateway/dispatch.c src/core/redis/gateway/gateway.c \

@@ -199,7 +199,7 @@ s_start (grid_t *self, unsigned host, bool join)
     if (*self->config.self.name)
         snprintf (member->name, sizeof member->name, "%s", self->config.self.name);
     snprintf (member->host, sizeof member->host, "10.0.0.%u", host);
-    member->weight = 100;
+    member->weight = self->config.self.weight ? self->config.self.weight : 100;
     member->beacon_port = 7000;
     member->router_port = 7001;
     member->actors = member->witness ? 0 : 1;

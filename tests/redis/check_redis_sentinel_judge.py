@@ -23,7 +23,6 @@ DIFFERENCES = {
     r"(replica|old master) WAIT$": "since it accepts writes, it also answers WAIT",
     r"INFO slave_read_only$": "for the same reason, it does not claim to be read-only",
     r"Sentinel PUBLISH$": "members do not find each other through hello messages, so PUBLISH is unknown",
-    r"Sentinel SENTINEL FAILOVER$": "the cluster is managed with the zgrid command",
     r"^failed over .* old master (master-host|master-port|role-reported|runid)$":
         "Sentinel knows nothing yet about a replica that it has never reached in that role",
 }

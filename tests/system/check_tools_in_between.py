@@ -46,7 +46,7 @@ COMMANDS = {
     "check": NEVER, "check --nagios": NEVER, "ready": NEVER, "safe": NEVER,
     "upgrade": "^format level [1-9]", "upgrade finish": "already uses", "set on_lost refuse": "",
     "map list": r" data$", "map show data": r"^min_sync +1\n(.*\n)*ttl +1h|^ttl +1h", "map set unused ttl 1h": "",
-    "move 0 nobody nowhere": NEVER,
+    "move 0 nobody nowhere": NEVER, "failover nobody": NEVER,
     "verify --wait 1s": "32 equal|only one replica: 32", "repair 0 n1 --accept-data-loss --wait 1s": "0 repaired",
     "drain nobody": NEVER, "rebalance --wait 1s": NEVER, "rebalance --dry-run": r"^\d+ moves$",
     "recover 0 --accept-data-loss": NEVER, "whoami": r"^anonymous on n\d", "reload": "",

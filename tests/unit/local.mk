@@ -45,6 +45,7 @@ CORE_TESTS += tests/unit/cluster/check_coordinator
 CORE_TESTS += tests/unit/cluster/check_deltas
 CORE_TESTS += tests/unit/cluster/check_drain
 CORE_TESTS += tests/unit/cluster/check_diverged_members
+CORE_TESTS += tests/unit/cluster/check_master_role
 CORE_TESTS += tests/unit/cluster/check_planned_stop
 CORE_TESTS += tests/unit/cluster/check_even
 CORE_TESTS += tests/unit/cluster/check_byte_balance

@@ -7,11 +7,14 @@
 #include "base/utf8.h"
 #include "wire/status.h"
 #include "cluster_impl.h"
+#include "feature.h"
 #include "recovery.h"
 #include "map_admin.h"
+#include "master_role.h"
 #include "plan.h"
 
 #define S_HANDOVER_MS 3000 // A handover that takes longer counts as failed
+#define S_FAILING_OVER "a failover is already in progress"
 
 //  Reads the words of a request. 0: malformed.
 static size_t
@@ -380,6 +383,40 @@ s_hand_over (draft_t *draft, order_t *request, const bytes_t *words)
     }
 }
 
+static bool
+s_moves_master (const bytes_t *words, size_t count)
+{
+    return count == 4 && bytes_is (words[0], "handover") && bytes_is (words[3], "master");
+}
+
+static bool
+s_is_moving_master (const order_t *request)
+{
+    bytes_t words[CLUSTER_WORDS_MAX];
+    return request->state == REQUEST_WAITING && request->asked_at
+           && s_moves_master (words, s_words_of (buf_bytes (&request->words), words));
+}
+
+//  A handover that balancing does not undo. Requests are decided before balancing, so the pin is in time.
+static void
+s_move_master (draft_t *draft, order_t *request, const bytes_t *words)
+{
+    const order_t *requests = draft->cluster->coord.requests;
+    for (const order_t *other = requests; other < requests + CLUSTER_ADMIN_MAX; other++)
+        if (other != request && s_is_moving_master (other)) {
+            s_refuse (request, ZGRID_EXISTS, S_FAILING_OVER);
+            return;
+        }
+    s_hand_over (draft, request, words);
+    if (request->waits || request->status != ZGRID_OK)
+        return;
+    part_t *part = s_part (draft, request, words[1]);
+    const member_t *master = view_member (draft->view, part->primary);
+    if (!part->pinned && master_role_needs_pin (draft->view, master))
+        part->pinned = draft->changed = true;
+    snprintf (request->text, sizeof request->text, "%s is the master", master->name);
+}
+
 static void
 s_learn (draft_t *draft, order_t *request, const bytes_t *words)
 {
@@ -602,6 +639,8 @@ s_words (draft_t *draft, order_t *request)
         s_abandon (draft, request, words[1]);
     else if (count == 3 && bytes_is (words[0], "handover"))
         s_hand_over (draft, request, words);
+    else if (s_moves_master (words, count) && draft->view->level >= FEATURE_MOVABLE_MASTER)
+        s_move_master (draft, request, words);
     else if (count == 3 && bytes_is (words[0], "learner"))
         s_learn (draft, request, words);
     else if ((count == 4 && bytes_is (words[0], "move")) || (count == 2 && bytes_is (words[0], "unpin")))
@@ -681,6 +720,17 @@ s_place (cluster_t *self)
     return NULL;
 }
 
+//  Returns false if out of memory.
+static bool
+s_set_words (admin_t *admin, const bytes_t *words, size_t count)
+{
+    buf_reset (&admin->words);
+    wire_add_array (&admin->words, (uint32_t) count);
+    for (size_t index = 0; index < count; index++)
+        wire_add_bytes (&admin->words, words[index]);
+    return !admin->words.failed;
+}
+
 static bool
 s_is_refound (const bytes_t *words, size_t count)
 {
@@ -736,19 +786,66 @@ s_cannot_upgrade (cluster_t *self, admin_t *admin, const bytes_t *words, size_t 
     return true;
 }
 
+static bool
+s_may_be_running (const void *cluster, node_id_t id)
+{
+    const peer_t *peer = peer_find (cluster, id);
+    return peer && !peer->liveness.gone_at;
+}
+
+//  Chooses the new master, or checks the one that `name` gives. Returns NULL if *refusal has a reason.
+static const member_t *
+s_choose_master (const cluster_t *self, const bytes_t *name, order_t *refusal)
+{
+    const view_t *view = self->known->view;
+    const part_t *part = &view->parts[master_role_partition (view)];
+    const member_t *member = name ? s_member (view, refusal, *name)
+                                  : master_role_successor (view, s_may_be_running, self);
+    if (name && !member)
+        return NULL;
+    if (view->level < FEATURE_MOVABLE_MASTER)
+        s_refuse (refusal, ZGRID_MISMATCH, "moving the master needs format level 6; see `zgrid upgrade`");
+    else if (!member)
+        s_refuse (refusal, ZGRID_UNAVAILABLE, "no other member is up and has an in-sync replica");
+    else if (!master_role_is_candidate (view, member))
+        s_refuse (refusal, ZGRID_MISMATCH, "the new master must be up and have an in-sync replica");
+    else if (member_is (view, part->primary, MEMBER_SUSPECT) || !s_may_be_running (self, part->primary))
+        s_refuse (refusal, ZGRID_EXISTS, S_FAILING_OVER);
+    else if (part->learner && part->primary != member->id)
+        s_refuse (refusal, ZGRID_UNAVAILABLE, "a replica is copying the master's data; try again afterward");
+    else
+        return member;
+    return NULL;
+}
+
+//  The new master is chosen here, because a request may be repeated, and must not move the role twice.
+static void
+s_fail_over (cluster_t *self, admin_t *admin, const bytes_t *name)
+{
+    order_t refusal = { .status = ZGRID_UNAVAILABLE, .text = "this node has not joined a cluster yet" };
+    const member_t *member = self->known ? s_choose_master (self, name, &refusal) : NULL;
+    if (!member) {
+        s_settle (self, admin, refusal.status, refusal.text);
+        return;
+    }
+    char partition[12], id[17];
+    snprintf (partition, sizeof partition, "%u", master_role_partition (self->known->view));
+    snprintf (id, sizeof id, "%016llx", (unsigned long long) member->id);
+    const bytes_t words[] = { bytes_str ("handover"), bytes_str (partition), bytes_str (id),
+                              bytes_str ("master") };
+    if (s_set_words (admin, words, 4))
+        s_send (self, admin);
+    else
+        s_settle (self, admin, ZGRID_NOMEM, "out of memory");
+}
+
 uint64_t
 cluster_admin (cluster_t *self, const bytes_t *words, size_t count, uint64_t now)
 {
     if (now > self->now)
         self->now = now;
     admin_t *admin = s_place (self);
-    if (!admin)
-        return 0;
-    buf_reset (&admin->words);
-    wire_add_array (&admin->words, (uint32_t) count);
-    for (size_t index = 0; index < count; index++)
-        wire_add_bytes (&admin->words, words[index]);
-    if (admin->words.failed)
+    if (!admin || !s_set_words (admin, words, count))
         return 0;
     admin->number = ++self->admin_number;
     admin->answered = false;
@@ -762,6 +859,8 @@ cluster_admin (cluster_t *self, const bytes_t *words, size_t count, uint64_t now
                   "this node has left the cluster; send the request to a current member");
     else if (s_is_refound (words, count))
         s_refound (self, admin);
+    else if (count <= 2 && bytes_is (words[0], "failover"))
+        s_fail_over (self, admin, count == 2 ? &words[1] : NULL);
     else if (!s_cannot_upgrade (self, admin, words, count))
         s_send (self, admin);
     return admin->number;

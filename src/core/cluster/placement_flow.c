@@ -6,6 +6,7 @@
 //  1993, section 9.7); nearly always it is a single edge.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
+#include "master_role.h"
 #include "placement_impl.h"
 
 #define ENOUGH 256                // Candidate partitions for a pair of members
@@ -169,6 +170,7 @@ typedef struct {
     uint16_t queue[VIEW_MEMBERS_MAX];
     bool seen[VIEW_MEMBERS_MAX];
     bool useless[VIEW_MEMBERS_MAX]; // No better member can be reached from it
+    uint32_t pinned;                // The partition whose primary an operator has chosen, or UINT32_MAX
 } search_t;
 
 //  For members without primaries or copies of their own: any member of the row, the present primary first.
@@ -238,7 +240,8 @@ s_widen (const placement_t *self, search_t *search, uint32_t first, uint32_t fro
         for (uint64_t bits = self->held[(size_t) from * self->words + word]; bits; bits &= bits - 1) {
             uint32_t partition = word * 64 + (uint32_t) __builtin_ctzll (bits);
             const placement_row_t *row = &self->rows[partition];
-            for (unsigned at = 0; row->primary == from && at < row->count; at++) {
+            for (unsigned at = 0; row->primary == from && partition != search->pinned && at < row->count;
+                 at++) {
                 uint32_t to = row->places[at];
                 if (search->seen[to] || search->useless[to] || !self->takes[to])
                     continue;
@@ -304,6 +307,7 @@ placement_even_primaries (placement_t *self)
     search_t *search = mem_alloc_zero (1, sizeof *search);
     if (!search)
         return false;
+    search->pinned = master_role_pinned_partition (self->view);
     uint32_t heaviest;
     while ((heaviest = s_heaviest (self, search)) != NOBODY)
         if (s_relieve (self, search, heaviest))

@@ -113,8 +113,18 @@ TEST (lists_and_errors)
     ck_assert (s_got (1, "%21\r\n$4\r\nname\r\n$8\r\n::2:6379"));
     s_send (1, "SENTINEL sentinels jobs\r\n");
     ck_assert (s_got (1, "::2") && s_got (1, "s_down") && !s_got (1, "::1"));
-    s_send (1, "SENTINEL failover jobs\r\nSENTINEL master\r\nSENTINEL other\r\n");
+    s_send (1, "SENTINEL reset jobs\r\nSENTINEL master\r\nSENTINEL other\r\n");
     ck_assert (s_got (1, "`zgrid`") && s_got (1, "wrong number") && s_got (1, "unknown subcommand"));
+}
+
+TEST (failover_is_an_admin_request_to_the_cluster)
+{
+    s_open ();
+    s_rig.obeys = true;
+    redis_rig_words (&s_rig, "SENTINEL failover jobs", "+OK");
+    s_rig.obeys = false;
+    s_send (1, "SENTINEL failover jobs\r\n");
+    ck_assert (s_got (1, "-ERR "));
 }
 
 TEST_LOOP (no_master_is_named_without_a_lease_or_while_starting, 0, 2)

@@ -7,6 +7,7 @@
 #include "connection_impl.h"
 #include "gateway_impl.h"
 #include "redis/notifications/keyspace_event.h"
+#include "request_impl.h"
 #include "sentinel_names.h"
 
 #define S_OVER_MAP (RIGHT_READ | RIGHT_WRITE | RIGHT_LOCK)
@@ -162,4 +163,17 @@ acl_find (const gateway_t *gateway, bytes_t name)
     if (gateway->users)
         return users_find (gateway->users, name);
     return bytes_equal (name, bytes_str (only.name)) ? &only : NULL;
+}
+
+void
+acl_audit (const redis_request_t *request)
+{
+    const gateway_port_t *port = &request->gateway->port;
+    const redis_connection_t *connection = request->connection;
+    if (!port->audit || !connection)
+        return;
+    //  With node.keys_optional, clients that have not logged in act as user_member
+    const user_t *user = request->gateway->users && connection->user != &user_member ? connection->user
+                                                                                     : NULL;
+    port->audit (port->arg, user ? user->name : NULL, request->args, request->count, connection->address);
 }

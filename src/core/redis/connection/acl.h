@@ -40,6 +40,10 @@ void
 const user_t *
     acl_find (const gateway_t *gateway, bytes_t name);
 
+//  Writes the command to the audit log. This is automatic if command.def says that it needs `admin`.
+void
+    acl_audit (const redis_request_t *request);
+
 //  Replies with the error for a denied command. Defined in redis_request.c.
 void
     request_refuse (redis_request_t *request, acl_verdict_t verdict);

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "cluster/master_role.h"
 #include "connection_impl.h"
 #include "gateway_impl.h"
 #include "isolation.h"
@@ -15,22 +16,11 @@
 //  ------------------------------------------------------------------------------------------------
 //  The master
 
-//  The first partition that has a live replica decides. Passing over one that is merely failing over would
-//  make clients switch twice.
-static uint32_t
-s_deciding_partition (const view_t *view)
-{
-    for (uint32_t at = 0; at < view->partitions; at++)
-        if (view_live (view, &view->parts[at]))
-            return at;
-    return 0;
-}
-
 //  If the primary has no address for Redis clients, another member forwards for it.
 const member_t *
 sentinel_master_member (const view_t *view)
 {
-    const member_t *member = view_member (view, view->parts[s_deciding_partition (view)].primary);
+    const member_t *member = view_member (view, view->parts[master_role_partition (view)].primary);
     for (uint32_t at = 0; member && at < view->members_count && !cluster_has_place (member); at++)
         if (view->members[at].status == MEMBER_UP && cluster_has_place (&view->members[at]))
             member = &view->members[at];
@@ -40,7 +30,7 @@ sentinel_master_member (const view_t *view)
 sentinel_master_t
 sentinel_choose_master (const gateway_t *gateway, const view_t *view)
 {
-    uint32_t partition = view ? s_deciding_partition (view) : 0;
+    uint32_t partition = view ? master_role_partition (view) : 0;
     const member_t *member = view ? view_member (view, view->parts[partition].primary) : NULL;
     bool is_down = member && member->status == MEMBER_SUSPECT;
     if (!member || (is_down && !gateway->config.sentinel_mode))

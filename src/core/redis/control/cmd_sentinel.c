@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/args.h"
+#include "cmd_sentinel_failover.h"
 #include "redis/commands/commands.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
@@ -245,6 +246,8 @@ s_help (redis_request_t *request)
     static const char *const lines[] = {
         "CKQUORUM <name>",
         "    Check that this member has a quorum and can name a master.",
+        "FAILOVER <name>",
+        "    Hand the master's role to an in-sync replica.",
         "GET-MASTER-ADDR-BY-NAME <name>",
         "    Return the host and port of the member that clients should use.",
         "MASTER <name>",
@@ -265,8 +268,8 @@ static void
 s_refuse (redis_request_t *request, bytes_t word)
 {
     static const char *const administrative[] = {
-        "CONFIG",  "DEBUG",           "FAILOVER", "FLUSHCONFIG", "INFO-CACHE", "IS-MASTER-DOWN-BY-ADDR",
-        "MONITOR", "PENDING-SCRIPTS", "REMOVE",   "RESET",       "SET",        "SIMULATE-FAILURE"
+        "CONFIG",          "DEBUG",  "FLUSHCONFIG", "INFO-CACHE", "IS-MASTER-DOWN-BY-ADDR", "MONITOR",
+        "PENDING-SCRIPTS", "REMOVE", "RESET",       "SET",        "SIMULATE-FAILURE"
     };
     for (size_t at = 0; at < S_COUNT (administrative); at++)
         if (word_is (word, administrative[at])) {
@@ -295,6 +298,7 @@ cmd_sentinel (redis_request_t *request)
                   { "SLAVES", true, s_replicas },
                   { "SENTINELS", true, s_sentinels },
                   { "CKQUORUM", true, s_check_quorum },
+                  { "FAILOVER", true, cmd_sentinel_failover },
                   { "MYID", false, cmd_cluster_myid },
                   { "HELP", false, s_help } };
     size_t at = 0;

@@ -3,6 +3,7 @@
 #include "collection/small_hash.h"
 #include "redis/commands/commands.h"
 
+#include "redis/connection/acl.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
 #include "redis/connection/request_impl.h"
@@ -26,19 +27,6 @@ s_is_audited (const command_t *command)
            || (command->flags & COMMAND_WRITE && !command->first && !(command->flags & COMMAND_MOVABLEKEYS));
 }
 
-static void
-s_audit (const redis_request_t *request)
-{
-    const gateway_port_t *port = &request->gateway->port;
-    const redis_connection_t *connection = request->connection;
-    if (!port->audit || !connection)
-        return;
-    //  With node.keys_optional, clients that have not logged in act as user_member
-    const user_t *user = request->gateway->users && connection->user != &user_member ? connection->user
-                                                                                     : NULL;
-    port->audit (port->arg, user ? user->name : NULL, request->args, request->count, connection->address);
-}
-
 //  Such a value could be stored, but not read back as a string. The storage checks the results of edits.
 static bool
 s_has_hash_lookalike (const redis_request_t *request)
@@ -60,6 +48,6 @@ commands_execute (redis_request_t *request)
         return;
     }
     if (s_is_audited (request_command (request)))
-        s_audit (request);
+        acl_audit (request);
     s_handlers[request_command (request) - commands](request);
 }
