@@ -86,7 +86,8 @@ ZGRID_EXPORT const char *
     zgrid_node_endpoint (const zgrid_node_t *self);
 
 //  Lets other members take over the work of a member with storage.path, which may take up to 90 seconds. The
-//  node must be destroyed next. zgrid_node_destroy does this too, but cannot be interrupted.
+//  node must be destroyed next. If a voter has failed and the quorum needs this member, it also waits for
+//  that voter. zgrid_node_destroy hands over too, but cannot be interrupted, and so never waits for a voter.
 ZGRID_EXPORT void
     zgrid_node_hand_over (zgrid_node_t *self);
 

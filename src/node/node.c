@@ -624,7 +624,7 @@ zgrid_node_destroy (zgrid_node_t **self_p)
         return; // After a fork: the memory belongs to threads that do not exist here
     local_orphan_clients (self);
     if (self->running) {
-        zgrid_node_hand_over (self);
+        node_hand_over (self, false); // Nobody could interrupt a wait for a failed voter here
         node_leave_cluster (self);
         log_line (self->log, LEVEL_INFO, "stopping", NULL);
     }

@@ -472,6 +472,10 @@ node_await_cluster (zgrid_node_t *self);
 void
 node_leave_cluster (zgrid_node_t *self);
 
+//  As zgrid_node_hand_over, but it waits for a failed voter only if `may_keep_quorum` is set.
+void
+node_hand_over (zgrid_node_t *self, bool may_keep_quorum);
+
 //  The memory that the process must stay within: memory.process, or else its cgroup's limit. 0 means none.
 uint64_t
 node_memory_ceiling (const zgrid_node_t *self);

@@ -1,7 +1,9 @@
 //  check_node_cluster: nodes inside of this process that are members of one cluster.
 //  SPDX-License-Identifier: MPL-2.0
+#include <ftw.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 #include <zgrid.h>
@@ -307,4 +309,51 @@ TEST (a_client_hears_of_events)
     ck_assert_uint_eq (heard.events, before);
     zgrid_client_destroy (&client);
     zgrid_node_destroy (&node);
+}
+
+static bool
+s_is_safe (zgrid_client_t *client)
+{
+    static const char field[] = "\xa4safe\xc3"; // "safe": true, in MessagePack
+    zgrid_entry_t entry;
+    return zgrid_client_call (client, "CLUSTER", "", NULL, NULL, NULL, &entry) == ZGRID_OK
+           && memmem (entry.value.data, entry.value.size, field, sizeof field - 1);
+}
+
+static int
+s_remove (const char *path, const struct stat *status, int kind, struct FTW *walk)
+{
+    (void) status, (void) kind, (void) walk;
+    return remove (path);
+}
+
+TEST (destroying_a_node_does_not_wait_for_a_failed_voter)
+{
+    char directory[] = "/tmp/zgrid-node-cluster-XXXXXX", path[64], log[64], line[1024];
+    ck_assert_ptr_nonnull (mkdtemp (directory));
+    snprintf (log, sizeof log, "%s/log", directory);
+    zgrid_node_t *nodes[3];
+    for (int at = 0; at < 3; at++) {
+        const char name[] = { (char) ('a' + at), 0 };
+        nodes[at] = s_node (name, at ? zgrid_node_peer (nodes[0]) : NULL);
+        snprintf (path, sizeof path, "%s/%s", directory, name);
+        s_set (nodes[at], "storage.path", path);
+        s_set (nodes[at], "log.file", log);
+        s_set (nodes[at], "log.level", "warning");
+        if (at == 2)
+            s_set (nodes[at], "limits.leave", "0"); // It stops unannounced, as in a crash
+        s_start (nodes[at]);
+    }
+    zgrid_client_t *client = s_local (nodes[0]);
+    for (bool is_safe = false; !is_safe;)
+        is_safe = s_is_safe (client);
+    zgrid_client_destroy (&client);
+    for (int at = 3; at-- > 0;)
+        zgrid_node_destroy (&nodes[at]);
+    FILE *file = fopen (log, "r");
+    ck_assert_ptr_nonnull (file);
+    while (fgets (line, sizeof line, file))
+        ck_assert_msg (!strstr (line, "until a failed voter"), "%s", line);
+    fclose (file);
+    ck_assert_int_eq (nftw (directory, s_remove, 8, FTW_DEPTH | FTW_PHYS), 0);
 }

@@ -10,6 +10,7 @@ from rolling import RedisClient, RollingSite
 from servers import check, log_in, say, wait
 
 KEYS = 64
+KEEPS_QUORUM = servers.cluster.KEEPS_QUORUM
 
 
 def restart_under_load(site):
@@ -56,6 +57,38 @@ def interrupt_the_wait(site):
     site.wait_safe(3, 60)
 
 
+def stop_while_one_is_down(site):
+    """Returns once n2 is waiting for n1, which has crashed."""
+    site.wait_safe(3, 60)
+    warnings = site.said("n2").count(KEEPS_QUORUM)
+    site.nodes["n1"].kill()
+    site.nodes["n2"].send(signal.SIGTERM)
+    wait("n2 to say why it waits", lambda: site.said("n2").count(KEEPS_QUORUM) > warnings, 30)
+
+
+def wait_for_the_failed_voter(site):
+    stop_while_one_is_down(site)
+    for name in "n2", "n3":
+        with log_in(site, site.nodes[name]) as client:
+            wait("a write through " + name, lambda: client.value("SET", "quorum", name) == b"OK", 30)
+    check(site.nodes["n2"].alive, "n2 has not waited")
+    site.begin("n1").ready()
+    check(site.nodes["n2"].process.wait(120) == 0, "n2 fails to stop")
+    with log_in(site, site.nodes["n3"]) as client:
+        check(client.value("GET", "quorum") == b"n3", "the cluster does not work without n2")
+    site.begin("n2").ready()
+
+
+def interrupt_the_wait_for_the_voter(site):
+    interruptions = site.said("n2").count("the wait was interrupted")
+    stop_while_one_is_down(site)
+    check(site.nodes["n2"].leave(30) == 0, "a second signal has no effect")
+    check(site.said("n2").count("the wait was interrupted") > interruptions, "n2 has stopped for another reason")
+    for node in [site.begin(name) for name in ("n1", "n2")]:
+        node.ready()
+    site.wait_safe(3, 60)
+
+
 def stop_all(site):
     for node in site.living:
         node.send(signal.SIGTERM)
@@ -66,7 +99,8 @@ def stop_all(site):
 def scenario():
     with RollingSite(profile="lan") as site:
         site.serve()
-        for step in restart_under_load, wait_for_the_learner, interrupt_the_wait, stop_all:
+        for step in (restart_under_load, wait_for_the_failed_voter, interrupt_the_wait_for_the_voter, wait_for_the_learner,
+                     interrupt_the_wait, stop_all):
             say(step.__name__)
             step(site)
 

@@ -34,6 +34,7 @@ SANITIZED = os.environ.get("ZG_SANITIZER", "no") not in ("", "no")
 PATIENCE = 4 if SANITIZED else 1
 LEASE_MS = 5000 if SANITIZED else 1000
 STORAGE_ACTORS = 4
+KEEPS_QUORUM = "still serving until a failed voter is back"
 PROFILE_LEASES_MS = {"fast": 500, "lan": 1000, "wan": 5000}
 
 
@@ -189,12 +190,19 @@ class Node:
         self.paused = False
 
     def leave(self, seconds=60):
-        """Ends it as an operator does. Returns the exit code."""
-        self.send(signal.SIGTERM)
-        try:
-            self.process.wait(seconds * PATIENCE)
-        except subprocess.TimeoutExpired:
-            raise Failed("%s does not end" % self.name)
+        """Ends it as an operator does, who repeats the signal if it stays for the quorum. Returns the exit code."""
+        with open(self.log, "rb") as log:
+            log.seek(0, os.SEEK_END)
+            self.send(signal.SIGTERM)
+            end, logged, has_repeated = time.monotonic() + seconds * PATIENCE, b"", False
+            while self.alive:
+                check(time.monotonic() < end, "%s does not end" % self.name)
+                logged += log.read()
+                if not has_repeated and KEEPS_QUORUM.encode() in logged:
+                    self.send(signal.SIGTERM)
+                    has_repeated = True
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    self.process.wait(0.05)
         self._gone()
         return self.process.returncode
 

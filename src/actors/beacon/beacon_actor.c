@@ -338,7 +338,9 @@ s_export_stop (beacon_t *self)
     //  A primary becomes a backup before it is removed, which makes two steps.
     atomic_store (&status->left, 2 * (work.primaries + work.only_replicas) + work.backups);
     atomic_store (&status->only_replicas, work.only_replicas);
-    if (work.is_done)
+    bool keeps_quorum = atomic_load (&status->may_keep_quorum) && cluster_stop_breaks_quorum (self->cluster);
+    atomic_store (&status->keeps_quorum, keeps_quorum);
+    if (work.is_done && !keeps_quorum)
         atomic_store (&status->state, work.is_handed_over ? STOP_HANDED_OVER : STOP_DONE);
 }
 

@@ -57,6 +57,8 @@ typedef struct {
     _Atomic int state;     // stop_state_t
     _Atomic uint32_t left; // Steps that remain
     _Atomic uint32_t only_replicas;
+    _Atomic bool may_keep_quorum; // Set by the node: the stop may wait for a failed voter
+    _Atomic bool keeps_quorum;    // It is doing so now
 } stop_status_t;
 
 //  State that the node reads on its own thread.

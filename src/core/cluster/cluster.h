@@ -284,6 +284,11 @@ typedef struct {
 cluster_stop_t
     cluster_stop_work (const cluster_t *self);
 
+//  True if the cluster would lose its quorum without this stopping member, only because another voter has
+//  failed. The member should then stay, whatever cluster_stop_work says.
+bool
+    cluster_stop_breaks_quorum (const cluster_t *self);
+
 //  True once this start has got back the replicas that the cluster was missing. It then stays true.
 bool
     cluster_has_caught_up (const cluster_t *self);

@@ -128,6 +128,22 @@ s_measure (const cluster_t *self, const view_t *view, node_id_t id)
     return work;
 }
 
+static bool
+s_has_outlived_announcement (const void *cluster, node_id_t id)
+{
+    const cluster_t *self = cluster;
+    const peer_t *peer = peer_find (self, id);
+    return s_stays (self, id) && peer->liveness.heard
+           && peer->liveness.heard_at > peer_find (self, self->id)->stop.since;
+}
+
+//  A handover can be faster than failure detection, so a voter first makes sure that the others are alive.
+static bool
+s_is_quorum_confirmed (const cluster_t *self, const view_t *view)
+{
+    return !view_is_voter (view, self->id) || view_quorum (view, s_has_outlived_announcement, self);
+}
+
 cluster_stop_t
 cluster_stop_work (const cluster_t *self)
 {
@@ -138,10 +154,54 @@ cluster_stop_work (const cluster_t *self)
     cluster_stop_t work = s_measure (self, view, self->id);
     if (view->level < FEATURE_PLANNED_STOP || !s_quorum_stays (self))
         return (cluster_stop_t) { .only_replicas = work.only_replicas, .is_done = work.only_replicas == 0 };
-    work.is_handed_over = own->stopping && !consensus_coordinates (self)
+    work.is_handed_over = own->stopping && !consensus_coordinates (self) && s_is_quorum_confirmed (self, view)
                           && work.primaries + work.backups + work.only_replicas == 0;
     work.is_done = work.is_handed_over;
     return work;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Keeping the quorum
+
+//  True unless the member's current start has ended, or is about to end, with a planned stop. The view does
+//  not record a stop that left no quorum, so announcements count too.
+static bool
+s_is_meant_to_run (const void *cluster, node_id_t id)
+{
+    const cluster_t *self = cluster;
+    const member_t *member = view_member (self->known->view, id);
+    const peer_t *peer = peer_find (self, id);
+    return id != self->id && member && peer && !member->stopping
+           && !(peer->stop.at && peer->stop.at >= peer->liveness.restarted_at);
+}
+
+static bool
+s_stays_and_answers (const void *cluster, node_id_t id)
+{
+    return s_stays (cluster, id) && cluster_hears (cluster, id);
+}
+
+static bool
+s_stays_or_is_self (const void *cluster, node_id_t id)
+{
+    const cluster_t *self = cluster;
+    return id == self->id || s_stays (self, id);
+}
+
+bool
+cluster_stop_breaks_quorum (const cluster_t *self)
+{
+    if (!self->stopping || self->state != CLUSTER_MEMBER || !self->listed || !heartbeat_self (self)
+        || !view_is_voter (self->known->view, self->id))
+        return false;
+    const view_t *view = self->known->view;
+    if (view->level < FEATURE_PLANNED_STOP || !view_quorum (view, s_is_meant_to_run, self)
+        || !view_quorum (view, s_stays_or_is_self, self))
+        return false;
+    if (self->leased_until > self->now)
+        return !s_quorum_stays (self);
+    //  The lease can lapse while a failed coordinator is replaced, and before anybody can mark it SUSPECT.
+    return view_quorum (view, cluster_hears, self) && !view_quorum (view, s_stays_and_answers, self);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -130,10 +130,89 @@ TEST (stopping_all_members_changes_nothing)
     ck_assert_uint_eq (grid_view (&s_grid)->version, version);
 }
 
-TEST (nobody_waits_for_a_member_that_is_down)
+TEST (nobody_waits_for_a_member_that_was_stopped)
 {
     s_stop (s_coordinator);
     grid_run (&s_grid, 2000);
     s_begin_stop ((s_coordinator + 1) % 3);
-    ck_assert (s_work ().is_done);
+    ck_assert (s_work ().is_done && !cluster_stop_breaks_quorum (s_grid.nodes[s_member].cluster));
+}
+
+static bool
+s_breaks_quorum (void)
+{
+    return cluster_stop_breaks_quorum (s_grid.nodes[s_member].cluster);
+}
+
+static bool
+s_may_exit (grid_t *grid)
+{
+    return s_is_done (grid) && !s_breaks_quorum ();
+}
+
+//  Each of the three may be the coordinator, and the failure may be old or not noticed yet.
+TEST_LOOP (a_member_keeps_the_quorum_until_the_failed_voter_is_back, 0, 6)
+{
+    unsigned failed = (s_coordinator + (unsigned) _i) % 3, staying = (failed + 2) % 3;
+    grid_kill (&s_grid, failed);
+    grid_run (&s_grid, _i < 3 ? 3000 : 10);
+    s_begin_stop ((failed + 1) % 3);
+    for (unsigned step = 0; step < 1000; step++) {
+        ck_assert (!s_may_exit (&s_grid));
+        grid_run (&s_grid, 10);
+    }
+    ck_assert (s_breaks_quorum () && grid_leased (&s_grid, s_member) && grid_leased (&s_grid, staying));
+    grid_return (&s_grid, failed);
+    grid_until (&s_grid, 20000, s_may_exit);
+    ck_assert (s_work ().is_handed_over);
+}
+
+TEST (an_earlier_planned_stop_does_not_excuse_a_crash)
+{
+    unsigned failed = s_coordinator;
+    s_stop (failed);
+    grid_return (&s_grid, failed);
+    grid_until (&s_grid, 10000, grid_healthy);
+    grid_run (&s_grid, 1000);
+    grid_kill (&s_grid, failed);
+    grid_run (&s_grid, 3000);
+    s_begin_stop ((failed + 1) % 3);
+    ck_assert (s_breaks_quorum ());
+}
+
+TEST (members_that_stop_together_do_not_wait_for_a_failed_voter)
+{
+    grid_kill (&s_grid, 0);
+    grid_run (&s_grid, 3000);
+    s_begin_stop (1);
+    s_begin_stop (2);
+    grid_run (&s_grid, 10);
+    for (s_member = 1; s_member < 3; s_member++)
+        ck_assert (s_may_exit (&s_grid));
+}
+
+TEST (a_planned_stop_that_was_cut_short_is_not_a_failure)
+{
+    grid_kill (&s_grid, 2);
+    grid_run (&s_grid, 3000);
+    s_begin_stop (0);
+    grid_run (&s_grid, 100);
+    grid_kill (&s_grid, 0);
+    grid_run (&s_grid, 2000);
+    grid_return (&s_grid, 2);
+    grid_run (&s_grid, 5000);
+    ck_assert (grid_leased (&s_grid, 1));
+    ck_assert (!view_member (grid_view (&s_grid), grid_id (&s_grid, 0))->stopping);
+    s_begin_stop (1);
+    ck_assert (!s_breaks_quorum ());
+}
+
+TEST (the_wait_ends_when_the_quorum_is_lost_anyway)
+{
+    grid_kill (&s_grid, 0);
+    grid_run (&s_grid, 3000);
+    s_begin_stop (1);
+    ck_assert (s_breaks_quorum ());
+    s_grid.nodes[2].cut = true;
+    grid_until (&s_grid, 2000, s_may_exit);
 }
