@@ -168,7 +168,7 @@ class Matrix(contextlib.ExitStack):
         actions[failure](victim)
         outage_end = time.monotonic() + OUTAGE_SECONDS
         if site.mode == "sentinel":
-            #  A master that is cut off may go on serving for a moment, which must not count as a recovery.
+            #  A master that is cut off may keep serving for a moment, which must not count as a recovery.
             site.witness = next(name for name in site.names if name != victim)
             wait("a new master", lambda: site.primary_name() not in (None, victim), 60)
             working = self._working(working)

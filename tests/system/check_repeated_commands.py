@@ -72,6 +72,10 @@ def check_cluster(cluster, scratch):
     twice(cluster, "rebalance --rate 50M --no-wait", {"rate": 50 << 20})
     twice(cluster, "rebalance --pause", {"paused": True})
     twice(cluster, "rebalance --resume --no-wait", {"paused": False})
+    row = cluster.wait_settled(3)["table"][0]
+    successor = next(name for name in row[3] if name != row[2])
+    twice(cluster, "failover " + successor)
+    check(cluster.wait_settled(3)["table"][0][2] == successor, "the repeated failover has moved the master on")
     for line in "upgrade finish", "reload", "drain --cancel n2", "move 0 --unpin", "verify":
         twice(cluster, line)
     twice(cluster, "recover --all --accept-data-loss", warns=["will discard"])

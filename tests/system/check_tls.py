@@ -550,7 +550,7 @@ def check_probes(node):
 
 
 def check_probes_on_one_port(folder):
-    """If HTTP has no port of its own, the client port serves probes, but not Redis or ZeroMQ clients without a certificate."""
+    """If HTTP has no separate port, the client port serves probes, but not Redis or ZeroMQ clients without a certificate."""
     node = Node(folder, one_port=True)
     try:
         put(node, "tls-clients.crt", issue(node, "root", authority=True))
