@@ -33,7 +33,7 @@ spec:
           initContainers:
             - name: zgrid
               image: zgrid:0.6.0
-              command: [zgrid, backup, /work/backup, --verify]
+              command: [zgrid, backup, /scratch/backup, --verify]
               env:
                 - {name: ZGRID_SERVER, value: "tcp://zgrid:3320"}
                 - {name: ZGRID_KEY, value: /etc/zgrid/backup/admin.key}
@@ -42,12 +42,12 @@ spec:
                 readOnlyRootFilesystem: true
                 capabilities: {drop: [ALL]}
               volumeMounts:
-                - {name: work, mountPath: /work}
+                - {name: scratch, mountPath: /scratch}
                 - {name: key, mountPath: /etc/zgrid/backup, readOnly: true}
           containers:
             - name: restic
               image: restic/restic:0.18.0
-              workingDir: /work
+              workingDir: /scratch
               #  `unlock` removes only stale locks, which a killed job leaves behind. restic expires the snapshots of each
               #  host separately, and every pod has a new name, so the host is fixed.
               command:
@@ -60,17 +60,17 @@ spec:
               envFrom:
                 - secretRef: {name: zgrid-restic}
               env:
-                - {name: RESTIC_CACHE_DIR, value: /work/cache}
-                - {name: TMPDIR, value: /work}
+                - {name: RESTIC_CACHE_DIR, value: /scratch/cache}
+                - {name: TMPDIR, value: /scratch}
               securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true
                 capabilities: {drop: [ALL]}
               volumeMounts:
-                - {name: work, mountPath: /work}
+                - {name: scratch, mountPath: /scratch}
           volumes:
             #  This holds one whole backup, so the node needs that much free disk space.
-            - name: work
+            - name: scratch
               emptyDir: {}
             #  The mode is 0440, because zgrid rejects a key file that other users can read.
             - name: key

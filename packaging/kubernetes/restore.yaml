@@ -25,23 +25,23 @@ spec:
       initContainers:
         - name: restic
           image: restic/restic:0.18.0
-          workingDir: /work
-          command: [restic, restore, latest, --host, zgrid, --target, /work]
+          workingDir: /scratch
+          command: [restic, restore, latest, --host, zgrid, --target, /scratch]
           envFrom:
             - secretRef: {name: zgrid-restic}
           env:
-            - {name: RESTIC_CACHE_DIR, value: /work/cache}
-            - {name: TMPDIR, value: /work}
+            - {name: RESTIC_CACHE_DIR, value: /scratch/cache}
+            - {name: TMPDIR, value: /scratch}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           volumeMounts:
-            - {name: work, mountPath: /work}
+            - {name: scratch, mountPath: /scratch}
       containers:
         - name: zgrid
           image: zgrid:0.6.0
-          command: [zgrid, restore, /work/backup]
+          command: [zgrid, restore, /scratch/backup]
           env:
             - {name: ZGRID_SERVER, value: "tcp://zgrid:3320"}
             - {name: ZGRID_KEY, value: /etc/zgrid/backup/admin.key}
@@ -50,11 +50,11 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           volumeMounts:
-            - {name: work, mountPath: /work}
+            - {name: scratch, mountPath: /scratch}
             - {name: key, mountPath: /etc/zgrid/backup, readOnly: true}
       volumes:
         #  This holds one whole backup, so the node needs that much free disk space.
-        - name: work
+        - name: scratch
           emptyDir: {}
         #  The mode is 0440, because zgrid rejects a key file that other users can read.
         - name: key
