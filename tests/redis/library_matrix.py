@@ -99,7 +99,7 @@ class Client(contextlib.ExitStack):
                     if answer and answer[:60] not in reasons:
                         reasons.add(answer[:60])
                         say(f"{self.library.name}, step {number}: {answer[:200]}")
-                time.sleep(PAUSE)
+                time.sleep(PAUSE)  # This sets the rate of the load
 
     def starts(self) -> bool:
         with contextlib.suppress(Failed):
@@ -173,7 +173,7 @@ class Matrix(contextlib.ExitStack):
             wait("a new master", lambda: site.primary_name() not in (None, victim), 60)
             working = self._working(working)
             unable_to_start = {name for name, client in self.clients.items() if not self._can_start(client.library, victim)}
-        time.sleep(max(0, outage_end - time.monotonic()))
+        time.sleep(max(0, outage_end - time.monotonic()))  # The outage has a fixed length
         site.net.heal()
         if failure != "cut":
             site.begin(victim)

@@ -1,5 +1,5 @@
-//  eviction: chooses entries to remove when memory is short, either of one map, or of all maps without an
-//  eviction of their own. Three policies:
+//  eviction: chooses entries to remove when memory is short, either of one map, or of all maps without
+//  separate eviction state. Three policies:
 //
 //  LRU: removes the least recently used entry, found by sampling. The oldest samples are kept as candidates
 //  for the next evictions (Sanfilippo, "Random notes on improving the Redis LRU algorithm", 2016). Sampling
