@@ -86,6 +86,23 @@ def check_overflow(site):
         check(plain(bystander.reply()) == [b"message", b"calm", b"hello"], "the other subscriber was disturbed")
 
 
+def check_publisher_ends(site, is_planned):
+    """Only a planned stop proves that the member's last messages have arrived."""
+    master = site.master()
+    replica = next(name for name in site.nodes if name != master)
+    with site.connect(site.servers[master]) as subscriber:
+        subscriber.value("SUBSCRIBE", "last")
+        for _ in range(2):
+            with site.connect(site.servers[replica]) as publisher:
+                publisher.value("PUBLISH", "last", "words")
+            check(plain(subscriber.reply()) == [b"message", b"last", b"words"], "the subscriber was disturbed")
+            (site.nodes[replica].leave if is_planned else site.nodes[replica].kill)()
+            site.begin(replica).ready(90)
+            if not is_planned:
+                subscriber.is_closed()
+                return
+
+
 def dropped_subscribers(site):
     return sum(node.ask(10, "STATS").value["gateway_subscribers_dropped"] for node in site.living)
 
@@ -104,6 +121,8 @@ def scenario():
         check_tool(site)
         check_overflow(site)
         check(dropped_subscribers(site) == 1, "the disconnect was not counted")
+        check_publisher_ends(site, is_planned=True)
+        check_publisher_ends(site, is_planned=False)
 
 
 servers.cluster.main("operating sentinel mode", scenario)

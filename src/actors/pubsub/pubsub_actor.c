@@ -281,6 +281,8 @@ s_receive_gateway (pubsub_actor_t *self)
 static void
 pubsub_actor_end (pubsub_actor_t *self)
 {
+    if (self->members)
+        pubsub_finish (self->pubsub);
     multipart_close (&self->frames);
     xpub_socket_destroy (&self->local);
     xpub_socket_destroy (&self->gateway);

@@ -77,6 +77,7 @@ pubsub_destroy (pubsub_t **self_p)
     pubsub_sync_clear (self);
     backlog_clear (&self->backlog);
     mem_free (self->members);
+    mem_free (self->tallies.senders);
     buf_clear (&self->body);
     mem_free (self);
     *self_p = NULL;
@@ -114,6 +115,7 @@ pubsub_set_view (pubsub_t *self, const view_t *view)
     self->tallies.hops[TOPIC_HOP_MESH].is_too_early = view->level < FEATURE_MESSAGE_TALLIES;
     s_share_limits (self);
     backlog_set_view (&self->backlog, view);
+    pubsub_senders_set_view (self, view);
     node_id_t *members = mem_alloc (((size_t) view->members_count + 1) * sizeof (node_id_t));
     if (!members)
         return; // Keep the members of the previous view
@@ -267,6 +269,7 @@ pubsub_answer (pubsub_t *self, const request_t *request, buf_t *out)
         self->stats.refused++;
         wire_reply_error (out, request->id, status, why);
     } else if (request->op == OP_PUBLISH) {
+        pubsub_tally_client_published (self);
         uint64_t count = pubsub_publish (self, request->key, request->value.bytes, false);
         wire_reply (out, request->id, ZGRID_OK, value_int ((int64_t) count), 0, NULL);
     } else
@@ -605,4 +608,11 @@ pubsub_turn (pubsub_t *self, uint64_t now)
     next = sooner (next, pubsub_tally_turn (self));
     next = sooner (next, backlog_turn (&self->backlog, now));
     return topics_sweep (self->topics, now) ? 0 : sooner (next, S_SWEEP_MS);
+}
+
+void
+pubsub_finish (pubsub_t *self)
+{
+    s_flush_all (self);
+    pubsub_tally_finish (self);
 }

@@ -122,6 +122,10 @@ void
 uint64_t
     pubsub_turn (pubsub_t *self, uint64_t now);
 
+//  Sends the last messages of a node that is stopping, and tells the other members how many there were.
+void
+pubsub_finish (pubsub_t *self);
+
 //  Returns the number of subscription changes that other members have not confirmed (backlog.h).
 uint64_t
     pubsub_backlog (const pubsub_t *self);

@@ -28,8 +28,25 @@ typedef struct {
     bool is_too_early; // The cluster's format level does not allow reports
 } pubsub_hop_t;
 
+typedef enum { SENDER_RUNNING, SENDER_MISSING, SENDER_REMOVED } pubsub_sender_status_t;
+
+//  Another member, as the source of reports.
+typedef struct {
+    node_id_t member;
+    uint64_t process;    // Of its last report, or 0
+    uint64_t heard_at;   // When that report arrived
+    uint64_t running_at; // When it was last known to be running
+    pubsub_sender_status_t status;
+    bool is_stopping;
+    bool may_have_published;
+    bool is_settled; // Its unreported messages have been counted as lost
+} pubsub_sender_t;
+
 typedef struct {
     pubsub_hop_t hops[TOPIC_HOPS];
+    pubsub_sender_t *senders;
+    uint32_t senders_count;
+    uint64_t flags;          // For this node's reports to other members
     uint64_t process;        // Identifies this run of the node
     uint64_t failed_matches; // Messages that reached no pattern for lack of memory
     uint64_t checked_since;  // When this node began to expect reports from other members
@@ -82,6 +99,25 @@ pubsub_tally_report (pubsub_t *self, topic_hop_t hop);
 //  Sends the reports that are due. Returns the milliseconds until the next call, or UINT64_MAX.
 uint64_t
 pubsub_tally_turn (pubsub_t *self);
+//  Counts a loss if that member's process may have sent the topic more messages than it has reported.
+void
+pubsub_tally_sender_ended (pubsub_t *self, topic_t *topic, const pubsub_sender_t *sender);
+//  Notes that a client has published, which the other members must learn at once.
+void
+pubsub_tally_client_published (pubsub_t *self);
+//  Sends the final counts of all topics to the other members.
+void
+pubsub_tally_finish (pubsub_t *self);
+
+//  pubsub_senders.c
+
+void
+pubsub_senders_set_view (pubsub_t *self, const view_t *view);
+//  Must be called before the report's entries are checked.
+void
+pubsub_senders_heard (pubsub_t *self, const message_t *report);
+void
+pubsub_senders_turn (pubsub_t *self);
 
 //  pubsub_query.c
 

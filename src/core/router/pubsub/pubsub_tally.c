@@ -40,7 +40,7 @@ s_move (topic_t *topic, topic_hop_t hop, struct topic_queue *queue)
 void
 pubsub_tally_init (pubsub_t *self)
 {
-    self->tallies.process = hash_random (&self->streams) | 1;
+    self->tallies.process = tally_process (hash_random (&self->streams)) | (TALLY_FLAGS + 1);
     for (topic_hop_t hop = 0; hop < TOPIC_HOPS; hop++) {
         TAILQ_INIT (&self->tallies.hops[hop].changed);
         TAILQ_INIT (&self->tallies.hops[hop].reported);
@@ -115,14 +115,19 @@ s_is_active (const pubsub_hop_t *hop)
     return hop->is_wanted && !hop->is_too_early;
 }
 
-//  Some messages are lost before their topics are known. They count for every topic that they could match,
-//  except that a Redis client's pattern receives key events only if it names the server's channels.
+//  A Redis client's pattern receives key events only if it names the server's channels.
+static bool
+s_has_events (const topic_t *topic)
+{
+    return topic->matches_events && redis_pattern_is_internal (topic_name (topic));
+}
+
+//  Some messages are lost before their topics are known. They count for every topic that they could match.
 static uint64_t
 s_count (const pubsub_t *self, const topic_t *topic, topic_hop_t hop)
 {
-    bool has_events = topic->matches_events && redis_pattern_is_internal (topic_name (topic));
     return (hop == TOPIC_HOP_LOCAL ? topic->passed - topic->batched : s_sent_to_members (topic))
-           + (has_events ? self->losses : 0)
+           + (s_has_events (topic) ? self->losses : 0)
            + (topic->kind == TOPIC_PATTERN ? self->tallies.failed_matches : 0);
 }
 
@@ -140,7 +145,8 @@ s_entry (const pubsub_t *self, const topic_t *topic, topic_hop_t hop)
     return entry;
 }
 
-//  Reports the topics at the head of a queue, as many as fit in one batch.
+//  Reports the topics at the head of a queue, as many as fit in one batch. Other members also get empty
+//  reports, from which they know that this one can still reach them.
 static void
 s_send_report (pubsub_t *self, topic_hop_t hop, struct topic_queue *queue)
 {
@@ -152,11 +158,11 @@ s_send_report (pubsub_t *self, topic_hop_t hop, struct topic_queue *queue)
         tally_add_entry (&report, &entry);
         s_move (topic, hop, &self->tallies.hops[hop].reported);
     }
-    message_t message = { self->config.node, bytes_str (TALLY_CHANNEL), self->tallies.process,
-                          buf_bytes (&report) };
+    uint64_t number = self->tallies.process | (hop == TOPIC_HOP_MESH ? self->tallies.flags : 0);
+    message_t message = { self->config.node, bytes_str (TALLY_CHANNEL), number, buf_bytes (&report) };
     buf_reset (&self->body);
     message_add (&self->body, &message);
-    if (last && !report.failed && !self->body.failed)
+    if ((last || hop == TOPIC_HOP_MESH) && !report.failed && !self->body.failed)
         self->port.send (self->port.arg, TALLY_TOPIC, buf_bytes (&self->body), hop == TOPIC_HOP_LOCAL,
                          hop == TOPIC_HOP_MESH);
     buf_clear (&report);
@@ -193,8 +199,30 @@ s_turn (pubsub_t *self, topic_hop_t hop)
 uint64_t
 pubsub_tally_turn (pubsub_t *self)
 {
+    pubsub_senders_turn (self);
     uint64_t next = s_turn (self, TOPIC_HOP_MESH);
     return sooner (next, s_turn (self, TOPIC_HOP_LOCAL));
+}
+
+void
+pubsub_tally_client_published (pubsub_t *self)
+{
+    if (!(self->tallies.flags & TALLY_HAS_PUBLISHED))
+        self->tallies.hops[TOPIC_HOP_MESH].repeat_at = 0;
+    self->tallies.flags |= TALLY_HAS_PUBLISHED;
+}
+
+void
+pubsub_tally_finish (pubsub_t *self)
+{
+    pubsub_hop_t *mesh = &self->tallies.hops[TOPIC_HOP_MESH];
+    if (!s_is_active (mesh))
+        return;
+    self->tallies.flags |= TALLY_IS_FINAL;
+    while (!TAILQ_EMPTY (&mesh->reported))
+        s_move (TAILQ_FIRST (&mesh->reported), TOPIC_HOP_MESH, &mesh->changed);
+    pubsub_tally_report (self, TOPIC_HOP_MESH);
+    s_send_report (self, TOPIC_HOP_MESH, &mesh->changed); // The empty one
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -274,6 +302,24 @@ s_shows_early_loss (const pubsub_t *self, const topic_t *topic, const message_ta
     return tally_shows_early_loss (first, tally->process ? first->since_join : tally->count, subscribed_ms);
 }
 
+//  The gateways will expect one more message than they receive.
+static void
+s_pass_on_loss (pubsub_t *self, topic_t *topic)
+{
+    topic->passed++;
+    pubsub_tally_changed (self, topic);
+}
+
+void
+pubsub_tally_sender_ended (pubsub_t *self, topic_t *topic, const pubsub_sender_t *sender)
+{
+    const topic_source_t *source = s_find_source (topic, sender->member);
+    bool is_accounted_for = source && source->is_final && source->tally.process == sender->process;
+    if (!is_accounted_for && (sender->may_have_published || s_has_events (topic))
+        && !s_is_tally_channel (topic))
+        s_pass_on_loss (self, topic);
+}
+
 static void
 s_check_entry (pubsub_t *self, const message_t *report, const tally_entry_t *entry)
 {
@@ -283,12 +329,12 @@ s_check_entry (pubsub_t *self, const message_t *report, const tally_entry_t *ent
     topic_source_t *source = s_source (self, topic, report->publisher);
     if (!source)
         return;
-    bool has_early_loss = source->tally.process != report->number
+    uint64_t process = tally_process (report->number);
+    bool has_early_loss = source->tally.process != process
                           && s_shows_early_loss (self, topic, &source->tally, entry);
-    if (tally_shows_loss (&source->tally, report->number, entry->count) || has_early_loss) {
-        topic->passed++;
-        pubsub_tally_changed (self, topic);
-    }
+    source->is_final = report->number & TALLY_IS_FINAL;
+    if (tally_shows_loss (&source->tally, process, entry->count) || has_early_loss)
+        s_pass_on_loss (self, topic);
 }
 
 void
@@ -300,6 +346,7 @@ pubsub_tally_receive (pubsub_t *self, bytes_t body)
     bool broken;
     if (!message_open (body, &reader) || !message_next (&reader, &report, &broken))
         return;
+    pubsub_senders_heard (self, &report);
     for (reader = mp_of (report.message); tally_next_entry (&reader, &entry);)
         s_check_entry (self, &report, &entry);
 }

@@ -8,8 +8,9 @@
 //  a message that it never sends.
 //
 //  A report is a message on TALLY_CHANNEL: a sequence of MessagePack values, which are the fields of one
-//  tally_entry_t for each topic. The message's number identifies the sender's process. Reports are sent only
-//  while the channel has subscribers, and between members only from FEATURE_MESSAGE_TALLIES on.
+//  tally_entry_t for each topic. The message's number identifies the sender's process, and between members
+//  its lowest bits are flags. Reports are sent only while the channel has subscribers, and between members
+//  only from FEATURE_MESSAGE_TALLIES on.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef TALLY_H_INCLUDED
 #define TALLY_H_INCLUDED
@@ -22,6 +23,17 @@
 #define TALLY_TOPIC bytes_of ("c" TALLY_CHANNEL, sizeof TALLY_CHANNEL + 1)
 #define TALLY_MS 100         // How soon a changed count is reported
 #define TALLY_REPEAT_MS 1000 // Reports can be lost too, so one batch of unchanged counts is sent this often
+#define TALLY_SILENCE_MS 10000 // After this time without a report, a member counts as gone or cut off
+
+#define TALLY_HAS_PUBLISHED 1 // The process has accepted a message from a client
+#define TALLY_IS_FINAL 2      // The process is stopping. Its very last report is empty
+#define TALLY_FLAGS UINT64_C (3)
+
+static inline uint64_t
+tally_process (uint64_t report_number)
+{
+    return report_number & ~TALLY_FLAGS;
+}
 
 typedef struct {
     topic_kind_t kind;
