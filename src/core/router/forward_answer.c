@@ -291,12 +291,11 @@ s_expired_session (forward_t *self, forward_record_t *record, uint64_t now)
 //  Replies
 
 //  The record may be waiting for a write that only its client can send again. A retry here would hold that
-//  write up.
+//  write up, or keep it out of a full window, until the deadline.
 static bool
 s_client_must_retry (const forward_record_t *record, unsigned status)
 {
-    return status == ZGRID_TRYAGAIN && record->after && !record_predecessor (record)
-           && !(record->write && record->unknown);
+    return status == ZGRID_TRYAGAIN && record->after && !record_predecessor (record);
 }
 
 static void
@@ -311,7 +310,11 @@ s_answer (forward_t *self, forward_record_t *record, const reply_t *reply, bytes
     }
     if (status != ZGRID_UNAVAILABLE)
         record->refused_since = 0;
-    if (!record->policy.is_retried || s_client_must_retry (record, status))
+    bool is_returned = s_client_must_retry (record, status);
+    if (is_returned && record->write && record->unknown)
+        record_fail (self, record, ZGRID_MAYBE, "an earlier attempt had no reply; retry with the same ID",
+                     now);
+    else if (!record->policy.is_retried || is_returned)
         s_finish (self, record, reply, raw, now);
     else if (status_is_refusal (status) && !(record->path == PATH_LOCAL && status == ZGRID_MOVED))
         s_refused (self, record, reply, now);

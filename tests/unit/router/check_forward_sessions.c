@@ -496,3 +496,22 @@ TEST (a_write_does_not_overtake_one_that_its_client_will_retry)
     net_answered ("bob", 2, ZGRID_OK, 2);
     net_all_gone ();
 }
+
+//  The router cannot say TRYAGAIN, because its first attempt may still be executed.
+TEST (a_write_in_doubt_does_not_block_the_earlier_one_that_it_waits_for)
+{
+    options_t first = { .given = OPT_session | OPT_deadline,
+                        .session = value_bytes (bytes_str ("0123456789abcdef")),
+                        .deadline = 60000 };
+    options_t second = first;
+    second.given |= OPT_after;
+    second.after = 1;
+    net->lose_requests = 1;
+    owners_ask (net, "ann", 2, OP_INCR, 3, 0, &second);
+    owners_pass (net, 2000);
+    net_answered ("ann", 2, ZGRID_MAYBE, 0);
+    owners_ask (net, "ann", 1, OP_INCR, 3, 0, &first);
+    owners_run (net);
+    net_answered ("ann", 1, ZGRID_OK, 1);
+    net_all_gone ();
+}
