@@ -255,8 +255,9 @@ CORE_TESTS += tests/unit/router/clients/check_push
 
 CORE_TESTS += tests/unit/router/pubsub/check_backlog
 CORE_TESTS += tests/unit/router/pubsub/check_pubsub
+CORE_TESTS += tests/unit/router/pubsub/check_pubsub_senders
 CORE_TESTS += tests/unit/router/pubsub/check_pubsub_tally
-EXTRA_DIST += tests/unit/router/pubsub/two_members.h
+EXTRA_DIST += tests/unit/router/pubsub/redis_subscribers.h tests/unit/router/pubsub/two_members.h
 CORE_TESTS += tests/unit/router/pubsub/check_queue_padding
 CORE_TESTS += tests/unit/router/pubsub/check_recent_channels
 CORE_TESTS += tests/unit/router/pubsub/check_redis_pattern

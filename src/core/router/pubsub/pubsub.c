@@ -482,6 +482,18 @@ s_check (const pubsub_t *self, topic_kind_t kind, bytes_t name, bytes_t body, ui
     return !broken && *count;
 }
 
+static void
+s_receive_report (pubsub_t *self, bytes_t body)
+{
+    mp_reader_t reader;
+    message_t report;
+    bool broken;
+    if (!message_open (body, &reader) || !message_next (&reader, &report, &broken))
+        return;
+    pubsub_senders_heard (self, &report);
+    pubsub_tally_receive (self, &report);
+}
+
 void
 pubsub_relay (pubsub_t *self, bytes_t topic, bytes_t body)
 {
@@ -500,7 +512,7 @@ pubsub_relay (pubsub_t *self, bytes_t topic, bytes_t body)
         return;
     }
     if (bytes_equal (topic, TALLY_TOPIC)) {
-        pubsub_tally_receive (self, body);
+        s_receive_report (self, body);
         return;
     }
     self->stats.received += count;
@@ -605,6 +617,7 @@ pubsub_turn (pubsub_t *self, uint64_t now)
     if (!LIST_EMPTY (&self->heartbeats))
         next = sooner (next, self->heartbeat_at - now);
     pubsub_sync_turn (self);
+    pubsub_senders_turn (self);
     next = sooner (next, pubsub_tally_turn (self));
     next = sooner (next, backlog_turn (&self->backlog, now));
     return topics_sweep (self->topics, now) ? 0 : sooner (next, S_SWEEP_MS);

@@ -92,7 +92,7 @@ void
 pubsub_tally_relayed (pubsub_t *self, topic_t *topic, node_id_t member, bytes_t body);
 //  Checks another member's report.
 void
-pubsub_tally_receive (pubsub_t *self, bytes_t body);
+pubsub_tally_receive (pubsub_t *self, const message_t *report);
 //  Reports all changed counts now.
 void
 pubsub_tally_report (pubsub_t *self, topic_hop_t hop);

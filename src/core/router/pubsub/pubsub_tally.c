@@ -199,7 +199,6 @@ s_turn (pubsub_t *self, topic_hop_t hop)
 uint64_t
 pubsub_tally_turn (pubsub_t *self)
 {
-    pubsub_senders_turn (self);
     uint64_t next = s_turn (self, TOPIC_HOP_MESH);
     return sooner (next, s_turn (self, TOPIC_HOP_LOCAL));
 }
@@ -338,15 +337,9 @@ s_check_entry (pubsub_t *self, const message_t *report, const tally_entry_t *ent
 }
 
 void
-pubsub_tally_receive (pubsub_t *self, bytes_t body)
+pubsub_tally_receive (pubsub_t *self, const message_t *report)
 {
-    mp_reader_t reader;
-    message_t report;
-    tally_entry_t entry;
-    bool broken;
-    if (!message_open (body, &reader) || !message_next (&reader, &report, &broken))
-        return;
-    pubsub_senders_heard (self, &report);
-    for (reader = mp_of (report.message); tally_next_entry (&reader, &entry);)
-        s_check_entry (self, &report, &entry);
+    mp_reader_t reader = mp_of (report->message);
+    for (tally_entry_t entry; tally_next_entry (&reader, &entry);)
+        s_check_entry (self, report, &entry);
 }

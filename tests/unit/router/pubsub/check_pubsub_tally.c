@@ -3,62 +3,13 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
-#include "protocol/feature.h"
+#include "redis_subscribers.h"
 #include "router/pubsub/recent_channels.h"
-#include "two_members.h"
-
-static redis_connection_t *s_bystander;
-
-static void
-s_run (uint64_t milliseconds)
-{
-    for (uint64_t end = s_now + milliseconds; s_now < end; s_now += S_STEP_MS) {
-        s_step ();
-        while (gateway_ready (s_gateway))
-            ;
-    }
-}
-
-static void
-s_send (redis_connection_t *client, const char *request)
-{
-    size_t capacity;
-    memcpy (redis_connection_room (client, &capacity), request, strlen (request));
-    redis_connection_read (client, strlen (request));
-}
 
 static void
 s_publish (pubsub_t *member, const char *channel)
 {
     pubsub_publish (member, bytes_str (channel), bytes_str ("hello"), false);
-}
-
-static bool
-s_is_open (const redis_connection_t *client)
-{
-    return redis_connection_end (client) == REDIS_CONNECTION_OPEN;
-}
-
-static void
-s_start (const char *mode, uint8_t level, const char *subscription)
-{
-    gateway_config_t config = redis_rig_config ();
-    config.sentinel_mode = strcmp (mode, "sentinel") == 0;
-    config.single_mode = strcmp (mode, "single") == 0;
-    config.server_port = 2; // The rig's clients connect to this port
-    s_set_up (config);
-    s_set_view (level, 0);
-    s_bystander = redis_connection_new (s_gateway, "127.0.0.1:3", "127.0.0.1:2", NULL);
-    s_send (s_bystander, "SUBSCRIBE other\r\nPSUBSCRIBE *other\r\n");
-    s_send (s_client, subscription);
-    s_run (500);
-}
-
-static void
-s_stop (void)
-{
-    redis_connection_destroy (&s_bystander);
-    s_tear_down ();
 }
 
 //  Drops everything in one queue for a while, including the reports.
@@ -69,14 +20,6 @@ s_drop_for_a_while (bool *drops)
     s_run (3000);
     *drops = false;
     s_run (2 * TALLY_REPEAT_MS);
-}
-
-static void
-s_expect_disconnect (void)
-{
-    ck_assert (!s_is_open (s_client));
-    ck_assert (s_is_open (s_bystander));
-    ck_assert_uint_eq (gateway_stats (s_gateway)->subscribers_dropped, 1);
 }
 
 TEST_CASE ("losses", .teardown = s_stop);
@@ -249,106 +192,4 @@ TEST_LOOP (the_default_mode_and_earlier_levels_keep_their_subscribers, 0, 2)
     s_publish (s_remote, "news");
     s_drop_for_a_while (&s_mesh_drops);
     ck_assert (s_is_open (s_client));
-}
-
-TEST_CASE ("members that vanish", .teardown = s_stop);
-
-static void
-s_client_publishes (const char *channel)
-{
-    const request_t request = { .op = OP_PUBLISH,
-                                .has_key = true,
-                                .key = bytes_str (channel),
-                                .value = value_bytes (bytes_str ("hello")) };
-    uint64_t published = pubsub_stats (s_remote)->published;
-    buf_t reply = BUF_INIT;
-    pubsub_answer (s_remote, &request, &reply);
-    ck_assert_uint_eq (pubsub_stats (s_remote)->published, published + 1);
-    buf_clear (&reply);
-}
-
-//  Nothing arrives from the other member any more, and the view says so.
-static void
-s_lose_member (bool is_stopping)
-{
-    const member_t gone = { .id = 2, .mesh_port = 1, .status = MEMBER_SUSPECT, .stopping = is_stopping };
-    view_t *view = view_new (4);
-    ck_assert (view && view_add_member (view, &gone));
-    view->level = FEATURE_MESSAGE_TALLIES;
-    s_mesh_drops = true;
-    pubsub_set_view (s_local, view);
-    view_destroy (&view);
-}
-
-static void
-s_wait_for_verdict (void)
-{
-    s_run (TALLY_SILENCE_MS + 2 * TALLY_REPEAT_MS);
-}
-
-TEST_LOOP (a_crash_disconnects_subscribers_only_if_the_member_had_a_publisher, 0, 2)
-{
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
-    if (_i)
-        s_client_publishes ("unrelated");
-    s_run (S_STEP_MS);
-    s_lose_member (false);
-    s_wait_for_verdict ();
-    ck_assert (s_is_open (s_client) == !_i);
-}
-
-TEST (a_crash_disconnects_the_subscribers_of_key_events)
-{
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE __keyevent@0__:set\r\n");
-    s_lose_member (false);
-    s_wait_for_verdict ();
-    s_expect_disconnect ();
-}
-
-TEST (those_who_subscribe_after_a_crash_stay_connected)
-{
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "PING\r\n");
-    s_client_publishes ("news");
-    s_run (S_STEP_MS);
-    s_lose_member (false);
-    s_run (S_STEP_MS);
-    s_send (s_client, "SUBSCRIBE news\r\n");
-    s_wait_for_verdict ();
-    ck_assert (s_is_open (s_client) && !s_is_open (s_bystander));
-}
-
-TEST_LOOP (a_planned_stop_disconnects_subscribers_only_if_its_final_report_is_lost, 0, 2)
-{
-    s_start ("single", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
-    s_mesh_drops = _i;
-    s_client_publishes ("news");
-    pubsub_finish (s_remote);
-    s_lose_member (true);
-    s_wait_for_verdict ();
-    ck_assert (s_is_open (s_client) == !_i);
-}
-
-TEST (a_first_publisher_is_assumed_if_the_member_was_cut_off_before_its_crash)
-{
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
-    s_mesh_drops = true;
-    s_wait_for_verdict ();
-    ck_assert (s_is_open (s_client));
-    s_lose_member (false);
-    s_run (2 * TALLY_REPEAT_MS);
-    ck_assert (!s_is_open (s_client));
-}
-
-TEST (a_quick_restart_does_not_hide_a_crash)
-{
-    buf_t body = BUF_INIT;
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
-    s_client_publishes ("news");
-    s_run (S_STEP_MS);
-    s_mesh_drops = true;
-    message_add (&body, &(message_t) { 2, bytes_str (TALLY_CHANNEL), TALLY_FLAGS + 1, bytes_str ("") });
-    pubsub_relay (s_local, TALLY_TOPIC, buf_bytes (&body));
-    buf_clear (&body);
-    s_run (2 * TALLY_REPEAT_MS);
-    ck_assert (!s_is_open (s_client));
 }
