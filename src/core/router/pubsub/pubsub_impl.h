@@ -28,18 +28,24 @@ typedef struct {
     bool is_too_early; // The cluster's format level does not allow reports
 } pubsub_hop_t;
 
-typedef enum { SENDER_RUNNING, SENDER_MISSING, SENDER_REMOVED } pubsub_sender_status_t;
+typedef enum {
+    SENDER_RUNNING,
+    SENDER_RETURNING, // It is back in the view, perhaps as a new process, but has not reported yet
+    SENDER_MISSING,
+    SENDER_REMOVED
+} pubsub_sender_status_t;
 
 //  Another member, as the source of reports.
 typedef struct {
     node_id_t member;
-    uint64_t process;    // Of its last report, or 0
-    uint64_t heard_at;   // When that report arrived
-    uint64_t running_at; // When it was last known to be running
+    uint64_t process; // Of its last report, or 0
+    uint64_t silent_since;
+    uint64_t running_at; // When that process was last known to be running
     pubsub_sender_status_t status;
     bool is_stopping;
-    bool may_have_published;
-    bool is_settled; // Its unreported messages have been counted as lost
+    bool has_published; // According to its last report
+    bool was_cut_off;   // It has run for some time since that report
+    bool has_ended;     // Its unreported messages have been counted as lost
 } pubsub_sender_t;
 
 typedef struct {
@@ -101,7 +107,7 @@ uint64_t
 pubsub_tally_turn (pubsub_t *self);
 //  Counts a loss if that member's process may have sent the topic more messages than it has reported.
 void
-pubsub_tally_sender_ended (pubsub_t *self, topic_t *topic, const pubsub_sender_t *sender);
+pubsub_tally_assume_loss (pubsub_t *self, topic_t *topic, const pubsub_sender_t *sender, bool may_have_published);
 //  Notes that a client has published, which the other members must learn at once.
 void
 pubsub_tally_client_published (pubsub_t *self);

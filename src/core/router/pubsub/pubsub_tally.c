@@ -310,12 +310,12 @@ s_pass_on_loss (pubsub_t *self, topic_t *topic)
 }
 
 void
-pubsub_tally_sender_ended (pubsub_t *self, topic_t *topic, const pubsub_sender_t *sender)
+pubsub_tally_assume_loss (pubsub_t *self, topic_t *topic, const pubsub_sender_t *sender,
+                          bool may_have_published)
 {
     const topic_source_t *source = s_find_source (topic, sender->member);
     bool is_accounted_for = source && source->is_final && source->tally.process == sender->process;
-    if (!is_accounted_for && (sender->may_have_published || s_has_events (topic))
-        && !s_is_tally_channel (topic))
+    if (!is_accounted_for && (may_have_published || s_has_events (topic)) && !s_is_tally_channel (topic))
         s_pass_on_loss (self, topic);
 }
 

@@ -18,17 +18,42 @@ s_client_publishes (const char *channel)
     buf_clear (&reply);
 }
 
+typedef enum { S_CRASHES, S_STOPS, S_IS_CUT_OFF } s_fate_t;
+
 //  Nothing arrives from the other member any more, and the view says so.
 static void
-s_lose_member (bool is_stopping)
+s_lose_member (s_fate_t fate)
 {
-    const member_t gone = { .id = 2, .mesh_port = 1, .status = MEMBER_SUSPECT, .stopping = is_stopping };
+    const member_t gone = { .id = 2,
+                            .mesh_port = 1,
+                            .status = MEMBER_SUSPECT,
+                            .stopping = fate == S_STOPS,
+                            .quarantined = fate == S_IS_CUT_OFF ? LINK_REPLICATION : LINK_NONE };
     view_t *view = view_new (4);
     ck_assert (view && view_add_member (view, &gone));
     view->level = FEATURE_MESSAGE_TALLIES;
     s_mesh_drops = true;
     pubsub_set_view (s_local, view);
     view_destroy (&view);
+}
+
+static void
+s_hear_new_process (void)
+{
+    buf_t body = BUF_INIT;
+    message_add (&body, &(message_t) { 2, bytes_str (TALLY_CHANNEL), TALLY_FLAGS + 1, bytes_str ("") });
+    pubsub_relay (s_local, TALLY_TOPIC, buf_bytes (&body));
+    buf_clear (&body);
+}
+
+//  The view has the member back before its first report arrives.
+static void
+s_restart_member (void)
+{
+    s_set_view (FEATURE_MESSAGE_TALLIES, 0);
+    s_run (500);
+    s_hear_new_process ();
+    s_run (2 * TALLY_REPEAT_MS);
 }
 
 static void
@@ -43,8 +68,10 @@ TEST_LOOP (a_crash_disconnects_subscribers_only_if_the_member_had_a_publisher, 0
     if (_i)
         s_client_publishes ("unrelated");
     s_run (S_STEP_MS);
-    s_lose_member (false);
+    s_lose_member (S_CRASHES);
     s_wait_for_verdict ();
+    ck_assert (s_is_open (s_client) == !_i);
+    s_restart_member ();
     ck_assert (s_is_open (s_client) == !_i);
 }
 
@@ -53,20 +80,21 @@ TEST (a_crash_disconnects_the_subscribers_of_key_events)
     s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE __keyevent@0__:set\r\n");
     s_write_key ();
     s_run (S_STEP_MS);
-    s_lose_member (false);
+    s_lose_member (S_CRASHES);
     s_wait_for_verdict ();
     s_expect_disconnect ();
 }
 
-TEST (those_who_subscribe_after_a_crash_stay_connected)
+TEST_LOOP (those_who_subscribe_after_a_crash_stay_connected, 0, 2)
 {
     s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "PING\r\n");
     s_client_publishes ("news");
     s_run (S_STEP_MS);
-    s_lose_member (false);
+    s_lose_member (S_CRASHES);
     s_run (S_STEP_MS);
     s_send (s_client, "SUBSCRIBE news\r\n");
-    s_wait_for_verdict ();
+    s_run (_i ? 2 * TALLY_SILENCE_MS : 1000);
+    s_restart_member ();
     ck_assert (s_is_open (s_client) && !s_is_open (s_bystander));
 }
 
@@ -76,32 +104,50 @@ TEST_LOOP (a_planned_stop_disconnects_subscribers_only_if_its_final_report_is_lo
     s_mesh_drops = _i;
     s_client_publishes ("news");
     pubsub_finish (s_remote);
-    s_lose_member (true);
+    s_lose_member (S_STOPS);
     s_wait_for_verdict ();
     ck_assert (s_is_open (s_client) == !_i);
 }
 
-TEST (a_first_publisher_is_assumed_if_the_member_was_cut_off_before_its_crash)
+//  The disconnects repeat only if the member is known to have a publisher.
+TEST_LOOP (a_lasting_cut_disconnects_subscribers, 0, 2)
 {
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
-    s_mesh_drops = true;
+    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "PING\r\n");
+    if (_i)
+        s_client_publishes ("news");
+    s_run (S_STEP_MS);
+    s_lose_member (S_IS_CUT_OFF);
     s_wait_for_verdict ();
-    ck_assert (s_is_open (s_client));
-    s_lose_member (false);
-    s_run (2 * TALLY_REPEAT_MS);
+    ck_assert (!s_is_open (s_bystander));
+    s_send (s_client, "SUBSCRIBE news\r\n");
+    s_wait_for_verdict ();
+    ck_assert (s_is_open (s_client) == !_i);
+    s_lose_member (S_CRASHES);
+    s_wait_for_verdict ();
     ck_assert (!s_is_open (s_client));
+}
+
+TEST (an_unconfirmed_subscription_survives_the_end_of_a_member)
+{
+    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "PING\r\n");
+    s_client_publishes ("news");
+    s_mesh_is_cut = true;
+    s_send (s_client, "SUBSCRIBE news\r\n");
+    s_run (S_STEP_MS);
+    pubsub_finish (s_remote);
+    s_run (S_STEP_MS);
+    s_lose_member (S_STOPS);
+    s_run (2 * TOPICS_KEEP_MS); // The barrier's topic is freed, and must not be in any report
+    ck_assert (s_is_open (s_client));
 }
 
 TEST (a_quick_restart_does_not_hide_a_crash)
 {
-    buf_t body = BUF_INIT;
     s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
     s_client_publishes ("news");
     s_run (S_STEP_MS);
     s_mesh_drops = true;
-    message_add (&body, &(message_t) { 2, bytes_str (TALLY_CHANNEL), TALLY_FLAGS + 1, bytes_str ("") });
-    pubsub_relay (s_local, TALLY_TOPIC, buf_bytes (&body));
-    buf_clear (&body);
+    s_hear_new_process ();
     s_run (2 * TALLY_REPEAT_MS);
     ck_assert (!s_is_open (s_client));
 }
