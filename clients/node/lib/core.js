@@ -342,7 +342,7 @@ class Machine {
       if (!this.parking.admit(request)) continue;
       waits = request.kind >= WAITS;
       guard ??= request.guard;
-      const inRun = this.hasRuns && link !== this.router && request.lane >= 0 && !waits; // A router forms its own runs.
+      const inRun = this.hasRuns && request.lane >= 0 && !waits;
       const data = inRun ? link.runs.send(request, this.open) : request.data;
       parts.push(request.followers ? withOptions(request, { park: true }) : data);
       request.state = FLYING;

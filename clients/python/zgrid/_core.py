@@ -443,7 +443,7 @@ class Machine:
     def _post(self, link: Link, requests: List[Request], guard: Optional[bytes], waits: bool) -> None:
         """A message of these records. Behind WITH, all belong to a session; the server may forget its results of
         requests before `ack`."""
-        if self.runs and self.runs.supported and link is not self.router:  # A router forms its own runs.
+        if self.runs and self.runs.supported:
             parts = self.runs.send(requests)
         else:
             parts = [request.data for request in requests]

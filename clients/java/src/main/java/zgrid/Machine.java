@@ -359,7 +359,7 @@ final class Machine {
             unordered = request.unordered;
             waits = request.parks();
             if (guard == null) guard = request.guard;
-            boolean inRun = hasRuns && link != router && request.lane() >= 0 && !waits; // A router forms its own runs
+            boolean inRun = hasRuns && request.lane() >= 0 && !waits;
             parts.add(Parking.encode(request, inRun ? link.runs.send(request, open) : request.data));
             request.state = State.FLYING;
             request.sentAt = now;
