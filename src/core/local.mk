@@ -164,6 +164,7 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/limits/storage_maps.c \
     src/core/storage/maps/ap.c src/core/storage/maps/ap_disk.c src/core/storage/maps/ap_maps.c \
     src/core/storage/maps/ap_record.c src/core/storage/maps/ap_sync.c src/core/storage/maps/ap_tombstones.c \
+    src/core/storage/maps/ap_writers.c \
     src/core/storage/maps/ap_verify.c src/core/storage/maps/budget.c src/core/storage/maps/cache_exemption.c \
     src/core/storage/maps/call.c src/core/storage/maps/election_reserve.c src/core/storage/maps/kept_count.c \
     src/core/storage/maps/last_publications.c src/core/storage/maps/missing_keys.c src/core/storage/maps/parking.c \

@@ -110,6 +110,7 @@ ap_net_start (uint32_t reps, uint64_t seed)
 {
     memset (&ap_net, 0, sizeof ap_net);
     ap_net.now = 1000;
+    ap_net.request_id = 7;
     assert (buf_reserve (&s_out, 1000)); // A reply never lacks memory
     ap_net.random = seed * 7919 + 13;
     view_t *view = ap_net.view = view_new (AP_PARTITIONS);
@@ -210,7 +211,7 @@ reply_t
 ap_net_ask (uint32_t node, op_t op, const char *key, value_t value, const options_t *options)
 {
     static const options_t s_none;
-    request_t request = { .id = 7,
+    request_t request = { .id = ap_net.request_id,
                           .op = op,
                           .map = bytes_str ("m"),
                           .key = bytes_str (key),
@@ -220,16 +221,17 @@ ap_net_ask (uint32_t node, op_t op, const char *key, value_t value, const option
     uint32_t partition = key ? slot_partition (slot_of_key (request.key), AP_PARTITIONS)
                              : (uint32_t) given->partition;
     buf_reset (&s_out);
-    ap_call_t call = { &request, given, value.bytes, partition, s_moment (node), &s_out, false, given->sent };
+    ap_call_t call = { &request, given, value.bytes, partition,           s_moment (node),
+                       &s_out,   false, given->sent, given->session.bytes };
     unsigned status = ap_execute (ap_net.nodes[node].ap, &call);
-    reply_t reply = { .id = 7, .status = status };
+    reply_t reply = { .id = request.id, .status = status };
     if (status == ZGRID_MOVED) {
         ck_assert_uint_eq (s_out.size, 0);
         return reply;
     }
     mp_reader_t reader = mp_of (buf_bytes (&s_out));
     ck_assert_int_eq (wire_next_reply (&reader, &reply), WIRE_RECORD);
-    ck_assert (mp_at_end (&reader) && reply.id == 7 && reply.status == status);
+    ck_assert (mp_at_end (&reader) && reply.id == request.id && reply.status == status);
     return reply;
 }
 

@@ -35,6 +35,7 @@ typedef struct {
     uint64_t now, random;
     uint32_t loss; // Percent
     bool cut[AP_NODES][AP_NODES];
+    uint64_t request_id; // For ap_net_ask
 } ap_net_t;
 
 extern ap_net_t ap_net;

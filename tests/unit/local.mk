@@ -165,6 +165,7 @@ CORE_TESTS += tests/unit/monitoring/http/check_visitor
 CORE_TESTS += tests/unit/storage/maps/check_ap
 CORE_TESTS += tests/unit/storage/maps/check_ap_disk
 CORE_TESTS += tests/unit/storage/maps/check_ap_moves
+CORE_TESTS += tests/unit/storage/maps/check_ap_writers
 CORE_TESTS += tests/unit/storage/maps/check_budget
 CORE_TESTS += tests/unit/storage/maps/check_election_reserve
 CORE_TESTS += tests/unit/storage/maps/check_intent_waiters

@@ -28,6 +28,7 @@ enum {
     FEATURE_KEPT_ENTRIES = 6, // KEEP, RENEW and UNKEEP, their records in the lock table, and `skipkept`
     FEATURE_VOLATILE_LRU = 6, // The eviction policy volatile-lru, in the view and in SETTINGS
     FEATURE_SEND_TIMES = 6, // HELLO has `clock`, and writes to AP maps have the option `sent`
+    FEATURE_AP_WRITERS = 6, // AP_PUSH says which request has made a write
     FEATURE_MESSAGE_TALLIES = 6, // Members report how many messages they have sent to each topic
 };
 

@@ -154,7 +154,7 @@ s_after (const forward_record_t *record, const forward_record_t *predecessor)
     return is_later ? record->after : predecessor->wire_id;
 }
 
-//  AP maps do not detect duplicates, so each attempt of a write says when it was sent. One that has arrived
+//  AP maps may execute a write twice, so each attempt of a write says when it was sent. One that has arrived
 //  late keeps its client's time. Returns 0 for other records.
 static uint64_t
 s_send_time (const forward_t *self, const forward_record_t *record)
@@ -406,7 +406,7 @@ s_continues_run (const forward_record_t *record)
                && memcmp (before->session, record->session, SESSION_SIZE) == 0);
 }
 
-//  AP maps do not detect duplicates. If a cut link delivered the earlier attempt of a write after it has
+//  AP maps may execute a write twice. If a cut link delivered the earlier attempt of a write after it has
 //  healed, that attempt would overwrite the writes that have followed the retry.
 static void
 s_discard_earlier_attempt (forward_t *self, const forward_record_t *record)

@@ -57,6 +57,7 @@ ap_destroy (ap_t **self_p)
     slab_destroy (&self->pool.heap);
     slab_destroy (&self->pool.tables);
     buf_clear (&self->scratch);
+    ap_writers_clear (&self->writers);
     scan_regex_clear (&self->regex);
     buf_clear (&self->entries);
     mem_free (self);

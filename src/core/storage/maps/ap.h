@@ -92,6 +92,7 @@ typedef struct {
     buf_t *out;
     bool whole; // All partitions of this actor, not only that one: for a member that is alone
     uint64_t delayed_since; // When a write that has been delayed was sent, by the wall clock; otherwise 0
+    bytes_t session;        // Empty if the record has none
 } ap_call_t;
 
 //  True for AP_PUSH, AP_ACK, AP_DIGEST and AP_PULL.

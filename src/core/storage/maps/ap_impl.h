@@ -13,6 +13,7 @@
 #include "protocol/slot.h"
 #include "protocol/status.h"
 #include "ap.h"
+#include "ap_writers.h"
 #include "hlc.h"
 
 #define AP_HEAD 25
@@ -116,6 +117,7 @@ struct ap {
     //  The snapshot being written
     uint32_t cut_local, cut_map;
     uint64_t cut_at; // Position in the map's index
+    ap_writers_t writers;
     ap_stats_t stats;
     buf_t scratch, entries;
     scan_regex_t regex;
@@ -266,9 +268,9 @@ bool
     record_decode (mp_reader_t *reader, bytes_t *key, ap_record_t *record);
 
 //  ap_sync.c --------------------------------------------------
-//  Sends self->entries to all other replicas of the partition, and empties it.
+//  Sends self->entries to all other replicas of the partition, and empties it. `writer` may be zero.
 void
-    ap_push (ap_t *self, const ap_map_t *map, uint32_t local);
+    ap_push (ap_t *self, const ap_map_t *map, uint32_t local, ap_writer_t writer);
 uint64_t
     ap_sync_tick (ap_t *self, uint64_t now);
 

@@ -2,6 +2,7 @@
 //  of the view, replicas compare digests. A replica that finds a difference pulls the affected buckets, and
 //  receives them as pushes that it acknowledges one by one. Each replica fetches only what it lacks itself.
 //  SPDX-License-Identifier: MPL-2.0
+#include "protocol/feature.h"
 #include "protocol/size_ceilings.h"
 #include "ap_impl.h"
 
@@ -39,12 +40,15 @@ s_other_replicas (const ap_t *self, uint32_t local, node_id_t *ids)
 }
 
 void
-ap_push (ap_t *self, const ap_map_t *map, uint32_t local)
+ap_push (ap_t *self, const ap_map_t *map, uint32_t local, ap_writer_t writer)
 {
     node_id_t ids[VIEW_REPS_MAX + 1];
     unsigned count = s_other_replicas (self, local, ids);
     for (unsigned index = 0; index < count && self->entries.size && !self->entries.failed; index++)
-        s_send_push (self, map, local, ids[index], 0);
+        s_send (self, local, ids[index],
+                PEER_MESSAGE (AP_PUSH, .map = map->name, .entries = buf_bytes (&self->entries),
+                              .has_writer = writer.hash && self->view->level >= FEATURE_AP_WRITERS,
+                              .writer = writer.hash, .request_id = writer.id));
     buf_reset (&self->entries); // If out of memory a later round repairs it
     buf_trim (&self->entries, 8 * AP_PUSH_MAX);
     buf_trim (&self->scratch, 8 * AP_PUSH_MAX);
@@ -360,6 +364,8 @@ s_pushed (ap_t *self, node_id_t from, const ap_push_msg_t *push, uint64_t now)
         all &= s_merge_entry (self, from, push->map, key, &record, now);
         partition = slot_partition (slot_of_key (key), self->config.partitions);
     }
+    if (all)
+        ap_writers_add (&self->writers, (ap_writer_t) { push->writer, push->request_id });
     if (self->entries.size) // The map exists
         s_answer (self, from, ap_map (self, push->map, false), partition / self->config.actors);
     if (push->number && all && partition % self->config.actors == self->config.index)

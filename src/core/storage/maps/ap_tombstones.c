@@ -29,7 +29,7 @@ s_write_tombstone (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     record_encode (&self->entries, entry_key (place.entry), &dead);
     lazy_spend (&bury->steps, 1);
     if (self->entries.size > AP_PUSH_MAX)
-        ap_push (self, bury->share->store->map, bury->share->store->partition);
+        ap_push (self, bury->share->store->map, bury->share->store->partition, (ap_writer_t) { 0 });
 }
 
 bool
@@ -49,7 +49,7 @@ ap_write_tombstones (ap_t *self, uint64_t now)
                 share->tombstone_at = 0; // Entries received meanwhile may be older too
             lazy_spend (&bury.steps, 1);
         }
-        ap_push (self, share->store->map, share->store->partition);
+        ap_push (self, share->store->map, share->store->partition, (ap_writer_t) { 0 });
         if (share->hidden == 0)
             ap_forget_destroyed (self, share);
     }

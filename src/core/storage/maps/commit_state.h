@@ -25,6 +25,7 @@ typedef struct {
     uint8_t halt;                // halt_t: why no log entries can be written; at most HALT_FAILED
     const char *halt_reason;     // `halt` in words, for clients
     uint64_t batch, synced;      // The last batch given to the journal, and the last one on disk
+    uint64_t ap_batch;           // The last one with a change to an AP map
     buf_t unsynced;              // The entries in the batches between those two
     bool orders_steps;           // Standalone: replies to transactions' steps wait for the journal
     uint64_t step_batch;         // Standalone: the batch with the last such step

@@ -24,6 +24,7 @@ typedef struct {
     lookup_t place;
     bool has, alive; // There is a record; it is readable
     ap_record_t record;
+    ap_writer_t writer; // Set if the request makes the key's earlier writes irrelevant
 } s_run_t;
 
 unsigned
@@ -122,7 +123,7 @@ s_store (s_run_t *run, bytes_t value, uint64_t ends)
         return ap_fail (run->call, eviction_debt_is_refusal (why) ? ZGRID_BUSY : ZGRID_NOMEM, why);
     if (!s_put (run, &record))
         return s_no_memory (run);
-    ap_push (self, run->map, run->local);
+    ap_push (self, run->map, run->local, run->writer);
     run->record = record;
     return ZGRID_OK;
 }
@@ -135,7 +136,7 @@ s_remove (s_run_t *run)
         return s_absent (run);
     if (!s_delete (run, &version))
         return s_no_memory (run);
-    ap_push (run->ap, run->map, run->local);
+    ap_push (run->ap, run->map, run->local, run->writer);
     return ap_reply (run->call, ZGRID_OK, value_nil (), version);
 }
 
@@ -202,7 +203,7 @@ s_op_put (s_run_t *run)
         if (run->alive && !s_delete (run, &version))
             return s_no_memory (run);
         if (run->alive)
-            ap_push (run->ap, run->map, run->local);
+            ap_push (run->ap, run->map, run->local, run->writer);
         return ap_reply (run->call, ZGRID_OK, value_nil (), version);
     }
     status = s_store (run, value, ends);
@@ -316,6 +317,35 @@ s_is_outdated (const s_run_t *run)
            || (run->share && hlc_wall (run->share->destroyed) >= sent);
 }
 
+//  True if the outcome of a write does not depend on what the key held before.
+static bool
+s_replaces_entry (const ap_call_t *call)
+{
+    return call->request->op == OP_DEL
+           || (call->request->op == OP_PUT && !(call->options->given & (OPT_keepttl | OPT_newttl)));
+}
+
+//  A write that its own session has overtaken counts as executed just before the later one. The latest write
+//  itself is repeated, because earlier ones may have been repeated at a replica that did not know of it.
+static unsigned
+s_write (s_run_t *run)
+{
+    const ap_call_t *call = run->call;
+    const request_t *request = call->request;
+    ap_writer_t writer = ap_writer_of (call->session, request->map, request->key, request->id);
+    if (ap_writers_has_later (&run->ap->writers, writer))
+        return ap_reply (call, ZGRID_OK, request->op == OP_PERSIST ? value_int (0) : value_nil (),
+                         run->has ? run->record.version : 0);
+    if (call->delayed_since && s_is_outdated (run))
+        return ap_fail (call, ZGRID_UNAVAILABLE, "the write was delayed for too long on its way here");
+    if (s_replaces_entry (call))
+        run->writer = writer;
+    unsigned status = s_ops[request->op](run);
+    if (status == ZGRID_OK || status == ZGRID_NOTFOUND)
+        ap_writers_add (&run->ap->writers, run->writer);
+    return status;
+}
+
 unsigned
 ap_execute (ap_t *self, const ap_call_t *call)
 {
@@ -338,9 +368,7 @@ ap_execute (ap_t *self, const ap_call_t *call)
         run.place = store_find (run.share->store, run.place.hash, request->key);
     run.has = run.place.entry && record_of (run.place.entry, &run.record);
     run.alive = run.has && record_visible (run.share, &run.record, run.wall);
-    if (call->delayed_since && s_is_outdated (&run))
-        return ap_fail (call, ZGRID_UNAVAILABLE, "the write was delayed for too long on its way here");
-    return s_ops[request->op](&run);
+    return op_info (request->op)->writes ? s_write (&run) : s_ops[request->op](&run);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -527,8 +555,10 @@ ap_try_execute (ap_t *self, const view_t *view, struct op_context *call)
     }
     if (!s_ignore_options (call) || (request->op == OP_PUT && !call_value (call, &wanted.value)))
         return true;
-    if (info->writes && info->routing == ROUTING_KEY)
+    if (info->writes && info->routing == ROUTING_KEY) {
         wanted.delayed_since = s_delayed_since (call, wanted.value.size);
+        wanted.session = call_session (call);
+    }
     if (info->writes && ap_may_be_stale (self, wanted.value.size, call->moment.now)) {
         call_refuse (call, ZGRID_TRYAGAIN, "this member was paused, so the write may be outdated");
         return true;
@@ -545,7 +575,8 @@ ap_try_execute (ap_t *self, const view_t *view, struct op_context *call)
         call_refuse_halt (call);
         return true;
     }
-    if (status == ZGRID_OK && storage->logs.batch != batch)
+    //  A write that was skipped relies on a later one, which may not be on the disk yet.
+    if (status == ZGRID_OK && (storage->logs.batch != batch || wanted.session.size))
         call_await_disk (call);
     if (status == ZGRID_MOVED)
         call_moved (call, wanted.partition);

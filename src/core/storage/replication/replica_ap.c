@@ -24,10 +24,10 @@ s_queue (const storage_t *self)
 }
 
 static void
-s_hold (struct replication *replication, node_id_t to, uint32_t actor, const peer_message_t *message)
+s_hold (storage_t *self, node_id_t to, uint32_t actor, const peer_message_t *message)
 {
-    buf_t *held = &replication->ap_held;
-    held_message_t head = { .batch = replication->ap_batch, .to = to, .actor = actor };
+    buf_t *held = &self->replication->ap_held;
+    held_message_t head = { .batch = self->logs.ap_batch, .to = to, .actor = actor };
     size_t begin = held->size;
     buf_add (held, &head, sizeof head);
     peer_encode (held, message);
@@ -66,9 +66,9 @@ s_send (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message)
 {
     storage_t *self = arg;
     bool confirms = message->type == PEER_AP_ACK || message->type == PEER_AP_PULL;
-    if (confirms && self->config.durable == DURABLE_ALWAYS
-        && s_queue (self)->commit < self->replication->ap_batch && !LEFT_OUT (ap_confirmed)) {
-        s_hold (self->replication, to, actor, message);
+    if (confirms && self->config.durable == DURABLE_ALWAYS && s_queue (self)->commit < self->logs.ap_batch
+        && !LEFT_OUT (ap_confirmed)) {
+        s_hold (self, to, actor, message);
         return;
     }
     buf_t *out = replica_out_plain (self, to, actor);
@@ -98,7 +98,7 @@ s_journal (void *arg, uint32_t partition, bool must)
         return NULL;
     if (!self->cluster.waits) // Else the actor's turn sends it
         replica_touch (self, &self->partitions[partition / self->config.actors]);
-    self->replication->ap_batch = ++self->logs.batch;
+    self->logs.ap_batch = ++self->logs.batch;
     return self->cluster.port.journal (self->cluster.port.arg, self->logs.batch);
 }
 

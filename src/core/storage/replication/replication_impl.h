@@ -72,7 +72,6 @@ struct replication {
     struct partition *cut_part; // The partition whose snapshot is being written
     uint64_t cut_upto;          // The last log entry that this snapshot may have seen
     uint32_t cut_ap;            // Journal position of the AP maps whose snapshot is being written; 0: none
-    uint64_t ap_batch;          // The last journal batch with a change to an AP map
     buf_t ap_held;              // Confirmations that wait until such a batch is on disk
 };
 

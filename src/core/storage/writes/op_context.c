@@ -98,9 +98,8 @@ s_may_serve (op_context_t *call)
 //  ------------------------------------------------------------------------------------------------
 //  Sessions
 
-//  The session of the record, or else of the WITH before it. It is empty if there is none.
-static bytes_t
-s_session (const op_context_t *call)
+bytes_t
+call_session (const op_context_t *call)
 {
     const options_t *options = &call->options;
     if (!(options->given & OPT_session))
@@ -113,7 +112,7 @@ static bool
 s_accept_session (op_context_t *call)
 {
     const options_t *options = &call->options;
-    bytes_t session = s_session (call);
+    bytes_t session = call_session (call);
     call->request_key.ack = options->given & OPT_session ? 0 : call->batch->ack;
     if (options->given & OPT_ack)
         call->request_key.ack = options->ack;
@@ -322,7 +321,7 @@ void
 call_await_disk (op_context_t *call)
 {
     if (call->storage->config.durable == DURABLE_ALWAYS)
-        s_await_batch (call, call->storage->logs.batch);
+        s_await_batch (call, call->storage->logs.ap_batch);
 }
 
 //  Returns false after refusing the request.
@@ -339,7 +338,7 @@ static bool
 s_follows_predecessor (op_context_t *call)
 {
     const options_t *options = &call->options;
-    bytes_t session = s_session (call);
+    bytes_t session = call_session (call);
     if (session.size != SESSION_SIZE)
         return call_malformed (call, "the option after needs the option session");
     request_key_t predecessor = { .id = options->after };

@@ -84,6 +84,9 @@ call_refuse_halt (op_context_t *call);
 //  With config.durable ALWAYS the reply to this change of a map in ap mode waits until the disk has it.
 void
 call_await_disk (op_context_t *call);
+//  The session of the record, or else of the WITH before it. It is empty if there is none.
+bytes_t
+call_session (const op_context_t *call);
 
 //  A condition or record of an EXEC.
 typedef struct {
