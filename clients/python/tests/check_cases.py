@@ -49,6 +49,7 @@ class Player:
     def __init__(self, start=0):
         self.start = start
         self.now, self.machine, self.names, self.ids, self.calls = start / 1000, None, {}, {}, {}
+        self.pipelines = False
         self.servers, self.near = ["tcp://a:3320"], _near.Near()
         self.near.use()
         self.connected = False
@@ -116,6 +117,7 @@ class Player:
         if self.machine is None:
             self.machine = _core.Machine(self.servers)
             self.machine.read_gate = _ordering.ReadGate()
+            self.machine.runs = _ordering.Runs(self.machine.open) if self.pipelines else None
             self.machine.last_id += self.start
             self.near.watch(self.machine)
             self.machine.on_connected = lambda connected: setattr(self, "connected", connected)
@@ -177,8 +179,9 @@ class Player:
             self.begin_anew()
 
 
-def play(scenario, scenarios, start):
+def play(scenario, scenarios, start, pipelines=False):
     player = Player(start)
+    player.pipelines = pipelines
     steps = []
     if "after" in scenario:
         steps += next(one for one in scenarios if one["name"] == scenario["after"])["steps"]
@@ -376,6 +379,7 @@ def main():
     tests += [(lambda case=case: streams(case)) for case in cases["streams"]]
     tests += [(lambda case=case, start=start: play(case, cases["scenarios"], start)) for start in STARTS
               for case in cases["scenarios"] + cases["feature_scenarios"] + cases["queue_scenarios"]]
+    tests += [(lambda case=case: play(case, [], 0, pipelines=True)) for case in cases["pipeline_scenarios"]]
     tests += [(lambda case=case: cursors(case)) for case in cases["cursors"] + cases["collection_cursors"]]
     tests += [(lambda case=case: transactions(case)) for case in cases["transactions"] + cases["queue_transactions"]]
     tests += [near, departed_members] + [(lambda seed=seed: random_rejections(cases["scenarios"][0], seed)) for seed in range(30)]
