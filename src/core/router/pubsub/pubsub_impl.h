@@ -107,7 +107,8 @@ uint64_t
 pubsub_tally_turn (pubsub_t *self);
 //  Counts a loss if that member's process may have sent the topic more messages than it has reported.
 void
-pubsub_tally_assume_loss (pubsub_t *self, topic_t *topic, const pubsub_sender_t *sender, bool may_have_published);
+pubsub_tally_assume_loss (pubsub_t *self, topic_t *topic, const pubsub_sender_t *sender,
+                          bool may_have_published);
 //  Notes that a client has published, which the other members must learn at once.
 void
 pubsub_tally_client_published (pubsub_t *self);

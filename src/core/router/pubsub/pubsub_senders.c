@@ -1,4 +1,4 @@
-//  pubsub_senders: deals with members that vanish or fall silent, and so cannot report their counts (tally.h).
+//  pubsub_senders: deals with members that vanish or fall silent, and so send no reports (tally.h).
 //
 //  Nobody can tell whether their last messages were lost, so they count as lost. A member that never had a
 //  publishing client is an exception, because its crash would otherwise disconnect all Redis subscribers
