@@ -327,8 +327,9 @@ class Machine {
     for (; at < link.queue.length && at - first < this.batch && !waits; at++) {
       const request = link.queue[at];
       if (request.state !== QUEUED || request.link !== link) continue; // It was given up
-      if (this.later.size && request.lane >= 0 && request.kind < WAITS && this.later.has(request.lane)) {
-        this.postpone(request); // An earlier request was rejected while this one waited for the window.
+      const isOrdered = request.lane >= 0 && request.kind < WAITS;
+      if (isOrdered && ((this.later.size && this.later.has(request.lane)) || link.runs.blocks(request))) {
+        this.postpone(request); // An earlier request was rejected while this one waited, or has another session.
         continue;
       }
       const cost = request.data.length + CHARGE;
@@ -342,8 +343,7 @@ class Machine {
       if (!this.parking.admit(request)) continue;
       waits = request.kind >= WAITS;
       guard ??= request.guard;
-      const inRun = this.hasRuns && request.lane >= 0 && !waits;
-      const data = inRun ? link.runs.send(request, this.open) : request.data;
+      const data = this.hasRuns && isOrdered ? link.runs.send(request, this.open) : request.data;
       parts.push(request.followers ? withOptions(request, { park: true }) : data);
       request.state = FLYING;
       request.sentAt = this.now;

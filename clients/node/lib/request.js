@@ -30,6 +30,7 @@ class Request {
     this.refused = 0; // The last refusal,
     this.cause = ''; // and its text
     this.mayPark = false; // Its primary has offered to keep it until a locked key is free.
+    this.earlier = this.later = null; // Its neighbors among the writes in flight for its slot (runs.js)
     this.followers = null; // While it is parked: the requests that wait for it
     this.stamp = -1; // Of the copy that is made of its reply; -1: none
     this.then = null; // Of the client's own questions

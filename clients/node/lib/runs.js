@@ -23,6 +23,12 @@ class Runs {
   /** @type {Map<string, Map<number, object>>} The last write in flight on one connection, by map and slot. */
   #last = new Map();
 
+  /** @returns {boolean} Whether a write must wait for a reply, because `after` cannot name a write of another session. */
+  blocks({ record: [, map], slot, guard }) {
+    const before = guard && this.#last.get(map)?.get(slot);
+    return Boolean(before) && before.guard !== guard && !before.guard.equals(guard);
+  }
+
   /** @returns {Buffer} The bytes to send for a request. `open` has the unanswered requests by id. */
   send(request, open) {
     const { record: [op, map], slot, guard } = request;
@@ -32,17 +38,25 @@ class Runs {
     if (guard && op !== 'TAKE') { // Any worker may get any job, so takes need no order among themselves.
       if (!writes) this.#last.set(map, writes = new Map());
       writes.set(slot, request);
+      request.earlier = before ?? null;
+      if (before) before.later = request;
     }
-    if (!before || (guard && guard !== before.guard)) return request.data;
+    if (!before) return request.data;
     //  `after` needs the predecessor's session, which the message's WITH may lack. A session in turn needs its own ack.
     return withOptions(request, { after: before.id, session: before.guard, ack: open.keys().next().value });
   }
 
+  //  If the last write is cancelled or times out, the next request must follow the one before it.
   land(request) {
-    const writes = this.#last.get(request.record[1]);
-    if (writes?.get(request.slot) !== request) return;
-    writes.delete(request.slot);
-    if (!writes.size && this.#last.size > MAPS_KEPT) this.#last.delete(request.record[1]);
+    const { earlier, later, slot, record: [, map] } = request;
+    request.earlier = request.later = null;
+    if (earlier) earlier.later = later;
+    if (later) later.earlier = earlier;
+    const writes = this.#last.get(map);
+    if (writes?.get(slot) !== request) return;
+    if (earlier) writes.set(slot, earlier);
+    else writes.delete(slot);
+    if (!writes.size && this.#last.size > MAPS_KEPT) this.#last.delete(map);
   }
 }
 

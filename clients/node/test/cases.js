@@ -302,8 +302,9 @@ const cases = JSON.parse(readFileSync(new URL('../../cases.json', import.meta.ur
 const tests = [...cases.slots.map(([key, slot]) => () => assert.equal(slotOf(Buffer.from(key, 'hex')), slot, key)),
   ...cases.urls.map((one) => () => url(...one)), ...cases.streams.map((one) => () => stream(one)),
   ...[...cases.errors, ...cases.feature_errors].map((one) => () => error(...one)),
-  ...[...cases.scenarios, ...cases.feature_scenarios, ...cases.queue_scenarios, ...cases.pipeline_scenarios]
+  ...[...cases.scenarios, ...cases.feature_scenarios, ...cases.queue_scenarios]
     .flatMap((one) => STARTS.map((start) => () => play(one, cases.scenarios, start))),
+  ...cases.pipeline_scenarios.map((one) => () => play(one, cases.pipeline_scenarios, 0)),
   ...[...cases.cursors, ...cases.collection_cursors].map((one) => () => cursors(one)),
   ...[...cases.transactions, ...cases.queue_transactions].map((one) => () => transaction(one)), near, oldServer,
   departedMembers, largeTokens, longTimers];

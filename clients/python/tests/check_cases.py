@@ -379,7 +379,8 @@ def main():
     tests += [(lambda case=case: streams(case)) for case in cases["streams"]]
     tests += [(lambda case=case, start=start: play(case, cases["scenarios"], start)) for start in STARTS
               for case in cases["scenarios"] + cases["feature_scenarios"] + cases["queue_scenarios"]]
-    tests += [(lambda case=case: play(case, [], 0, pipelines=True)) for case in cases["pipeline_scenarios"]]
+    tests += [(lambda case=case: play(case, cases["pipeline_scenarios"], 0, pipelines=True))
+              for case in cases["pipeline_scenarios"]]
     tests += [(lambda case=case: cursors(case)) for case in cases["cursors"] + cases["collection_cursors"]]
     tests += [(lambda case=case: transactions(case)) for case in cases["transactions"] + cases["queue_transactions"]]
     tests += [near, departed_members] + [(lambda seed=seed: random_rejections(cases["scenarios"][0], seed)) for seed in range(30)]

@@ -340,8 +340,9 @@ final class Machine {
             Request request = link.queue.get(at);
             if (request.state != State.QUEUED || request.link != link) continue; // It was given up
             if (link.unverified && request.then == null) break;
-            if (!later.isEmpty() && request.lane() >= 0 && later.containsKey(request.slot)) {
-                postpone(request, 0); // An earlier request was refused while this one waited for the window
+            if (request.lane() >= 0
+                && (!later.isEmpty() && later.containsKey(request.slot) || link.runs.blocks(request))) {
+                postpone(request, 0); // An earlier request was refused while this one waited, or has another session
                 continue;
             }
             long cost = request.data.length + CHARGE;

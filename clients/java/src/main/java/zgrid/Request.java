@@ -54,6 +54,8 @@ final class Request {
     boolean doubt; // An attempt without an answer may have been executed
     boolean mayPark; // Its primary has offered to keep it until a locked key is free
     List<Request> followers; // While it is parked for such a key: the requests that wait for it
+    Request earlier; // Its neighbors among the writes in flight for its slot (Runs)
+    Request later;
     boolean forsaken; // A LOCK or TAKE that nobody waits for any more
     boolean renew; // It needs another id, under another session
     int refused; // The last refusal,

@@ -20,20 +20,37 @@ final class Runs {
         return hello.get("server") instanceof String name && !name.matches("\\D*0\\.[0-3]\\..*");
     }
 
+    /** Whether a write must wait for a reply, because "after" cannot name a write of another session. */
+    boolean blocks(Request request) {
+        if (request.guard == null || request.parks() || lastWrites.isEmpty()) return false;
+        Request before = lastWrites.get(new Place(request.record[1], request.slot));
+        return before != null && !request.guard.is(before.guard);
+    }
+
     /** Returns the bytes to send. open has the unanswered requests, in the order of their IDs. */
     byte[] send(Request request, Map<Long, Request> open) {
         Object op = request.record[0];
         if ("ACK".equals(op) || "LEASE".equals(op)) return request.data; // They concern a lease, not the contents
         Place place = new Place(request.record[1], request.slot);
         //  Any worker may get any job, so takes need no order among themselves
-        Request before = request.guard == null || "TAKE".equals(op) ? lastWrites.get(place)
-            : lastWrites.put(place, request);
-        if (before == null || request.guard != null && !request.guard.is(before.guard)) return request.data;
+        boolean joins = request.guard != null && !"TAKE".equals(op);
+        Request before = joins ? lastWrites.put(place, request) : lastWrites.get(place);
+        if (before == null) return request.data;
+        if (joins) {
+            request.earlier = before;
+            before.later = request;
+        }
         return Pack.withOptions(request.data, request.record,
             Map.of("after", before.id, "session", before.guard.name, "ack", open.keySet().iterator().next()));
     }
 
+    /** If the last write is cancelled or times out, the next request must follow the one before it. */
     void land(Request request) {
-        if (request.guard != null) lastWrites.remove(new Place(request.record[1], request.slot), request);
+        if (request.guard == null) return;
+        if (request.earlier != null) request.earlier.later = request.later;
+        if (request.later != null) request.later.earlier = request.earlier;
+        else if (request.earlier != null) lastWrites.put(new Place(request.record[1], request.slot), request.earlier);
+        else lastWrites.remove(new Place(request.record[1], request.slot), request);
+        request.earlier = request.later = null;
     }
 }

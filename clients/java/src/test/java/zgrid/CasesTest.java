@@ -87,8 +87,10 @@ public final class CasesTest {
         each(list(cases.get("streams")), one -> stream((Map<?, ?>) one));
         for (String prefix : List.of("", "feature_"))
             each((List<?>) cases.get(prefix + "errors"), one -> error(list(one)));
-        for (String prefix : List.of("", "feature_", "queue_", "pipeline_"))
+        for (String prefix : List.of("", "feature_", "queue_"))
             each((List<?>) cases.get(prefix + "scenarios"), one -> play((Map<?, ?>) one, list(cases.get("scenarios"))));
+        List<?> pipelines = list(cases.get("pipeline_scenarios"));
+        each(pipelines, one -> play((Map<?, ?>) one, pipelines));
         for (String prefix : List.of("", "collection_"))
             each((List<?>) cases.get(prefix + "cursors"), one -> FeatureCases.cursor((Map<?, ?>) one));
         for (String prefix : List.of("", "queue_"))
