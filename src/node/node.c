@@ -147,6 +147,7 @@ s_start_storage (zgrid_node_t *self, uint32_t index, const char *endpoint, const
                                   .http = index == 0 ? &self->http_status : NULL,
                                   .events_inproc = self->publish_inproc,
                                   .events_wanted = &self->pubsub_status.key_events,
+                                  .events_skipped_at = &self->pubsub_status.events_skipped_at,
                                   .journal_inproc = self->journal_inproc,
                                   .journal_most = node_buffer_bytes (self, SETTING_storage_queue_bytes,
                                                                      8 * (uint64_t) self->actors,

@@ -41,6 +41,7 @@ s_start (zgrid_node_t *self, const char *endpoint, const char *mesh_endpoint)
         .names_max = settings_uint (settings, SETTING_pubsub_names_bytes),
         .lease = &self->lease,
         .audience = self->audience,
+        .sentinel_mode = settings_are_for_sentinel (settings),
         .status = &self->pubsub_status,
         .logger = node_log_fn (self),
     };

@@ -376,6 +376,8 @@ pubsub_actor_make (pubsub_actor_t *self, const pubsub_actor_args_t *given, buf_t
                                .early_message_max = given->early_message_max,
                                .idle_max = given->names_max,
                                .lease = given->lease,
+                               .sentinel_mode = given->sentinel_mode,
+                               .events_skipped_at = &given->status->events_skipped_at,
                                .audience = given->audience };
     memcpy (config.seed, given->seed, sizeof config.seed);
     pubsub_port_t port = { self, pubsub_actor_send, pubsub_actor_follow, s_reconnect, s_reply_to_release };

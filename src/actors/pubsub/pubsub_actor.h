@@ -50,12 +50,14 @@
     COUNT (cut) \
     COUNT (junk)
 
-//  Only the pubsub actor writes these, except that gateways add what they send to queued_changes.
+//  Only the pubsub actor writes these, except that gateways add what they send to queued_changes, and storage
+//  actors set events_skipped_at.
 typedef struct {
 #define COUNT(name) _Atomic uint64_t name;
     PUBSUB_COUNTS (COUNT)
 #undef COUNT
     _Atomic uint64_t key_events; // As in topics_stats_t. Set before a barrier is answered
+    _Atomic uint64_t events_skipped_at; // See pubsub_config_t
 } pubsub_status_t;
 
 typedef struct {
@@ -79,6 +81,7 @@ typedef struct {
     uint8_t seed[HASH_SEED_SIZE];
     const lease_t *lease; // See pubsub_config_t; must outlive the actor
     struct audience *audience; // The same
+    bool sentinel_mode;
     pubsub_status_t *status; // Must outlive the actor
     log_fn_t logger;           // Writes to the log
 } pubsub_actor_args_t;

@@ -75,6 +75,7 @@ typedef struct {
     journal_status_t *journal; // For STATS and the disk watch; the first actor reports its counters
     const char *events_inproc; // For events of keys (pubsub_actor.h); NULL: none
     const _Atomic uint64_t *events_wanted; // 0: nobody would notice them. NULL: somebody always does
+    _Atomic uint64_t *events_skipped_at;   // See pubsub_config_t; required with events_wanted
     log_fn_t logger; // Writes to the log
     struct budgets *budgets; // This actor enforces memory.process; NULL: another one does
     const struct memory_limits *limits; // The command "LIMITS" applies them

@@ -86,6 +86,7 @@ typedef struct {
     bool tracking; // A client tracks keys
     void *events;  // NULL: events of keys are not published
     const _Atomic uint64_t *events_wanted;
+    _Atomic uint64_t *events_skipped_at;
     bool events_dropped;  // The pubsub actor has not been notified of dropped events yet
     uint32_t index;       // Index of this storage actor
     uint64_t wall;        // Unix time in milliseconds, at the beginning of the turn

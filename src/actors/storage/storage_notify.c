@@ -22,6 +22,7 @@ storage_actor_open_feed (storage_actor_t *self, const storage_actor_args_t *give
     self->track = invalidation_new (&config, self->counters);
     self->index = given->index;
     self->events_wanted = given->events_wanted;
+    self->events_skipped_at = given->events_skipped_at;
     if (given->events_inproc)
         self->events = sock_new_connected (ZMQ_PUSH, given->events_inproc, S_PUBLISH_MESSAGES,
                                            SOCK_HWM_DEFAULT);
@@ -71,13 +72,24 @@ s_report_dropped (storage_actor_t *self)
     return self->events_dropped ? S_REPORT_AGAIN_MS : UINT64_MAX;
 }
 
+//  The second look ensures that a subscription which arrives just now either gets the event or finds the time.
+static bool
+s_skips_event (const storage_actor_t *self)
+{
+    if (!self->events_wanted || *self->events_wanted)
+        return false;
+    if (*self->events_skipped_at < self->now)
+        *self->events_skipped_at = self->now;
+    return !*self->events_wanted;
+}
+
 //  Subscribers see losses by the numbers.
 static void
 s_send_event (storage_actor_t *self, const char *prefix, const change_feed_change_t *change)
 {
     char channel[KEY_EVENT_CHANNEL_MAX];
     size_t size;
-    if (self->events_wanted && !*self->events_wanted)
+    if (s_skips_event (self))
         return;
     if (!self->events || !key_event_channel_with (prefix, change->map, channel, &size)) {
         self->counters->events_lost++;

@@ -24,7 +24,7 @@ subscriptions_new (const subscriptions_config_t *config, const subscriptions_por
     self->event_classes = UINT32_MAX;
     self->serial = hash_key (&self->secret, bytes_str ("rounds")) + config->index;
     self->event_subscribers = mem_alloc_zero ((size_t) config->databases + 1, sizeof (uint32_t));
-    self->event_tallies = mem_alloc_zero ((size_t) config->databases + 1, sizeof (message_tally_t));
+    self->event_tallies = mem_alloc_zero ((size_t) config->databases + 1, sizeof (uint64_t));
     self->event_dedups = mem_alloc_zero ((size_t) config->databases + 1, sizeof (event_dedup_t));
     if (!self->event_subscribers || !self->event_tallies || !self->event_dedups)
         subscriptions_destroy (&self);
@@ -112,7 +112,7 @@ subscriptions_watch (subscriptions_t *self, uint32_t database, bool on)
     self->event_subscribers[database] += on ? 1 : UINT32_MAX;
     if ((before && self->event_subscribers[database]) || !self->port.follow)
         return;
-    self->event_tallies[database] = (message_tally_t) { 0 };
+    self->event_tallies[database] = 0;
     event_dedup_clear (&self->event_dedups[database]);
     int length = database ? snprintf (map, sizeof map, "%s:%" PRIu32, self->config.map, database)
                           : snprintf (map, sizeof map, "%s", self->config.map);
@@ -604,6 +604,16 @@ s_find_topic (const subscriptions_t *self, topic_kind_t kind, bytes_t name)
     return subscriptions_find (self, SUBSCRIPTION_CHANNEL, name);
 }
 
+//  The first report normally precedes the barrier's answer, so its mismatch concerns only unconfirmed
+//  subscriptions. If a full queue has dropped that report, a mismatch in the next one counts as a loss.
+static bool
+s_shows_loss (uint64_t *received, uint64_t reported)
+{
+    bool is_lost = *received != reported;
+    *received = reported;
+    return is_lost;
+}
+
 static void
 s_check_tallies (subscriptions_t *self, const message_t *report)
 {
@@ -611,10 +621,10 @@ s_check_tallies (subscriptions_t *self, const message_t *report)
     uint32_t database;
     for (tally_entry_t reported; tally_next_entry (&reader, &reported);) {
         subscribed_name_t *entry = s_find_topic (self, reported.kind, reported.name);
-        if (entry && tally_shows_loss (&entry->tally, report->number, reported.count))
+        if (entry && s_shows_loss (&entry->received, reported.count))
             s_report_loss (self, entry);
         if (reported.kind == TOPIC_CHANNEL && s_event_database (self, reported.name, &database)
-            && tally_shows_loss (&self->event_tallies[database], report->number, reported.count))
+            && s_shows_loss (&self->event_tallies[database], reported.count))
             s_lose_events (self, database);
     }
 }
@@ -702,9 +712,9 @@ subscriptions_receive (subscriptions_t *self, bytes_t topic, bytes_t body)
     bool event_patterns = topic_kind == TOPIC_CHANNEL && s_event_database (self, name, &database);
     while (message_next (&reader, &message, &broken)) {
         if (event_patterns)
-            self->event_tallies[database].count++;
+            self->event_tallies[database]++;
         if (entry && tally_includes (topic_kind, name, message.channel)) {
-            entry->tally.count++;
+            entry->received++;
             s_deliver (self, entry, &message);
         }
         if (event_patterns)

@@ -27,7 +27,7 @@ typedef struct subscribed_name {
     struct subscribed_name *next_changed;
     LIST_ENTRY (subscribed_name) event_pattern; // In event_patterns or event_channels
     LIST_HEAD (, subscription) subscriptions;
-    message_tally_t tally;
+    uint64_t received; // Messages, counted as in the reports of tally.h
     uint32_t count, reported;
     bool changed;
     uint8_t kind; // subscription_kind_t
@@ -54,7 +54,7 @@ struct subscriptions {
     hash_table_t pairs; // Subscriptions, by connection and name
     subscribed_name_t *changed;
     LIST_HEAD (, subscribed_name) event_patterns, event_channels; // Those that get keyspace notifications
-    message_tally_t *event_tallies; // Per database
+    uint64_t *event_tallies; // Events received, per database
     event_dedup_t *event_dedups;    // Per database
     bool follows_tallies;
     uint32_t *event_subscribers; // Per database: number of channels and patterns for keyspace notifications

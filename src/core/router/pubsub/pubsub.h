@@ -45,6 +45,8 @@ typedef struct {
     uint64_t idle_max; // See topics_new
     uint8_t seed[HASH_SEED_SIZE];
     const lease_t *lease; // Heartbeats stop while it has expired (event_heartbeat.h); NULL: they never stop
+    bool sentinel_mode;
+    const _Atomic uint64_t *events_skipped_at; // When a key event last had no known subscriber; may be NULL
     struct audience *audience; // Shared with the gateways (audience.h); NULL: publications are not ordered
 } pubsub_config_t;
 

@@ -43,7 +43,8 @@ typedef struct {
     uint64_t running_at; // When that process was last known to be running
     pubsub_sender_status_t status;
     bool is_stopping;
-    bool has_published; // According to its last report
+    bool takes_publishers; // Redis clients may publish through it at any time
+    bool has_published; // Its last report said so, or it has taken publishers since
     bool was_cut_off;   // It has run for some time since that report
     bool has_ended;     // Its unreported messages have been counted as lost
 } pubsub_sender_t;

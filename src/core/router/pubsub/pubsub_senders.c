@@ -1,10 +1,11 @@
 //  pubsub_senders: deals with members that vanish or fall silent, and so send no reports (tally.h).
 //
-//  Nobody can tell whether their last messages were lost, so they count as lost. A member that never had a
-//  publishing client is an exception, because its crash would otherwise disconnect all Redis subscribers
-//  for nothing. In sentinel mode, that is the usual case for a replica.
+//  Nobody can tell whether their last messages were lost, so they count as lost. The exception is a replica
+//  in sentinel mode that has not reported a publisher: Redis would not deliver a replica's messages to the
+//  other servers at all, and its applications do not expect a replica's crash to disconnect them.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
+#include "cluster/placement/master_role.h"
 #include "pubsub_impl.h"
 
 static pubsub_sender_t *
@@ -52,6 +53,7 @@ s_process_ended (pubsub_t *self, pubsub_sender_t *sender)
 void
 pubsub_senders_set_view (pubsub_t *self, const view_t *view)
 {
+    node_id_t master = view->parts[master_role_partition (view)].primary;
     for (const member_t *member = view->members; member < view->members + view->members_count; member++)
         if (member->id != self->config.node && member->mesh_port)
             s_add (self, member->id);
@@ -59,6 +61,7 @@ pubsub_senders_set_view (pubsub_t *self, const view_t *view)
         pubsub_sender_t *sender = &self->tallies.senders[at];
         const member_t *member = view_member (view, sender->member);
         sender->is_stopping = member && member->stopping;
+        sender->takes_publishers = !self->config.sentinel_mode || sender->member == master;
         if (!member)
             sender->status = SENDER_REMOVED;
         else if (member->status == MEMBER_SUSPECT && !member->quarantined)
@@ -110,6 +113,7 @@ pubsub_senders_turn (pubsub_t *self)
             sender->silent_since = tallies->checked_since;
         if (sender->status == SENDER_RUNNING)
             sender->running_at = self->now;
+        sender->has_published |= sender->takes_publishers;
         //  A planned stop ends with a final report. If that does not arrive, the member was cut off.
         sender->was_cut_off |= sender->is_stopping;
         bool is_silent = self->now >= sender->silent_since + TALLY_SILENCE_MS;

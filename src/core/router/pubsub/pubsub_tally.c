@@ -131,6 +131,17 @@ s_count (const pubsub_t *self, const topic_t *topic, topic_hop_t hop)
            + (topic->kind == TOPIC_PATTERN ? self->tallies.failed_matches : 0);
 }
 
+//  Storage actors publish no key events while this member knows no subscriber, so any of them may have been
+//  this topic's.
+static uint64_t
+s_age (const pubsub_t *self, const topic_t *topic, uint64_t published_at)
+{
+    const _Atomic uint64_t *skipped_at = self->config.events_skipped_at;
+    if (skipped_at && s_has_events (topic) && *skipped_at > published_at)
+        published_at = sooner (*skipped_at, self->now);
+    return tally_age (published_at, self->now);
+}
+
 static tally_entry_t
 s_entry (const pubsub_t *self, const topic_t *topic, topic_hop_t hop)
 {
@@ -139,8 +150,8 @@ s_entry (const pubsub_t *self, const topic_t *topic, topic_hop_t hop)
                             .count = s_count (self, topic, hop) };
     if (hop == TOPIC_HOP_MESH) {
         entry.since_join = s_sent_to_members (topic) - topic->count_at_join;
-        entry.before_join_age = tally_age (topic->before_join_at, self->now);
-        entry.last_age = tally_age (topic->last_at, self->now);
+        entry.before_join_age = s_age (self, topic, topic->before_join_at);
+        entry.last_age = s_age (self, topic, topic->last_at);
     }
     return entry;
 }

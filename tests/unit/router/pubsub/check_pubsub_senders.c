@@ -62,9 +62,31 @@ s_wait_for_verdict (void)
     s_run (TALLY_SILENCE_MS + 2 * TALLY_REPEAT_MS);
 }
 
-TEST_LOOP (a_crash_disconnects_subscribers_only_if_the_member_had_a_publisher, 0, 2)
+//  The other member becomes a replica, and reports that it has had no publisher.
+static void
+s_start_with_replica (const char *mode, const char *subscription)
 {
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
+    s_start (mode, FEATURE_MESSAGE_TALLIES, subscription);
+    s_master = 1;
+    s_set_view (FEATURE_MESSAGE_TALLIES, 0);
+    s_run (2 * TALLY_REPEAT_MS);
+}
+
+TEST_LOOP (a_member_that_vanishes_with_its_very_first_message_disconnects_subscribers, 0, 2)
+{
+    if (_i)
+        s_start_with_replica ("single", "SUBSCRIBE news\r\n");
+    else
+        s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
+    s_client_publishes ("news");
+    s_lose_member (S_CRASHES);
+    s_wait_for_verdict ();
+    ck_assert (!s_is_open (s_client));
+}
+
+TEST_LOOP (the_crash_of_a_replica_disconnects_subscribers_only_if_it_had_a_publisher, 0, 2)
+{
+    s_start_with_replica ("sentinel", "SUBSCRIBE news\r\n");
     if (_i)
         s_client_publishes ("unrelated");
     s_run (S_STEP_MS);
@@ -77,7 +99,7 @@ TEST_LOOP (a_crash_disconnects_subscribers_only_if_the_member_had_a_publisher, 0
 
 TEST (a_crash_disconnects_the_subscribers_of_key_events)
 {
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE __keyevent@0__:set\r\n");
+    s_start_with_replica ("sentinel", "SUBSCRIBE __keyevent@0__:set\r\n");
     s_write_key ();
     s_run (S_STEP_MS);
     s_lose_member (S_CRASHES);
@@ -112,7 +134,7 @@ TEST_LOOP (a_planned_stop_disconnects_subscribers_only_if_its_final_report_is_lo
 //  The disconnects repeat only if the member is known to have a publisher.
 TEST_LOOP (a_lasting_cut_disconnects_subscribers, 0, 2)
 {
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "PING\r\n");
+    s_start_with_replica ("sentinel", "PING\r\n");
     if (_i)
         s_client_publishes ("news");
     s_run (S_STEP_MS);

@@ -46,6 +46,18 @@ TEST_LOOP (losing_a_message_within_the_member_disconnects, 0, 2)
     s_expect_disconnect ();
 }
 
+//  The queue is full from before the subscription until after the message, so the first report is lost too.
+TEST (losing_a_message_right_after_the_subscription_disconnects)
+{
+    s_start ("single", FEATURE_MESSAGE_TALLIES, "PING\r\n");
+    s_local_drops = true;
+    s_send (s_client, "SUBSCRIBE news\r\n");
+    s_run (SUBSCRIPTIONS_BARRIER_MS + 500);
+    s_publish (s_local, "news");
+    s_drop_for_a_while (&s_local_drops);
+    s_expect_disconnect ();
+}
+
 TEST (lost_key_events_disconnect_their_subscribers)
 {
     s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE __keyevent@0__:set\r\n");
@@ -130,6 +142,22 @@ TEST_LOOP (subscribing_during_a_cut_is_not_a_loss, 0, 3)
     s_publish (s_remote, s_kinds[_i].channel);
     s_run (2 * TALLY_REPEAT_MS);
     ck_assert (s_is_open (s_client) && s_is_open (s_bystander));
+}
+
+TEST_LOOP (a_key_event_that_was_skipped_for_lack_of_subscribers_is_a_loss_if_there_was_one, 0, 2)
+{
+    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "PING\r\n");
+    s_mesh_is_cut = true;
+    s_events_skipped_at = s_now;
+    s_run (200);
+    s_send (s_client, "SUBSCRIBE __keyevent@0__:set\r\n");
+    s_run (3000);
+    if (_i)
+        s_events_skipped_at = s_now;
+    s_heal ();
+    s_run (2 * TALLY_REPEAT_MS);
+    ck_assert (s_is_open (s_client) == !_i);
+    ck_assert (s_is_open (s_bystander));
 }
 
 TEST (losing_the_first_report_does_not_hide_a_loss)

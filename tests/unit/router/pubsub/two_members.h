@@ -13,7 +13,7 @@
 
 static gateway_t *s_gateway;
 static redis_connection_t *s_client;
-static pubsub_t *s_local, *s_remote;           // The gateway's member, and the primary of all partitions
+static pubsub_t *s_local, *s_remote;           // The gateway's member, and the other one
 static subscribers_t *s_gateway_link, *s_mesh; // The subscribers of each
 static buf_t s_followed[S_TOPICS_MAX];         // What the local member subscribes to on the mesh
 static buf_t s_local_queue, s_mesh_queue;      // Messages in flight: two sizes, the topic and the body
@@ -21,6 +21,8 @@ static bool s_mesh_drops, s_local_drops;
 static bool s_mesh_is_cut; // Subscriptions wait in s_unsent: a size, whether it is on, and the topic
 static buf_t s_unsent;
 static lease_t s_lease;
+static node_id_t s_master; // The primary of all partitions
+static _Atomic uint64_t s_events_skipped_at;
 static uint64_t s_now, s_events;
 static uint64_t s_remote_ahead; // By how much the other member's clock differs
 
@@ -130,7 +132,7 @@ s_set_view (uint8_t level, uint32_t restored)
         view_add_member (view, &member);
     }
     for (uint32_t at = 0; at < view->partitions; at++)
-        view->parts[at].primary = 2;
+        view->parts[at].primary = s_master;
     view->version = s_now;
     view->level = level;
     view->restored = restored;
@@ -140,11 +142,14 @@ s_set_view (uint8_t level, uint32_t restored)
 }
 
 static pubsub_t *
-s_new_member (node_id_t id, buf_t *queue, subscribers_t **subscribers)
+s_new_member (node_id_t id, bool sentinel_mode, buf_t *queue, subscribers_t **subscribers)
 {
-    const pubsub_config_t config = {
-        .node = id, .message_max = 1000, .idle_max = 1000, .lease = id == 1 ? &s_lease : NULL
-    };
+    const pubsub_config_t config = { .node = id,
+                                     .message_max = 1000,
+                                     .idle_max = 1000,
+                                     .lease = id == 1 ? &s_lease : NULL,
+                                     .sentinel_mode = sentinel_mode,
+                                     .events_skipped_at = &s_events_skipped_at };
     const subscribers_config_t limits = { .members = id == 2, .keyless = id == 1, .subscriptions_max = 1000 };
     pubsub_t *pubsub = pubsub_new (&config,
                                    &(pubsub_port_t) { queue, s_enqueue, s_member_follows, NULL, NULL });
@@ -159,11 +164,12 @@ s_set_up (gateway_config_t config)
 {
     config.node = 1;
     s_now = 1000;
-    s_events = s_remote_ahead = 0;
+    s_events_skipped_at = s_events = s_remote_ahead = 0;
+    s_master = 2;
     s_mesh_drops = s_local_drops = s_mesh_is_cut = false;
     lease_set (&s_lease, LEASE_FOREVER, 0);
-    s_remote = s_new_member (2, &s_mesh_queue, &s_mesh);
-    s_local = s_new_member (1, &s_local_queue, &s_gateway_link);
+    s_remote = s_new_member (2, config.sentinel_mode, &s_mesh_queue, &s_mesh);
+    s_local = s_new_member (1, config.sentinel_mode, &s_local_queue, &s_gateway_link);
     s_gateway = gateway_new (&config, &(gateway_port_t) { .follow = s_gateway_follows });
     gateway_clock (s_gateway, (timestamps_t) { .now = s_now, .wall = s_now });
     s_client = redis_connection_new (s_gateway, "127.0.0.1:1", "127.0.0.1:2", NULL);
