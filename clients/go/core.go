@@ -86,7 +86,7 @@ type request struct {
 	moves       int
 	refusals    int
 	doubt       bool                              // An attempt without an answer may have been executed
-	forsaken    bool                              // It is still open, although nobody waits for it any more
+	forsaken    bool                              // A LOCK or TAKE that nobody waits for any more
 	renew       bool                              // It needs another id, under another session
 	refused     Status                            // The last refusal,
 	cause       string                            // and its text
@@ -374,7 +374,7 @@ func (m *machine) abandon(r *request, now int64) {
 		return
 	}
 	if r.op == "TAKE" && (r.state == flying || r.doubt) {
-		m.detach(r, now+2*m.timeout) // Only its reply has the receipt with which the job can be released.
+		m.forsakeTake(r)
 	} else {
 		m.giveUp(r)
 	}
@@ -658,7 +658,7 @@ func (m *machine) finish(r *request, status Status, value any, version uint64, m
 	}
 	if !r.forsaken {
 		m.finished = append(m.finished, r)
-	} else if status == StatusOK && r.acquires() {
+	} else if status == StatusOK {
 		m.giveBack(r)
 	}
 }

@@ -109,20 +109,10 @@ func (m *machine) leaveChain(name nearKey, r *request) []*request {
 	return chain[admitted:firstTurn(chain)]
 }
 
-// replaceInChains gives a request's places to its copy.
-func (m *machine) replaceInChains(r, by *request) {
-	if !r.chained {
-		return
+// replaceInChain gives a single-key request's place to its copy.
+func (m *machine) replaceInChain(r, by *request) {
+	if r.chained {
+		chain := m.chains[nearKey{r.table, r.key}]
+		chain[slices.Index(chain, r)], r.chained = by, false
 	}
-	for _, name := range r.orderedKeys() {
-		chain := m.chains[name]
-		chain[slices.Index(chain, r)] = by
-	}
-	r.chained = false
-}
-
-// holdLaterRequests gives an open write a turn of its own, as a transaction has.
-func (m *machine) holdLaterRequests(r *request) {
-	r.named = r.orderedKeys()
-	m.startChains(r.named)
 }

@@ -41,22 +41,3 @@ func TestEachTurnWaitsForThePreviousOne(t *testing.T) {
 		t.Fatal("a chain has outlived its requests")
 	}
 }
-
-func TestWriteWaitsForCancelledWriteThatMayStillArrive(t *testing.T) {
-	m := newMachine(nil, 1000)
-	put := func(key string) *request {
-		r := &request{op: "PUT", kind: write, table: "m", key: key}
-		m.ask(r, 0)
-		return r
-	}
-	put("older") // It keeps the ack from passing the cancelled write.
-	cancelled := put("k")
-	cancelled.doubt = true
-	m.abandon(cancelled, 1)
-	want(t, StatusMaybe, cancelled.status, nil)
-	next := put("k")
-	want(t, held, next.state, nil)
-	m.finish(m.open.byID[cancelled.id], StatusOK, nil, 0, nil)
-	want(t, later, next.state, nil)
-	want(t, 0, len(m.chains), nil)
-}

@@ -280,10 +280,6 @@ func (m *machine) release() {
 		if r.state != later {
 			continue
 		}
-		if r.forsaken && !r.acquires() && !m.keepsPlace(r) {
-			m.giveUp(r)
-			continue
-		}
 		if r.renew {
 			m.knownOf(r).remove(r)
 			m.lastID++
@@ -453,10 +449,6 @@ func (m *machine) giveUp(r *request) {
 		m.forsake(r)
 		return
 	}
-	if !r.forsaken && m.keepsPlace(r) {
-		m.holdLaterRequests(m.detach(r, r.askedAt+m.timeout))
-		return
-	}
 	if r.kind != read && (sent || r.doubt) {
 		status = StatusMaybe
 		m.useOf(r).written = nil // See endSessions
@@ -468,14 +460,11 @@ func (m *machine) giveUp(r *request) {
 		status = StatusUnavailable
 		r.cause = m.search.cause()
 	}
-	m.finish(r, status, nil, 0, r.causeMeta())
-}
-
-func (r *request) causeMeta() map[string]any {
-	if r.cause == "" {
-		return nil
+	var meta map[string]any
+	if r.cause != "" {
+		meta = map[string]any{"error": r.cause}
 	}
-	return map[string]any{"error": r.cause}
+	m.finish(r, status, nil, 0, meta)
 }
 
 // forsake resends a LOCK with the shortest wait, which takes it out of the queue. If it is granted, it is unlocked.
@@ -498,30 +487,18 @@ func (m *machine) forsake(r *request) {
 	m.lookAt = min(m.lookAt, m.now+silence)
 }
 
-func (r *request) acquires() bool { return r.kind == waits || r.op == "TAKE" }
-
-// keepsPlace reports whether a write that is given up must stay open, because a delayed attempt could overwrite the later
-// writes of its keys. The oldest write of a single key need not: the next write's ack makes the primary reject it.
-func (m *machine) keepsPlace(r *request) bool {
-	if r.kind != write || r.acquires() || r.isRenewal || r.urgent {
-		return false
-	}
-	return (r.state == flying || r.doubt) && m.now < r.askedAt+m.timeout && (r.op == "TRANSACT" || m.open.first != r)
-}
-
-// detach tells the caller MAYBE, and returns a copy of the request that stays open until its reply or the deadline.
-func (m *machine) detach(r *request, deadline int64) *request {
+// forsakeTake ends a TAKE for its caller, while a copy waits for the reply so that the job can be given back.
+func (m *machine) forsakeTake(r *request) {
 	other := *r
-	other.forsaken, other.deadline, other.done = true, deadline, nil
+	other.forsaken, other.doubt, other.deadline, other.done = true, true, m.now+2*m.timeout, nil
 	m.open.replace(r, &other)
-	m.replaceInChains(r, &other)
+	m.replaceInChain(r, &other)
 	if r.state != flying {
 		m.postpone(&other, 0)
 	}
 	r.state, r.parked = later, false // The copy keeps its share of the window, and its followers
-	m.finish(r, StatusMaybe, nil, 0, r.causeMeta())
-	m.lookAt = min(m.lookAt, deadline)
-	return &other
+	m.finish(r, StatusMaybe, nil, 0, nil)
+	m.lookAt = min(m.lookAt, other.deadline)
 }
 
 // giveBack releases a lock or a job that arrived after its caller had stopped waiting.

@@ -35,8 +35,6 @@ SKIPPED = {
     "reads do not go back in time: one without `track` that finds a newer value, or no entry any more, ends the copy":
         "a C client with a near cache tracks every read",
     "a write that is given up may have happened, too": NO_CANCEL,
-    "a cancelled write in doubt is resent until the next write's ack can shut it out": NO_CANCEL,
-    "a write waits for the reply to a cancelled TRANSACT": NO_CANCEL,
     "a distant server: connecting may take the whole timeout, and HELLO is sent once": NO_DISCOVERY,
     "a connection attempt ends with the timeout, and the next one begins": NO_DISCOVERY,
 }

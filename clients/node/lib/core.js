@@ -142,7 +142,7 @@ class Machine {
     if (request.state === DONE || request.forsaken) return;
     if (request.record[0] === 'TAKE' && (request.state === FLYING || request.doubt)) {
       //  It stays open, because only its reply has the receipt with which the job can be released.
-      this.detach(request, now + 2 * this.timeout);
+      this.finished.push(Object.assign(request, { forsaken: true, status: S.MAYBE, deadline: now + 2 * this.timeout }));
     } else this.giveUp(request);
   }
 
@@ -414,7 +414,7 @@ class Machine {
     this.ordering.finish(request);
     request.batch?.finished(request);
     if (!request.forsaken) this.finished.push(request);
-    else if (status === S.OK && request.acquires) this.ask(request.undo(), this.now);
+    else if (status === S.OK) this.ask(request.undo(), this.now);
     this.losers.answer(this);
   }
 
@@ -571,10 +571,6 @@ class Machine {
     Parking.choose(requests.sort((one, other) => one.rank - other.rank));
     for (const request of requests) {
       if (request.state !== LATER) continue;
-      if (request.forsaken && !request.acquires && !this.keepsPlace(request)) {
-        this.giveUp(request);
-        continue;
-      }
       if (request.renew) this.renew(request);
       this.place(request);
     }
@@ -714,24 +710,7 @@ class Machine {
       request.cause = this.search.cause();
     }
     if (status === S.MAYBE) this.useOf(request).canEnd = false; // See endSessions.
-    const meta = request.cause ? { error: request.cause } : null;
-    if (!request.forsaken && this.keepsPlace(request)) this.detach(Object.assign(request, { meta }), request.askedAt + this.timeout);
-    else this.finish(request, status, null, 0, meta);
-  }
-
-  //  Whether a write that is given up must stay open, because a delayed attempt could overwrite the later writes of its keys.
-  //  The oldest write of a single key need not: the next write's `ack` makes the primary reject it.
-  keepsPlace(request) {
-    if (request.kind !== WRITE || request.acquires || request.isRenewal || request.unordered || request.batch) return false;
-    return (request.state === FLYING || request.doubt) && this.now < request.askedAt + this.timeout
-      && (request.record[0] === 'TRANSACT' || this.open.keys().next().value !== request.id);
-  }
-
-  //  Tells the caller MAYBE, while the request stays open until its reply or the deadline.
-  detach(request, deadline) {
-    this.onDone(request);
-    this.finished.push(Object.assign(request, { forsaken: true, status: S.MAYBE, deadline }));
-    this.lookAt = Math.min(this.lookAt, deadline);
+    this.finish(request, status, null, 0, request.cause ? { error: request.cause } : null);
   }
 
   //  A LOCK that may still be granted is resent with the shortest wait, which takes it out of the server's queue. If the

@@ -24,7 +24,7 @@ class Request {
     this.askedAt = this.sentAt = 0;
     this.losses = this.moves = this.refusals = 0;
     this.doubt = false; // An attempt without an answer may have been executed
-    this.forsaken = false; // It is still open, although nobody waits for it any more
+    this.forsaken = false; // A LOCK or TAKE that nobody waits for any more
     this.givesBack = false; // It releases a lock or a job, so it is accepted even while the client closes
     this.renew = false; // It needs another id, under another session
     this.refused = 0; // The last refusal,
@@ -82,10 +82,6 @@ class Request {
 
   get writes() {
     return this.kind > READ && this.kind < POLLS;
-  }
-
-  get acquires() {
-    return this.record[0] === 'LOCK' || this.record[0] === 'TAKE';
   }
 
   //  Whether it extends the life of a kept entry, a lock or a job.

@@ -159,7 +159,7 @@ class Machine:
         """Nobody waits for it any more. What was not sent never is."""
         self.now = now
         for request in call.requests:
-            if request.state != DONE and not request.keeps_place:
+            if request.state != DONE:
                 self._give_up(request)
 
     def end_reservation(self, reservation: Request, now: float) -> None:
@@ -201,7 +201,7 @@ class Machine:
 
     def has_forsaken(self) -> bool:
         """Whether an abandoned LOCK or TAKE still has to be withdrawn or released."""
-        return any(request.forsaken and not request.keeps_place for request in [*self.locks.values(), *self.open.values()])
+        return any(request.forsaken for request in [*self.locks.values(), *self.open.values()])
 
     def reset(self, now: float) -> None:
         """Drops all connections, because an exception may have interrupted the handling of their bytes."""
@@ -491,7 +491,7 @@ class Machine:
                     if not call.left:
                         call.requests = ()  # No cycle for the garbage collector
                         self.finished.append(call)
-                elif request.forsaken and status == E.OK and request.acquires:
+                elif request.forsaken and status == E.OK:
                     self.give_back(request, self.now)
             else:
                 self._finish(request, *reply[1:])
@@ -517,16 +517,14 @@ class Machine:
             self._open_read_gate(request)
         if self.gate and not (request.reserves and status == E.OK):  # A granted reservation keeps its turn.
             self._open_gate(request)
-        if request.call is not None:
-            self._count_down(request.call)
-        elif request.forsaken and status == E.OK and request.acquires:
+        call = request.call
+        if call is not None:
+            call.left -= 1
+            if not call.left:
+                call.requests = ()
+                self.finished.append(call)
+        elif request.forsaken and status == E.OK:
             self.give_back(request, self.now)
-
-    def _count_down(self, call: Call) -> None:
-        call.left -= 1
-        if not call.left:
-            call.requests = ()
-            self.finished.append(call)
 
     def _other(self, link: Link, reply: Sequence[Any]) -> None:
         """An answer to a LOCK, a CHANGES, a WAIT or the client's own question, a push, or a late reply."""
@@ -676,9 +674,6 @@ class Machine:
         for request in self.parking.choose(sorted(requests)):
             if request.state != LATER:
                 continue
-            if request.keeps_place and not self._needs_place(request, request.forsaken):
-                self._give_up(request)
-                continue
             if request.renew:
                 self._renew(request)
             self._place(request)
@@ -809,9 +804,6 @@ class Machine:
         if request.acquires and (flying or request.doubt) and not request.forsaken:
             self._forsake(request)
             return
-        if request.call and self._needs_place(request, request.call.asked_at + self.timeout):
-            self._detach(request, request.call)
-            return
         if flying and self.runs and request.slot >= 0:
             self.runs.abandon(request)
         if request.writes and (flying or request.doubt):
@@ -827,23 +819,6 @@ class Machine:
         else:
             status = E.TIMEOUT
         self._finish(request, status, None, 0, {"error": request.cause} if request.cause else None)
-
-    def _needs_place(self, request: Request, until: float) -> bool:
-        """Whether a write that is given up must stay open, because a delayed attempt could overwrite the later writes of its
-        keys. The oldest write of a single key need not: the next write's `ack` makes the primary reject it."""
-        if request.kind != WRITE or request.acquires or request.is_renewal or request.unordered or request.batch or request.members:
-            return False
-        return (request.state == FLYING or request.doubt) and self.now < until \
-            and (request.record[0] == "TRANSACT" or next(iter(self.open)) != request.id)
-
-    def _detach(self, request: Request, call: Call) -> None:
-        """Tells the caller MAYBE, while the request stays open until its reply or the client's timeout."""
-        request.call, request.forsaken, request.keeps_place = None, call.asked_at + self.timeout, True
-        request.reply = request.id, E.MAYBE, None, 0, {"error": request.cause} if request.cause else None
-        self.look_at = min(self.look_at, request.forsaken)
-        if self.on_done:
-            self.on_done(request)
-        self._count_down(call)
 
     def _forsake(self, request: Request) -> None:
         """Ends the call of a LOCK or TAKE that may still be granted. A copy stays open, and gives back what it gets."""

@@ -40,8 +40,7 @@ class Request:
     losses = moves = refusals = 0
     sent_at = 0.0
     doubt = False      # An attempt without an answer may have been executed
-    forsaken = 0.0     # Until when it stays open, if nobody waits for it any more
-    keeps_place = False  # It is a write that was given up, and stays open only to keep the order of its keys
+    forsaken = 0.0     # A LOCK or TAKE that nobody waits for any more: until when it is asked for
     cancelled = False  # Another thread has asked that it be given up
     timeout = 0.0      # Seconds, or 0 for the client's timeout
     renew = False      # It needs another id, under another session

@@ -127,9 +127,8 @@ final class Machine {
     /** Nobody waits for it any more. What was not sent never is. */
     void abandon(Request request, long at) {
         now = at;
-        if (request.state == State.DONE || request.forsaken) return;
-        if ("TAKE".equals(request.record[0]) && (request.state == State.FLYING || request.doubt))
-            detach(request, now + 2 * timeout); // Only its reply has the receipt with which the job can be released.
+        if (request.state == State.DONE) return;
+        if ("TAKE".equals(request.record[0]) && (request.state == State.FLYING || request.doubt)) forsakeTake(request);
         else giveUp(request);
     }
 
@@ -420,7 +419,7 @@ final class Machine {
         land(request);
         request.state = State.DONE;
         known(request).remove(request.id);
-        if (!request.forsaken) request.status = status; // Otherwise the caller's thread may still be reading it.
+        request.status = status;
         request.level = level;
         onDone.accept(request);
         if (request.members != null) {
@@ -430,7 +429,7 @@ final class Machine {
         //  A commit that is given up keeps its place while its batch may still be retried.
         if (request.batch == null) order.remove(request);
         if (!request.forsaken) finished.add(request);
-        else if (status == Status.OK && request.acquires()) ask(request.undo().asUpkeep(), now);
+        else if (status == Status.OK) ask(request.undo().asUpkeep(), now);
         losers.answer();
     }
 
@@ -609,10 +608,6 @@ final class Machine {
         Parking.choose(requests);
         for (Request request : requests) {
             if (request.state != State.LATER) continue;
-            if (request.forsaken && !request.acquires() && !keepsPlace(request)) {
-                giveUp(request);
-                continue;
-            }
             if (request.renew) renew(request);
             place(request);
         }
@@ -770,28 +765,22 @@ final class Machine {
             request.cause = search.cause();
         }
         if (status == Status.MAYBE && request.guard != null) request.guard.leaveToExpire(); // See endSessions
-        if (!request.forsaken && keepsPlace(request)) detach(request, request.askedAt + timeout);
-        else finish(request, status);
+        finish(request, status);
     }
 
-    /**
-     * Whether a write that is given up must stay open, because a delayed attempt could overwrite the later writes of its
-     * keys. The oldest write of a single key need not: the next write's ack makes the primary reject it.
-     */
-    private boolean keepsPlace(Request request) {
-        if (request.kind != Kind.WRITE || request.acquires() || request.isRenewal() || request.unordered
-            || request.batch != null || request.members != null) return false;
-        return (request.state == State.FLYING || request.doubt) && now < request.askedAt + timeout
-            && (request.isTransaction() || open.values().iterator().next() != request);
-    }
-
-    /** Tells the caller MAYBE, while the request stays open until its reply or the deadline. */
-    private void detach(Request request, long deadline) {
-        request.forsaken = true;
+    /** Leaves a copy in the place of a cancelled TAKE, so that its job is released when the reply arrives. */
+    private void forsakeTake(Request request) {
+        Request other = request.withoutWaiting();
+        other.forsaken = true;
+        other.deadline = now + 2 * timeout;
+        other.state = request.state;
+        other.link = request.link;
+        other.sentAt = request.sentAt;
+        open.put(other.id, other);
+        if (other.state != State.FLYING) postpone(other, 0);
+        request.state = State.DONE;
         request.status = Status.MAYBE;
-        request.deadline = deadline;
-        lookAt = Math.min(lookAt, deadline);
-        onDone.accept(request);
+        order.remove(request);
         finished.add(request);
     }
 

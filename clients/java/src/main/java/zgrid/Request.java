@@ -56,7 +56,7 @@ final class Request {
     List<Request> followers; // While it is parked for such a key: the requests that wait for it
     Request earlier; // Its neighbors among the writes in flight for its slot (Runs)
     Request later;
-    boolean forsaken; // It is still open, although nobody waits for it any more
+    boolean forsaken; // A LOCK or TAKE that nobody waits for any more
     boolean renew; // It needs another id, under another session
     int refused; // The last refusal,
     String cause; // and its text
@@ -106,10 +106,6 @@ final class Request {
 
     boolean isTransaction() {
         return "TRANSACT".equals(record[0]);
-    }
-
-    boolean acquires() {
-        return kind == Kind.WAITS || "TAKE".equals(record[0]);
     }
 
     /** Whether it extends the life of a kept entry, a lock or a job. */
