@@ -118,7 +118,7 @@ subscriptions_watch (subscriptions_t *self, uint32_t database, bool on)
                           : snprintf (map, sizeof map, "%s", self->config.map);
     if (key_event_channel (bytes_of (map, (size_t) length), channel, &size)) {
         size = topic_write (TOPIC_CHANNEL, bytes_of (channel, size), frame);
-        self->port.follow (self->port.arg, bytes_of (frame, size), on);
+        subscriptions_report (self, bytes_of (frame, size), !on, on);
     }
 }
 

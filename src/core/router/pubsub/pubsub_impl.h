@@ -39,6 +39,7 @@ typedef enum {
 typedef struct {
     node_id_t member;
     uint64_t process; // Of its last report, or 0
+    uint64_t known_since; // Since when its reports have been expected
     uint64_t silent_since;
     uint64_t running_at; // When that process was last known to be running
     pubsub_sender_status_t status;

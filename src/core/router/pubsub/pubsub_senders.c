@@ -28,16 +28,20 @@ s_add (pubsub_t *self, node_id_t member)
     if (!senders)
         return;
     tallies->senders = senders;
-    senders[tallies->senders_count++] = (pubsub_sender_t) { .member = member, .silent_since = self->now };
+    senders[tallies->senders_count++] = (pubsub_sender_t) { .member = member,
+                                                            .known_since = self->now,
+                                                            .silent_since = self->now };
 }
 
 //  Topics that were subscribed only after the member had gone have missed nothing.
 static void
-s_assume_losses (pubsub_t *self, const pubsub_sender_t *sender, bool may_have_published)
+s_assume_losses (pubsub_t *self, const pubsub_sender_t *sender, bool may_have_published,
+                 uint64_t subscribed_from)
 {
     size_t place = 0;
     for (topic_t *topic = NULL; (topic = topics_next (self->topics, &place, topic));)
-        if (topic->kind != TOPIC_SYNC && topic->here && topic->subscribed_at <= sender->running_at)
+        if (topic->kind != TOPIC_SYNC && topic->here && topic->subscribed_at >= subscribed_from
+            && topic->subscribed_at <= sender->running_at)
             pubsub_tally_assume_loss (self, topic, sender, may_have_published);
 }
 
@@ -46,7 +50,7 @@ static void
 s_process_ended (pubsub_t *self, pubsub_sender_t *sender)
 {
     if (!sender->has_ended)
-        s_assume_losses (self, sender, sender->has_published || sender->was_cut_off);
+        s_assume_losses (self, sender, sender->has_published || sender->was_cut_off, 0);
     sender->has_ended = true;
 }
 
@@ -79,7 +83,11 @@ pubsub_senders_heard (pubsub_t *self, const message_t *report)
     pubsub_sender_t *sender = s_find (self, report->publisher);
     if (!sender)
         return;
-    if (sender->process && sender->process != tally_process (report->number))
+    //  A first report normally arrives before any subscription is confirmed. If it comes later, an earlier
+    //  process of that member may have published and ended unheard.
+    if (!sender->process && !sender->has_ended)
+        s_assume_losses (self, sender, sender->has_published, sender->known_since);
+    else if (sender->process != tally_process (report->number))
         s_process_ended (self, sender);
     if (sender->status == SENDER_RETURNING)
         sender->status = SENDER_RUNNING;
@@ -98,7 +106,7 @@ s_note_cut (pubsub_t *self, pubsub_sender_t *sender)
 {
     sender->status = SENDER_RUNNING;
     sender->silent_since = sender->running_at = self->now;
-    s_assume_losses (self, sender, sender->has_published || !sender->was_cut_off);
+    s_assume_losses (self, sender, sender->has_published || !sender->was_cut_off, 0);
     sender->was_cut_off = true;
     sender->has_ended = false;
 }
@@ -109,8 +117,11 @@ pubsub_senders_turn (pubsub_t *self)
     pubsub_tallies_t *tallies = &self->tallies;
     for (uint32_t at = tallies->senders_count; at-- > 0;) {
         pubsub_sender_t *sender = &tallies->senders[at];
-        if (sender->silent_since < tallies->checked_since)
-            sender->silent_since = tallies->checked_since;
+        if (sender->silent_since < tallies->checked_since) { // No reports are expected yet.
+            sender->known_since = sender->silent_since = tallies->checked_since;
+            if (sender->status == SENDER_RETURNING)
+                sender->status = SENDER_RUNNING;
+        }
         if (sender->status == SENDER_RUNNING)
             sender->running_at = self->now;
         sender->has_published |= sender->takes_publishers;

@@ -163,6 +163,32 @@ TEST (an_unconfirmed_subscription_survives_the_end_of_a_member)
     ck_assert (s_is_open (s_client));
 }
 
+//  Without subscribers, this member has asked for no reports, and so does not know the earlier process.
+TEST_LOOP (a_restart_is_a_loss_for_the_first_subscriber_too, 0, 2)
+{
+    s_start_without_subscribers ("single", FEATURE_MESSAGE_TALLIES);
+    if (_i) { // An earlier outage
+        s_lose_member (S_CRASHES);
+        s_set_view (FEATURE_MESSAGE_TALLIES, 0);
+    }
+    s_run (500);
+    s_mesh_is_cut = true;
+    s_send (s_client, "SUBSCRIBE news\r\n");
+    s_run (2 * SUBSCRIPTIONS_BARRIER_MS);
+    ck_assert (s_is_open (s_client));
+    s_hear_new_process ();
+    s_run (2 * TALLY_REPEAT_MS);
+    ck_assert (!s_is_open (s_client));
+}
+
+TEST (the_first_reports_after_an_upgrade_are_not_a_loss)
+{
+    s_start ("single", FEATURE_MESSAGE_TALLIES - 1, "SUBSCRIBE news\r\n");
+    s_set_view (FEATURE_MESSAGE_TALLIES, 0);
+    s_wait_for_verdict ();
+    ck_assert (s_is_open (s_client));
+}
+
 TEST (a_quick_restart_does_not_hide_a_crash)
 {
     s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");

@@ -3,6 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
+#include "redis/connection/gateway_access.h"
 #include "redis_subscribers.h"
 #include "router/pubsub/recent_channels.h"
 
@@ -177,6 +178,21 @@ TEST (the_join_of_a_third_member_does_not_hide_a_loss)
     s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "PING\r\n");
     ck_assert (tally_shows_early_loss (&first, 50, 5000));
     ck_assert (!tally_shows_early_loss (&first, 2, 10));
+}
+
+TEST (key_events_that_only_another_gateway_wanted_are_not_a_loss)
+{
+    s_start ("single", FEATURE_MESSAGE_TALLIES, "PING\r\n");
+    const gateway_port_t port = { .follow = s_gateway_follows, .index = 1 };
+    gateway_t *other = gateway_new (gateway_config (s_gateway), &port);
+    subscriptions_watch (gateway_subscriptions (other), 0, true);
+    s_run (500);
+    s_write_key ();
+    s_run (500);
+    s_send (s_client, "SUBSCRIBE __keyevent@0__:set\r\n");
+    s_run (3 * TALLY_REPEAT_MS);
+    ck_assert (s_is_open (s_client));
+    gateway_destroy (&other);
 }
 
 TEST (an_outage_without_messages_disconnects_nobody)

@@ -33,7 +33,7 @@ s_is_open (const redis_connection_t *client)
 }
 
 static void
-s_start (const char *mode, uint8_t level, const char *subscription)
+s_start_without_subscribers (const char *mode, uint8_t level)
 {
     gateway_config_t config = redis_rig_config ();
     config.sentinel_mode = strcmp (mode, "sentinel") == 0;
@@ -41,6 +41,12 @@ s_start (const char *mode, uint8_t level, const char *subscription)
     config.server_port = 2; // The rig's clients connect to this port
     s_set_up (config);
     s_set_view (level, 0);
+}
+
+static void
+s_start (const char *mode, uint8_t level, const char *subscription)
+{
+    s_start_without_subscribers (mode, level);
     s_bystander = redis_connection_new (s_gateway, "127.0.0.1:3", "127.0.0.1:2", NULL);
     s_send (s_bystander, "SUBSCRIBE other\r\nPSUBSCRIBE *other\r\n");
     s_send (s_client, subscription);

@@ -150,7 +150,9 @@ s_new_member (node_id_t id, bool sentinel_mode, buf_t *queue, subscribers_t **su
                                      .lease = id == 1 ? &s_lease : NULL,
                                      .sentinel_mode = sentinel_mode,
                                      .events_skipped_at = &s_events_skipped_at };
-    const subscribers_config_t limits = { .members = id == 2, .keyless = id == 1, .subscriptions_max = 1000 };
+    const subscribers_config_t limits = {
+        .members = id == 2, .keyless = id == 1, .counts = id == 1, .subscriptions_max = 1000
+    };
     pubsub_t *pubsub = pubsub_new (&config,
                                    &(pubsub_port_t) { queue, s_enqueue, s_member_follows, NULL, NULL });
     subscribers_port_t port = pubsub_subscribers_port (pubsub);
