@@ -72,7 +72,8 @@ s_report_dropped (storage_actor_t *self)
     return self->events_dropped ? S_REPORT_AGAIN_MS : UINT64_MAX;
 }
 
-//  The second look ensures that a subscription which arrives just now either gets the event or finds the time.
+//  The flag is read again, so that a subscription that arrives just now either gets the event, or sees when
+//  it was skipped.
 static bool
 s_skips_event (const storage_actor_t *self)
 {
