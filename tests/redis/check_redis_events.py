@@ -117,6 +117,15 @@ def expired(address):
     check(client.config_get("notify-keyspace-events") == {"notify-keyspace-events": ""}, "CONFIG GET")
 
 
+def later_database(address):
+    """An operator turns notifications on before any application has selected its database."""
+    with Wire(address) as operator, Wire(address) as wire, Wire(address) as hearer:
+        operator.value("CONFIG", "SET", "notify-keyspace-events", "K$")
+        hearer.value("PSUBSCRIBE", "__keyspace@7__:*")
+        wire.value("SELECT", 7)
+        begun(wire, hearer)
+
+
 def slow(address):
     """The statistics of the node, in the form of Redis."""
     with Wire(address) as wire:
@@ -149,6 +158,7 @@ def scenario():
                                               for one, other in zip(others, events) if one != other))
         for address in (redis.address, grid.address):
             expired(address)
+            later_database(address)
     with servers.one_node(**{"stats.slow": 1}) as grid:
         grid.up()
         slow(grid.address)

@@ -306,9 +306,10 @@ s_notify (redis_request_t *request, size_t place, uint32_t classes)
     gateway_group_t *group = gateway_group (gateway);
     buf_t name = BUF_INIT;
     bool good = true;
+    uint64_t used = group->notified = group->used;
     for (uint32_t at = 0; good && at < 64 && at < gateway_config (gateway)->databases; at++) {
         unsigned events = notify_needed_events (gateway, at, classes);
-        if (!(group->used >> at & 1) || !gateway_map (gateway, at, &name)
+        if (!(used >> at & 1) || !gateway_map (gateway, at, &name)
             || (gateway_view (gateway)
                 && view_map (gateway_view (gateway), buf_bytes (&name))->events == events))
             continue;
@@ -321,6 +322,35 @@ s_notify (redis_request_t *request, size_t place, uint32_t classes)
     group->has_widened_events = group->watchers[0] > 0;
     gateway_visit (gateway, s_set_classes, &classes);
     return good;
+}
+
+//  SELECT has taken effect, so it succeeds in any case. After a failure, the next one tries again.
+static void
+s_notified_late (redis_request_t *request, const reply_t *reply, uint64_t bit)
+{
+    if (reply->status != ZGRID_OK)
+        gateway_group (request_gateway (request))->notified &= ~bit;
+    tracking_reply_to_select (request);
+}
+
+void
+config_reply_to_select (redis_request_t *request)
+{
+    gateway_t *gateway = request_gateway (request);
+    const view_t *view = request_view (request);
+    const map_settings_t *map = view ? view_map (view, request_map (request)) : NULL;
+    uint32_t database = request_database (request);
+    uint64_t bit = database < 64 ? UINT64_C (1) << database : 0;
+    unsigned events = bit ? notify_requested_events (gateway) : 0;
+    if (!events || !map || map->events || map->mode == MAP_AP || request_in_multi (request)
+        || (atomic_fetch_or (&gateway_group (gateway)->notified, bit) & bit)) {
+        tracking_reply_to_select (request);
+        return;
+    }
+    grid_request_t record = { .op = OP_ADMIN,
+                              .value = keyspace_event_order (request_map (request), events,
+                                                             request_scratch (request)) };
+    request_send_as_server (request, &record, s_notified_late, bit);
 }
 
 void
