@@ -95,6 +95,7 @@ class Peer:
         self.timeout = timeout
         self.socket = context.socket(kind)
         self.socket.linger = 0
+        self.socket.sndtimeo = int(timeout * 1000)  # After a failed handshake, a send would block forever.
         self.socket.sndhwm = self.socket.rcvhwm = 0
         self.socket.connect(endpoint)
         self.next_id = 0
@@ -115,7 +116,10 @@ class Peer:
         return self.next_id
 
     def send(self, *frames):
-        self.socket.send_multipart(list(frames))
+        try:
+            self.socket.send_multipart(list(frames))
+        except zmq.Again as error:
+            raise Failure("the server does not accept the connection") from error
 
     def receive(self, timeout=None):
         """The frames of the next message, or None."""

@@ -105,11 +105,19 @@ def check_refusals(site, clients):
                        table_status=status)
 
 
+def rejects_new_key(peer, key):
+    """A full map still lets an entry be overwritten, so one that was accepted must go before the next attempt."""
+    status = peer.ask("PUT", "full", key, "x").status
+    if status == zgp.OK:
+        run(peer, "DEL", "full", key)
+    return status == zgp.NOMEM
+
+
 def check_full_map(site, peer, clients):
     run(peer, "PUT", "full", "config/a", "1")
     site.tool("map", "set", "full", "max_bytes", "1")
-    wait("every member enforces the limit", lambda: all(
-        peer.ask("PUT", "full", b"workers/" + name.encode(), "x").status == zgp.NOMEM for name in clients.programs), 30)
+    wait("every member enforces the limit",
+         lambda: all(rejects_new_key(peer, "workers/" + name) for name in clients.programs), 30)
     clients.open("full")
     clients.expect("entries report NOMEM, and tables work", is_up=False, entry_status=zgp.NOMEM, is_stale=False,
                    table={"config/a": "1"})

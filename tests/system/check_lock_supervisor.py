@@ -155,7 +155,7 @@ def check_cleanup(node):
 
 def check_terminal(node):
     """Under an interactive shell, the command reads from the terminal, and Ctrl-Z, fg and Ctrl-C reach it."""
-    with new_job(node, script="read line; echo $line > first; read line; echo $line > second" + JOB) as job:
+    with new_job(node, script="echo $$ > reader; read line; echo $line > first; read line; echo $line > second" + JOB) as job:
         master, slave = pty.openpty()
         job.tool = subprocess.Popen(["setsid", "--ctty", "sh", "-i"], cwd=job.directory, stdin=slave, stdout=slave, stderr=slave)
         words = [word if word != LEASE else "%ds" % (8 * PATIENCE) for word in job.words]
@@ -166,6 +166,8 @@ def check_terminal(node):
         job.await_files("first")
         os.write(master, b"\x1a")
         wait("the shell to get the terminal back", lambda: os.tcgetpgrp(master) == job.tool.pid, 30)
+        #  Until the command has stopped too, its pending read could take the line that is meant for the shell.
+        wait("the command to stop", lambda: process_status(int(job.read("reader")))[0] == "T", 30)
         os.write(master, b"fg\n")
         wait("the job to continue", lambda: os.tcgetpgrp(master) == group, 30)
         os.write(master, b"two\n")
