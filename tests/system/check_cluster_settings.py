@@ -115,9 +115,10 @@ def lower_limit_with_safer_policy(site):
 
 
 def plausible_reloads(site):
+    """Each storage actor evicts hundreds of entries at a time, which could empty a member with a much lower limit."""
     for name in site.names:
-        site.reload(name, policy="lru", entries=KEYS // 10)
-        wait(name + " evicts", lambda name=name: 0 < site.stat(name, "entries") <= KEYS // 10, 60)
+        site.reload(name, policy="lru", entries=KEYS // 4)
+        wait(name + " evicts", lambda name=name: 0 < site.stat(name, "entries") <= KEYS // 4, 60)
 
 
 def scenario():

@@ -146,9 +146,7 @@ def ask_as_stranger(hosts):
         for name in ("client", "storage"):
             for context in plain, unknown:
                 with zgp.Peer(context, "tcp://%s:%d" % (host, PORTS[name]), 1) as peer:
-                    #  After a failed handshake libzmq gives up the connection, and a send would block forever
-                    peer.socket.sndtimeo = 1000
-                    with contextlib.suppress(zmq.Again):
+                    with contextlib.suppress(zgp.Failure):  # The handshake may have failed already.
                         peer.send(zgp.body(peer.request("HELLO"), peer.request("ROUTES"), peer.request("GET", "default", "k")))
                     print("zmtp", name, peer.receive())
         for name in ("subscribers", "mesh"):
