@@ -115,10 +115,12 @@ def lower_limit_with_safer_policy(site):
 
 
 def plausible_reloads(site):
-    """Each storage actor evicts hundreds of entries at a time, which could empty a member with a much lower limit."""
+    limit = KEYS // 10
     for name in site.names:
-        site.reload(name, policy="lru", entries=KEYS // 4)
-        wait(name + " evicts", lambda name=name: 0 < site.stat(name, "entries") <= KEYS // 4, 60)
+        site.reload(name, policy="lru", entries=limit)
+        wait(name + " evicts", lambda name=name: site.stat(name, "entries") <= limit, 60)
+    entries = [site.stat(name, "entries") for name in site.names]
+    check(min(entries) > 0 and max(entries) > limit * 3 // 4, "too much was evicted: %s" % entries)
 
 
 def scenario():

@@ -28,6 +28,11 @@ typedef bool (room_request_fn) (storage_t *self, const partition_t *part, peer_m
 bool
 replica_room_tick (storage_t *self, room_request_fn *send, uint64_t now);
 
+//  Notices when a limit of the node was lowered, so it must be called in each tick. Returns true while
+//  replica_room_tick shrinks all replicas by the same fraction, which replaces the usual evictions.
+bool
+replica_room_reduces_evenly (storage_t *self);
+
 //  PEER_EVICT, at the primary.
 void
 replica_room_on_request (storage_t *self, partition_t *part, uint64_t keep);

@@ -12,6 +12,7 @@
 #include "companion_sweep.h"
 #include "expiring_room.h"
 #include "limits_impl.h"
+#include "replica_room.h"
 
 const size_t limits_state_size = sizeof (struct limits);
 
@@ -939,7 +940,7 @@ storage_shrink (storage_t *self, uint64_t now)
 {
     unsigned budget = S_EVICT_TICK;
     s_limit_t limit = s_node_limit (self);
-    bool more = s_shrink (self, &limit, &budget, now);
+    bool more = !replica_room_reduces_evenly (self) && s_shrink (self, &limit, &budget, now);
     for (uint32_t at = 0; at < self->limits->evictors_count; at++) {
         limit = s_map_limit (self->limits->evictors[at]);
         more = s_shrink (self, &limit, &budget, now) || more;

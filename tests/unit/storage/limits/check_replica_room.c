@@ -125,6 +125,28 @@ TEST_LOOP (a_full_backup_has_its_primary_evict, MAP_POLICY_LRU, MAP_POLICY_S3FIF
     ck_assert_uint_eq (storage_stats (s_copies.storage[0])->evicted, evicted);
 }
 
+//  The limit is lowered on the primary, and then on the backup.
+TEST_LOOP (a_much_lower_limit_is_met_in_small_steps, 0, 2)
+{
+    const uint64_t limit = 30;
+    s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_copies.view->members[0].fit = FIT_ENOUGH;
+    copies_publish (&s_copies, -1);
+    s_fill ("cache", 10 * limit);
+    s_run (100);
+    storage_set_limits (s_copies.storage[_i],
+                        &(memory_limits_t) { .entries = limit, .policy = MAP_POLICY_LRU });
+    uint64_t entries = 10 * limit;
+    for (unsigned step = 0; step < 400; step++) {
+        uint64_t before = entries;
+        s_run (5);
+        entries = storage_stats (s_copies.storage[0])->entries;
+        ck_assert_uint_ge (entries, before * 3 / 4);
+    }
+    ck_assert (entries <= limit && entries >= limit * 7 / 8);
+    s_expect_equal_replicas ();
+}
+
 TEST (entries_of_a_map_without_a_policy_are_never_evicted)
 {
     s_open (2, SIZES_LEVEL, MAP_POLICY_LRU);
