@@ -135,6 +135,7 @@ libzgrid_core_la_SOURCES += \
     src/core/router/watch_monitor.c src/core/router/watch_reader.c \
     src/core/router/clients/backpressure.c src/core/router/clients/invalidation.c src/core/router/clients/push.c \
     src/core/router/pubsub/audience.c src/core/router/pubsub/backlog.c src/core/router/pubsub/pubsub.c \
+    src/core/router/pubsub/pubsub_announcement.c \
     src/core/router/pubsub/pubsub_barrier.c src/core/router/pubsub/pubsub_query.c src/core/router/pubsub/pubsub_tally.c \
     src/core/router/pubsub/pubsub_senders.c \
     src/core/router/pubsub/queue_padding.c src/core/router/pubsub/recent_channels.c src/core/router/pubsub/redis_pattern.c \

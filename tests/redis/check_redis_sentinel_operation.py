@@ -9,12 +9,13 @@ import json
 import os
 import pty
 import re
+import select
 import subprocess
 
 import servers
 from sentinel_mode import ModeSite
 from servers import check, wait
-from wire import plain
+from wire import plain, request
 
 #  The long lease lets a paused member keep its quorum, and with it the subscribers that have lost nothing.
 SETTINGS = {"pubsub.queue_bytes": 1 << 20, "cluster.lease": 30000, "cluster.detection": 30000, "cluster.partitions": 8,
@@ -103,6 +104,23 @@ def check_publisher_ends(site, is_planned):
                 return
 
 
+def check_first_publisher(site):
+    """A replica must not acknowledge messages whose loss the paused member would not notice."""
+    replica, paused = [name for name in site.nodes if name != site.master()][:2]
+    site.nodes[replica].leave()
+    site.begin(replica).ready(90)
+    site.wait_settled(4)
+    check(site.master() != replica, "the restarted member is the master")
+    with site.connect(site.servers[replica]) as publisher:
+        publisher.value("PING")
+        site.nodes[paused].pause()
+        publisher.send(request("PUBLISH", "first", "words"))
+        is_early = select.select([publisher.socket], [], [], 0.5)[0]
+        site.nodes[paused].resume()
+        check(not is_early, "the first message was acknowledged before all members knew of its publisher")
+        check(plain(publisher.reply()) == 0, "the first message was not acknowledged")
+
+
 def dropped_subscribers(site):
     return sum(node.ask(10, "STATS").value["gateway_subscribers_dropped"] for node in site.living)
 
@@ -123,6 +141,7 @@ def scenario():
         check(dropped_subscribers(site) == 1, "the disconnect was not counted")
         check_publisher_ends(site, is_planned=True)
         check_publisher_ends(site, is_planned=False)
+        check_first_publisher(site)
 
 
 servers.cluster.main("operating sentinel mode", scenario)

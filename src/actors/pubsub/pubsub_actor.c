@@ -14,10 +14,12 @@
 #include "xpub_socket.h"
 
 #define S_EVENT_FIELDS 3
-#define S_QUEUE 1000            // Receive queue for other actors
-#define S_LINGER_MS 500         // For the last messages to subscribers
-#define S_RELAY_HWM 1000        // Receive queue for one member
-#define S_MEMBER_WISHES 1000000 // Most topics of one member
+#define S_QUEUE 1000           // Receive queue for other actors
+#define S_LINGER_MS 500        // For the last messages to subscribers
+#define S_RELAY_HWM 1000       // Receive queue for one member
+#define S_HELD_MAX (16U << 20) // Bytes of replies that wait for pubsub_may_acknowledge; the rest time out
+#define S_ADDRESS_MAX (1 + PUBSUB_MARK_MAX + UINT8_MAX) // ZeroMQ limits a route to 255 bytes
+#define S_MEMBER_WISHES 1000000                         // Most topics of one member
 #define S_MEMBERS_NAMES 16 // Names of all members, as a multiple of the limit for this node's subscribers
 
 //  The sockets in the order in which they are served.
@@ -47,6 +49,7 @@ typedef struct {
     size_t sockets_count;
     uint64_t view_version;
     buf_t replies;
+    buf_t held_replies;     // For each batch: the sizes of its address and body, and then these two
     uint64_t refused, junk; // In addition to pubsub's counters
     pubsub_status_t *status;
     reject_log_t reject_log;
@@ -151,26 +154,60 @@ s_receive_beacon (pubsub_actor_t *self)
     return true;
 }
 
-//  The address of a RELEASE consists of the size of its mark, the mark and the route.
-static void
-s_release (pubsub_actor_t *self, bytes_t route, bytes_t mark, const request_t *request)
+//  The address of a request consists of the size of its mark, the mark and the route.
+static bytes_t
+s_address (bytes_t route, bytes_t mark, uint8_t address[S_ADDRESS_MAX])
 {
-    uint8_t address[1 + PUBSUB_MARK_MAX + UINT8_MAX] = { (uint8_t) mark.size };
+    address[0] = (uint8_t) mark.size;
     memcpy (address + 1, mark.data, mark.size);
-    memcpy (address + 1 + mark.size, route.data, route.size); // ZeroMQ limits a route to 255 bytes
-    pubsub_release (self->pubsub, request, bytes_of (address, 1 + mark.size + route.size));
+    memcpy (address + 1 + mark.size, route.data, route.size);
+    return bytes_of (address, 1 + mark.size + route.size);
+}
+
+static void
+s_send_replies (pubsub_actor_t *self, bytes_t address, bytes_t body)
+{
+    bytes_t frames[2] = { bytes_of (address.data + 1, address.data[0]), body };
+    multipart_send (self->requests, bytes_after (address, 1 + frames[0].size), frames, 2, NULL);
+}
+
+//  Sends replies that acknowledge messages, now or as soon as that is allowed.
+static void
+s_acknowledge (pubsub_actor_t *self, bytes_t address, bytes_t body)
+{
+    buf_t *held = &self->held_replies;
+    if (pubsub_may_acknowledge (self->pubsub))
+        s_send_replies (self, address, body);
+    else if (held->size < S_HELD_MAX) {
+        buf_add (held, (size_t[2]) { address.size, body.size }, 2 * sizeof (size_t));
+        buf_add (held, address.data, address.size);
+        buf_add (held, body.data, body.size);
+    }
+}
+
+static void
+s_send_held_replies (pubsub_actor_t *self)
+{
+    if (!self->held_replies.size || !pubsub_may_acknowledge (self->pubsub))
+        return;
+    bytes_t rest = buf_bytes (&self->held_replies);
+    size_t sizes[2];
+    //  The last batch is incomplete if memory ran out.
+    while (bytes_take (&rest, sizes, sizeof sizes) && sizes[0] + sizes[1] <= rest.size) {
+        s_send_replies (self, bytes_of (rest.data, sizes[0]), bytes_of (rest.data + sizes[0], sizes[1]));
+        rest = bytes_after (rest, sizes[0] + sizes[1]);
+    }
+    buf_clear (&self->held_replies);
 }
 
 static void
 s_reply_to_release (void *arg, bytes_t address, bytes_t record)
 {
-    pubsub_actor_t *self = arg;
     buf_t body = BUF_INIT;
     wire_begin (&body);
     buf_add (&body, record.data, record.size);
-    bytes_t frames[2] = { bytes_of (address.data + 1, address.data[0]), buf_bytes (&body) };
     if (!body.failed)
-        multipart_send (self->requests, bytes_after (address, 1 + frames[0].size), frames, 2, NULL);
+        s_acknowledge (arg, address, buf_bytes (&body));
     buf_clear (&body);
 }
 
@@ -179,19 +216,26 @@ s_answer (pubsub_actor_t *self, bytes_t route, bytes_t mark, bytes_t body)
 {
     mp_reader_t reader;
     request_t request;
+    uint8_t room[S_ADDRESS_MAX];
     if (!wire_open (body, &reader))
         return; // Not sent by actors of this node
+    bytes_t address = s_address (route, mark, room);
+    bool publishes = false;
     buf_reset (&self->replies);
     wire_begin (&self->replies);
-    while (wire_next_request (&reader, &request) == WIRE_RECORD)
+    while (wire_next_request (&reader, &request) == WIRE_RECORD) {
+        publishes |= request.op == OP_PUBLISH;
         if (request.op == OP_RELEASE)
-            s_release (self, route, mark, &request);
+            pubsub_release (self->pubsub, &request, address);
         else
             pubsub_answer (self->pubsub, &request, &self->replies);
-    bytes_t frames[2] = { mark, buf_bytes (&self->replies) };
-    if (self->replies.failed)
-        frames[1] = bytes_of (WIRE_SIGNATURE, WIRE_SIGNATURE_SIZE);
-    multipart_send (self->requests, route, frames, 2, NULL);
+    }
+    bytes_t replies = self->replies.failed ? bytes_of (WIRE_SIGNATURE, WIRE_SIGNATURE_SIZE)
+                                           : buf_bytes (&self->replies);
+    if (publishes)
+        s_acknowledge (self, address, replies);
+    else
+        s_send_replies (self, address, replies);
 }
 
 static bool
@@ -294,6 +338,7 @@ pubsub_actor_end (pubsub_actor_t *self)
     pubsub_destroy (&self->pubsub);
     peer_subscriptions_destroy (&self->peer_subscriptions);
     buf_clear (&self->replies);
+    buf_clear (&self->held_replies);
     free (self->endpoint);
 }
 
@@ -507,6 +552,7 @@ s_turn (void *arg, const timestamps_t *moment)
     if (self->status->queued_changes && s_receive_gateway (self))
         poll_hint_set (xpub_socket_socket (self->gateway));
     uint64_t next = pubsub_turn (self->pubsub, self->now);
+    s_send_held_replies (self);
     next = sooner (next, reject_log_turn (&self->reject_log, &self->logger, "pubsub", self->now));
     next = sooner (next, beacon_link_turn (&self->beacon, self->now));
     if (self->members)

@@ -529,6 +529,7 @@ pubsub_sync_member (pubsub_t *self, bytes_t token)
     message_t record = { self->config.node, bytes_of (NULL, 0), 0, bytes_of (NULL, 0) };
     if (self->heartbeat_at == 0) // A subscriber's first heartbeat must arrive before the barrier's answer
         s_send_heartbeats (self);
+    pubsub_sync_read_token (self, token);
     pubsub_tally_report (self, TOPIC_HOP_MESH);
     buf_reset (&self->body);
     message_add (&self->body, &record);
@@ -616,6 +617,7 @@ pubsub_turn (pubsub_t *self, uint64_t now)
         s_send_heartbeats (self);
     if (!LIST_EMPTY (&self->heartbeats))
         next = sooner (next, self->heartbeat_at - now);
+    pubsub_announcement_turn (self);
     pubsub_sync_turn (self);
     pubsub_senders_turn (self);
     next = sooner (next, pubsub_tally_turn (self));

@@ -100,6 +100,12 @@ void
 void
     pubsub_release (pubsub_t *self, const request_t *request, bytes_t address);
 
+//  While this is false, the caller must hold back the replies to PUBLISH and RELEASE, because other members
+//  would not notice the loss of those messages. It is false at most once per process, usually for one round
+//  trip.
+bool
+pubsub_may_acknowledge (const pubsub_t *self);
+
 //  Publishes all messages in a body from another actor.
 void
     pubsub_feed (pubsub_t *self, bytes_t body);

@@ -5,16 +5,42 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/text/text.h"
 #include "pubsub_impl.h"
 
-#define S_TOKEN_ROOM 40
+#define S_DIGITS 16
+#define S_TOKEN_ROOM (3 * S_DIGITS + 2) // The kind, the member, the round, an announcing process and a zero
 
 static bytes_t
 s_token (const pubsub_t *self, char *text)
 {
     int size = snprintf (text, S_TOKEN_ROOM, "s%016llx%016llx", (unsigned long long) self->config.node,
                          (unsigned long long) self->syncs.round);
+    if (self->syncs.announces)
+        size += snprintf (text + size, S_DIGITS + 1, "%016llx", (unsigned long long) self->tallies.process);
     return bytes_of (text, (size_t) size + 1);
+}
+
+static bool
+s_read_number (bytes_t token, size_t field, uint64_t *number_p)
+{
+    const uint8_t *digits = token.data + 1 + field * S_DIGITS;
+    *number_p = 0;
+    for (size_t at = 0; at < S_DIGITS; at++) {
+        int digit = text_hex_digit (digits[at]);
+        if (digit < 0)
+            return false;
+        *number_p = *number_p << 4 | (uint64_t) digit;
+    }
+    return true;
+}
+
+void
+pubsub_sync_read_token (pubsub_t *self, bytes_t token)
+{
+    uint64_t member, process;
+    if (token.size == S_TOKEN_ROOM && s_read_number (token, 0, &member) && s_read_number (token, 2, &process))
+        pubsub_senders_announced (self, member, process);
 }
 
 void
@@ -54,6 +80,8 @@ s_end (pubsub_t *self)
         char text[S_TOKEN_ROOM];
         backlog_send (&self->backlog, s_token (self, text), false);
     }
+    if (syncs->announces)
+        self->announcement.is_pending = false;
     syncs->round = 0;
     buf_reset (&syncs->now);
     mem_free (syncs->missing);
@@ -107,7 +135,7 @@ pubsub_sync_turn (pubsub_t *self)
         backlog_send (&self->backlog, s_token (self, text), false);
         backlog_send (&self->backlog, s_token (self, text), true);
     }
-    if (syncs->round || syncs->next.size == 0)
+    if (syncs->round || (syncs->next.size == 0 && !self->announcement.is_pending))
         return;
     size_t size = self->members_count * sizeof (node_id_t);
     if (size && !(syncs->missing = mem_alloc (size)))
@@ -115,6 +143,7 @@ pubsub_sync_turn (pubsub_t *self)
     buf_t swap = syncs->now;
     syncs->now = syncs->next;
     syncs->next = swap;
+    syncs->announces = self->announcement.is_pending;
     syncs->missing_count = self->members_count;
     if (self->members_count == 0) {
         s_end (self);

@@ -16,9 +16,15 @@ typedef struct {
     uint64_t round;   // 0: none in flight
     uint64_t rounds;  // Number of rounds so far
     uint64_t asked_at; // When the current round's token was last sent
+    bool announces;    // The current round is also the announcement of a publisher
     node_id_t *missing;
     uint32_t missing_count;
 } pubsub_syncs_t;
+
+typedef struct {
+    bool is_pending;
+    uint64_t waiting_since;
+} pubsub_announcement_t;
 
 //  The reports of one hop (tally.h). Each topic with receivers is in one of the queues.
 typedef struct {
@@ -39,13 +45,14 @@ typedef enum {
 typedef struct {
     node_id_t member;
     uint64_t process; // Of its last report, or 0
+    uint64_t announced; // The last process that announced a publisher, or 0
     uint64_t known_since; // Since when its reports have been expected
     uint64_t silent_since;
     uint64_t running_at; // When that process was last known to be running
     pubsub_sender_status_t status;
     bool is_stopping;
     bool takes_publishers; // Redis clients may publish through it at any time
-    bool has_published; // Its last report said so, or it has taken publishers since
+    bool has_published; // It has said so, or it may have gained a publisher unnoticed since its last report
     bool was_cut_off;   // It has run for some time since that report
     bool has_ended;     // Its unreported messages have been counted as lost
 } pubsub_sender_t;
@@ -57,6 +64,7 @@ typedef struct {
     uint64_t flags;          // For this node's reports to other members
     uint64_t process;        // Identifies this run of the node
     uint64_t failed_matches; // Messages that reached no pattern for lack of memory
+    uint64_t generation;     // This member's in the last view
     uint64_t checked_since;  // When this node began to expect reports from other members
     recent_channels_t recent;
 } pubsub_tallies_t;
@@ -76,9 +84,11 @@ struct pubsub {
     uint64_t losses;               // Counts the times that events were dropped before they were numbered
     pubsub_syncs_t syncs;
     pubsub_tallies_t tallies;
+    pubsub_announcement_t announcement;
     backlog_t backlog;
     node_id_t *members; // Other members that can answer
     uint32_t members_count;
+    bool is_master; // For Sentinel clients
     bool early; // The cluster's format level is below PUBSUB_LARGE_LEVEL
     bool needs_short_channels; // It is below FEATURE_LONG_CHANNELS
     buf_t body;
@@ -126,7 +136,17 @@ pubsub_senders_set_view (pubsub_t *self, const view_t *view);
 void
 pubsub_senders_heard (pubsub_t *self, const message_t *report);
 void
+pubsub_senders_announced (pubsub_t *self, node_id_t member, uint64_t process);
+void
 pubsub_senders_turn (pubsub_t *self);
+
+//  pubsub_announcement.c
+
+//  Call it for the first message of a client.
+void
+pubsub_announcement_begin (pubsub_t *self);
+void
+pubsub_announcement_turn (pubsub_t *self);
 
 //  pubsub_query.c
 
@@ -142,6 +162,9 @@ void
 //  A member has answered.
 void
     pubsub_synced (pubsub_t *self, bytes_t token, node_id_t node);
+//  Passes on the announcement in another member's token, if there is one.
+void
+pubsub_sync_read_token (pubsub_t *self, bytes_t token);
 //  Starts the next round or repeats the current one, if needed.
 void
     pubsub_sync_turn (pubsub_t *self);

@@ -1,8 +1,8 @@
 //  pubsub_senders: deals with members that vanish or fall silent, and so send no reports (tally.h).
 //
 //  Nobody can tell whether their last messages were lost, so they count as lost. The exception is a replica
-//  in sentinel mode that has not reported a publisher: Redis would not deliver a replica's messages to the
-//  other servers at all, and its applications do not expect a replica's crash to disconnect them.
+//  in sentinel mode that has never had a publisher (pubsub_announcement.c), because Redis applications do not
+//  expect a replica's crash to disconnect them.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "cluster/placement/master_role.h"
@@ -58,6 +58,11 @@ void
 pubsub_senders_set_view (pubsub_t *self, const view_t *view)
 {
     node_id_t master = view->parts[master_role_partition (view)].primary;
+    const member_t *own = view_member (view, self->config.node);
+    //  An announcement does not wait for a member that is suspected or has not started yet.
+    bool was_absent = own && (own->status == MEMBER_SUSPECT || own->generation != self->tallies.generation);
+    self->tallies.generation = own ? own->generation : 0;
+    self->is_master = master == self->config.node;
     for (const member_t *member = view->members; member < view->members + view->members_count; member++)
         if (member->id != self->config.node && member->mesh_port)
             s_add (self, member->id);
@@ -66,6 +71,7 @@ pubsub_senders_set_view (pubsub_t *self, const view_t *view)
         const member_t *member = view_member (view, sender->member);
         sender->is_stopping = member && member->stopping;
         sender->takes_publishers = !self->config.sentinel_mode || sender->member == master;
+        sender->has_published |= was_absent;
         if (!member)
             sender->status = SENDER_REMOVED;
         else if (member->status == MEMBER_SUSPECT && !member->quarantined)
@@ -93,10 +99,22 @@ pubsub_senders_heard (pubsub_t *self, const message_t *report)
         sender->status = SENDER_RUNNING;
     sender->process = tally_process (report->number);
     sender->silent_since = sender->running_at = self->now;
-    sender->has_published = report->number & TALLY_HAS_PUBLISHED;
+    //  An announcement uses another connection, so it can overtake an older report.
+    sender->has_published = report->number & TALLY_HAS_PUBLISHED || sender->announced == sender->process;
     sender->was_cut_off = sender->has_ended = false;
     if (report->number & TALLY_IS_FINAL && report->message.size == 0)
         s_process_ended (self, sender);
+}
+
+//  A repeated announcement is ignored, because it does not show that the member's messages can arrive.
+void
+pubsub_senders_announced (pubsub_t *self, node_id_t member, uint64_t process)
+{
+    pubsub_sender_t *sender = s_find (self, member);
+    if (!sender || sender->announced == process)
+        return;
+    sender->announced = process;
+    pubsub_senders_heard (self, &(message_t) { .publisher = member, .number = process });
 }
 
 //  The member is running, but cannot reach this one. If it has no known publisher, the subscribers are told

@@ -217,9 +217,11 @@ pubsub_tally_turn (pubsub_t *self)
 void
 pubsub_tally_client_published (pubsub_t *self)
 {
-    if (!(self->tallies.flags & TALLY_HAS_PUBLISHED))
-        self->tallies.hops[TOPIC_HOP_MESH].repeat_at = 0;
+    if (self->tallies.flags & TALLY_HAS_PUBLISHED)
+        return;
     self->tallies.flags |= TALLY_HAS_PUBLISHED;
+    self->tallies.hops[TOPIC_HOP_MESH].repeat_at = 0;
+    pubsub_announcement_begin (self);
 }
 
 void

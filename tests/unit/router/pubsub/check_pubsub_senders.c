@@ -97,6 +97,76 @@ TEST_LOOP (the_crash_of_a_replica_disconnects_subscribers_only_if_it_had_a_publi
     ck_assert (s_is_open (s_client) == !_i);
 }
 
+TEST (a_replica_announces_its_first_publisher_before_it_acknowledges_a_message)
+{
+    s_start_with_replica ("sentinel", "SUBSCRIBE news\r\n");
+    s_mesh_drops = s_remote_barriers_drop = true;
+    s_client_publishes ("news");
+    s_run (S_STEP_MS);
+    ck_assert (!pubsub_may_acknowledge (s_remote));
+    s_remote_barriers_drop = false;
+    s_run (PUBSUB_SYNC_AGAIN_MS + S_STEP_MS);
+    s_client_publishes ("news");
+    ck_assert (pubsub_may_acknowledge (s_remote) && s_is_open (s_client));
+    s_lose_member (S_CRASHES);
+    s_wait_for_verdict ();
+    ck_assert (!s_is_open (s_client));
+}
+
+TEST (a_report_that_an_announcement_has_overtaken_does_not_undo_it)
+{
+    s_start_with_replica ("sentinel", "SUBSCRIBE news\r\n");
+    s_now += TALLY_REPEAT_MS;
+    pubsub_turn (s_remote, s_now);
+    ck_assert_uint_gt (s_mesh_queue.size, 0);
+    s_mesh_drops = true;
+    s_client_publishes ("news");
+    s_run (S_STEP_MS);
+    ck_assert (pubsub_may_acknowledge (s_remote));
+    s_lose_member (S_CRASHES);
+    s_wait_for_verdict ();
+    ck_assert (!s_is_open (s_client));
+}
+
+//  By the time it gives up, the other member has noticed the silence, unless it counts this one as crashed.
+TEST_LOOP (an_unanswered_announcement_ends_only_while_the_member_has_a_lease, 0, 2)
+{
+    s_start_with_replica ("sentinel", "SUBSCRIBE news\r\n");
+    s_mesh_drops = s_remote_barriers_drop = true;
+    if (!_i)
+        lease_set (&s_remote_lease, s_now, 0);
+    s_client_publishes ("news");
+    for (uint64_t end = s_now + 2 * TALLY_SILENCE_MS; s_now < end && !pubsub_may_acknowledge (s_remote);)
+        s_run (S_STEP_MS);
+    ck_assert (pubsub_may_acknowledge (s_remote) == _i && !s_is_open (s_client));
+}
+
+TEST_LOOP (only_a_replica_in_sentinel_mode_waits_with_its_first_acknowledgement, 0, 3)
+{
+    if (_i == 0)
+        s_start_with_replica ("single", "PING\r\n");
+    else
+        s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "PING\r\n");
+    if (_i == 2) { // Older members do not detect losses at all
+        s_master = 1;
+        s_set_view (FEATURE_MESSAGE_TALLIES - 1, 0);
+    }
+    s_client_publishes ("news");
+    ck_assert (pubsub_may_acknowledge (s_remote));
+}
+
+TEST_LOOP (a_member_that_was_suspected_may_have_missed_an_announcement, 0, 2)
+{
+    s_start_with_replica ("sentinel", "SUBSCRIBE news\r\n");
+    s_mesh_drops = !_i;
+    s_generation++;
+    s_set_view (FEATURE_MESSAGE_TALLIES, 0);
+    s_run (2 * TALLY_REPEAT_MS); // A report settles the question
+    s_lose_member (S_CRASHES);
+    s_wait_for_verdict ();
+    ck_assert (s_is_open (s_client) == _i);
+}
+
 TEST (a_crash_disconnects_the_subscribers_of_key_events)
 {
     s_start_with_replica ("sentinel", "SUBSCRIBE __keyevent@0__:set\r\n");

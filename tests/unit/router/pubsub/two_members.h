@@ -17,10 +17,12 @@ static pubsub_t *s_local, *s_remote;           // The gateway's member, and the 
 static subscribers_t *s_gateway_link, *s_mesh; // The subscribers of each
 static buf_t s_followed[S_TOPICS_MAX];         // What the local member subscribes to on the mesh
 static buf_t s_local_queue, s_mesh_queue;      // Messages in flight: two sizes, the topic and the body
-static bool s_mesh_drops, s_local_drops;
+static buf_t s_answer_queue;                   // The local member's answers to the other one's barriers
+static bool s_mesh_drops, s_local_drops, s_remote_barriers_drop;
 static bool s_mesh_is_cut; // Subscriptions wait in s_unsent: a size, whether it is on, and the topic
 static buf_t s_unsent;
-static lease_t s_lease;
+static lease_t s_lease, s_remote_lease;
+static uint64_t s_generation; // Of both members
 static node_id_t s_master; // The primary of all partitions
 static _Atomic uint64_t s_events_skipped_at;
 static uint64_t s_now, s_events;
@@ -51,8 +53,11 @@ s_gateway_follows (void *arg, bytes_t topic, bool on)
 static void
 s_member_follows (void *queue, bytes_t topic, bool on)
 {
-    if (queue != &s_local_queue)
+    if (queue != &s_local_queue) {
+        if (on && topic.data[0] == TOPIC_SYNC && !s_remote_barriers_drop)
+            pubsub_sync_member (s_local, topic);
         return;
+    }
     for (size_t at = 0; on && topic.data[0] == TOPIC_CHANNEL && at < S_TOPICS_MAX; at++)
         if (s_followed[at].size == 0) {
             buf_add (&s_followed[at], topic.data, topic.size);
@@ -69,7 +74,9 @@ static void
 s_enqueue (void *queue, bytes_t topic, bytes_t body, bool here, bool members)
 {
     size_t sizes[2] = { topic.size, body.size };
-    if (queue == &s_local_queue ? !here || s_local_drops : !members || s_mesh_drops)
+    if (queue == &s_local_queue && members && topic.data[0] == TOPIC_SYNC)
+        queue = &s_answer_queue;
+    else if (queue == &s_local_queue ? !here || s_local_drops : !members || s_mesh_drops)
         return;
     buf_add (queue, sizes, sizeof sizes);
     buf_add (queue, topic.data, topic.size);
@@ -87,6 +94,8 @@ s_deliver (buf_t *queue)
         bytes_t body = bytes_of (topic.data + topic.size, sizes[1]);
         if (queue == &s_mesh_queue)
             pubsub_relay (s_local, topic, body);
+        else if (queue == &s_answer_queue)
+            pubsub_relay (s_remote, topic, body);
         else
             gateway_message (s_gateway, topic, body);
     }
@@ -99,6 +108,7 @@ s_step (void)
         gateway_clock (s_gateway, (timestamps_t) { .now = s_now, .wall = s_now });
         pubsub_set_time (s_local, s_now);
         pubsub_turn (s_remote, s_now + s_remote_ahead);
+        s_deliver (&s_answer_queue);
         s_deliver (&s_mesh_queue);
         pubsub_turn (s_local, s_now);
         s_deliver (&s_local_queue);
@@ -129,6 +139,7 @@ s_set_view (uint8_t level, uint32_t restored)
         member_t member = {
             .id = id, .weight = 100, .actors = 1, .mesh_port = 1, .name = { (char) ('a' + id) }
         };
+        member.generation = s_generation;
         view_add_member (view, &member);
     }
     for (uint32_t at = 0; at < view->partitions; at++)
@@ -147,7 +158,7 @@ s_new_member (node_id_t id, bool sentinel_mode, buf_t *queue, subscribers_t **su
     const pubsub_config_t config = { .node = id,
                                      .message_max = 1000,
                                      .idle_max = 1000,
-                                     .lease = id == 1 ? &s_lease : NULL,
+                                     .lease = id == 1 ? &s_lease : &s_remote_lease,
                                      .sentinel_mode = sentinel_mode,
                                      .events_skipped_at = &s_events_skipped_at };
     const subscribers_config_t limits = {
@@ -168,8 +179,10 @@ s_set_up (gateway_config_t config)
     s_now = 1000;
     s_events_skipped_at = s_events = s_remote_ahead = 0;
     s_master = 2;
-    s_mesh_drops = s_local_drops = s_mesh_is_cut = false;
+    s_mesh_drops = s_local_drops = s_remote_barriers_drop = s_mesh_is_cut = false;
+    s_generation = 1;
     lease_set (&s_lease, LEASE_FOREVER, 0);
+    lease_set (&s_remote_lease, LEASE_FOREVER, 0);
     s_remote = s_new_member (2, config.sentinel_mode, &s_mesh_queue, &s_mesh);
     s_local = s_new_member (1, config.sentinel_mode, &s_local_queue, &s_gateway_link);
     s_gateway = gateway_new (&config, &(gateway_port_t) { .follow = s_gateway_follows });
@@ -188,6 +201,7 @@ s_tear_down (void)
     pubsub_destroy (&s_remote);
     buf_clear (&s_local_queue);
     buf_clear (&s_mesh_queue);
+    buf_clear (&s_answer_queue);
     buf_clear (&s_unsent);
     for (size_t at = 0; at < S_TOPICS_MAX; at++)
         buf_clear (&s_followed[at]);
