@@ -92,7 +92,7 @@ typedef struct {
     uint64_t reported, maybe_reported; // The previous primary published changes this far: certainly, possibly
     barrier_position_t barrier;
     bool is_shrinking;  // Another member has asked it to evict (replica_room.h)
-    uint64_t shrink_to; // The memory of its entries at which that ends
+    room_t shrink_to; // The number and memory of its entries at which that ends
 } replica_primary_t;
 
 //  What a backup or a learner needs to follow the primary's log.

@@ -541,8 +541,8 @@ eviction_draw (storage_t *storage, eviction_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Eviction from one partition, for a member that has a replica of it
 
-store_t *
-eviction_draw_in_partition (storage_t *storage, uint32_t local)
+static store_t *
+s_draw_in_partition (storage_t *storage, uint32_t local)
 {
     store_t *chosen = NULL;
     uint64_t sum = 0;
@@ -558,6 +558,24 @@ eviction_draw_in_partition (storage_t *storage, uint32_t local)
     return chosen;
 }
 
+//  Ages can be compared only within one policy.
+eviction_stores_t
+eviction_draw_in_partition (storage_t *storage, uint32_t local)
+{
+    eviction_stores_t stores = { .count = 0 };
+    for (unsigned draw = 0; draw < EVICTION_STORES; draw++) {
+        store_t *store = s_draw_in_partition (storage, local);
+        bool is_wanted = store != NULL;
+        for (unsigned at = 0; is_wanted && at < stores.count; at++)
+            is_wanted = store != stores.items[at]
+                        && s_eviction_of (storage, store->map)->policy
+                               == s_eviction_of (storage, stores.items[at]->map)->policy;
+        if (is_wanted)
+            stores.items[stores.count++] = store;
+    }
+    return stores;
+}
+
 //  S3-FIFO records hits instead of access times, so entries without hits go first.
 static uint64_t
 s_disuse (const storage_t *storage, const eviction_t *self, const entry_t *entry, uint64_t now)
@@ -568,10 +586,11 @@ s_disuse (const storage_t *storage, const eviction_t *self, const entry_t *entry
     return misses / ENTRY_HIT * ACCESS_CLOCK_ORDER_END + (ACCESS_CLOCK_ORDER_END - s_order (storage, entry));
 }
 
-bool
-eviction_evict_from (storage_t *storage, store_t *store, uint64_t now)
+//  Its `entry` is NULL if the sample has none that may be evicted.
+static lookup_t
+s_least_used (storage_t *storage, store_t *store, uint64_t now)
 {
-    eviction_t *self = s_eviction_of (storage, store->map);
+    const eviction_t *self = s_eviction_of (storage, store->map);
     s_sample_t sample = { .store = store };
     uint64_t buckets = index_buckets (&store->index), first = eviction_random (storage);
     if (self->policy == MAP_POLICY_VOLATILE_LRU)
@@ -587,5 +606,25 @@ eviction_evict_from (storage_t *storage, store_t *store, uint64_t now)
                 || s_disuse (storage, self, entry, now) > s_disuse (storage, self, place.entry, now)))
             place = (lookup_t) { .slot = sample.items[at].slot, .entry = entry };
     }
-    return place.entry && s_remove (storage, self, store, &place, now);
+    return place;
+}
+
+bool
+eviction_evict_from (storage_t *storage, const eviction_stores_t *stores, uint64_t now)
+{
+    store_t *chosen = NULL;
+    lookup_t place = { .entry = NULL };
+    for (unsigned at = 0; at < stores->count; at++) {
+        store_t *store = stores->items[at];
+        const eviction_t *self = s_eviction_of (storage, store->map);
+        lookup_t found = store_entries (store) ? s_least_used (storage, store, now)
+                                               : (lookup_t) { .entry = NULL };
+        if (found.entry
+            && (!chosen
+                || s_disuse (storage, self, found.entry, now) > s_disuse (storage, self, place.entry, now))) {
+            chosen = store;
+            place = found;
+        }
+    }
+    return chosen && s_remove (storage, s_eviction_of (storage, chosen->map), chosen, &place, now);
 }

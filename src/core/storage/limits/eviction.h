@@ -86,13 +86,19 @@ void
 bool
     eviction_evict (storage_t *storage, eviction_t *self, const entry_t *keep, uint64_t now);
 
-//  Chooses one of a partition's stores whose map has a policy, weighted by size. Returns NULL if there is
-//  none.
-store_t *
-    eviction_draw_in_partition (storage_t *storage, uint32_t local);
-//  Evicts the oldest of a sample of that store's entries. Returns false if none can be removed now.
+#define EVICTION_STORES 3
+
+typedef struct {
+    store_t *items[EVICTION_STORES];
+    unsigned count;
+} eviction_stores_t;
+
+//  Chooses a few of a partition's stores whose maps have the same policy, weighted by size.
+eviction_stores_t
+eviction_draw_in_partition (storage_t *storage, uint32_t local);
+//  Evicts the oldest of a sample of those stores' entries. Returns false if none can be removed now.
 bool
-    eviction_evict_from (storage_t *storage, store_t *store, uint64_t now);
+eviction_evict_from (storage_t *storage, const eviction_stores_t *stores, uint64_t now);
 
 //  Chooses a random store of which this actor is primary, with a probability proportional to its size; NULL:
 //  none.

@@ -6,14 +6,8 @@
 #include "eviction.h"
 #include "footprint.h"
 #include "metadata_memory.h"
+#include "reduction.h"
 #include "storage_maps.h"
-
-//  The work of meeting a limit that was lowered (replica_room.h).
-typedef struct {
-    room_t limit; // As last seen; UINT64_MAX stands for no limit
-    bool is_due;
-    uint64_t smallest, progress_at; // The fewest evictable bytes since it began, and when that was measured
-} reduction_t;
 
 struct limits {
     eviction_t eviction;   // The node's
@@ -35,12 +29,12 @@ struct limits {
     uint64_t debt_waiting_since, debt_refused_at, debt_retry_ms; // See eviction_debt_may_grow
     footprint_t footprint;
     metadata_memory_t metadata;
+    reduction_t reduction;
     uint64_t sessions_checked; // The last view version whose expired sessions have been dropped
     //  Evictions for other members (replica_room.h)
     bool is_short;     // This member is asking others to evict
     bool is_shrinking; // Some partition is evicting for another member
     uint64_t ask_at;   // When it next checks whether it has to ask
-    reduction_t reduction;
     //  Maps
     map_t *retired;               // Maps that have given up their names: freed in the next turn
     uint32_t spare_at;            // Number of the next map to be checked for emptiness

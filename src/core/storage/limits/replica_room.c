@@ -5,15 +5,15 @@
 #include "cluster/view/sizes.h"
 #include "companion_sweep.h"
 #include "limits_impl.h"
+#include "protocol/feature.h"
 #include "storage_limits.h"
 
 #define S_HEADROOM 32    // A member whose replicas crowd out its own partitions keeps 1/32 of its limit free
 #define S_STALLED_MS 300 // A learner asks its own primary only after it has waited this long for room
 #define S_EVICT_TICK 512 // Evictions per tick on behalf of other members
-#define S_EVICT_BATCH 16 // Evictions from one map before another is chosen
-#define S_STEP 8         // A limit that drops by more than 1/8 is met in steps of that fraction
+#define S_EVICT_BATCH 16 // Evictions from the same maps before others are chosen
+#define S_STEP 8         // During a reduction, one round of requests removes at most 1/8 of the backups
 #define S_ROTATE_MS 1000 // How long the same partitions are preferred when only a few entries must go
-#define S_PATIENCE_MS 1000 // An even reduction is given up after this time without progress
 
 //  ------------------------------------------------------------------------------------------------
 //  Learners
@@ -87,72 +87,84 @@ s_may_differ_from_primaries (const storage_t *self)
                                      : limits_policy (self) != agreed;
 }
 
-static bool
-s_may_ask (const storage_t *self)
-{
-    return !self->cluster.alone && self->cluster.view && storage_level (self) >= SIZES_LEVEL
-           && self->limits->fit
-                  == FIT_ENOUGH // Otherwise it may have to give up its replicas (replication 21)
-           && !s_may_differ_from_primaries (self);
-}
-
 //  The request names the size to keep, so repeating it does no harm while its evictions are on their way.
 static void
-s_ask (storage_t *self, room_request_fn *send, partition_t *part, uint64_t keep)
+s_ask (storage_t *self, room_request_fn *send, const partition_t *part, room_t keep)
 {
-    if (!s_may_ask (self))
+    if (self->limits->fit != FIT_ENOUGH) // It may have to give up this replica instead (replication 21)
         return;
-    if (part->role == ROLE_PRIMARY)
-        replica_room_on_request (self, part, keep);
-    else
-        send (self, part, PEER_MESSAGE (EVICT, .keep = keep));
+    if (s_may_differ_from_primaries (self))
+        return;
+    send (self, part,
+          PEER_MESSAGE (EVICT, .keep = keep.bytes, .has_entries = keep.entries != UINT64_MAX,
+                        .entries = keep.entries));
 }
 
 //  A learner has only part of its partition, so its size says little. It never asks to keep less than half of
 //  an equal share of the limit.
 static void
-s_ask_for_learner (storage_t *self, room_request_fn *send, partition_t *part, int64_t left)
+s_ask_for_learner (storage_t *self, room_request_fn *send, const partition_t *part, int64_t left)
 {
     const footprint_t *footprint = &self->limits->footprint;
     uint64_t replicas = footprint->primary_count + footprint->backup_count + self->cluster.learning + 1;
     uint64_t least = self->limits->bytes.share / replicas / 2;
     double fraction = s_fraction (self, &self->limits->bytes, left, part->evictable.bytes);
     uint64_t keep = fraction < 1 ? (uint64_t) ((double) part->evictable.bytes * (1 - fraction)) : 0;
-    s_ask (self, send, part, keep > least ? keep : least);
+    s_ask (self, send, part, (room_t) { .entries = UINT64_MAX, .bytes = keep > least ? keep : least });
 }
 
-//  Only whole entries can be evicted, so what one partition gives up beyond its fraction is credited to the
-//  next ones. Otherwise every request would empty the partitions that hold one large entry each.
-static void
-s_ask_for_fraction (storage_t *self, room_request_fn *send, double fraction, uint64_t now)
+//  Returns how much of its `size` a partition keeps, or UINT64_MAX if it keeps all. Only whole entries can be
+//  evicted, so what it gives up beyond its fraction is credited to the next ones in *owed_p. Otherwise every
+//  request would empty the partitions that hold one large entry each.
+static uint64_t
+s_keep (const partition_t *part, uint64_t size, double fraction, double *owed_p)
 {
-    double owed = 0;
+    *owed_p += (double) size * fraction;
+    if (*owed_p <= 0 || size == 0)
+        return UINT64_MAX;
+    double entry_size = (double) size / (double) (part->evictable.entries ? part->evictable.entries : 1);
+    uint64_t entries = *owed_p < (double) size ? (uint64_t) (((double) size - *owed_p) / entry_size) : 0;
+    uint64_t keep = (uint64_t) ((double) entries * entry_size);
+    *owed_p -= (double) (size - keep);
+    return keep;
+}
+
+//  Asks for these fractions of the backups' entries and bytes.
+static void
+s_ask_for_backups (storage_t *self, room_request_fn *send, double entries, double bytes, uint64_t now)
+{
+    double owed_entries = 0, owed_bytes = 0;
+    if (storage_level (self) < FEATURE_EVICT_ENTRIES) {
+        bytes = bytes > entries ? bytes : entries;
+        entries = 0;
+    }
     for (uint32_t count = 0; count < self->local_partitions; count++) {
-        partition_t *part = &self->partitions[(now / S_ROTATE_MS + count) % self->local_partitions];
-        if (part->role != ROLE_BACKUP && !(part->role == ROLE_PRIMARY && self->limits->reduction.is_due))
+        const partition_t *part = &self->partitions[(now / S_ROTATE_MS + count) % self->local_partitions];
+        if (part->role != ROLE_BACKUP)
             continue;
-        double bytes = (double) part->evictable.bytes;
-        double entries = part->evictable.entries ? (double) part->evictable.entries : 1;
-        owed += bytes * fraction;
-        if (owed <= 0 || part->evictable.bytes == 0)
-            continue;
-        uint64_t kept_entries = owed < bytes ? (uint64_t) (entries * (1 - owed / bytes)) : 0;
-        double keep = bytes * (double) kept_entries / entries;
-        s_ask (self, send, part, (uint64_t) keep);
-        owed -= bytes - keep;
+        room_t keep = { .entries = s_keep (part, part->evictable.entries, entries, &owed_entries),
+                        .bytes = s_keep (part, part->evictable.bytes, bytes, &owed_bytes) };
+        if (keep.entries != UINT64_MAX || keep.bytes != UINT64_MAX)
+            s_ask (self, send, part, keep);
     }
 }
 
-//  The replicas that have to shrink at this actor's request.
-static room_t
-s_shrinkable (const storage_t *self)
+//  The node's excess still includes the evictions that are on their way. Small steps limit how far those can
+//  take it below a limit that is much lower than its size.
+static double
+s_step (const storage_t *self, double fraction)
 {
-    const footprint_t *footprint = &self->limits->footprint;
-    if (self->limits->reduction.is_due)
-        return (room_t) { .entries = footprint->primaries.entries + footprint->backups.entries,
-                          .bytes = footprint->primaries.bytes + footprint->backups.bytes };
-    return s_is_crowded_out (footprint) || self->limits->cannot_evict ? footprint->backups
-                                                                      : (room_t) { 0, 0 };
+    return self->limits->reduction.stage != REDUCTION_NONE && fraction > 1.0 / S_STEP ? 1.0 / S_STEP
+                                                                                      : fraction;
+}
+
+static bool
+s_needs_backups (const storage_t *self)
+{
+    const struct limits *limits = self->limits;
+    if (limits->reduction.stage != REDUCTION_NONE)
+        return limits->reduction.stage == REDUCTION_BACKUPS;
+    return s_is_crowded_out (&limits->footprint) || limits->cannot_evict;
 }
 
 static bool
@@ -160,20 +172,16 @@ s_ask_all (storage_t *self, room_request_fn *send, uint64_t now)
 {
     if (self->cluster.alone || !self->cluster.view || storage_level (self) < SIZES_LEVEL)
         return false;
+    room_t backups = s_needs_backups (self) ? self->limits->footprint.backups : (room_t) { 0, 0 };
     int64_t left = limits_bytes_left (self);
-    room_t held = s_shrinkable (self);
     double bytes = limits_have_grace (self, left, now)
                        ? 0
-                       : s_fraction (self, &self->limits->bytes, left, held.bytes);
-    double entries = s_fraction (self, &self->limits->entries, limits_entries_left (self), held.entries);
-    double fraction = bytes > entries ? bytes : entries;
-    //  The node's excess still includes the evictions that are on their way. Small steps limit how far those
-    //  can take it below a limit that is much lower than its size.
-    if (self->limits->reduction.is_due && fraction > 1.0 / S_STEP)
-        fraction = 1.0 / S_STEP;
-    if (fraction > 0)
-        s_ask_for_fraction (self, send, fraction, now);
-    for (uint32_t local = 0; (fraction > 0 || left < 0) && local < self->local_partitions; local++) {
+                       : s_fraction (self, &self->limits->bytes, left, backups.bytes);
+    double entries = s_fraction (self, &self->limits->entries, limits_entries_left (self), backups.entries);
+    bool asks = bytes > 0 || entries > 0;
+    if (asks)
+        s_ask_for_backups (self, send, s_step (self, entries), s_step (self, bytes), now);
+    for (uint32_t local = 0; (asks || left < 0) && local < self->local_partitions; local++) {
         partition_t *part = &self->partitions[local];
         uint64_t since = part->follower.no_room_since;
         if (part->role == ROLE_LEARNER && since && now - since >= S_STALLED_MS)
@@ -181,46 +189,7 @@ s_ask_all (storage_t *self, room_request_fn *send, uint64_t now)
         else if (part->role == ROLE_NONE && left < 0)
             part->recovery.keep_until = 0; // A former replica is dropped as soon as others have all replicas
     }
-    return fraction > 0 || (left < 0 && self->cluster.learning);
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  Limits that were lowered. The node's own partitions evict much faster than it can ask other members to, so
-//  they would lose even their most recent entries before any backup had shrunk.
-
-//  The limit is read from the budget, because that changes before this actor hears of the new setting.
-static bool
-s_has_dropped (const portion_t *portion, uint64_t *last_p)
-{
-    uint64_t last = *last_p;
-    *last_p = portion->share ? portion_most (portion) : UINT64_MAX;
-    return *last_p < last - last / S_STEP;
-}
-
-bool
-replica_room_reduces_evenly (storage_t *self)
-{
-    reduction_t *reduction = &self->limits->reduction;
-    bool has_dropped = s_has_dropped (&self->limits->entries, &reduction->limit.entries);
-    if (s_has_dropped (&self->limits->bytes, &reduction->limit.bytes) || has_dropped)
-        *reduction = (reduction_t) { .limit = reduction->limit, .is_due = true };
-    return reduction->is_due && s_may_ask (self);
-}
-
-static void
-s_review_reduction (storage_t *self, uint64_t now)
-{
-    reduction_t *reduction = &self->limits->reduction;
-    if (!reduction->is_due)
-        return;
-    uint64_t held = s_shrinkable (self).bytes;
-    //  Nothing is evictable until the members have agreed on a policy that came with the new limit.
-    if (reduction->smallest == 0 || held < reduction->smallest) {
-        reduction->smallest = held;
-        reduction->progress_at = now;
-    }
-    reduction->is_due = (limits_bytes_left (self) < 0 || limits_entries_left (self) < 0)
-                        && now < reduction->progress_at + S_PATIENCE_MS;
+    return asks || (left < 0 && self->cluster.learning);
 }
 
 bool
@@ -230,8 +199,8 @@ replica_room_tick (storage_t *self, room_request_fn *send, uint64_t now)
         return false;
     if (now >= self->limits->ask_at) {
         footprint_measure (self, now);
-        s_review_reduction (self, now);
-        self->limits->is_short = s_ask_all (self, send, now);
+        bool is_reducing = reduction_review (self, now);
+        self->limits->is_short = s_ask_all (self, send, now) || is_reducing;
         self->limits->ask_at = self->limits->footprint.due_at;
         self->limits->cannot_evict = false;
     }
@@ -241,16 +210,26 @@ replica_room_tick (storage_t *self, room_request_fn *send, uint64_t now)
 //  ------------------------------------------------------------------------------------------------
 //  Evicting for other members
 
+//  What a partition may hold in all, if it keeps that much of its evictable part.
+static uint64_t
+s_target (uint64_t used, uint64_t evictable, uint64_t keep)
+{
+    return evictable > keep ? used - sooner (used, evictable - keep) : UINT64_MAX;
+}
+
 void
-replica_room_on_request (storage_t *self, partition_t *part, uint64_t keep)
+replica_room_on_request (storage_t *self, partition_t *part, room_t keep)
 {
     uint32_t local = (uint32_t) (part - self->partitions);
-    uint64_t evictable = footprint_evictable (self, local).bytes;
-    if (evictable <= keep)
+    room_t evictable = footprint_evictable (self, local), *target = &part->primary.shrink_to;
+    if (evictable.entries <= keep.entries && evictable.bytes <= keep.bytes)
         return;
-    uint64_t target = self->tallies[local].used_bytes - (evictable - keep);
-    if (!part->primary.is_shrinking || target < part->primary.shrink_to)
-        part->primary.shrink_to = target;
+    if (!part->primary.is_shrinking)
+        *target = (room_t) { UINT64_MAX, UINT64_MAX };
+    target->entries = sooner (target->entries,
+                              s_target (self->tallies[local].entries, evictable.entries, keep.entries));
+    target->bytes = sooner (target->bytes,
+                            s_target (self->tallies[local].used_bytes, evictable.bytes, keep.bytes));
     part->primary.is_shrinking = self->limits->is_shrinking = true;
 }
 
@@ -260,15 +239,17 @@ static bool
 s_shrink (storage_t *self, const partition_t *part, unsigned *budget, uint64_t now)
 {
     uint32_t local = (uint32_t) (part - self->partitions);
-    store_t *store = NULL;
+    eviction_stores_t stores = { .count = 0 };
     for (unsigned count = 0; *budget; count++, --*budget) {
-        if (self->tallies[local].used_bytes <= part->primary.shrink_to)
+        if (self->tallies[local].entries <= part->primary.shrink_to.entries
+            && self->tallies[local].used_bytes <= part->primary.shrink_to.bytes)
             return false;
         if (companion_free_garbage (self, now))
             continue;
-        if (!store || count % S_EVICT_BATCH == 0 || store_entries (store) == 0)
-            store = eviction_draw_in_partition (self, local);
-        if (!store || !eviction_evict_from (self, store, now))
+        if (count % S_EVICT_BATCH && eviction_evict_from (self, &stores, now))
+            continue;
+        stores = eviction_draw_in_partition (self, local);
+        if (!eviction_evict_from (self, &stores, now))
             return false;
     }
     return true;

@@ -28,14 +28,9 @@ typedef bool (room_request_fn) (storage_t *self, const partition_t *part, peer_m
 bool
 replica_room_tick (storage_t *self, room_request_fn *send, uint64_t now);
 
-//  Notices when a limit of the node was lowered, so it must be called in each tick. Returns true while
-//  replica_room_tick shrinks all replicas by the same fraction, which replaces the usual evictions.
-bool
-replica_room_reduces_evenly (storage_t *self);
-
-//  PEER_EVICT, at the primary.
+//  PEER_EVICT, at the primary. UINT64_MAX keeps everything.
 void
-replica_room_on_request (storage_t *self, partition_t *part, uint64_t keep);
+replica_room_on_request (storage_t *self, partition_t *part, room_t keep);
 
 //  Evicts some of what other members have asked for. Returns true if there is more to do.
 bool

@@ -12,7 +12,6 @@
 #include "companion_sweep.h"
 #include "expiring_room.h"
 #include "limits_impl.h"
-#include "replica_room.h"
 
 const size_t limits_state_size = sizeof (struct limits);
 
@@ -884,10 +883,17 @@ static bool
 s_shrink (storage_t *self, const s_limit_t *limit, unsigned *budget, uint64_t now)
 {
     s_usage_t usage = s_usage (self, limit->eviction);
-    uint64_t entries = usage.entries - portion_owes (limit->entries, usage.entries);
-    uint64_t before = usage.bytes, bytes = before;
-    if (!limits_have_grace (self, s_left (limit->bytes, usage.bytes), now))
-        bytes -= portion_owes (limit->bytes, usage.bytes);
+    const s_usage_t before = usage;
+    room_t owed = { 0, 0 };
+    bool is_reducing = !limit->eviction && reduction_owes (self, now, &owed);
+    if (!is_reducing)
+        owed.entries = portion_owes (limit->entries, usage.entries);
+    if (limits_have_grace (self, s_left (limit->bytes, usage.bytes), now))
+        owed.bytes = 0;
+    else if (!is_reducing)
+        owed.bytes = portion_owes (limit->bytes, usage.bytes);
+    uint64_t entries = usage.entries - sooner (usage.entries, owed.entries);
+    uint64_t bytes = usage.bytes - sooner (usage.bytes, owed.bytes);
     bool owes = usage.entries != entries || usage.bytes != bytes, left = true;
     while (left && *budget && (usage.entries > entries || usage.bytes > bytes)) {
         left = s_evict (self, limit->eviction, NULL, now);
@@ -896,7 +902,10 @@ s_shrink (storage_t *self, const s_limit_t *limit, unsigned *budget, uint64_t no
     }
     if (owes)
         s_follow (self, limit);
-    eviction_debt_repay (self, limit->bytes, before, usage.bytes, now);
+    if (is_reducing)
+        reduction_repay (self, (room_t) { .entries = before.entries - sooner (before.entries, usage.entries),
+                                          .bytes = before.bytes - sooner (before.bytes, usage.bytes) });
+    eviction_debt_repay (self, limit->bytes, before.bytes, usage.bytes, now);
     portion_done (limit->entries);
     portion_done (limit->bytes);
     return owes && left && *budget == 0;
@@ -940,7 +949,7 @@ storage_shrink (storage_t *self, uint64_t now)
 {
     unsigned budget = S_EVICT_TICK;
     s_limit_t limit = s_node_limit (self);
-    bool more = !replica_room_reduces_evenly (self) && s_shrink (self, &limit, &budget, now);
+    bool more = s_shrink (self, &limit, &budget, now);
     for (uint32_t at = 0; at < self->limits->evictors_count; at++) {
         limit = s_map_limit (self->limits->evictors[at]);
         more = s_shrink (self, &limit, &budget, now) || more;

@@ -99,7 +99,10 @@ s_from_copy (storage_t *self, partition_t *part, node_id_t from, const peer_mess
     else if (message->type == PEER_DECLINE)
         replica_on_decline (copy, &message->decline);
     else if (message->type == PEER_EVICT)
-        replica_room_on_request (self, part, message->evict.keep);
+        replica_room_on_request (
+            self, part,
+            (room_t) { .entries = message->evict.has_entries ? message->evict.entries : UINT64_MAX,
+                       .bytes = message->evict.keep });
     else if (message->type == PEER_SNAP_BEGIN_ACK)
         replica_snapshot_begun (self, part, from, &message->snap_begin_ack, now);
     else

@@ -75,6 +75,8 @@ static const sample_t s_samples[] = {
     SAMPLE (REPORT_PLEASE, "\x91\x26", .has_more = false),
     SAMPLE (SIZES, "\x92\x1d\xc4\1x", .report = RAW ("x")),
     SAMPLE (EVICT, "\x94\x3a\1\2\3", .partition = 1, .epoch = 2, .keep = 3),
+    SAMPLE (EVICT, "\x95\x3a\1\2\3\4", .partition = 1, .epoch = 2, .keep = 3, .has_entries = true,
+            .entries = 4),
     SAMPLE (REPORT, "\x92\x27\xc4\1x", .alarms = RAW ("x")),
     SAMPLE (REPORT, "\x96\x27\xc4\1x\1\2\3\xc4\1y", .alarms = RAW ("x"), .has_state = true, .leased = 1,
             .generation = 2, .known_version = 3, .doubts = RAW ("y")),

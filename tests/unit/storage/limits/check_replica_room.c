@@ -125,8 +125,8 @@ TEST_LOOP (a_full_backup_has_its_primary_evict, MAP_POLICY_LRU, MAP_POLICY_S3FIF
     ck_assert_uint_eq (storage_stats (s_copies.storage[0])->evicted, evicted);
 }
 
-//  The limit is lowered on the primary, and then on the backup.
-TEST_LOOP (a_much_lower_limit_is_met_in_small_steps, 0, 2)
+//  The limit is lowered on the primary, or on the backup, which has to ask in small steps.
+TEST_LOOP (a_much_lower_limit_evicts_little_more_than_necessary, 0, 2)
 {
     const uint64_t limit = 30;
     s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
@@ -141,10 +141,47 @@ TEST_LOOP (a_much_lower_limit_is_met_in_small_steps, 0, 2)
         uint64_t before = entries;
         s_run (5);
         entries = storage_stats (s_copies.storage[0])->entries;
-        ck_assert_uint_ge (entries, before * 3 / 4);
+        ck_assert (_i == 0 || entries >= before * 3 / 4);
     }
     ck_assert (entries <= limit && entries >= limit * 7 / 8);
     s_expect_equal_replicas ();
+}
+
+static void
+s_limit_backup (uint64_t entries)
+{
+    storage_set_limits (s_copies.storage[1],
+                        &(memory_limits_t) { .entries = entries, .policy = MAP_POLICY_LRU });
+    s_run (2000);
+}
+
+TEST (a_limit_on_entries_is_met_by_count_when_the_oldest_ones_are_small)
+{
+    s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
+    for (unsigned at = 0; at < 300; at++) {
+        char key[24];
+        snprintf (key, sizeof key, "small %u", at);
+        copies_ask (&s_copies, 0,
+                    &(copies_ask_t) { .op = OP_PUT, .id = ++s_id, .map = "cache", .key = key, .value = "v" });
+        copies_pump (&s_copies);
+    }
+    s_run (1000);
+    s_fill ("cache", 100);
+    s_limit_backup (300);
+    ck_assert_uint_le (storage_stats (s_copies.storage[0])->entries, 300);
+    ck_assert_uint_ge (storage_stats (s_copies.storage[0])->entries, 280);
+}
+
+TEST (evictions_for_another_member_spare_the_map_that_was_used_last)
+{
+    s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_limit_backup (2000);
+    s_fill ("cold", 900);
+    s_run (2000);
+    s_fill ("hot", 300);
+    s_limit_backup (800);
+    ck_assert_uint_ge (store_entries (map_store (map_find (s_copies.storage[0], bytes_str ("hot")), 0)), 260);
+    ck_assert_uint_le (storage_stats (s_copies.storage[0])->entries, 800);
 }
 
 TEST (entries_of_a_map_without_a_policy_are_never_evicted)

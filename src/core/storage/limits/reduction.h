@@ -1,0 +1,40 @@
+//  reduction: meets a limit of a member that has been lowered by much. A member evicts from its own
+//  partitions far faster than it can ask other members to, so these would be emptied before any backup had
+//  shrunk. They therefore give up only their proportion of the excess, and replica_room asks for the rest.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef REDUCTION_H_INCLUDED
+#define REDUCTION_H_INCLUDED
+
+#include "data/partition/partition.h"
+#include "storage/maps/storage_types.h"
+
+typedef enum {
+    REDUCTION_NONE,
+    REDUCTION_PENDING,   // Nothing is evicted until the excess is known
+    REDUCTION_PRIMARIES, // This actor evicts its quota
+    REDUCTION_BACKUPS    // It asks the primaries of its backups
+} reduction_stage_t;
+
+typedef struct {
+    reduction_stage_t stage;
+    room_t limit;  // As last seen; UINT64_MAX stands for no limit
+    room_t target; // The evictable size that the actor's own partitions keep
+    room_t quota;  // How far they are above that
+    double least_excess;  // As a multiple of the limit
+    uint64_t progress_at; // When the reduction began, or the excess was last seen to fall
+} reduction_t;
+
+//  Notices a lower limit, so it must be called before each tick's evictions. Returns false if there is no
+//  reduction, and otherwise sets how much the actor has to evict now.
+bool
+reduction_owes (storage_t *storage, uint64_t now, room_t *owed_p);
+
+//  Records evictions from the actor's own partitions.
+void
+reduction_repay (storage_t *storage, room_t freed);
+
+//  Call it after each footprint_measure. Returns true if the reduction has work to do soon.
+bool
+reduction_review (storage_t *storage, uint64_t now);
+
+#endif
