@@ -31,6 +31,7 @@ libzgrid_core_la_SOURCES += \
     src/core/cluster/placement/byte_balance.c src/core/cluster/placement/loads.c src/core/cluster/placement/master_role.c \
     src/core/cluster/placement/placement.c src/core/cluster/placement/placement_flow.c src/core/cluster/placement/plan.c \
     src/core/cluster/placement/voters.c \
+    src/core/cluster/view/database_events.c \
     src/core/cluster/view/forks.c src/core/cluster/view/jumps.c src/core/cluster/view/map_change.c \
     src/core/cluster/view/map_settings_text.c src/core/cluster/view/numbering.c src/core/cluster/view/sizes.c \
     src/core/cluster/view/view.c src/core/cluster/view/view_codec.c src/core/cluster/view/view_delta.c \

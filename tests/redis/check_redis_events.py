@@ -4,9 +4,11 @@ redis-server. Programs that listen for expired keys set it themselves, as redis-
 
 SPDX-License-Identifier: MPL-2.0
 """
+import contextlib
+
 import servers
 from servers import check, wait
-from wire import Wire, plain
+from wire import Wire, plain, request
 
 #  Keys of one partition: only their notifications come in order
 COMMANDS = """SET {k}a 1
@@ -126,6 +128,22 @@ def later_database(address):
         begun(wire, hearer)
 
 
+def all_databases(address):
+    """The setting also covers databases that are selected at the same time, in a transaction, or beyond the first 64."""
+    with contextlib.ExitStack() as stack:
+        operator, hearer, *writers = (stack.enter_context(Wire(address)) for _ in range(6))
+        operator.value("CONFIG", "SET", "notify-keyspace-events", "K$")
+        hearer.value("PSUBSCRIBE", "__keyspace@*")
+        begun(operator, hearer)
+        scripts = [[("SELECT", 3), ("SET", "{k}a", 1)], [("SELECT", 3), ("SET", "{k}b", 1)],
+                   [("SELECT", 70), ("SET", "{k}c", 1)], [("MULTI",), ("SELECT", 4), ("SET", "{k}d", 1), ("EXEC",)]]
+        for writer, script in zip(writers, scripts):
+            writer.send(b"".join(request(*command) for command in script))
+        missing = {b"__keyspace@%s" % name for name in (b"3__:{k}a", b"3__:{k}b", b"70__:{k}c", b"4__:{k}d")}
+        while missing:
+            missing.discard(plain(hearer.reply())[2])
+
+
 def slow(address):
     """The statistics of the node, in the form of Redis."""
     with Wire(address) as wire:
@@ -159,6 +177,9 @@ def scenario():
         for address in (redis.address, grid.address):
             expired(address)
             later_database(address)
+    with servers.one_node(**{"gateway.databases": 80}) as grid:
+        grid.up()
+        all_databases(grid.address)
     with servers.one_node(**{"stats.slow": 1}) as grid:
         grid.up()
         slow(grid.address)

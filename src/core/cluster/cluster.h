@@ -153,6 +153,7 @@ cluster_submit (cluster_t *self, peer_type_t what, const request_msg_t *request,
 //    "upgrade" "finish": raises the format level to the newest one that all members know
 //    "set" "copies" N | "set" "on_lost" "refuse"|"wipe" | "set" "voters" N
 //    "map" NAME SETTING VALUE… (map_setting.def) | "map" NAME "reset" | "map" NAME "revert"
+//    "events" NAME COUNT BEFORE AFTER (database_events.h)
 //    "drain" MEMBER | "drain" MEMBER "cancel" | "handover" P MEMBER | "learner" P MEMBER
 //    "move" P MEMBER MEMBER | "unpin" P
 //    "rebalance" | "rebalance" "pause"|"resume" | "rebalance" "rate" BYTES_A_SECOND: the text of the answer

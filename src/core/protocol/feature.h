@@ -30,6 +30,7 @@ enum {
     FEATURE_SEND_TIMES = 6, // HELLO has `clock`, and writes to AP maps have the option `sent`
     FEATURE_AP_WRITERS = 6, // AP_PUSH says which request has made a write
     FEATURE_MESSAGE_TALLIES = 6, // Members report how many messages they have sent to each topic
+    FEATURE_DATABASE_EVENTS = 6, // ADMIN "events" changes all Redis databases at once
     FEATURE_EVICT_ENTRIES = 6, // EVICT can name a number of entries
 };
 

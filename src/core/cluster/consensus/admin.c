@@ -647,10 +647,13 @@ s_words (draft_t *draft, order_t *request)
 {
     bytes_t words[CLUSTER_WORDS_MAX];
     size_t count = s_words_of (buf_bytes (&request->words), words);
+    database_events_t events;
     if (count == 3 && bytes_is (words[0], "set"))
         s_set (draft, request, words);
     else if (map_admin_is_request (words, count))
         request->status = map_admin_apply (draft->view, words, count, &draft->changed, request->text);
+    else if (database_events_read (&events, words, count) && draft->view->level >= FEATURE_DATABASE_EVENTS)
+        request->status = map_admin_set_events (draft->view, &events, &draft->changed, request->text);
     else if (count == 2 && bytes_is (words[0], "drain"))
         s_drain (draft, request, words[1]);
     else if (count == 3 && bytes_is (words[0], "drain") && bytes_is (words[2], "cancel"))

@@ -88,6 +88,21 @@ map_admin_apply (view_t *view, const bytes_t *words, size_t count, bool *changed
     return status;
 }
 
+unsigned
+map_admin_set_events (view_t *view, const database_events_t *events, bool *changed,
+                      char why[MAP_SENTENCE_MAX])
+{
+    map_settings_t map;
+    for (uint32_t database = 0; database < events->count; database++) {
+        if (!database_events_change (events, view, database, &map))
+            continue;
+        if (!view_set_map (view, &map))
+            return s_refuse (why, ZGRID_NOMEM, "out of memory");
+        *changed = true;
+    }
+    return ZGRID_OK;
+}
+
 bool
 map_admin_has_protected (const view_t *view)
 {

@@ -3,6 +3,7 @@
 #ifndef MAP_ADMIN_H_INCLUDED
 #define MAP_ADMIN_H_INCLUDED
 
+#include "cluster/view/database_events.h"
 #include "cluster/view/map_settings_text.h"
 
 //  True for "map" NAME followed by "reset", by "revert", or by settings.
@@ -13,6 +14,10 @@ map_admin_is_request (const bytes_t *words, size_t count);
 //  and `why` has the reason.
 unsigned
 map_admin_apply (view_t *view, const bytes_t *words, size_t count, bool *changed, char why[MAP_SENTENCE_MAX]);
+
+//  Sets *changed if the view has changed. It fails only if out of memory, and may then be partly applied.
+unsigned
+map_admin_set_events (view_t *view, const database_events_t *events, bool *changed, char why[MAP_SENTENCE_MAX]);
 
 //  True if any map is protected.
 bool

@@ -23,11 +23,6 @@ void
 void
     many_count (redis_request_t *request, op_t op, bytes_t map, uint32_t first);
 
-//  cmd_config.c: applies notify-keyspace-events to a database that is selected for the first time, and then
-//  calls the next function.
-void
-config_reply_to_select (redis_request_t *request);
-
 //  cmd_tracking.c: replies OK to SELECT, after starting the events of the database if the connection tracks
 //  keys.
 void

@@ -7,6 +7,7 @@
 #include "base/text/glob.h"
 #include "base/mem.h"
 #include "base/text/text.h"
+#include "cluster/view/database_events.h"
 #include "cluster/view/map_settings_text.h"
 #include "redis/commands/commands.h"
 #include "cmd_config.h"
@@ -14,6 +15,7 @@
 #include "redis/tracking/notify.h"
 #include "redis/gateway/gateway.h"
 #include "redis/notifications/keyspace_event.h"
+#include "protocol/feature.h"
 #include "protocol/status.h"
 
 #define S_WORDS_MAX 256 // Arguments of CONFIG GET: each is matched against all names
@@ -298,20 +300,45 @@ s_notified (redis_request_t *request, const reply_t *reply, uint64_t place)
         request_ok (request);
 }
 
-//  Has the maps of all databases that were used here publish the events. False: an error was sent.
+//  Changes all databases in one request, because the coordinator queues only a few. Returns false if an error
+//  was sent.
+static bool
+s_notify_all (redis_request_t *request, size_t place, const database_events_t *change)
+{
+    map_settings_t map;
+    uint32_t database = 0;
+    while (database < change->count
+           && !database_events_change (change, request_view (request), database, &map))
+        database++;
+    if (database == change->count)
+        return true;
+    grid_request_t record = { .op = OP_ADMIN,
+                              .value = database_events_write (change, request_scratch (request)) };
+    return request_send (request, &record, s_notified, place);
+}
+
+//  Makes the databases publish the events. Those that were used here publish no others afterward, and below
+//  FEATURE_DATABASE_EVENTS only they are changed. Returns false if an error was sent.
 static bool
 s_notify (redis_request_t *request, size_t place, uint32_t classes)
 {
     gateway_t *gateway = request_gateway (request);
     gateway_group_t *group = gateway_group (gateway);
+    const view_t *view = request_view (request);
+    bool changes_all = view && view->level >= FEATURE_DATABASE_EVENTS;
+    const database_events_t change = { .name = bytes_str (gateway_config (gateway)->map),
+                                       .count = gateway_config (gateway)->databases,
+                                       .before = notify_events (gateway),
+                                       .after = keyspace_classes_events (classes) };
     buf_t name = BUF_INIT;
-    bool good = true;
-    uint64_t used = group->notified = group->used;
-    for (uint32_t at = 0; good && at < 64 && at < gateway_config (gateway)->databases; at++) {
+    bool good = !changes_all || s_notify_all (request, place, &change);
+    for (uint32_t at = 0; good && at < 64 && at < change.count; at++) {
         unsigned events = notify_needed_events (gateway, at, classes);
-        if (!(used >> at & 1) || !gateway_map (gateway, at, &name)
-            || (gateway_view (gateway)
-                && view_map (gateway_view (gateway), buf_bytes (&name))->events == events))
+        if (!(group->used >> at & 1) || !gateway_map (gateway, at, &name))
+            continue;
+        map_settings_t map;
+        bool is_changed = changes_all && database_events_change (&change, view, at, &map);
+        if (view && (is_changed ? &map : view_map (view, buf_bytes (&name)))->events == events)
             continue;
         grid_request_t record = { .op = OP_ADMIN,
                                   .value = keyspace_event_order (buf_bytes (&name), events,
@@ -322,35 +349,6 @@ s_notify (redis_request_t *request, size_t place, uint32_t classes)
     group->has_widened_events = group->watchers[0] > 0;
     gateway_visit (gateway, s_set_classes, &classes);
     return good;
-}
-
-//  SELECT has taken effect, so it succeeds in any case. After a failure, the next one tries again.
-static void
-s_notified_late (redis_request_t *request, const reply_t *reply, uint64_t bit)
-{
-    if (reply->status != ZGRID_OK)
-        gateway_group (request_gateway (request))->notified &= ~bit;
-    tracking_reply_to_select (request);
-}
-
-void
-config_reply_to_select (redis_request_t *request)
-{
-    gateway_t *gateway = request_gateway (request);
-    const view_t *view = request_view (request);
-    const map_settings_t *map = view ? view_map (view, request_map (request)) : NULL;
-    uint32_t database = request_database (request);
-    uint64_t bit = database < 64 ? UINT64_C (1) << database : 0;
-    unsigned events = bit ? notify_requested_events (gateway) : 0;
-    if (!events || !map || map->events || map->mode == MAP_AP || request_in_multi (request)
-        || (atomic_fetch_or (&gateway_group (gateway)->notified, bit) & bit)) {
-        tracking_reply_to_select (request);
-        return;
-    }
-    grid_request_t record = { .op = OP_ADMIN,
-                              .value = keyspace_event_order (request_map (request), events,
-                                                             request_scratch (request)) };
-    request_send_as_server (request, &record, s_notified_late, bit);
 }
 
 void

@@ -264,7 +264,7 @@ cmd_select (redis_request_t *request)
     else if (!redis_connection_select (request_connection (request), (uint32_t) database))
         request_fail (request, "ERR out of memory");
     else
-        config_reply_to_select (request);
+        tracking_reply_to_select (request);
 }
 
 //  Resets the connection to its initial state.

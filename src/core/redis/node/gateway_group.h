@@ -34,7 +34,6 @@ typedef struct {
     _Atomic uint64_t last_id;        // Of connections
     _Atomic uint64_t memory;         // Bytes of all buffers, as last reported by each gateway
     _Atomic uint64_t used, nonempty; // Bit masks of databases: selected so far; found with keys by INFO
-    _Atomic uint64_t notified;       // The databases that notify-keyspace-events has been applied to
     _Atomic uint64_t slow_since, samples_since; // SLOWLOG RESET and LATENCY RESET, Unix time in milliseconds
     _Atomic uint64_t last_slow,
         last_slow_reset;                    // Numbers of slow commands: the newest, and that at the reset

@@ -15,13 +15,6 @@ notify_events (const gateway_t *gateway)
 }
 
 unsigned
-notify_requested_events (const gateway_t *gateway)
-{
-    const notify_t *notify = gateway_parts (gateway)->notify;
-    return notify->set ? keyspace_classes_events (notify->classes) : 0;
-}
-
-unsigned
 notify_needed_events (const gateway_t *gateway, uint32_t database, uint32_t classes)
 {
     return gateway_group (gateway)->watchers[database] ? MAP_EVENT_ALL : keyspace_classes_events (classes);

@@ -17,9 +17,6 @@ notify_set_classes (gateway_t *gateway, uint32_t classes);
 //  Returns the setting, or else the classes that correspond to the events of database 0.
 uint32_t
 notify_classes (const gateway_t *gateway);
-//  Returns the events that the setting asks for, or 0 if it was not set at this gateway.
-unsigned
-notify_requested_events (const gateway_t *gateway);
 //  Returns the events that the map of database 0 publishes.
 unsigned
 notify_events (const gateway_t *gateway);

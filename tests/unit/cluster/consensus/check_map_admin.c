@@ -101,3 +101,27 @@ TEST (maps_with_settings_of_their_own_are_limited)
     ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m8 reset", &text), ZGRID_OK);
     ck_assert_uint_eq (grid_admin (&s_grid, 0, "map more ttl 5", &text), ZGRID_OK);
 }
+
+TEST (the_events_of_all_databases_change_at_once)
+{
+    unsigned node = (grid_begin (&s_grid, 3) + 1) % 3;
+    const char *text;
+    ck_assert_uint_eq (grid_admin (&s_grid, node, "map db:1 events evict", &text), ZGRID_OK);
+    ck_assert_uint_eq (grid_admin (&s_grid, node, "map db:2 mode ap", &text), ZGRID_OK);
+    ck_assert_uint_eq (grid_admin (&s_grid, node, "events db 4 none put", &text), ZGRID_OK);
+    ck_assert (s_settings ("db")->events == MAP_EVENT_PUT && s_settings ("db:3")->events == MAP_EVENT_PUT);
+    ck_assert (s_settings ("db:2")->events == 0 && !*s_settings ("db:4")->name);
+    ck_assert_uint_eq (grid_admin (&s_grid, node, "events db 4 put none", &text), ZGRID_OK);
+    ck_assert (s_settings ("db")->events == 0 && s_settings ("db:3")->events == 0);
+    ck_assert_uint_eq (s_settings ("db:1")->events, MAP_EVENT_PUT | MAP_EVENT_EVICT);
+    ck_assert_uint_eq (grid_admin (&s_grid, node, "events db 0 none put", &text), ZGRID_MALFORMED);
+}
+
+TEST (the_events_of_many_databases_leave_room_for_other_maps)
+{
+    unsigned node = grid_begin (&s_grid, 3);
+    const char *text;
+    ck_assert_uint_eq (grid_admin (&s_grid, node, "events db 1024 none all", &text), ZGRID_OK);
+    ck_assert_uint_eq (s_settings ("db:900")->events, MAP_EVENT_ALL);
+    ck_assert_uint_eq (grid_admin (&s_grid, node, "map m ttl 1000", &text), ZGRID_OK);
+}

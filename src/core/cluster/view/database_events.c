@@ -1,0 +1,60 @@
+//  database_events: see database_events.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "database_events.h"
+
+#include <stdio.h>
+
+#include "base/text/args.h"
+#include "map_settings_text.h"
+
+#define S_WORDS 5
+
+bool
+database_events_change (const database_events_t *self, const view_t *view, uint32_t database,
+                        map_settings_t *map)
+{
+    char name[VIEW_MAP_MAX + sizeof ":4294967295"];
+    int size = snprintf (name, sizeof name, "%.*s", (int) self->name.size, (const char *) self->name.data);
+    if (database && size <= VIEW_MAP_MAX)
+        size += snprintf (name + size, sizeof name - (size_t) size, ":%u", (unsigned) database);
+    if (size > VIEW_MAP_MAX)
+        return false;
+    *map = *view_map (view, bytes_str (name));
+    unsigned events = map->events == self->before ? self->after : map->events | self->after;
+    if (events == map->events || map->mode == MAP_AP
+        || (!*map->name && view->maps_count >= DATABASE_EVENTS_MAPS_MAX))
+        return false;
+    memcpy (map->name, name, (size_t) size + 1);
+    map->events = (uint8_t) events;
+    return true;
+}
+
+value_t
+database_events_write (const database_events_t *self, buf_t *tree)
+{
+    char text[MAP_WORD_MAX];
+    buf_reset (tree);
+    wire_add_array (tree, S_WORDS);
+    wire_add_text (tree, "events");
+    wire_add_bytes (tree, self->name);
+    snprintf (text, sizeof text, "%u", (unsigned) self->count);
+    wire_add_text (tree, text);
+    wire_add_text (tree, map_setting_print (MAP_SETTING_events, self->before, text));
+    wire_add_text (tree, map_setting_print (MAP_SETTING_events, self->after, text));
+    return (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (tree) };
+}
+
+bool
+database_events_read (database_events_t *self, const bytes_t *words, size_t count)
+{
+    int64_t databases;
+    uint64_t before, after;
+    if (count != S_WORDS || !bytes_is (words[0], "events") || words[1].size == 0
+        || words[1].size > VIEW_MAP_MAX || memchr (words[1].data, 0, words[1].size)
+        || !word_int (words[2], &databases) || databases < 1 || databases > VIEW_MAPS_MAX
+        || !map_setting_read (MAP_SETTING_events, words[3], &before)
+        || !map_setting_read (MAP_SETTING_events, words[4], &after))
+        return false;
+    *self = (database_events_t) { words[1], (uint32_t) databases, (unsigned) before, (unsigned) after };
+    return true;
+}

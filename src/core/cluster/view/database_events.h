@@ -1,0 +1,34 @@
+//  database_events: one change to the events of all Redis databases, which are the maps NAME, NAME:1 and so
+//  on. A gateway asks for it with the ADMIN words "events" NAME COUNT BEFORE AFTER.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef DATABASE_EVENTS_H_INCLUDED
+#define DATABASE_EVENTS_H_INCLUDED
+
+#include "protocol/wire.h"
+#include "view.h"
+
+//  Databases get no settings of their own beyond this many maps, so that operators still have room.
+#define DATABASE_EVENTS_MAPS_MAX (VIEW_MAPS_MAX - 64)
+
+typedef struct {
+    bytes_t name;
+    uint32_t count;
+    //  A map that publishes exactly `before` changes to `after`. Any other one was configured separately, so
+    //  it keeps its events and gains those of `after`.
+    unsigned before, after;
+} database_events_t;
+
+//  Sets *map to the settings that a database has after the change. Returns false if they stay as they are.
+bool
+database_events_change (const database_events_t *self, const view_t *view, uint32_t database,
+                        map_settings_t *map);
+
+//  Returns the value of the ADMIN request, which is stored in `tree`.
+value_t
+database_events_write (const database_events_t *self, buf_t *tree);
+
+//  Returns false if the words are not such a request.
+bool
+database_events_read (database_events_t *self, const bytes_t *words, size_t count);
+
+#endif
