@@ -142,7 +142,7 @@ pubsub_senders_turn (pubsub_t *self);
 
 //  pubsub_announcement.c
 
-//  Call it for the first message of a client.
+//  Call it for the first message of a client in sentinel mode.
 void
 pubsub_announcement_begin (pubsub_t *self);
 void

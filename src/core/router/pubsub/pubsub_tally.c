@@ -41,6 +41,8 @@ void
 pubsub_tally_init (pubsub_t *self)
 {
     self->tallies.process = tally_process (hash_random (&self->streams)) | (TALLY_FLAGS + 1);
+    //  Only sentinel mode announces a first publisher, and the other members may be in that mode.
+    self->tallies.flags = self->config.sentinel_mode ? 0 : TALLY_HAS_PUBLISHED;
     for (topic_hop_t hop = 0; hop < TOPIC_HOPS; hop++) {
         TAILQ_INIT (&self->tallies.hops[hop].changed);
         TAILQ_INIT (&self->tallies.hops[hop].reported);

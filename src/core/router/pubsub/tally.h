@@ -25,7 +25,7 @@
 #define TALLY_REPEAT_MS 1000 // Reports can be lost too, so one batch of unchanged counts is sent this often
 #define TALLY_SILENCE_MS 10000 // After this time without a report, a member counts as gone or cut off
 
-#define TALLY_HAS_PUBLISHED 1 // The process has accepted a message from a client
+#define TALLY_HAS_PUBLISHED 1 // The process has accepted a message from a client, or would not announce that
 #define TALLY_IS_FINAL 2      // The process is stopping. Its very last report is empty
 #define TALLY_FLAGS UINT64_C (3)
 

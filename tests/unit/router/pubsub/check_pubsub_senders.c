@@ -155,6 +155,22 @@ TEST_LOOP (only_a_replica_in_sentinel_mode_waits_with_its_first_acknowledgement,
     ck_assert (pubsub_may_acknowledge (s_remote));
 }
 
+TEST (a_replica_in_another_mode_counts_as_a_publisher_from_its_start)
+{
+    s_start_without_subscribers ("sentinel", FEATURE_MESSAGE_TALLIES);
+    subscribers_destroy (&s_mesh);
+    pubsub_destroy (&s_remote);
+    s_remote = s_new_member (2, false, &s_mesh_queue, &s_mesh);
+    s_master = 1;
+    s_set_view (FEATURE_MESSAGE_TALLIES, 0);
+    s_send (s_client, "SUBSCRIBE news\r\n");
+    s_run (2 * TALLY_REPEAT_MS);
+    ck_assert (s_is_open (s_client));
+    s_lose_member (S_CRASHES);
+    s_wait_for_verdict ();
+    ck_assert (!s_is_open (s_client));
+}
+
 TEST_LOOP (a_member_that_was_suspected_may_have_missed_an_announcement, 0, 2)
 {
     s_start_with_replica ("sentinel", "SUBSCRIBE news\r\n");
