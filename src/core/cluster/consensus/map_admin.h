@@ -17,7 +17,8 @@ map_admin_apply (view_t *view, const bytes_t *words, size_t count, bool *changed
 
 //  Sets *changed if the view has changed. It fails only if out of memory, and may then be partly applied.
 unsigned
-map_admin_set_events (view_t *view, const database_events_t *events, bool *changed, char why[MAP_SENTENCE_MAX]);
+map_admin_set_events (view_t *view, const database_events_t *events, bool *changed,
+                      char why[MAP_SENTENCE_MAX]);
 
 //  True if any map is protected.
 bool

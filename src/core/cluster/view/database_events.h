@@ -7,7 +7,7 @@
 #include "protocol/wire.h"
 #include "view.h"
 
-//  Databases get no settings of their own beyond this many maps, so that operators still have room.
+//  No more databases are declared once the view has this many maps, so that operators still have room.
 #define DATABASE_EVENTS_MAPS_MAX (VIEW_MAPS_MAX - 64)
 
 typedef struct {

@@ -3,7 +3,6 @@
 #include "reduction.h"
 
 #include "limits_impl.h"
-#include "storage_limits.h"
 
 #define S_DROP 8           // A limit must drop by more than 1/8
 #define S_SETTLE_MS 100    // Until all actors have returned what they had reserved under the old limit
@@ -19,14 +18,6 @@ s_has_dropped (const portion_t *portion, uint64_t *last_p)
 }
 
 static room_t
-s_excess (const storage_t *storage)
-{
-    int64_t entries = limits_entries_left (storage), bytes = limits_bytes_left (storage);
-    return (room_t) { .entries = entries < 0 ? (uint64_t) -entries : 0,
-                      .bytes = bytes < 0 ? (uint64_t) -bytes : 0 };
-}
-
-static room_t
 s_subtract (room_t from, room_t amount)
 {
     return (room_t) { .entries = from.entries - sooner (from.entries, amount.entries),
@@ -34,7 +25,7 @@ s_subtract (room_t from, room_t amount)
 }
 
 bool
-reduction_owes (storage_t *storage, uint64_t now, room_t *owed_p)
+reduction_owes (storage_t *storage, room_t excess, uint64_t now, room_t *owed_p)
 {
     reduction_t *self = &storage->limits->reduction;
     bool has_dropped = s_has_dropped (&storage->limits->entries, &self->limit.entries);
@@ -43,7 +34,6 @@ reduction_owes (storage_t *storage, uint64_t now, room_t *owed_p)
         *self = (reduction_t) { .stage = REDUCTION_PENDING, .limit = self->limit, .progress_at = now };
     if (self->stage == REDUCTION_NONE)
         return false;
-    room_t excess = s_excess (storage);
     *owed_p = (room_t) { .entries = sooner (self->quota.entries, excess.entries),
                          .bytes = sooner (self->quota.bytes, excess.bytes) };
     return true;
@@ -80,12 +70,11 @@ s_plan (storage_t *storage, room_t excess)
 }
 
 bool
-reduction_review (storage_t *storage, uint64_t now)
+reduction_review (storage_t *storage, room_t excess, uint64_t now)
 {
     reduction_t *self = &storage->limits->reduction;
     if (self->stage == REDUCTION_NONE)
         return false;
-    room_t excess = s_excess (storage);
     double multiple = (double) excess.entries / (double) self->limit.entries
                       + (double) excess.bytes / (double) self->limit.bytes;
     bool is_pending = self->stage == REDUCTION_PENDING;

@@ -25,9 +25,9 @@ typedef struct {
 } reduction_t;
 
 //  Notices a lower limit, so it must be called before each tick's evictions. Returns false if there is no
-//  reduction, and otherwise sets how much the actor has to evict now.
+//  reduction, and otherwise sets how much the actor has to evict now. `excess` is from limits_excess.
 bool
-reduction_owes (storage_t *storage, uint64_t now, room_t *owed_p);
+reduction_owes (storage_t *storage, room_t excess, uint64_t now, room_t *owed_p);
 
 //  Records evictions from the actor's own partitions.
 void
@@ -35,6 +35,6 @@ reduction_repay (storage_t *storage, room_t freed);
 
 //  Call it after each footprint_measure. Returns true if the reduction has work to do soon.
 bool
-reduction_review (storage_t *storage, uint64_t now);
+reduction_review (storage_t *storage, room_t excess, uint64_t now);
 
 #endif

@@ -199,7 +199,7 @@ replica_room_tick (storage_t *self, room_request_fn *send, uint64_t now)
         return false;
     if (now >= self->limits->ask_at) {
         footprint_measure (self, now);
-        bool is_reducing = reduction_review (self, now);
+        bool is_reducing = reduction_review (self, limits_excess (self), now);
         self->limits->is_short = s_ask_all (self, send, now) || is_reducing;
         self->limits->ask_at = self->limits->footprint.due_at;
         self->limits->cannot_evict = false;

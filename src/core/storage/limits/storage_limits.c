@@ -5,8 +5,6 @@
 #include "base/fault_rules.h"
 #include "base/mem.h"
 #include "protocol/feature.h"
-#include "protocol/companion_name.h"
-#include "data/partition/intent.h"
 #include "storage/maps/ap.h"
 #include "storage/commit/intents.h"
 #include "companion_sweep.h"
@@ -14,117 +12,6 @@
 #include "limits_impl.h"
 
 const size_t limits_state_size = sizeof (struct limits);
-
-static void
-s_set_notes (storage_t *self, map_t *map, uint8_t notes)
-{
-    if (!(map->notes & STORE_NOTES_TIME) && !LEFT_OUT (idle_untimed))
-        map->timed_since = self->ages.now;
-    map->notes = notes;
-    for (uint32_t local = 0; local < self->local_partitions; local++) {
-        store_t *store = map_store (map, local);
-        if (store)
-            atomic_store_explicit (&store->notes, notes, memory_order_relaxed);
-    }
-}
-
-//  The bytes of a companion count toward the limits of its map. It has no entries that could be evicted.
-static void
-s_move_tallies (storage_t *self, map_t *map, eviction_t *to)
-{
-    companion_name_t name;
-    map_t *companion = map_find (self, companion_name (map_name (map), &name));
-    usage_move (&map->tally, &to->all);
-    if (companion)
-        usage_move (&companion->tally, &to->all);
-}
-
-static bool
-s_make_evictor (storage_t *self, map_t *map)
-{
-    if (!mem_reserve (&self->limits->evictors, &self->limits->evictors_room, self->limits->evictors_count,
-                      sizeof (eviction_t *)))
-        return false;
-    map->eviction = mem_alloc (sizeof (eviction_t));
-    if (!map->eviction)
-        return false;
-    eviction_open (map->eviction, map, &self->pool.index_bytes);
-    if (self->config.budgets) // Without memory it keeps to its own share
-        map->eviction->budgets = budgets_join (self->config.budgets, map_name (map));
-    self->limits->evictors[self->limits->evictors_count++] = map->eviction;
-    return true;
-}
-
-void
-limits_end_map (storage_t *self, map_t *map)
-{
-    eviction_t *eviction = map->eviction;
-    if (!eviction)
-        return;
-    s_move_tallies (self, map, &self->limits->eviction);
-    expiring_room_withdraw (self, eviction);
-    uint32_t at = 0;
-    while (self->limits->evictors[at] != eviction)
-        at++;
-    self->limits->evictors[at] = self->limits->evictors[--self->limits->evictors_count];
-    portion_set (&eviction->entries, NULL, 0);
-    portion_set (&eviction->bytes, NULL, 0);
-    if (eviction->budgets)
-        budgets_leave (self->config.budgets, eviction->budgets);
-    eviction_close (eviction);
-    mem_free (eviction);
-    map->eviction = NULL;
-}
-
-//  The share of this many partitions in a limit for the whole map, rounded up.
-static uint64_t
-s_share (const storage_t *self, uint64_t limit, uint64_t own)
-{
-    uint64_t all = self->config.partitions;
-    return limit / all * own + (limit % all * own + all - 1) / all;
-}
-
-static void
-s_set_portion (const storage_t *self, portion_t *portion, budget_t *budget, uint64_t limit)
-{
-    if (budget)
-        budget_set (budget, s_share (self, limit, self->limits->node_primaries));
-    portion_set (portion, budget, s_share (self, limit, self->limits->primaries));
-}
-
-bool
-limits_apply (storage_t *self, map_t *map, const map_settings_t *settings)
-{
-    if (is_companion (map_name (map))) {
-        const map_t *owner = map_find (self, companion_owner (map_name (map)));
-        usage_move (&map->tally,
-                    &(owner && owner->eviction ? owner->eviction : &self->limits->eviction)->all);
-        return true;
-    }
-    bool kept = bytes_equal (map_name (map), intent_map ()); // Never evicted
-    bool own = kept || settings->max_entries || settings->max_bytes || settings->policy != MAP_POLICY_NODE;
-    map_policy_t policy = kept                                  ? MAP_POLICY_NONE
-                          : settings->policy == MAP_POLICY_NODE ? (map_policy_t) self->limits->eviction.policy
-                                                                : (map_policy_t) settings->policy;
-    if (own && !map->eviction && !s_make_evictor (self, map))
-        return false;
-    if (!own)
-        limits_end_map (self, map);
-    eviction_t *eviction = own ? map->eviction : &self->limits->eviction;
-    s_move_tallies (self, map, eviction);
-    if (own) {
-        eviction_set_policy (eviction, policy);
-        budget_pair_t *budgets = eviction->budgets;
-        s_set_portion (self, &eviction->entries, budgets ? &budgets->entries : NULL, settings->max_entries);
-        s_set_portion (self, &eviction->bytes, budgets ? &budgets->bytes : NULL, settings->max_bytes);
-    }
-    uint8_t notes = policy != MAP_POLICY_S3FIFO ? STORE_NOTES_TIME
-                    : settings->idle            ? STORE_NOTES_TIME | STORE_NOTES_HIT
-                                                : STORE_NOTES_HIT;
-    if (notes != map->notes)
-        s_set_notes (self, map, notes);
-    return true;
-}
 
 //  Adds or subtracts the entries of a partition when this actor becomes its primary or ceases to be.
 static void
@@ -318,6 +205,14 @@ int64_t
 limits_entries_left (const storage_t *self)
 {
     return s_left (&self->limits->entries, s_usage (self, NULL).entries);
+}
+
+room_t
+limits_excess (const storage_t *self)
+{
+    int64_t entries = limits_entries_left (self), bytes = limits_bytes_left (self);
+    return (room_t) { .entries = entries < 0 ? (uint64_t) -entries : 0,
+                      .bytes = bytes < 0 ? (uint64_t) -bytes : 0 };
 }
 
 bool
@@ -885,7 +780,7 @@ s_shrink (storage_t *self, const s_limit_t *limit, unsigned *budget, uint64_t no
     s_usage_t usage = s_usage (self, limit->eviction);
     const s_usage_t before = usage;
     room_t owed = { 0, 0 };
-    bool is_reducing = !limit->eviction && reduction_owes (self, now, &owed);
+    bool is_reducing = !limit->eviction && reduction_owes (self, limits_excess (self), now, &owed);
     if (!is_reducing)
         owed.entries = portion_owes (limit->entries, usage.entries);
     if (limits_have_grace (self, s_left (limit->bytes, usage.bytes), now))

@@ -3,6 +3,7 @@
 #ifndef STORAGE_LIMITS_H_INCLUDED
 #define STORAGE_LIMITS_H_INCLUDED
 
+#include "map_limits.h"
 #include "storage/maps/storage_state.h"
 #include "eviction_debt.h"
 
@@ -70,6 +71,9 @@ int64_t
 limits_bytes_left (const storage_t *self);
 int64_t
 limits_entries_left (const storage_t *self);
+//  By how much the node exceeds its limits.
+room_t
+limits_excess (const storage_t *self);
 //  Asks all actors for a grace (budget.h) while this one takes part in a large commit. Called once a turn.
 void
 limits_report_intents (storage_t *self, uint64_t now);
@@ -100,12 +104,6 @@ limits_refresh (storage_t *self);
 //  The same for a new map. False without memory.
 bool
 limits_begin_map (storage_t *self, map_t *map);
-//  For a map that has become empty.
-void
-limits_end_map (storage_t *self, map_t *map);
-//  Applies the settings of one map. False without memory: the old ones stay.
-bool
-limits_apply (storage_t *self, map_t *map, const map_settings_t *settings);
 
 //  The node's eviction policy.
 map_policy_t
