@@ -3,6 +3,7 @@
 #include "reduction.h"
 
 #include "limits_impl.h"
+#include "protocol/feature.h"
 
 #define S_DROP 8           // A limit must drop by more than 1/8
 #define S_SETTLE_MS 100    // Until all actors have returned what they had reserved under the old limit
@@ -28,9 +29,12 @@ bool
 reduction_owes (storage_t *storage, room_t excess, uint64_t now, room_t *owed_p)
 {
     reduction_t *self = &storage->limits->reduction;
-    bool has_dropped = s_has_dropped (&storage->limits->entries, &self->limit.entries);
+    const view_t *view = storage->cluster.view;
+    //  Older members can only be asked for bytes, which removes far too many entries if the oldest are small.
+    bool has_dropped = s_has_dropped (&storage->limits->entries, &self->limit.entries)
+                       && storage_level (storage) >= FEATURE_EVICT_ENTRIES;
     has_dropped = s_has_dropped (&storage->limits->bytes, &self->limit.bytes) || has_dropped;
-    if (has_dropped && !storage->cluster.alone && storage->cluster.view)
+    if (has_dropped && !storage->cluster.alone && view && view->copies > 1)
         *self = (reduction_t) { .stage = REDUCTION_PENDING, .limit = self->limit, .progress_at = now };
     if (self->stage == REDUCTION_NONE)
         return false;
