@@ -144,6 +144,16 @@ def all_databases(address):
             missing.discard(plain(hearer.reply())[2])
 
 
+def pipelined_settings(address):
+    """The later of two settings must win."""
+    with Wire(address) as wire:
+        for values in ("KEA", ""), ("", "KEA"), ("KEA", ""):
+            wire.send(b"".join(request("CONFIG", "SET", "notify-keyspace-events", value) for value in values))
+            check([plain(wire.reply()) for _ in values] == [b"OK", b"OK"], "CONFIG SET failed")
+            events = plain(wire.ask("CONFIG", "GET", "notify-keyspace-events"))[1]
+            check(bool(events) == bool(values[1]), "after %s, the setting is %s" % (values, events))
+
+
 def slow(address):
     """The statistics of the node, in the form of Redis."""
     with Wire(address) as wire:
@@ -180,6 +190,7 @@ def scenario():
     with servers.one_node(**{"gateway.databases": 80}) as grid:
         grid.up()
         all_databases(grid.address)
+        pipelined_settings(grid.address)
     with servers.one_node(**{"stats.slow": 1}) as grid:
         grid.up()
         slow(grid.address)

@@ -39,6 +39,21 @@ s_revert (const view_t *view, map_settings_t *map, char why[MAP_SENTENCE_MAX])
     return ZGRID_OK;
 }
 
+//  CONFIG SET gives events to all databases, even unused ones. That must not fix their mode, so such a map
+//  counts as undeclared.
+static unsigned
+s_change (const view_t *view, map_settings_t *map, const bytes_t *words, size_t count,
+          char why[MAP_SENTENCE_MAX])
+{
+    uint8_t events = map->events;
+    if (events && map_settings_has_only_events (map))
+        *map->name = 0;
+    unsigned status = map_settings_change (map, view->copies, words, count, why);
+    if (!*map->name && map->mode == MAP_AP && map->events == events)
+        map->events = 0;
+    return status;
+}
+
 static unsigned
 s_store (view_t *view, const map_settings_t *map, bool is_declared, char why[MAP_SENTENCE_MAX])
 {
@@ -69,7 +84,7 @@ map_admin_apply (view_t *view, const bytes_t *words, size_t count, bool *changed
     else if (count == 3)
         status = s_revert (view, &map, why);
     else
-        status = map_settings_change (&map, view->copies, words + 2, count - 2, why);
+        status = s_change (view, &map, words + 2, count - 2, why);
     if (status != ZGRID_OK)
         return status;
     if (!map_change_is_allowed (&before, &map, why))
@@ -96,7 +111,9 @@ map_admin_set_events (view_t *view, const database_events_t *events, bool *chang
     for (uint32_t database = 0; database < events->count; database++) {
         if (!database_events_change (events, view, database, &map))
             continue;
-        if (!view_set_map (view, &map))
+        if (!map.events && map_settings_has_only_events (&map))
+            view_remove_map (view, bytes_str (map.name));
+        else if (!view_set_map (view, &map))
             return s_refuse (why, ZGRID_NOMEM, "out of memory");
         *changed = true;
     }

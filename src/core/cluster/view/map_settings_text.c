@@ -263,6 +263,16 @@ map_settings_unknown (bytes_t word, char why[MAP_SENTENCE_MAX])
     return why;
 }
 
+bool
+map_settings_has_only_events (const map_settings_t *self)
+{
+    for (unsigned number = 0; number < MAP_SETTINGS; number++)
+        if (number != MAP_SETTING_events
+            && map_settings_get (self, number) != map_settings_list[number].usual)
+            return false;
+    return !self->tracking;
+}
+
 unsigned
 map_settings_change (map_settings_t *self, uint8_t copies, const bytes_t *words, size_t count,
                      char why[MAP_SENTENCE_MAX])

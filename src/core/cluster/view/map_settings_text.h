@@ -48,6 +48,9 @@ const char *
 //  Compares the settings, but not the names.
 bool
     map_settings_equal (const map_settings_t *self, const map_settings_t *other);
+//  True if every setting except perhaps `events` has its default.
+bool
+map_settings_has_only_events (const map_settings_t *self);
 
 //  The error message for an unknown setting, with the valid names. Returns `why`.
 #define MAP_SENTENCE_MAX 200

@@ -288,11 +288,20 @@ s_set_classes (void *arg, gateway_t *gateway)
     notify_set_classes (gateway, *(const uint32_t *) arg);
 }
 
-//  The answer of the cluster, for one database.
+static void
+s_settle_classes (void *arg, gateway_t *gateway)
+{
+    (void) arg;
+    notify_settle (gateway);
+}
+
+//  The cluster's answer to one request for events.
 static void
 s_notified (redis_request_t *request, const reply_t *reply, uint64_t place)
 {
     char why[WIRE_ERROR_MAX];
+    if (reply->status != ZGRID_OK || request_pending (request) == 0)
+        gateway_visit (request_gateway (request), s_settle_classes, NULL);
     if (reply->status != ZGRID_OK) {
         wire_reply_text (reply, why);
         s_fail_set (request, place, *why ? why : status_text ((int) reply->status));

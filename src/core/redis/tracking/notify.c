@@ -44,6 +44,12 @@ notify_set_classes (gateway_t *gateway, uint32_t classes)
     notify_check (gateway);
 }
 
+void
+notify_settle (gateway_t *gateway)
+{
+    gateway_parts (gateway)->notify->seen = true;
+}
+
 uint32_t
 notify_classes (const gateway_t *gateway)
 {

@@ -112,7 +112,7 @@ TEST (the_events_of_all_databases_change_at_once)
     ck_assert (s_settings ("db")->events == MAP_EVENT_PUT && s_settings ("db:3")->events == MAP_EVENT_PUT);
     ck_assert (s_settings ("db:2")->events == 0 && !*s_settings ("db:4")->name);
     ck_assert_uint_eq (grid_admin (&s_grid, node, "events db 4 put none", &text), ZGRID_OK);
-    ck_assert (s_settings ("db")->events == 0 && s_settings ("db:3")->events == 0);
+    ck_assert (!*s_settings ("db")->name && !*s_settings ("db:3")->name);
     ck_assert_uint_eq (s_settings ("db:1")->events, MAP_EVENT_PUT | MAP_EVENT_EVICT);
     ck_assert_uint_eq (grid_admin (&s_grid, node, "events db 0 none put", &text), ZGRID_MALFORMED);
 }
@@ -124,4 +124,16 @@ TEST (the_events_of_many_databases_leave_room_for_other_maps)
     ck_assert_uint_eq (grid_admin (&s_grid, node, "events db 1024 none all", &text), ZGRID_OK);
     ck_assert_uint_eq (s_settings ("db:900")->events, MAP_EVENT_ALL);
     ck_assert_uint_eq (grid_admin (&s_grid, node, "map m ttl 1000", &text), ZGRID_OK);
+}
+
+TEST (events_alone_do_not_fix_the_mode_of_a_database)
+{
+    unsigned node = grid_begin (&s_grid, 3);
+    const char *text;
+    ck_assert_uint_eq (grid_admin (&s_grid, node, "events db 4 none all", &text), ZGRID_OK);
+    ck_assert_uint_eq (grid_admin (&s_grid, node, "map db:1 mode ap", &text), ZGRID_OK);
+    ck_assert (s_settings ("db:1")->mode == MAP_AP && s_settings ("db:1")->events == 0);
+    ck_assert_uint_eq (grid_admin (&s_grid, node, "map db:2 ttl 1000", &text), ZGRID_OK);
+    ck_assert_uint_eq (s_settings ("db:2")->events, MAP_EVENT_ALL);
+    ck_assert_uint_eq (grid_admin (&s_grid, node, "map db:2 mode ap", &text), ZGRID_MISMATCH);
 }
