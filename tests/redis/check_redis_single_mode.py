@@ -4,6 +4,7 @@ default mode, a standalone node answers cluster clients, but never sends CROSSSL
 
 SPDX-License-Identifier: MPL-2.0
 """
+import contextlib
 import os
 import subprocess
 from pathlib import Path
@@ -12,7 +13,7 @@ import servers
 from job_queues import JobSite
 from sentinel_mode import info_fields
 from servers import check, one_node
-from wire import Wire
+from wire import Closed, Wire
 
 SEVERAL_SLOTS = [("MSET left 1 right 2", b"OK"), ("MGET left right", [b"1", b"2"]), ("RENAME left other", b"OK"),
                  ("WATCH other right", b"OK"), ("MULTI", b"OK"), ("INCR other", b"QUEUED"), ("INCR right", b"QUEUED"),
@@ -48,6 +49,28 @@ def check_members() -> None:
                 check(facts == ["standalone", "0", "master", "7.4.0"], f"INFO says {facts}")
                 check({b"standalone", b"7.4.0"} <= set(wire.value("HELLO", 2)[:-1]), "HELLO disagrees with INFO")
                 expect(wire, SEVERAL_SLOTS)
+        check_silent_reconnect(site)
+
+
+def check_silent_reconnect(site: JobSite) -> None:
+    """When its command meets a closed connection, phpredis 5 reconnects and waits for the reply without asking again."""
+    node, *others = site.living
+    address = node.host, node.client_port
+
+    def is_isolated() -> bool:
+        with contextlib.suppress(Closed, ConnectionError), Wire(address, 30 * servers.PATIENCE) as wire:
+            wire.value("AUTH", "jobs", site.password)
+            return wire.value("PING") != b"PONG"
+        return True
+
+    for other in others:
+        other.pause()
+    servers.wait("the isolation", is_isolated, 60)
+    with Wire(address, 30 * servers.PATIENCE) as silent:
+        check(is_isolated(), "the member has regained its quorum")
+        for other in others:
+            other.resume()
+        check(silent.is_closed() == b"", "the silent connection got a reply")
 
 
 def check_standalone() -> None:

@@ -37,6 +37,7 @@ typedef struct conn {
     uint8_t large_writes; // See S_BUSY_WRITES
     uint64_t guest;       // Bytes held for it during its handshake
     bool is_overdue;      // The first deadline of its handshake has passed
+    bool must_speak;      // It arrived while `closes_silent` was set
     bool blocked;         // The socket's buffer is full: waits for its descriptor
     bool paused;          // Its socket is not read
     bool changed;         // In the list of those to be written
@@ -186,6 +187,7 @@ static void
 s_begin_handshake (zmtp_server_t *self, conn_t *conn)
 {
     conn->is_overdue = false;
+    conn->must_speak = self->closes_silent;
     server_begin_handshake (&self->base, &conn->base, S_READY_MS);
 }
 
@@ -835,7 +837,7 @@ s_handle_deadline (zmtp_server_t *self, conn_t *conn)
 {
     bool late = conn->is_overdue;
     bool is_silent = !conn->zmtp.peer.greeted && !conn->zmtp.in.size && !conn->broken;
-    bool may_be_pooled = is_silent && self->config.redis && !self->closes_silent;
+    bool may_be_pooled = is_silent && self->config.redis && !self->closes_silent && !conn->must_speak;
     if (late && may_be_pooled && server_keep_silent (&self->base, &conn->base))
         return;
     conn->is_overdue = true;

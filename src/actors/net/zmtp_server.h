@@ -77,7 +77,8 @@ zmtp_server_listen (zmtp_server_t *self, const char *endpoint, const char **why)
 void
 zmtp_server_set_certificate (zmtp_server_t *self, const certificate_t *certificate);
 
-//  While this is set, a new connection that sends nothing is closed, although it may belong to a pool.
+//  A connection that sends nothing is closed, although it may belong to a pool, if this is set when it
+//  arrives or when its time for a handshake ends.
 void
 zmtp_server_close_silent (zmtp_server_t *self, bool closes);
 

@@ -256,10 +256,12 @@ s_follow_isolation (router_t *self)
         return UINT64_MAX;
     self->info.is_isolated = lease_is_isolated (self->lease, self->now);
     forward_set_isolated (self->forward, self->info.is_isolated, self->now);
-    //  A Sentinel that knows no master disconnects its clients. phpredis 5 may then reconnect and wait for
-    //  the reply without asking again, so its new connection must be closed too.
-    if (self->is_sentinel)
-        client_socket_close_silent (self->clients, self->info.is_isolated || !self->serving);
+    //  A Sentinel that knows no master disconnects its clients, and so does an isolated member in single
+    //  mode. phpredis 5 may then reconnect and wait for the reply without asking again, so its new
+    //  connection must be closed too.
+    if (self->is_sentinel || self->is_single)
+        client_socket_close_silent (self->clients,
+                                    self->info.is_isolated || (self->is_sentinel && !self->serving));
     return lease_isolation_wait (self->lease, self->now);
 }
 
@@ -328,6 +330,7 @@ router_join (router_t *self, const router_actor_args_t *given, buf_t *why)
     self->node = given->node;
     self->lease = given->lease;
     self->is_sentinel = given->gateway && given->gateway->config.sentinel_mode;
+    self->is_single = given->gateway && given->gateway->config.single_mode;
     self->reach = given->reach;
     self->waiting = given->waiting;
     self->describe_replay = given->describe_replay;

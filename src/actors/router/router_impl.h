@@ -48,6 +48,7 @@ typedef struct router {
     cluster_time_t *time;
     bool serving;  // This node has been a member in some view
     bool is_sentinel; // Its Redis clients take it for a Sentinel
+    bool is_single;   // They take it for a server without cluster support
     bool borrowed; // Another actor's thread is running this router, and may hold a storage actor
     bool has_delayed_waves; // They were waiting for unsent records, so the gateway needs another turn
     bool maintenance_due;
