@@ -154,6 +154,18 @@ def pipelined_settings(address):
             check(bool(events) == bool(values[1]), "after %s, the setting is %s" % (values, events))
 
 
+def too_many_databases():
+    for databases in 900, 1024:
+        with servers.one_node(**{"gateway.databases": databases}) as grid:
+            node = grid.up().living[0]
+            with Wire(grid.address) as wire:
+                check(wire.value("CONFIG", "SET", "notify-keyspace-events", "KEA") == b"OK", "CONFIG SET failed")
+            node.leave()
+            with open(node.log, encoding="utf-8") as log:
+                warns = "leaves out some databases" in log.read()
+            check(warns == (databases == 1024), "with %d databases, the warning is %s" % (databases, warns))
+
+
 def slow(address):
     """The statistics of the node, in the form of Redis."""
     with Wire(address) as wire:
@@ -191,6 +203,7 @@ def scenario():
         grid.up()
         all_databases(grid.address)
         pipelined_settings(grid.address)
+    too_many_databases()
     with servers.one_node(**{"stats.slow": 1}) as grid:
         grid.up()
         slow(grid.address)

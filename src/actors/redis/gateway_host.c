@@ -158,6 +158,17 @@ s_log (void *arg, unsigned level, const char *text)
 }
 
 static void
+s_events_left_out (void *arg)
+{
+    const gateway_host_t *self = arg;
+    const char *const pairs[] = { "hint", "lower gateway.databases or reset other maps, and set it again",
+                                  NULL };
+    self->logger.line (
+        self->logger.arg, LOG_FN_WARNING,
+        "notify-keyspace-events leaves out some databases, because too many maps have settings", pairs);
+}
+
+static void
 s_probed (void *arg)
 {
     const gateway_host_t *self = arg;
@@ -361,6 +372,7 @@ s_make (gateway_host_t *self, const gateway_host_args_t *given, buf_t *why)
                             .setting = s_setting,
                             .log = given->logger.line ? s_log : NULL,
                             .probed = given->logger.line ? s_probed : NULL,
+                            .events_left_out = given->logger.line ? s_events_left_out : NULL,
                             .prove = given->ring ? s_prove : NULL,
                             .evaluate = self->scripts[0] ? s_evaluate : NULL,
                             .hold = s_hold,

@@ -8,25 +8,46 @@
 #include "map_settings_text.h"
 
 #define S_WORDS 5
+#define S_NAME_ROOM (VIEW_MAP_MAX + sizeof ":4294967295")
+
+//  Returns the present settings of a database, or NULL if its name is too long for a map.
+static const map_settings_t *
+s_find (const database_events_t *self, const view_t *view, uint32_t database, char name[S_NAME_ROOM])
+{
+    int size = snprintf (name, S_NAME_ROOM, "%.*s", (int) self->name.size, (const char *) self->name.data);
+    if (database && size <= VIEW_MAP_MAX)
+        size += snprintf (name + size, S_NAME_ROOM - (size_t) size, ":%u", (unsigned) database);
+    return size <= VIEW_MAP_MAX ? view_map (view, bytes_str (name)) : NULL;
+}
 
 bool
 database_events_change (const database_events_t *self, const view_t *view, uint32_t database,
                         map_settings_t *map)
 {
-    char name[VIEW_MAP_MAX + sizeof ":4294967295"];
-    int size = snprintf (name, sizeof name, "%.*s", (int) self->name.size, (const char *) self->name.data);
-    if (database && size <= VIEW_MAP_MAX)
-        size += snprintf (name + size, sizeof name - (size_t) size, ":%u", (unsigned) database);
-    if (size > VIEW_MAP_MAX)
+    char name[S_NAME_ROOM];
+    const map_settings_t *present = s_find (self, view, database, name);
+    if (!present)
         return false;
-    *map = *view_map (view, bytes_str (name));
+    *map = *present;
     unsigned events = map->events == self->before ? self->after : map->events | self->after;
     if (events == map->events || map->mode == MAP_AP
         || (!*map->name && view->maps_count >= DATABASE_EVENTS_MAPS_MAX))
         return false;
-    memcpy (map->name, name, (size_t) size + 1);
+    memcpy (map->name, name, strlen (name) + 1);
     map->events = (uint8_t) events;
     return true;
+}
+
+bool
+database_events_fit (const database_events_t *self, const view_t *view)
+{
+    char name[S_NAME_ROOM];
+    uint32_t undeclared = 0;
+    for (uint32_t database = 0; self->after && database < self->count; database++) {
+        const map_settings_t *map = s_find (self, view, database, name);
+        undeclared += map && !*map->name;
+    }
+    return undeclared == 0 || view->maps_count + undeclared <= DATABASE_EVENTS_MAPS_MAX;
 }
 
 value_t

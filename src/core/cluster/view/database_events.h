@@ -23,6 +23,10 @@ bool
 database_events_change (const database_events_t *self, const view_t *view, uint32_t database,
                         map_settings_t *map);
 
+//  False if DATABASE_EVENTS_MAPS_MAX will leave some databases without their events.
+bool
+database_events_fit (const database_events_t *self, const view_t *view);
+
 //  Returns the value of the ADMIN request, which is stored in `tree`.
 value_t
 database_events_write (const database_events_t *self, buf_t *tree);

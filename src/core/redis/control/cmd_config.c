@@ -316,6 +316,10 @@ s_notify_all (redis_request_t *request, size_t place, const database_events_t *c
 {
     map_settings_t map;
     uint32_t database = 0;
+    const gateway_port_t *port = gateway_port (request_gateway (request));
+    //  Earlier releases accepted the command with any number of databases, so it must not fail.
+    if (port->events_left_out && !database_events_fit (change, request_view (request)))
+        port->events_left_out (port->arg);
     while (database < change->count
            && !database_events_change (change, request_view (request), database, &map))
         database++;

@@ -153,6 +153,8 @@ typedef struct {
     void (*log) (void *arg, unsigned level, const char *text);
     //  Called when a client first asks this standalone node about its cluster. May be NULL.
     void (*probed) (void *arg);
+    //  Called when notify-keyspace-events cannot reach all databases (database_events.h). May be NULL.
+    void (*events_left_out) (void *arg);
     //  A value for INFO or CONFIG that only the node knows, by name. "": unknown. Valid until the next call.
     const char *(*setting) (void *arg, const char *name);
     //  Checks a password, which takes long: LATER: on another thread, then gateway_proven is called once with

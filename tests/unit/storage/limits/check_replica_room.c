@@ -4,6 +4,7 @@
 
 #include "cluster/view/sizes.h"
 #include "storage/limits/storage_limits.h"
+#include "protocol/feature.h"
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
@@ -145,6 +146,19 @@ TEST_LOOP (a_much_lower_limit_evicts_little_more_than_necessary, 0, 2)
     }
     ck_assert (entries <= limit && entries >= limit * 7 / 8);
     s_expect_equal_replicas ();
+}
+
+//  With one copy there are no backups to wait for, and older members cannot be asked for entries.
+TEST_LOOP (a_member_evicts_at_once_if_its_backups_cannot_help, 0, 2)
+{
+    s_open (_i ? 2 : 1, FEATURE_EVICT_ENTRIES - (unsigned) _i, MAP_POLICY_LRU);
+    s_copies.view->members[0].fit = FIT_ENOUGH;
+    copies_publish (&s_copies, -1);
+    s_fill ("cache", 300);
+    s_run (100);
+    storage_set_limits (s_copies.storage[0], &(memory_limits_t) { .entries = 30, .policy = MAP_POLICY_LRU });
+    s_run (20);
+    ck_assert_uint_eq (storage_stats (s_copies.storage[0])->entries, 30);
 }
 
 static void
