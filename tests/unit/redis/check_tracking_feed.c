@@ -105,6 +105,16 @@ TEST_LOOP (the_notification_classes_outlast_a_tracking_client, MAP_TRACKING_LEVE
     redis_rig_words (&s_rig, "CONFIG GET notify-keyspace-events", S_CLASSES ("xK"));
 }
 
+TEST (a_setting_that_was_replaced_before_any_view_showed_it_ends)
+{
+    s_publish_view (VIEW_LEVEL);
+    redis_rig_words (&s_rig, "CONFIG SET notify-keyspace-events Kg", "+OK");
+    s_map.events = 0;
+    s_publish_view (VIEW_LEVEL);
+    redis_rig_words (&s_rig, "CONFIG GET notify-keyspace-events",
+                     "*2\r\n$22\r\nnotify-keyspace-events\r\n$0\r\n");
+}
+
 TEST (tracking_moves_to_its_own_channel_when_the_level_rises)
 {
     s_publish_view (MAP_TRACKING_LEVEL - 1);
