@@ -1,6 +1,6 @@
 #!/usr/bin/python3 -B
-"""check_redis_sentinel_operation: a healthy start and join are quiet, the tool names the master, and only the subscribers
-that have lost messages are disconnected.
+"""check_redis_sentinel_operation: a healthy start and join are quiet, the tool names the master, a join or a replica's
+restart leaves the master alone, and only the subscribers that have lost messages are disconnected.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -18,7 +18,7 @@ from servers import check, wait
 from wire import plain, request
 
 #  The long lease lets a paused member keep its quorum, and with it the subscribers that have lost nothing.
-SETTINGS = {"pubsub.queue_bytes": 1 << 20, "cluster.lease": 30000, "cluster.detection": 30000, "cluster.partitions": 8,
+SETTINGS = {"pubsub.queue_bytes": 1 << 20, "cluster.lease": 30000, "cluster.detection": 30000, "cluster.partitions": 61,
             "cluster.copies": 2}
 
 
@@ -34,12 +34,14 @@ def start_one_by_one(site):
 
 
 def join(site):
+    master = site.master()
     site.add("n4")
     host = site.nodes["n4"].host
     site.servers["n4"] = (host, servers.cluster.free_ports(host, 1)[0])
     site.begin("n4").ready(90)
     wait("a replica has moved", lambda: any("dropped a surplus replica" in site.said(name) for name in site.nodes), 60)
     site.wait_settled(4)
+    check(site.master() == master, "a join has moved the master")
 
 
 def check_logs(site):
@@ -106,11 +108,12 @@ def check_publisher_ends(site, is_planned):
 
 def check_first_publisher(site):
     """A replica must not acknowledge messages whose loss the paused member would not notice."""
-    replica, paused = [name for name in site.nodes if name != site.master()][:2]
+    master = site.master()
+    replica, paused = [name for name in site.nodes if name != master][:2]
     site.nodes[replica].leave()
     site.begin(replica).ready(90)
     site.wait_settled(4)
-    check(site.master() != replica, "the restarted member is the master")
+    check(site.master() == master, "a replica's restart has moved the master")
     with site.connect(site.servers[replica]) as publisher:
         publisher.value("PING")
         site.nodes[paused].pause()

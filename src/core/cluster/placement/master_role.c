@@ -25,11 +25,8 @@ master_role_needs_pin (const view_t *view, const member_t *master)
     return view->partitions > 1;
 }
 
-uint32_t
-master_role_pinned_partition (const view_t *view)
+bool
+master_role_is_pinned (const view_t *view)
 {
-    if (view->level < FEATURE_MOVABLE_MASTER)
-        return UINT32_MAX;
-    uint32_t partition = master_role_partition (view);
-    return view->parts[partition].pinned ? partition : UINT32_MAX;
+    return view->level >= FEATURE_MOVABLE_MASTER && view->parts[master_role_partition (view)].pinned;
 }

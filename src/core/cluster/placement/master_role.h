@@ -13,8 +13,8 @@ master_role_partition (const view_t *view);
 bool
 master_role_needs_pin (const view_t *view, const member_t *master);
 
-//  Returns the partition whose primary must not be changed for balance, or UINT32_MAX.
-uint32_t
-master_role_pinned_partition (const view_t *view);
+//  True if an operator has chosen the master, so that balancing must not change it.
+bool
+master_role_is_pinned (const view_t *view);
 
 #endif

@@ -3,6 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 
+#include "master_role.h"
 #include "placement_impl.h"
 
 //  ------------------------------------------------------------------------------------------------
@@ -159,6 +160,7 @@ placement_new (const view_t *view, placement_barred_fn *barred, const void *arg)
         return NULL;
     self->barred = barred;
     self->arg = arg;
+    self->master_partition = master_role_partition (view);
     for (uint32_t place = 0; barred && place < self->members; place++)
         self->closed[place] = barred (arg, UINT32_MAX, placement_id (self, place));
     for (uint32_t partition = 0; partition < self->partitions; partition++)
@@ -276,6 +278,7 @@ placement_found (view_t *view)
     if (!self)
         return false;
     self->founding = true;
+    self->master_partition = NO_PARTITION;
     for (uint32_t partition = 0; partition < self->partitions; partition++)
         self->rows[partition].primary = NOBODY;
     bool found = !self->idle;

@@ -21,7 +21,8 @@ bool
 //    within the limits of zones and distinct members (D'Hondt's rule); the same for primaries among the
 //    members that have the copies.
 //  While a data member is SUSPECT nothing is balanced: only missing copies are replaced. Pinned partitions
-//  are not moved for balance. If the view has `by_bytes`, none are, and only primaries are balanced.
+//  are not moved for balance. If the view has `by_bytes`, none are, and only primaries are balanced. The
+//  Sentinel master's role and its copy are the last choice for a move.
 //
 //  Time: at first members * words of a bitmap of partitions, then for each copy that moves about
 //  members + partitions / 64 + 1,000 steps: 271 partitions of 64 members take less than a millisecond,

@@ -14,7 +14,6 @@
 #define WORK (UINT64_C (1) << 26) // Words that one search for paths may read in all
 #define COST 4096                 // Of a copy; each edge costs 1 in addition
 #define FAR INT32_MAX
-#define NO_PARTITION UINT32_MAX
 
 //  ------------------------------------------------------------------------------------------------
 //  Changes of rows
@@ -170,7 +169,7 @@ typedef struct {
     uint16_t queue[VIEW_MEMBERS_MAX];
     bool seen[VIEW_MEMBERS_MAX];
     bool useless[VIEW_MEMBERS_MAX]; // No better member can be reached from it
-    uint32_t pinned;                // The partition whose primary an operator has chosen, or UINT32_MAX
+    uint32_t fixed;                 // A partition whose primary must not change, or NO_PARTITION
 } search_t;
 
 //  For members without primaries or copies of their own: any member of the row, the present primary first.
@@ -240,7 +239,7 @@ s_widen (const placement_t *self, search_t *search, uint32_t first, uint32_t fro
         for (uint64_t bits = self->held[(size_t) from * self->words + word]; bits; bits &= bits - 1) {
             uint32_t partition = word * 64 + (uint32_t) __builtin_ctzll (bits);
             const placement_row_t *row = &self->rows[partition];
-            for (unsigned at = 0; row->primary == from && partition != search->pinned && at < row->count;
+            for (unsigned at = 0; row->primary == from && partition != search->fixed && at < row->count;
                  at++) {
                 uint32_t to = row->places[at];
                 if (search->seen[to] || search->useless[to] || !self->takes[to])
@@ -298,6 +297,19 @@ s_heaviest (const placement_t *self, const search_t *search)
     return heaviest != NOBODY && s_helps (self, heaviest, lightest) ? heaviest : NOBODY;
 }
 
+static void
+s_even_primaries (placement_t *self, search_t *search, uint32_t fixed)
+{
+    search->fixed = fixed;
+    memset (search->useless, 0, sizeof search->useless);
+    uint32_t heaviest;
+    while ((heaviest = s_heaviest (self, search)) != NOBODY)
+        if (s_relieve (self, search, heaviest))
+            memset (search->useless, 0, sizeof search->useless);
+}
+
+//  A change of master disconnects every Sentinel client, so that role moves only if the other partitions
+//  cannot restore the balance, and never if an operator has pinned it.
 bool
 placement_even_primaries (placement_t *self)
 {
@@ -307,11 +319,9 @@ placement_even_primaries (placement_t *self)
     search_t *search = mem_alloc_zero (1, sizeof *search);
     if (!search)
         return false;
-    search->pinned = master_role_pinned_partition (self->view);
-    uint32_t heaviest;
-    while ((heaviest = s_heaviest (self, search)) != NOBODY)
-        if (s_relieve (self, search, heaviest))
-            memset (search->useless, 0, sizeof search->useless);
+    s_even_primaries (self, search, self->master_partition);
+    if (!master_role_is_pinned (self->view))
+        s_even_primaries (self, search, NO_PARTITION);
     mem_free (search);
     return true;
 }
@@ -393,8 +403,8 @@ s_new_at (const placement_t *self, uint32_t partition, uint32_t place)
     return !placement_bit (self->had, self, place, partition);
 }
 
-//  The partition of which a copy should go from one member to another: the cheapest, preferably not one of
-//  the former's primaries, then one whose primary shares the fewest with the latter.
+//  Chooses the cheapest copy to move from one member to another. Among equals, it avoids the master's copy
+//  and then other primaries, and prefers the partition whose primary shares the fewest with the target.
 static uint32_t
 s_best (const placement_t *self, uint32_t from, uint32_t to, int32_t *cost, uint32_t *rank_p)
 {
@@ -409,7 +419,8 @@ s_best (const placement_t *self, uint32_t from, uint32_t to, int32_t *cost, uint
             if (self->view->parts[partition].pinned || !s_may_go (self, row, from, to))
                 continue;
             int price = s_new_at (self, partition, to) - s_new_at (self, partition, from);
-            uint32_t rank = (uint32_t) (price + 1) << 24;
+            uint32_t rank = (uint32_t) (price + 1) << 25;
+            rank |= (uint32_t) (partition == self->master_partition && row->primary == from) << 24;
             rank |= (uint32_t) (row->primary == from && self->copies > 1) << 23;
             if (row->primary != NOBODY)
                 rank |= self->shared[(size_t) row->primary * self->members + to];
@@ -505,15 +516,19 @@ s_clear (const placement_t *self, path_t *path)
 
 //  True if a's copy is the better one to remove.
 static bool
-s_rather (const placement_t *self, const placement_row_t *row, uint32_t a, uint32_t b)
+s_rather (const placement_t *self, uint32_t partition, uint32_t a, uint32_t b)
 {
+    const placement_row_t *row = &self->rows[partition];
+    int spares_primary = (row->primary == b) - (row->primary == a);
     int order = (int) self->takes[b] - (int) self->takes[a];
     if (order == 0)
         order = (s_in_zone (self, row, self->zone[a]) > 1) - (s_in_zone (self, row, self->zone[b]) > 1);
+    if (order == 0 && partition == self->master_partition)
+        order = spares_primary;
     if (order == 0)
         order = s_over (self, a) - s_over (self, b);
     if (order == 0)
-        order = (row->primary == b) - (row->primary == a);
+        order = spares_primary;
     return order > 0;
 }
 
@@ -526,7 +541,7 @@ s_trim (placement_t *self, uint32_t partition)
            || (!self->frozen && s_doubles (self, row) > self->copies - self->zones)) {
         uint32_t goes = row->places[0];
         for (unsigned at = 1; at < row->count; at++)
-            if (s_rather (self, row, row->places[at], goes))
+            if (s_rather (self, partition, row->places[at], goes))
                 goes = row->places[at];
         s_remove (self, partition, goes);
     }

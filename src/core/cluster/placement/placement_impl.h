@@ -6,6 +6,7 @@
 #include "placement.h"
 
 #define NOBODY UINT16_MAX
+#define NO_PARTITION UINT32_MAX
 
 //  Members are numbered by their index in the view.
 typedef struct {
@@ -25,6 +26,7 @@ struct placement {
     bool frozen; // A data member is SUSPECT
     bool idle; // No member can take copies: all stays
     bool founding; // A new cluster without copies
+    uint32_t master_partition; // Its primary is the Sentinel master. NO_PARTITION in a new cluster
     placement_row_t *rows; // The target
     uint64_t *held; // By member: the partitions of those rows
     uint64_t *had; // By member: the partitions it has now, in sync or learning

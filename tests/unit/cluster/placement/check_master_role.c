@@ -1,4 +1,4 @@
-//  check_master_role: an operator moves the master's role, and it stays there.
+//  check_master_role: an operator can move the master's role, and balancing avoids moving it.
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
@@ -72,6 +72,51 @@ TEST_LOOP (any_member_moves_the_role_and_balancing_leaves_it, 0, 2)
     }
     ck_assert_uint_eq (visited, 7);
     ck_assert_int_eq (s_part ()->pinned, _i);
+}
+
+static void
+s_assert_master_stays (unsigned master)
+{
+    for (unsigned step = 0; step < 200; step++) {
+        grid_run (&s_grid, 50);
+        ck_assert_uint_eq (s_master (), master);
+    }
+    ck_assert (grid_healthy (&s_grid));
+    const view_t *view = grid_view (&s_grid);
+    unsigned primaries[GRID_MAX] = { 0 };
+    for (uint32_t partition = 0; partition < view->partitions; partition++)
+        primaries[grid_number (&s_grid, view->parts[partition].primary)]++;
+    for (unsigned member = 0; member < s_grid.count; member++)
+        ck_assert_uint_ge (primaries[member], view->partitions / s_grid.count);
+}
+
+TEST_LOOP (members_that_join_do_not_take_the_role, 2, 4)
+{
+    s_grid.config.partitions = 61;
+    s_grid.config.copies = (uint8_t) _i;
+    s_begin ();
+    unsigned master = s_master ();
+    while (s_grid.count < 7) {
+        grid_start (&s_grid, true);
+        s_assert_master_stays (master);
+    }
+}
+
+//  Each member restarts in turn, so this covers both a replica and the former master.
+TEST_LOOP (members_that_return_do_not_take_the_role, 2, 4)
+{
+    s_grid.config.partitions = 61;
+    s_grid.config.copies = (uint8_t) _i;
+    s_grid.config.return_wait = 60000;
+    s_begin ();
+    for (unsigned member = 0; member < 3; member++) {
+        grid_kill (&s_grid, member);
+        grid_run (&s_grid, 5000);
+        unsigned master = s_master ();
+        ck_assert_uint_ne (master, member);
+        grid_return (&s_grid, member);
+        s_assert_master_stays (master);
+    }
 }
 
 TEST (a_heavier_member_gets_the_role_back_only_after_unpin)
