@@ -5,6 +5,7 @@ test fails.
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
+import faulthandler
 import fcntl
 import json
 import os
@@ -543,6 +544,7 @@ class Entries:
 
 
 def _hangs(*_):
+    faulthandler.dump_traceback()
     raise Failed("it hangs")
 
 

@@ -18,6 +18,9 @@ class Switchboard:
         self.choose, self.edit = choose, edit
         self.context = zmq.Context()
         self.front = self.context.socket(zmq.ROUTER)
+        #  A listener keeps the linger that it was bound with. With the default, a reply to a client that has just left
+        #  can block the context's termination forever.
+        self.front.linger = 0
         self.endpoint = "tcp://127.0.0.1:%d" % self.front.bind_to_random_port("tcp://127.0.0.1")
         self.poller = zmq.Poller()
         self.poller.register(self.front, zmq.POLLIN)
