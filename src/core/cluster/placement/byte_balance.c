@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "byte_balance.h"
 
+#include "master_role.h"
+
 //  Fractions of a member's memory limit
 #define S_TIGHT 0.75
 #define S_RELAXED 0.65
@@ -166,6 +168,7 @@ typedef struct {
     unsigned target_count;
     byte_move_t best;
     double best_source, best_gain; // The source that is worst off comes first, and then the largest gain
+    uint32_t master_partition;
 } s_search_t;
 
 static bool
@@ -193,6 +196,19 @@ s_consider_target (s_search_t *search, const member_t *member)
     search->target_count += search->target_count < S_TARGETS;
 }
 
+//  A change of master disconnects every Sentinel client, so its partition moves last. That includes the
+//  backups, because a new member that had only this partition would be made its primary.
+static bool
+s_is_better (const s_search_t *search, const byte_move_t *move, double source, double gain)
+{
+    if (!search->best.from)
+        return true;
+    bool is_masters = move->partition == search->master_partition;
+    if (is_masters != (search->best.partition == search->master_partition))
+        return !is_masters;
+    return source > search->best_source || (source >= search->best_source && gain > search->best_gain);
+}
+
 static void
 s_try (s_search_t *search, const byte_move_t *move)
 {
@@ -209,9 +225,7 @@ s_try (s_search_t *search, const byte_move_t *move)
         return;
     double source = s_reasons[search->reason].measure (&from);
     double gain = s_gain (&trial, search->reason == S_FOR_MEMORY ? s_fullness : s_density);
-    bool better = !search->best.from || source > search->best_source
-                  || (source >= search->best_source && gain > search->best_gain);
-    if (!better || byte_move_loses_zone (search->loads->view, move)
+    if (!s_is_better (search, move, source, gain) || byte_move_loses_zone (search->loads->view, move)
         || s_is_barred (search, move->partition, move->to))
         return;
     search->best = *move;
@@ -239,7 +253,11 @@ byte_balance_next (loads_t *loads, placement_barred_fn *barred, const void *arg,
 {
     const view_t *view = loads->view;
     uint32_t copies = view_copies (view);
-    s_search_t search = { .loads = loads, .barred = barred, .arg = arg, .mean = s_bytes_per_weight (loads) };
+    s_search_t search = { .loads = loads,
+                          .barred = barred,
+                          .arg = arg,
+                          .mean = s_bytes_per_weight (loads),
+                          .master_partition = master_role_partition (view) };
     for (search.reason = 0; search.reason < S_REASONS && !search.best.from; search.reason++) {
         search.target_count = 0;
         for (uint32_t at = 0; at < view->members_count; at++)

@@ -202,15 +202,19 @@ TEST (moderate_differences_and_full_caches_move_nothing)
     ck_assert_uint_eq (s_finding (0, FINDING_CAPACITY), 0);
 }
 
-TEST (a_member_that_joins_a_tight_cluster_gets_its_share)
+TEST_LOOP (a_member_that_joins_a_tight_cluster_gets_its_share_but_not_the_masters_role, 0, 2)
 {
     s_begin (3);
     s_set_all (4 * S_MB, 4 * S_MB);
+    node_id_t master = grid_view (&s_grid)->parts[0].primary;
+    if (_i) // The master becomes the member that is worst off
+        s_limits[grid_number (&s_grid, master)] = 90 * S_MB;
     s_run (10);
     ck_assert (grid_view (&s_grid)->by_bytes);
     grid_start (&s_grid, true);
     s_run (40);
     ck_assert_uint_ge (s_count (3), 15);
+    ck_assert_uint_eq (grid_view (&s_grid)->parts[0].primary, master);
     s_expect_rest ();
 }
 
