@@ -5,6 +5,7 @@ overrule the others, and `zgrid check` names the difference. A value that all me
 SPDX-License-Identifier: MPL-2.0
 """
 import signal
+import time
 
 from cluster import check, main, say, wait
 from operated import OperatedSite
@@ -123,10 +124,28 @@ def plausible_reloads(site):
     check(min(entries) > 0 and max(entries) > limit * 3 // 4, "too much was evicted: %s" % entries)
 
 
+def reload_while_a_member_stalls(site):
+    """The others must not evict in place of a member that will catch up with its own evictions."""
+    limit = KEYS // 10
+    for name in site.names:
+        site.configure(name, policy="lru")
+    check(site.tool("n1", "reload")[0] == 0, "cannot raise the limits")
+    check(site.tool("n1", "load", site.path("input.tsv"))[0] == 0, "cannot load the keys")
+    site.nodes["n3"].pause()
+    for name in site.names:
+        site.reload(name, policy="lru", entries=limit)
+    time.sleep(2)  # The stall has to last for many rounds of eviction, but end before the lease does
+    site.nodes["n3"].resume()
+    wait("all members evict", lambda: all(site.stat(name, "entries") <= limit for name in site.names), 60)
+    n1, n2, n3 = (site.stat(name, "entries") for name in site.names)
+    without_n3 = (n1 + n2 - n3) // 2  # Each key is on two members
+    check(without_n3 > limit // 20, "the partitions that n3 does not hold were emptied: %d, %d, %d" % (n1, n2, n3))
+
+
 def scenario():
     with ConfiguredSite(sets={"cluster.move_rate": 0, "cluster.moves": 8, "cluster.slow_wait": 0}) as site:
         for step in (start, one_member_differs, all_members_reload, small_member_of_a_cache, implausible_reloads,
-                     lower_limit_with_safer_policy, plausible_reloads):
+                     lower_limit_with_safer_policy, plausible_reloads, reload_while_a_member_stalls):
             step(site)
             say(step.__name__)
 

@@ -240,6 +240,8 @@ typedef struct partition {
     replica_check_t check;
     room_t evictable; // As of the last footprint_measure
     room_t kept;      // The kept entries in maps that evict, which `evictable` leaves out
+    bool is_planned;     // It was in sync when the current reduction was planned (reduction.h)
+    room_t planned_from; // Its `evictable` at that time
 } partition_t;
 
 //  The deadline of an entry with `left` milliseconds to live at `now`; 0: none. What was read from the disk

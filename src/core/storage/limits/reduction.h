@@ -1,6 +1,8 @@
 //  reduction: meets a limit of a member that has been lowered by much. A member evicts from its own
 //  partitions far faster than it can ask other members to, so these would be emptied before any backup had
 //  shrunk. They therefore give up only their proportion of the excess, and replica_room asks for the rest.
+//  No backup is asked for more than its proportion either, because the others would then make up for a slow
+//  primary, whose own evictions follow later. If all that is not enough, the actors make a new plan.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef REDUCTION_H_INCLUDED
 #define REDUCTION_H_INCLUDED
@@ -18,8 +20,10 @@ typedef enum {
 typedef struct {
     reduction_stage_t stage;
     room_t limit;  // As last seen; UINT64_MAX stands for no limit
-    room_t target; // The evictable size that the actor's own partitions keep
-    room_t quota;  // How far they are above that
+    double kept_entries, kept_bytes; // The fractions that each replica keeps; 1 if that limit is met
+    room_t quota;  // How far the actor's own partitions are above that
+    bool is_busy;  // The actor is counted in budget_t.reducing, because its plan is far from complete
+    uint64_t planned_at;
     double least_excess;  // As a multiple of the limit
     uint64_t progress_at; // When the reduction began, or the excess was last seen to fall
 } reduction_t;
@@ -33,8 +37,13 @@ reduction_owes (storage_t *storage, room_t excess, uint64_t now, room_t *owed_p)
 void
 reduction_repay (storage_t *storage, room_t freed);
 
-//  Call it after each footprint_measure. Returns true if the reduction has work to do soon.
+//  Raises the size that a backup is asked to keep, if the plan allows less than that.
+room_t
+reduction_bound (const storage_t *storage, const partition_t *part, room_t keep);
+
+//  Call it after each footprint_measure. `may_ask` says whether other members can be asked to evict. Returns
+//  true if the reduction has work to do soon.
 bool
-reduction_review (storage_t *storage, room_t excess, uint64_t now);
+reduction_review (storage_t *storage, room_t excess, bool may_ask, uint64_t now);
 
 #endif

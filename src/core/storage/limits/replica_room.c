@@ -87,13 +87,19 @@ s_may_differ_from_primaries (const storage_t *self)
                                      : limits_policy (self) != agreed;
 }
 
+//  A member that is too small may have to give up its replicas instead (replication 21).
+static bool
+s_may_ask (const storage_t *self)
+{
+    return !self->cluster.alone && self->cluster.view && storage_level (self) >= SIZES_LEVEL
+           && self->limits->fit == FIT_ENOUGH && !s_may_differ_from_primaries (self);
+}
+
 //  The request names the size to keep, so repeating it does no harm while its evictions are on their way.
 static void
 s_ask (storage_t *self, room_request_fn *send, const partition_t *part, room_t keep)
 {
-    if (self->limits->fit != FIT_ENOUGH) // It may have to give up this replica instead (replication 21)
-        return;
-    if (s_may_differ_from_primaries (self))
+    if (!s_may_ask (self))
         return;
     send (self, part,
           PEER_MESSAGE (EVICT, .keep = keep.bytes, .has_entries = keep.entries != UINT64_MAX,
@@ -144,7 +150,8 @@ s_ask_for_backups (storage_t *self, room_request_fn *send, double entries, doubl
             continue;
         room_t keep = { .entries = s_keep (part, part->evictable.entries, entries, &owed_entries),
                         .bytes = s_keep (part, part->evictable.bytes, bytes, &owed_bytes) };
-        if (keep.entries != UINT64_MAX || keep.bytes != UINT64_MAX)
+        keep = reduction_bound (self, part, keep);
+        if (keep.entries < part->evictable.entries || keep.bytes < part->evictable.bytes)
             s_ask (self, send, part, keep);
     }
 }
@@ -199,7 +206,7 @@ replica_room_tick (storage_t *self, room_request_fn *send, uint64_t now)
         return false;
     if (now >= self->limits->ask_at) {
         footprint_measure (self, now);
-        bool is_reducing = reduction_review (self, limits_excess (self), now);
+        bool is_reducing = reduction_review (self, limits_excess (self), s_may_ask (self), now);
         self->limits->is_short = s_ask_all (self, send, now) || is_reducing;
         self->limits->ask_at = self->limits->footprint.due_at;
         self->limits->cannot_evict = false;

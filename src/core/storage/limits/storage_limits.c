@@ -415,6 +415,13 @@ s_evict_later (storage_t *self, const s_limit_t *limit, s_usage_t before, s_usag
     return S_HAS_ROOM;
 }
 
+//  A reduction spreads its evictions over all replicas, so a write must not add its own to them.
+static bool
+s_is_reducing (const storage_t *self, const s_limit_t *limit)
+{
+    return !limit->eviction && self->limits->reduction.stage != REDUCTION_NONE;
+}
+
 //  largest: size of the largest new entry in bytes.
 static s_room_t
 s_make_room (storage_t *self, const s_limit_t *limit, const entry_t *keep, s_usage_t more, size_t largest,
@@ -428,6 +435,8 @@ s_make_room (storage_t *self, const s_limit_t *limit, const entry_t *keep, s_usa
     uint64_t most = S_EVICT_MAX + more.entries + largest / S_EVICT_BYTES, tables = self->pool.index_bytes;
     bool left = true; // There may be more to evict
     for (uint64_t count = 0; left && count < most && !s_fits (limit, after, more); count++) {
+        if (s_is_reducing (self, limit) && s_has_not_grown (before, after, more))
+            break;
         //  The extra evictions are not worth starting if those so far show that they would not be enough.
         if (count >= S_EVICT_MAX + more.entries
             && ((before.bytes - after.bytes) * (S_EVICT_TURN / S_EVICT_MAX) < more.bytes
@@ -715,7 +724,7 @@ s_make_headroom (storage_t *self, s_limit_t limit, room_t room, uint64_t now)
 {
     s_usage_t more = { sooner (2 * room.entries, limit.entries->share / S_HEADROOM),
                        sooner (2 * room.bytes, limit.bytes->share / S_HEADROOM) };
-    if (more.entries == 0 && more.bytes == 0)
+    if ((more.entries == 0 && more.bytes == 0) || s_is_reducing (self, &limit))
         return;
     for (unsigned count = 0; count < S_EVICT_TICK && !s_fits (&limit, s_usage (self, limit.eviction), more);
          count++)

@@ -23,6 +23,7 @@ typedef struct {
     //  What eviction could free, according to the actors' last measurements (footprint.h)
     _Atomic uint64_t evictable;
     _Atomic uint64_t expiring; // See storage/limits/expiring_room.h
+    _Atomic unsigned reducing; // The number of actors that are busy (storage/limits/reduction.h)
     _Atomic uint64_t metadata, metadata_debt; // See metadata_memory.h
     eviction_debt_t debt;
 } budget_t;

@@ -148,6 +148,20 @@ TEST_LOOP (a_much_lower_limit_evicts_little_more_than_necessary, 0, 2)
     s_expect_equal_replicas ();
 }
 
+TEST (a_write_during_a_reduction_evicts_only_what_it_needs)
+{
+    s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_copies.view->members[0].fit = FIT_ENOUGH;
+    copies_publish (&s_copies, -1);
+    s_fill ("cache", 300);
+    s_run (100);
+    storage_set_limits (s_copies.storage[0], &(memory_limits_t) { .entries = 30, .policy = MAP_POLICY_LRU });
+    s_run (20);
+    s_fill ("cache", 10);
+    ck_assert_uint_ge (storage_stats (s_copies.storage[0])->entries, 290);
+    ck_assert_uint_le (storage_stats (s_copies.storage[0])->entries, 300);
+}
+
 //  With one copy there are no backups to wait for, and older members cannot be asked for entries.
 TEST_LOOP (a_member_evicts_at_once_if_its_backups_cannot_help, 0, 2)
 {
