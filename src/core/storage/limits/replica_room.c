@@ -180,20 +180,20 @@ s_ask_all (storage_t *self, room_request_fn *send, uint64_t now)
     if (self->cluster.alone || !self->cluster.view || storage_level (self) < SIZES_LEVEL)
         return false;
     room_t backups = s_needs_backups (self) ? self->limits->footprint.backups : (room_t) { 0, 0 };
-    int64_t left = limits_bytes_left (self);
+    int64_t left = limits_bytes_left (self), entries_left = limits_entries_left (self);
     double bytes = limits_have_grace (self, left, now)
                        ? 0
                        : s_fraction (self, &self->limits->bytes, left, backups.bytes);
-    double entries = s_fraction (self, &self->limits->entries, limits_entries_left (self), backups.entries);
-    bool asks = bytes > 0 || entries > 0;
+    double entries = s_fraction (self, &self->limits->entries, entries_left, backups.entries);
+    bool asks = bytes > 0 || entries > 0, is_over = left < 0 || entries_left < 0;
     if (asks)
         s_ask_for_backups (self, send, s_step (self, entries), s_step (self, bytes), now);
-    for (uint32_t local = 0; (asks || left < 0) && local < self->local_partitions; local++) {
+    for (uint32_t local = 0; (asks || is_over) && local < self->local_partitions; local++) {
         partition_t *part = &self->partitions[local];
         uint64_t since = part->follower.no_room_since;
         if (part->role == ROLE_LEARNER && since && now - since >= S_STALLED_MS)
             s_ask_for_learner (self, send, part, left);
-        else if (part->role == ROLE_NONE && left < 0)
+        else if (part->role == ROLE_NONE && is_over)
             part->recovery.keep_until = 0; // A former replica is dropped as soon as others have all replicas
     }
     return asks || (left < 0 && self->cluster.learning);

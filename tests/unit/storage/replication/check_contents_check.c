@@ -281,6 +281,27 @@ TEST_LOOP (a_loaded_replica_has_its_log_judged_before_anything_replaces_it, 0, 2
     ck_assert_uint_eq (s_copies.storage[1]->tallies[0].entries, 0); // Or the next start would save it again
 }
 
+TEST_LOOP (a_member_above_either_limit_drops_a_former_replica_that_others_have, 0, 2)
+{
+    s_has_disks = true;
+    storage_config_t config = s_config ();
+    copies_open_settled (&s_copies, 3, 2, &config);
+    for (unsigned number = 0; number < 10; number++)
+        s_write (OP_PUT, number);
+    s_pass (2000);
+    s_restart_backup ();
+    s_set_row (0, 3);
+    s_pass (1000);
+    s_set_row (3, 0);
+    s_pass (1000);
+    storage_t *returned = s_copies.storage[1];
+    ck_assert_uint_eq (returned->tallies[0].entries, 10);
+    storage_set_limits (returned, &(memory_limits_t) { .entries = _i ? 5 : 0, .bytes = _i ? 0 : 100 });
+    storage_tick (returned, s_copies.now);
+    s_pass (2000);
+    ck_assert_uint_eq (returned->tallies[0].entries, 0);
+}
+
 TEST (a_leaving_member_asks_to_stay_until_its_replica_is_saved)
 {
     s_open (S_DRAINED, true);
