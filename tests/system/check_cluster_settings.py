@@ -124,13 +124,25 @@ def plausible_reloads(site):
     check(min(entries) > 0 and max(entries) > limit * 3 // 4, "too much was evicted: %s" % entries)
 
 
-def reload_while_a_member_stalls(site):
-    """The others must not evict in place of a member that will catch up with its own evictions."""
-    limit = KEYS // 10
+def refill(site):
     for name in site.names:
         site.configure(name, policy="lru")
     check(site.tool("n1", "reload")[0] == 0, "cannot raise the limits")
     check(site.tool("n1", "load", site.path("input.tsv"))[0] == 0, "cannot load the keys")
+    site.wait_balanced("n1")
+
+
+def expect_reduced(site, limit):
+    """Returns the number of keys that are left."""
+    site.wait_balanced("n1")
+    wait("all members evict", lambda: all(site.stat(name, "entries") <= limit for name in site.names), 60)
+    return int(site.tool("n1", "size")[1])
+
+
+def reload_while_a_member_stalls(site):
+    """The others must not evict in place of a member that will catch up with its own evictions."""
+    limit = KEYS // 10
+    refill(site)
     site.nodes["n3"].pause()
     for name in site.names:
         site.reload(name, policy="lru", entries=limit)
@@ -142,10 +154,36 @@ def reload_while_a_member_stalls(site):
     check(without_n3 > limit // 20, "the partitions that n3 does not hold were emptied: %d, %d, %d" % (n1, n2, n3))
 
 
+def restart_with_a_lower_limit(site):
+    limit = KEYS // 10
+    refill(site)
+    site.end(*site.names, power=False)
+    for name in site.names:
+        site.configure(name, policy="lru", entries=limit)
+    site.begin_all()
+    keys = expect_reduced(site, limit)
+    check(keys > limit * 3 // 4, "only %d keys are left" % keys)
+
+
+def member_misses_a_reduction(site):
+    """What it brings along has been evicted already, so nothing else has to make room for it."""
+    limit = KEYS // 10
+    refill(site)
+    site.nodes["n3"].kill()
+    site.configure("n3", policy="lru", entries=limit)
+    for name in "n1", "n2":
+        site.reload(name, policy="lru", entries=limit)
+    wait("the others evict", lambda: all(site.stat(name, "entries") <= limit for name in ("n1", "n2")), 60)
+    site.begin("n3").ready(60)
+    keys = expect_reduced(site, limit)
+    check(keys > limit // 2, "only %d keys are left" % keys)
+
+
 def scenario():
     with ConfiguredSite(sets={"cluster.move_rate": 0, "cluster.moves": 8, "cluster.slow_wait": 0}) as site:
         for step in (start, one_member_differs, all_members_reload, small_member_of_a_cache, implausible_reloads,
-                     lower_limit_with_safer_policy, plausible_reloads, reload_while_a_member_stalls):
+                     lower_limit_with_safer_policy, plausible_reloads, reload_while_a_member_stalls,
+                     restart_with_a_lower_limit, member_misses_a_reduction):
             step(site)
             say(step.__name__)
 

@@ -121,16 +121,47 @@ s_measure_kept (storage_t *storage)
     return visited;
 }
 
+//  Hash tables are not counted by partition, so they are charged in proportion to the entries' memory.
+static uint64_t
+s_with_tables (const pool_t *pool, uint64_t bytes)
+{
+    return bytes
+               ? bytes + (uint64_t) ((double) bytes / (double) pool->used_bytes * (double) pool->index_bytes)
+               : 0;
+}
+
+static room_t
+s_measure_unsynced (const storage_t *storage)
+{
+    room_t sum = { 0, 0 };
+    for (uint32_t local = 0; local < storage->local_partitions; local++) {
+        if (replica_is_in_sync (&storage->partitions[local]))
+            continue;
+        sum.entries += storage->tallies[local].entries;
+        sum.bytes += storage->tallies[local].used_bytes;
+    }
+    sum.bytes = s_with_tables (&storage->pool, sum.bytes);
+    return sum;
+}
+
+static void
+s_publish (_Atomic uint64_t *total, uint64_t before, uint64_t after)
+{
+    if (after != before)
+        atomic_fetch_add (total, after - before);
+}
+
 void
 footprint_measure (storage_t *storage, uint64_t now)
 {
     footprint_t *self = &storage->limits->footprint;
     if (now < self->due_at)
         return;
-    uint64_t published = self->published, kept_due_at = self->kept_due_at;
+    const footprint_t before = *self;
     *self = (footprint_t) { .due_at = now + S_INTERVAL_MS
                                       + s_measure_partitions (storage) / S_STORES_PER_MS };
-    self->kept_due_at = now < kept_due_at ? kept_due_at : now + s_measure_kept (storage) / S_KEPT_PER_MS;
+    self->kept_due_at = now < before.kept_due_at ? before.kept_due_at
+                                                 : now + s_measure_kept (storage) / S_KEPT_PER_MS;
     for (uint32_t local = 0; local < storage->local_partitions; local++) {
         partition_t *part = &storage->partitions[local];
         part->evictable = s_without_kept (part->evictable, part);
@@ -145,12 +176,19 @@ footprint_measure (storage_t *storage, uint64_t now)
         self->primary_count += sum == &self->primaries;
         self->backup_count += sum == &self->backups;
     }
-    self->published = self->primaries.bytes;
-    if (storage_level (storage) >= SIZES_LEVEL)
-        self->published += self->backups.bytes + self->learners.bytes;
-    if (storage->config.budgets && self->published != published)
-        atomic_fetch_add (&budgets_node (storage->config.budgets)->bytes.evictable,
-                          self->published - published);
+    self->evictable = self->primaries;
+    if (storage_level (storage) >= SIZES_LEVEL) {
+        self->evictable.entries += self->backups.entries + self->learners.entries;
+        self->evictable.bytes += self->backups.bytes + self->learners.bytes;
+    }
+    self->unsynced = s_measure_unsynced (storage);
+    if (!storage->config.budgets)
+        return;
+    budget_pair_t *node = budgets_node (storage->config.budgets);
+    s_publish (&node->entries.evictable, before.evictable.entries, self->evictable.entries);
+    s_publish (&node->bytes.evictable, before.evictable.bytes, self->evictable.bytes);
+    s_publish (&node->entries.unsynced, before.unsynced.entries, self->unsynced.entries);
+    s_publish (&node->bytes.unsynced, before.unsynced.bytes, self->unsynced.bytes);
 }
 
 uint64_t
@@ -165,16 +203,25 @@ footprint_node_evictable (const storage_t *storage)
 {
     budgets_t *budgets = storage->config.budgets;
     return budgets ? atomic_load (&budgets_node (budgets)->bytes.evictable)
-                   : storage->limits->footprint.published;
+                   : storage->limits->footprint.evictable.bytes;
 }
 
-//  Hash tables are not counted by partition, so they are charged in proportion to the entries' memory.
-static uint64_t
-s_with_tables (const pool_t *pool, uint64_t bytes)
+uint64_t
+footprint_node_evictable_entries (const storage_t *storage)
 {
-    return bytes
-               ? bytes + (uint64_t) ((double) bytes / (double) pool->used_bytes * (double) pool->index_bytes)
-               : 0;
+    budgets_t *budgets = storage->config.budgets;
+    return budgets ? atomic_load (&budgets_node (budgets)->entries.evictable)
+                   : storage->limits->footprint.evictable.entries;
+}
+
+room_t
+footprint_node_unsynced (const storage_t *storage)
+{
+    if (!storage->config.budgets)
+        return storage->limits->footprint.unsynced;
+    const budget_pair_t *node = budgets_node (storage->config.budgets);
+    return (room_t) { .entries = atomic_load (&node->entries.unsynced),
+                      .bytes = atomic_load (&node->bytes.unsynced) };
 }
 
 //  Under memory.process, the limit in force stays just below what is used, so it would always seem to fit.

@@ -12,7 +12,8 @@ typedef struct {
     uint64_t kept_due_at;     // The same for kept entries, which take longer to measure
     room_t primaries;         // What this actor can evict itself
     room_t backups, learners; // What other members can evict from its replicas
-    uint64_t published;       // Its contribution to the node's budget_t.evictable
+    room_t evictable;         // Its contribution to the node's budget_t.evictable
+    room_t unsynced;          // Its contribution to the node's budget_t.unsynced
     uint32_t primary_count, backup_count;
 } footprint_t;
 
@@ -31,6 +32,14 @@ footprint_actor_evictable (const storage_t *storage);
 //  The bytes that eviction could free on the whole node, as last measured.
 uint64_t
 footprint_node_evictable (const storage_t *storage);
+
+//  The same for entries.
+uint64_t
+footprint_node_evictable_entries (const storage_t *storage);
+
+//  What the node's learners and former replicas hold, as last measured.
+room_t
+footprint_node_unsynced (const storage_t *storage);
 
 //  Adds this actor's report for cluster_set_sizes (cluster/view/sizes.h).
 void

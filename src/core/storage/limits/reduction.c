@@ -6,6 +6,7 @@
 
 #include "limits_impl.h"
 #include "protocol/feature.h"
+#include "storage_limits.h"
 
 #define S_DROP 8        // A limit must drop by more than 1/8
 #define S_SETTLE_MS 100 // Until all actors have returned what they had reserved under the old limit
@@ -17,12 +18,26 @@
 #define S_PATIENCE_ALONE_MS 3000
 
 //  The limit is read from the budget, because that changes before this actor hears of the new setting.
+//  `inherited` is an excess from before the member's start, which shows that its limit was that much higher.
 static bool
-s_has_dropped (const portion_t *portion, uint64_t *last_p)
+s_has_dropped (const portion_t *portion, uint64_t inherited, uint64_t *last_p)
 {
-    uint64_t last = *last_p;
-    *last_p = portion->share ? portion_most (portion) : UINT64_MAX;
+    uint64_t limit = portion->share ? portion_most (portion) : UINT64_MAX;
+    uint64_t last = MAX (*last_p, limit + inherited);
+    *last_p = limit;
     return *last_p < last - last / S_DROP;
+}
+
+//  The excess that a member has brought along. It may have to wait for a verdict before it evicts any of that.
+static room_t
+s_inherited (storage_t *storage, room_t excess)
+{
+    reduction_t *self = &storage->limits->reduction;
+    if (!storage->cluster.view || (self->has_view && self->fit == storage->limits->fit))
+        return (room_t) { 0, 0 };
+    self->has_view = true;
+    self->fit = storage->limits->fit;
+    return excess;
 }
 
 static room_t
@@ -37,10 +52,11 @@ reduction_owes (storage_t *storage, room_t excess, uint64_t now, room_t *owed_p)
 {
     reduction_t *self = &storage->limits->reduction;
     const view_t *view = storage->cluster.view;
+    room_t inherited = s_inherited (storage, excess);
     //  Older members can only be asked for bytes, which removes far too many entries if the oldest are small.
-    bool has_dropped = s_has_dropped (&storage->limits->entries, &self->limit.entries)
+    bool has_dropped = s_has_dropped (&storage->limits->entries, inherited.entries, &self->limit.entries)
                        && storage_level (storage) >= FEATURE_EVICT_ENTRIES;
-    has_dropped = s_has_dropped (&storage->limits->bytes, &self->limit.bytes) || has_dropped;
+    has_dropped = s_has_dropped (&storage->limits->bytes, inherited.bytes, &self->limit.bytes) || has_dropped;
     if (has_dropped && !storage->cluster.alone && view && view->copies > 1) {
         self->stage = REDUCTION_PENDING;
         self->quota = (room_t) { 0, 0 };
@@ -51,6 +67,14 @@ reduction_owes (storage_t *storage, room_t excess, uint64_t now, room_t *owed_p)
     *owed_p = (room_t) { .entries = sooner (self->quota.entries, excess.entries),
                          .bytes = sooner (self->quota.bytes, excess.bytes) };
     return true;
+}
+
+bool
+reduction_will_cover (const storage_t *storage, room_t more)
+{
+    room_t excess = s_subtract (limits_excess (storage), footprint_node_unsynced (storage));
+    return excess.entries + more.entries <= footprint_node_evictable_entries (storage)
+           && excess.bytes + more.bytes <= footprint_node_evictable (storage);
 }
 
 void
@@ -68,12 +92,12 @@ s_kept (uint64_t limit, uint64_t excess, uint64_t evictable)
     return goal == 0 ? 1 : goal < evictable ? 1 - (double) goal / (double) evictable : 0;
 }
 
-//  The node does not count its evictable entries, so all of them are assumed to be.
 static void
 s_plan (storage_t *storage, room_t excess, uint64_t now)
 {
     reduction_t *self = &storage->limits->reduction;
-    self->kept_entries = s_kept (self->limit.entries, excess.entries, self->limit.entries + excess.entries);
+    self->kept_entries = s_kept (self->limit.entries, excess.entries,
+                                 footprint_node_evictable_entries (storage));
     self->kept_bytes = s_kept (self->limit.bytes, excess.bytes, footprint_node_evictable (storage));
     for (uint32_t local = 0; local < storage->local_partitions; local++) {
         partition_t *part = &storage->partitions[local];
@@ -186,12 +210,15 @@ reduction_review (storage_t *storage, room_t excess, bool may_ask, uint64_t now)
         self->progress_at = now;
         return false;
     }
-    if (is_pending && now < self->progress_at + S_SETTLE_MS)
+    bool awaits_verdict = storage->limits->fit == FIT_UNCHECKED;
+    if (is_pending && now < self->progress_at + (awaits_verdict ? S_PATIENCE_MS : S_SETTLE_MS))
         return true;
     if (is_pending || multiple < self->least_excess) {
         self->least_excess = multiple;
         self->progress_at = now;
     }
+    //  Former replicas will be dropped, and learners may be about to receive the evictions that they missed.
+    excess = s_subtract (excess, footprint_node_unsynced (storage));
     if (is_pending)
         s_plan (storage, excess, now);
     s_follow_plan (storage, excess, now);

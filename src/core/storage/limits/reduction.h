@@ -1,6 +1,6 @@
-//  reduction: meets a limit of a member that has been lowered by much. A member evicts from its own
-//  partitions far faster than it can ask other members to, so these would be emptied before any backup had
-//  shrunk. They therefore give up only their proportion of the excess, and replica_room asks for the rest.
+//  reduction: meets a limit of a member that a reload or a restart has lowered by much. A member evicts from
+//  its own partitions far faster than it can ask other members to, so these would be emptied first.
+//  They therefore give up only their proportion of the excess, and replica_room asks for the rest.
 //  No backup is asked for more than its proportion either, because the others would then make up for a slow
 //  primary, whose own evictions follow later. If all that is not enough, the actors make a new plan.
 //  SPDX-License-Identifier: MPL-2.0
@@ -20,6 +20,8 @@ typedef enum {
 typedef struct {
     reduction_stage_t stage;
     room_t limit;  // As last seen; UINT64_MAX stands for no limit
+    bool has_view; // A member that starts compares its limits with its data when it gets its first view,
+    uint8_t fit;   // and again when this verdict on its size changes
     double kept_entries, kept_bytes; // The fractions that each replica keeps; 1 if that limit is met
     room_t quota;  // How far the actor's own partitions are above that
     bool is_busy;  // The actor is counted in budget_t.reducing, because its plan is far from complete
@@ -32,6 +34,10 @@ typedef struct {
 //  reduction, and otherwise sets how much the actor has to evict now. `excess` is from limits_excess.
 bool
 reduction_owes (storage_t *storage, room_t excess, uint64_t now, room_t *owed_p);
+
+//  Whether the node can evict enough to meet its limits, even if it stores this much more.
+bool
+reduction_will_cover (const storage_t *storage, room_t more);
 
 //  Records evictions from the actor's own partitions.
 void

@@ -331,6 +331,13 @@ limits_can_borrow (storage_t *self, uint64_t bytes, uint64_t now)
 //  ------------------------------------------------------------------------------------------------
 //  Writes
 
+//  A reduction spreads its evictions over all replicas, so a write must not add its own to them.
+static bool
+s_is_reducing (const storage_t *self, const s_limit_t *limit)
+{
+    return !limit->eviction && self->limits->reduction.stage != REDUCTION_NONE;
+}
+
 static bool
 s_expiring_covers (storage_t *self, const s_limit_t *limit, s_usage_t usage, s_usage_t more)
 {
@@ -350,6 +357,8 @@ s_others_will_evict (storage_t *self, const s_limit_t *limit, s_usage_t usage, s
         return map_policy_evicts_all (limit->eviction->policy);
     if (map_policy_evicts_all (limits_policy (self)))
         return !limits_is_far_over (self) || s_is_evictable (self, more.bytes, now);
+    if (s_is_reducing (self, limit) && reduction_will_cover (self, (room_t) { more.entries, more.bytes }))
+        return true;
     return portion_covers (limit->entries, usage.entries + more.entries) && s_missing (self, more.bytes)
            && limits_can_borrow (self, more.bytes, now);
 }
@@ -413,13 +422,6 @@ s_evict_later (storage_t *self, const s_limit_t *limit, s_usage_t before, s_usag
         portion_overdraw (limit->entries, usage.entries + more.entries);
     eviction_debt_add (self, limit->bytes, before.bytes, usage.bytes, more.bytes, now);
     return S_HAS_ROOM;
-}
-
-//  A reduction spreads its evictions over all replicas, so a write must not add its own to them.
-static bool
-s_is_reducing (const storage_t *self, const s_limit_t *limit)
-{
-    return !limit->eviction && self->limits->reduction.stage != REDUCTION_NONE;
 }
 
 //  largest: size of the largest new entry in bytes.

@@ -32,6 +32,7 @@ s_open (int reps, unsigned level, map_policy_t policy)
     map_settings_t kept = { .name = "kept", .min_sync = 1, .policy = MAP_POLICY_NONE };
     ck_assert (view_set_map (s_copies.view, &kept));
     copies_publish (&s_copies, -1);
+    storage_tick (s_copies.storage[1], s_copies.now); // Otherwise it seems to have started with the data
 }
 
 static void
@@ -146,6 +147,48 @@ TEST_LOOP (a_much_lower_limit_evicts_little_more_than_necessary, 0, 2)
     }
     ck_assert (entries <= limit && entries >= limit * 7 / 8);
     s_expect_equal_replicas ();
+}
+
+static void
+s_set_fit (int index, member_fit_t fit)
+{
+    s_copies.view->members[index].fit = fit;
+    copies_publish (&s_copies, -1);
+}
+
+TEST (a_member_that_was_too_small_shrinks_in_small_steps)
+{
+    s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_set_fit (1, FIT_TOO_SMALL);
+    s_fill ("cache", 300);
+    storage_set_limits (s_copies.storage[1], &(memory_limits_t) { .entries = 30, .policy = MAP_POLICY_LRU });
+    s_run (5000);
+    uint64_t entries = storage_stats (s_copies.storage[0])->entries;
+    ck_assert_uint_eq (entries, 300);
+    s_set_fit (1, FIT_ENOUGH);
+    for (unsigned step = 0; step < 400; step++) {
+        uint64_t before = entries;
+        s_run (5);
+        entries = storage_stats (s_copies.storage[0])->entries;
+        ck_assert_uint_ge (entries, before * 3 / 4);
+    }
+    ck_assert (entries <= 30 && entries >= 26);
+}
+
+//  Until then it cannot ask other members, so its own partitions would have to give up the whole excess.
+TEST_LOOP (a_reduction_waits_up_to_30_seconds_for_the_verdict, 0, 2)
+{
+    s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_set_fit (0, FIT_UNCHECKED);
+    s_fill ("cache", 300);
+    storage_set_limits (s_copies.storage[0], &(memory_limits_t) { .entries = 200, .policy = MAP_POLICY_LRU });
+    s_run (10000);
+    ck_assert_uint_eq (storage_stats (s_copies.storage[0])->entries, 300);
+    if (_i)
+        s_set_fit (0, FIT_ENOUGH);
+    s_run (_i ? 1000 : 21000);
+    uint64_t entries = storage_stats (s_copies.storage[0])->entries;
+    ck_assert (entries <= 200 && entries >= 180);
 }
 
 TEST (a_write_during_a_reduction_evicts_only_what_it_needs)
