@@ -6,7 +6,6 @@
 
 #include "limits_impl.h"
 #include "protocol/feature.h"
-#include "storage_limits.h"
 
 #define S_DROP 8        // A limit must drop by more than 1/8
 #define S_SETTLE_MS 100 // Until all actors have returned what they had reserved under the old limit
@@ -28,7 +27,7 @@ s_has_dropped (const portion_t *portion, uint64_t inherited, uint64_t *last_p)
     return *last_p < last - last / S_DROP;
 }
 
-//  The excess that a member has brought along. It may have to wait for a verdict before it evicts any of that.
+//  The excess that a member has started with. It may have to wait for a verdict before it evicts that.
 static room_t
 s_inherited (storage_t *storage, room_t excess)
 {
@@ -70,9 +69,9 @@ reduction_owes (storage_t *storage, room_t excess, uint64_t now, room_t *owed_p)
 }
 
 bool
-reduction_will_cover (const storage_t *storage, room_t more)
+reduction_will_cover (const storage_t *storage, room_t excess, room_t more)
 {
-    room_t excess = s_subtract (limits_excess (storage), footprint_node_unsynced (storage));
+    excess = s_subtract (excess, footprint_node_unsynced (storage));
     return excess.entries + more.entries <= footprint_node_evictable_entries (storage)
            && excess.bytes + more.bytes <= footprint_node_evictable (storage);
 }

@@ -37,7 +37,7 @@ reduction_owes (storage_t *storage, room_t excess, uint64_t now, room_t *owed_p)
 
 //  Whether the node can evict enough to meet its limits, even if it stores this much more.
 bool
-reduction_will_cover (const storage_t *storage, room_t more);
+reduction_will_cover (const storage_t *storage, room_t excess, room_t more);
 
 //  Records evictions from the actor's own partitions.
 void

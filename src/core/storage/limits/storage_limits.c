@@ -357,7 +357,8 @@ s_others_will_evict (storage_t *self, const s_limit_t *limit, s_usage_t usage, s
         return map_policy_evicts_all (limit->eviction->policy);
     if (map_policy_evicts_all (limits_policy (self)))
         return !limits_is_far_over (self) || s_is_evictable (self, more.bytes, now);
-    if (s_is_reducing (self, limit) && reduction_will_cover (self, (room_t) { more.entries, more.bytes }))
+    if (s_is_reducing (self, limit)
+        && reduction_will_cover (self, limits_excess (self), (room_t) { more.entries, more.bytes }))
         return true;
     return portion_covers (limit->entries, usage.entries + more.entries) && s_missing (self, more.bytes)
            && limits_can_borrow (self, more.bytes, now);
