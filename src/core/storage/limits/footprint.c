@@ -130,18 +130,22 @@ s_with_tables (const pool_t *pool, uint64_t bytes)
                : 0;
 }
 
-static room_t
-s_measure_unsynced (const storage_t *storage)
+static reduction_basis_t
+s_measure_basis (const storage_t *storage)
 {
-    room_t sum = { 0, 0 };
+    reduction_basis_t basis = { { 0, 0 }, { 0, 0 } };
     for (uint32_t local = 0; local < storage->local_partitions; local++) {
-        if (replica_is_in_sync (&storage->partitions[local]))
-            continue;
-        sum.entries += storage->tallies[local].entries;
-        sum.bytes += storage->tallies[local].used_bytes;
+        const partition_t *part = &storage->partitions[local];
+        if (!replica_is_in_sync (part)) {
+            basis.unsynced.entries += storage->tallies[local].entries;
+            basis.unsynced.bytes += storage->tallies[local].used_bytes;
+        } else if (part->role == ROLE_PRIMARY || storage_level (storage) >= SIZES_LEVEL) {
+            basis.reducible.entries += part->evictable.entries;
+            basis.reducible.bytes += part->evictable.bytes;
+        }
     }
-    sum.bytes = s_with_tables (&storage->pool, sum.bytes);
-    return sum;
+    basis.unsynced.bytes = s_with_tables (&storage->pool, basis.unsynced.bytes);
+    return basis;
 }
 
 static void
@@ -176,19 +180,18 @@ footprint_measure (storage_t *storage, uint64_t now)
         self->primary_count += sum == &self->primaries;
         self->backup_count += sum == &self->backups;
     }
-    self->evictable = self->primaries;
-    if (storage_level (storage) >= SIZES_LEVEL) {
-        self->evictable.entries += self->backups.entries + self->learners.entries;
-        self->evictable.bytes += self->backups.bytes + self->learners.bytes;
-    }
-    self->unsynced = s_measure_unsynced (storage);
+    self->published = self->primaries.bytes;
+    if (storage_level (storage) >= SIZES_LEVEL)
+        self->published += self->backups.bytes + self->learners.bytes;
+    self->basis = s_measure_basis (storage);
     if (!storage->config.budgets)
         return;
     budget_pair_t *node = budgets_node (storage->config.budgets);
-    s_publish (&node->entries.evictable, before.evictable.entries, self->evictable.entries);
-    s_publish (&node->bytes.evictable, before.evictable.bytes, self->evictable.bytes);
-    s_publish (&node->entries.unsynced, before.unsynced.entries, self->unsynced.entries);
-    s_publish (&node->bytes.unsynced, before.unsynced.bytes, self->unsynced.bytes);
+    s_publish (&node->bytes.evictable, before.published, self->published);
+    s_publish (&node->entries.reducible, before.basis.reducible.entries, self->basis.reducible.entries);
+    s_publish (&node->bytes.reducible, before.basis.reducible.bytes, self->basis.reducible.bytes);
+    s_publish (&node->entries.unsynced, before.basis.unsynced.entries, self->basis.unsynced.entries);
+    s_publish (&node->bytes.unsynced, before.basis.unsynced.bytes, self->basis.unsynced.bytes);
 }
 
 uint64_t
@@ -203,25 +206,19 @@ footprint_node_evictable (const storage_t *storage)
 {
     budgets_t *budgets = storage->config.budgets;
     return budgets ? atomic_load (&budgets_node (budgets)->bytes.evictable)
-                   : storage->limits->footprint.evictable.bytes;
+                   : storage->limits->footprint.published;
 }
 
-uint64_t
-footprint_node_evictable_entries (const storage_t *storage)
-{
-    budgets_t *budgets = storage->config.budgets;
-    return budgets ? atomic_load (&budgets_node (budgets)->entries.evictable)
-                   : storage->limits->footprint.evictable.entries;
-}
-
-room_t
-footprint_node_unsynced (const storage_t *storage)
+reduction_basis_t
+footprint_node_basis (const storage_t *storage)
 {
     if (!storage->config.budgets)
-        return storage->limits->footprint.unsynced;
+        return storage->limits->footprint.basis;
     const budget_pair_t *node = budgets_node (storage->config.budgets);
-    return (room_t) { .entries = atomic_load (&node->entries.unsynced),
-                      .bytes = atomic_load (&node->bytes.unsynced) };
+    return (reduction_basis_t) {
+        .reducible = { atomic_load (&node->entries.reducible), atomic_load (&node->bytes.reducible) },
+        .unsynced = { atomic_load (&node->entries.unsynced), atomic_load (&node->bytes.unsynced) }
+    };
 }
 
 //  Under memory.process, the limit in force stays just below what is used, so it would always seem to fit.

@@ -7,13 +7,19 @@
 #include "data/partition/partition.h"
 #include "storage/maps/storage_types.h"
 
+//  What a reduction is planned from. No replica is in both sums.
+typedef struct {
+    room_t reducible; // What can be evicted from the replicas that are in sync
+    room_t unsynced;  // All that learners and former replicas hold
+} reduction_basis_t;
+
 typedef struct {
     uint64_t due_at;          // When the next measurement may be taken
     uint64_t kept_due_at;     // The same for kept entries, which take longer to measure
     room_t primaries;         // What this actor can evict itself
     room_t backups, learners; // What other members can evict from its replicas
-    room_t evictable;         // Its contribution to the node's budget_t.evictable
-    room_t unsynced;          // Its contribution to the node's budget_t.unsynced
+    uint64_t published;       // Its contribution to the node's budget_t.evictable
+    reduction_basis_t basis;  // Its contribution to footprint_node_basis
     uint32_t primary_count, backup_count;
 } footprint_t;
 
@@ -33,13 +39,9 @@ footprint_actor_evictable (const storage_t *storage);
 uint64_t
 footprint_node_evictable (const storage_t *storage);
 
-//  The same for entries.
-uint64_t
-footprint_node_evictable_entries (const storage_t *storage);
-
-//  What the node's learners and former replicas hold, as last measured.
-room_t
-footprint_node_unsynced (const storage_t *storage);
+//  The sums of all actors of the node, as last measured.
+reduction_basis_t
+footprint_node_basis (const storage_t *storage);
 
 //  Adds this actor's report for cluster_set_sizes (cluster/view/sizes.h).
 void

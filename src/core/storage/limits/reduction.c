@@ -71,9 +71,9 @@ reduction_owes (storage_t *storage, room_t excess, uint64_t now, room_t *owed_p)
 bool
 reduction_will_cover (const storage_t *storage, room_t excess, room_t more)
 {
-    excess = s_subtract (excess, footprint_node_unsynced (storage));
-    return excess.entries + more.entries <= footprint_node_evictable_entries (storage)
-           && excess.bytes + more.bytes <= footprint_node_evictable (storage);
+    reduction_basis_t basis = footprint_node_basis (storage);
+    return excess.entries + more.entries <= basis.reducible.entries + basis.unsynced.entries
+           && excess.bytes + more.bytes <= basis.reducible.bytes + basis.unsynced.bytes;
 }
 
 void
@@ -95,9 +95,9 @@ static void
 s_plan (storage_t *storage, room_t excess, uint64_t now)
 {
     reduction_t *self = &storage->limits->reduction;
-    self->kept_entries = s_kept (self->limit.entries, excess.entries,
-                                 footprint_node_evictable_entries (storage));
-    self->kept_bytes = s_kept (self->limit.bytes, excess.bytes, footprint_node_evictable (storage));
+    room_t reducible = footprint_node_basis (storage).reducible;
+    self->kept_entries = s_kept (self->limit.entries, excess.entries, reducible.entries);
+    self->kept_bytes = s_kept (self->limit.bytes, excess.bytes, reducible.bytes);
     for (uint32_t local = 0; local < storage->local_partitions; local++) {
         partition_t *part = &storage->partitions[local];
         part->is_planned = replica_is_in_sync (part);
@@ -217,7 +217,7 @@ reduction_review (storage_t *storage, room_t excess, bool may_ask, uint64_t now)
         self->progress_at = now;
     }
     //  Former replicas will be dropped, and learners may be about to receive the evictions that they missed.
-    excess = s_subtract (excess, footprint_node_unsynced (storage));
+    excess = s_subtract (excess, footprint_node_basis (storage).unsynced);
     if (is_pending)
         s_plan (storage, excess, now);
     s_follow_plan (storage, excess, now);

@@ -355,11 +355,11 @@ s_others_will_evict (storage_t *self, const s_limit_t *limit, s_usage_t usage, s
         return true;
     if (limit->eviction)
         return map_policy_evicts_all (limit->eviction->policy);
-    if (map_policy_evicts_all (limits_policy (self)))
-        return !limits_is_far_over (self) || s_is_evictable (self, more.bytes, now);
     if (s_is_reducing (self, limit)
         && reduction_will_cover (self, limits_excess (self), (room_t) { more.entries, more.bytes }))
         return true;
+    if (map_policy_evicts_all (limits_policy (self)))
+        return !limits_is_far_over (self) || s_is_evictable (self, more.bytes, now);
     return portion_covers (limit->entries, usage.entries + more.entries) && s_missing (self, more.bytes)
            && limits_can_borrow (self, more.bytes, now);
 }

@@ -22,7 +22,7 @@ typedef struct {
     _Atomic bool wanted;     // An actor with less than half of its share found nothing left
     //  What eviction could free, according to the actors' last measurements (footprint.h)
     _Atomic uint64_t evictable;
-    _Atomic uint64_t unsynced; // What the replicas that are not in sync hold, from the same measurements
+    _Atomic uint64_t reducible, unsynced; // See reduction_basis_t in footprint.h
     _Atomic uint64_t expiring; // See storage/limits/expiring_room.h
     _Atomic unsigned reducing; // The number of actors that are busy (storage/limits/reduction.h)
     _Atomic uint64_t metadata, metadata_debt; // See metadata_memory.h

@@ -15,6 +15,7 @@
 #define S_VALUE 1000
 
 static copies_t s_copies;
+static budgets_t *s_budgets;
 static uint64_t s_id;
 
 //  Member 0 is the primary and has no limit. Member 1 has one.
@@ -107,6 +108,7 @@ static void
 s_close (void)
 {
     copies_close (&s_copies);
+    budgets_destroy (&s_budgets);
 }
 
 TEST_CASE ("room", .teardown = s_close, .timeout = TEST_TIMEOUT);
@@ -189,6 +191,29 @@ TEST_LOOP (a_reduction_waits_up_to_30_seconds_for_the_verdict, 0, 2)
     s_run (_i ? 1000 : 21000);
     uint64_t entries = storage_stats (s_copies.storage[0])->entries;
     ck_assert (entries <= 200 && entries >= 180);
+}
+
+//  The test stands in for another storage actor of the primary, which has loaded those replicas.
+TEST (former_replicas_cause_neither_evictions_nor_rejected_writes_at_a_start)
+{
+    const uint64_t former = UINT64_C (10) * S_LIMIT;
+    storage_config_t large = rig_config (1, 1), small = rig_config (1, 1);
+    large.policy = small.policy = MAP_POLICY_LRU;
+    small.memory_limit = S_LIMIT;
+    small.budgets = s_budgets = budgets_new ();
+    budgets_set_limits (s_budgets, &(memory_limits_t) { .bytes = S_LIMIT, .policy = MAP_POLICY_LRU });
+    copies_open_each (&s_copies, 2, 2, (const storage_config_t *[]) { &small, &large });
+    s_copies.view->level = VIEW_LEVEL;
+    s_copies.view->agreed.policy = MAP_POLICY_LRU;
+    s_set_fit (0, FIT_UNCHECKED);
+    s_fill ("cache", 100);
+    budgets_node (s_budgets)->bytes.left -= (int64_t) former;
+    budgets_node (s_budgets)->bytes.unsynced += former;
+    s_run (100);
+    s_fill ("cache", 100);
+    s_set_fit (0, FIT_ENOUGH);
+    s_run (3000);
+    ck_assert_uint_eq (storage_stats (s_copies.storage[0])->entries, 200);
 }
 
 TEST (a_write_during_a_reduction_evicts_only_what_it_needs)
