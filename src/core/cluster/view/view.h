@@ -18,8 +18,8 @@
 typedef uint64_t node_id_t;
 
 //  The format level of a cluster determines the fields that its nodes send each other (doc/dev/formats.md).
-//  Releases 0.1 to 0.5 use levels 1 to 5, which are frozen.
-#define VIEW_LEVEL 6 // The newest that this release supports
+//  Releases 0.1 to 0.6 use levels 1 to 6, which are frozen.
+#define VIEW_LEVEL 7 // The newest that this release supports
 
 //  From this level on, a replica is removed only on evidence from a second member (ADR 44).
 #define VIEW_LEVEL_QUARANTINE FEATURE_QUARANTINE
