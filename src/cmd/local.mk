@@ -37,16 +37,10 @@ zgrid_SOURCES = \
     src/cmd/transfer/mirror/metrics_server.c src/cmd/transfer/mirror/mirror.c src/cmd/transfer/mirror/mirror_finish.c \
     src/cmd/transfer/mirror/mirror_jobs.c src/cmd/transfer/mirror/mirror_leases.c src/cmd/transfer/mirror/mirror_map.c \
     src/cmd/zgrid/complete.c src/cmd/zgrid/demo.c src/cmd/zgrid/zgrid.c \
-    src/cmd/zgrid/admin/admin.c src/cmd/zgrid/admin/failover.c src/cmd/zgrid/admin/keys.c src/cmd/zgrid/admin/map.c \
-    src/cmd/zgrid/admin/map_impact.c src/cmd/zgrid/admin/moves.c src/cmd/zgrid/admin/nodes.c src/cmd/zgrid/admin/upgrade.c \
-    src/cmd/zgrid/admin/users.c src/cmd/zgrid/admin/verify.c \
     src/cmd/zgrid/command_line/commands.c src/cmd/zgrid/command_line/context.c src/cmd/zgrid/command_line/help.c \
     src/cmd/zgrid/command_line/input_lines.c src/cmd/zgrid/command_line/json.c src/cmd/zgrid/command_line/near.c \
     src/cmd/zgrid/command_line/removal.c src/cmd/zgrid/command_line/server.c src/cmd/zgrid/command_line/shell.c \
     src/cmd/zgrid/command_line/text_table.c src/cmd/zgrid/command_line/tool.c \
-    src/cmd/zgrid/data/dead_letters.c src/cmd/zgrid/data/descendants.c src/cmd/zgrid/data/entries.c \
-    src/cmd/zgrid/data/get_collection.c src/cmd/zgrid/data/keep.c src/cmd/zgrid/data/locks.c src/cmd/zgrid/data/maps.c \
-    src/cmd/zgrid/data/queue.c src/cmd/zgrid/data/supervisor.c \
     src/cmd/zgrid/monitoring/activity.c src/cmd/zgrid/monitoring/check.c src/cmd/zgrid/monitoring/plugin.c \
     src/cmd/zgrid/monitoring/queues.c src/cmd/zgrid/monitoring/stats.c src/cmd/zgrid/monitoring/storage.c \
     src/cmd/zgrid/monitoring/top.c \
@@ -60,6 +54,8 @@ zgrid_SOURCES = \
     src/host/sync_name.c src/host/threads.c \
     src/host/security/certificate_make.c src/host/security/key_pair.c src/host/security/password.c \
     src/host/security/secret_file.c src/host/security/tls_client.c
+include src/cmd/zgrid/admin/local.mk
+include src/cmd/zgrid/data/local.mk
 
 #  zgrid-bench: from the core, its histogram
 bin_PROGRAMS += zgrid-bench
