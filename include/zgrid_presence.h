@@ -35,6 +35,13 @@ ZGRID_EXPORT ZGRID_CHECKED int
 zgrid_presence_new (zgrid_presence_t **self_p, zgrid_client_t *client, const char *map, zgrid_bytes_t key,
                     zgrid_bytes_t value, uint32_t ttl_ms);
 
+//  Like zgrid_presence_new, but never displaces another entry. If the key exists, the presence closes with
+//  ZGRID_EXISTS. If its entry lapses and the key is taken meanwhile, it ends as replaced. With servers before
+//  release 0.7, nothing is stored and zgrid_presence_wait returns ZGRID_BADOP.
+ZGRID_EXPORT ZGRID_CHECKED int
+zgrid_presence_new_if_free (zgrid_presence_t **self_p, zgrid_client_t *client, const char *map,
+                            zgrid_bytes_t key, zgrid_bytes_t value, uint32_t ttl_ms);
+
 //  Removes the entry if it is still this owner's, and sets *self_p to NULL. Accepts NULL. Waits for at most
 //  2 s, after which the entry is left to lapse.
 ZGRID_EXPORT void

@@ -133,9 +133,9 @@ s_submit (zgrid_presence_t *self)
     return status;
 }
 
-int
-zgrid_presence_new (zgrid_presence_t **self_p, zgrid_client_t *client, const char *map, zgrid_bytes_t key,
-                    zgrid_bytes_t value, uint32_t ttl_ms)
+static int
+s_new (zgrid_presence_t **self_p, zgrid_client_t *client, const char *map, zgrid_bytes_t key,
+       zgrid_bytes_t value, uint32_t ttl_ms, bool if_free)
 {
     bytes_t name = bytes_str (map);
     *self_p = NULL;
@@ -145,6 +145,7 @@ zgrid_presence_new (zgrid_presence_t **self_p, zgrid_client_t *client, const cha
     if (!self)
         return client_fail (client, ZGRID_NOMEM, "KEEP", name, NULL);
     self->event = DESCRIPTOR_CLOSED;
+    self->steps.if_free = if_free;
     int status = presence_steps_init (&self->steps, client, map, key, value, ttl_ms);
     if (status != ZGRID_OK)
         (void) client_fail (client, status, "KEEP", name, self->steps.why);
@@ -159,6 +160,20 @@ zgrid_presence_new (zgrid_presence_t **self_p, zgrid_client_t *client, const cha
     else
         s_free (self);
     return status;
+}
+
+int
+zgrid_presence_new (zgrid_presence_t **self_p, zgrid_client_t *client, const char *map, zgrid_bytes_t key,
+                    zgrid_bytes_t value, uint32_t ttl_ms)
+{
+    return s_new (self_p, client, map, key, value, ttl_ms, false);
+}
+
+int
+zgrid_presence_new_if_free (zgrid_presence_t **self_p, zgrid_client_t *client, const char *map,
+                            zgrid_bytes_t key, zgrid_bytes_t value, uint32_t ttl_ms)
+{
+    return s_new (self_p, client, map, key, value, ttl_ms, true);
 }
 
 void

@@ -11,6 +11,7 @@
 #define S_TTL_MAX_MS 3600000u
 #define S_TIMEOUT_MIN_MS 2500u // A renewal must outlast two searches for another member
 #define S_TICKS 30u            // Renewals are aligned to this many points in a TTL, so that they form batches
+#define S_LAPSE_SLACK_MS 1500u // The servers may remove an entry this long after its TTL
 
 static bool
 s_is_final (const presence_steps_t *self)
@@ -35,7 +36,10 @@ s_set_error (presence_steps_t *self, int status, const char *why)
     self->error = status;
     self->error_count += status != ZGRID_OK;
     self->revision++;
-    if (status == ZGRID_BADOP)
+    if (status == ZGRID_BADOP && self->if_free)
+        why = "keeping an entry only if its key is free needs release 0.7 or later; upgrade the servers and "
+              "run `zgrid upgrade finish`";
+    else if (status == ZGRID_BADOP)
         why = "kept entries need release 0.6 or later; upgrade the servers and run `zgrid upgrade finish`";
     (void) snprintf (self->why, sizeof self->why, "%s", !status ? "" : why ? why : status_text (status));
 }
@@ -141,6 +145,7 @@ s_handle_success (presence_steps_t *self, const zgrid_entry_t *entry)
     if (self->op == OP_KEEP) {
         self->token = (uint64_t) entry->integer;
         self->version = entry->version;
+        self->doubt_until = 0;
         if (self->has_offered)
             s_move (&self->value, &self->offered);
         if (self->has_offered || self->error == ZGRID_NOMEM)
@@ -153,11 +158,29 @@ s_handle_success (presence_steps_t *self, const zgrid_entry_t *entry)
     self->lapses_at = self->sent_at + self->ttl_ms;
 }
 
+//  Returns the status to act on after a KEEP with nx.
+static int
+s_interpret_claim (presence_steps_t *self, const zgrid_entry_t *entry, uint64_t now)
+{
+    int status = entry->status;
+    //  Release 0.6 rejects a write with a condition that it does not support.
+    if (status == ZGRID_MALFORMED && entry->error && strstr (entry->error, "option nx"))
+        return ZGRID_BADOP;
+    //  A failover grants every entry a new TTL, so the wait for a lapse starts only after the outage.
+    if (status == ZGRID_MAYBE || (self->doubt_until && reply_is_transient (status)))
+        self->doubt_until = TIME_NEVER;
+    if (status != ZGRID_EXISTS && status != ZGRID_REPLACED)
+        return status;
+    if (self->doubt_until == TIME_NEVER)
+        self->doubt_until = now + self->ttl_ms + S_LAPSE_SLACK_MS;
+    return self->sent_at < self->doubt_until ? ZGRID_TRYAGAIN : status;
+}
+
 static void
 s_handle_reply (presence_steps_t *self, const zgrid_client_t *client, const zgrid_entry_t *entry,
                 uint64_t now)
 {
-    int status = entry->status;
+    int status = self->if_free && self->op == OP_KEEP ? s_interpret_claim (self, entry, now) : entry->status;
     uint64_t retry_at = now + MIN (self->ttl_ms / 20, CLIENT_REPEAT_MS);
     if (status == ZGRID_OK)
         s_handle_success (self, entry);
@@ -172,7 +195,8 @@ s_handle_reply (presence_steps_t *self, const zgrid_client_t *client, const zgri
         if (self->error != status)
             s_set_error (self, status, entry->error);
         *(self->op == OP_KEEP ? &self->keep_at : &self->renew_at) = retry_at;
-    } else if (self->op == OP_KEEP && self->has_offered && status != ZGRID_REPLACED) {
+    } else if (self->op == OP_KEEP && self->has_offered && status != ZGRID_REPLACED
+               && status != ZGRID_EXISTS) {
         self->has_offered = false;
         buf_clear (&self->offered);
         if (!self->has_wanted)
@@ -196,7 +220,7 @@ s_send (presence_steps_t *self, zgrid_client_t *client, op_t op, uint64_t now)
         self->has_offered = self->has_offered || self->has_wanted;
         self->has_wanted = false;
         value = value_bytes (buf_bytes (self->has_offered ? &self->offered : &self->value));
-        options.given = OPT_px | (self->token ? OPT_owner : 0);
+        options.given = OPT_px | (self->token ? OPT_owner : 0) | (self->if_free ? OPT_nx : 0);
         options.time = self->ttl_ms;
         options.owner = self->token;
     }

@@ -19,6 +19,8 @@ typedef struct {
     bool has_offered, has_wanted;
     bool is_stored; // As of the last reply
     bool is_finished;
+    bool if_free;         // It never displaces another entry
+    uint64_t doubt_until; // Until then, an entry in the way may be from a KEEP whose reply was lost
     uint32_t ttl_ms;
     uint64_t token, version; // From the last KEEP; 0 until one has succeeded
     zgrid_future_t *request;
