@@ -21,7 +21,7 @@ if os.environ.get("CUTS") != "namespaces":
     print("this test needs network namespaces, because proxies do not block forwarded requests")
     sys.exit(77)
 
-from check_client_registry import Registrants, commands  # noqa: E402
+from registrants import Registrants, commands  # noqa: E402
 from cluster import PATIENCE, Failed, main, say, wait, zgp  # noqa: E402
 from secured import SecuredSite  # noqa: E402
 

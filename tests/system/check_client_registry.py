@@ -2,93 +2,26 @@
 """check_client_registry: kept entries and followed tables of all five clients meet refusals, a full map, an expired cursor,
 the size limit, restored disks and a partial outage. The clients go through each situation together.
 
-Each client's program, the registrant, takes a URL and reads commands. "open MAP KEY" closes its previous entry and table, keeps
-the value "here" under the key with a TTL of 3 s, and follows up to 100 keys with the prefix "config/". It answers this and any
-other line with:
-
-    up|down  STATUS_OF_ENTRY  synced|stale  STATUS_OF_TABLE  NUMBER_OF_CHANGES  KEY=VALUE...
-
 SPDX-License-Identifier: MPL-2.0
 """
-import collections
 import contextlib
-import importlib.util
 import itertools
 import os
 import pathlib
 import shutil
-import signal
-import subprocess
-import sys
 import tempfile
 import time
 
 from check_cluster_keys import tool
-from client_builds import CLIENTS, build_go, build_java
-from cluster import BUILD, PATIENCE, Failed, check, main, say, stand_still, wait, zgp
+from cluster import PATIENCE, check, main, say, wait, zgp
+from registrants import Registrants, commands
 from secured import HOSTS, SecuredSite
 
-Report = collections.namedtuple("Report", "is_up entry_status is_stale table_status changes table")
 #  A table is stale within 5 s. The rest is for a loaded machine.
 STALE_SECONDS = 5 + 2
 #  A frozen member stays in the view, and a few large values push a cursor out of the history.
 SETTINGS = {"cluster.detection": 60000, "memory.history": 1 << 20}
 MAPS = "loose", "full", "services", "large", "busy", "restored"
-
-
-def commands(folder):
-    yield "C", [os.path.join(BUILD, "tests", "system", "registrant")]
-    if importlib.util.find_spec("msgpack"):
-        yield "Python", [sys.executable, "-B", os.path.join(CLIENTS, "python", "tests", "registrant.py")]
-    if shutil.which("node"):
-        yield "Node.js", ["node", os.path.join(CLIENTS, "node", "test", "registrant.js")]
-    if go := build_go(folder):
-        yield "Go", ["env", "REGISTRANT=yes", *go, "-test.run=^TestRegistrant$"]
-    if java := build_java():
-        yield "Java", [*java, "zgrid.Registrant"]
-
-
-class Registrants:
-    def __init__(self):
-        self.programs, self.reports = {}, {}
-
-    def start(self, stack, installed, url):
-        for name, command in installed.items():
-            self.programs[name] = stack.enter_context(
-                subprocess.Popen([*command, url], text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
-            stack.callback(self.programs[name].kill)
-
-    def ask(self, line):
-        for name, program in self.programs.items():
-            print(line.replace("NAME", name), file=program.stdin, flush=True)
-        for name, program in self.programs.items():
-            words = program.stdout.readline().split()
-            check(len(words) >= 5 and words[0] in ("up", "down"), "the %s registrant prints %s" % (name, words))
-            self.reports[name] = Report(words[0] == "up", int(words[1]), words[2] == "stale", int(words[3]), int(words[4]),
-                                        dict(word.split("=") for word in words[5:]))
-
-    def open(self, map_name):
-        self.ask("open %s workers/NAME" % map_name)
-
-    def others(self, **wanted):
-        """Returns the reports that differ from these fields."""
-        self.ask("report")
-        return {name: report for name, report in self.reports.items() if report._replace(**wanted) != report}
-
-    def expect(self, what, **wanted):
-        try:
-            wait(what, lambda: not self.others(**wanted), 30)
-        except Failed as failure:
-            raise Failed("%s; wanted %s, but %s" % (failure, wanted, self.others(**wanted))) from None
-        say(what)
-
-    @contextlib.contextmanager
-    def frozen(self):
-        for program in self.programs.values():
-            stand_still(program.pid)
-        yield
-        for program in self.programs.values():
-            program.send_signal(signal.SIGCONT)
 
 
 def run(peer, *request):
@@ -258,7 +191,10 @@ def scenario():
         installed = dict(commands(stack.enter_context(tempfile.TemporaryDirectory())))
         site = stack.enter_context(SecuredSite(SETTINGS, copies=1))
         clients, url = Registrants(), add_worker(site)
-        check_lazy_start(site, stack, clients, installed.pop("C"), url)
+        if "C" in installed:
+            check_lazy_start(site, stack, clients, installed.pop("C"), url)
+        else:
+            site.serve()
         clients.start(stack, installed, url)
         peer = stack.enter_context(zgp.Peer(site.context, site.nodes["n1"].endpoint, 20 * PATIENCE))
         check_refusals(site, clients)
