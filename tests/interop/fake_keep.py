@@ -5,7 +5,7 @@ SPDX-License-Identifier: MPL-2.0
 import time
 
 from fake_store import Refused, integer
-from zgp import MALFORMED, NOTFOUND, OK, REPLACED
+from zgp import EXISTS, MALFORMED, NOTFOUND, OK, REPLACED
 
 OPS = ("KEEP", "RENEW", "UNKEEP")
 
@@ -34,6 +34,10 @@ class Owners:
         token = options.get("owner")
         if token and self.standing(name, key, token) == REPLACED and 108 not in self.wrong:
             raise Refused(REPLACED)
+        if options.get("nx") and self.standing(name, key, token) != OK:
+            if self.store.find(name, key):
+                raise Refused(EXISTS)
+            token = None
         if not token:
             token = self.last = self.last + 1
         entry = self.store.put(name, key, value, time.time() * 1000 + ttl)

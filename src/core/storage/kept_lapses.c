@@ -6,8 +6,9 @@
 #include "storage/commit/replicated_log.h"
 #include "housekeeping_impl.h"
 
-#define S_TICK_MS 200  // An outage that is shorter than this may go unnoticed
-#define S_PAUSE_MS 600 // If a tick comes this late, the thread was not running, and renewals may be waiting
+#define S_TICK_MS 200    // An outage that is shorter than this may go unnoticed
+#define S_PAUSE_MS 600   // If a tick comes this late, the thread was not running, and renewals may be waiting
+#define S_OUTAGE_MS 3000 // After a longer stall, owners may have gone to look for other members
 #define S_RETRY_MS 50
 #define S_STEPS_PER_TICK 512
 
@@ -69,26 +70,39 @@ s_sweep (storage_t *storage, partition_t *part, unsigned *steps, uint64_t now)
     return record ? record->lease.at : UINT64_MAX;
 }
 
+//  Makes up for the time in which owners could not renew, because the thread did not run or the member had no
+//  lease. `last` is the time of the previous tick. Returns true if they can renew now.
+static bool
+s_account_for_stalls (storage_t *storage, partition_t *part, uint64_t last, uint64_t now)
+{
+    locks_t *locks = &part->locks;
+    bool serves = replica_serves (storage, part) && !storage->cluster.restoring;
+    if (!locks->stalled_since && (!serves || now > last + S_PAUSE_MS))
+        locks->stalled_since = last;
+    if (!serves)
+        return false;
+    uint64_t stall = locks->stalled_since ? now - locks->stalled_since : 0;
+    if (stall > S_OUTAGE_MS || locks->served_since == 0 || locks->served_since < part->primary.since)
+        locks->served_since = now;
+    else if (stall) // It began up to one tick after `stalled_since`, which the grace period covers.
+        keep_record_add_stall (locks, stall - sooner (stall, S_TICK_MS), now);
+    locks->stalled_since = 0;
+    return true;
+}
+
 uint64_t
 kept_lapses_tick (storage_t *storage, uint64_t now)
 {
     uint64_t last = storage->housekeeping->lapses_at, next = UINT64_MAX;
-    bool was_paused = last && now > last + S_PAUSE_MS;
     unsigned steps = S_STEPS_PER_TICK;
     storage->cluster.now = now;
     for (uint32_t local = 0; local < storage->local_partitions; local++) {
         partition_t *part = &storage->partitions[local];
-        locks_t *locks = &part->locks;
-        if (locks->lapses.count == 0)
+        if (part->locks.lapses.count == 0)
             continue;
         next = sooner (next, now + S_TICK_MS);
-        if (!replica_serves (storage, part) || storage->cluster.restoring) {
-            locks->served_since = 0;
-            continue;
-        }
-        if (was_paused || locks->served_since == 0 || locks->served_since < part->primary.since)
-            locks->served_since = now;
-        next = sooner (next, s_sweep (storage, part, &steps, now));
+        if (s_account_for_stalls (storage, part, last ? last : now, now))
+            next = sooner (next, s_sweep (storage, part, &steps, now));
     }
     storage->housekeeping->lapses_at = next == UINT64_MAX ? 0 : now;
     return next == UINT64_MAX ? next : next > now ? next - now : 1;

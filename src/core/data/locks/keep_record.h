@@ -13,6 +13,7 @@
 #include "lock.h"
 
 #define KEEP_MAP_NAME_MAX 254
+#define KEEP_STALL_GRACE_MS 1000 // For an owner to reconnect or resend after a stall
 
 typedef struct {
     uint8_t bytes[1 + KEEP_MAP_NAME_MAX];
@@ -38,11 +39,20 @@ keep_record_covers (const locks_t *locks, bytes_t map, bytes_t key, uint64_t ver
 void
 keep_record_extend (locks_t *locks, lock_t *record, uint64_t until);
 
+//  Gives the record a whole TTL from now.
+void
+keep_record_renew (locks_t *locks, lock_t *record, uint64_t now);
+
+//  Gives all records back the time that a stall has cost them. Each also gets a grace period, but only one
+//  between two renewals, so that repeated stalls cannot preserve a dead owner's entry.
+void
+keep_record_add_stall (locks_t *locks, uint64_t lost_ms, uint64_t now);
+
 //  Returns the record that lapses first, or NULL.
 lock_t *
 keep_record_next (const locks_t *locks);
 
-//  The time from which the record may be removed. Its owner gets a whole TTL after any outage.
+//  The time from which the record may be removed. Its owner gets a whole TTL after an outage.
 static inline uint64_t
 keep_record_lapses_at (const locks_t *locks, const lock_t *record)
 {

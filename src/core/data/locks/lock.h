@@ -72,7 +72,8 @@ typedef struct lock {
     TAILQ_HEAD (waiters, waiter) queue;
     uint32_t ttl; // Only of a keep record (keep_record.h)
     uint16_t waiters;
-    bool fence_idle; // Its entry did not exist at the last check, and the fence was not used since
+    bool fence_idle : 1; // Its entry did not exist at the last check, and the fence was not used since
+    bool had_grace : 1;  // A keep record has got KEEP_STALL_GRACE_MS since its last renewal
     uint8_t map_size;
     uint32_t key_size;
     uint32_t reserved; // Bytes taken from this member's reserve for elections; not replicated
@@ -95,7 +96,8 @@ typedef struct {
     uint32_t held, waiters, floors;
     timer_heap_t timers;
     timer_heap_t lapses;   // The timers of all keep records, which do not count as `held`
-    uint64_t served_since; // Since when their owners could renew them here without a break, or 0
+    uint64_t served_since; // Since when their owners could renew them here, apart from short stalls; or 0
+    uint64_t stalled_since; // When the present stall began, or 0
     uint64_t last;     // The last token granted in this partition, or only its count (locks_encode)
     uint64_t released; // Log entry that last freed a lock
     uint64_t snapshot; // Last log entry included in a snapshot; earlier changes are skipped

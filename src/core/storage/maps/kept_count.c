@@ -10,9 +10,8 @@ s_map_name (const lock_t *record)
     return bytes_after (lock_map (record), 1);
 }
 
-//  Returns NULL if another write has ended the keeping.
-static const entry_t *
-s_find_entry (storage_t *storage, const partition_t *part, const lock_t *record)
+const entry_t *
+kept_find_entry (storage_t *storage, const partition_t *part, const lock_t *record)
 {
     const entry_t *entry = map_find_entry (storage, part, s_map_name (record), lock_key (record));
     return entry && entry_version (entry) == record->seq ? entry : NULL;
@@ -25,7 +24,7 @@ kept_count (storage_t *storage, const partition_t *part, const bytes_t *map)
     uint64_t count = 0;
     for (uint32_t at = 0; at < lapses->count; at++) {
         const lock_t *record = lock_timer_lock (lapses->timers[at]);
-        count += (!map || bytes_equal (s_map_name (record), *map)) && s_find_entry (storage, part, record);
+        count += (!map || bytes_equal (s_map_name (record), *map)) && kept_find_entry (storage, part, record);
     }
     return count;
 }
@@ -38,7 +37,7 @@ kept_room (storage_t *storage, const partition_t *part, kept_select_fn *selects)
     for (uint32_t at = 0; at < lapses->count; at++) {
         const lock_t *record = lock_timer_lock (lapses->timers[at]);
         const map_t *map = map_find (storage, s_map_name (record));
-        const entry_t *entry = map && selects (storage, map) ? s_find_entry (storage, part, record) : NULL;
+        const entry_t *entry = map && selects (storage, map) ? kept_find_entry (storage, part, record) : NULL;
         sum.entries += entry != NULL;
         sum.bytes += entry ? slab_block_size (entry_size (entry)) : 0;
     }

@@ -14,4 +14,8 @@ typedef bool (kept_select_fn) (const storage_t *storage, const map_t *map);
 room_t
 kept_room (storage_t *storage, const partition_t *part, kept_select_fn *selects);
 
+//  Returns the entry of a keep record, or NULL if another write has ended the keeping.
+const entry_t *
+kept_find_entry (storage_t *storage, const partition_t *part, const lock_t *record);
+
 #endif

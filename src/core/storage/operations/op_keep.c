@@ -25,6 +25,9 @@ s_is_supported (op_context_t *call)
     if (storage_level (call->storage) < FEATURE_KEPT_ENTRIES)
         return call_refuse (call, ZGRID_BADOP,
                             "kept entries need release 0.6 and format level 6; run `zgrid upgrade finish`");
+    if (call->options.given & OPT_nx && storage_level (call->storage) < FEATURE_KEEP_IF_FREE)
+        return call_refuse (call, ZGRID_BADOP,
+                            "KEEP with nx needs release 0.7 and format level 7; run `zgrid upgrade finish`");
     if (map.size > KEEP_MAP_NAME_MAX)
         return call_too_big (call, "map name", map.size, "the limit for kept entries", KEEP_MAP_NAME_MAX);
     return !bytes_is (map, WIRE_INTENT_MAP) || call_malformed (call, "this map is internal");
@@ -94,6 +97,24 @@ s_standing (op_context_t *call, const lock_t *record, uint64_t owner)
         return ZGRID_REPLACED;
     bool is_overwritten = call->place.entry && !s_is_kept (call, record) && !s_is_rolled_back (call);
     return is_overwritten ? ZGRID_REPLACED : ZGRID_NOTFOUND;
+}
+
+//  Decides whether a KEEP may have the key. With `nx`, it displaces nothing, and *owner becomes 0 after a lapse,
+//  because others may have had the key with newer tokens since. Returns false after replying.
+static bool
+s_may_keep (op_context_t *call, const lock_t *record, uint64_t *owner)
+{
+    unsigned standing = *owner ? s_standing (call, record, *owner) : ZGRID_NOTFOUND;
+    if (standing == ZGRID_REPLACED)
+        return call_refuse (call, ZGRID_REPLACED, S_REPLACED);
+    if (standing == ZGRID_OK || !(call->options.given & OPT_nx))
+        return true;
+    if (call->place.entry && !*owner)
+        return call_refuse (call, ZGRID_EXISTS, NULL);
+    if (call->place.entry && !s_is_rolled_back (call))
+        return call_refuse (call, ZGRID_REPLACED, S_REPLACED);
+    *owner = 0;
+    return true;
 }
 
 //  Remembers the former owner for one TTL. It could otherwise take the key for lapsed, and restore it, if the
@@ -193,7 +214,7 @@ call_renew_by_keep (op_context_t *call)
     const entry_t *entry = map_find_entry (call->storage, call->partition, call->request->map,
                                            call->request->key);
     if (record && record->token == call->options.owner && entry && entry_version (entry) == record->seq)
-        keep_record_extend (&call->partition->locks, record, call->moment.now + record->ttl);
+        keep_record_renew (&call->partition->locks, record, call->moment.now);
 }
 
 void
@@ -204,10 +225,8 @@ op_keep (op_context_t *call)
     if (!s_is_supported (call) || !call_value (call, &value) || !s_read_ttl (call, &ttl))
         return;
     const lock_t *record = s_find_record (call);
-    if (owner && s_standing (call, record, owner) == ZGRID_REPLACED) {
-        call_refuse (call, ZGRID_REPLACED, S_REPLACED);
+    if (!s_may_keep (call, record, &owner))
         return;
-    }
     //  A token from the future, such as one of another cluster, would make this partition skip its own.
     uint64_t token = replica_lock_token (call->storage, call->partition, call->moment.now);
     token = owner ? sooner (owner, token) : token;
@@ -239,7 +258,7 @@ op_renew (op_context_t *call)
     if (!record)
         return;
     if (!LEFT_OUT (keep_renewed))
-        keep_record_extend (&call->partition->locks, record, call->moment.now + record->ttl);
+        keep_record_renew (&call->partition->locks, record, call->moment.now);
     call_answer (call, ZGRID_OK, value_nil (), record->seq);
 }
 

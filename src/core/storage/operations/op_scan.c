@@ -1,5 +1,6 @@
 //  op_scan: operations on a map's partitions: SCAN, SIZE, DESTROY.
 //  SPDX-License-Identifier: MPL-2.0
+#include "protocol/feature.h"
 #include "storage/writes/load_ticket.h"
 #include "storage/feeds/archive.h"
 #include "storage/feeds/replica_feed.h"
@@ -120,20 +121,74 @@ s_make_store (op_context_t *call, store_t **store_p)
     return *store_p || call_refuse_no_memory (call);
 }
 
-//  Adds the companion to the open log entry of a DESTROY. False: replied, and the log entry is discarded.
-static bool
+//  Lists the records of the map's kept entries. Those of owners that a write has already dismissed must stay.
+//  Returns the room that their removal needs in the log.
+static size_t
+s_list_owners (op_context_t *call, buf_t *records)
+{
+    const timer_heap_t *lapses = &call->partition->locks.lapses;
+    size_t room = 0;
+    for (uint32_t at = 0; storage_level (call->storage) >= FEATURE_FLUSH_LAPSES && at < lapses->count; at++) {
+        const lock_t *record = lock_timer_lock (lapses->timers[at]);
+        if (bytes_equal (bytes_after (lock_map (record), 1), call->request->map)
+            && kept_find_entry (call->storage, call->partition, record)) {
+            buf_add (records, &record, sizeof (const lock_t *));
+            room += LOG_ENTRY_CHANGE_HEAD + record->map_size + record->key_size + LOCK_VALUE_MAX;
+        }
+    }
+    return room;
+}
+
+//  Removes the records in the open log entry. Their owners then see a lapse, and put their entries back.
+static void
+s_forget_owners (op_context_t *call, const buf_t *records)
+{
+    partition_t *part = call->partition;
+    for (size_t at = 0; at < records->size; at += sizeof (const lock_t *)) {
+        const lock_t *record;
+        memcpy (&record, records->data + at, sizeof (const lock_t *));
+        const lock_change_t change = {
+            .kind = LOCK_FREED, .map = lock_map (record), .key = lock_key (record), .token = record->token
+        };
+        buf_t *log = call->open ? oplog_bytes (&part->log) : NULL;
+        size_t before = log ? log->size : 0;
+        if (log)
+            log_entry_lock (log, &change);
+        //  If there is no memory to preserve the record for a running snapshot, it stays on all replicas.
+        if (!replica_lock_change (call->storage, part, &change, part->sequence + 1, call->moment.now) && log)
+            log->size = before;
+    }
+}
+
+//  Adds the companion to the open log entry of a DESTROY, which has room for it.
+static void
 s_destroy_nodes (op_context_t *call, const store_t *nodes)
 {
     partition_t *part = call->partition;
     const change_t change = { .kind = CHANGE_DESTROY, .map = map_name (nodes->map) };
-    if (!call_extend (call, LOG_ENTRY_CHANGE_HEAD + change.map.size))
-        return false;
     if (call->open)
         log_entry_change (oplog_bytes (&part->log), change.kind, change.map, change.key, change.value,
                           change.value, 0);
     replica_record_change (call->storage, part, &change, part->sequence + 1, call->moment.now);
     map_drop_store (nodes->map, nodes->partition);
-    return true;
+}
+
+//  Opens the log entry of a DESTROY, and removes what goes with the map. Returns false after replying.
+static bool
+s_begin_destroy (op_context_t *call, bytes_t keys, const store_t *nodes)
+{
+    buf_t owners = BUF_INIT;
+    size_t room = s_list_owners (call, &owners);
+    room += nodes ? LOG_ENTRY_CHANGE_HEAD + map_name (nodes->map).size : 0;
+    bool is_open = (!owners.failed || call_refuse_no_memory (call))
+                   && call_open (call, CHANGE_DESTROY, keys, bytes_of (NULL, 0), 0)
+                   && call_extend (call, room);
+    if (is_open && nodes)
+        s_destroy_nodes (call, nodes);
+    if (is_open)
+        s_forget_owners (call, &owners);
+    buf_clear (&owners);
+    return is_open;
 }
 
 //  DESTROY detaches the store as a whole, atomically for the partition. False: no memory for the log entry,
@@ -143,7 +198,6 @@ s_destroy_partition (op_context_t *call, uint32_t local, uint64_t *removed)
 {
     store_t *store = call->map ? map_store (call->map, local) : NULL;
     partition_t *part = &call->storage->partitions[local];
-    bytes_t none = bytes_of (NULL, 0);
     if ((call->options.given & OPT_locks) && !s_free_locks (call, part))
         return false;
     load_ticket_revoke_map (call);
@@ -155,8 +209,7 @@ s_destroy_partition (op_context_t *call, uint32_t local, uint64_t *removed)
     buf_t keys = BUF_INIT;
     if (replica_history (call->storage, part, call->request->map))
         replica_list_keys (call->storage, store, &keys);
-    if (!call_open (call, CHANGE_DESTROY, buf_bytes (&keys), none, 0)
-        || (nodes && !s_destroy_nodes (call, nodes))) {
+    if (!s_begin_destroy (call, buf_bytes (&keys), nodes)) {
         buf_clear (&keys);
         return false;
     }

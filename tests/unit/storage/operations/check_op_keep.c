@@ -128,6 +128,56 @@ TEST (a_pause_of_the_node_grants_a_whole_ttl)
     ck_assert (!s_exists ("a"));
 }
 
+TEST (repeated_stalls_add_their_length_and_one_second)
+{
+    uint64_t token = s_keep ("live");
+    (void) s_keep ("dead");
+    for (unsigned served = 500; served <= 4500; served += 500) {
+        rig_pass (&s_rig, 500);
+        ck_assert (served > 3000 || s_exists ("dead"));
+        if (served % 2500 == 0)
+            ck_assert_uint_eq (s_ask (OP_RENEW, "live", token), ZGRID_OK);
+        s_rig.moment.now += 2000;
+    }
+    ck_assert (!s_exists ("dead") && s_exists ("live"));
+}
+
+TEST (a_flush_is_a_lapse_except_for_owners_that_a_write_has_dismissed)
+{
+    uint64_t kept = s_keep ("a"), deleted = s_keep ("b"), overwritten = s_keep ("c");
+    (void) rig_do (&s_rig, OP_DEL, "b", NULL, "");
+    (void) rig_do (&s_rig, OP_PUT, "c", "plain", "");
+    rig_request_t other = rig_words (OP_KEEP, "a", "here", "");
+    other.map = bytes_str ("other");
+    uint64_t version = rig_ask (&s_rig, &other).version;
+    rig_request_t flush = { .op = OP_DESTROY, .map = bytes_str ("m") };
+    ck_assert_int_eq (rig_ask (&s_rig, &flush).value.integer, 2);
+    ck_assert_uint_eq (s_ask (OP_RENEW, "a", kept), ZGRID_NOTFOUND);
+    ck_assert_uint_eq (s_ask (OP_RENEW, "b", deleted), ZGRID_REPLACED);
+    ck_assert_uint_eq (s_ask (OP_RENEW, "c", overwritten), ZGRID_REPLACED);
+    ck_assert (keep_record_covers (&s_partition ()->locks, other.map, other.key, version));
+}
+
+TEST (keep_with_nx_displaces_nothing_and_gets_a_new_token_after_a_lapse)
+{
+    (void) rig_do (&s_rig, OP_PUT, "plain", "value", "");
+    ck_assert_uint_eq (rig_do (&s_rig, OP_KEEP, "plain", "mine", "nx").status, ZGRID_EXISTS);
+    rig_request_t older = rig_words (OP_KEEP, "a", "older", "px=3000");
+    older.options.given |= OPT_owner;
+    older.options.owner = s_keep ("a");
+    rig_request_t claim = rig_words (OP_KEEP, "a", "mine", "px=3000 nx");
+    ck_assert_uint_eq (rig_ask (&s_rig, &claim).status, ZGRID_EXISTS);
+    rig_pass (&s_rig, 3500);
+    claim.options.owner = (uint64_t) rig_ask (&s_rig, &claim).value.integer;
+    claim.options.given |= OPT_owner;
+    ck_assert_uint_eq ((uint64_t) rig_ask (&s_rig, &claim).value.integer, claim.options.owner);
+    rig_pass (&s_rig, 3500);
+    ck_assert_uint_gt ((uint64_t) rig_ask (&s_rig, &claim).value.integer, claim.options.owner);
+    rig_pass (&s_rig, 3500);
+    ck_assert_uint_eq (rig_ask (&s_rig, &older).status, ZGRID_OK);
+    ck_assert_uint_eq (rig_ask (&s_rig, &claim).status, ZGRID_REPLACED);
+}
+
 TEST (the_records_of_replaced_owners_are_freed_and_other_values_stay)
 {
     (void) s_keep ("a");
