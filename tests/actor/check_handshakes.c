@@ -190,7 +190,7 @@ s_make_certificate (certificate_t *certificate)
     char directory[] = "/tmp/check_handshakes.XXXXXX", paths[2][64];
     buf_t texts[2] = { BUF_INIT, BUF_INIT }, why = BUF_INIT;
     ck_assert_ptr_nonnull (mkdtemp (directory));
-    ck_assert (certificate_make ("", bytes_of (NULL, 0), &texts[0], &texts[1], &why));
+    ck_assert (certificate_make ("", bytes_of (NULL, 0), NULL, &texts[0], &texts[1], &why));
     for (int at = 0; at < 2; at++) {
         snprintf (paths[at], sizeof paths[at], "%s/%s", directory, names[at]);
         int file = open (paths[at], O_WRONLY | O_CREAT, 0600);

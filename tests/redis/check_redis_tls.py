@@ -1,11 +1,12 @@
 #!/usr/bin/python3 -B
-"""check_redis_tls: ioredis and go-redis as a user inside TLS. They verify the certificate for their member's address, and
-keep their connections when it is replaced.
+"""check_redis_tls: ioredis and go-redis as a user inside TLS. They verify the certificate for their member's address with
+a copy from before a renewal, and keep their connections when the certificate authority is replaced.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
 import os
+import shutil
 import subprocess
 import tempfile
 
@@ -18,7 +19,10 @@ MEMBERS = ("--members", "a.example,127.0.3.1,192.0.2.7")
 
 
 def play(clients, node, keys, secret, admin):
-    environment = {"REDIS_PASSWORD": secret, "REDIS_CERTIFICATES": os.path.join(keys, "tls.crt")}
+    trusted = shutil.copy(os.path.join(keys, "tls.crt"), os.path.dirname(keys))
+    environment = {"REDIS_PASSWORD": secret, "REDIS_CERTIFICATES": trusted}
+    tool("keys", "tls", keys, *MEMBERS)
+    tool("-s", node.endpoint, "--key", admin, "reload")
     with contextlib.ExitStack() as stack:
         running = []
         for client in clients:
@@ -28,6 +32,8 @@ def play(clients, node, keys, secret, admin):
             stack.callback(running[-1].kill)
             said = running[-1].stdout.readline()
             check(said == "connected\n", "%s: %s" % (client.command, said))
+        tool("keys", "ca", keys, "--replace", "--key", admin)
+        shutil.copy(os.path.join(keys, "tls.crt"), trusted)
         tool("keys", "tls", keys, *MEMBERS)
         tool("-s", node.endpoint, "--key", admin, "reload")
         for process in running:

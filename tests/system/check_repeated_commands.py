@@ -195,7 +195,9 @@ def check_certificates(files):
     files.openssl(create + "-subj /CN=db -CA ca.crt -CAkey ca.key -keyout keys/tls.key -out keys/tls.crt")
     for warns in True, False:
         said = files.replaces("keys tls keys --members a.example", "tls.crt", "tls.key")
-        check(("certificate authority" in said) == warns, "keys tls says: %s" % said)
+        check(("was issued by a certificate authority" in said) == warns, "keys tls says: %s" % said)
+    files.run("keys ca keys")
+    files.replaces("keys ca keys")
 
 
 def check_contexts(files):

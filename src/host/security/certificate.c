@@ -188,8 +188,11 @@ s_read_key (const char *path, buf_t *why)
 static int64_t
 s_seconds (const ASN1_TIME *time)
 {
-    struct tm parts;
-    return ASN1_TIME_to_tm (time, &parts) ? (int64_t) timegm (&parts) : 0;
+    //  An authority expires long after a 32-bit time_t has overflowed, so timegm would not do.
+    struct tm epoch = { .tm_year = 70, .tm_mday = 1 }, parts;
+    int days = 0, seconds = 0;
+    bool valid = ASN1_TIME_to_tm (time, &parts) && OPENSSL_gmtime_diff (&days, &seconds, &epoch, &parts);
+    return valid ? days * S_DAY_SECONDS + seconds : 0;
 }
 
 //  Narrows a period to the validity of one more certificate.

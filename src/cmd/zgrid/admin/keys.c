@@ -2,7 +2,6 @@
 //  alone, without a server.
 //  SPDX-License-Identifier: MPL-2.0
 #include <errno.h>
-#include <grp.h>
 #include <limits.h>
 #include <sodium.h>
 #include <stdlib.h>
@@ -22,19 +21,18 @@
 #include "protocol/security/users.h"
 #include "cmd/zgrid/command_line/commands.h"
 #include "cmd/zgrid/command_line/context.h"
+#include "keys_files.h"
+#include "keys_tls.h"
 
-#define S_CONFIG_DIR "/etc/zgrid"
-#define S_KEYS_DIR S_CONFIG_DIR "/keys"
+#define S_KEYS_DIR KEYS_CONFIG_DIR "/keys"
 #define S_PATH_MAX PATH_ROOM
 #define S_PASSWORD_MAX 1023                  // Bytes
 #define S_PASSWORD_ROOM (S_PASSWORD_MAX + 2) // With the end of the line
 #define S_CLIENT_PORT "3320"
 #define S_PEER_PORT "3330"
-#define S_GROUP "zgrid"
-#define S_CERTIFICATES_MAX (1 << 20) // Bytes
 
 static struct {
-    bool password, z85;
+    bool password, z85, replace;
     const char *members, *folder;
 } s_options;
 
@@ -48,14 +46,6 @@ s_fail (const tool_t *self, buf_t *why)
     int code = tool_complain (self, "%s", why->failed ? "out of memory" : (const char *) why->data);
     buf_clear (why);
     return code == EXIT_USAGE ? EXIT_REFUSED : code;
-}
-
-static bool
-s_path (buf_t *why, char path[S_PATH_MAX], const char *folder, const char *name, const char *ending)
-{
-    if (snprintf (path, S_PATH_MAX, "%s/%s%s", folder, name, ending) < S_PATH_MAX)
-        return true;
-    return text_fail (why, "%s: the path is too long", folder);
 }
 
 static bool
@@ -88,32 +78,6 @@ s_own_path (buf_t *why, char path[S_PATH_MAX], const char *name, bool make)
     else
         return true;
     return false;
-}
-
-//  Creates a file of the servers. Root's are readable for the group zgrid, if there is one: the unit of
-//  systemd runs zgridd as the user of that name.
-static bool
-s_create_shared (buf_t *why, const char *path, bytes_t text)
-{
-    if (!secret_file_create (path, text, why))
-        return false;
-    const struct group *group = geteuid () == 0 ? getgrnam (S_GROUP) : NULL;
-    if (!group || (chown (path, 0, group->gr_gid) == 0 && chmod (path, 0640) == 0))
-        return true;
-    return text_fail (why, "%s: %s", path, strerror (errno));
-}
-
-//  Every command calls this before it replaces a secret. It does nothing if the file does not exist.
-static bool
-s_keep_copy (const tool_t *self, buf_t *why, const char *path)
-{
-    buf_t copy = BUF_INIT;
-    bool good = access (path, F_OK) != 0 || secret_file_keep_copy (path, &copy, why);
-    if (good && copy.size)
-        tool_warn (self, "the previous %s is kept as %s; delete that copy when you no longer need it", path,
-                   (const char *) copy.data);
-    buf_clear (&copy);
-    return good;
 }
 
 static bool
@@ -157,21 +121,26 @@ s_endpoints (buf_t *why, const char *members, char endpoints[KEYS_ENDPOINTS_MAX 
     return at || text_fail (why, "--members requires at least one host that is not a wildcard");
 }
 
-//  Those that --members names; else the same as in one's own key file.
+static bool
+s_read_endpoints (buf_t *why, const char *key_file, char endpoints[KEYS_ENDPOINTS_MAX + 1])
+{
+    client_key_t key;
+    bool good = context_read_key (why, key_file, &key);
+    if (good)
+        memcpy (endpoints, key.endpoints, sizeof key.endpoints);
+    sodium_memzero (&key, sizeof key);
+    return good;
+}
+
+//  Takes the endpoints from --members, or else from the default key file.
 static bool
 s_find_endpoints (buf_t *why, char endpoints[KEYS_ENDPOINTS_MAX + 1])
 {
     char path[S_PATH_MAX];
-    client_key_t own;
     if (s_options.members)
         return s_endpoints (why, s_options.members, endpoints);
-    bool good = s_own_path (why, path, "default", false) && context_read_key (why, path, &own);
-    if (good)
-        memcpy (endpoints, own.endpoints, sizeof own.endpoints);
-    else
-        text_printf (why, "; alternatively, list the members with --members");
-    sodium_memzero (&own, sizeof own);
-    return good;
+    return (s_own_path (why, path, "default", false) && s_read_endpoints (why, path, endpoints))
+           || text_fail (why, "; alternatively, list the members with --members");
 }
 
 static int
@@ -181,78 +150,60 @@ s_print_made (const char *folder, const char *user, const char *path)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  tls
+//  tls and ca
 
-//  Creates a file, or puts a new one in its place.
-static bool
-s_write_file (buf_t *why, const char *path, bytes_t text)
+static void
+s_print_authority_key (FILE *stream, const keys_tls_t *tls)
 {
-    return access (path, F_OK) == 0 ? secret_file_replace (path, text, why)
-                                    : s_create_shared (why, path, text);
+    fflush (stdout);
+    if (*tls->authority_key)
+        fprintf (stream, "%s  key of the certificate authority: back it up, and do not copy it to members\n",
+                 tls->authority_key);
 }
 
-//  Writes a new key, with a certificate for the endpoints and for any wildcards in `members`. If that is
-//  NULL, the hosts of the current certificates stay covered.
+//  Without --members or a key file, there are no endpoints, and the current certificate supplies the hosts.
 static bool
-s_write_certificate (const tool_t *self, buf_t *why, const char *folder, const char *endpoints,
-                     const char *members)
+s_find_tls_endpoints (const tool_t *self, buf_t *why, char endpoints[KEYS_ENDPOINTS_MAX + 1])
 {
-    char path[S_PATH_MAX], key_path[S_PATH_MAX];
-    buf_t hosts = BUF_INIT, previous = BUF_INIT, certificate = BUF_INIT, key = BUF_INIT;
-    bool keeps_hosts = !members;
-    text_printf (&hosts, "%s", endpoints);
-    for (size_t size; members && *members; members += size + (members[size] == ',')) {
-        size = strcspn (members, ",");
-        if (certificate_is_wildcard (members))
-            text_printf (&hosts, ",%.*s", (int) size, members);
-    }
-    buf_add (&hosts, "", 1);
-    buf_reserve (&key, 4096); // A growing buffer would leave copies
-    bool good = s_path (why, path, folder, "tls.crt", "") && s_path (why, key_path, folder, "tls.key", "")
-                && (access (path, F_OK) != 0 || public_file_read (path, S_CERTIFICATES_MAX, &previous, why))
-                && !hosts.failed
-                && certificate_make ((const char *) hosts.data,
-                                     keeps_hosts ? buf_bytes (&previous) : bytes_of (NULL, 0), &certificate,
-                                     &key, why)
-                && s_keep_copy (self, why, key_path) && s_keep_copy (self, why, path)
-                && s_write_file (why, key_path, buf_bytes (&key))
-                && s_write_file (why, path, buf_bytes (&certificate));
-    //  Clients get a copy
-    if (good && chmod (path, 0644) != 0) {
-        text_printf (why, "%s: %s", path, strerror (errno));
-        good = false;
-    }
-    certificate_origin_t origin = certificate_origin (buf_bytes (&previous));
-    if (good && keeps_hosts && previous.size && origin == CERTIFICATE_NONE)
-        tool_warn (self,
-                   "the previous %s is not a certificate in PEM format with LF or CRLF line endings, so its "
-                   "hosts were not carried over; run the command again with --members",
-                   path);
-    if (good && origin == CERTIFICATE_FROM_AUTHORITY)
-        tool_warn (self,
-                   "%s was issued by a certificate authority and is now self-signed, so clients that trust "
-                   "only that authority will reject it; to undo this, rename both copies back",
-                   path);
-    secret_file_forget (&previous); // Some users keep the key in the same file
-    buf_clear (&hosts);
-    buf_clear (&certificate);
-    secret_file_forget (&key);
-    return good;
+    char path[S_PATH_MAX];
+    //  --key is read even with --members, so that a typo does not result in a self-signed certificate.
+    if (self->key && !s_read_endpoints (why, self->key, endpoints))
+        return false;
+    bool uses_default = !self->key && context_path (path, "/default.key") && access (path, F_OK) == 0;
+    return s_options.members || uses_default ? s_find_endpoints (why, endpoints) : true;
 }
 
 static int
-s_tls (tool_t *self, const char *folder)
+s_tls (const tool_t *self, const char *folder)
 {
     buf_t why = BUF_INIT;
-    char endpoints[KEYS_ENDPOINTS_MAX + 1];
-    if (!s_find_endpoints (&why, endpoints)
-        || !s_write_certificate (self, &why, folder, endpoints, s_options.members))
+    char endpoints[KEYS_ENDPOINTS_MAX + 1] = "";
+    keys_tls_t tls = { .directory = folder, .endpoints = endpoints, .members = s_options.members };
+    if (!s_find_tls_endpoints (self, &why, endpoints) || !keys_tls_renew (self, &why, &tls))
         return s_fail (self, &why);
     if (self->json)
         return tool_print_json (json_pack ("{s:s}", "folder", folder));
-    printf ("%s/tls.crt  new TLS certificate: copy it to clients, copy it and tls.key to members, then run "
-            "zgrid reload\n",
-            folder);
+    //  Piped output must stay as it was released, and an unnecessary copy does no harm.
+    printf ("%s/tls.crt  new TLS certificate: %scopy it and tls.key to members, then run zgrid reload\n",
+            folder, tls.clients_need_copy || !isatty (STDOUT_FILENO) ? "copy it to clients, " : "");
+    return EXIT_DONE;
+}
+
+static int
+s_ca (const tool_t *self, const char *folder)
+{
+    buf_t why = BUF_INIT;
+    keys_tls_t tls = { .directory = folder, .admin_key = self->key ? self->key : getenv ("ZGRID_KEY") };
+    if (!keys_tls_add_authority (self, &why, &tls, s_options.replace))
+        return s_fail (self, &why);
+    if (self->json)
+        return tool_print_json (json_pack ("{s:s, s:s}", "folder", folder, "ca_key", tls.authority_key));
+    printf ("%s/tls.crt  %s\n", folder,
+            tls.clients_need_copy
+                ? "added a certificate authority: copy the file to members and clients before you "
+                  "next run zgrid keys tls"
+                : "already has a certificate authority");
+    s_print_authority_key (stdout, &tls);
     return EXIT_DONE;
 }
 
@@ -260,15 +211,14 @@ s_tls (tool_t *self, const char *folder)
 //  new
 
 static bool
-s_write_folder (const tool_t *self, buf_t *why, const char *folder, const cluster_keys_t *keys,
-                const client_key_t *admin)
+s_write_folder (buf_t *why, const char *folder, const cluster_keys_t *keys, const client_key_t *admin)
 {
     char path[S_PATH_MAX], hex[KEYS_HEX_MAX];
     buf_t text = BUF_INIT;
     buf_reserve (&text, 1024);
     keys_write_cluster (keys, &text);
-    bool good = s_path (why, path, folder, "cluster.key", "") && !text.failed
-                && s_create_shared (why, path, buf_bytes (&text));
+    bool good = keys_path (why, path, folder, "cluster.key", "") && !text.failed
+                && keys_create_shared (why, path, buf_bytes (&text));
     secret_file_forget (&text);
     public_key_t half;
     keys_public (&admin->secret, &half);
@@ -277,13 +227,10 @@ s_write_folder (const tool_t *self, buf_t *why, const char *folder, const cluste
                  "#  Users and permissions: NAME key=HEX PERMISSION... (add users with zgrid keys user)\n"
                  "%s key=%s admin\n",
                  admin->user, hex);
-    good = good && s_path (why, path, folder, "users", "") && !text.failed
-           && s_create_shared (why, path, buf_bytes (&text));
+    good = good && keys_path (why, path, folder, "users", "") && !text.failed
+           && keys_create_shared (why, path, buf_bytes (&text));
     buf_clear (&text);
-    //  A certificate that is there already may be one that others have signed
-    return good && s_path (why, path, folder, "tls.crt", "")
-           && (!certificate_is_possible () || access (path, F_OK) == 0
-               || s_write_certificate (self, why, folder, admin->endpoints, s_options.members));
+    return good;
 }
 
 //  Reads the hosts that clients connect to: how many, and cluster.seeds from them. 0: their ports differ, so
@@ -315,7 +262,7 @@ s_write_settings (buf_t *why, const char *folder, const char *endpoints, char pa
     uint16_t port = 0;
     bool ipv6 = false;
     unsigned count = s_read_members (endpoints, &seeds, &port, &ipv6);
-    bool good = s_path (why, path, folder, "zgrid.conf", "");
+    bool good = keys_path (why, path, folder, "zgrid.conf", "");
     if (!good || count == 0 || access (path, F_OK) == 0 || !realpath (folder, whole)) {
         path[0] = 0;
         buf_clear (&seeds);
@@ -333,7 +280,7 @@ s_write_settings (buf_t *why, const char *folder, const char *endpoints, char pa
     text_printf (&text, "cluster\n    seeds = %.*s\n    expect = %u\n    move_endpoint = tcp://%s:3331\n",
                  (int) seeds.size, (const char *) seeds.data, count / 2 + 1, all);
     //  Only the packaged service is known to have this data directory, and to be the machine's only member
-    bool service = strcmp (whole, S_KEYS_DIR) == 0 || strcmp (whole, S_CONFIG_DIR) == 0;
+    bool service = strcmp (whole, S_KEYS_DIR) == 0 || strcmp (whole, KEYS_CONFIG_DIR) == 0;
     text_printf (&text, "storage\n%s    path = /var/lib/zgrid\n", service ? "" : "#");
     text_printf (&text,
                  "    endpoint = tcp://%s:3500\n"
@@ -385,16 +332,21 @@ s_new (tool_t *self, const char *folder)
     }
     //  With a wildcard, the other hosts are not the complete list that cluster.seeds and cluster.expect need.
     bool lists_members = s_options.members && !strstr (s_options.members, "*.");
-    good = good && s_make_folder (&why, folder, 0755) && s_write_folder (self, &why, folder, &keys, &admin)
-           && s_write_client (&why, path, &admin)
+    keys_tls_t tls = {
+        .directory = folder, .endpoints = admin.endpoints, .members = s_options.members, .admin_key = path
+    };
+    good = good && s_make_folder (&why, folder, 0755) && s_write_folder (&why, folder, &keys, &admin)
+           && keys_tls_create (self, &why, &tls) && s_write_client (&why, path, &admin)
            && (!lists_members || s_write_settings (&why, folder, admin.endpoints, settings));
     sodium_memzero (&keys, sizeof keys);
     sodium_memzero (&admin, sizeof admin);
     if (!good)
         return s_fail (self, &why);
     if (self->json)
-        return s_print_made (folder, "admin", path);
+        return tool_print_json (json_pack ("{s:s, s:s, s:s, s:s?}", "folder", folder, "user", "admin", "key",
+                                           path, "ca_key", *tls.authority_key ? tls.authority_key : NULL));
     s_print_created (folder, settings, path);
+    s_print_authority_key (stderr, &tls); // Scripts depend on the lines of standard output.
     return EXIT_DONE;
 }
 
@@ -420,11 +372,11 @@ s_rotate (const tool_t *self, const char *folder)
     char path[S_PATH_MAX];
     cluster_keys_t keys;
     public_key_t half;
-    bool good = s_path (&why, path, folder, "cluster.key", "") && s_read_cluster (&why, path, &keys);
+    bool good = keys_path (&why, path, folder, "cluster.key", "") && s_read_cluster (&why, path, &keys);
     if (good) {
         keys.member_count = 1;
         key_pair_new (&keys.member[0], &half);
-        good = s_keep_copy (self, &why, path) && s_replace_cluster (&why, path, &keys);
+        good = keys_keep_copy (self, &why, path) && s_replace_cluster (&why, path, &keys);
     }
     sodium_memzero (&keys, sizeof keys);
     if (!good)
@@ -453,7 +405,7 @@ s_change_servers (const tool_t *self, buf_t *why, const char *path, cluster_keys
     else
         keys->server[0] = keys->server[1];
     keys->server_count = adds ? KEYS_TWO : 1;
-    return (adds || s_keep_copy (self, why, path)) && s_replace_cluster (why, path, keys);
+    return (adds || keys_keep_copy (self, why, path)) && s_replace_cluster (why, path, keys);
 }
 
 static int
@@ -463,7 +415,7 @@ s_server_step (const tool_t *self, const char *folder, bool adds)
     char path[S_PATH_MAX], hex[KEYS_HEX_MAX];
     cluster_keys_t keys;
     public_key_t newest;
-    bool good = s_path (&why, path, folder, "cluster.key", "") && s_read_cluster (&why, path, &keys)
+    bool good = keys_path (&why, path, folder, "cluster.key", "") && s_read_cluster (&why, path, &keys)
                 && s_change_servers (self, &why, path, &keys, adds);
     if (good)
         keys_public (&keys.server[keys.server_count - 1], &newest);
@@ -509,7 +461,7 @@ s_server_update (const tool_t *self, const char *folder)
     buf_t why = BUF_INIT;
     char path[S_PATH_MAX];
     cluster_keys_t keys;
-    bool good = s_path (&why, path, folder, "cluster.key", "") && s_read_cluster (&why, path, &keys);
+    bool good = keys_path (&why, path, folder, "cluster.key", "") && s_read_cluster (&why, path, &keys);
     for (int at = 2; good && at < self->operand_count; at++) {
         good = s_update_client (&why, self->operands[at], &keys);
         if (good && !self->json)
@@ -606,7 +558,7 @@ s_find_cluster (buf_t *why, const tool_t *self, const char *folder, client_key_t
 {
     char path[S_PATH_MAX];
     cluster_keys_t keys;
-    if (!s_path (why, path, folder, "cluster.key", "") || !s_read_cluster (why, path, &keys))
+    if (!keys_path (why, path, folder, "cluster.key", "") || !s_read_cluster (why, path, &keys))
         return false;
     //  Of two server keys the newer one, so that the file is still good when the old one is gone
     key->server_count = 1;
@@ -623,7 +575,7 @@ s_user (tool_t *self, const char *folder)
     const char *name = self->operands[1], *wrong = keys_check_user (bytes_str (name));
     if (wrong)
         return tool_complain (self, "%s", wrong);
-    if (!s_path (&why, users, folder, "users", ""))
+    if (!keys_path (&why, users, folder, "users", ""))
         return s_fail (self, &why);
     if (s_options.password) {
         if (!s_prove_password (&why, proof, sizeof proof) || !s_add_line (&why, users, proof, self))
@@ -640,7 +592,7 @@ s_user (tool_t *self, const char *folder)
     keys_to_hex (half.bytes, hex);
     snprintf (proof, sizeof proof, "key=%s", hex);
     //  The key file first: without it the line would be of no use
-    bool good = (self->key ? s_copy_path (&why, path, self->key) : s_path (&why, path, ".", name, ".key"))
+    bool good = (self->key ? s_copy_path (&why, path, self->key) : keys_path (&why, path, ".", name, ".key"))
                 && s_find_cluster (&why, self, folder, &key) && s_write_client (&why, path, &key);
     if (good && !s_add_line (&why, users, proof, self)) {
         unlink (path);
@@ -722,8 +674,8 @@ s_show (tool_t *self)
 static const char *
 s_default_dir (void)
 {
-    bool subdirectory = access (S_KEYS_DIR, F_OK) == 0 && access (S_CONFIG_DIR "/cluster.key", F_OK) != 0;
-    return subdirectory ? S_KEYS_DIR : S_CONFIG_DIR;
+    bool subdirectory = access (S_KEYS_DIR, F_OK) == 0 && access (KEYS_CONFIG_DIR "/cluster.key", F_OK) != 0;
+    return subdirectory ? S_KEYS_DIR : KEYS_CONFIG_DIR;
 }
 
 //  An operand overrides --dir and --key.
@@ -732,50 +684,55 @@ s_effective_options (const tool_t *tool)
 {
     const char *verb = tool->operands[0];
     bool has_operand = tool->operand_count > 1;
-    if (strcmp (verb, "new") == 0)
+    if (strcmp (verb, "new") == 0 || strcmp (verb, "tls") == 0)
         return has_operand ? "json|members|key" : "json|members|key|dir";
     if (strcmp (verb, "user") == 0)
         return s_options.password ? "json|password|dir" : "json|members|key|dir";
     if (strcmp (verb, "show") == 0)
         return has_operand ? "json|z85" : "json|z85|key";
-    if (strcmp (verb, "tls") == 0)
-        return has_operand ? "json|members" : "json|members|dir";
+    if (strcmp (verb, "ca") == 0)
+        return has_operand ? "json|replace|key" : "json|replace|key|dir";
     if (strcmp (verb, "server") == 0)
         has_operand = tool->operand_count > 2 && strcmp (tool->operands[1], "update") != 0;
     return has_operand ? "json" : "json|dir";
 }
 
-COMMAND (keys, HELP_SECURITY + 3, 1, -1,
-         "new [DIR] [--members HOST,...] | keys user NAME PERMISSION... [--password] [--dir DIR] | keys "
-         "show [FILE] [--z85] | keys tls [DIR] [--members HOST,...] | keys rotate [DIR] | keys server add "
-         "[DIR] | keys server update FILE... [--dir DIR] | keys server drop [DIR]",
-         "Create and manage credentials, users and TLS certificates", .is_local = true,
-         .effective_options = s_effective_options,
-         .examples = "keys new --members 10.0.0.1,10.0.0.2,10.0.0.3\nkeys user app read:catalog",
-         OPTIONS (STRING ("members", "HOST,...", s_options.members, "Hosts of the cluster's members"),
-                  STRING ("dir", "DIR", s_options.folder,
-                          "Key directory (default: /etc/zgrid/keys or /etc/zgrid)", .alias = "folder"),
-                  FLAG ("password", s_options.password,
-                        "Read a password from stdin instead of creating a key"),
-                  FLAG ("z85", s_options.z85,
-                        "Print the keys as ZeroMQ socket options, including the secret key")))
+COMMAND (
+    keys, HELP_SECURITY + 3, 1, -1,
+    "new [DIR] [--members HOST,...] | keys user NAME PERMISSION... [--password] [--dir DIR] | keys "
+    "show [FILE] [--z85] | keys tls [DIR] [--members HOST,...] | keys ca [DIR] [--replace] | "
+    "keys rotate [DIR] | keys server add [DIR] | keys server update FILE... [--dir DIR] | "
+    "keys server drop [DIR]",
+    "Create and manage credentials, users and TLS certificates", .is_local = true,
+    .effective_options = s_effective_options,
+    .examples = "keys new --members 10.0.0.1,10.0.0.2,10.0.0.3\nkeys user app read:catalog",
+    OPTIONS (STRING ("members", "HOST,...", s_options.members, "Hosts of the cluster's members"),
+             STRING ("dir", "DIR", s_options.folder, "Key directory (default: /etc/zgrid/keys or /etc/zgrid)",
+                     .alias = "folder"),
+             FLAG ("password", s_options.password, "Read a password from stdin instead of creating a key"),
+             FLAG ("replace", s_options.replace, "Create a new certificate authority even if there is one"),
+             FLAG ("z85", s_options.z85,
+                   "Print the keys as ZeroMQ socket options, including the secret key")))
 {
     const char *word = tool->operands[0];
     const char *folder = s_options.folder ? s_options.folder : s_default_dir ();
+    const char *target = tool->operand_count == 2 ? tool->operands[1] : folder;
     if (!key_pair_start ())
         return tool_complain (tool, "cannot get random bytes from the operating system");
     if (strcmp (word, "new") == 0 && tool->operand_count <= 2)
-        return s_new (tool, tool->operand_count == 2 ? tool->operands[1] : folder);
+        return s_new (tool, target);
     if (strcmp (word, "user") == 0 && tool->operand_count >= 2)
         return s_user (tool, folder);
     if (strcmp (word, "show") == 0 && tool->operand_count <= 2)
         return s_show (tool);
     if (strcmp (word, "tls") == 0 && tool->operand_count <= 2)
-        return s_tls (tool, tool->operand_count == 2 ? tool->operands[1] : folder);
+        return s_tls (tool, target);
+    if (strcmp (word, "ca") == 0 && tool->operand_count <= 2)
+        return s_ca (tool, target);
     if (strcmp (word, "rotate") == 0 && tool->operand_count <= 2)
-        return s_rotate (tool, tool->operand_count == 2 ? tool->operands[1] : folder);
+        return s_rotate (tool, target);
     if (strcmp (word, "server") == 0)
         return s_server (tool, folder);
     return tool_complain (
-        tool, "keys requires a subcommand: new, user, show, tls, rotate or server; see zgrid help keys");
+        tool, "keys requires a subcommand: new, user, show, tls, ca, rotate or server; see zgrid help keys");
 }
