@@ -160,7 +160,8 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/feeds/range_sums.c src/core/storage/feeds/replica_feed.c src/core/storage/feeds/replica_history.c \
     src/core/storage/feeds/slice_digest.c src/core/storage/feeds/snapshot_reader.c \
     src/core/storage/limits/companion_sweep.c src/core/storage/limits/eviction.c src/core/storage/limits/eviction_debt.c \
-    src/core/storage/limits/expiring_room.c src/core/storage/limits/footprint.c src/core/storage/limits/map_review.c \
+    src/core/storage/limits/expiring_room.c src/core/storage/limits/followed_maps.c \
+    src/core/storage/limits/footprint.c src/core/storage/limits/map_review.c \
     src/core/storage/limits/map_limits.c src/core/storage/limits/reduction.c \
     src/core/storage/limits/metadata_memory.c src/core/storage/limits/replica_room.c \
     src/core/storage/limits/request_limits.c src/core/storage/limits/sessions.c src/core/storage/limits/storage_limits.c \

@@ -189,6 +189,7 @@ CORE_TESTS += tests/unit/storage/commit/check_write_set
 CORE_TESTS += tests/unit/storage/limits/check_eviction
 CORE_TESTS += tests/unit/storage/limits/check_eviction_debt
 CORE_TESTS += tests/unit/storage/limits/check_expiring_room
+CORE_TESTS += tests/unit/storage/limits/check_followed_maps
 CORE_TESTS += tests/unit/storage/limits/check_map_review
 CORE_TESTS += tests/unit/storage/limits/check_metadata_memory
 CORE_TESTS += tests/unit/storage/limits/check_replica_room

@@ -287,6 +287,9 @@ s_wording (finding_kind_t kind)
     if (kind == FINDING_HIDDEN_ENTRIES)
         return (s_wording_t) { "an AP map hides entries from before it was declared",
                                "no AP map hides entries any more", "map" };
+    if (kind == FINDING_FOLLOWED_LARGE || kind == FINDING_FOLLOWED_IDLE)
+        return (s_wording_t) { "a followed map can lose entries; run `zgrid check`",
+                               "the notice about a followed map has ended", "map" };
     if (kind == FINDING_NEAR_LIMIT)
         return (s_wording_t) { "a limit is almost reached", "no limit is close any more", "of" };
     if (kind == FINDING_BEHIND)

@@ -86,6 +86,7 @@ typedef struct map_history {
     uint64_t polled_at; // When a watcher last read it
     uint64_t newest_cursor; // No cursor that this primary has handed out is beyond this log entry
     uint64_t held_until;    // It must not end before this time, because a poll may be waiting
+    uint64_t followed_until; // The same, but without the polls of mirrors and of watches on one key
     //  The position before the first record. It is 0 while a learner waits for the older records.
     history_position_t floor;
     struct history_block *prepend_block; // The one that prepended records go into; NULL: none

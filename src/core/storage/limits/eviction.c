@@ -221,7 +221,8 @@ static bool
 s_remove (storage_t *storage, eviction_t *self, store_t *store, lookup_t *place, uint64_t now)
 {
     removal_t reason = entry_expired (place->entry, now) ? REMOVAL_EXPIRED : REMOVAL_EVICTED;
-    if ((reason == REMOVAL_EVICTED && s_is_exempt (storage, store, place->entry))
+    bool is_protected = !self->map && map_is_protected (store->map);
+    if ((reason == REMOVAL_EVICTED && (is_protected || s_is_exempt (storage, store, place->entry)))
         || !replica_remove (storage, store, place, reason, now))
         return false;
     uint64_t part = storage->pool.entries / S_CLOCKS;
@@ -503,7 +504,7 @@ s_draw_of_map (storage_t *storage, map_t *map)
 static uint64_t
 s_weight (const eviction_t *self, const map_t *map)
 {
-    if (map->tally.all != &self->all)
+    if (map->tally.all != &self->all || map_is_protected (map))
         return 0;
     return self->policy == MAP_POLICY_VOLATILE_LRU ? map->tally.expiring : map->tally.entries;
 }
@@ -549,7 +550,8 @@ s_draw_in_partition (storage_t *storage, uint32_t local)
     map_t *map;
     for (uint32_t number = 0; (map = map_numbered (storage, number)); number++) {
         store_t *store = s_usable (storage, map, local);
-        if (!store || store->hidden || s_eviction_of (storage, map)->policy == MAP_POLICY_NONE)
+        if (!store || store->hidden || map_is_protected (map)
+            || s_eviction_of (storage, map)->policy == MAP_POLICY_NONE)
             continue;
         sum += s_candidates (storage, store);
         if (eviction_random (storage) % sum < s_candidates (storage, store))

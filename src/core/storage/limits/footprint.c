@@ -63,10 +63,10 @@ s_add_map (const storage_t *storage, room_t *sum, const map_t *map, const map_t 
 
 //  Kept entries are never evicted.
 static room_t
-s_without_kept (room_t sum, const partition_t *part)
+s_without_kept (room_t sum, room_t kept)
 {
-    return (room_t) { .entries = sum.entries - sooner (sum.entries, part->kept.entries),
-                      .bytes = sum.bytes - sooner (sum.bytes, part->kept.bytes) };
+    return (room_t) { .entries = sum.entries - sooner (sum.entries, kept.entries),
+                      .bytes = sum.bytes - sooner (sum.bytes, kept.bytes) };
 }
 
 room_t
@@ -77,7 +77,19 @@ footprint_evictable (storage_t *storage, uint32_t local)
     for (uint32_t number = 0; (map = map_numbered (storage, number)); number++)
         if (map_store (map, local) && s_evicts (storage, map))
             s_add_map (storage, &sum, map, s_companion (storage, map), local);
-    return s_without_kept (sum, &storage->partitions[local]);
+    return s_without_kept (sum, storage->partitions[local].kept);
+}
+
+room_t
+footprint_of_map (storage_t *storage, const map_t *map)
+{
+    room_t sum = { 0, 0 };
+    if (!s_evicts (storage, map))
+        return sum;
+    const map_t *companion = s_companion (storage, map);
+    for (uint32_t local = 0; local < storage->local_partitions; local++)
+        s_add_map (storage, &sum, map, companion, local);
+    return s_without_kept (sum, map->kept);
 }
 
 //  Returns the number of stores that it has visited.
@@ -112,6 +124,9 @@ static uint64_t
 s_measure_kept (storage_t *storage)
 {
     uint64_t visited = 0;
+    map_t *map;
+    for (uint32_t number = 0; (map = map_numbered (storage, number)); number++)
+        map->kept = (room_t) { 0, 0 };
     for (uint32_t local = 0; local < storage->local_partitions; local++) {
         partition_t *part = &storage->partitions[local];
         uint32_t records = part->evictable.entries ? part->locks.lapses.count : 0;
@@ -168,7 +183,7 @@ footprint_measure (storage_t *storage, uint64_t now)
                                                  : now + s_measure_kept (storage) / S_KEPT_PER_MS;
     for (uint32_t local = 0; local < storage->local_partitions; local++) {
         partition_t *part = &storage->partitions[local];
-        part->evictable = s_without_kept (part->evictable, part);
+        part->evictable = s_without_kept (part->evictable, part->kept);
         room_t *sum = part->primary.counted        ? &self->primaries
                       : part->role == ROLE_BACKUP  ? &self->backups
                       : part->role == ROLE_LEARNER ? &self->learners

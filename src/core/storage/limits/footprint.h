@@ -47,4 +47,8 @@ footprint_node_basis (const storage_t *storage);
 void
 storage_encode_sizes (storage_t *self, uint64_t now, buf_t *out);
 
+//  What eviction could free of one map, in all of this actor's replicas.
+room_t
+footprint_of_map (storage_t *storage, const map_t *map);
+
 #endif

@@ -4,6 +4,7 @@
 #define LIMITS_IMPL_H_INCLUDED
 
 #include "eviction.h"
+#include "followed_maps.h"
 #include "footprint.h"
 #include "metadata_memory.h"
 #include "reduction.h"
@@ -28,6 +29,7 @@ struct limits {
     uint64_t alarm_map_bytes; // And of the last one that a map's limit refused
     uint64_t debt_waiting_since, debt_refused_at, debt_retry_ms; // See eviction_debt_may_grow
     footprint_t footprint;
+    followed_maps_t followed;
     metadata_memory_t metadata;
     reduction_t reduction;
     uint64_t sessions_checked; // The last view version whose expired sessions have been dropped

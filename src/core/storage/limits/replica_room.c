@@ -256,8 +256,10 @@ s_shrink (storage_t *self, const partition_t *part, unsigned *budget, uint64_t n
         if (count % S_EVICT_BATCH && eviction_evict_from (self, &stores, now))
             continue;
         stores = eviction_draw_in_partition (self, local);
-        if (!eviction_evict_from (self, &stores, now))
+        if (!eviction_evict_from (self, &stores, now)) {
+            self->limits->followed.eviction_failed = true;
             return false;
+        }
     }
     return true;
 }

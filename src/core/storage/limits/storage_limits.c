@@ -251,14 +251,21 @@ s_any_evictor (storage_t *self)
 }
 
 static bool
+s_evict_for_node (storage_t *self, eviction_t *eviction, const entry_t *keep, uint64_t now)
+{
+    return !(eviction->map && map_is_protected (eviction->map)) && eviction_evict (self, eviction, keep, now);
+}
+
+static bool
 s_evict_any (storage_t *self, const entry_t *keep, uint64_t now)
 {
-    if (eviction_evict (self, s_any_evictor (self), keep, now)
-        || eviction_evict (self, &self->limits->eviction, keep, now))
+    if (s_evict_for_node (self, s_any_evictor (self), keep, now)
+        || s_evict_for_node (self, &self->limits->eviction, keep, now))
         return true;
     for (uint32_t at = 0; at < self->limits->evictors_count; at++)
-        if (eviction_evict (self, self->limits->evictors[at], keep, now))
+        if (s_evict_for_node (self, self->limits->evictors[at], keep, now))
             return true;
+    self->limits->followed.eviction_failed = true;
     return false;
 }
 
@@ -854,6 +861,7 @@ s_repay (storage_t *self, unsigned *budget, uint64_t now)
 bool
 storage_shrink (storage_t *self, uint64_t now)
 {
+    followed_maps_review (self, now);
     unsigned budget = S_EVICT_TICK;
     s_limit_t limit = s_node_limit (self);
     bool more = s_shrink (self, &limit, &budget, now);

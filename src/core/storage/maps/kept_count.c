@@ -36,10 +36,15 @@ kept_room (storage_t *storage, const partition_t *part, kept_select_fn *selects)
     room_t sum = { 0, 0 };
     for (uint32_t at = 0; at < lapses->count; at++) {
         const lock_t *record = lock_timer_lock (lapses->timers[at]);
-        const map_t *map = map_find (storage, s_map_name (record));
+        map_t *map = map_find (storage, s_map_name (record));
         const entry_t *entry = map && selects (storage, map) ? kept_find_entry (storage, part, record) : NULL;
-        sum.entries += entry != NULL;
-        sum.bytes += entry ? slab_block_size (entry_size (entry)) : 0;
+        if (!entry)
+            continue;
+        size_t bytes = slab_block_size (entry_size (entry));
+        sum.entries++;
+        sum.bytes += bytes;
+        map->kept.entries++;
+        map->kept.bytes += bytes;
     }
     return sum;
 }

@@ -11,6 +11,7 @@ kept_count (storage_t *storage, const partition_t *part, const bytes_t *map);
 
 //  Adds up the number and the memory of the partition's kept entries, in the maps that `selects` accepts.
 typedef bool (kept_select_fn) (const storage_t *storage, const map_t *map);
+//  It also adds them to each map's `kept`.
 room_t
 kept_room (storage_t *storage, const partition_t *part, kept_select_fn *selects);
 

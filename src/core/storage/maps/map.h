@@ -28,6 +28,8 @@ struct map {
     usage_t tally;         // Of the partitions whose primary is here
     struct eviction *eviction; // NULL: the node's policy applies
     weights_t weights;     // Of its partitions, for eviction
+    room_t allowance;      // It is evicted last while `tally` is within this (limits/followed_maps.h)
+    room_t kept;           // Its kept entries, as of the last measurement (limits/footprint.h)
     map_use_t use;
     uint64_t timed_since;         // Reads have recorded their time since then
     uint8_t notes;                // STORE_NOTES_… of its stores

@@ -76,6 +76,8 @@ s_note_reader (const s_poll_t *self, const partition_t *part, map_history_t *his
     history->polled_at = self->now;
     history->newest_cursor = part->sequence;
     s_hold (self, history);
+    if (self->request->filter.scope == WATCH_PREFIX && !self->request->wants_notes)
+        history->followed_until = history->held_until;
 }
 
 static void

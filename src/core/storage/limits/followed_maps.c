@@ -1,0 +1,167 @@
+//  followed_maps: see followed_maps.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "followed_maps.h"
+
+#include <stdlib.h>
+
+#include "limits_impl.h"
+
+#define S_SHARE 20
+#define S_REVIEW_MS 50
+#define S_STORES_PER_MS 200 // With very many watched maps, reviews become less frequent
+#define S_ABSENCE_MS 600000 // The protection outlasts the restart of a map's only follower
+#define S_SHORT_REVIEWS 3   // By then, every actor has measured what it could evict
+#define S_UNLIMITED (UINT64_C (1) << 62)
+
+typedef struct {
+    uint64_t order; // Must be first, for sorting
+    map_t *map;
+    room_t size;
+    bool deserves_hints;
+} s_followed_t;
+
+//  Polls are not replicated, so a new primary assumes that its predecessor served one at the last moment.
+static bool
+s_is_followed (storage_t *storage, bytes_t name, uint64_t now, bool *deserves_hints)
+{
+    bool is_followed = false;
+    for (uint32_t local = 0; local < storage->local_partitions && !*deserves_hints; local++) {
+        const map_history_t *history = histories_find (&storage->histories, name, local);
+        if (!history)
+            continue;
+        is_followed |= now < history->polled_at + S_ABSENCE_MS
+                       || now < storage->partitions[local].primary.since + S_ABSENCE_MS;
+        *deserves_hints = now < history->followed_until;
+    }
+    return is_followed;
+}
+
+//  Renews a hint only shortly before it ends, because each occurrence is logged.
+static void
+s_hint (storage_t *storage, finding_kind_t kind, const map_t *map, uint64_t now)
+{
+    if (!alarm_is_on (&storage->alarms.list[kind - ALARM_FIRST], now + ALARM_SAY_MS))
+        alarms_raise (&storage->alarms, kind, 0, 0, map_name (map), now);
+}
+
+//  Lists the followed maps with the smallest first.
+static void
+s_list (storage_t *storage, buf_t *list, uint64_t now)
+{
+    for (uint32_t at = 0; at < storage->histories.maps.count; at++) {
+        bytes_t name = histories_map_at (&storage->histories, at);
+        s_followed_t item = { .map = map_find (storage, name) };
+        if (!item.map || !s_is_followed (storage, name, now, &item.deserves_hints))
+            continue;
+        if (item.deserves_hints && item.map->idle)
+            s_hint (storage, FINDING_FOLLOWED_IDLE, item.map, now);
+        item.size = footprint_of_map (storage, item.map);
+        item.order = storage->limits->bytes.share ? item.size.bytes : item.size.entries;
+        buf_add (list, &item, sizeof item);
+    }
+    if (list->size)
+        qsort (list->data, list->size / sizeof (s_followed_t), sizeof (s_followed_t), bytes_compare8);
+}
+
+static budget_pair_t *
+s_budgets (const storage_t *storage)
+{
+    return storage->config.budgets ? budgets_node (storage->config.budgets) : NULL;
+}
+
+static room_t
+s_claimed_by_all (const storage_t *storage)
+{
+    const budget_pair_t *node = s_budgets (storage);
+    return node ? (room_t) { .entries = node->entries.followed, .bytes = node->bytes.followed }
+                : storage->limits->followed.claimed;
+}
+
+static void
+s_claim (storage_t *storage, room_t room)
+{
+    room_t *claimed = &storage->limits->followed.claimed;
+    budget_pair_t *node = s_budgets (storage);
+    if (node) {
+        atomic_fetch_add (&node->entries.followed, room.entries - claimed->entries);
+        atomic_fetch_add (&node->bytes.followed, room.bytes - claimed->bytes);
+    }
+    *claimed = room;
+}
+
+//  An actor can always have its equal share, and beyond that whatever the others leave.
+static uint64_t
+s_available (const portion_t *portion, uint64_t claimed_by_others)
+{
+    if (!portion->share)
+        return S_UNLIMITED;
+    uint64_t whole = portion_most (portion) / S_SHARE, equal = portion->share / S_SHARE;
+    uint64_t left = whole - sooner (whole, claimed_by_others);
+    return left > equal ? left : equal;
+}
+
+//  `size` includes backups and the nodes of collections, but an allowance is compared with the map's tally,
+//  which does not.
+static uint64_t
+s_allowance (uint64_t tally, uint64_t size, uint64_t available)
+{
+    return size <= available ? tally + available - size
+                             : (uint64_t) ((double) tally * (double) available / (double) size);
+}
+
+//  Returns true if the followed maps have to give up their protection.
+static bool
+s_are_last (storage_t *storage)
+{
+    followed_maps_t *self = &storage->limits->followed;
+    bool is_short = (self->eviction_failed || self->short_reviews)
+                    && footprint_node_evictable (storage) <= s_claimed_by_all (storage).bytes;
+    self->short_reviews = is_short ? (unsigned) sooner (self->short_reviews + 1, S_SHORT_REVIEWS) : 0;
+    self->eviction_failed = false;
+    return self->short_reviews == S_SHORT_REVIEWS;
+}
+
+static void
+s_share_out (storage_t *storage, bytes_t list, uint64_t now)
+{
+    struct limits *limits = storage->limits;
+    const room_t all = s_claimed_by_all (storage), own = limits->followed.claimed;
+    const room_t most = { .entries = s_available (&limits->entries, all.entries - own.entries),
+                          .bytes = s_available (&limits->bytes, all.bytes - own.bytes) };
+    room_t left = most;
+    limits->followed.protects = !s_are_last (storage) && list.size;
+    for (s_followed_t item; bytes_take (&list, &item, sizeof item);) {
+        map_t *map = item.map;
+        if (limits->followed.protects) {
+            map->allowance.entries = s_allowance (map->tally.entries, item.size.entries, left.entries);
+            map->allowance.bytes = s_allowance (map->tally.used_bytes, item.size.bytes, left.bytes);
+        }
+        if (item.deserves_hints && (item.size.entries > left.entries || item.size.bytes > left.bytes))
+            s_hint (storage, FINDING_FOLLOWED_LARGE, map, now);
+        left.entries -= sooner (left.entries, item.size.entries);
+        left.bytes -= sooner (left.bytes, item.size.bytes);
+    }
+    s_claim (storage, (room_t) { .entries = most.entries - left.entries, .bytes = most.bytes - left.bytes });
+}
+
+void
+followed_maps_review (storage_t *storage, uint64_t now)
+{
+    struct limits *limits = storage->limits;
+    followed_maps_t *self = &limits->followed;
+    bool has_limit = limits->bytes.share || limits->entries.share;
+    bool is_needed = histories_were_used (&storage->histories) && (has_limit || limits->idle.shortest);
+    if (now < self->due_at || !(is_needed || self->protects || self->claimed.bytes))
+        return;
+    self->due_at = now + S_REVIEW_MS + storage->histories.count / S_STORES_PER_MS;
+    map_t *map;
+    for (uint32_t number = 0; self->protects && (map = map_numbered (storage, number)); number++)
+        map->allowance = (room_t) { 0, 0 };
+    buf_t list = BUF_INIT;
+    if (is_needed && storage->histories.count) {
+        footprint_measure (storage, now);
+        s_list (storage, &list, now);
+    }
+    s_share_out (storage, buf_bytes (&list), now);
+    buf_clear (&list);
+}
