@@ -60,6 +60,16 @@ def check_transaction_is_refused(node):
     check(answers[3:] == ["-MISCONF", "-MISCONF", ":1"], "a transaction on a full disk gets %s" % answers)
 
 
+def check_new_watch_loads(peer):
+    cursor, keys, state = None, [], {"snapshot": True}
+    while state["snapshot"]:
+        reply = peer.ask("CHANGES", "default", b"99", cursor, {"prefix": True, "snapshot": cursor is None})
+        check(reply.status == zgp.OK, "a new watch on a full disk gets %r" % (reply,))
+        cursor, changes, state = reply.value
+        keys += [change[1] for change in changes]
+    check(b"99" in keys, "the snapshot has %s" % keys)
+
+
 def empties_full_disk(how):
     with Disk(power=True, sets={"storage.log_bytes": "2MiB"}) as disk:
         disk.begin()
@@ -77,6 +87,7 @@ def empties_full_disk(how):
                 check(answer.startswith("-MISCONF") and "the disk is full" in answer, "%s gets: %s" % (command, answer))
             if how == "delete":
                 check_transaction_is_refused(disk.node)
+                check_new_watch_loads(peer)
             if how == "flush":
                 check(redis(disk.node, "FLUSHALL") == "+OK", "FLUSHALL is rejected")
             for number in range(1, count) if how != "flush" else ():

@@ -29,6 +29,7 @@ typedef struct {
     buf_t *out;
     uint32_t changes, steps; // How many are left
     bool answers;            // There is something to report, so the poll must not wait
+    bool lacks_disk;         // The start of a history could not be logged
     partition_t *depends_on; // The snapshot has seen uncommitted writes of this partition
 } s_poll_t;
 
@@ -85,7 +86,10 @@ s_open (s_poll_t *self, partition_t *part, watch_span_t *span)
 {
     storage_t *storage = self->storage;
     map_history_t *history = replica_history (storage, part, self->map);
-    if (!history && !storage->logs.halt && !replica_full (storage, part)) {
+    //  On a full disk, this small log entry uses the room that is reserved for removals.
+    bool can_log = storage->logs.halt == HALT_NONE || storage->logs.halt == HALT_FULL;
+    self->lacks_disk |= !history && storage->logs.halt > HALT_FULL;
+    if (!history && can_log && !replica_full (storage, part)) {
         if (!history_end_make_room (storage, part, self->now)) {
             s_add_status (self, span, WATCH_ITEM_TOO_MANY);
             return;
@@ -427,6 +431,8 @@ op_poll (op_context_t *call)
     }
     if (poll.out->failed)
         call_refuse (call, ZGRID_NOMEM, "out of memory");
+    else if (poll.lacks_disk)
+        call_refuse_halt (call);
     else if (poll.wait && !poll.answers && call_can_wait (call, WAIT_CHANGES))
         poll_wait_begin (call, &request);
     else
