@@ -230,6 +230,10 @@ def check_copies():
             token = keep(new, b"local", owner=token).value
             check_mirror(source, target, old, new)
             expect(new.ask("RENEW", MAP, b"local", token), zgp.OK, "RENEW at the mirror's target")
+            old.ask("PUT", "default", b"config", b"plain")
+            expect(old.ask("KEEP", "default", b"worker", b"here", {"px": HOUR}), zgp.OK, "KEEP")
+            tool(target.node, "import", source.node.endpoint.replace("tcp", "redis"))
+            check(new.ask("SIZE", "default").value == 1, "the import has copied a kept entry")
         check_closed_start(backup)
     say("dumps, backups and mirrors passed")
 
@@ -307,6 +311,8 @@ def check_cluster():
         with zgp.Peer(site.context, site.nodes["n1"].endpoint, 30) as peer:
             check_life(peer)
             check_replacement(peer)
+            flushed = {b"f%d" % number: keep(peer, b"f%d" % number, px=HOUR).value for number in range(24)}
+            expect(peer.ask("DESTROY", MAP), zgp.OK, "DESTROY")
             tokens = {b"w%d" % number: keep(peer, b"w%d" % number, px=4000).value for number in range(12)}
         with owners(site, tokens):
             for name in site.names:
@@ -327,6 +333,8 @@ def check_cluster():
         with zgp.Peer(site.context, site.nodes["n1"].endpoint, 30) as peer:
             for key, token in tokens.items():
                 expect(peer.ask("RENEW", MAP, key, token), zgp.OK, "RENEW after all failures")
+            for key, token in flushed.items():
+                expect(peer.ask("RENEW", MAP, key, token), zgp.NOTFOUND, "RENEW after a flush and all failures")
             wait("the entries lapse without their owners", lambda: all(is_gone(peer, key) for key in tokens), 30)
 
 

@@ -303,6 +303,9 @@ s_warn_about_source (const import_t *self)
     if (source->nodes[0].role.is_replica)
         tool_warn (self->tool, "the source is a replica, so it may lack the latest writes; before you switch "
                                "over, check that it has caught up with its primary");
+    if (source->lists_kept)
+        tool_warn (self->tool, "the source runs zgrid 0.6, so any kept entries are copied as permanent ones; "
+                               "to leave them out, use `zgrid mirror` or `zgrid dump`");
     if (source->rdb && strstr (self->tool->operands[0], ".base.rdb"))
         tool_warn (self->tool,
                    "this is the base of an append-only file, and lacks the writes in the other files; "

@@ -83,6 +83,11 @@ static bool
 s_count_keys (source_t *self, source_node_t *node, bool *counts_writes)
 {
     bytes_t info;
+    if (self->is_zgrid) { // Releases before 0.7 reply with an error
+        resp_client_command (node->client, "CLIENT", "SKIP-KEPT", "ON");
+        if (!resp_client_skip (node->client, 1))
+            return false;
+    }
     //  After this command, a zgrid member scans and counts only its own keys, whichever port it is on.
     if (self->is_zgrid && self->cluster) {
         resp_token_t token;
@@ -92,6 +97,8 @@ s_count_keys (source_t *self, source_node_t *node, bool *counts_writes)
     }
     if (!source_redis_info (node->client, NULL, &info) || !source_watch_role (self, node, info))
         return false;
+    bytes_t release = source_info_field (info, "zgrid_version");
+    self->lists_kept |= bytes_strip_prefix (&release, "0.6.");
     bool keeps_expired = self->is_zgrid || source_keeps_expired_keys (info);
     //  Every write raises the first field, and only a save lowers it
     const bytes_t fields[] = { source_info_field (info, "rdb_changes_since_last_save"), bytes_str (" "),

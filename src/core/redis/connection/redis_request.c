@@ -729,6 +729,14 @@ request_send_as_server (redis_request_t *request, const grid_request_t *record, 
         then (request, &reply, mark);
         return !request_is_done (request);
     }
+    if ((record->op == OP_SCAN || record->op == OP_SIZE) && request->connection
+        && request->connection->skips_kept) {
+        options = record->options ? *record->options : (options_t) { 0 };
+        options.given |= OPT_skipkept;
+        adapted = *record;
+        adapted.options = &options;
+        record = &adapted;
+    }
     transaction_t *transaction = request->in_multi ? request->connection->multi.transaction : NULL;
     if (transaction && request->connection->transaction_hooks->accepts (transaction, record)) {
         if (!request->connection->transaction_hooks->add (transaction, request, record, then, mark))

@@ -433,6 +433,16 @@ cmd_client_no_touch (redis_request_t *request)
     s_on_off (request);
 }
 
+void
+cmd_client_skip_kept (redis_request_t *request)
+{
+    if (word_is (request_arg (request, 2), "ON"))
+        request_connection (request)->skips_kept = true;
+    else if (word_is (request_arg (request, 2), "OFF"))
+        request_connection (request)->skips_kept = false;
+    s_on_off (request);
+}
+
 typedef struct {
     uint64_t id;
     bool fails, done;
@@ -496,6 +506,8 @@ cmd_client_help (redis_request_t *request)
         "    No effect.",
         "NO-TOUCH (ON|OFF)",
         "    No effect.",
+        "SKIP-KEPT (ON|OFF)",
+        "    Leave kept entries out of scans and counts.",
         "UNPAUSE",
         "    Resume paused commands.",
         "UNBLOCK <id> [TIMEOUT|ERROR]",
