@@ -33,6 +33,8 @@ def in_days(reply: Any, hidden: tuple = (b"entries-read", b"lag")) -> Any:
     if not isinstance(value, list):
         return reply
     parts = [in_days(part, hidden) for part in value]
+    if found := [at for at, part in enumerate(parts) if part[1] in (b"inactive", b"active-time")]:
+        del parts[found[0]:found[0] + 2]  # Redis 7.0 lacks these, so check_consumer_times tests them.
     is_pending_row = [part[0] for part in parts] == [b"$", b"$", b":", b":"]
     for at in range(1, len(parts)):
         if parts[at - 1][1] in (b"idle", b"radix-tree-keys", b"radix-tree-nodes") or (is_pending_row and at == 2):
@@ -57,6 +59,16 @@ def describe(wire: Wire, key: str) -> Any:
     return in_days(wire.ask("XINFO", "STREAM", key, "FULL", "COUNT", 0), hidden=())
 
 
+def next_commands(commands: GroupCommands, keys: list, count: int) -> list:
+    """Creates each consumer before it reads or claims, because Redis 7.0 does that only if it delivers something."""
+    result = []
+    for words in (commands.next() for _ in range(count)):
+        if words[0] in ("XREADGROUP", "XCLAIM", "XAUTOCLAIM") and len(words) > 3:
+            result += [["XGROUP", "CREATECONSUMER", key, *words[2:4]] for key in keys if key in words]
+        result.append(words)
+    return result
+
+
 def compare_random_commands(pair: GroupPair) -> None:
     for seed, (_, protocol, tag, size) in enumerate(itertools.product(range(SEEDS), (3, 2), ("{t}", ""), (12, 600))):
         keys = [tag + "alpha", tag + "beta"]
@@ -66,9 +78,9 @@ def compare_random_commands(pair: GroupPair) -> None:
         for turn in range(30):
             if turn % 8 == 0:
                 pair.alone([["DEL", keys[turn // 8 % 2]], *commands.fill(keys[turn // 8 % 2])])
-            pair.alone([commands.next() for _ in range(12)])
-            pair.in_multi([commands.next() for _ in range(5)])
-            pair.in_script([commands.next() for _ in range(5)], keys[:commands.pick(0, 1, 2)])
+            pair.alone(next_commands(commands, keys, 12))
+            pair.in_multi(next_commands(commands, keys, 5))
+            pair.in_script(next_commands(commands, keys, 5), keys[:commands.pick(0, 1, 2)])
         pair.alone([["XINFO", "STREAM", key, "FULL", "COUNT", "0"] for key in keys])
 
 
@@ -80,7 +92,8 @@ def record_events(address: tuple) -> list:
     with Wire(address, SECONDS) as client, Wire(address, SECONDS) as listener:
         client.value("CONFIG", "SET", "notify-keyspace-events", "KA")
         listener.ask("SUBSCRIBE", "__keyspace@0__:e")
-        run(client, """XGROUP CREATE e g 0 MKSTREAM; XREADGROUP GROUP g idle STREAMS e >; XADD e 1 f v;
+        run(client, """XGROUP CREATE e g 0 MKSTREAM; XGROUP CREATECONSUMER e g idle;
+            XREADGROUP GROUP g idle STREAMS e >; XADD e 1 f v;
             XREADGROUP GROUP g a STREAMS e >; XREADGROUP GROUP g a STREAMS e 0; XCLAIM e g b 0 1; XAUTOCLAIM e g a 0 0;
             XACK e g 1; XGROUP CREATECONSUMER e g a; XGROUP CREATECONSUMER e g c; XGROUP DELCONSUMER e g c;
             XGROUP DELCONSUMER e g c; XGROUP SETID e g 0; XGROUP DESTROY e g; DEL e""")
@@ -104,9 +117,31 @@ def record_wakeups(address: tuple) -> list:
     return replies
 
 
+def check_consumer_times(client: Wire) -> None:
+    def times() -> dict:
+        return {row[1].decode(): (row[5], row[7]) for row in client.value("XINFO", "CONSUMERS", "t", "g")}
+
+    client.value("HELLO", 2)
+    run(client, """XGROUP CREATE t g 0 MKSTREAM; XADD t 1 f v; XADD t 2 f v; XADD t 3 f v;
+        XREADGROUP GROUP g dead COUNT 1 STREAMS t >; XREADGROUP GROUP g live COUNT 1 STREAMS t >;
+        XREADGROUP GROUP g noack NOACK STREAMS t >""")
+    wait("the consumers are idle", lambda: times()["live"][0] > 1100, 20)
+    run(client, """XREADGROUP GROUP g live STREAMS t >; XREADGROUP GROUP g blocked BLOCK 10 STREAMS t >;
+        XAUTOCLAIM t g claimer 99999999 0; MULTI; XREADGROUP GROUP g multi STREAMS t >; EXEC""")
+    client.value("EVAL", "redis.call('XREADGROUP', 'GROUP', 'g', 'script', 'STREAMS', 't', '>')", 0)
+    found = times()
+    check(found["live"][1] - found["live"][0] > 1000 and found["dead"][0] == found["dead"][1], "the times are %s" % found)
+    check(all(found[name][1] == -1 for name in ("noack", "blocked", "claimer", "multi", "script")), "the times are %s" % found)
+    run(client, "XCLAIM t g claimer 0 1; XGROUP DELCONSUMER t g live")
+    found = times()
+    check(found["claimer"][0] == found["claimer"][1] and "live" not in found, "after a claim, the times are %s" % found)
+
+
 def check_idle_readers_and_replay(client: Wire) -> None:
-    replies = run(client, "XGROUP CREATE r g $ MKSTREAM; WATCH r; XREADGROUP GROUP g c BLOCK 20 STREAMS r >; MULTI; EXEC")
-    check(replies[-1] == [], "an idle reader has changed the stream")
+    client.value("XGROUP", "CREATE", "r", "g", "$", "MKSTREAM")
+    start = time.monotonic()
+    changes = sum(run(client, "WATCH r; XREADGROUP GROUP g c BLOCK 20 STREAMS r >; MULTI; EXEC")[-1] != [] for _ in range(20))
+    check(changes <= 1 + time.monotonic() - start, "an idle reader has changed the stream %d times" % changes)
     script = """redis.call('XADD', 'r', '*', 'f', 'v') redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 'r', '>')
         for i = 1, 1e6 do end return redis.call('XINFO', 'STREAM', 'r', 'FULL')"""
     check(client.value("EVAL", script, 0) == client.value("XINFO", "STREAM", "r", "FULL"), "the replay has used another time")
@@ -201,6 +236,7 @@ def scenario() -> str:
                 found, expected = record(grid.address), record(redis.address)
                 check(found == expected, "zgrid: %s\nRedis: %s" % (found, expected))
             say("the replies agree")
+            check_consumer_times(ours)
             check_idle_readers_and_replay(ours)
             check_copies(grid, redis, pair)
             say("the copies agree")

@@ -91,7 +91,7 @@ def check_newer_owner_wins(peer):
 
 
 def check_refusals(peer):
-    for options in ({"px": 0}, {"px": 99}, {"ex": 3601}, {"ex": 2**63}, {"nx": True}, {"pxat": 1}):
+    for options in ({"px": 0}, {"px": 99}, {"ex": 3601}, {"ex": 2**63}, {"xx": True}, {"pxat": 1}):
         expect(peer.ask("KEEP", MAP, b"bad", b"value", options), zgp.MALFORMED, "KEEP with %s" % options)
     for token in (None, 0, -1, b"text"):
         expect(peer.ask("RENEW", MAP, b"bad", token), zgp.MALFORMED, "RENEW with %r" % (token,))

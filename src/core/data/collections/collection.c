@@ -219,7 +219,7 @@ s_run_command (collection_op_t *op)
     };
     pages_t *pages = op->pages;
     op->error = NULL;
-    op->created_consumer = false;
+    op->created_consumer = op->is_mere_attempt = false;
     op->command->function (op);
     op->has_garbage = pages->garbage.size != 0;
     if (op_is_sound (op) && pages->garbage.size)

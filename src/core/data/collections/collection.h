@@ -12,6 +12,9 @@
 #include "protocol/wire.h"
 #include "protocol/released_features.h"
 
+//  The replies of XREADY: XREADGROUP would do nothing, have a result, or only record the consumer's attempt.
+typedef enum { XREADY_NOTHING, XREADY_RESULT, XREADY_ATTEMPT } xready_t;
+
 #define COLLECTION_LEVEL FEATURE_COLLECTIONS // The format level that introduced collections
 #define COLLECTION_REMOVALS_MAX 100000       // Elements that one command may remove one by one
 #define COLLECTION_WRONG_TYPE "Operation against a key holding the wrong kind of value"
@@ -98,6 +101,7 @@ struct collection_op {
     size_t reply_max, value_max;
     collection_inputs_t pinned; // Set by collection_decode; zeros unless the command is replayed
     bool omits_elements;        // The command runs only to find the nodes that it reads
+    bool is_read_only;          // For XREADY: the partition would reject a write now
     bool is_converted;          // `pages` is already open: a small hash, or see collection_continue
     uint64_t due, tag;          // For job_list.h. Popping one element of a list sets `tag`
     uint64_t version;           // For returning a job: the next version of its partition
@@ -107,6 +111,7 @@ struct collection_op {
     bool changed; // The pages have to be stored
     bool emptied; // And the key has to be removed
     bool created_consumer;
+    bool is_mere_attempt; // It has only recorded that a consumer has tried to read
     bool has_garbage; // It has detached subtrees, so no further command may use the pages
 };
 

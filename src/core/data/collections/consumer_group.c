@@ -5,6 +5,7 @@
 #include "base/text/utf8.h"
 
 #define S_REMOVED_AT_ONCE 16 // Scattered items, or runs of stale ones, that one command removes
+#define S_ATTEMPT_MS 1000
 #define S_QUOTED_MAX 128
 
 //  An error must be one line of valid UTF-8.
@@ -183,12 +184,58 @@ group_find_consumer (consumer_group_t *self, bytes_t name)
     return s_find_consumer (self, name, &item) ? item.consumer : 0;
 }
 
+static bool
+s_find_active_time (consumer_group_t *self, uint64_t consumer, group_item_t *item)
+{
+    *item = s_key (self, ITEM_NAME, consumer | UINT64_C (1) << 63, STREAM_ID_MIN);
+    return group_items_find (&self->items, item);
+}
+
+int64_t
+group_active_time (consumer_group_t *self, const group_item_t *consumer)
+{
+    group_item_t item;
+    bool is_stored = s_find_active_time (self, consumer->consumer, &item)
+                     && item.name.size == sizeof (int64_t);
+    return (int64_t) (is_stored ? bytes_load8 (item.name.data) : consumer->time);
+}
+
+static void
+s_forget_active_time (consumer_group_t *self, uint64_t consumer)
+{
+    group_item_t item;
+    if (s_find_active_time (self, consumer, &item))
+        group_items_remove (&self->items, &item);
+}
+
+static void
+s_preserve_active_time (consumer_group_t *self, uint64_t consumer, int64_t time)
+{
+    group_item_t item;
+    if (!self->op->pages->source.records_attempts || s_find_active_time (self, consumer, &item))
+        return;
+    item.name = bytes_of (&time, sizeof time);
+    group_items_put (&self->items, &item);
+}
+
+bool
+group_attempt_is_due (consumer_group_t *self, bytes_t name)
+{
+    group_item_t item;
+    return self->op->pages->source.records_attempts && !self->op->is_read_only
+           && (!s_find_consumer (self, name, &item) || group_idle (self, &item) >= S_ATTEMPT_MS);
+}
+
 uint64_t
-group_touch_consumer (consumer_group_t *self, bytes_t name, uint64_t time)
+group_touch_consumer (consumer_group_t *self, bytes_t name, uint64_t time, bool is_active)
 {
     group_item_t item;
     bool is_new = !s_find_consumer (self, name, &item);
     item.consumer = is_new ? ++self->state.consumer : item.consumer;
+    if (is_active)
+        s_forget_active_time (self, item.consumer);
+    else
+        s_preserve_active_time (self, item.consumer, is_new ? -1 : (int64_t) item.time);
     item.time = time;
     group_items_put (&self->items, &item);
     if (is_new) {
@@ -219,6 +266,7 @@ group_delete_consumer (consumer_group_t *self, bytes_t name)
     group_items_remove (&self->items, &item);
     item.kind = ITEM_NAME;
     group_items_remove (&self->items, &item);
+    s_forget_active_time (self, item.consumer);
     return count;
 }
 

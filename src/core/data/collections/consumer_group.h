@@ -63,9 +63,17 @@ group_lag (consumer_group_t *self, int64_t *lag_p);
 //  Returns the consumer's number, or 0 if it does not exist.
 uint64_t
 group_find_consumer (consumer_group_t *self, bytes_t name);
-//  Records when a consumer was seen, and returns its number. Creates it if necessary.
+//  Records when a consumer was seen, and whether it got a pending entry then. Returns its number, and creates
+//  it if necessary.
 uint64_t
-group_touch_consumer (consumer_group_t *self, bytes_t name, uint64_t time);
+group_touch_consumer (consumer_group_t *self, bytes_t name, uint64_t time, bool is_active);
+//  Returns when the consumer last got a pending entry, or -1 if it never did.
+int64_t
+group_active_time (consumer_group_t *self, const group_item_t *consumer);
+//  True if an attempt that delivers nothing should be recorded. That is a write, so it happens at most once a
+//  second for each consumer.
+bool
+group_attempt_is_due (consumer_group_t *self, bytes_t name);
 //  Returns the number of entries that were pending for it.
 uint32_t
 group_delete_consumer (consumer_group_t *self, bytes_t name);

@@ -101,7 +101,7 @@ stream_create_consumer (collection_op_t *op)
     if (!s_open (&group, op, false) || !group_select (&group, op->args[0], GROUP_MISSING))
         return;
     if (!group_find_consumer (&group, op->args[1]))
-        group_touch_consumer (&group, op->args[1], group.now);
+        group_touch_consumer (&group, op->args[1], group.now, false);
     group_close (&group);
     wire_add_uint (op->reply, op->created_consumer);
 }
@@ -161,7 +161,7 @@ static bool
 s_restore_consumer (consumer_group_t *group)
 {
     uint64_t time;
-    return s_select_with_time (group, &time) && group_touch_consumer (group, group->op->args[2], time);
+    return s_select_with_time (group, &time) && group_touch_consumer (group, group->op->args[2], time, true);
 }
 
 //  pending group consumer id deliveries idle
@@ -178,7 +178,7 @@ s_restore_pending (consumer_group_t *group)
     pending.deliveries = (uint64_t) deliveries;
     pending.consumer = group_find_consumer (group, op->args[2]);
     if (!pending.consumer)
-        pending.consumer = group_touch_consumer (group, op->args[2], pending.time);
+        pending.consumer = group_touch_consumer (group, op->args[2], pending.time, true);
     group_put_pending (group, &pending);
     return true;
 }

@@ -19,7 +19,7 @@
 //  The entries that one command gives to the consumer in its second argument.
 typedef struct {
     consumer_group_t group;
-    uint64_t consumer; // 0 until it is needed, because a command that delivers nothing creates no consumer
+    uint64_t consumer; // 0 until it is needed, because most commands that deliver nothing write nothing
     uint64_t bytes;
     uint32_t count;
 } s_batch_t;
@@ -51,17 +51,9 @@ s_describe_id (effects_t *effects, stream_id_t id)
                                                                  id.time, id.sequence)));
 }
 
-static void
-s_close (s_batch_t *self)
-{
-    effects_t *effects = s_begin_restore (self, "group", 2);
-    s_describe_id (effects, self->group.state.id);
-    effects_add_number (effects, (int64_t) self->group.state.entries_read);
-    group_close (&self->group);
-}
-
+//  The first call records that the consumer was seen.
 static uint64_t
-s_consumer (s_batch_t *self)
+s_consumer (s_batch_t *self, bool is_active)
 {
     bytes_t name = self->group.op->args[1];
     if (self->consumer)
@@ -69,7 +61,21 @@ s_consumer (s_batch_t *self)
     effects_t *effects = s_begin_restore (self, "consumer", 2);
     effects_add (effects, name);
     effects_add_number (effects, 0);
-    return self->consumer = group_touch_consumer (&self->group, name, self->group.now);
+    return self->consumer = group_touch_consumer (&self->group, name, self->group.now, is_active);
+}
+
+static void
+s_close (s_batch_t *self)
+{
+    collection_op_t *op = self->group.op;
+    if (!self->consumer && group_attempt_is_due (&self->group, op->args[1])) {
+        op->is_mere_attempt = !op->pages->changed && !self->group.is_changed;
+        s_consumer (self, false);
+    }
+    effects_t *effects = s_begin_restore (self, "group", 2);
+    s_describe_id (effects, self->group.state.id);
+    effects_add_number (effects, (int64_t) self->group.state.entries_read);
+    group_close (&self->group);
 }
 
 //  Drops a pending entry that has been deleted from the stream.
@@ -100,7 +106,7 @@ s_assign (s_batch_t *self, stream_id_t id, uint64_t time, uint64_t deliveries)
 {
     const group_item_t pending = { .kind = ITEM_PENDING,
                                    .group = self->group.state.group,
-                                   .consumer = s_consumer (self),
+                                   .consumer = s_consumer (self, true),
                                    .id = id,
                                    .time = time,
                                    .deliveries = deliveries };
@@ -148,7 +154,7 @@ s_open_for_reading (s_batch_t *self, collection_op_t *op, bytes_t word, stream_i
     return bytes_is (word, ">") || stream_parse_id (op, word, 0, true, after);
 }
 
-//  XREADY group id. Replies 1 if XREADGROUP would have a result, so that idle readers need not write.
+//  XREADY group id [consumer]. Replies what XREADGROUP would do, so that idle readers need not write.
 void
 stream_is_ready (collection_op_t *op)
 {
@@ -156,9 +162,13 @@ stream_is_ready (collection_op_t *op)
     stream_id_t after;
     if (!op->pages->source.allows_groups)
         op_reject (op, COLLECTION_GROUPS_TOO_EARLY);
-    else if (s_open_for_reading (&batch, op, op->args[1], &after))
-        wire_add_uint (op->reply,
-                       !bytes_is (op->args[1], ">") || stream_rank_after (op, after) < op_length (op));
+    else if (op->count > 3)
+        op_reject (op, COLLECTION_SYNTAX);
+    else if (s_open_for_reading (&batch, op, op->args[1], &after)) {
+        bool has_result = !bytes_is (op->args[1], ">") || stream_rank_after (op, after) < op_length (op);
+        bool records = !has_result && op->count == 3 && group_attempt_is_due (&batch.group, op->args[2]);
+        wire_add_uint (op->reply, has_result ? XREADY_RESULT : records ? XREADY_ATTEMPT : XREADY_NOTHING);
+    }
 }
 
 static void
@@ -174,7 +184,7 @@ s_read_new (s_batch_t *self, int64_t most, bool needs_ack)
             || !s_reserve (self, S_CHANGED_BYTES + entry.fields.size) || !stream_reply_entry (op, &entry))
             break;
         self->count++;
-        s_consumer (self);
+        s_consumer (self, needs_ack);
         group_advance (&self->group, entry.id, first);
         if (needs_ack)
             s_assign (self, entry.id, self->group.now, 1);
@@ -187,7 +197,7 @@ static void
 s_read_history (s_batch_t *self, stream_id_t after, int64_t most)
 {
     collection_op_t *op = self->group.op;
-    pending_walk_t walk = { .consumer = s_consumer (self), .from = after };
+    pending_walk_t walk = { .consumer = s_consumer (self, false), .from = after };
     group_item_t pending;
     walk.is_done = !stream_increment (&walk.from);
     for (; self->count < most && group_next_pending (&self->group, &walk, &pending); self->count++) {

@@ -187,20 +187,35 @@ s_describe_pending (consumer_group_t *group, uint64_t consumer, int64_t most)
 }
 
 static void
+s_describe_activity (consumer_group_t *group, const group_item_t *consumer, bool is_relative)
+{
+    int64_t time = group_active_time (group, consumer);
+    if (is_relative && time >= 0)
+        time = group_idle (group, &(group_item_t) { .time = (uint64_t) time });
+    wire_add_text (group->op->reply, is_relative ? "inactive" : "active-time");
+    wire_add_int (group->op->reply, time);
+}
+
+static void
 s_describe_consumers (consumer_group_t *group, int64_t most)
 {
     buf_t *out = group->op->reply;
     ranks_t ranks = group_range (group, ITEM_CONSUMER, 0);
     wire_add_array (out, ranks.count);
     for (group_item_t consumer; s_next (group, ITEM_CONSUMER, &ranks, &consumer);) {
-        wire_add_map (out, most == S_SUMMARY ? 3 : 4);
+        bool has_activity = group->op->pages->source.records_attempts;
+        wire_add_map (out, (most == S_SUMMARY ? 3u : 4u) + has_activity);
         wire_add_text (out, "name");
         wire_add_bytes (out, consumer.name);
         if (most != S_SUMMARY)
             wire_add_named_uint (out, "seen-time", consumer.time);
+        if (most != S_SUMMARY && has_activity)
+            s_describe_activity (group, &consumer, false);
         s_describe_pending (group, consumer.consumer, most);
         if (most == S_SUMMARY)
             wire_add_named_uint (out, "idle", (uint64_t) group_idle (group, &consumer));
+        if (most == S_SUMMARY && has_activity)
+            s_describe_activity (group, &consumer, true);
     }
 }
 

@@ -1,11 +1,12 @@
 //  cmd_xread: XREAD and XREADGROUP query each stream separately. With BLOCK they repeat that whenever a
 //  stream changes. XREADGROUP then takes entries from the streams that have some, one after another. It
-//  therefore delivers nothing if any group is missing, and writes nothing while it is idle.
+//  therefore delivers nothing if any group is missing, and seldom writes while it is idle.
 //  SPDX-License-Identifier: MPL-2.0
 #include <zgrid_error.h>
 
 #include "base/text/args.h"
 #include "base/mem.h"
+#include "protocol/feature.h"
 #include "redis/connection/collection_reply.h"
 #include "commands.h"
 #include "redis/blocking/blocking.h"
@@ -15,7 +16,7 @@
 typedef struct {
     uint8_t id[S_ID_MAX]; // What `$` turned out to mean, once it has been read
     uint8_t id_size;
-    bool is_ready;       // XREADGROUP has something to take
+    xready_t readiness;
     size_t offset, size; // Of its entries in the request's scratch buffer; the size is 0 if it has no result
 } s_stream_t;
 
@@ -188,7 +189,7 @@ static redis_reply_fn s_taken;
 static void
 s_take_next (redis_request_t *request, s_read_t *self, uint32_t index)
 {
-    while (index < self->count && !self->streams[index].is_ready)
+    while (index < self->count && self->streams[index].readiness == XREADY_NOTHING)
         index++;
     if (index == self->count || self->failure != ZGRID_OK
         || request_scratch (request)->size > request_config (request)->value_max
@@ -206,8 +207,12 @@ static void
 s_taken (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
     s_read_t *self = request_state (request, sizeof (s_read_t));
+    //  A reader that has nothing to read must not fail because its attempt could not be recorded.
+    if (self->streams[mark].readiness == XREADY_ATTEMPT
+        && (s_is_transient (reply) || reply->status == ZGRID_NOMEM))
+        s_take_next (request, self, (uint32_t) mark + 1);
     //  What earlier streams have delivered must reach the client, even if this one fails.
-    if (self->found && (reply->status != ZGRID_OK || reply_is_dropped (reply)))
+    else if (self->found && (reply->status != ZGRID_OK || reply_is_dropped (reply)))
         s_end_attempt (request, self);
     else if (s_is_transient (reply)) {
         self->failure = reply->status;
@@ -253,7 +258,8 @@ s_checked (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
     s_read_t *self = request_state (request, sizeof (s_read_t));
     self->versions[mark] = reply->version;
-    self->streams[mark].is_ready = reply->value.kind == VALUE_INT && reply->value.integer;
+    self->streams[mark].readiness = reply->value.kind == VALUE_INT ? (xready_t) reply->value.integer
+                                                                   : XREADY_NOTHING;
     if (s_is_transient (reply))
         self->failure = reply->status;
     else if (reply->status != ZGRID_OK && (self->invalid.status == ZGRID_OK || mark < self->invalid.index)) {
@@ -273,8 +279,10 @@ s_checked (redis_request_t *request, const reply_t *reply, uint64_t mark)
 static bool
 s_check_group (redis_request_t *request, const s_read_t *self, uint32_t index)
 {
-    const bytes_t args[] = { request_arg (request, self->options.group), s_given_id (request, self, index) };
-    return s_send (request, index, COLLECTION_XREADY, args, 2, s_checked);
+    const bytes_t *names = request_args (request) + self->options.group;
+    const bytes_t args[] = { names[0], s_given_id (request, self, index), names[1] };
+    bool is_attempt = !self->has_waited && request_has_feature (request, FEATURE_CONSUMER_TIMES);
+    return s_send (request, index, COLLECTION_XREADY, args, is_attempt ? 3 : 2, s_checked);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -40,6 +40,7 @@ typedef struct op_context {
     bool is_below_min_sync; // Valid with `decided`: one of its maps has too few replicas
     bool moves_oversize;    // It is an EXEC with the option `oversize` (request_limits.h)
     bool frees;             // It frees space, so a full disk does not prevent it
+    bool is_quiet;          // The change does not concern the requests that wait for its key
     bool keeps_result;      // A retry needs the result whatever its size, because it cannot be read again
     bool forgets_result;    // A retry rebuilds the result, so it is not recorded
     uint8_t command;        // The cause of the changes, if it is not the operation (LOG_CAUSE_COLLECTION)

@@ -256,8 +256,10 @@ op_update (op_context_t *call)
         if (op.created_consumer)
             call->command = LOG_CAUSE_COLLECTION + COLLECTION_XGROUP_CREATECONSUMER;
         call->keeps_result = call->keeps_result || op.command->access & ACCESS_REVEALS;
+        call->is_quiet = op.is_mere_attempt; // Otherwise each idle consumer would wake all the others
         if (s_store (call, &op, &version))
             s_answer (call, &op, version);
+        call->is_quiet = false;
     }
     call->command = 0;
     call->request = asked;

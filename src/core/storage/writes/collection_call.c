@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "collection_call.h"
 
+#include "storage/commit/min_sync.h"
 #include "storage/commit/companions.h"
 #include "storage/limits/storage_maps.h"
 #include "storage/maps/accepted_sizes.h"
@@ -33,6 +34,9 @@ call_prepare_draft (op_context_t *call, collection_op_t *op, tree_draft_t *draft
     if (storage->largest_accepted > op->value_max && op->command == &collection_commands[COLLECTION_XINFO])
         op->reply_max += storage->largest_accepted;
     op->omits_elements = false;
+    op->is_read_only = op->command == &collection_commands[COLLECTION_XREADY]
+                       && (call->storage->logs.halt
+                           || !min_sync_is_met (call->storage, call->partition, call->request->map));
     bool is_watched = call->request->op != OP_QUERY && watch_notes_are_wanted (call, call->request->map);
     op->effects = is_watched ? &storage->commands->effects : NULL;
 }

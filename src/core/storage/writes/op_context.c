@@ -838,7 +838,7 @@ s_announce (op_context_t *call, bool is_new, uint32_t before)
                          call->place.key, size);
     if (self->feeding)
         s_feed (call, CHANGE_FEED_PUT);
-    if (parking_has_key_waits (self)) {
+    if (parking_has_key_waits (self) && !call->is_quiet) {
         uint32_t after = entry_elements (call->place.entry);
         parking_signal (self, call_topic (call), after > before ? after - before : 0);
     }
