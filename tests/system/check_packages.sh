@@ -14,6 +14,13 @@ if [ -e "$library" ]; then
     is "debian/libzgrid0.symbols" "" "$(diff "$folder/listed" "$folder/exported")"
 fi
 
+#  ---- The server is in the library, so the versions of the symbols that a program calls are not enough
+for package in zgridd zgrid-tools libzgrid-dev; do
+    is "$package needs the library of its own release" 1 \
+        "$(sed -n "/^Package: $package\$/,/^\$/p" "$debian/control" \
+            | grep -c '^Depends:.* libzgrid0 (= [$]{binary:Version})')"
+done
+
 #  ---- Lists of files
 if [ -e "$library" ] && [ -w "$ZGRID_BUILD" ]; then
     run env -u MAKEFLAGS -u MAKELEVEL make -C "$ZGRID_BUILD" install "DESTDIR=$folder/root"
