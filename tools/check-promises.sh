@@ -68,7 +68,7 @@ if [ "$1" = --list ]; then
 fi
 found=$(list | LC_ALL=C sort -u)
 failed=0
-for release in 0.1 0.2 0.3 0.4 0.5; do
+for release in 0.1 0.2 0.3 0.4 0.5 0.6; do
     promised=$srcdir/tools/promises-$release.txt
     if [ ! -f "$promised" ] || [ "$(grep -c . "$promised")" -lt 300 ]; then
         echo "nothing to look at: $promised"

@@ -9,8 +9,9 @@ case $1 in
 0.3) commit=b31bbf1081c709c08aa4aab60284cbf87a0dadc1 ;;
 0.4) commit=9eecfce3a256ca2be54584b49a858c27504c67e6 ;;
 0.5) commit=5ba7c503d50488f953d105de6ef712f618b61b70 ;;
+0.6) commit=23294af3b89fed2a36516412ec2638ddee3aea72 ;;
 *)
-    echo "unknown release '$1': expected 0.1, 0.2, 0.3, 0.4 or 0.5"
+    echo "unknown release '$1': expected 0.1, 0.2, 0.3, 0.4, 0.5 or 0.6"
     exit 2
     ;;
 esac

@@ -1,7 +1,6 @@
 #!/usr/bin/python3 -B
 """check_release_0_5: what was written for or by release 0.5 keeps working: its tools, programs, Python client, dumps, data
-directories and backups. A cluster is upgraded member by member under the load of upgrades.py and level_4_workers.py, while
-native transactions compete for the same keys and dead letters return to their queues.
+directories and backups. A cluster is upgraded member by member under the load of upgrades.py and level_5_workers.py.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -11,9 +10,9 @@ import subprocess
 import tempfile
 
 from releases import build, run
-from deployment import NAMES, Deployment, Worker
-from level_4_workers import LEVEL_4_WORKERS
-from upgrades import HOUR, Samples, try_release
+from deployment import NAMES, Deployment
+from level_5_workers import LEVEL_5_WORKERS
+from upgrades import Samples, try_release
 import level_5_samples
 from cluster import BUILD, check, main, wait, zgp
 
@@ -30,49 +29,6 @@ class Level5Samples(Samples):
         super().verify(deployment)
         with deployment.peer() as peer, deployment.redis(deployment.living[0]) as wire:
             level_5_samples.verify(peer, wire)
-
-
-class OldClientWorker(Worker):
-    def __init__(self, deployment):
-        super().__init__(deployment)
-        self.grid = deployment.old_client()
-
-    def finish(self):
-        super().finish()
-        self.grid.close()
-
-
-class Orders(OldClientWorker):
-    """Several of these change the same keys in different partitions. Each transaction must take effect once and as a whole."""
-
-    def step(self):
-        def order(transaction):
-            shop = transaction.map("shop")
-            counts = [int(shop.get(key) or 0) for key in ("sold", "billed")]
-            shop["sold"], shop["billed"] = ("%d" % (count + 1) for count in counts)
-            shop.add(self.name)
-            return counts
-
-        sold, billed = self.grid.transact(order, timeout=60)
-        self.done += 1
-        own = int(self.grid.map("shop")[self.name])
-        check(sold == billed and own == self.done, "order %d saw %d sold, %d billed and %d own" % (self.done, sold, billed, own))
-
-
-class DeadLetters(OldClientWorker):
-    """Each job fails with a reason, is requeued, and then succeeds."""
-
-    def step(self):
-        queue = self.grid.map("work").queue("failing:%d" % (self.done % 6), lease=HOUR, max_attempts=1)
-        value, reason = b"%d" % self.done, "failure %d" % self.done
-        queue.push(value)
-        check(queue.take(timeout=30).release(reason=reason), "the lease of job %d was lost" % self.done)
-        letters = self.grid.request("JOBS", "work", "failing:%d" % (self.done % 6), 0).value["dead_letters"]
-        check([list(one) for one in letters] == [[value, reason]], "the dead letters are %r" % letters)
-        check(queue.requeue_dead() == 1, "job %d was not requeued" % self.done)
-        job = queue.take(timeout=30)
-        check(job and job.value == value and job.ack(), "job %d did not return" % self.done)
-        self.done += 1
 
 
 def try_volatile_lru(deployment):
@@ -106,7 +62,7 @@ def try_moves_with_different_limits():
 
 def scenario():
     try_moves_with_different_limits()
-    return try_release(OLD, "0.5.0", Level5Samples, (*LEVEL_4_WORKERS, Orders, Orders, DeadLetters))
+    return try_release(OLD, "0.5.0", Level5Samples, LEVEL_5_WORKERS)
 
 
 main("compatibility with release 0.5", scenario, 400)

@@ -15,9 +15,9 @@ from storage import STORAGE_VERSION, Disk
 class SavedFiles:
     """`samples` is the module that describes their data. `level` is the release's format level."""
 
-    def __init__(self, version, level, samples):
+    def __init__(self, version, level, samples, backup_version=None):
         self.archive = os.path.join(SOURCE, "tests", "release", "files-%s.tar.xz" % version)
-        self.level, self.samples = level, samples
+        self.level, self.samples, self.backup_version = level, samples, backup_version or level
 
     def unpack(self, disk, name):
         directory = os.path.join(disk.disk, "unpacked")
@@ -28,9 +28,9 @@ class SavedFiles:
         with zgp.Peer(disk.context, disk.node.endpoint, 30) as peer, Wire((disk.node.host, disk.node.client_port), 30) as wire:
             self.samples.verify(peer, wire, **options)
 
-    def open_directory(self, finishes_upgrade, **options):
+    def open_directory(self, finishes_upgrade, name="storage", **options):
         with Disk() as disk:
-            path = self.unpack(disk, "storage")
+            path = self.unpack(disk, name)
             disk.node.start("--path", path, "--adopt").ready()
             check(format_version(path, "folder") == self.level + 1,
                   "the storage version was raised without `zgrid upgrade finish`")
@@ -44,7 +44,8 @@ class SavedFiles:
     def restore(self, *flags, **options):
         with Disk() as disk:
             path = self.unpack(disk, "backup")
-            check(format_version(path, "manifest") == self.level, "the backup does not have version %d" % self.level)
+            check(format_version(path, "manifest") == self.backup_version,
+                  "the backup does not have version %d" % self.backup_version)
             disk.begin()
             zgrid(disk, *flags, "restore", path)
             self.verify(disk, **options)

@@ -17,7 +17,7 @@ import time
 from cluster import BUILD, SANITIZED, Cluster, check, say, wait
 
 POWER = os.path.join(BUILD, "tests", "system", ".libs", "power.so")
-STORAGE_VERSION = 7  # Of a data directory at the newest format level
+STORAGE_VERSION = 8  # Of a data directory at the newest format level
 
 
 def need_power():
