@@ -11,10 +11,13 @@ socket.setsockopt(zmq.LINGER, 0)
 socket.connect(sys.argv[1])
 
 for name in sys.argv[2:]:
-    for attempt in range(30):
+    for timeout in 500, 500, 1000, 1000, 2000, 2000, 4000, 4000:
+        socket.setsockopt(zmq.RCVTIMEO, timeout)  # poll() would also report a late reply, which recv() then discards
         socket.send_string(name)
-        if socket.poll(500):
+        try:
             print(socket.recv_string())
             break
+        except zmq.Again:
+            continue
     else:
         sys.exit("no reply in 15 s: check that the broker and a worker are running")

@@ -14,7 +14,7 @@ import sys
 import time
 
 from client_builds import CLIENTS, QUICK_START, build_java, version
-from cluster import BUILD, PATIENCE, SOURCE, check, free_ports, main, say, stand_still, wait
+from cluster import BUILD, PATIENCE, SOURCE, check, free_ports, main, say, stand_still, wait, zmq
 from guides import read_blocks
 from secured import SecuredSite
 
@@ -31,6 +31,29 @@ def check_listings():
     check(sorted(listings) == ["broker.c", "client.py", "worker.py"], "the guide lists %s" % sorted(listings))
     for name, text in listings.items():
         check(text == (EXAMPLES / name).read_text().split("\n", 2)[2], "the guide's %s differs from the example" % name)
+
+
+def check_late_reply() -> None:
+    """The reply to the first attempt arrives during the second, which is lost. The client must try again."""
+    with zmq.Context() as context, context.socket(zmq.ROUTER) as broker:
+        broker.linger = 0
+        endpoint = "tcp://127.0.0.1:%d" % broker.bind_to_random_port("tcp://127.0.0.1")
+
+        def receive() -> list[bytes]:
+            check(broker.poll(30000), "the client has stopped sending")
+            return broker.recv_multipart()
+
+        with subprocess.Popen([sys.executable, "-B", EXAMPLES / "client.py", endpoint, "Ann"], stdout=subprocess.PIPE) as client:
+            try:
+                first, _ = receive(), receive()
+                broker.send_multipart([*first[:-1], b"late"])
+                broker.send_multipart(receive())
+                while client.poll() is None:
+                    if broker.poll(50):
+                        broker.send_multipart(receive())
+                check(client.stdout.read() == b"Ann\n", "the client has not printed the reply")
+            finally:
+                client.kill()
 
 
 def build_workers(directory):
@@ -233,6 +256,7 @@ def check_clean_exits(system):
 
 def scenario():
     check_listings()
+    check_late_reply()
     with SecuredSite(profile="lan") as site:
         directory = pathlib.Path(site.path("workers"))
         directory.mkdir()
