@@ -69,12 +69,13 @@ examples_subscriber_LDADD = libzgrid-client.la
 
 #  No libzgrid: nothing but the protocol document
 examples_bare_zsock_CPPFLAGS = $(CZMQ_CFLAGS) $(ZMQ_CFLAGS) $(MSGPACK_CFLAGS)
-examples_bare_zsock_SOURCES = examples/bare_zsock.c
+examples_bare_zsock_SOURCES = examples/bare_zsock.c examples/c/client.h
 examples_bare_zsock_LDADD = $(CZMQ_LIBS) $(ZMQ_LIBS) $(MSGPACK_LIBS)
 
 EXTRA_DIST += examples/python/client.py examples/python/subscriber.py examples/perl/client.pl \
     examples/ruby/client.rb examples/ruby/.rubocop.yml examples/cpp/client.cpp examples/cpp/.clang-format \
-    examples/rust/client.rs examples/rust/Cargo.toml examples/rust/rustfmt.toml
+    examples/rust/client.rs examples/rust/Cargo.toml examples/rust/rustfmt.toml examples/c/.clang-format \
+    tests/system/frequent_signals.c
 
 include examples/registry/local.mk
 

@@ -13,68 +13,72 @@
 using namespace std::chrono_literals;
 using Text = std::optional<std::string>;
 using Fields = std::map<std::string, msgpack::object>;
+static double now () { return double (std::chrono::steady_clock::now ().time_since_epoch () / 1.0s); }
 
 class Client {
   public:
-    explicit Client (const std::string &endpoints) {
-        socket.set (zmq::sockopt::immediate, true); //  Never queue a request for a member that is not connected.
-        socket.set (zmq::sockopt::sndtimeo, 500);
-        socket.set (zmq::sockopt::rcvtimeo, 500);
-        socket.set (zmq::sockopt::linger, 0);
-        const char *curve = std::getenv ("ZGRID_CURVE");
-        std::istringstream keys (curve ? curve : ""), list (endpoints);
-        for (std::string option, key; keys >> option >> key;) {
-            if (option == "ZMQ_CURVE_SERVERKEY") socket.set (zmq::sockopt::curve_serverkey, key);
-            if (option == "ZMQ_CURVE_PUBLICKEY") socket.set (zmq::sockopt::curve_publickey, key);
-            if (option == "ZMQ_CURVE_SECRETKEY") socket.set (zmq::sockopt::curve_secretkey, key);
-        }
-        for (std::string endpoint; std::getline (list, endpoint, ',');) socket.connect (endpoint);
+    explicit Client (const std::string &list) {
+        std::istringstream stream (list + ",");
+        for (std::string endpoint; std::getline (stream, endpoint, ',');) endpoints.push_back (endpoint);
+        reconnect ();
     }
 
-    //  Returns the status and the value, which is valid until the next request. Every attempt has the same ID, so a
-    //  write is applied only once.
+    //  The value is valid until the next request. Every attempt has the same ID, so a write is applied only once.
     std::pair<int, msgpack::object> request (const std::string &op, const Text &map = {}, const Text &key = {},
                                              const Text &value = {}, Fields options = {}) {
-        const uint64_t id = ++last_id;
-        const auto deadline = std::chrono::steady_clock::now () + 20s;
-        for (int in_doubt = 0; std::chrono::steady_clock::now () < deadline;) {
+        const auto [id, start] = std::pair (++last_id, now ());
+        for (bool in_doubt = false; now () - start < 20; reconnect ()) {
             if (!session && op != "HELLO") request ("HELLO").second.as<Fields> ().at ("session").convert (session);
-            msgpack::zone zone;
-            options["session"] = msgpack::object (session, zone);
+            options["session"] = session ? msgpack::object (std::string_view (*session)) : msgpack::object ();
             options["ack"] = msgpack::object (id);
             std::ostringstream body ("ZG\1", std::ios::ate);
             msgpack::pack (body, std::tie (id, op, map, key, value, options));
-            if (!socket.send (zmq::message_t (body.str ()), zmq::send_flags::none)) continue;
-            in_doubt++;
-            if (!receive (id)) continue; //  The socket sends the next attempt to the next member.
-            const auto [number, status, result] = reply->as<Reply> ();
+            const auto [status, result] = attempt (id, zmq::message_t (body.str ()), now () - start);
             if (status < MAYBE || status > SESSION_EXPIRED) return { status, result };
-            if (status != MAYBE) in_doubt--;
+            in_doubt |= status == MAYBE;
             if (status == SESSION_EXPIRED) session.reset ();
-            //  A new session would not recognize an attempt that was executed in the old one.
-            if (status == SESSION_EXPIRED && in_doubt > 0) break;
+            if (status == SESSION_EXPIRED && in_doubt) break; //  A new session would not recognize an earlier attempt.
             std::this_thread::sleep_for (50ms);
         }
         throw std::runtime_error ("the request got no result; if it was a write, it may have been applied");
     }
 
   private:
-    //  Skips late replies to earlier requests, and returns false after a timeout. A message can hold several replies.
-    bool receive (uint64_t id) {
-        for (zmq::message_t body; socket.recv (body);)
-            for (size_t at = 3; at < body.size ();) {
-                reply = msgpack::unpack (body.data<char> (), body.size (), at);
-                if (std::get<0> (reply->as<Reply> ()) == id) return true;
-            }
-        return false;
+    //  Moves to the next member. A new socket has no queued requests or late replies, and retries a rejected key.
+    void reconnect () {
+        socket = zmq::socket_t (context, zmq::socket_type::dealer);
+        socket.set (zmq::sockopt::immediate, true); //  Never queue a request for a member that is not connected.
+        socket.set (zmq::sockopt::sndtimeo, 50);
+        socket.set (zmq::sockopt::rcvtimeo, 50);
+        socket.set (zmq::sockopt::linger, 0);
+        std::istringstream keys (std::getenv ("ZGRID_CURVE") ? std::getenv ("ZGRID_CURVE") : "");
+        for (std::string option, key; keys >> option >> key;) {
+            if (option == "ZMQ_CURVE_SERVERKEY") socket.set (zmq::sockopt::curve_serverkey, key);
+            if (option == "ZMQ_CURVE_PUBLICKEY") socket.set (zmq::sockopt::curve_publickey, key);
+            if (option == "ZMQ_CURVE_SECRETKEY") socket.set (zmq::sockopt::curve_secretkey, key);
+        }
+        const std::string &endpoint = endpoints[turn++ % endpoints.size ()];
+        if (zmq_connect (socket.handle (), endpoint.c_str ()) < 0 && errno != EINTR) throw zmq::error_t ();
     }
 
-    using Reply = std::tuple<uint64_t, int, msgpack::object>;
-    enum { MAYBE = 9, SESSION_EXPIRED = 15 }; //  The statuses between these two mean "not executed, try again".
+    //  Sends a request once. Each attempt gets more time. It calls libzmq directly, because cppzmq throws on a signal.
+    std::pair<int, msgpack::object> attempt (uint64_t id, zmq::message_t body, double waited) {
+        const double timeout = 0.5 + waited + std::min (double (body.size ()) / 500'000, 5.0);
+        for (const auto start = now (); zmq_msg_send (body.handle (), socket.handle (), 0) < 0;)
+            if (now () - start > 0.25 + waited / 4) return { TIMEOUT, {} };
+        for (const auto start = now (); zmq_msg_recv (body.handle (), socket.handle (), 0) < 0;)
+            if (now () - start > timeout) return { MAYBE, {} };
+        reply = msgpack::unpack (body.to_string_view ().substr (3).data (), body.size () - 3);
+        const auto [number, status, value] = reply->as<std::tuple<uint64_t, int, msgpack::object>> ();
+        return { number == id ? status : MAYBE, value };
+    }
+
+    enum { MAYBE = 9, TIMEOUT = 14, SESSION_EXPIRED = 15 }; //  Statuses 10 to 15 mean "not executed, try again".
+    std::vector<std::string> endpoints;
     zmq::context_t context;
-    zmq::socket_t socket { context, zmq::socket_type::dealer };
+    zmq::socket_t socket;
     msgpack::object_handle reply;
-    uint64_t last_id = 0;
+    uint64_t last_id = 0, turn = 0;
     Text session;
 };
 
@@ -85,10 +89,8 @@ int main (int argc, char *argv[]) try {
         const bool has_value = bool (std::istringstream (line) >> op >> map >> key >> value);
         const auto [status, result] = client.request (op, map, key, has_value ? Text (value) : Text ());
         std::cout << "status " << status << (result.is_nil () ? "" : " value ");
-        if (result.type == msgpack::type::BIN)
-            std::cout << result.as<std::string> ();
-        else if (!result.is_nil ())
-            std::cout << result;
+        if (result.type == msgpack::type::BIN) std::cout << result.as<std::string> ();
+        else if (!result.is_nil ()) std::cout << result;
         std::cout << std::endl;
     }
 } catch (const std::exception &error) {

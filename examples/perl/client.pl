@@ -7,53 +7,68 @@
 use strict;
 use warnings;
 use Data::MessagePack;
+use Errno qw(EINTR);
+use List::Util qw(min);
 use Time::HiRes qw(clock_gettime sleep CLOCK_MONOTONIC);
 use ZMQ::FFI qw(ZMQ_DEALER ZMQ_IMMEDIATE ZMQ_RCVTIMEO ZMQ_SNDTIMEO);
 
-my ($MAYBE, $SESSION_EXPIRED) = (9, 15);    # The statuses between these two mean "not executed, try again".
-my ($endpoints, $source) = @ARGV;
-my ($last_id, $session) = (0);
+my ($MAYBE, $TIMEOUT, $SESSION_EXPIRED) = (9, 14, 15);    # Statuses 10 to 15 mean "not executed, try again".
+my ($list, $source) = @ARGV;
+my @endpoints = split /,/, $list // 'tcp://127.0.0.1:3320';
 my %curve = split ' ', $ENV{ZGRID_CURVE} // '';
-my $context = ZMQ::FFI->new;
-my $socket = $context->socket(ZMQ_DEALER);
-$socket->set(ZMQ_IMMEDIATE, 'int', 1);      # Never queue a request for a member that is not connected.
-$socket->set($_, 'int', 500) for ZMQ_SNDTIMEO, ZMQ_RCVTIMEO;
-$socket->set_linger(0);
-$socket->set(ZMQ::FFI::Constants->$_, 'string', $curve{$_}) for keys %curve;
-$socket->connect($_) for split /,/, $endpoints // 'tcp://127.0.0.1:3320';
-$socket->die_on_error(0);
+my ($context, $last_id, $session, $socket) = (ZMQ::FFI->new, 0);
+reconnect();
 
-#  Skips late replies to earlier requests, and returns nothing after a timeout. One message can hold several replies.
-sub receive {
-    my ($id) = @_;
-    while (defined(my $body = $socket->recv)) {
-        my $unpacker = Data::MessagePack::Unpacker->new;
-        for (my $at = 3; $at < length $body; $unpacker->reset) {
-            $at = $unpacker->execute($body, $at);
-            my ($number, @reply) = @{ $unpacker->data };
-            return @reply if $number == $id;
-        }
-    }
-    return;
+sub now { return clock_gettime(CLOCK_MONOTONIC) }
+
+#  Moves to the next member. A new socket has no queued requests or late replies, and retries a rejected key.
+sub reconnect {
+    $socket = $context->socket(ZMQ_DEALER);
+    $socket->set(ZMQ_IMMEDIATE, 'int', 1);    # Never queue a request for a member that is not connected.
+    $socket->set($_, 'int', 50) for ZMQ_SNDTIMEO, ZMQ_RCVTIMEO;
+    $socket->set_linger(0);
+    $socket->set(ZMQ::FFI::Constants->$_, 'string', $curve{$_}) for keys %curve;
+    $socket->die_on_error(0);
+    push @endpoints, shift @endpoints;
+    $socket->connect($endpoints[-1]);
+    return if !$socket->has_error || $socket->last_errno == EINTR;
+    die "cannot connect to $endpoints[-1]: ", $socket->last_strerror, "\n";
+}
+
+#  Repeats a call on the socket until it succeeds or the time is up, so that a signal does not shorten the wait.
+sub succeeds_within {
+    my ($seconds, $call) = @_;
+    my $deadline = now() + $seconds;
+    do { $call->() } while $socket->has_error && now() < $deadline;
+    return !$socket->has_error;
+}
+
+#  Sends a request once. Each attempt gets more time, and so does a large request, in case the link is slow.
+sub attempt {
+    my ($id, $body, $waited) = @_;
+    succeeds_within(0.25 + $waited / 4, sub { $socket->send($body) }) or return $TIMEOUT;
+    succeeds_within(0.5 + $waited + min(length($body) / 500_000, 5), sub { $body = $socket->recv }) or return $MAYBE;
+    my $unpacker = Data::MessagePack::Unpacker->new;
+    $unpacker->execute($body, 3);
+    my ($number, @reply) = @{ $unpacker->data };
+    return $number == $id ? @reply : $MAYBE;
 }
 
 #  Returns (status, value, version, meta). Every attempt has the same ID, so a write is applied only once.
 sub request {
     my ($op, $map, $key, $value, %options) = @_;
-    my ($id, $deadline, $in_doubt) = (++$last_id, clock_gettime(CLOCK_MONOTONIC) + 20, 0);
-    while (clock_gettime(CLOCK_MONOTONIC) < $deadline) {
+    my ($id, $start, $in_doubt) = (++$last_id, now(), 0);
+    while ((my $waited = now() - $start) < 20) {
         $session //= (request('HELLO'))[1]{session} if $op ne 'HELLO';
         @options{qw(session ack)} = ($session, $id);
-        $socket->send("ZG\x01" . Data::MessagePack->pack([$id, $op, $map, $key, $value, \%options]));
-        next if $socket->has_error;
-        $in_doubt++;
-        my @reply = receive($id) or next;    # The socket sends the next attempt to the next member.
+        my @reply = attempt($id, "ZG\x01" . Data::MessagePack->pack([$id, $op, $map, $key, $value, \%options]), $waited);
         return @reply if $reply[0] < $MAYBE || $reply[0] > $SESSION_EXPIRED;
-        $in_doubt-- if $reply[0] != $MAYBE;
+        $in_doubt ||= $reply[0] == $MAYBE;
         if ($reply[0] == $SESSION_EXPIRED) {
             undef $session;
             last if $in_doubt;    # A new session would not recognize an attempt that was executed in the old one.
         }
+        reconnect();
         sleep 0.05;
     }
     die "the request got no result; if it was a write, it may have been applied\n";

@@ -7,6 +7,7 @@ For authentication, set ZGRID_CURVE=$(zgrid keys show --z85). Debian packages: p
 
 SPDX-License-Identifier: MPL-2.0
 """
+import io
 import os
 import sys
 import time
@@ -17,51 +18,55 @@ import zmq
 
 
 class Client:
-    MAYBE, SESSION_EXPIRED = 9, 15  # The statuses between these two mean "not executed, try again".
+    MAYBE, TIMEOUT, SESSION_EXPIRED = 9, 14, 15  # Statuses 10 to 15 mean "not executed, try again".
 
     def __init__(self, *endpoints: str) -> None:
-        self.last_id, self.session = 0, None
+        self.endpoints, self.last_id, self.session = list(endpoints), 0, None
+        self.curve = os.environ.get("ZGRID_CURVE", "")
+        self.connect()
+
+    def connect(self) -> None:
+        """Moves to the next member. A new socket has no queued requests or late replies, and retries a rejected key."""
         self.socket = zmq.Context.instance().socket(zmq.DEALER)
         self.socket.immediate = 1  # Never queue a request for a member that is not connected.
-        self.socket.sndtimeo, self.socket.rcvtimeo, self.socket.linger = 500, 500, 0
-        for option, key in map(str.split, os.environ.get("ZGRID_CURVE", "").splitlines()):
+        self.socket.linger = 0
+        for option, key in map(str.split, self.curve.splitlines()):
             self.socket.set(getattr(zmq, option.removeprefix("ZMQ_")), key.encode())
-        for endpoint in endpoints:
-            self.socket.connect(endpoint)
+        self.endpoints.append(self.endpoints.pop(0))
+        self.socket.connect(self.endpoints[-1])
 
     def request(self, op: str, map: Any = None, key: Any = None, value: Any = None, **options: Any) -> list[Any]:
         """Returns [status, value, version, meta]. Every attempt has the same ID, so a write is applied only once."""
         number = self.last_id = self.last_id + 1
-        deadline, in_doubt = time.monotonic() + 20, 0
-        while time.monotonic() < deadline:
+        start, in_doubt = time.monotonic(), False
+        while (waited := time.monotonic() - start) < 20:
             if not self.session and op != "HELLO":
                 self.session = self.request("HELLO")[1]["session"]
             options.update(session=self.session, ack=number)
-            try:
-                self.socket.send(b"ZG\x01" + msgpack.packb([number, op, map, key, value, options]))
-                in_doubt += 1
-                reply = self.receive(number)
-            except zmq.Again:
-                continue  # The socket sends the next attempt to the next member.
+            reply = self.attempt(number, b"ZG\x01" + msgpack.packb([number, op, map, key, value, options]), waited)
             if not self.MAYBE <= reply[0] <= self.SESSION_EXPIRED:
                 return reply
-            if reply[0] != self.MAYBE:
-                in_doubt -= 1
+            in_doubt |= reply[0] == self.MAYBE
             if reply[0] == self.SESSION_EXPIRED:
                 self.session = None
                 if in_doubt:
                     break  # A new session would not recognize an attempt that was executed in the old one.
+            with self.socket:  # This closes the old socket.
+                self.connect()
             time.sleep(0.05)
         raise TimeoutError("the request got no result; if it was a write, it may have been applied")
 
-    def receive(self, number: int) -> list[Any]:
-        """Skips late replies to earlier requests. One message can hold several replies."""
-        while True:
-            replies = msgpack.Unpacker()
-            replies.feed(self.socket.recv()[3:])
-            for reply in replies:
-                if reply[0] == number:
-                    return list(reply[1:5])
+    def attempt(self, number: int, body: bytes, waited: float) -> list[Any]:
+        """Sends a request once. Each attempt gets more time, and so does a large request, in case the link is slow."""
+        try:
+            self.socket.poll(1000 * (0.25 + waited / 4), zmq.POLLOUT)
+            self.socket.send(body, zmq.DONTWAIT)
+        except zmq.Again:
+            return [self.TIMEOUT]
+        if not self.socket.poll(1000 * (0.5 + waited + min(len(body) / 500_000, 5))):
+            return [self.MAYBE]
+        reply = next(msgpack.Unpacker(io.BytesIO(self.socket.recv()[3:])))
+        return list(reply[1:5]) if reply[0] == number else [self.MAYBE]
 
 
 def main(endpoints: str = "tcp://127.0.0.1:3320", source: str = "") -> None:

@@ -24,6 +24,9 @@ def main(endpoint, channel, count):
     asker = context.socket(zmq.REQ)
     asker.connect(endpoint)
     asker.send(b"ZG\x01" + msgpack.packb([1, "HELLO"]))
+    if not asker.poll(20000):  # ZeroMQ neither reports nor retries a rejected key.
+        asker.close(linger=0)
+        sys.exit("no reply in 20 s: check that the server is running and accepts the key in ZGRID_CURVE")
     hello = records(asker.recv())[0][2]
     sub = context.socket(zmq.SUB)
     sub.sndhwm = 0

@@ -9,19 +9,23 @@ use std::{collections::BTreeMap, env, io, thread};
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 type Fields = BTreeMap<String, Value>;
 const MAYBE: u32 = 9;
-const SESSION_EXPIRED: u32 = 15; // The statuses between these two mean "not executed, try again".
+const TIMEOUT: u32 = 14;
+const SESSION_EXPIRED: u32 = 15; // Statuses 10 to 15 mean "not executed, try again".
 
+#[derive(Default)]
 struct Client {
-    socket: zmq::Socket,
+    endpoints: Vec<String>,
+    socket: Option<zmq::Socket>,
     last_id: u64,
     session: Option<Value>,
 }
 
 impl Client {
-    fn new(endpoints: &str) -> Result<Self> {
+    /// Moves to the next member. A new socket has no queued requests or late replies, and retries a rejected key.
+    fn connect(&mut self) -> Result<zmq::Socket> {
         let socket = zmq::Context::new().socket(zmq::DEALER)?;
         socket.set_immediate(true)?; // Never queue a request for a member that is not connected.
-        socket.set_sndtimeo(500).and(socket.set_rcvtimeo(500)).and(socket.set_linger(0))?;
+        socket.set_sndtimeo(50).and(socket.set_rcvtimeo(50)).and(socket.set_linger(0))?;
         for line in env::var("ZGRID_CURVE").unwrap_or_default().lines() {
             match line.split_whitespace().collect::<Vec<_>>()[..] {
                 ["ZMQ_CURVE_SERVERKEY", key] => socket.set_curve_serverkey(key.as_bytes())?,
@@ -30,14 +34,15 @@ impl Client {
                 _ => return Err("ZGRID_CURVE must hold the output of `zgrid keys show --z85`".into()),
             }
         }
-        endpoints.split(',').try_for_each(|endpoint| socket.connect(endpoint))?;
-        Ok(Self { socket, last_id: 0, session: None })
+        within(0.1, || socket.connect(&self.endpoints[0])).ok_or("invalid endpoint: expected tcp://HOST:PORT")?;
+        self.endpoints.rotate_left(1);
+        Ok(socket)
     }
 
     /// Sends `[operation, map, key, value]`. Every attempt has the same ID, so a write is applied only once.
     fn request(&mut self, words: &[&str], mut options: Fields) -> Result<(u32, Value)> {
         self.last_id += 1;
-        let (id, start, mut in_doubt) = (self.last_id, Instant::now(), 0);
+        let (id, start, mut in_doubt) = (self.last_id, Instant::now(), false);
         while start.elapsed() < Duration::from_secs(20) {
             if self.session.is_none() && words.first() != Some(&"HELLO") {
                 let hello = self.request(&["HELLO"], Fields::new())?.1;
@@ -46,40 +51,40 @@ impl Client {
             options.insert("session".into(), self.session.clone().unwrap_or(Value::Unit));
             options.insert("ack".into(), Value::U64(id));
             let record = rmp_serde::to_vec(&(id, words.first(), words.get(1), words.get(2), words.get(3), &options))?;
-            if self.socket.send([b"ZG\x01", &record[..]].concat(), 0).is_err() {
-                continue;
-            }
-            in_doubt += 1;
-            match self.receive(id)? {
-                None | Some((MAYBE, _)) => {} // The socket sends the next attempt to the next member.
-                Some((10..=14, _)) => in_doubt -= 1,
-                // A new session would not recognize an earlier attempt that was executed in the old one.
-                Some((SESSION_EXPIRED, _)) if in_doubt > 1 => break,
-                Some((SESSION_EXPIRED, _)) => (self.session, in_doubt) = (None, 0),
-                Some(reply) => return Ok(reply),
+            match self.attempt(id, &[b"ZG\x01", &record[..]].concat(), start.elapsed().as_secs_f64())? {
+                (status @ MAYBE..=TIMEOUT, _) => (self.socket, in_doubt) = (None, in_doubt || status == MAYBE),
+                (SESSION_EXPIRED, _) if in_doubt => break, // A new session would not recognize an earlier attempt.
+                (SESSION_EXPIRED, _) => self.session = None,
+                reply => return Ok(reply),
             }
             thread::sleep(Duration::from_millis(50));
         }
         Err("the request got no result; if it was a write, it may have been applied".into())
     }
 
-    /// Skips late replies to earlier requests, and returns `None` after a timeout. A message can hold several replies.
-    fn receive(&self, id: u64) -> Result<Option<(u32, Value)>> {
-        while let Ok(body) = self.socket.recv_bytes(0) {
-            let mut rest = body.strip_prefix(b"ZG\x01").ok_or("the server does not speak zgrid's protocol")?;
-            while !rest.is_empty() {
-                let (number, status, value, _, _): (u64, u32, Value, u64, Value) = rmp_serde::from_read(&mut rest)?;
-                if number == id {
-                    return Ok(Some((status, value)));
-                }
-            }
+    /// Sends a request once. Each attempt gets more time, and so does a large request, in case the link is slow.
+    fn attempt(&mut self, id: u64, body: &[u8], waited: f64) -> Result<(u32, Value)> {
+        let socket = self.socket.take().map_or_else(|| self.connect(), Ok)?;
+        let timeout = 0.5 + waited + (body.len() as f64 / 500_000.0).min(5.0);
+        let sent = within(0.25 + waited / 4.0, || socket.send(body, 0));
+        let received = sent.and_then(|()| within(timeout, || socket.recv_bytes(0)));
+        self.socket = Some(socket);
+        match received.and_then(|body| rmp_serde::from_slice::<(u64, u32, Value, u64, Value)>(body.get(3..)?).ok()) {
+            Some((number, status, value, _, _)) if number == id => Ok((status, value)),
+            _ => Ok((if sent.is_some() { MAYBE } else { TIMEOUT }, Value::Unit)),
         }
-        Ok(None)
     }
 }
 
+/// Repeats a call until it succeeds or the time is up, so that a signal does not shorten the wait.
+fn within<T>(seconds: f64, call: impl Fn() -> zmq::Result<T>) -> Option<T> {
+    let start = Instant::now();
+    (0..).take_while(|&tries| tries == 0 || start.elapsed().as_secs_f64() < seconds).find_map(|_| call().ok())
+}
+
 fn main() -> Result<()> {
-    let mut client = Client::new(env::args().nth(1).as_deref().unwrap_or("tcp://127.0.0.1:3320"))?;
+    let list = env::args().nth(1).unwrap_or_else(|| "tcp://127.0.0.1:3320".into());
+    let mut client = Client { endpoints: list.split(',').map(String::from).collect(), ..Client::default() };
     for line in io::stdin().lines().filter(|line| !matches!(line, Ok(text) if text.trim().is_empty())) {
         match client.request(&line?.split_whitespace().collect::<Vec<_>>(), Fields::new())? {
             (status, Value::Unit) => println!("status {status}"),

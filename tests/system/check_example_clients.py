@@ -1,6 +1,7 @@
 #!/usr/bin/python3 -B
 """check_example_clients: the plain ZeroMQ clients in examples/ apply each write once and in order, while members are
-killed, stopped, paused and starting. A scripted server supplies the replies that a cluster cannot be made to give on cue.
+killed, stopped, paused and starting. They also survive a rejected key, a slow link and frequent signals. A scripted server
+supplies the replies that a cluster cannot be made to give on cue.
 tests/interop/zeromq/install.sh builds the C++ and Rust clients in ZEROMQ_CLIENTS.
 
 SPDX-License-Identifier: MPL-2.0
@@ -8,13 +9,18 @@ SPDX-License-Identifier: MPL-2.0
 import concurrent.futures
 import contextlib
 import os
+import select
 import socket
+import socketserver
 import subprocess
 import sys
+import tempfile
 import threading
+import time
+from collections.abc import Callable
 
 from check_cluster_keys import tool
-from cluster import BUILD, SOURCE, check, free_ports, main, say, wait, zgp, zmq
+from cluster import BUILD, SOURCE, Cluster, check, free_ports, main, say, wait, zgp, zmq
 from secured import SecuredSite
 
 import msgpack
@@ -35,15 +41,16 @@ KEYS = 8
 class Program:
     """An example client that reads requests from its input. `key` is a key file, with its CZMQ certificate beside it."""
 
-    def __init__(self, language, endpoints, key=None):
+    def __init__(self, language, endpoints, key=None, **environment):
         command = [*COMMANDS[language], endpoints]
         if language == "C" and key:
             command.append(key + ".cert")
         if language in ("C", "Perl", "Python"):
             command.append("-")
         self.language = language
+        environment["ZGRID_CURVE"] = tool("keys", "show", "--z85", key) if key else ""
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                                        env=dict(os.environ, ZGRID_CURVE=tool("keys", "show", "--z85", key) if key else ""))
+                                        env=dict(os.environ, **environment))
 
     def __enter__(self):
         return self
@@ -57,7 +64,7 @@ class Program:
 
     def expect(self, reply):
         line = self.process.stdout.readline() or self.process.stderr.read()
-        check(line.endswith(reply + "\n"), "%s printed %r instead of %r" % (self.language, line, reply))
+        check(line.endswith(reply + "\n"), "%s printed %.300r instead of %.300r" % (self.language, line, reply))
 
     def expect_doubt(self):
         output, errors = self.process.communicate()
@@ -98,16 +105,9 @@ class Writer:
         check(self.program.process.returncode == 0, self.program.language + " failed at the end of its input")
 
 
-def connections(node):
-    """The number of established connections to a node's client port."""
-    address = "%08X:%04X" % (int.from_bytes(socket.inet_aton(node.host), sys.byteorder), node.client_port)
-    with open("/proc/net/tcp", encoding="ascii") as table:
-        return sum(row[1] == address and row[3] == "01" for row in map(str.split, table))
-
-
 def inject_faults(site, writers):
+    """A client stays with one member until that fails, so the faults follow the clients from member to member."""
     def progress(what):
-        """Each client tries the members in turn, so this many writes meet every connected member at least twice."""
         goals = {writer: writer.count + KEYS for writer in writers}
         wait("all clients write " + what, lambda: all([writer.has_reached(goal) for writer, goal in goals.items()]), 60)
         say("all clients write " + what)
@@ -116,10 +116,9 @@ def inject_faults(site, writers):
         if not node.alive:
             site.begin(node.name).ready()
         site.wait_safe(3)
-        wait("all clients use " + node.name, lambda: connections(node) >= len(writers), 30)
         progress("with %s back" % node.name)
 
-    first, second, third = site.nodes.values()
+    endpoints, (first, second, third) = site.endpoints, site.nodes.values()
     progress("with all members up")
     first.kill()
     progress("after a kill")
@@ -127,10 +126,13 @@ def inject_faults(site, writers):
     #  With an empty disk and no seed that answers, the member accepts connections but never finishes starting.
     peer, *seeds = ("tcp://%s:%d" % (first.host, port) for port in free_ports(first.host, 3))
     first.start("--path", site.path("empty"), "--set", "node.peer=" + peer, "--seeds", ",".join(seeds), "--expect", "3")
-    wait("all clients connect to the starting member", lambda: connections(first) >= len(writers), 30)
-    progress("while a member is starting")
     with zgp.Peer(site.context, "tcp://%s:%d" % (first.host, first.client_port), 30) as starting:
         check(starting.ask("HELLO").status == TRYAGAIN, "the member was expected to be still starting")
+    for language in COMMANDS:
+        with Program(language, endpoints, site.app_key) as newcomer:
+            newcomer.send("INCR newcomers " + language)
+            newcomer.expect("status 0 value 1")
+    progress("while a member is starting")
     first.kill()
     recover(first)
 
@@ -144,17 +146,77 @@ def inject_faults(site, writers):
     recover(third)
 
 
+def make_certificate(key: str) -> None:
+    subprocess.run([os.path.join(BUILD, "examples/czmq_cert"), key, key + ".cert"], check=True)
+
+
+def check_rejected_key(site: SecuredSite) -> None:
+    """The clients start before the member has reloaded its users. Each reaches it through a relay that sees the rejection."""
+    key, node = site.path("late.key"), site.living[0]
+    tool("keys", "user", "late", "read,write:*", "--dir", site.keys, "--members", node.host, "--key", key)
+    make_certificate(key)
+    with contextlib.ExitStack() as stack:
+        links = [stack.enter_context(SlowLink(node.host, node.client_port)) for _ in COMMANDS]
+        programs = [stack.enter_context(Program(language, link.endpoint, key)) for language, link in zip(COMMANDS, links)]
+        for program in programs:
+            program.send("INCR late " + program.language)
+        wait("all clients are rejected", lambda: all(link.has_rejected for link in links), 30)
+        site.tool("reload")
+        for program in programs:
+            program.expect("status 0 value 1")
+    say("all clients recover from a rejected key")
+
+
 def check_failover():
     with SecuredSite(profile="lan") as site, concurrent.futures.ThreadPoolExecutor(len(COMMANDS)) as pool, \
             contextlib.ExitStack() as stack:
         site.begin_all()
         site.wait_settled(3)
-        subprocess.run([os.path.join(BUILD, "examples/czmq_cert"), site.app_key, site.app_key + ".cert"], check=True)
+        check_rejected_key(site)
+        make_certificate(site.app_key)
         writers = [Writer(stack.enter_context(Program(language, site.endpoints, site.app_key)), pool) for language in COMMANDS]
         inject_faults(site, writers)
         for writer in writers:
             writer.verify()
         return sum(writer.count for writer in writers)
+
+
+class SlowLink(socketserver.ThreadingTCPServer):
+    """A relay whose connections share 1 MB/s. It counts the bytes that it carries."""
+
+    daemon_threads = True
+
+    def __init__(self, host: str, port: int) -> None:
+        super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
+        self.target, self.endpoint = (host, port), "tcp://%s:%d" % self.server_address
+        self.carried, self.has_rejected, self.busy = 0, False, threading.Lock()
+        threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
+
+    def __exit__(self, *_: object) -> None:
+        self.shutdown()
+        self.server_close()
+
+    def finish_request(self, near: socket.socket, _: object) -> None:
+        with contextlib.suppress(OSError), socket.create_connection(self.target) as far:
+            while data := (source := select.select([near, far], [], [])[0][0]).recv(65536):
+                with self.busy:
+                    self.carried += len(data)
+                    time.sleep(len(data) / 1e6)
+                (far if source is near else near).sendall(data)
+                self.has_rejected |= b"\x05ERROR" in data
+
+
+def check_slow_link(language: str, host: str, port: int) -> None:
+    """The value takes longer to travel than the first timeout. The limits allow for a resend on a busy machine."""
+    value = "x" * 700000
+    with SlowLink(host, port) as link, Program(language, link.endpoint) as program:
+        for request, reply, limit in ("PUT large %s " + value, "status 0", 4.5), ("GET large %s", "status 0 value " + value, 9):
+            link.carried = 0
+            for _ in range(3):
+                program.send(request % language)
+                program.expect(reply)
+            copies = link.carried / len(value)
+            check(copies < limit, "%s transferred %.1f copies for three %.3s requests" % (language, copies, request))
 
 
 class Script:
@@ -202,7 +264,8 @@ def check_replies(language, context):
                 server.reply([attempt[0], status, None])
                 check(server.receive(b"rejected") == attempt, "%s changed the request after status %d" % (language, status))
             server.reply([number, 0, 1])
-            server.reply([number, 0, 1], [attempt[0], 0, 2])
+            check(server.receive(b"rejected") == attempt, language + " changed the request after a reply to another one")
+            server.reply([attempt[0], 0, 2])
             program.expect("status 0 value 2")
 
             #  The first attempt gets no reply, so it may have been executed.
@@ -216,6 +279,28 @@ def check_replies(language, context):
     return True
 
 
+def check_signals(language: str, context: zmq.Context, library: str) -> None:
+    """Signals must neither end a request, nor shorten its timeout, nor keep it from timing out."""
+    with context.socket(zmq.ROUTER) as router:
+        router.linger = 0
+        server = Script(router)
+        with Program(language, "tcp://127.0.0.1:%d" % router.bind_to_random_port("tcp://127.0.0.1"), LD_PRELOAD=library,
+                     ASAN_OPTIONS="verify_asan_link_order=0") as program:
+            for key in b"first", b"second":  # The first request's time includes the start of the program.
+                start = time.monotonic()
+                program.send("INCR map " + key.decode())
+                attempt = server.receive(key)
+                check(server.receive(key) == attempt, language + " changed the request after a signal")
+                check(time.monotonic() - start > 0.45, language + " resent a request because of a signal")
+                server.reply([attempt[0], 0, 1])
+                program.expect("status 0 value 1")
+
+
+def in_all_languages(test: Callable[..., None], *arguments: object) -> None:
+    with concurrent.futures.ThreadPoolExecutor(len(COMMANDS)) as pool:
+        list(pool.map(lambda language: test(language, *arguments), COMMANDS))
+
+
 def scenario():
     with zmq.Context() as context, contextlib.ExitStack() as stack:
         #  These give up after 20 seconds, so they wait while the rest of the test runs.
@@ -226,6 +311,16 @@ def scenario():
         for language in COMMANDS:
             wait("a timely run of the scripted server", lambda: check_replies(language, context), 30)
         say("all clients handle rejections, late replies and expired sessions")
+        library = os.path.join(stack.enter_context(tempfile.TemporaryDirectory()), "frequent_signals.so")
+        subprocess.run(["cc", "-shared", "-fPIC", os.path.join(SOURCE, "tests/system/frequent_signals.c"), "-o", library],
+                       check=True)
+        in_all_languages(check_signals, context, library)
+        with Cluster(copies=1) as cluster:
+            cluster.add("n1")
+            node = cluster.nodes["n1"]
+            node.start("--set", "node.peer=").ready()
+            in_all_languages(check_slow_link, node.host, node.client_port)
+        say("all clients handle signals and a slow link")
         writes = check_failover()
         for program in stranded:
             program.expect_doubt()

@@ -87,7 +87,6 @@ is "czmq_zloop has fewer than 40 lines" yes \
 for file in "$ZGRID_SOURCE"/examples/*.c "$ZGRID_SOURCE"/examples/*/client.*; do
     case ${file##*/} in
     czmq_scores.c) limit=120 ;; # It is a whole service, not one feature
-    bare_zsock.c) limit=180 ;;  # msgpack-c packs and unpacks one element at a time
     client.*) limit=100 ;;
     *) limit=80 ;;
     esac
