@@ -173,9 +173,9 @@ class Worker(threading.Thread):
         except Exception as failure:
             self.failure = failure
 
-    def progress(self):
+    def progress(self, since=None):
         """Waits for more successful steps, so that every mix of releases serves some."""
-        wanted = self.done + 10
+        wanted = (self.done if since is None else since) + 10
         wait("%s makes progress" % type(self).__name__, lambda: self.failure or self.done >= wanted, 60)
         check(not self.failure, "%s: %r" % (type(self).__name__, self.failure))
 

@@ -125,13 +125,18 @@ def try_standalone(old, scratch, samples=Samples):
             stored.verify(node)
 
 
+def wait_for_progress(workers: list[Worker]) -> None:
+    """All steps count from now, so this takes only as long as the slowest worker."""
+    for worker, done in [(worker, worker.done) for worker in workers]:
+        worker.progress(done)
+
+
 def replace_members(cluster, workers):
     """Upgrades all members, one of them after a crash, and then takes one back to the old release for a while."""
     old, level, formats = cluster.old, cluster.newest()["level"], cluster.formats()
     for name, program in ("n1", BUILD), ("n2", BUILD), ("n3", BUILD), ("n1", old), ("n1", BUILD):
         cluster.relaunch(program, name, crash=name == "n2")
-        for worker in workers:
-            worker.progress()
+        wait_for_progress(workers)
         if program == old:
             finish = subprocess.run([os.path.join(BUILD, "zgrid"), "-s", cluster.nodes["n2"].endpoint, "--key", cluster.key,
                                      "upgrade", "finish"], stderr=subprocess.PIPE, check=False)
@@ -151,8 +156,7 @@ def try_rolling_upgrade(old, scratch, samples=Samples, more_workers=()):
         workers = [watcher, counter, *others]
         for worker in workers:
             worker.start()
-        for worker in workers:
-            worker.progress()
+        wait_for_progress(workers)
         replace_members(cluster, workers)
 
         cluster.tool(BUILD, "upgrade", "finish")

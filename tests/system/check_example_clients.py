@@ -241,6 +241,16 @@ class Script:
                 check(request[5][b"ack"] == request[0], "a request does not acknowledge the earlier ones")
                 return request[0], request[5][b"session"]
 
+    def conclude(self, program: Program, key: bytes, record: list[object]) -> None:
+        """Replies until the program prints or exits. On a busy machine, it may have left the connection of an attempt."""
+        self.reply(record)
+        sessions = self.sessions
+        while not select.select([program.process.stdout], [], [], 0.01)[0]:
+            if self.router.poll(0):
+                self.receive(key)
+                check(self.sessions == sessions, program.language + " resent a write that is in doubt in a new session")
+                self.reply(record)
+
 
 def check_replies(language, context):
     with context.socket(zmq.ROUTER) as router:
@@ -254,7 +264,7 @@ def check_replies(language, context):
             number, session = server.receive(b"renewed")
             if session == old:
                 return False  # This test was too slow, so the client resent the write and is rightly in doubt.
-            server.reply([number, 0, 1])
+            server.conclude(program, b"renewed", [number, 0, 1])
             program.expect("status 0 value 1")
 
             program.send("")  # Blank lines are skipped.
@@ -265,14 +275,14 @@ def check_replies(language, context):
                 check(server.receive(b"rejected") == attempt, "%s changed the request after status %d" % (language, status))
             server.reply([number, 0, 1])
             check(server.receive(b"rejected") == attempt, language + " changed the request after a reply to another one")
-            server.reply([attempt[0], 0, 2])
+            server.conclude(program, b"rejected", [attempt[0], 0, 2])
             program.expect("status 0 value 2")
 
             #  The first attempt gets no reply, so it may have been executed.
             program.send("INCR map unknown")
             attempt = server.receive(b"unknown")
             check(server.receive(b"unknown") == attempt, language + " changed the request after a timeout")
-            server.reply([attempt[0], SESSION_EXPIRED, None])
+            server.conclude(program, b"unknown", [attempt[0], SESSION_EXPIRED, None])
             program.expect_doubt()
             while router.poll(0):
                 check(attempt[1] in router.recv_multipart()[1], language + " resent a write that is in doubt in a new session")
@@ -292,7 +302,7 @@ def check_signals(language: str, context: zmq.Context, library: str) -> None:
                 attempt = server.receive(key)
                 check(server.receive(key) == attempt, language + " changed the request after a signal")
                 check(time.monotonic() - start > 0.45, language + " resent a request because of a signal")
-                server.reply([attempt[0], 0, 1])
+                server.conclude(program, key, [attempt[0], 0, 1])
                 program.expect("status 0 value 1")
 
 

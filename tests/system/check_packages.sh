@@ -16,7 +16,7 @@ fi
 
 #  ---- The server is in the library, so the versions of the symbols that a program calls are not enough
 for package in zgridd zgrid-tools libzgrid-dev; do
-    is "$package needs the library of its own release" 1 \
+    is "$package needs the library of the same release" 1 \
         "$(sed -n "/^Package: $package\$/,/^\$/p" "$debian/control" \
             | grep -c '^Depends:.* libzgrid0 (= [$]{binary:Version})')"
 done
