@@ -88,13 +88,19 @@ final class Call<T> {
         return Json.write(text.length() > 100 ? text.substring(0, 100) + "..." : text);
     }
 
-    static ZgridException failure(Request request) {
+    /** Names a request in an error message. */
+    static String describe(Request request) {
         StringBuilder what = new StringBuilder().append(request.record[0]);
         for (int at = 1; at < Math.min(3, request.record.length); at++) {
             Object name = request.record[at];
             if (name == null) continue;
             what.append(' ').append(quote(name));
         }
+        return what.toString();
+    }
+
+    static ZgridException failure(Request request) {
+        String what = describe(request);
         String release = Release.missingFor(request);
         if (release != null)
             return new ZgridException.ServerTooOld(what + ": this call needs zgrid release " + release + " or later; "
@@ -103,7 +109,7 @@ final class Call<T> {
         if (request.status == Status.NOTFOUND && request.isTransaction())
             return new ZgridException.LeaseLost(what + ": the job's lease has ended, so nothing was changed (NOTFOUND)",
                 request.status);
-        ZgridException fault = ZgridException.of(request.status, what.toString(), request.cause);
+        ZgridException fault = ZgridException.of(request.status, what, request.cause);
         if ("CHANGES".equals(request.record[0]) && !ClusterName.isMismatch(request.cause)
             && (request.status == Status.MALFORMED || request.status == Status.CLUSTER_MISMATCH))
             return new ZgridException.InvalidCursor(fault.getMessage(), request.status);

@@ -27,6 +27,7 @@ final class Callbacks {
     private Thread watchdog;
     private boolean watching;
     private boolean running; // The reader is in a callback
+    private long startAt = -Machine.NEVER; // No thread is started before this time
     private long started; // Callbacks that the readers have started
 
     /** The loop runs on each thread that becomes the reader. */
@@ -42,7 +43,7 @@ final class Callbacks {
 
     synchronized void startReader() {
         reader = daemon(loop, "zgrid");
-        reader.start();
+        Threads.start(reader);
     }
 
     synchronized Thread reader() {
@@ -66,7 +67,7 @@ final class Callbacks {
     boolean run() {
         long end = Sockets.now() + TICK;
         for (Request request = next(true); request != null; request = next(Sockets.now() < end))
-            request.listener.accept(request);
+            Threads.call(request.listener, request);
         return isReader();
     }
 
@@ -85,20 +86,39 @@ final class Callbacks {
 
     /** Called before a thread blocks. If it is the reader, another thread takes over at once. */
     void beforeBlocking() {
-        if (isReader()) displace(Thread.currentThread());
+        boolean interrupted = false;
+        while (isReader() && !displace(Thread.currentThread())) { // Nobody else could read the reply.
+            interrupted |= Thread.interrupted();
+            LockSupport.parkNanos(TICK * 1_000_000L);
+        }
+        if (interrupted) Thread.currentThread().interrupt();
     }
 
-    private synchronized void displace(Thread thread) {
-        if (reader != thread) return;
-        startReader();
-        displaced.add(thread);
+    /** Returns false if no thread can take over at the moment. */
+    private synchronized boolean displace(Thread thread) {
+        if (reader != thread) return true;
+        Thread next = start(() -> {
+            if (reader() == Thread.currentThread()) loop.run(); // This waits for the assignment below.
+        }, "zgrid");
+        if (next == null) return false;
+        reader = next;
         running = false;
+        displaced.add(thread);
+        return true;
     }
 
     private void startWatching() {
-        watching = true;
-        watchdog = daemon(this::watch, "zgrid watchdog");
-        watchdog.start();
+        watchdog = start(this::watch, "zgrid watchdog");
+        watching = watchdog != null;
+    }
+
+    /** Returns null at the thread limit. Attempts are spaced out, because the JVM prints a warning for each. */
+    private Thread start(Runnable work, String name) {
+        if (Sockets.now() < startAt) return null;
+        Thread thread = daemon(work, name);
+        if (Threads.tryStart(thread)) return thread;
+        startAt = Sockets.now() + Threads.RETRY;
+        return null;
     }
 
     /** The reader has ended for good. */

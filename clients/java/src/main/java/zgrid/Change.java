@@ -21,4 +21,9 @@ public record Change<K, V>(Kind kind, K key, V value, long version, Duration ttl
      * list, set, sorted set or stream, COLLECTION takes the place of PUT.
      */
     public enum Kind { PUT, DELETE, EXPIRE, EVICT, COLLECTION }
+
+    /** Whether the entry is gone, be it deleted, expired or evicted. A kept entry whose owner has died expires. */
+    public boolean isRemoval() {
+        return kind == Kind.DELETE || kind == Kind.EXPIRE || kind == Kind.EVICT;
+    }
 }

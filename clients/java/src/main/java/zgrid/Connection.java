@@ -16,6 +16,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import javax.net.ssl.SSLException;
 
 /**
  * A non-blocking connection to one endpoint: the DNS lookup, TCP and TLS. It has no timeout of its own.
@@ -28,7 +29,7 @@ final class Connection {
     private static final int PIECE = 1 << 17; // The JVM keeps a buffer as large as the largest write
 
     private final String endpoint;
-    private final Safety safety;
+    private final Credentials credentials;
     private final Resolver resolver;
     private final Selector selector;
     private final Object attachment;
@@ -43,9 +44,9 @@ final class Connection {
     private Sealed sealed; // null without TLS
 
     /** The selection keys of this connection carry the attachment. */
-    Connection(String endpoint, Safety safety, Resolver resolver, Selector selector, Object attachment) {
+    Connection(String endpoint, Credentials credentials, Resolver resolver, Selector selector, Object attachment) {
         this.endpoint = endpoint;
-        this.safety = safety;
+        this.credentials = credentials;
         this.resolver = resolver;
         this.selector = selector;
         this.attachment = attachment;
@@ -60,6 +61,8 @@ final class Connection {
     /** Continues to connect, and returns when to call it again unless the selector wakes up earlier. */
     long dial() throws IOException {
         if (channel != null || !firstLookup.isDone()) return Machine.NEVER;
+        if (firstLookup.isCompletedExceptionally())
+            throw new IOException(Retries.SHORTAGE + "threads, so it cannot look up the host name");
         for (;;) {
             finishAttempts();
             if (channel != null) return Machine.NEVER;
@@ -67,7 +70,7 @@ final class Connection {
             nextAttemptAt = Sockets.now() + STAGGER;
             //  A later lookup may have found the new address of a host that has moved
             List<InetAddress> addresses = tried.isEmpty() ? firstLookup.join()
-                : resolver.lookup(Url.hostOf(endpoint)).getNow(List.of());
+                : resolver.lookup(Url.hostOf(endpoint)).exceptionally(shortage -> List.of()).getNow(List.of());
             InetAddress address = addresses.stream().filter(one -> !tried.contains(one)).findFirst().orElse(null);
             if (address != null) attempt(address);
             else if (attempts.isEmpty()) throw new IOException(failure);
@@ -90,7 +93,7 @@ final class Connection {
     }
 
     private void abandon(SocketChannel attempt, Exception fault) {
-        failure = String.valueOf(fault.getMessage());
+        failure = (attempt == null ? Retries.SHORTAGE + "descriptors: " : "") + fault.getMessage();
         nextAttemptAt = Long.MIN_VALUE;
         attempts.remove(attempt);
         close(attempt);
@@ -100,7 +103,7 @@ final class Connection {
         for (SocketChannel attempt : List.copyOf(attempts)) {
             try {
                 if (!attempt.finishConnect()) continue;
-                sealed = safety.seal(endpoint);
+                sealed = credentials.current().seal(endpoint);
             } catch (IOException | RuntimeException fault) {
                 abandon(attempt, fault);
                 continue;
@@ -156,6 +159,14 @@ final class Connection {
         byte[] data = new byte[size];
         buffer.flip().get(data);
         return data;
+    }
+
+    /** Reports a failure before the login was complete, and returns its description. */
+    String failedToOpen(Exception fault) {
+        if (channel != null) credentials.handshakeFailed();
+        return fault instanceof SSLException ? Retries.HANDSHAKE + fault.getMessage()
+            + "; check the certificates in tls.crt or the ca file, and the client certificate"
+            : String.valueOf(fault.getMessage());
     }
 
     void close() {

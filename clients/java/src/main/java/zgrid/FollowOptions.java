@@ -8,8 +8,7 @@ import java.util.function.Consumer;
 public final class FollowOptions {
     long maxEntries = 1_000_000;
     long maxBytes = 1L << 30;
-    Consumer<? super ZgridException> onError =
-        fault -> System.getLogger("zgrid").log(System.Logger.Level.WARNING, fault.getMessage());
+    Consumer<? super ZgridException> onError; // null stands for the log
 
     /** The most entries that the table may hold. The default is 1,000,000. */
     public FollowOptions maxEntries(long count) {
@@ -24,8 +23,9 @@ public final class FollowOptions {
     }
 
     /**
-     * Receives a {@link ZgridException.CodecError} for each entry that is left out, and the error that ends the table.
-     * By default, they are logged as warnings to the System.Logger "zgrid".
+     * Receives a {@link ZgridException.CodecError} for each entry that is left out, each failure other than an outage
+     * once while it is retried, and the error that ends the table. By default, they are logged as warnings to the
+     * System.Logger "zgrid".
      */
     public FollowOptions onError(Consumer<? super ZgridException> callback) {
         onError = Objects.requireNonNull(callback, "the callback must not be null");

@@ -26,7 +26,7 @@ import java.util.function.Consumer;
 public final class FollowedTable<K, V> extends AbstractMap<K, V> implements AutoCloseable {
     /** The state of a followed table. FAILED and CLOSED are final. */
     public enum State {
-        /** The table is still loading, is catching up, or cannot reach every partition. */
+        /** The table is still loading, is catching up, is being denied, or cannot reach every partition. */
         STALE,
         /** The table has caught up, and every partition has replied within the last five seconds. */
         SYNCED,
@@ -46,7 +46,7 @@ public final class FollowedTable<K, V> extends AbstractMap<K, V> implements Auto
 
     /** The current state. */
     public State state() {
-        return follower.states.current();
+        return follower.state();
     }
 
     /** Whether the contents may be out of date, which they may be in every state except SYNCED. */
@@ -54,22 +54,27 @@ public final class FollowedTable<K, V> extends AbstractMap<K, V> implements Auto
         return state() != State.SYNCED;
     }
 
-    /** The error that has ended the table, or the last failed request since it was synced, or null. */
+    /** The error that has ended the table, or the latest failure since it was last synced, or null. */
     public ZgridException error() {
-        return follower.error;
+        follower.state();
+        return follower.retries.error();
     }
 
     /** Like {@link KeptEntry#onState}. */
     public Runnable onState(Consumer<State> callback) {
+        follower.state();
         return follower.states.add(callback);
     }
 
-    /** Waits until it is SYNCED, and returns false if the time runs out. In a final state, it throws the reason. */
+    /** Waits until it is SYNCED, and returns false if the time runs out. It throws like {@link KeptEntry#awaitUp}. */
     public boolean awaitSynced(Duration wait) throws InterruptedException {
-        State state = follower.states.awaitOtherThan(State.STALE, wait);
-        if (state == State.FAILED) throw error();
-        if (state == State.CLOSED) throw new ZgridException.Closed("the followed table or its client is closed");
-        return state == State.SYNCED;
+        return follower.states.await(() -> {
+            State state = state();
+            if (state == State.CLOSED) throw new ZgridException.Closed("the followed table or its client is closed");
+            ZgridException fault = state == State.FAILED ? error() : follower.retries.firstRejection();
+            if (fault != null) throw fault;
+            return state == State.SYNCED;
+        }, wait);
     }
 
     @SuppressWarnings("unchecked") // The codec rejects a key of another type

@@ -21,6 +21,7 @@ public final class Grid implements AutoCloseable {
         "HELD", "PREVIEW");
 
     final Sockets sockets;
+    final Background background;
     final Near near = new Near();
     final Workers workers = new Workers();
     final Holdings holdings = new Holdings();
@@ -32,8 +33,8 @@ public final class Grid implements AutoCloseable {
     private Grid(Settings settings) {
         this.settings = settings;
         codec = settings.codec();
-        sockets = new Sockets(settings.endpoints(), settings.timeout(), settings.safety(), near);
-        sockets.machine.clusterName.require(settings.cluster());
+        background = new Background(settings, near, () -> holdings.kept.forEach(KeptEntry::renewNow));
+        sockets = background.main;
     }
 
     /** Connects to the servers in the variable ZGRID_SERVER, in the key file ZGRID_KEY, or on this machine. */
@@ -297,6 +298,6 @@ public final class Grid implements AutoCloseable {
         sockets.beginClose();
         loads.values().forEach(Load::abort);
         holdings.giveBack(sockets);
-        sockets.close();
+        background.close();
     }
 }

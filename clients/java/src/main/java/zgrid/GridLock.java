@@ -49,7 +49,7 @@ public final class GridLock implements AutoCloseable {
     /** Sends a request that is part of the acquisition. A late grant is released, so a timeout leaves no doubt. */
     Request askInTime(Request request) {
         request.notAfter = deadline;
-        grid.sockets.ask(request);
+        (request.isRenewal() ? grid.background.forProgram() : grid.sockets).ask(request);
         if (request.status == Status.MAYBE && Sockets.now() >= deadline) {
             request.status = Status.TIMEOUT;
             request.cause = "the lock was not acquired within the timeout";
@@ -103,7 +103,12 @@ public final class GridLock implements AutoCloseable {
         }
         record = leader;
         renewal = new Renewal(grid, this, leader, sentAt);
-        renewal.start();
+        try {
+            renewal.start();
+        } catch (ZgridException.Unavailable shortage) {
+            startUnlock();
+            throw shortage;
+        }
         return this;
     }
 
@@ -119,8 +124,27 @@ public final class GridLock implements AutoCloseable {
         if (released || isLost()) throw notHeld();
     }
 
+    String describe() {
+        return "the lock " + new String(key, StandardCharsets.UTF_8);
+    }
+
     ZgridException notHeld() {
-        return new ZgridException.LockLost("the lock " + new String(key, StandardCharsets.UTF_8) + " is not held", -1);
+        ZgridException loss = isLost() ? error() : null;
+        Throwable cause = loss == null ? null : loss.getCause();
+        ZgridException fault = new ZgridException.LockLost(describe() + " is not held"
+            + (cause == null ? "" : ": " + cause.getMessage()), -1);
+        if (cause != null) fault.initCause(cause);
+        return fault;
+    }
+
+    /**
+     * Why the last background renewal has failed, or null. Once the lock is lost, it is a
+     * {@link ZgridException.LockLost} with that failure as its cause.
+     */
+    public ZgridException error() {
+        if (renewal == null) return null;
+        renewal.isLost();
+        return renewal.retries.error();
     }
 
     /**
@@ -151,7 +175,7 @@ public final class GridLock implements AutoCloseable {
     /** Begins the lease anew. */
     public void renew() {
         checkHeld();
-        Call.check(grid.sockets.ask(leaseRequest()));
+        Call.check(grid.background.forProgram().ask(leaseRequest()));
     }
 
     /**

@@ -120,6 +120,12 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
         return operations.request(kind, Wire.slotOf(key), op, operations.name(), key, value, options);
     }
 
+    Request renewRequest(String receipt) {
+        Request request = request(Kind.WRITE, "ACK", receipt, Map.of("px", lease)).asUpkeep();
+        request.unordered = true; // A slow transaction on the same queue must not delay it
+        return request;
+    }
+
     Request takeRequest() {
         return request(Kind.WRITE, "TAKE", null,
             Pack.options("px", lease, "attempts", maxAttempts, "must", Release.requiredIf(maxAttempts != null)));

@@ -8,13 +8,14 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 
-/** Tracks the locks, jobs and kept entries that a client must give back when it is closed. */
+/** Tracks the locks, jobs, kept entries and tables that a client must give up when it is closed. */
 final class Holdings {
     private static final long NOTICE = 100; // Milliseconds that callbacks of lost() get before their lock is released
     private static final long LAST_CHANCE = 200; // Milliseconds for the releases if other requests used up the timeout
 
     final Set<Renewal> renewals = ConcurrentHashMap.newKeySet();
-    final JobRenewer jobs = new JobRenewer();
+    final Set<JobLease> jobs = ConcurrentHashMap.newKeySet();
+    final Set<Follower<?, ?>> tables = ConcurrentHashMap.newKeySet();
     final Set<KeptEntry<?>> kept = ConcurrentHashMap.newKeySet();
     final AtomicInteger acquiring = new AtomicInteger(); // Renewing locks that have no renewal yet
     final Set<Take<?>> takes = ConcurrentHashMap.newKeySet(); // Their TAKE may still bring a job
@@ -23,11 +24,12 @@ final class Holdings {
     /** Lets pending requests finish first, because a lock must outlast the writes that it protects. */
     void giveBack(Sockets sockets) {
         long deadline = Sockets.now() + sockets.machine.timeout;
+        tables.forEach(Follower::close);
         kept.forEach(KeptEntry::beginClose);
         for (Job<?> job : unseen) if (unseen.remove(job)) job.releaseUnseen();
         await(deadline, () -> acquiring.get() == 0 && takes.stream().allMatch(Take::isDelivered)
             && kept.isEmpty() && sockets.isDrained());
-        List<JobLease> leases = List.copyOf(jobs.leases);
+        List<JobLease> leases = List.copyOf(jobs);
         leases.forEach(JobLease::giveBack);
         List<Renewal> held = List.copyOf(renewals);
         held.forEach(renewal -> renewal.finish(true));

@@ -40,9 +40,9 @@ public final class Job<V> implements AutoCloseable {
         this.reason = reason;
     }
 
-    void startRenewing(Request take) {
+    void startRenewing(Request grant) {
         renewal = new JobLease(this, queue);
-        renewal.start(take);
+        renewal.start(grant);
     }
 
     /** Throws {@link ZgridException.CodecError} if the value cannot be decoded. */
@@ -88,6 +88,16 @@ public final class Job<V> implements AutoCloseable {
     /** Whether this is a renewing job whose lease has been lost. */
     public boolean isLost() {
         return renewal != null && renewal.isLost();
+    }
+
+    /**
+     * Why the last background renewal has failed, or null. Once the lease is lost, it is a
+     * {@link ZgridException.LeaseLost} with that failure as its cause.
+     */
+    public ZgridException error() {
+        if (renewal == null) return null;
+        renewal.isLost();
+        return renewal.retries.error();
     }
 
     /** For {@link Grid#commit(Step...)}: acknowledges the job if the conditions hold. See {@link Transaction#ack}. */
@@ -198,7 +208,7 @@ public final class Job<V> implements AutoCloseable {
 
     /** Makes the lease end this long from now. The next background renewal, if any, restores the queue's lease. */
     public boolean extend(Duration lease) {
-        return extending(lease).get(queue.sockets());
+        return extending(lease).get(queue.operations.grid().background.forProgram());
     }
 
     /** Like {@link #ack}, with a future. */

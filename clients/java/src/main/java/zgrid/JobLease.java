@@ -2,10 +2,7 @@
 package zgrid;
 
 import java.lang.ref.WeakReference;
-import java.util.Map;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Future;
-import zgrid.Request.Kind;
 
 /**
  * Keeps one job's lease alive, and decides whether it has been lost. Times are from {@link Sockets#now}.
@@ -15,11 +12,14 @@ import zgrid.Request.Kind;
  */
 final class JobLease {
     final CompletableFuture<Void> reported = new CompletableFuture<>();
+    final Retries retries;
     private final WeakReference<Job<?>> job; // Weak, so that a job that the program has dropped returns to its queue
     private final GridQueue<?> queue;
     private final Grid grid;
     private final String receipt;
-    private Future<?> timer;
+    private final Scheduler.Task task;
+    private Request pending;
+    private long renewAt;
     private long expires;
     private int finishing; // The requests in flight that may acknowledge or release the job
     private boolean inDoubt; // One of those has had no reply
@@ -32,38 +32,46 @@ final class JobLease {
         this.queue = queue;
         grid = queue.operations.grid();
         receipt = job.receipt();
+        retries = grid.background.retries("the renewal of a job of the queue " + Call.quote(queue.name().key()), null);
+        task = grid.background.scheduler.new Task(this::step, fault -> retries.failed(Retries.reasonOf(fault), 0));
     }
 
-    synchronized void start(Request take) {
-        expires = Sockets.now() + queue.lease;
-        grid.holdings.jobs.leases.add(this);
-        //  After a retry, the lease may have begun with an earlier attempt.
-        schedule(take.doubt ? Sockets.now() : take.sentAt + queue.lease / 3);
+    /** Takes the request that has granted the lease. */
+    synchronized void start(Request grant) {
+        extend(grant);
+        grid.holdings.jobs.add(this);
+        task.wakeAt(renewAt);
+        grid.background.open();
     }
 
-    private void schedule(long at) {
-        timer = grid.holdings.jobs.schedule(this::renew, at);
+    private void extend(Request grant) {
+        expires = grant.executedAfter() + queue.lease;
+        renewAt = grant.executedAfter() + queue.lease / 3;
     }
 
-    private void renew() {
-        long asked = Sockets.now();
-        Request request = queue.request(Kind.WRITE, "ACK", receipt, Map.of("px", queue.lease)).asUpkeep();
-        synchronized (this) {
-            if (job.get() == null) end(true);
-            decide();
-            if (over) return;
-            request.notAfter = expires > asked ? expires : asked + queue.lease;
-        }
-        request.unordered = true; // A slow transaction on the same queue must not delay it
-        request.observer = reply -> renewed(reply.status, reply.doubt ? asked : reply.sentAt);
-        grid.sockets.run(request);
-    }
-
-    private synchronized void renewed(int status, long sent) {
-        if (status == Status.OK) expires = sent + queue.lease;
-        gone |= status == Status.NOTFOUND || status == Status.CLOSED;
+    private synchronized long step() {
+        if (job.get() == null) lose(new ZgridException("the program dropped the job without closing it", -1));
+        if (!over && pending != null && pending.isTold()) onReply(pending);
         decide();
-        if (!over && !gone) schedule(status == Status.OK ? sent + queue.lease / 3 : Sockets.now() + Call.RETRY_PAUSE);
+        if (over || gone) return Machine.NEVER;
+        long now = Sockets.now();
+        if (pending == null && now >= renewAt) {
+            Request request = task.expect(queue.renewRequest(receipt));
+            request.notAfter = expires > now ? expires : now + queue.lease;
+            grid.background.send(grid.background.forRenewal(), request);
+            pending = request;
+        }
+        long next = pending == null ? renewAt : Machine.NEVER;
+        return finishing > 0 && expires <= now ? next : Math.min(next, expires);
+    }
+
+    private void onReply(Request reply) {
+        pending = null;
+        if (reply.status == Status.OK) {
+            extend(reply);
+            retries.succeeded();
+        } else if (reply.status == Status.NOTFOUND || reply.status == Status.CLOSED) gone = true;
+        else renewAt = Sockets.now() + retries.failed(Retries.reasonOf(reply), queue.lease);
     }
 
     /** Announces a request that may acknowledge or release the job. */
@@ -82,9 +90,20 @@ final class JobLease {
     }
 
     private void decide() {
-        if (finishing > 0) return;
-        if (gone) end(!inDoubt);
-        else if (Sockets.now() >= expires) end(true);
+        if (finishing > 0 || over) return;
+        if (gone && inDoubt) end(false);
+        else if (gone) lose(ZgridException.of(Status.NOTFOUND, "ACK", "the server no longer has the lease"));
+        else if (Sockets.now() >= expires) lose(retries.whyUnrenewed("ACK", grid.background.connectionFailure()));
+    }
+
+    /** Returns false if the renewal was already over. */
+    private synchronized boolean lose(ZgridException cause) {
+        if (over) return false;
+        ZgridException loss = new ZgridException.LeaseLost("the job's lease was lost: " + cause.getMessage(), -1);
+        loss.initCause(cause);
+        if (grid.sockets.isClosed()) retries.note(loss);
+        else retries.failed(loss, 0);
+        return end(true);
     }
 
     /** Reads the clock itself, because a program that has been paused may run before the renewer does. */
@@ -96,16 +115,17 @@ final class JobLease {
     /** Stops renewing. Returns false if that had already happened. */
     synchronized boolean end(boolean asLost) {
         if (over) return false;
+        if (asLost) grid.background.notifier.execute(() -> reported.complete(null)); // Its callbacks may block
         over = true;
         lost = asLost;
-        timer.cancel(false);
-        grid.holdings.jobs.leases.remove(this);
-        if (lost) grid.workers.start(() -> reported.complete(null)); // The program's callbacks may block
+        task.cancel();
+        grid.holdings.jobs.remove(this);
         return true;
     }
 
     /** Returns the job to its queue, because the client is closing. */
     void giveBack() {
-        if (end(true)) grid.sockets.run(queue.job(receipt).failing("the worker's client was closed").request);
+        if (lose(ZgridException.of(Status.CLOSED, "ACK", null)))
+            grid.sockets.run(queue.job(receipt).failing("the worker's client was closed").request);
     }
 }

@@ -4,14 +4,13 @@ package zgrid;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import zgrid.Request.Kind;
 
 /**
  * An entry that lives as long as this program renews it; see {@link GridMap#keep}. It is restored if it lapses, and
- * deleted when it is closed. It has one request in flight at most, and no thread of its own.
+ * deleted when it is closed. It retries whatever an operator can undo, and has no thread of its own.
  *
  * @param <V> the value
  */
@@ -24,15 +23,21 @@ public final class KeptEntry<V> implements AutoCloseable {
         UP,
         /** A newer owner or another write has replaced the entry. */
         REPLACED,
-        /** The server has rejected the entry permanently; {@link KeptEntry#error} says why. */
+        /** The request is malformed, so that no retry can help; {@link KeptEntry#error} says why. */
         FAILED,
         /** The entry or its client has been closed. */
         CLOSED
     }
 
     static final Duration DEFAULT_TTL = Duration.ofSeconds(10);
-    private static final long TIMEOUT_MIN = 2500; // A renewal must outlast two searches for another member
-    private static final long FULL_PAUSE = 1000; // The longest pause after NOMEM, in milliseconds
+    private static final int SMALL = 16 << 10; // Larger values stay off the connections for renewals
+
+    /** A request in flight. The data is null unless it is a KEEP, and the version is that of the last KEEP. */
+    private record Attempt(Request request, Sockets sockets, long sent, byte[] data, Long version) {
+        boolean isAnswered() {
+            return request.isTold();
+        }
+    }
 
     private final Grid grid;
     private final String map;
@@ -41,18 +46,24 @@ public final class KeptEntry<V> implements AutoCloseable {
     private final long ttl;
     private final StateFeed<State> states;
     private final CountDownLatch finished = new CountDownLatch(1);
-    private volatile ZgridException error;
+    private final Retries retries;
+    private final Scheduler.Task task;
+    private ZgridException rejectedValue; // Why the last set has failed, or null
     private byte[] value; // The value that is restored after a lapse
     private byte[] update; // A new value that the server has not accepted yet, or null
     private CompletableFuture<Void> updated;
-    private boolean updateFailed; // The old value gets the next request, so that a failing update cannot let it lapse
+    private boolean updateFailed; // The old value is restored first, so that a failing update cannot keep it away
     private Object token;
     private Long version; // From the last KEEP
     private boolean stored;
-    private long expiresAt;
-    private Request pending;
-    private Future<?> nextRequest;
-    private Future<?> expiry;
+    private long expiresAt = -Machine.NEVER;
+    private long overdueAt = Sockets.now() + Retries.START_WAIT; // When being down has to be explained
+    private long keepAt = -Machine.NEVER;
+    private long renewAt;
+    private Attempt keeping;
+    private Attempt renewing; // It runs beside a KEEP, whose value may take longer than the TTL to upload
+    private Attempt deleting;
+    private Sockets doubtful; // An unanswered KEEP may still be on its way there, and no later write may overtake it
 
     KeptEntry(Operations<?, V> operations, byte[] key, V value, Duration ttl) {
         if (ttl.compareTo(Duration.ofMillis(100)) < 0 || ttl.compareTo(Duration.ofHours(1)) > 0)
@@ -65,7 +76,9 @@ public final class KeptEntry<V> implements AutoCloseable {
         this.key = key;
         this.value = Operations.encode(codec, value).clone();
         this.ttl = ttl.toMillis();
-        states = new StateFeed<>(State.DOWN, grid.workers);
+        states = new StateFeed<>(State.DOWN, grid.background.notifier);
+        retries = grid.background.retries("the kept entry " + Call.quote(key), null);
+        task = grid.background.scheduler.new Task(this::step, fault -> retries.failed(Retries.reasonOf(fault), 0));
     }
 
     synchronized KeptEntry<V> start() {
@@ -74,48 +87,68 @@ public final class KeptEntry<V> implements AutoCloseable {
             finish();
             throw closedError();
         }
-        sendNext();
+        sendKeep(grid.background.forProgram());
+        task.wakeAt(overdueAt);
+        grid.background.open();
         return this;
     }
 
-    /** The current state. */
-    public State state() {
+    /** The current state. It is computed from the clock, so it is also correct right after a pause of the program. */
+    public synchronized State state() {
+        if (!isFinal(states.current()) && Sockets.now() >= overdueAt) {
+            retries.overdue(stored ? "RENEW" : "KEEP", "the cluster has not confirmed the entry in time",
+                grid.background.connectionFailure());
+            overdueAt = Machine.NEVER;
+            states.set(State.DOWN);
+            states.signal();
+        }
         return states.current();
     }
 
     /** The latest failure, or null. One that is retried is cleared by success; a rejected value by the next set. */
-    public ZgridException error() {
-        return error;
+    public synchronized ZgridException error() {
+        state();
+        return retries.error() != null ? retries.error() : rejectedValue;
     }
 
     /**
      * Calls back with the current state, and then with every change, until the returned action is run. The calls are
-     * made in order on one of the client's worker threads.
+     * made in order on one of the client's threads.
      */
     public Runnable onState(Consumer<State> callback) {
+        state();
         return states.add(callback);
     }
 
-    /** Waits until the entry is UP, and returns false if the time runs out. In a final state, it throws the reason. */
+    /**
+     * Waits until the entry is UP, and returns false if the time runs out. In a final state, it throws the reason. It
+     * also throws a rejection, such as a missing permission, if the entry has never been up. The entry then keeps
+     * retrying until it is closed.
+     */
     public boolean awaitUp(Duration wait) throws InterruptedException {
-        State state = states.awaitOtherThan(State.DOWN, wait);
-        if (isFinal(state)) throw endReason();
-        return state == State.UP;
+        return states.await(() -> {
+            State state = state();
+            ZgridException fault = isFinal(state) ? endReason() : retries.firstRejection();
+            if (fault != null) throw fault;
+            return state == State.UP;
+        }, wait);
     }
 
     /**
      * Changes the value in the background, even while the entry is DOWN. The future completes once this value or a
-     * later one is stored. If the server rejects the value, the future fails and the old value is still kept.
+     * later one is stored. If the value is too large, the future fails and the old value is still kept. It also fails
+     * whenever {@link #awaitUp} would throw.
      */
     public CompletableFuture<Void> set(V newValue) {
         byte[] data = Operations.encode(codec, newValue).clone();
         synchronized (this) {
             if (isFinal(state())) throw endReason();
             update = data;
-            error = null;
+            rejectedValue = null;
             if (updated == null) updated = new CompletableFuture<>();
             CompletableFuture<Void> result = updated;
-            sendNext();
+            if (keeping == null && Sockets.now() >= keepAt) sendKeep(grid.background.forProgram());
+            else task.wake();
             return result;
         }
     }
@@ -125,127 +158,165 @@ public final class KeptEntry<V> implements AutoCloseable {
     }
 
     private ZgridException endReason() {
-        return state() == State.CLOSED ? closedError() : error;
+        return state() == State.CLOSED ? closedError() : retries.error();
     }
 
     private ZgridException closedError() {
         return new ZgridException.Closed("the kept entry " + Call.quote(key) + " or its client is closed");
     }
 
-    private synchronized void sendNext() {
-        if (pending != null || isFinal(state())) return;
-        cancel(nextRequest);
-        byte[] data = update != null && !updateFailed ? update : stored ? null : value;
-        updateFailed = false;
-        int slot = Wire.slotOf(key);
-        Request request = data == null
-            ? new Request(Kind.READ, slot, "RENEW", map, key, token, Pack.options("stored", version))
-            : new Request(Kind.WRITE, slot, "KEEP", map, key, data,
-                Pack.options("px", ttl, "owner", token, "stored", version));
-        request.timeout = Math.max(grid.sockets.machine.timeout, TIMEOUT_MIN);
-        long sent = Sockets.now();
-        send(request, () -> onReply(request, data, sent));
+    /** The client has reconnected, and a server without persistence has lost the entry. */
+    synchronized void renewNow() {
+        renewAt = keepAt = Sockets.now();
+        task.wake();
     }
 
-    private void send(Request request, Runnable then) {
-        if (request.kind == Kind.WRITE) grid.near.forget(map, key);
-        pending = request;
-        grid.holdings.jobs.send(grid.sockets, request, then);
+    private synchronized long step() {
+        if (grid.sockets.isClosed()) beginClose();
+        if (keeping != null && keeping.isAnswered()) onKept(keeping);
+        if (renewing != null && renewing.isAnswered()) onRenewed(renewing);
+        if (isFinal(state())) return windDown();
+        long now = Sockets.now();
+        long next = overdueAt;
+        if (keeping == null && (!stored || update != null)) {
+            if (now >= keepAt) sendKeep(grid.background.forRenewal());
+            else next = Math.min(next, keepAt);
+        }
+        if (renewing == null && stored) {
+            if (now >= renewAt) renewing = send(grid.background.forRenewal(), null,
+                new Request(Kind.READ, Wire.slotOf(key), "RENEW", map, key, token, Pack.options("stored", version)));
+            else next = Math.min(next, renewAt);
+        }
+        return next;
     }
 
-    private synchronized void onReply(Request reply, byte[] data, long sent) {
-        pending = null;
-        if (reply.status == Status.OK && data != null) {
+    private void sendKeep(Sockets preferred) {
+        byte[] data = update != null && (stored || !updateFailed) ? update : value;
+        keeping = send(data.length > SMALL ? grid.sockets : preferred, data, new Request(Kind.WRITE, Wire.slotOf(key),
+            "KEEP", map, key, data, Pack.options("px", ttl, "owner", token, "stored", version)));
+    }
+
+    private Attempt send(Sockets preferred, byte[] data, Request request) {
+        boolean writes = request.kind == Kind.WRITE;
+        if (writes) grid.near.forget(map, key);
+        request.timeout = grid.background.timeout;
+        request.unordered = !writes;
+        Sockets sockets = writes && doubtful != null && doubtful.isConnected() ? doubtful : preferred;
+        Attempt attempt = new Attempt(task.expect(request), sockets, Sockets.now(), data, version);
+        grid.background.send(sockets, request);
+        return attempt;
+    }
+
+    private void onKept(Attempt attempt) {
+        keeping = null;
+        Request reply = attempt.request;
+        if (reply.status == Status.MAYBE) doubtful = attempt.sockets;
+        if (reply.status == Status.OK) {
             token = reply.value;
             version = reply.version;
+            doubtful = null;
         }
-        if (state() == State.CLOSED) unkeep();
-        else if (reply.status == Status.CLOSED) beginClose();
-        else if (reply.status == Status.OK) onSuccess(data, sent);
-        else if (reply.status == Status.NOTFOUND && data == null) {
-            stored = false;
-            states.set(State.DOWN);
-            sendNext();
-        } else onFailure(Call.failure(reply), data);
-    }
-
-    private void onSuccess(byte[] data, long sent) {
+        if (isFinal(states.current())) return;
+        if (reply.status != Status.OK) {
+            onKeepFailed(Retries.reasonOf(reply), attempt.data);
+            return;
+        }
         stored = true;
-        if (data != null) value = data;
-        if (data != null && data == update) settleUpdate(null);
-        if (update == null && error != null && isRetried(error)) error = null;
-        //  A reply that is older than the TTL does not prove that the entry still exists.
-        expiresAt = sent + ttl;
-        if (expiresAt > Sockets.now()) states.set(State.UP);
-        cancel(expiry);
-        expiry = grid.holdings.jobs.schedule(this::checkExpiry, expiresAt);
-        sendAt(update == null ? sent + ttl / 3 : sent);
+        if (attempt.data != value) updateFailed = false;
+        value = attempt.data;
+        boolean isLatest = value == update;
+        if (isLatest) update = null;
+        confirm(reply.executedAfter());
+        if (isLatest) settleUpdate(null);
     }
 
-    private static boolean isRetried(ZgridException fault) {
-        return fault.isTransient() || fault instanceof ZgridException.Full;
-    }
-
-    private void onFailure(ZgridException fault, byte[] data) {
-        error = fault;
-        boolean wasUpdate = data != null && data != value;
-        if (isRetried(fault)) {
-            boolean full = fault instanceof ZgridException.Full;
-            updateFailed = wasUpdate && (stored || full);
-            sendAt(Sockets.now() + Math.min(full ? FULL_PAUSE : Call.RETRY_PAUSE, ttl / 10));
-        } else if (wasUpdate && fault.status != Status.REPLACED) {
-            if (data == update) settleUpdate(fault);
-            sendNext();
-        } else {
-            end(fault.status == Status.REPLACED ? State.REPLACED : State.FAILED);
-            finish();
+    private void onKeepFailed(ZgridException fault, byte[] data) {
+        if (data != value && (fault.status == Status.TOOBIG || fault.status == Status.MALFORMED)) {
+            updateFailed = false;
+            if (data != update) return;
+            update = null;
+            rejectedValue = fault;
+            settleUpdate(fault);
+            return;
         }
+        updateFailed = data != value && (stored || !fault.isTransient());
+        keepAt = onFailure(fault, 0);
+        if (retries.firstRejection() != null && data == update) settleUpdate(fault);
     }
 
-    private void sendAt(long time) {
-        nextRequest = grid.holdings.jobs.schedule(this::sendNext, time);
+    private void onRenewed(Attempt attempt) {
+        renewing = null;
+        int status = attempt.request.status;
+        //  A KEEP that has succeeded meanwhile may have restored the entry, or changed its token.
+        if (isFinal(states.current()) || !attempt.version.equals(version)) return;
+        if (status == Status.OK) confirm(attempt.sent);
+        else if (status == Status.NOTFOUND || status == Status.REPLACED && keeping != null) {
+            stored = false;
+            keepAt = expiresAt = Sockets.now();
+            retries.note(ZgridException.of(status, Call.describe(attempt.request),
+                "the server no longer has the entry, so it is being stored again"));
+            states.set(State.DOWN);
+        } else renewAt = onFailure(Retries.reasonOf(attempt.request), Sockets.now() < expiresAt ? ttl : 0);
     }
 
-    private synchronized void checkExpiry() {
-        if (state() == State.UP && Sockets.now() >= expiresAt) states.set(State.DOWN);
+    private void confirm(long sent) {
+        renewAt = sent + ttl / 3;
+        expiresAt = Math.max(expiresAt, sent + ttl);
+        //  A reply that is older than the TTL does not prove that the entry still exists.
+        if (expiresAt <= Sockets.now()) return;
+        overdueAt = expiresAt;
+        if (update == null || !updateFailed || states.current() == State.DOWN) retries.succeeded();
+        states.set(State.UP);
     }
 
-    /** Completes the future on a worker, because the program's callbacks must not delay other renewals. */
+    /** Returns when to try again. */
+    private long onFailure(ZgridException fault, long runningLease) {
+        if (fault instanceof ZgridException.Closed) {
+            beginClose();
+            return Machine.NEVER;
+        }
+        long pause = retries.failed(fault, runningLease);
+        if (Retries.classify(fault) == Retries.Failure.FINAL)
+            end(fault.status == Status.REPLACED ? State.REPLACED : State.FAILED);
+        states.signal();
+        return Sockets.now() + pause;
+    }
+
+    /** Completes the future on another thread, because the program's callbacks must not delay other renewals. */
     private void settleUpdate(ZgridException fault) {
         CompletableFuture<Void> future = updated;
-        update = null;
+        if (future == null) return;
+        if (fault == null) grid.background.notifier.execute(() -> future.complete(null));
+        else grid.background.notifier.execute(() -> future.completeExceptionally(fault));
         updated = null;
-        if (fault == null) grid.workers.execute(() -> future.complete(null));
-        else grid.workers.execute(() -> future.completeExceptionally(fault));
-    }
-
-    private static void cancel(Future<?> timer) {
-        if (timer != null) timer.cancel(false);
     }
 
     private void end(State state) {
-        cancel(nextRequest);
-        cancel(expiry);
         states.set(state);
-        if (update != null) settleUpdate(endReason());
+        update = null;
+        settleUpdate(endReason());
+    }
+
+    private long windDown() {
+        if (keeping != null) return Machine.NEVER; // Its reply has the token for UNKEEP
+        if (states.current() != State.CLOSED || token == null || deleting != null && deleting.isAnswered()) finish();
+        else if (deleting == null) deleting = send(grid.background.forRenewal(), null,
+            new Request(Kind.WRITE, Wire.slotOf(key), "UNKEEP", map, key, token).asUpkeep());
+        return Machine.NEVER;
     }
 
     private void finish() {
+        task.cancel();
         grid.holdings.kept.remove(this);
         finished.countDown();
     }
 
-    private void unkeep() {
-        if (token == null) finish();
-        else send(new Request(Kind.WRITE, Wire.slotOf(key), "UNKEEP", map, key, token).asUpkeep(), this::finish);
-    }
-
     synchronized void beginClose() {
-        if (isFinal(state())) return;
+        if (isFinal(states.current())) return;
         end(State.CLOSED);
-        //  A KEEP that may be on its way is awaited, because its reply has the token for UNKEEP.
-        if (pending == null) unkeep();
-        else if (pending.kind == Kind.READ || grid.state() != ConnectionState.CONNECTED) grid.sockets.abandon(pending);
+        if (renewing != null) renewing.sockets.abandon(renewing.request);
+        if (keeping != null && !grid.background.isConnected()) keeping.sockets.abandon(keeping.request);
+        task.wake();
     }
 
     /**

@@ -3,66 +3,119 @@ package zgrid;
 
 import java.time.Duration;
 import java.util.Iterator;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 
-/** Reports the current leader of an election, and then every change of leader, including {@link Leader#NONE}. */
+/**
+ * Reports the current leader of an election, and then every change of leader, including {@link Leader#NONE}. It works
+ * while a thread polls it, and retries whatever an operator can undo.
+ */
 public final class LeaderObserver implements Iterable<Leader>, AutoCloseable {
-    private final WatchBuilder<String, String> builder;
+    private final Operations<String, String> operations;
+    private final Sockets sockets;
+    private final WatchBuilder<String, String> source;
     private final String name;
-    private volatile Watch<String, String> watch;
-    private volatile boolean closed;
-    private boolean current; // The watch has delivered its snapshot
+    private final Retries retries;
+    private final CountDownLatch closed = new CountDownLatch(1);
+    private volatile Feed feed; // null while a new snapshot is needed
+    private volatile Request pending; // It outlives a poll that times out.
+    private long retryAt = -Machine.NEVER;
+    private long overdueAt = Machine.NEVER;
+    private boolean current; // The feed has delivered its snapshot.
     private Leader last;
 
     LeaderObserver(GridMap<String, String> records, String name) {
         this.name = name;
-        builder = records.watch().key(name).snapshot();
-        watch = builder.open();
+        operations = records.operations;
+        sockets = operations.grid().sockets;
+        source = records.watch().key(name).snapshot();
+        retries = operations.grid().background.retries("the observer of the election " + Call.quote(name), null);
+        accept(Call.check(sockets.ask(source.firstRequest())));
+    }
+
+    /** Why the leader from the last poll may be out of date, or null. The next successful request clears it. */
+    public ZgridException error() {
+        return retries.error();
     }
 
     /** The next state, or null if the leader stays the same for so long or the observer is closed. */
     public synchronized Leader poll(Duration wait) throws InterruptedException {
-        long begin = System.nanoTime();
-        long most = Math.max(0, TimeUnit.NANOSECONDS.convert(wait));
-        while (!closed) {
-            Change<String, String> change;
-            try {
-                change = watch.poll(most - (System.nanoTime() - begin), () -> !current && watch.isCurrent());
-            } catch (ZgridException.SnapshotRequired fault) { // Only the current leader matters, not the history
-                if (fault.status == Status.MALFORMED) throw fault;
-                reopen();
-                continue;
-            }
-            if (change == null && (current || !watch.isCurrent())) break;
-            current = true;
-            Leader leader = Leader.parse(name, change == null ? null : change.value());
-            if (!leader.equals(last)) {
+        long end = Sockets.now() + Math.max(0, Math.min(Machine.NEVER, TimeUnit.MILLISECONDS.convert(wait)));
+        while (!isClosed()) {
+            if (Thread.interrupted()) throw new InterruptedException();
+            if (sockets.isClosed()) throw ZgridException.of(Status.CLOSED, "CHANGES", null);
+            Object[] fields = feed == null ? null : feed.take();
+            if (fields != null || feed != null && !current && feed.isCurrent()) {
+                current = true;
+                Leader leader = Leader.parse(name, fields == null ? null : Watch.decode(operations, fields).value());
+                if (leader.equals(last)) continue;
                 last = leader;
                 return leader;
             }
+            if (!fetch(end)) break;
         }
         return null;
     }
 
-    /** If the cluster does not answer, the old watch stays, and its next poll leads here again. */
-    private void reopen() {
-        try {
-            watch = builder.open();
-            current = false;
-        } catch (ZgridException fault) {
-            if (!fault.isTransient()) throw fault;
+    /** Takes one step toward the next reply. Returns false if the time has run out. */
+    private boolean fetch(long end) throws InterruptedException {
+        long now = Sockets.now();
+        if (pending != null && pending.isTold()) takeReply();
+        else if (pending == null && now >= retryAt) {
+            pending = feed == null ? source.firstRequest()
+                : error() == null ? feed.request(operations.name()) : feed.request(operations.name(), 0);
+            overdueAt = Math.min(overdueAt, now + pending.patience() + Retries.START_WAIT);
+            sockets.run(pending);
+        } else if (now >= overdueAt) {
+            overdueAt = Machine.NEVER;
+            retries.overdue("CHANGES", "the cluster does not reply", sockets.connectionFailure());
+        } else if (now >= end) return false;
+        else if (pending != null) sockets.park(pending, TimeUnit.MILLISECONDS.toNanos(Math.min(end, overdueAt) - now));
+        else closed.await(Math.min(Math.min(end, retryAt) - now, Call.RETRY_PAUSE), TimeUnit.MILLISECONDS);
+        return true;
+    }
+
+    private void takeReply() {
+        Request reply = pending;
+        pending = null;
+        if (reply.status == Status.OK) {
+            accept(reply);
+            return;
         }
+        ZgridException fault = Retries.reasonOf(reply);
+        if (Retries.classify(fault) == Retries.Failure.FINAL) throw fault;
+        if (fault instanceof ZgridException.SnapshotRequired && feed != null) {
+            feed = null; // Only the current leader matters, not the history.
+            retries.note(fault);
+        } else retryAt = Sockets.now() + retries.failed(fault, 0);
+    }
+
+    private void accept(Request reply) {
+        Feed target = feed == null ? new Feed("", false) : feed;
+        current &= target == feed;
+        target.accept(reply.value);
+        feed = target;
+        overdueAt = Machine.NEVER;
+        retries.succeeded();
+    }
+
+    private boolean isClosed() {
+        return closed.getCount() == 0;
     }
 
     /** Waits for changes of leader. It ends when the observer is closed or the thread is interrupted. */
     @Override
     public Iterator<Leader> iterator() {
-        return new PollingIterator<>(this::poll, () -> closed);
+        return new PollingIterator<>(this::poll, this::isClosed);
     }
 
     @Override
     public void close() {
-        closed = true;
-        watch.close();
+        if (isClosed()) return;
+        closed.countDown();
+        Request request = pending;
+        Feed open = feed;
+        if (request != null) sockets.abandon(request);
+        if (open != null && !sockets.isClosed()) sockets.run(open.release(operations.name()));
     }
 }

@@ -20,6 +20,7 @@ public final class Leadership implements AutoCloseable {
         byte[] key = grid.map(options.map, Codec.TEXT).operations.key(name);
         LeaderRecord record = new LeaderRecord(options.map, key,
             options.identity == null ? defaultIdentity() : options.identity, options.lease.toMillis());
+        Retries retries = grid.background.retries("the candidate in the election " + Call.quote(name), null);
         long begin = Sockets.now();
         for (;;) {
             Duration left = options.limit.minusMillis(Sockets.now() - begin);
@@ -34,8 +35,12 @@ public final class Leadership implements AutoCloseable {
                 boolean again = fault.isTransient() || fault instanceof ZgridException.LockLost;
                 if (!again || Thread.currentThread().isInterrupted() || Sockets.now() >= deadline
                     || Duration.ofMillis(Sockets.now() - begin).compareTo(options.limit) >= 0) throw fault;
+                //  A candidate may wait for days, so it must not hide an untrusted certificate, for example.
+                long pause = fault.isTransient() ? retries.failed(fault, options.lease.toMillis()) : Call.RETRY_PAUSE;
+                if (fault.isTransient() && Sockets.now() - begin >= Retries.START_WAIT)
+                    retries.overdue("LOCK", null, null);
+                LockSupport.parkNanos(Math.min(pause, deadline - Sockets.now()) * 1_000_000);
             }
-            LockSupport.parkNanos(Call.RETRY_PAUSE * 1_000_000);
         }
     }
 
@@ -67,6 +72,11 @@ public final class Leadership implements AutoCloseable {
     /** Whether the leadership has been lost. */
     public boolean isLost() {
         return lock.isLost();
+    }
+
+    /** Like {@link GridLock#error}. */
+    public ZgridException error() {
+        return lock.error();
     }
 
     /** Resigns, so that the next candidate takes over at once. After a loss, there is nothing left to do. */

@@ -50,6 +50,7 @@ final class Machine {
     final Map<Long, Request> open = new LinkedHashMap<>(); // In the order of their ids
     final Map<Long, Request> locks = new TreeMap<>(); // Those that wait for a lock
     final Map<Long, Request> polls = new LinkedHashMap<>(); // CHANGES and WAIT, which must not hold back any ack
+    final List<Request> finishing = new ArrayList<>(); // An OutOfMemoryError may leave these in no other list
     List<Link> busy = new ArrayList<>();
     List<Link> connects = new ArrayList<>();
     List<Link> closes = new ArrayList<>();
@@ -57,6 +58,7 @@ final class Machine {
     List<Request> finished = new ArrayList<>();
     Consumer<Object[]> onInvalidate = what -> { }; // A map and keys of it; null: everything
     Consumer<Request> onDone = request -> { }; // Before anybody is told
+    Runnable onConnect = () -> { }; // It has found a router after it had none, or has adopted another cluster
     Link router;
     long epoch;
     volatile long level; // The cluster's format level, or 0 before release 0.5
@@ -66,9 +68,9 @@ final class Machine {
 
     final long timeout;
     private boolean isolated; // The router has no quorum
-    private final Safety safety;
+    final Credentials credentials;
     final Search search;
-    final ClusterName clusterName = new ClusterName();
+    final ClusterName clusterName;
     private final Map<Long, Request> questions = new LinkedHashMap<>(); // The client's own
     private final Map<Integer, Lane> later = new HashMap<>(); // By Request.lane
     private final Parking parking = new Parking();
@@ -95,10 +97,25 @@ final class Machine {
     private long learnedAt = -NEVER;
     private long askedAt = NEVER; // When the router was asked for routes, until it answers
 
-    Machine(List<String> endpoints, long timeout, Safety safety) {
-        this.safety = safety;
+    Machine(List<String> endpoints, long timeout, Credentials credentials) {
+        this(endpoints, timeout, credentials, new ClusterName());
+    }
+
+    private Machine(List<String> endpoints, long timeout, Credentials credentials, ClusterName clusterName) {
+        this.credentials = credentials;
         this.timeout = timeout;
+        this.clusterName = clusterName;
         search = new Search(this, endpoints);
+    }
+
+    /** A machine for the same cluster, without connections, sessions or requests. Any thread may call this. */
+    Machine sibling() {
+        Machine other = new Machine(search.configured, timeout, credentials, clusterName);
+        other.search.inherit(search);
+        other.onInvalidate = onInvalidate;
+        other.onDone = onDone;
+        other.onConnect = onConnect;
+        return other;
     }
 
     //  ------------------------------------------------------------------------------------------------
@@ -179,7 +196,7 @@ final class Machine {
             else if (link.state == Link.State.IDLE && !link.queue.isEmpty()) {
                 link.state = Link.State.CONNECTING;
                 link.since = now;
-                link.frames = new Wire.Frames("DEALER", safety);
+                link.frames = new Wire.Frames("DEALER", credentials.current());
                 link.out = new ArrayList<>(List.of(link.frames.begin()));
                 link.unverified = clusterName.isKnown();
                 if (link.unverified && link.queue.get(0).then == null) question(link, (from, reply) -> { }, "HELLO");
@@ -214,6 +231,7 @@ final class Machine {
                 }
             }
         } catch (RuntimeException fault) {
+            if (!frames.open) credentials.handshakeFailed();
             closes.add(link);
             drop(link, fault instanceof Wire.Broken ? fault.getMessage() : "malformed reply: " + fault);
             return;
@@ -416,6 +434,12 @@ final class Machine {
     }
 
     private void finish(Request request, int status) {
+        finishing.add(request);
+        complete(request, status);
+        finishing.remove(finishing.size() - 1);
+    }
+
+    private void complete(Request request, int status) {
         land(request);
         request.state = State.DONE;
         known(request).remove(request.id);
@@ -750,6 +774,7 @@ final class Machine {
         }
         boolean flying = request.state == State.FLYING;
         int status = Status.TIMEOUT;
+        request.connectionFailure = search.failure();
         if (request.kind == Kind.WAITS && (flying || request.doubt) && !request.forsaken) {
             forsake(request);
             return;
@@ -931,6 +956,7 @@ final class Machine {
         reroute();
         resume();
         trim();
+        if (former == null || anew) onConnect.run();
     }
 
     private void beginAnew(Link next) {

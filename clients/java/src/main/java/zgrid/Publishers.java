@@ -28,7 +28,7 @@ final class Publishers implements Subscriber.Members {
         Map<?, ?> routes = (Map<?, ?>) ask("ROUTES");
         routers = tcpOnly(routes.get("routers"));
         //  Only the client ports support TLS.
-        endpoints = settings.safety().context() == null ? tcpOnly(routes.get("pubsub")) : routers;
+        endpoints = settings.credentials().current().context() == null ? tcpOnly(routes.get("pubsub")) : routers;
         //  If some members have no subscriber port, the others cannot be matched with their client ports.
         if (sockets.machine.clusterName.isKnown() && routers.size() > 1 && endpoints.size() != routers.size())
             endpoints = routers;
@@ -54,7 +54,7 @@ final class Publishers implements Subscriber.Members {
 
     private Map<?, ?> hello(String router) throws IOException {
         try (Selector selector = Sockets.openSelector()) {
-            Connection connection = new Connection(router, settings.safety(), sockets.resolver, selector, this);
+            Connection connection = new Connection(router, settings.credentials(), sockets.resolver, selector, this);
             try {
                 Object[] reply = exchange(connection, selector);
                 if (reply.length > 2 && reply[2] instanceof Map<?, ?> hello) return hello;
@@ -66,7 +66,7 @@ final class Publishers implements Subscriber.Members {
     }
 
     private Object[] exchange(Connection connection, Selector selector) throws IOException {
-        Wire.Frames frames = new Wire.Frames("DEALER", settings.safety());
+        Wire.Frames frames = new Wire.Frames("DEALER", settings.credentials().current());
         ByteBuffer buffer = ByteBuffer.allocate(1 << 16);
         byte[] hello = Pack.record("HELLO");
         Pack.setId(hello, 1);

@@ -60,6 +60,7 @@ final class Request {
     boolean renew; // It needs another id, under another session
     int refused; // The last refusal,
     String cause; // and its text
+    String connectionFailure; // Why the client had no connection when it gave the request up, or null
     long stamp = -1; // Of the copy that is made of its reply; -1: none
     BiConsumer<Link, Request> then; // Of the client's own questions
     int status;
@@ -152,6 +153,11 @@ final class Request {
         if (record[4] instanceof Map<?, ?> options && options.get("wait") instanceof Number wait)
             return wait.longValue();
         return "WAIT".equals(record[0]) ? WAIT_MAX : 0;
+    }
+
+    /** The earliest time at which the server can have executed this write, and so begun the lease that it grants. */
+    long executedAfter() {
+        return doubt ? askedAt : sentAt;
     }
 
     boolean isTold() {

@@ -24,7 +24,7 @@ final class Resolver {
 
     private final Map<String, Name> names = new LinkedHashMap<>();
 
-    /** The addresses of a host; an empty list if it has none. */
+    /** The addresses of a host; an empty list if it has none. The future fails if no thread can look it up. */
     synchronized CompletableFuture<List<InetAddress>> lookup(String host) {
         if (host.indexOf(':') >= 0 || host.matches("[0-9.]+")) return CompletableFuture.completedFuture(query(host));
         Name name = names.computeIfAbsent(host, unknown -> new Name());
@@ -34,8 +34,8 @@ final class Resolver {
             //  Not the common pool: a silent name server would block the program's own tasks there
             Thread thread = new Thread(() -> running.complete(store(name, query(host))), "zgrid resolver");
             thread.setDaemon(true);
-            thread.start();
-            name.running = running;
+            if (Threads.tryStart(thread)) name.running = running;
+            else if (name.addresses.isEmpty()) return CompletableFuture.failedFuture(new UnknownHostException(host));
         }
         return name.addresses.isEmpty() ? name.running : CompletableFuture.completedFuture(name.addresses);
     }

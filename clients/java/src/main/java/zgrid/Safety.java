@@ -9,7 +9,6 @@ import java.security.KeyStore;
 import java.security.PrivateKey;
 import java.security.cert.Certificate;
 import java.util.List;
-import java.util.Map;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SNIHostName;
@@ -24,16 +23,12 @@ record Safety(String user, String password, SSLContext context) {
     static final Safety NONE = new Safety(null, null, null);
     private static final int PEM_MAX = 16 << 20;
 
-    /** What a URL says of it. */
-    static Safety of(Map<String, Object> options) {
-        if (!options.containsKey("tls")) return NONE;
-        TrustManager[] trusted = options.get("ca") instanceof String file ? trustManagers(file) : null;
-        KeyManager[] own = options.get("cert") instanceof String file
-            ? keyManagers(file, (String) options.get("cert_key")) : null;
+    /** Sets up TLS. Without trust managers, the system's roots are trusted. */
+    static Safety of(String user, String password, KeyManager[] own, TrustManager[] trusted) {
         try {
             SSLContext context = SSLContext.getInstance("TLS");
             context.init(own, trusted, null);
-            return new Safety((String) options.get("user"), (String) options.get("password"), context);
+            return new Safety(user, password, context);
         } catch (GeneralSecurityException fault) {
             throw new IllegalArgumentException("cannot set up TLS: " + fault.getMessage(), fault);
         }
@@ -59,7 +54,7 @@ record Safety(String user, String password, SSLContext context) {
         return store;
     }
 
-    private static TrustManager[] trustManagers(String file) {
+    static TrustManager[] trustManagers(String file) {
         try {
             KeyStore store = emptyStore();
             for (Certificate one : Pem.certificates(readFile("ca", file, PEM_MAX)))
@@ -73,7 +68,7 @@ record Safety(String user, String password, SSLContext context) {
         }
     }
 
-    private static KeyManager[] keyManagers(String file, String keyFile) {
+    static KeyManager[] keyManagers(String file, String keyFile) {
         byte[] certificates = readFile("cert", file, PEM_MAX);
         byte[] keys = keyFile == null ? certificates : readFile("cert_key", keyFile, PEM_MAX);
         try {

@@ -30,16 +30,17 @@ final class Search {
         }
     }
 
+    final List<String> configured;
+    boolean urgent; // Leases depend on it, so it tries to reconnect at least once a second
     boolean active;
     long due = Machine.NEVER;
     Set<Link> asked = new HashSet<>();
 
     private final Machine machine;
-    private final List<String> configured;
-    private List<String> routers = List.of(); // Learned
+    private volatile List<String> routers = List.of(); // Learned
     private boolean silent;
     private long begunAt = -Machine.NEVER; // When the last search began although the router was answering
-    private Object cluster;
+    private volatile Object cluster;
     private List<String> left = new ArrayList<>(); // Of this cycle
     private int cycle;
     private int barren; // Cycles without a reply from the current cluster
@@ -54,8 +55,16 @@ final class Search {
     }
 
     void learned(Object[] ends) {
-        routers = new ArrayList<>();
-        if (ends != null) for (Object end : ends) if (((String) end).startsWith("tcp://")) routers.add((String) end);
+        List<String> found = new ArrayList<>();
+        if (ends != null) for (Object end : ends) if (((String) end).startsWith("tcp://")) found.add((String) end);
+        routers = found;
+    }
+
+    /** Starts with what another search knows, because the configured members may have left the cluster by now. */
+    void inherit(Search other) {
+        routers = other.routers;
+        cluster = other.cluster;
+        urgent = other.urgent;
     }
 
     /** now: the router does not answer, or there is none. Else it answers, but serves nothing. */
@@ -108,7 +117,7 @@ final class Search {
             if (!queued) machine.question(link, this::answer, "HELLO");
         }
         some.clear();
-        due = machine.now + ((long) PAUSE << Math.min(cycle, 3));
+        due = machine.now + ((long) PAUSE << Math.min(cycle, urgent && machine.router == null ? 2 : 3));
     }
 
     private void endCycle() {
@@ -206,6 +215,13 @@ final class Search {
     String mismatch() {
         if (machine.router != null) return null;
         return causes.values().stream().filter(ClusterName::isMismatch).findFirst().orElse(null);
+    }
+
+    /** Why there is no router, or null if there is one. */
+    String failure() {
+        if (machine.router != null) return null;
+        String mismatch = mismatch();
+        return mismatch != null ? mismatch : cause();
     }
 
     /** Why there is no router. */

@@ -2,9 +2,6 @@
 package zgrid;
 
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
-import java.nio.file.LinkOption;
-import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
@@ -13,7 +10,7 @@ import java.util.Objects;
 import java.util.stream.Collectors;
 
 /** The URL, the program's options, the environment and the key file, combined. The timeout is in milliseconds. */
-record Settings(List<String> endpoints, Codec<?> codec, long timeout, Safety safety, String cluster) {
+record Settings(List<String> endpoints, Codec<?> codec, long timeout, Credentials credentials, String cluster) {
     private static final int KEY_FILE_MAX = 65536;
 
     static Settings of(String given, Map<String, String> explicit, Map<String, String> environment) {
@@ -32,8 +29,6 @@ record Settings(List<String> endpoints, Codec<?> codec, long timeout, Safety saf
             Map<String, String> fields = readKeyFile(file);
             options.putAll(Map.of("tls", true, "user", fields.get("user"), "password", fields.get("secret")));
             if (endpoints.isEmpty()) endpoints = serversOf(file, fields.getOrDefault("endpoints", ""));
-            Path beside = Path.of(file).resolveSibling("tls.crt");
-            if (Files.exists(beside, LinkOption.NOFOLLOW_LINKS)) options.putIfAbsent("ca", beside.toString());
         }
         if (endpoints.isEmpty())
             throw new IllegalArgumentException("the URL names no server; add a host, or a key file with ?key=FILE");
@@ -41,10 +36,10 @@ record Settings(List<String> endpoints, Codec<?> codec, long timeout, Safety saf
         if (!(seconds > 0 && seconds <= 1e9))
             throw new IllegalArgumentException("timeout must be more than 0 seconds, not " + seconds);
         return new Settings(endpoints, Codec.named((String) options.getOrDefault("codec", "bytes")),
-            Math.max(1, Math.round(seconds * 1000)), Safety.of(options), (String) options.get("cluster"));
+            Math.max(1, Math.round(seconds * 1000)), new Credentials(options), (String) options.get("cluster"));
     }
 
-    private static Map<String, String> readKeyFile(String file) {
+    static Map<String, String> readKeyFile(String file) {
         String text = new String(Safety.readFile("key", file, KEY_FILE_MAX), StandardCharsets.UTF_8);
         Map<String, String> fields = new HashMap<>();
         int number = 0;

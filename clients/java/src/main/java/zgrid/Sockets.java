@@ -7,9 +7,14 @@ import java.nio.ByteBuffer;
 import java.nio.channels.SelectionKey;
 import java.nio.channels.Selector;
 import java.util.ArrayList;
+import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Queue;
+import java.util.Set;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.Executor;
+import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
@@ -23,6 +28,7 @@ final class Sockets {
     private static final int QUIET = 5; // Seconds of silence until a connection is probed
     private static final int DEAD = 12; // Seconds of silence until it is closed
     private static final int DRAINS = 64; // Rounds of reading what has arrived before a timeout is judged
+    private static final long HEAP_PAUSE = 200_000_000; // Nanoseconds after an OutOfMemoryError
     private static final byte[] PING = {4, 7, 4, 'P', 'I', 'N', 'G', 0, 0}; // A ZMTP command; the server answers PONG
 
     /** The socket of a link. */
@@ -33,14 +39,13 @@ final class Sockets {
 
         Wire(Link link) {
             this.link = link;
-            connection = new Connection(link.endpoint, safety, resolver, selector, this);
+            connection = new Connection(link.endpoint, machine.credentials, resolver, selector, this);
         }
     }
 
-    final Machine machine;
-    final Resolver resolver = new Resolver();
-    final StateFeed<ConnectionState> states =
-        new StateFeed<>(ConnectionState.DISCONNECTED, work -> Callbacks.daemon(work, "zgrid state").start());
+    volatile Machine machine; // It is replaced after an OutOfMemoryError
+    final Resolver resolver;
+    final StateFeed<ConnectionState> states;
     private final ReentrantLock lock = new ReentrantLock(); // Guards the machine and the wires
     private final Queue<Request> inbox = new ConcurrentLinkedQueue<>();
     private final Queue<Runnable> tasks = new ConcurrentLinkedQueue<>(); // For the thread, with the lock
@@ -50,21 +55,28 @@ final class Sockets {
     private final Selector selector = openSelector();
     private final ReadTurn turn = new ReadTurn(selector);
     private final Callbacks callbacks = new Callbacks(this::read);
-    private final Safety safety;
+    private volatile String connectionFailure;
+    private volatile boolean hasFailed;
+    private volatile boolean damaged; // An OutOfMemoryError has interrupted the machine
+    private Request admitting; // It has left the inbox, but the machine may not know it yet
     private long wakeAt; // When the thread looks at the clock by itself
     private long stepAt; // When the last step wanted the next one
-    private boolean idle; // No ordinary request was in flight after the last step
+    private volatile boolean idle; // No ordinary request is unanswered
     private long watchAt = now(); // When it next looks for dead connections
     private volatile boolean telling; // It wakes several threads, and sends what they ask for next in one message
     private volatile boolean closing;
     private volatile boolean closed;
 
-    Sockets(List<String> endpoints, long timeout, Safety safety, Near near) {
-        this.safety = safety;
-        machine = new Machine(endpoints, timeout, safety);
-        machine.onInvalidate = near::invalidated;
-        machine.onDone = near::done;
-        callbacks.startReader();
+    Sockets(Machine machine, Resolver resolver, Executor stateCallbacks) {
+        this.machine = machine;
+        this.resolver = resolver;
+        states = new StateFeed<>(ConnectionState.DISCONNECTED, stateCallbacks);
+        try {
+            callbacks.startReader();
+        } catch (ZgridException.Unavailable shortage) {
+            end();
+            throw shortage;
+        }
     }
 
     static Selector openSelector() {
@@ -90,6 +102,42 @@ final class Sockets {
         turn.recall();
         inbox.addAll(requests);
         submit();
+    }
+
+    /** Like run, but leaves the sending to the reader, which may first have many other requests to encode. */
+    void post(Request request) {
+        turn.recall();
+        inbox.add(request);
+        if (closed) refuseAll();
+        else selector.wakeup();
+    }
+
+    /** Connects without waiting for a request. From then on, the machine reconnects by itself. */
+    void connect() {
+        tasks.add(() -> {
+            machine.now = now();
+            if (machine.router == null) machine.search.begin(true);
+        });
+        selector.wakeup();
+    }
+
+    boolean isConnected() {
+        return states.current() == ConnectionState.CONNECTED;
+    }
+
+    /** Whether a new request would have no other one ahead of it. */
+    boolean isIdle() {
+        return inbox.isEmpty() && idle;
+    }
+
+    /** Whether a whole round of connection attempts has failed. */
+    boolean hasFailed() {
+        return hasFailed;
+    }
+
+    /** Why there is no connection, or null if there is one. */
+    String connectionFailure() {
+        return connectionFailure;
     }
 
     private void submit() {
@@ -122,10 +170,10 @@ final class Sockets {
         try {
             while (turn.isLent() && !request.isTold() && !Thread.currentThread().isInterrupted()) {
                 selector.select(ready::add);
-                advance().forEach(this::tell);
+                tellAll(advance());
             }
-        } catch (IOException fault) {
-            turn.recall(); // The reader meets the same fault, and closes the handle
+        } catch (IOException | OutOfMemoryError fault) {
+            turn.recall(); // The reader meets the same fault, and deals with it
         } finally {
             turn.giveBack();
         }
@@ -187,12 +235,14 @@ final class Sockets {
         while (!inbox.isEmpty() && lock.tryLock()) {
             boolean wake;
             try {
-                if (closed) break;
+                if (closed || damaged) break;
                 send();
                 long due = machine.nextAt();
                 wake = due < wakeAt || !machine.connects.isEmpty() || !machine.closes.isEmpty()
                     || !machine.finished.isEmpty();
                 wakeAt = Math.min(wakeAt, due);
+            } catch (OutOfMemoryError full) {
+                damaged = wake = true;
             } finally {
                 lock.unlock();
             }
@@ -203,7 +253,10 @@ final class Sockets {
 
     private void send() {
         long now = now();
-        for (Request request = inbox.poll(); request != null; request = inbox.poll()) machine.ask(request, now);
+        if (damaged) return;
+        if (!inbox.isEmpty()) idle = false;
+        for (admitting = inbox.poll(); admitting != null; admitting = inbox.poll()) machine.ask(admitting, now);
+        idle = machine.open.isEmpty();
         machine.flush(now);
         if (machine.sends.isEmpty()) return;
         List<Link> links = machine.sends;
@@ -228,17 +281,13 @@ final class Sockets {
         telling = false;
         try {
             for (stepAt = now(); !closed;) {
-                long pause = inbox.isEmpty() && tasks.isEmpty() && !callbacks.isDue() ? stepAt - now() : 0;
-                if (pause > 0) selector.select(ready::add, Math.min(pause, 3_600_000));
-                else selector.selectNow(ready::add);
-                List<Request> finished = advance();
-                boolean lone = finished.size() == 1 && finished.get(0).listener == null && idle;
-                telling = finished.size() > 1;
-                for (Request request : finished) tell(request);
-                if (callbacks.isDue() && !callbacks.run()) return;
-                telling = false;
-                Thread.interrupted(); // A callback may have set it, and select would never wait again
-                if (!finished.isEmpty() && turn.shouldLend(lone)) turn.lend();
+                try {
+                    if (!readOnce()) return;
+                } catch (OutOfMemoryError full) {
+                    telling = false;
+                    if (!callbacks.isReader()) return;
+                    LockSupport.parkNanos(HEAP_PAUSE);
+                }
             }
         } catch (IOException fault) {
             throw new UncheckedIOException(fault);
@@ -247,17 +296,71 @@ final class Sockets {
         }
     }
 
+    /** Returns false if another thread has become the reader. */
+    private boolean readOnce() throws IOException {
+        long pause = inbox.isEmpty() && tasks.isEmpty() && !callbacks.isDue() && !damaged ? stepAt - now() : 0;
+        if (pause > 0) selector.select(ready::add, Math.min(pause, 3_600_000));
+        else selector.selectNow(ready::add);
+        List<Request> finished = advance();
+        boolean lone = finished.size() == 1 && finished.get(0).listener == null && idle;
+        telling = finished.size() > 1;
+        tellAll(finished);
+        if (callbacks.isDue() && !callbacks.run()) return false;
+        telling = false;
+        Thread.interrupted(); // With the flag set, select would never wait again
+        if (!finished.isEmpty() && turn.shouldLend(lone)) turn.lend();
+        return true;
+    }
+
+    /** Uses no iterator, because nobody would ever tell these requests if its allocation failed. */
+    private void tellAll(List<Request> finished) {
+        for (int at = 0; at < finished.size(); at++) tell(finished.get(at));
+    }
+
+    /**
+     * Replaces a machine whose state is unknown after an OutOfMemoryError. Its requests fail, but the client and its
+     * background work continue. If the heap is still full, this is repeated.
+     */
+    private void replaceMachine() {
+        for (SelectionKey key : selector.keys()) destroy((Wire) key.attachment());
+        for (Link link : machine.links.values()) link.frames = null; // A huge reply may be what fills the heap
+        dialing.clear();
+        ready.clear();
+        Set<Request> left = new LinkedHashSet<>(machine.finishing);
+        for (Map<Long, Request> some : List.of(machine.open, machine.locks, machine.polls)) left.addAll(some.values());
+        if (admitting != null) left.add(admitting);
+        machine.finished.forEach(left::remove);
+        for (Request request : left) {
+            request.state = Request.State.DONE;
+            request.status = request.kind == Request.Kind.READ ? Status.UNAVAILABLE : Status.MAYBE;
+            request.cause = Retries.SHORTAGE + "memory; give the JVM a larger heap";
+        }
+        Machine next = machine.sibling();
+        next.finished.addAll(machine.finished);
+        next.finished.addAll(left);
+        next.onInvalidate.accept(null);
+        next.now = now();
+        next.search.begin(true);
+        if (closing) next.beginClose(now());
+        machine = next;
+        admitting = null;
+        damaged = false;
+    }
+
     /** Takes one step after a select, and returns the requests that have finished. */
     private List<Request> advance() throws IOException {
         List<Request> finished = List.of();
         lock.lock();
         try {
+            if (damaged) replaceMachine();
             wakeAt = stepAt = step();
-            idle = machine.open.isEmpty();
             if (!machine.finished.isEmpty()) {
                 finished = machine.finished;
                 machine.finished = new ArrayList<>();
             }
+        } catch (OutOfMemoryError full) {
+            damaged = true;
+            throw full;
         } finally {
             lock.unlock();
         }
@@ -277,6 +380,8 @@ final class Sockets {
         }
         if (watchAt <= now) watchForSilence();
         long dialAt = act();
+        connectionFailure = machine.search.failure();
+        hasFailed = machine.search.hasFoundNobody();
         states.set(machine.isConnected() ? ConnectionState.CONNECTED : ConnectionState.DISCONNECTED);
         return Math.min(machine.nextAt(), Math.min(watchAt, dialAt));
     }
@@ -370,7 +475,8 @@ final class Sockets {
                 if (data.length < buffer.capacity()) return;
             }
         } catch (IOException fault) {
-            failed(wire, String.valueOf(fault.getMessage()));
+            boolean open = wire.link.frames.open;
+            failed(wire, open ? String.valueOf(fault.getMessage()) : wire.connection.failedToOpen(fault));
         }
     }
 
@@ -385,7 +491,7 @@ final class Sockets {
         try {
             if (closed) return;
             send();
-            machine.beginClose(now());
+            if (!damaged) machine.beginClose(now());
         } finally {
             lock.unlock();
         }
@@ -408,7 +514,7 @@ final class Sockets {
     void close() {
         lock.lock();
         try {
-            if (!closed && inbox.isEmpty()) {
+            if (!closed && !damaged && inbox.isEmpty()) {
                 machine.endSessions();
                 send();
             }

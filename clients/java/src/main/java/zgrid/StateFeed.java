@@ -8,6 +8,7 @@ import java.util.Deque;
 import java.util.List;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 
 /** Passes changes of a state to callbacks without ever waiting for them. */
@@ -27,6 +28,7 @@ final class StateFeed<S> {
     private final List<Listener<S>> listeners = new ArrayList<>();
     private final Executor executor;
     private volatile S current;
+    private volatile long signals;
 
     StateFeed(S initial, Executor executor) {
         current = initial;
@@ -41,18 +43,30 @@ final class StateFeed<S> {
         if (state == current) return;
         synchronized (this) {
             current = state;
+            signal();
             listeners.forEach(this::enqueue);
-            notifyAll();
         }
     }
 
-    /** Waits for a limited time until the state differs from this one, and returns the state. */
-    synchronized S awaitOtherThan(S state, Duration wait) throws InterruptedException {
+    /** Wakes the waiting threads, whose condition depends on more than the state. */
+    synchronized void signal() {
+        signals++;
+        notifyAll();
+    }
+
+    /** Returns whether the condition became true in time. It is evaluated without this object's lock, and may throw. */
+    boolean await(BooleanSupplier condition, Duration wait) throws InterruptedException {
         long limit = Math.max(0, TimeUnit.NANOSECONDS.convert(wait));
         long begin = System.nanoTime();
-        for (long left = limit; current == state && left > 0; left = limit - (System.nanoTime() - begin))
-            TimeUnit.NANOSECONDS.timedWait(this, left);
-        return current;
+        for (;;) {
+            long seen = signals;
+            if (condition.getAsBoolean()) return true;
+            long left = limit - (System.nanoTime() - begin);
+            if (left <= 0) return false;
+            synchronized (this) {
+                if (signals == seen) TimeUnit.NANOSECONDS.timedWait(this, left);
+            }
+        }
     }
 
     /** Returns an action that removes the callback. */
@@ -75,8 +89,8 @@ final class StateFeed<S> {
         }
         listener.backlog.add(current);
         if (listener.running) return;
-        listener.running = true;
         executor.execute(() -> deliver(listener));
+        listener.running = true;
     }
 
     private synchronized S next(Listener<S> listener) {
@@ -85,12 +99,6 @@ final class StateFeed<S> {
     }
 
     private void deliver(Listener<S> listener) {
-        for (S state = next(listener); state != null; state = next(listener)) {
-            try {
-                listener.callback.accept(state);
-            } catch (RuntimeException | Error fault) {
-                Thread.currentThread().getUncaughtExceptionHandler().uncaughtException(Thread.currentThread(), fault);
-            }
-        }
+        for (S state = next(listener); state != null; state = next(listener)) Threads.call(listener.callback, state);
     }
 }

@@ -44,12 +44,12 @@ final class Subscriber implements Runnable {
     private final class Peer {
         final String endpoint;
         final Connection connection;
-        final Wire.Frames frames = new Wire.Frames("SUB", settings.safety());
+        final Wire.Frames frames = new Wire.Frames("SUB", settings.credentials().current());
         final long deadline = Sockets.now() + Math.max(settings.timeout(), Machine.CONNECT_MIN);
 
         Peer(String endpoint) {
             this.endpoint = endpoint;
-            connection = new Connection(endpoint, settings.safety(), resolver, selector, this);
+            connection = new Connection(endpoint, settings.credentials(), resolver, selector, this);
             connection.add(frames.begin());
         }
 
@@ -153,7 +153,7 @@ final class Subscriber implements Runnable {
                     members.verify(peer.endpoint);
                     return peer;
                 } catch (IOException | Wire.Broken fault) {
-                    failure = String.valueOf(fault.getMessage());
+                    failure = peer.connection.failedToOpen(fault);
                     peer.connection.close();
                     peers.remove(peer);
                 }

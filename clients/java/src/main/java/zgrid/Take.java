@@ -72,6 +72,8 @@ final class Take<V> {
                 handle(reply);
             } catch (RuntimeException fault) {
                 result.completeExceptionally(fault);
+            } catch (Error fault) {
+                result.completeExceptionally(Retries.reasonOf(fault));
             }
         };
         pending = request;
@@ -92,7 +94,8 @@ final class Take<V> {
             ZgridException fault = Call.failure(reply);
             if (!fault.isTransient() || left <= 0 && !reply.poll) throw fault;
             //  Repeating a TAKE whose reply was lost is safe, because its job returns when the lease ends
-            CompletableFuture.delayedExecutor(Call.RETRY_PAUSE, TimeUnit.MILLISECONDS).execute(this::take);
+            CompletableFuture.delayedExecutor(Call.RETRY_PAUSE, TimeUnit.MILLISECONDS,
+                queue.operations.grid().background.notifier).execute(this::take);
         }
     }
 
@@ -108,10 +111,23 @@ final class Take<V> {
             skip(job, fault);
             return;
         }
-        if (queue.renews) job.startRenewing(reply);
+        if (!queue.renews || closed || Sockets.now() - reply.executedAfter() < queue.lease / 3) {
+            handOver(job, reply);
+            return;
+        }
+        //  After a failover or a pause, the reply proves little about the lease, and the job could seem lost at once.
+        Request renewal = queue.renewRequest(job.receipt());
+        renewal.asker = caller;
+        renewal.listener = renewed -> handOver(job, renewed.status == Status.OK ? renewed : reply);
+        queue.sockets().run(renewal);
+    }
+
+    private void handOver(Job<V> job, Request grant) {
+        boolean closed = queue.sockets().isClosed();
+        if (queue.renews) job.startRenewing(grant);
         if (closed || !result.complete(job)) job.releaseUnseen();
         outstanding.remove(this);
-        if (closed) throw ZgridException.of(Status.CLOSED, "TAKE", null);
+        if (closed) result.completeExceptionally(ZgridException.of(Status.CLOSED, "TAKE", null));
     }
 
     /** Fails a job that cannot be decoded. A good job may be behind it, so even a poll without a wait continues. */

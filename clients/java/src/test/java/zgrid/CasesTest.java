@@ -130,7 +130,7 @@ public final class CasesTest {
             "zgrids://ann:" + SECRET + "%zz@a", "[tcp://a:3320] ann", "a?key=" + key, "[tcp://a:3320] app"
         ).forEach((url, wanted) -> {
             Settings found = Settings.of(url, Map.of(), Map.of("ZGRID_KEY", key));
-            same(wanted, found.endpoints() + " " + found.safety().user(), url);
+            same(wanted, found.endpoints() + " " + found.credentials().current().user(), url);
             check(!found.toString().contains(SECRET), "toString shows the secret");
         });
         try {
@@ -175,7 +175,7 @@ public final class CasesTest {
 
     /** A thread may give up a request before another one hands it over. */
     private static void givenUp() {
-        Machine machine = new Machine(List.of("tcp://a:1"), 5000, Safety.NONE);
+        Machine machine = new Machine(List.of("tcp://a:1"), 5000, Credentials.NONE);
         Request request = new Request(Kind.WRITE, 0, "PUT", "m", new byte[] {1}, new byte[0]);
         machine.abandon(request, 0);
         machine.ask(request, 0);
@@ -203,7 +203,7 @@ public final class CasesTest {
     }
 
     private static void departedMembers() {
-        Machine machine = new Machine(List.of("tcp://a:3320"), 5000, Safety.NONE);
+        Machine machine = new Machine(List.of("tcp://a:3320"), 5000, Credentials.NONE);
         Subscription<String> subscription = new Subscription<>(null, List::of, null, null, "news");
         Subscriber subscriber = new Subscriber(subscription, Set.of("cnews"), List::of, null, null);
         for (int member = 0; member < 1500; member++) {
@@ -351,7 +351,7 @@ public final class CasesTest {
                 return;
             }
             if (machine == null) {
-                machine = new Machine(servers, 5000, Safety.NONE);
+                machine = new Machine(servers, 5000, Credentials.NONE);
                 machine.onInvalidate = near::invalidated;
                 machine.onDone = near::done;
                 machine.lastId += now;

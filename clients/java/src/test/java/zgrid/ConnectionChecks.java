@@ -120,7 +120,7 @@ final class ConnectionChecks {
     /** A storage endpoint can be taken over while the client's router stays healthy. */
     private static void newConnectionIsChecked() {
         for (String name : List.of("orders", "staging")) {
-            Machine machine = new Machine(List.of(), 5000, Safety.NONE);
+            Machine machine = new Machine(List.of(), 5000, Credentials.NONE);
             machine.clusterName.require("orders");
             Link link = machine.link("tcp://a:4000");
             machine.router = link;

@@ -267,11 +267,15 @@ final class Features {
         }
     }
 
-    /** Until the result is unlocked, the client neither sends nor receives anything. */
+    /** Until the result is unlocked, the client sends and receives nothing but renewals. */
     static Lock freeze(Grid grid) throws ReflectiveOperationException {
+        return freeze(grid.sockets);
+    }
+
+    private static Lock freeze(Sockets sockets) throws ReflectiveOperationException {
         Field field = Sockets.class.getDeclaredField("lock");
         field.setAccessible(true);
-        Lock lock = (Lock) field.get(grid.sockets);
+        Lock lock = (Lock) field.get(sockets);
         lock.lock();
         return lock;
     }
@@ -281,11 +285,13 @@ final class Features {
             GridLock contested = grid.renewingLock("java contested", LEASE, PATIENCE);
             GridLock untouched = grid.renewingLock("java untouched", LEASE, PATIENCE);
             Lock frozen = freeze(grid);
+            Lock renewals = freeze(grid.background.open());
             try {
                 other.lock("java contested");
                 check(contested.isLost(), "two clients hold the lock");
                 result(untouched.lost());
             } finally {
+                renewals.unlock();
                 frozen.unlock();
             }
             fails(ZgridException.LockLost.class, contested::token);

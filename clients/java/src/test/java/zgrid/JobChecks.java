@@ -82,7 +82,7 @@ final class JobChecks {
         });
         Exception thrown = fails(ArithmeticException.class,
             Features.calling(() -> jobs.withLease(HOUR).forEach(job -> Features.fail())));
-        same(0, grid.holdings.jobs.leases.size());
+        same(0, grid.holdings.jobs.size());
         same(thrown.toString(), jobs.dead().poll(PATIENCE).reason());
     }
 

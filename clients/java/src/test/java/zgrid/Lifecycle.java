@@ -59,6 +59,7 @@ final class Lifecycle {
             checks.addAll(JobChecks.ALL);
             checks.addAll(ConnectionChecks.ALL);
             checks.addAll(RegistryChecks.ALL);
+            checks.addAll(BackgroundChecks.ALL);
         }
         int failed = 0;
         for (Check one : checks) {

@@ -43,7 +43,7 @@ final class RegistryChecks {
         try (KeptEntry<String> entry = grid.map("kept", Codec.TEXT).keep("a", "1")) {
             check(fails(ZgridException.ServerTooOld.class, () -> entry.awaitUp(PATIENCE)).getMessage().contains("0.6"),
                 "the error does not name the release");
-            same(KeptEntry.State.FAILED, entry.state());
+            same(KeptEntry.State.DOWN, entry.state());
         }
     }
 

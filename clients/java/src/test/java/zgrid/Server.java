@@ -386,7 +386,7 @@ final class Server {
             });
             List<String> members = List.of("tcp://127.0.0.1:" + silent.getLocalPort(),
                 "tcp://127.0.0.1:" + distant.getLocalPort());
-            Settings settings = new Settings(members, Codec.TEXT, 60000, Safety.NONE, null);
+            Settings settings = new Settings(members, Codec.TEXT, 60000, Credentials.NONE, null);
             fails(ZgridException.Unavailable.class, () -> new Subscription<>(Codec.TEXT, () -> members.subList(0, 1),
                 settings, new Resolver(), "x").start(50));
             try (Subscription<String> news = new Subscription<>(Codec.TEXT, () -> members, settings, new Resolver(),
@@ -408,7 +408,7 @@ final class Server {
                 data -> withhold.get() ? data.replaceAll("s([0-9a-f]{8,16}\0)", "x$1") : data);
             List<String> members = List.of("tcp://127.0.0.1:" + listener.getLocalPort());
             try (Subscription<String> news = new Subscription<>(Codec.TEXT, () -> members,
-                new Settings(members, Codec.TEXT, 60000, Safety.NONE, null), new Resolver(), "java gap").start(30000)) {
+                new Settings(members, Codec.TEXT, 60000, Credentials.NONE, null), new Resolver(), "java gap").start(30000)) {
                 withhold.set(true);
                 accepted.remove().close();
                 while (news.poll(SOON) == null) grid.publish("java gap", "1", Codec.TEXT);

@@ -240,7 +240,7 @@ final class TransactionChecks {
     }
 
     private static Machine connectedMachine(Grid grid) {
-        Machine machine = new Machine(List.of(), 5000, Safety.NONE);
+        Machine machine = new Machine(List.of(), 5000, Credentials.NONE);
         Link link = machine.link("tcp://a:3320");
         link.state = Link.State.OPEN;
         link.frames.greeted = link.frames.open = true;
