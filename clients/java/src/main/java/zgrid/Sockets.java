@@ -25,7 +25,8 @@ import java.util.concurrent.locks.ReentrantLock;
  * {@link ReadTurn} lets a lone caller stand in for it.
  */
 final class Sockets {
-    private static final int QUIET = 5; // Seconds of silence until a connection is probed
+    private static final int WATCH = 2; // Seconds between two checks for silence
+    private static final int QUIET = 6; // Seconds of silence until a connection is probed
     private static final int DEAD = 12; // Seconds of silence until it is closed
     private static final int DRAINS = 64; // Rounds of reading what has arrived before a timeout is judged
     private static final long HEAP_PAUSE = 200_000_000; // Nanoseconds after an OutOfMemoryError
@@ -396,10 +397,11 @@ final class Sockets {
      * Java cannot set TCP_USER_TIMEOUT. Counts calls instead of reading the clock, because a paused JVM hears nothing.
      */
     private void watchForSilence() {
-        watchAt = now() + 1000;
+        watchAt = now() + WATCH * 1000;
         for (Link link : List.copyOf(machine.links.values())) {
             if (!(link.transport instanceof Wire wire)) continue;
-            if (++wire.silent >= DEAD) failed(wire, "no response for " + DEAD + " seconds");
+            wire.silent += WATCH;
+            if (wire.silent >= DEAD) failed(wire, "no response for " + DEAD + " seconds");
             else if (wire.silent == QUIET && link.frames.open) {
                 wire.connection.add(PING);
                 write(wire);
