@@ -28,6 +28,7 @@ def scenario():
         old = os.path.join(BUILD, release)
         builds = [BUILD, old] if os.path.exists(os.path.join(old, "done")) else [BUILD]
         run([sys.executable, "-B", os.path.join(TESTS, suite), *(os.path.join(one, "zgridd") for one in builds)], seconds=180)
+    run([sys.executable, "-B", os.path.join(TESTS, "check_background.py"), os.path.join(BUILD, "zgridd")], seconds=180)
     if os.path.isdir(os.path.join(PACKAGES, "gevent")):
         with sealed() as server:
             run([sys.executable, "-B", os.path.join(TESTS, "check_gevent.py"), server.url],

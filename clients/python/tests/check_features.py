@@ -251,16 +251,16 @@ def check_lost_lock(grid):
     """A renewal may take over a third of the lease. If all fail, the holder still has the rest of its lease to stop."""
     lock, began = grid.lock("lost", lease=6, renew=True), time.monotonic()
     lock.acquire()
-    runtime, sent = grid._runtime, {}
-    run_plan = runtime.run
+    scheduler, sent = grid._runtime.scheduler, {}
+    send = scheduler.send
 
-    async def fail_renewals(plan):
-        request = plan[0][0]
+    def fail_renewals(work, request):
         sent[request.record[0]] = time.monotonic() - began, request.timeout
+        flight = send(work, request)
         if request.record[0] == "LEASE":
             raise zgrid.Unavailable("from the test")
-        return await run_plan(plan)
-    runtime.run = fail_renewals
+        return flight
+    scheduler.send = fail_renewals
     wait_for(lambda: "UNLOCK" in sent)
     assert lock.lost.is_set() and sent["UNLOCK"][0] >= 6 and sent["LEASE"][1] > 4, sent
 
@@ -269,6 +269,7 @@ def check_holder_cut_off(grid):
     states = []
     with zgrid.connect(URL, on_state=states.append) as holder, holder.election("cut", lease=4) as old:
         cut_off(holder._sockets.machine)
+        cut_off(holder._runtime.scheduler.machine)
         holder._sockets.timeout = 0.5  # This limits how long closing waits.
         with grid.election("cut", lease=3) as new:  # This one has waited for longer than its own lease.
             assert old.lost.is_set() and not new.lost.is_set() and new.token > old.token
@@ -528,6 +529,7 @@ async def check_holder_cut_off_aio(grid):
         lock = holder.lock("aio cut", lease=3, renew=True)
         await lock.acquire()
         cut_off(holder._streams.machine)
+        cut_off(holder._runtime.scheduler.machine)
         holder._streams.timeout = 0.5  # This limits how long closing waits.
         async with grid.lock("aio cut"):
             assert lock.lost.is_set()

@@ -21,7 +21,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import zgrid  # noqa: E402
 import zgrid.aio  # noqa: E402
 from zgrid import _network, _sockets, _topics  # noqa: E402
-from zgrid._safety import safety_of  # noqa: E402
+from zgrid._safety import Safety  # noqa: E402
 
 HANG = 40  # Seconds until a check shows where it hangs. The caller kills this program after 60.
 MANY = {"key %d" % number: {"n": number} for number in range(3000)}
@@ -394,7 +394,7 @@ def check_messages(endpoint):
 def check_no_subscribers(endpoint):
     """Members that take none are not asked without a pause."""
     class Members:
-        timeout, asked, _safety, _configured = 0.3, 0, safety_of({}), []
+        timeout, asked, _safety, _configured = 0.3, 0, Safety(), []
         _runtime = zgrid.aio.Grid(endpoint)._runtime
 
         def _run(self, plan):

@@ -166,7 +166,7 @@ class Jobs(ServerCase):
         self.assertRaises(ValueError, jobs[0].extend, 60)
         self.assertTrue(jobs[0].ack() and kept.ack(jobs[1].receipt) and jobs[2].release())
         self.grid.transact(lambda tx: [tx.ack(job) for job in jobs[3:]])
-        self.assertFalse(self.grid._runtime.renewer.leases or any(job.lost.is_set() for job in jobs))
+        self.assertFalse(self.grid._runtime.leases or any(job.lost.is_set() for job in jobs))
 
     def test_lost(self) -> None:
         jobs = self.grid.queue("jobs", lease=LEASE, renew=True)

@@ -1,22 +1,90 @@
-"""registrant: the Python client's part in tests/system/check_client_registry.py, which describes its commands.
+"""registrant: the Python client's part in tests/system/registrants.py, which describes its commands.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
 import os
 import sys
+import threading
+from typing import Any, Dict, Tuple
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import zgrid  # noqa: E402
 
 
 def status_of(error):
-    return error.status if error else 0
+    return (error.status or 0) if error else 0
 
 
-with zgrid.connect(sys.argv[1], codec="text") as grid, contextlib.ExitStack() as handles:
+def throw(_: object) -> None:
+    raise SystemExit("from a callback")
+
+
+class Commands:
+    """Each public method is a command."""
+
+    def __init__(self, grid: zgrid.Grid) -> None:
+        self.grid, self.table_key, self.leader = grid, "", None
+        self.work: Dict[str, Any] = {}
+
+    def start(self, kind: str, name: str, key: str, milliseconds: str, callbacks: str) -> Tuple[int]:
+        data, seconds = self.grid.map(name), int(milliseconds) / 1000
+        on_event = throw if callbacks == "throw" else None
+        on_error = (lambda error: sys.stderr.write("%s: %s\n" % (key, error))) if callbacks == "print" else on_event
+        if kind == "entry":
+            self.work[kind] = data.keep(key, "here", seconds, on_state=on_event, on_error=on_error)
+        elif kind == "table":
+            self.work[kind], self.table_key = data.follow(key, on_event, on_error=on_error), key
+        elif kind == "observer":
+            self.work[kind] = self.grid.observe(key, map=name)
+            threading.Thread(target=self._observe, daemon=True).start()
+        elif kind == "lock":
+            self.work[kind] = data.lock(key, lease=seconds, renew=True)
+            self.work[kind].acquire()
+        else:
+            self.work[kind] = data.queue(key, lease=seconds, renew=True).take()
+        return (0,)
+
+    def _observe(self) -> None:
+        with contextlib.suppress(zgrid.Closed):
+            for leader in self.work["observer"]:
+                self.leader = leader and leader.identity
+
+    def wait(self, kind: str, milliseconds: str) -> Tuple[int]:
+        wait = self.work[kind].wait_up if kind == "entry" else self.work[kind].wait_synced
+        try:
+            return (0 if wait(int(milliseconds) / 1000) else zgrid.errors.TIMEOUT,)
+        except zgrid.Error as error:
+            return (error.status,)
+
+    def show(self, kind: str) -> Tuple[object, ...]:
+        work, value = self.work[kind], None
+        if kind == "entry":
+            is_up = work.state == "up"
+        elif kind == "table":
+            is_up, value = not work.stale, work.get(self.table_key)
+        elif kind == "observer":
+            is_up, value = self.leader and not work.error, self.leader
+        else:
+            is_up = not work.lost.is_set()
+        error = work.error
+        return "up" if is_up else "down", status_of(error), value or "-", error or ""
+
+    def upload(self, name: str, key: str, count: str, size: str) -> Tuple[int]:
+        def write() -> None:
+            with contextlib.suppress(zgrid.Error):
+                self.grid.map(name).set_many({key + str(number): "x" * int(size) for number in range(int(count))})
+        threading.Thread(target=write, daemon=True).start()
+        return (0,)
+
+
+with zgrid.Grid(sys.argv[1], codec="text") as grid, contextlib.ExitStack() as handles:
+    commands = Commands(grid)
     for line in sys.stdin:
         command, *words = line.split()
+        if command in ("start", "wait", "show", "upload"):
+            print(*getattr(commands, command)(*words), flush=True)
+            continue
         if command == "open":
             handles.close()
             changes = []

@@ -12,6 +12,7 @@ from ._kept import KeptBase
 from ._queues import JobBase, LoopState, QueueState, QueueStats
 from ._tables import TableBase
 from ._watches import Change, WatchState
+from .errors import Error
 
 
 class Watch:
@@ -69,6 +70,11 @@ class Observer:
     def __init__(self, state: ObserverState) -> None:
         self._state = state
 
+    @property
+    def error(self) -> Optional[Error]:
+        """Why the observer cannot follow the election at present, or None."""
+        return self._state.failures.error
+
     async def close(self) -> None:
         """Another task may call it to end the iteration."""
         self._state.close()
@@ -82,7 +88,7 @@ class Observer:
         return self._state.leader
 
     async def __aenter__(self) -> "Observer":
-        await self._state.watch.open()
+        await self._state.open()
         return self
 
     async def __aexit__(self, *_: Any) -> None:
@@ -93,13 +99,13 @@ class KeptEntry(KeptBase):
     """An entry that the client renews in the background, and restores if it lapses, until it is closed or replaced."""
 
     async def wait_up(self, timeout: Optional[Duration] = None) -> bool:
-        """Waits until the entry is stored, or returns False after `timeout` seconds. Raises Replaced, Closed or the
-        server's rejection if it never will be."""
+        """Waits until the entry is stored, or returns False after `timeout` seconds. Raises Replaced or Closed. Until
+        the entry is first up, it also raises the server's rejection, although the client keeps trying."""
         return await self._state.wait_up(timeout)
 
     async def set(self, value: Any) -> bool:
         """Changes the value, and returns whether it has been stored. If the cluster is down or full, it returns False and
-        the value is stored later. If the value is rejected, it raises, and the old value is still kept."""
+        the value is stored later. If the value is too large, it raises, and the old value is still kept."""
         return await self._state.set(value)
 
     async def close(self) -> None:
@@ -117,9 +123,10 @@ class Table(TableBase):
     """A read-only local copy of a map's entries, which follows their changes in the background."""
 
     async def wait_synced(self, timeout: Optional[Duration] = None) -> bool:
-        """Waits until the table is not stale, or returns False after `timeout` seconds. Raises TableTooLarge, Closed or
-        the server's rejection if the table has ended. Do not call it from one of the table's callbacks."""
-        return await self._state.wait_synced(timeout)
+        """Waits until the table is not stale, or returns False after `timeout` seconds. Raises TableTooLarge or Closed.
+        Until the table is first synced, it also raises the server's rejection, although the client keeps trying.
+        Do not call it from one of the table's callbacks."""
+        return await self._wait_synced(timeout)
 
     async def close(self) -> None:
         """Stops following. The contents remain readable."""

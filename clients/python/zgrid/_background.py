@@ -3,16 +3,15 @@
 SPDX-License-Identifier: MPL-2.0
 """
 import inspect
-import logging
 import os
 from time import monotonic
 from typing import Any, Callable, Optional
 
 from . import errors as E
 from ._durations import Duration, time_after
+from ._failures import Failures, Kind, classify, log
 from ._runtime import Runtime
 
-log = logging.getLogger("zgrid")
 ErrorCallback = Optional[Callable[[E.Error], object]]
 
 
@@ -25,8 +24,7 @@ class Background:
                 raise TypeError("the blocking client cannot run the async function in %s; use zgrid.aio" % name)
         runtime.prepare()
         self.runtime, self.what, self.callbacks, self.process = runtime, what, callbacks, os.getpid()
-        self.error: Optional[E.Error] = None    # The most recent error, until it is resolved
-        self.failure: Optional[E.Error] = None  # The error that has ended the work permanently
+        self.failures = Failures()
         self.closed = False
         self.changed = runtime.event()
 
@@ -37,8 +35,8 @@ class Background:
     def check_open(self) -> None:
         if self.is_closed():
             raise E.Closed("%s %s" % (self.what, "is closed" if self.closed else "belongs to the parent process"))
-        if self.failure:
-            raise self.failure.with_traceback(None)
+        if self.failures.final:
+            raise self.failures.final.with_traceback(None)
 
     def wake_waiters(self) -> None:
         changed, self.changed = self.changed, self.runtime.event()
@@ -49,19 +47,24 @@ class Background:
         while True:
             changed = self.changed  # It is read before the condition, so that no change in between is missed.
             self.check_open()
+            self.failures.check_wait()
             if condition():
                 return True
             if not monotonic() < end:
                 return False
             await self.runtime.wait(changed, end - monotonic())
 
+    async def report(self, error: E.Error) -> None:
+        """Outages bypass on_error, because programs may treat that callback as fatal."""
+        if classify(error) is Kind.OUTAGE:
+            log.warning("%s: %s", self.what, error)
+        else:
+            await self.notify("on_error", error)
+
     async def notify(self, name: str, argument: Any) -> None:
         """Calls one of the program's callbacks. An error without a callback is logged, so that it is never silent."""
         callback = self.callbacks[name]
         if callback is not None:
-            try:
-                await self.runtime.call(callback, argument)
-            except Exception:
-                log.exception("the %s callback of %s failed", name, self.what)
+            await self.runtime.call_back(callback, argument, name, self.what)
         elif name == "on_error":
             log.warning("%s: %s", self.what, argument)

@@ -17,9 +17,10 @@ from ._identity import Identity
 from ._ordering import Lane, Parking, ReadGate, Runs, TransactionGate
 from ._requests import (CONNECTING, DONE, FLYING, IDLE, LATER, NEVER, OPEN, POLL_SLOT, POLLS, QUEUED, READ, UNGUARDED, WAITS,
                         WRITE, Call, Link, Request)
+from ._safety import Safety
 from ._search import Search
 from ._sessions import Heads, SessionUse
-from ._wire import SIGNATURE, Broken, Frames, User, frame, packer, unpacker
+from ._wire import SIGNATURE, Broken, Frames, frame, packer, unpacker
 
 RELEASE_TIME = 0.5  # Seconds that closing still has for releasing locks if other requests use up its timeout
 SILENCE = 0.5       # Without a reply for so long, a request is lost; then twice as long, up to eight times
@@ -37,8 +38,8 @@ REPEATED = (E.MAYBE, E.MOVED, E.TRYAGAIN, E.BUSY, E.UNAVAILABLE, E.TIMEOUT, E.SE
 
 
 class Machine:
-    def __init__(self, endpoints: Sequence[str], timeout: float = 5.0, user: User = None) -> None:
-        self.timeout, self.user = timeout, user
+    def __init__(self, endpoints: Sequence[str], timeout: float = 5.0, safety: Safety = Safety()) -> None:
+        self.timeout, self.safety, self.learn_again = timeout, safety, LEARN_AGAIN
         self.pack, self.unpacker, self.fed = packer(), unpacker(), 0
         self.links: Dict[str, Link] = {}
         self.router: Optional[Link] = None
@@ -88,6 +89,8 @@ class Machine:
         self.now = call.asked_at = now
         call.deadline = now + (call.requests[0].timeout or self.timeout)
         self.look_at = min(self.look_at, call.deadline, call.requests[0].limit)
+        if call.requests[0].background:
+            self.search.hurry()
         number, pack, opened, read_gate = self.last_id, self.pack, self.open, self.read_gate
         owners, count = self.owners, len(self.owners)
         if self.gate is None and call.requests[0].record[0] == "TRANSACT":
@@ -121,7 +124,7 @@ class Machine:
             if self.gate is None or self.gate.admit(request):
                 self._start(request)
         self.last_id = number
-        if now - self.learned_at > LEARN_AGAIN and self.router:
+        if now - self.learned_at > self.learn_again and self.router:
             self.learn_soon()
 
     def ask_one(self, request: Request, now: float) -> Optional[bytes]:
@@ -129,7 +132,7 @@ class Machine:
         If there is no final reply, it needs a Call (adopt)."""
         owners = self.owners
         if not owners or self.later or self.busy or request.kind > WRITE or request.slot < 0 or not self.session \
-                or now - self.learned_at > LEARN_AGAIN or request.timeout or self.gate or request.limit != NEVER:
+                or now - self.learned_at > self.learn_again or request.timeout or self.gate or request.limit != NEVER:
             return None
         link = owners[request.slot * len(owners) >> 14]
         if link is None or link.state != OPEN or link.shunned_until or link.flying or link.queue or link.out:
@@ -230,8 +233,8 @@ class Machine:
             if link.state == OPEN:
                 self._write(link)
             elif link.state == IDLE and link.queue:
-                link.state, link.since, link.frames = CONNECTING, now, Frames(b"DEALER", self.user)
-                link.out = [link.frames.begin()]
+                link.state, link.since, link.frames = CONNECTING, now, Frames(b"DEALER", self.safety.login())
+                link.out, link.reached = [link.frames.begin()], False
                 self.connects.append(link)
                 self.look_at = min(self.look_at, now + SILENCE)
 
@@ -377,10 +380,11 @@ class Machine:
     def _write(self, link: Link) -> None:
         """As many messages as the window has room for."""
         queue, now = link.queue, self.now
-        size = sum([len(request.data) for request in queue]) + CHARGE * len(queue)
-        guards = {request.guard for request in queue if request.guard}
+        few = queue if len(queue) <= min(self.batch, self.window - link.flying) else []  # A long queue is never scanned.
+        size = sum([len(request.data) for request in few]) + CHARGE * len(few)
+        guards = {request.guard for request in few if request.guard}
         unsettled = self.later or (self.runs and next(iter(self.open), 0) <= self.session_from)
-        if not link.mixed and len(guards) < 2 and len(queue) <= min(self.batch, self.window - link.flying) \
+        if few is queue and not link.mixed and len(guards) < 2 \
                 and size <= min(BODY, self.window_bytes - link.bytes) and not self.parking.parked \
                 and not (unsettled and any(map(self._might_overtake, queue))):
             #  The usual case: all fit into one message
@@ -737,7 +741,9 @@ class Machine:
             if request.state == DONE:
                 continue
             due = min(request.call.deadline, request.limit) if request.call else request.forsaken or NEVER
-            if due <= self.now or denied:
+            if request.background:
+                due = min(due, self.search.patience(request))
+            if due <= self.now or (denied and not request.background):
                 self._give_up(request)
                 continue
             if request.state == FLYING:
@@ -746,6 +752,8 @@ class Machine:
                     late = self._overdue(request)
                 due = min(due, late, self._check_router() if request.kind == WAITS else NEVER)
             self.look_at = min(self.look_at, due, self.search.check_renewal(request))
+        for lane in self.later.values():
+            lane.prune()
 
     def _check_router(self) -> float:
         """Returns when to do so again."""
@@ -806,19 +814,11 @@ class Machine:
             return
         if flying and self.runs and request.slot >= 0:
             self.runs.abandon(request)
-        if request.writes and (flying or request.doubt):
-            status = E.MAYBE
+        in_doubt = request.writes and (flying or request.doubt)
+        if in_doubt:
             self._use_of(request).can_end = False  # See end_sessions.
-        elif self.router is None and (mismatch := self.search.mismatch()):
-            status, request.cause = E.CLUSTER_MISMATCH, mismatch
-        elif request.refused in (E.UNAVAILABLE, E.BUSY, E.TRYAGAIN):
-            status = request.refused
-        elif self.router is None:
-            status = E.UNAVAILABLE
-            request.cause = self.search.cause()
-        else:
-            status = E.TIMEOUT
-        self._finish(request, status, None, 0, {"error": request.cause} if request.cause else None)
+        status, meta = self.search.explain(request, in_doubt)
+        self._finish(request, status, None, 0, meta)
 
     def _forsake(self, request: Request) -> None:
         """Ends the call of a LOCK or TAKE that may still be granted. A copy stays open, and gives back what it gets."""

@@ -5,16 +5,20 @@ SPDX-License-Identifier: MPL-2.0
 import contextlib
 import os
 import socket
+from time import monotonic
 from typing import List, NamedTuple, Optional
 
 from . import errors as E
 from ._durations import Duration
-from ._locks import Hold, LockState
+from ._failures import Failures, log
+from ._locks import Hold, LockRenewal, LockState
 from ._near import Near
 from ._plans import MISSING, Key, Plan, Plans
+from ._renewal import INTERVAL
 from ._requests import NEVER, Request
 from ._runtime import RETRY_PAUSE, TRANSIENT, Runtime
-from ._watches import WatchState
+from ._scheduler import Flight
+from ._watches import WAIT, WatchState
 from .codecs import Codec
 
 
@@ -35,6 +39,36 @@ def leader(name: str, key: Key, near: Near) -> Plan[Optional[Leader]]:
     return Plans(name, CODEC, None, near).get(key, None)
 
 
+class Leadership(LockRenewal):
+    """Extends the leader's entry after each renewal of its lock."""
+
+    def __init__(self, candidate: "Candidate", hold: Hold, token: int, sent_at: float) -> None:
+        super().__init__(candidate, hold, token, sent_at)
+        self.candidate, self.entry_failures = candidate, Failures()
+        self.publishing: Optional[Flight] = None
+
+    def answered(self, flight: Flight) -> None:
+        super().answered(flight)
+        if flight.request.status == E.OK and not self.publishing:
+            self._publish(self.candidate.plans.expire(self.lock.key, self.seconds, self.token))
+
+    def advance(self, now: float) -> float:
+        if self.publishing and self.publishing.is_done() and not self.ended:
+            flight, self.publishing = self.publishing, None
+            if flight.request.status == E.OK:
+                self.entry_failures.clear()
+            elif flight.request.status == E.NOTFOUND:  # The entry may have expired during an outage that the lock has survived.
+                self._publish(self.candidate.announcement(self.token))
+            else:
+                self.due = min(self.due, now + self.failed(self.entry_failures, flight.error()))
+        return super().advance(now)
+
+    def _publish(self, plan: Plan[bool]) -> None:
+        request = plan[0][0]
+        request.set_timeout(min(self.runtime.timeout, INTERVAL * self.seconds))
+        self.publishing = self.scheduler.send(self, request)
+
+
 class Candidate(LockState):
     """A candidate keeps campaigning while the cluster is unavailable."""
 
@@ -47,12 +81,13 @@ class Candidate(LockState):
         self.plans = Plans(name, CODEC, lease, near)
 
     async def acquired(self, token: int, limit: float = NEVER) -> None:
-        await self.run_briefly(self.plans.set(self.key, Leader(token, self.identity), None, False, False, False, token), limit)
+        await self.run_briefly(self.announcement(token), limit)
 
-    async def renewed(self, hold: Hold, token: int) -> None:
-        """The entry may have expired during an outage that the lock has survived."""
-        if not await self.run_briefly(self.plans.expire(self.key, self.lease, token)) and hold.tokens:
-            await self.acquired(token)
+    def announcement(self, token: int) -> Plan[bool]:
+        return self.plans.set(self.key, Leader(token, self.identity), None, False, False, False, token)
+
+    def new_renewal(self, hold: Hold, token: int, sent_at: float) -> LockRenewal:
+        return Leadership(self, hold, token, sent_at)
 
     async def unlock(self, token: int) -> None:
         with contextlib.suppress(E.Fenced):
@@ -76,29 +111,45 @@ class ObserverState:
         self.leader: Optional[Leader] = None
         self.reported: object = MISSING  # The leader that the program saw last
         self.closed = False
+        self.failures = Failures()
 
     def _new_watch(self) -> WatchState:
         return WatchState(self.runtime, self.name, CODEC, self.key, None, True, None)
 
+    async def open(self) -> None:
+        await self.watch.open()
+        self.failures.clear()
+
     async def advance(self) -> bool:
         """Waits until `leader` differs from the one reported last. Returns False once the observer is closed."""
         while not self.closed:
+            watch = self.watch
+            if watch.opened and self.leader != self.reported and not watch.in_snapshot:
+                self.reported = self.leader
+                return True
+            if watch.pending:
+                change = watch.take()
+                self.leader = change.value if change.kind == "put" else None
+                continue
+            watch.background = True
             try:
-                await self.watch.open()
-                if self.leader != self.reported and not self.watch.in_snapshot:
-                    self.reported = self.leader
-                    return True
-                change = await self.watch.poll(None)
-                if change:
-                    self.leader = change.value if change.kind == "put" else None
+                await (watch.fetch(0.0 if self.failures.error else WAIT) if watch.opened else watch.open())
+                self.failures.clear()
             except E.CursorExpired:
                 self.watch, self.leader = self._new_watch(), None
-            except TRANSIENT:
-                await self.runtime.sleep(RETRY_PAUSE)
-            except E.Closed:
+            except E.Error as error:
                 if not self.closed:
-                    raise
+                    await self._failed(error)
         return False
+
+    async def _failed(self, error: E.Error) -> None:
+        retry_at = monotonic() + self.failures.add(error)
+        self.failures.check_wait()
+        if self.failures.take_report(False):
+            log.warning("the observer of the election %r: %s", self.key, error)
+        #  An event would not do, because a signal handler in this thread may close the observer.
+        while monotonic() < retry_at and not (self.closed or self.runtime.closing):
+            await self.runtime.sleep(RETRY_PAUSE)
 
     def close(self) -> None:
         self.closed = True

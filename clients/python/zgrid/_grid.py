@@ -18,6 +18,7 @@ from ._background import ErrorCallback
 from ._blocking import KeptEntry, Observer, Queue, Table, Watch
 from ._blocking_collections import Hash, List, Set, SortedSet
 from ._blocking_transactions import Transaction
+from ._bulk import DIRECT_MAX, Bulk
 from ._commands import Run
 from ._commits import Record, commit
 from ._durations import Duration, seconds_of, time_after
@@ -141,8 +142,7 @@ class Grid:
     def close(self) -> None:
         """Gives pending requests up to the timeout to finish, releases renewing locks, leaderships and the jobs being
         worked on, and disconnects. Loops over queues end. New calls and other waiting calls raise Closed."""
-        self._runtime.close()
-        self._sockets.close(self._runtime.releases)
+        self._runtime.shut_down()
 
     def __enter__(self) -> "Grid":
         return self
@@ -295,17 +295,26 @@ class Map(MutableMapping[Any, Any]):
 
     def get_many(self, keys: Iterable[Key], *, fence: Optional[int] = NO_FENCE) -> Dict[Key, Any]:
         """Those that exist, in one message for each server."""
+        keys = P.distinct(keys)
+        if len(keys) > DIRECT_MAX:
+            return complete(Bulk(self._grid._runtime, self._run_async, self._plans).get_many(keys, self._fence(fence)))
         return self._run(self._plans.get_many(keys, self._fence(fence)))
 
     def set_many(self, values: Mapping[Key, Any], *, ttl: Optional[Duration] = None, fence: Optional[int] = NO_FENCE) -> None:
         """Stores all, each on its own, in one message for each server."""
-        self._run(self._plans.set_many(values, ttl, self._fence(fence)))
+        if len(values) > DIRECT_MAX:
+            complete(Bulk(self._grid._runtime, self._run_async, self._plans).set_many(values, ttl, self._fence(fence)))
+        else:
+            self._run(self._plans.set_many(values, ttl, self._fence(fence)))
 
     def update(self, *values: Any, **more: Any) -> None:
         self.set_many(dict(*values, **more))
 
     def delete_many(self, keys: Iterable[Key], *, fence: Optional[int] = NO_FENCE) -> int:
         """Returns how many there were."""
+        keys = P.distinct(keys)
+        if len(keys) > DIRECT_MAX:
+            return complete(Bulk(self._grid._runtime, self._run_async, self._plans).delete_many(keys, self._fence(fence)))
         return self._run(self._plans.delete_many(keys, self._fence(fence)))
 
     def entry(self, key: Key, *, fence: Optional[int] = NO_FENCE) -> Entry:
@@ -403,14 +412,14 @@ class Map(MutableMapping[Any, Any]):
              on_error: ErrorCallback = None) -> KeptEntry:
         """Keeps an entry for as long as this process renews it. It returns immediately, even if the cluster is down.
         If the process dies, the entry disappears after `ttl` seconds (0.1 to 3600). on_state gets each new state, and
-        on_error gets the errors that the server returns, which are otherwise logged."""
+        on_error gets each reason for a failure other than an outage once. Without them, the reasons are logged."""
         return KeptEntry(KeptState(self._grid._runtime, self._plans, key, value, ttl, on_state, on_error))
 
     def follow(self, prefix: Optional[Key] = None, on_change: ChangeCallback = None, *, on_error: ErrorCallback = None,
                max_entries: int = MAX_ENTRIES, max_bytes: int = MAX_BYTES) -> Table:
         """A local copy of the keys with a prefix, or of the whole map. It returns immediately, even if the cluster is down.
         on_change gets a Change of the kind "put" or "delete" for each difference. on_error gets a CodecError for each entry
-        that is left out, and the error that ends the table. Without it, these are logged."""
+        that is left out, and each reason for a failure other than an outage once. Without it, these are logged."""
         return Table(TableState(self._grid._runtime, self._plans, prefix, on_change, on_error, max_entries, max_bytes))
 
     def queue(self, key: Key, *, lease: Duration = 30.0, max_attempts: Optional[int] = None, renew: bool = False) -> Queue:
@@ -459,6 +468,11 @@ class Lock:
     def held(self) -> bool:
         """Whether the lock was acquired and not yet released. Its lease may have ended."""
         return self._state.held()
+
+    @property
+    def error(self) -> Optional[E.Error]:
+        """Why it was lost or its last automatic renewal has failed, or None."""
+        return self._state.error()
 
     @property
     def lost(self) -> threading.Event:
@@ -512,6 +526,11 @@ class Election:
         return self._state.token()
 
     @property
+    def error(self) -> Optional[E.Error]:
+        """Why it was lost or its last automatic renewal has failed, or None."""
+        return self._state.error()
+
+    @property
     def lost(self) -> threading.Event:
         """This event is set when the leadership is lost, before its lease can have ended."""
         event: threading.Event = self._state.lost()
@@ -542,7 +561,7 @@ class Subscription:
     """An iterator over (channel, message). It has a connection of its own, for one thread."""
 
     def __init__(self, grid: Grid, channels: Tuple[Key, ...]) -> None:
-        self._grid, self._topics = grid, Topics(channels, grid._safety.user)
+        self._grid, self._topics = grid, Topics(channels)
         self._sock: Optional[socket.socket] = None
         self._closed = False
         self._reconnected: Optional[threading.Event] = None  # While it exists, another thread owns the connection
@@ -556,8 +575,7 @@ class Subscription:
 
     def _connect(self) -> None:
         """To any member that confirms the subscription."""
-        attempts = Attempts(self._grid.timeout, self._grid._safety.context is not None, self._grid._configured,
-                            self._grid._runtime.identity)
+        attempts = Attempts(self._grid.timeout, self._grid._safety, self._grid._configured, self._grid._runtime.identity)
         while not self._closed:
             for endpoint, patience in self._grid._run(attempts.next_round()):
                 attempts.left()
@@ -583,7 +601,7 @@ class Subscription:
             sealed.do_handshake()
         if attempts.identity.name:
             self._verify(host, port, patience, attempts)
-        sock.sendall(self._topics.connect(monotonic(), patience))
+        sock.sendall(self._topics.connect(monotonic(), patience, self._grid._safety.user))
         while not self._topics.confirmed:
             self._read(min(0.1, attempts.left()))
 

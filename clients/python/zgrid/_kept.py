@@ -1,38 +1,32 @@
 """kept: entries that live as long as their owner renews them (doc/reference/protocol.md, section 10.12).
 
-One timer serves all kept entries of a client. Only the timer sends KEEP and RENEW and handles their replies, so an entry has
-at most one request in flight and needs no mutex.
+Only the scheduler's timer sends requests and handles their replies, so an entry needs no mutex. It has at most one KEEP and
+one RENEW in flight.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
-import heapq
 import math
-import os
-import threading
-from collections import deque
+from functools import partial
 from time import monotonic
-from typing import Any, Deque, Dict, List, Optional, Set, Tuple
+from typing import Any, List, Optional
 
 from . import _plans as P
 from . import errors as E
 from ._background import Background, ErrorCallback
 from ._durations import Duration, seconds_of
+from ._failures import LEASE_SHARE, OBSTACLE_PAUSE, Kind, classify
 from ._renewal import INTERVAL, LEASE_MIN
 from ._requests import NEVER, WRITE, Request
-from ._runtime import RETRY_PAUSE, TRANSIENT, Event, Runtime, StateCallback
-from ._scheduler import EARLY, Scheduler
+from ._runtime import Runtime, StateCallback
+from ._scheduler import Flight, Work, in_step
 from ._wire import slot_of
 from .codecs import encode
 
 DOWN, UP, REPLACED, CLOSED = "down", "up", "replaced", "closed"
 TTL_MAX = 3600.0         # Seconds
 RENEW_TIMEOUT_MIN = 2.5  # Seconds, so that a renewal outlasts two searches for another member
-CLOSE_TIME = 2.0         # Seconds that each step of closing may take, because the entry lapses anyway
-FULL_PAUSE = 1.0         # The longest pause in seconds before a value is offered to a full server again
-BATCHES_MAX = 4          # With this many batches in flight, further requests are gathered instead of sent immediately.
-GATHER_TIME = 0.02       # Seconds for which they are gathered
-NOTICES_MAX = 100_000    # If the callbacks fall further behind, the oldest notices are dropped.
+CLOSE_TIME = 2.0         # Seconds that closing may take, because the entry lapses anyway
 
 
 class Value:
@@ -41,18 +35,10 @@ class Value:
     def __init__(self, data: bytes) -> None:
         self.data = data
         self.error: Optional[E.Error] = None
+        self.offer_at = 0.0  # After an error, when to offer it again
 
 
-class Batch:
-    """Requests that are sent together."""
-
-    def __init__(self, done: Event) -> None:
-        self.requests: List[Request] = []
-        self.entries: List["KeptState"] = []
-        self.done, self.sent_at = done, monotonic()
-
-
-class KeptState(Background):
+class KeptState(Background, Work):
     def __init__(self, runtime: Runtime, plans: P.Plans, key: P.Key, value: Any, ttl: Duration, on_state: StateCallback,
                  on_error: ErrorCallback) -> None:
         self.ttl = seconds_of(ttl)
@@ -64,16 +50,22 @@ class KeptState(Background):
         self.stored: Optional[Value] = None  # The last value that the server has accepted
         self.token: Optional[int] = None
         self.version = 0  # From the last KEEP
-        self.flight: Optional[Tuple[Request, Batch]] = None
+        self.keeping: Optional[Flight] = None
+        self.renewing: Optional[Flight] = None
+        self.removing: Optional[Flight] = None
         self.phase = DOWN
-        self.must_restore = False    # The entry has lapsed, or the outcome of a KEEP is unknown.
-        self.offer_at = 0.0          # When to offer a value again that the server had no memory for
-        self.renewed_at = -NEVER     # When the last successful request was sent
-        self.due = self.slack = 0.0
-        self.look_at = NEVER         # Its place in the timer's heap
+        self.is_missing = True    # The entry has lapsed, or was never stored.
+        self.in_doubt = False     # A KEEP may have been executed.
+        self.is_delayed = False   # It may even be on its way still.
+        self.is_upload = False    # The last KEEP has used the program's connections.
+        self.overlaps = False     # A KEEP may have changed the token since the last RENEW was sent.
+        self.keep_error: Optional[E.Error] = None  # Why the latest value is not stored
+        self.renewed_at = -NEVER  # When the last successful request was sent
+        self.keep_at = self.renew_at = 0.0
         self.told_closed = False
-        self.keeper = runtime.keeper
-        self.keeper.add(self)
+        self.removed = runtime.event()
+        self.scheduler = runtime.scheduler
+        self.scheduler.add(self)
 
     # ---------------------------------------------------------------------------------------------
     # What the program calls
@@ -84,13 +76,26 @@ class KeptState(Background):
             return CLOSED
         return DOWN if self.phase == UP and monotonic() >= self.renewed_at + self.ttl else self.phase
 
+    def error(self) -> Optional[E.Error]:
+        if self.phase == UP and self.state() == DOWN:
+            return self._why_down()
+        return self.failures.error
+
+    def _why_down(self) -> E.Error:
+        """The rejection of a new value does not explain why the old one was not renewed."""
+        error = self.failures.error
+        return error if error and not (self.stored and error is self.wanted.error) else self.scheduler.silence()
+
     async def wait_up(self, timeout: Optional[Duration]) -> bool:
         return await self.wait_until(lambda: self.state() == UP, timeout)
 
     async def set(self, value: Any) -> bool:
         self.check_open()
         wanted = self.wanted = Value(encode(self.plans.codec, value))
-        self.keeper.touch([self])
+        error = self.failures.error
+        if error and error.status == E.TOOBIG and not self.stored:  # That was about the previous value.
+            self.failures.error, self.keep_at = None, 0.0
+        self.scheduler.touch(self)
         await self.wait_until(lambda: self.stored is wanted or self.wanted is not wanted or wanted.error is not None
                               or self.state() != UP, self.runtime.timeout)
         if isinstance(wanted.error, E.Refused):
@@ -100,135 +105,197 @@ class KeptState(Background):
     async def close(self) -> None:
         if self.is_closed():
             return
-        self.mark_closed()
-        self.keeper.start_callbacks()
-        flight, limit = self.flight, min(self.runtime.timeout, CLOSE_TIME)
-        try:
-            if flight and flight[0].record[0] == "KEEP":  # Its reply has the token, and UNKEEP must not overtake it.
-                await self.runtime.wait(flight[1].done, limit)
+        self._mark_closed()
+        self.scheduler.start_callbacks()
+        if self.scheduler.is_current():
+            self.scheduler.touch(self)
+            await self.runtime.wait(self.removed, self._close_time())
+        else:  # The event loop of the timer has ended.
             with contextlib.suppress(E.Error):
-                await self.runtime.run(P.with_timeout((self.release_requests(), len), limit))
-        except BaseException:  # The caller was cancelled, but the entry should still be removed.
-            for request in self.release_requests():
-                self.runtime.post(request)
-            raise
-        finally:
-            if not self.runtime.closing:  # A closing client sends UNKEEP itself.
-                self.keeper.entries.discard(self)
-                self.keeper.wake()
+                await self.runtime.run(P.with_timeout((self.last_requests(), len), self._close_time()))
 
-    def mark_closed(self) -> None:
+    def _close_time(self) -> float:
+        return min(self.runtime.timeout, CLOSE_TIME)
+
+    def _mark_closed(self) -> None:
         if not self.closed:
             self.closed = True
             self.wake_waiters()
-            self.keeper.tell(self, "on_state", CLOSED)
-
-    def release_requests(self) -> List[Request]:
-        flight, token = self.flight, self.token
-        if flight and flight[0].record[0] == "KEEP" and flight[0].status == E.OK:
-            token = flight[0].value
-        return [] if token is None or self.phase == REPLACED else [self._request("UNKEEP", token)]
+            self._tell_state(CLOSED)
 
     # ---------------------------------------------------------------------------------------------
-    # What the timer calls
+    # What the scheduler calls
 
-    def advance(self, now: float, batches: Dict[float, Batch]) -> float:
-        """Handles a reply, adds the next request to a batch if it is due, and returns when to look again."""
-        #  A reply is handled even if its batch is incomplete, so that one unreachable partition delays no other entries.
-        if self.flight and (self.flight[1].done.is_set() or self.flight[0].status >= 0):
-            self._answered(self.flight[0], self.flight[1].sent_at, now)
-            self.flight = None
-        if self.phase == UP and now >= self.renewed_at + self.ttl:
-            self._enter(DOWN)
-        if self.failure:
-            if self.phase == REPLACED:  # There is nothing left to remove, even if the program never closes it.
-                self.keeper.entries.discard(self)
+    def client_closed(self) -> None:
+        self._mark_closed()
+        self.removed.set()
+
+    def last_requests(self) -> List[Request]:
+        keeping, token = self.keeping, self.token
+        if keeping and keeping.request.status == E.OK:
+            token = keeping.request.value
+        return [] if token is None or self.phase == REPLACED else [self._request("UNKEEP", token)]
+
+    def reconnected(self) -> None:
+        self.keep_at = self.renew_at = 0.0
+        self.scheduler.touch(self)
+
+    def advance(self, now: float) -> float:
+        if self.closed:
+            self._remove()
             return NEVER
-        if not self.flight and (self.due - self.slack <= now or (self.slack and self._has_new_value(now))):
-            self._send(now, batches)
-        if self.flight:
-            due = now + INTERVAL * self.ttl
-        else:  # Rounding down gives many entries the same time, so that they share a batch.
-            due = self.due - self.due % self.slack if self.slack else self.due
-        return min(due, self.renewed_at + self.ttl) if self.phase == UP else due
+        if self.renewing and self.renewing.is_done() and not self.failures.final:
+            self._renew_answered(self.renewing, now)
+            self.renewing = None
+        if self.keeping and self.keeping.is_done() and not self.failures.final:
+            self._keep_answered(self.keeping, now)
+            self.keeping = None
+            self.wake_waiters()
+        if self.failures.final:
+            if self.phase == REPLACED:  # There is nothing left to remove, even if the program never closes it.
+                self._remove()
+            return NEVER
+        return min(self._check_time(now), self._keep(now), self._renew(now))
+
+    def _check_time(self, now: float) -> float:
+        """Reports an entry that was not stored or renewed in time. Like the next two, it returns when to look again."""
+        if self.phase != UP and self.failures.has_succeeded:
+            return NEVER
+        limit = self.renewed_at + self.ttl if self.phase == UP else self.failures.start_by
+        if now < limit:
+            return limit
+        self.failures.error = self._why_down()
+        self._enter(DOWN)
+        self._report()
+        return NEVER
+
+    def _keep(self, now: float) -> float:
+        if self.keeping:
+            return NEVER
+        value = self.wanted
+        if self.stored and (value is self.stored or now < value.offer_at):
+            if not (self.is_missing or self.in_doubt):
+                return NEVER if value is self.stored else value.offer_at
+            value = self.stored
+        if now < self.keep_at:
+            return self.keep_at
+        #  Only a request of the same session keeps a delayed KEEP from overwriting a newer value.
+        fits = self.scheduler.has_room(len(value.data))
+        if not self.is_delayed:
+            self.is_upload = not fits
+        if fits or self.is_upload:
+            self.sent = value
+        owner = {} if self.token is None else {"owner": self.token, "stored": self.version}
+        request = self._request("KEEP", self.sent.data, {"px": P.milliseconds(self.ttl), **owner})
+        request.set_timeout(self.runtime.timeout)
+        self.overlaps = self.scheduler.must_connect = True
+        if self.is_upload:
+            self.keeping = self.scheduler.upload(self, request)
+        else:
+            self.keeping = self.scheduler.send(self, request, len(self.sent.data))
+        return NEVER
+
+    def _renew(self, now: float) -> float:
+        if self.renewing or self.is_missing:
+            return NEVER
+        if now < self.renew_at:
+            return self.renew_at
+        request = self._request("RENEW", self.token, {"stored": self.version})
+        request.set_timeout(max(RENEW_TIMEOUT_MIN, min(self.runtime.timeout, math.ceil(INTERVAL * self.ttl))))
+        self.renewing, self.overlaps = self.scheduler.send(self, request), bool(self.keeping) or self.in_doubt
+        return NEVER
+
+    def _remove(self) -> None:
+        if self.keeping and not self.keeping.is_done():  # Its reply has the token, and UNKEEP must not overtake it.
+            return
+        if not self.removing:
+            for request in self.last_requests():
+                request.set_timeout(self._close_time())
+                self.removing = self.scheduler.send(self, request)
+        if not self.removing or self.removing.is_done():
+            self.scheduler.remove(self)
+            self.removed.set()
 
     def _request(self, op: str, *arguments: Any) -> Request:
-        if op != "RENEW":
-            self.plans.near.forget(self.plans.name, self.key)
-        request = Request((op, self.plans.name, self.key, *arguments), slot_of(self.key), WRITE)
-        request.unordered = True  # A transaction on the key may take longer than the TTL.
-        return request
+        return Request((op, self.plans.name, self.key, *arguments), slot_of(self.key), WRITE)
 
-    def _has_new_value(self, now: float) -> bool:
-        wanted = self.wanted
-        return wanted is not self.stored and (wanted.error is None or (isinstance(wanted.error, E.Full) and now >= self.offer_at))
-
-    def _send(self, now: float, batches: Dict[float, Batch]) -> None:
-        timeout, is_new = self.runtime.timeout, self._has_new_value(now)
-        if self.stored and not (is_new or self.must_restore):
-            request = self._request("RENEW", self.token, {"stored": self.version})
-            timeout = max(RENEW_TIMEOUT_MIN, min(timeout, math.ceil(INTERVAL * self.ttl)))
-        else:
-            self.sent = self.wanted if is_new or not self.stored else self.stored
-            owner = {} if self.token is None else {"owner": self.token, "stored": self.version}
-            request = self._request("KEEP", self.sent.data, {"px": P.milliseconds(self.ttl), **owner})
-        request.set_timeout(timeout)
-        if timeout not in batches:
-            batches[timeout] = Batch(self.runtime.event())
-        self.flight = request, batches[timeout]
-        if not self.closed:  # Another thread may have closed it without seeing this request.
-            batches[timeout].requests.append(request)
-            batches[timeout].entries.append(self)
-
-    def _answered(self, request: Request, sent_at: float, now: float) -> None:
-        is_keep = request.record[0] == "KEEP"
-        self.due, self.slack = now + min(RETRY_PAUSE, self.ttl / 10), 0.0
-        if request.status == E.OK:
-            if is_keep:
-                self.token, self.stored, self.must_restore, self.sent.error = request.value, self.sent, False, None
-                self.version = request.version
-            self.renewed_at, self.due, self.slack = sent_at, sent_at + INTERVAL * self.ttl, EARLY * self.ttl
-            self.error = self.wanted.error
-            if now < sent_at + self.ttl:
-                self._enter(UP)
-        elif request.status == E.NOTFOUND:
-            self.must_restore, self.due = True, now
+    def _renew_answered(self, flight: Flight, now: float) -> None:
+        status = flight.request.status
+        if status == E.OK:
+            self._confirm(flight.sent_at, now)
+        elif status in (E.NOTFOUND, E.REPLACED) and self.overlaps:
+            self.renew_at = now + LEASE_SHARE * self.ttl
+        elif status == E.NOTFOUND:
+            self.is_missing = True
+            self.failures.add(E.Unavailable("the entry has lapsed or the server has lost it, so it is being restored", status))
             self._enter(DOWN)
+            self._report()
         else:
-            self._failed(self._error_of(request), is_keep, now)
-        self.wake_waiters()
+            self.renew_at = now + self._failed(flight.error())
 
-    def _error_of(self, request: Request) -> E.Error:
-        if request.status < 0:
-            return E.Maybe("%s: no reply; the request may have been executed" % self.what, E.MAYBE)
-        if request.status == E.BADOP:
-            return E.ServerTooOld("kept entries need release 0.6; upgrade all members and run `zgrid upgrade finish`", E.BADOP)
-        return P.failure(request)
-
-    def _failed(self, error: E.Error, is_keep: bool, now: float) -> None:
-        previous, self.error = self.error, error
-        if isinstance(error, (E.Maybe, *TRANSIENT)):
-            self.must_restore = self.must_restore or (is_keep and isinstance(error, E.Maybe))
+    def _keep_answered(self, flight: Flight, now: float) -> None:
+        request, value = flight.request, self.sent
+        if request.status in (E.OK, E.NOMEM, E.TOOBIG):
+            self.is_delayed = False
+        if request.status == E.OK:
+            self.token, self.version, value.error = request.value, request.version, None
+            self.is_missing, self.in_doubt, self.keep_error = False, False, self.wanted.error
+            self._confirm(flight.sent_at, now)
+            self.stored = value
             return
-        if isinstance(error, E.Full):
-            self.offer_at = now + min(FULL_PAUSE, self.ttl)
-            if is_keep:
-                self.sent.error = error
-            if isinstance(previous, E.Full):
-                return
-        elif is_keep and error.status == E.TOOBIG and (self.sent is not self.wanted or self.stored) \
-                and self.sent is not self.stored:
-            self.sent.error = error  # Only this value is rejected, and the old or a newer one is still kept.
+        error = self.keep_error = flight.error()
+        if request.status == E.MAYBE or (flight.fault and request.id):
+            self.in_doubt = self.is_delayed = True
+        if error.status == E.BADOP:
+            error = E.ServerTooOld("kept entries need release 0.6; upgrade all members and run `zgrid upgrade finish`", E.BADOP)
+        if error.status == E.TOOBIG and not self.stored and value is not self.wanted:
+            return  # The program has already replaced this value.
+        pause = self._failed(error)
+        if error.status in (E.NOMEM, E.TOOBIG) and self.stored and value is not self.stored:
+            #  Only the new value is affected, so the old one is still renewed or restored.
+            value.error, value.offer_at = error, now + OBSTACLE_PAUSE if error.status == E.NOMEM else NEVER
         else:
-            self.failure = error
+            self.keep_at = now + pause
+
+    def _confirm(self, sent_at: float, now: float) -> None:
+        previous_end = self.renewed_at + self.ttl
+        self.renewed_at = max(self.renewed_at, sent_at)
+        self.renew_at = in_step(self.renewed_at + INTERVAL * self.ttl, self.ttl)
+        if now < self.renewed_at + self.ttl:
+            self.failures.clear(self.keep_error)
+            self._enter(UP)
+            if monotonic() >= previous_end:  # The program may have found it down before the timer did.
+                self.wake_waiters()
+
+    def _failed(self, error: E.Error) -> float:
+        """Returns the seconds until the next attempt."""
+        pause = self.failures.add(error, self.ttl, self.renewed_at)
+        if self.failures.final:
             self._enter(REPLACED if isinstance(error, E.Replaced) else DOWN)
-        self.keeper.tell(self, "on_error", error)
+        self._report()
+        self.wake_waiters()
+        return pause
 
     def _enter(self, phase: str) -> None:
         if self.phase != phase:
             self.phase = phase
+            self._tell_state(phase)
             self.wake_waiters()
-            self.keeper.tell(self, "on_state", phase)
+
+    def _report(self) -> None:
+        error = self.failures.take_report(self.phase == UP)
+        has_told_down = self.failures.has_succeeded and self.callbacks["on_state"] is not None
+        if error and not (has_told_down and classify(error) is Kind.OUTAGE):
+            self.scheduler.notices.append(partial(self._deliver, error))
+
+    def _tell_state(self, state: str) -> None:
+        if self.callbacks["on_state"] is not None:
+            self.scheduler.notices.append(partial(self._deliver, state))
+
+    async def _deliver(self, notice: object) -> None:
+        if not self.told_closed:
+            self.told_closed = notice == CLOSED
+            await (self.report(notice) if isinstance(notice, E.Error) else self.notify("on_state", notice))
 
 
 class KeptBase:
@@ -243,98 +310,4 @@ class KeptBase:
     @property
     def error(self) -> Optional[E.Error]:
         """Why the entry is not kept or does not have its latest value, or None."""
-        return self._state.error
-
-
-class Keeper(Scheduler):
-    """Renews the kept entries of one client. Their callbacks run apart from the timer, so a slow one delays no renewal."""
-
-    def __init__(self, runtime: Runtime) -> None:
-        super().__init__(runtime)
-        self.entries: Set[KeptState] = set()
-        self.touched: Set[KeptState] = set()  # The entries that need attention before their time
-        self.heap: List[Tuple[float, int, KeptState]] = []
-        self.sending: Set[Batch] = set()
-        self.gathers_until = 0.0
-        self.notices: Deque[Tuple[KeptState, str, object]] = deque(maxlen=NOTICES_MAX)
-        self.telling = threading.Lock()  # Held while a thread or task delivers the notices
-        runtime.on_close.add(self._close)
-        runtime.holds[self] = lambda: [request for entry in list(self.entries) for request in entry.release_requests()]
-
-    def add(self, entry: KeptState) -> None:
-        self.entries.add(entry)
-        self.touched.add(entry)
-        if self.runtime.closing:  # Another thread has just closed the client.
-            self._close()
-        elif not self.start():
-            self.wake()
-
-    def touch(self, entries: List[KeptState]) -> None:
-        self.touched.update(entries)
-        self.wake()
-
-    def has_work(self) -> bool:
-        return bool(self.entries)
-
-    def tell(self, entry: KeptState, name: str, argument: object) -> None:
-        if entry.callbacks[name] is not None or name == "on_error":
-            self.notices.append((entry, name, argument))
-
-    def start_callbacks(self) -> None:
-        """It is separate from `tell`, because starting a thread for each of many notices would hold up the timer."""
-        if self.notices and self.telling.acquire(False):
-            self.runtime.spawn_callbacks(self._deliver())
-
-    async def _deliver(self) -> None:
-        while self.process == os.getpid():
-            if self.notices:
-                entry, name, argument = self.notices.popleft()
-                if not entry.told_closed:
-                    entry.told_closed = argument == CLOSED
-                    await entry.notify(name, argument)
-                continue
-            self.telling.release()
-            if not (self.notices and self.telling.acquire(False)):  # Another thread may have just added a notice.
-                return
-
-    def _close(self) -> None:
-        for entry in list(self.entries):
-            entry.mark_closed()
-        self.start_callbacks()
-        self.wake()
-
-    def _start_renewals(self, now: float) -> float:
-        if len(self.sending) >= BATCHES_MAX and now < self.gathers_until:
-            return self.gathers_until
-        batches: Dict[float, Batch] = {}  # The requests of one call share its timeout.
-        for entry in self._take_due(now):
-            look_at = NEVER if entry.closed else entry.advance(now, batches)
-            if look_at < entry.look_at:
-                entry.look_at = look_at
-                heapq.heappush(self.heap, (look_at, id(entry), entry))
-        for batch in batches.values():
-            self.sending.add(batch)
-            self.gathers_until = monotonic() + GATHER_TIME
-            self.runtime.spawn(self._send(batch))
-        self.start_callbacks()
-        if len(self.heap) > 2 * len(self.entries):  # Most items are outdated, or belong to closed entries.
-            self.heap = sorted(item for item in self.heap if item[0] == item[2].look_at and item[2] in self.entries)
-        return self.heap[0][0] if self.heap else NEVER if self.entries else now
-
-    def _take_due(self, now: float) -> Set[KeptState]:
-        due = {self.touched.pop() for _ in range(len(self.touched))}
-        while self.heap and self.heap[0][0] <= now:
-            look_at, _, entry = heapq.heappop(self.heap)
-            if look_at == entry.look_at:
-                entry.look_at = NEVER
-                due.add(entry)
-        return due
-
-    async def _send(self, batch: Batch) -> None:
-        try:
-            with contextlib.suppress(E.Error):
-                await self.runtime.run((batch.requests, len))
-        finally:
-            batch.done.set()
-            self.sending.discard(batch)
-            self.touch(batch.entries)
+        return self._state.error()

@@ -32,7 +32,46 @@ class Hold:
         self.tokens = tokens
         self.process = os.getpid()  # A forked child may use the token as a fence, but never releases or renews the lock.
         self.owner = weakref.ref(owner) if owner else None
-        self.renewal: Optional[Renewal] = None
+        self.renewal: Optional[LockRenewal] = None
+
+
+class LockRenewal(Renewal):
+    def __init__(self, lock: "LockState", hold: Hold, token: int, sent_at: float) -> None:
+        super().__init__(lock.runtime, "the lock %r" % (lock.key,), lock.lease, sent_at)
+        self.lock, self.hold, self.token = lock, hold, token
+
+    def request(self) -> Request:
+        #  A slow reply still extends the lease, so the request is given up only when its lease could no longer be trusted.
+        timeout = min(self.runtime.timeout, TRUSTED * self.seconds)
+        return P.with_timeout(P.renew(self.lock.name, self.lock.key, self.token, self.seconds), timeout)[0][0]
+
+    def loss_error(self, text: str) -> E.Error:
+        return E.LockLost(text, E.NOSUCHLOCK)
+
+    def stop(self) -> bool:
+        """Returns False if the lock was lost before."""
+        self.end()
+        if self.loss:
+            self.scheduler.touch(self)
+            return False
+        self.scheduler.remove(self)
+        return True
+
+    def client_closed(self) -> None:
+        self.lose(E.Closed("the client was closed"))
+
+    def advance(self, now: float) -> float:
+        look_at = super().advance(now)
+        if not self.loss:
+            return NEVER if self.ended else look_at
+        #  The program has the rest of the lease to stop its work. A late renewal may have extended the lease on the server.
+        if self.hold.tokens and now < self.sent_at + self.seconds:
+            return self.sent_at + self.seconds
+        for request in self.lock.release_requests(self.token):
+            self.scheduler.send(self, request)
+        self.scheduler.remove(self)
+        self.lock.forget(self.hold)
+        return NEVER
 
 
 class Waiter(WaitLimits):
@@ -104,6 +143,10 @@ class LockState:
         renewal.check()
         return renewal.lost
 
+    def error(self) -> Optional[E.Error]:
+        renewal = self._hold().renewal
+        return renewal.error() if renewal else None
+
     async def acquire(self) -> int:
         with self.waiter() as waiter:
             while True:
@@ -124,12 +167,6 @@ class LockState:
                     await self.runtime.sleep(min(RETRY_PAUSE, waiter.end - monotonic()))
 
     async def _start_renewal(self, hold: Hold, token: int, sent_at: float, limit: float) -> None:
-        async def renew() -> None:
-            #  A slow reply still extends the lease, so the request is given up only when its lease could no longer be trusted.
-            timeout = min(self.runtime.timeout, TRUSTED * self.lease)
-            await self.runtime.run(P.with_timeout(P.renew(self.name, self.key, token, self.lease), timeout))
-
-        clean_up = partial(self._clean_up, hold, token)
         self.runtime.holds[hold] = partial(self.release_requests, token)
         try:
             if monotonic() - sent_at > INTERVAL * self.lease:  # The lease began at some unknown time during the wait.
@@ -139,21 +176,30 @@ class LockState:
                 except (E.Maybe, *TRANSIENT) as fault:
                     raise E.LockLost("the lock %r was granted, but could not be renewed" % (self.key,)) from fault
             await self.acquired(token, limit)
+            hold.renewal = self.new_renewal(hold, token, sent_at)
+            hold.renewal.start()
         except BaseException:
             hold.tokens.clear()
-            self.runtime.spawn(clean_up())
+            await self._start_clean_up(hold, token)
             raise
-        hold.renewal = Renewal(self.runtime, self.lease, sent_at)
-        hold.renewal.start(renew, partial(self.renewed, hold, token), clean_up)
+
+    def new_renewal(self, hold: Hold, token: int, sent_at: float) -> LockRenewal:
+        return LockRenewal(self, hold, token, sent_at)
+
+    async def _start_clean_up(self, hold: Hold, token: int) -> None:
+        try:
+            self.runtime.spawn(self._clean_up(hold, token))
+        except RuntimeError:  # The process cannot start a thread.
+            await self._clean_up(hold, token)
 
     async def _clean_up(self, hold: Hold, token: int) -> None:
         """A closing client releases the lock itself, after its pending writes."""
         if not self.runtime.closing and hold.process == os.getpid():
             with contextlib.suppress(E.Error):
                 await self.unlock(token)
-            self._forget(hold)
+            self.forget(hold)
 
-    def _forget(self, hold: Hold) -> None:
+    def forget(self, hold: Hold) -> None:
         if not self.runtime.closing:
             self.runtime.holds.pop(hold, None)
 
@@ -166,9 +212,6 @@ class LockState:
 
     async def acquired(self, token: int, limit: float = NEVER) -> None:
         """A subclass may do more after a renewing lock is granted."""
-
-    async def renewed(self, hold: Hold, token: int) -> None:
-        """A subclass may do more after each automatic renewal."""
 
     async def unlock(self, token: int) -> None:
         await self.runtime.run(P.unlock(self.name, self.key, token))
@@ -223,19 +266,19 @@ class LockState:
         if hold.process != os.getpid():
             return
         if hold.renewal and not hold.renewal.stop():
-            raise E.LockLost("the lock %r was lost before it was released" % (self.key,), E.NOSUCHLOCK)
+            raise hold.renewal.loss or self._not_held()
         try:
             await self.unlock(token)
         except E.Error as fault:
             if isinstance(fault, TRANSIENT) and not hold.renewal:
                 hold.tokens.append(token)  # Nothing has changed, so the program can try again.
-            self._forget(hold)
+            self.forget(hold)
             raise
         except BaseException as fault:
             if not isinstance(fault, GeneratorExit):  # The caller was cancelled, but the lock must still be released.
-                self.runtime.spawn(self._clean_up(hold, token))
+                await self._start_clean_up(hold, token)
             raise
-        self._forget(hold)
+        self.forget(hold)
 
     def renew(self, lease: Optional[Duration]) -> Plan[None]:
         lease = seconds_of(lease)

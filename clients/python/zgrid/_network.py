@@ -3,9 +3,11 @@
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
+import errno
 import os
 import selectors
 import socket
+import ssl
 import threading
 from concurrent import futures
 from concurrent.futures import Future
@@ -15,6 +17,7 @@ from typing import Callable, Dict, List, Tuple, cast
 REFRESH = 0.5  # Seconds after a lookup until a new connection starts the next one
 STAGGER = 0.25  # Seconds until the next address of a host is tried as well
 NAMES = 1024   # Beyond this, the oldest name is forgotten
+HANDSHAKE_FAILED, SHORTAGE = "the TLS handshake failed", "out of local resources"
 
 #  Keepalive probes find a dead idle connection, and the user timeout one with unacknowledged data. Each system has
 #  only some of these options.
@@ -22,11 +25,27 @@ TCP_OPTIONS = (("TCP_KEEPIDLE", 5), ("TCP_KEEPALIVE", 5), ("TCP_KEEPINTVL", 2), 
                ("TCP_USER_TIMEOUT", 10000))
 
 
-def in_background(name: str, run: Callable[[], None]) -> None:
+def describe(fault: Exception, was_open: bool = False) -> str:
+    """Why a connection has failed. A server that merely stops during a handshake has not rejected it."""
+    text = getattr(fault, "strerror", None) or str(fault) or "connection closed by the server"
+    if isinstance(fault, ssl.SSLError):
+        if was_open or isinstance(fault, (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)) or "EOF" in text:
+            return text
+        if isinstance(fault, ssl.SSLCertVerificationError):
+            text += "; put the cluster's current tls.crt beside the key file, or name it in the ca option"
+        return "%s: %s" % (HANDSHAKE_FAILED, text)
+    if getattr(fault, "errno", None) in (errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS, errno.EAGAIN):
+        return "%s: %s" % (SHORTAGE, text)
+    return text
+
+
+def in_background(name: str, run: Callable[[], None], may_block: bool = True) -> None:
     """Uses a daemon thread, so that the program can exit meanwhile, and no pool, which the program may have filled."""
     try:
         threading.Thread(target=run, name="zgrid " + name, daemon=True).start()
     except RuntimeError:  # The process cannot start threads
+        if not may_block:
+            raise OSError(errno.EAGAIN, "cannot start a thread") from None
         run()
 
 
@@ -106,7 +125,7 @@ class Resolver:
             future.set_exception(OSError("cannot resolve %s: %s" % (host, why)))
 
 
-def dial(resolver: Resolver, host: str, port: int, seconds: float) -> "Future[socket.socket]":
+def dial(resolver: Resolver, host: str, port: int, seconds: float, may_block: bool = True) -> "Future[socket.socket]":
     """Connects in the background. The future has a non-blocking socket, or an OSError. Use `discard` to give it up."""
     future: "Future[socket.socket]" = Future()
     end = monotonic() + seconds
@@ -121,7 +140,7 @@ def dial(resolver: Resolver, host: str, port: int, seconds: float) -> "Future[so
         future.add_done_callback(lambda _: sock.close() if future.cancelled() else None)
         with contextlib.suppress(futures.InvalidStateError):
             future.set_result(sock)
-    in_background("connect", run)
+    in_background("connect", run, may_block)
     return future
 
 

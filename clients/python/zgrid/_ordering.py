@@ -10,7 +10,7 @@ from collections import deque
 from typing import Any, Callable, Deque, Dict, Iterable, List, Optional, Set, Tuple
 
 from ._losers import Losers
-from ._requests import DONE, FLYING, LATER, READ, WAITS, WRITE, Request
+from ._requests import DONE, FLYING, LATER, NEVER, READ, WAITS, WRITE, Request
 from ._wire import packer
 
 Name = Tuple[Any, Any]  # A map and a key
@@ -52,6 +52,11 @@ class Lane:
 
     def add(self, request: Request) -> None:
         heapq.heappush(self.waiting, request)
+
+    def prune(self) -> None:
+        """Drops the requests that were given up, which would otherwise pile up for as long as there is no server."""
+        while self.due == NEVER and self.waiting and self.waiting[0].state == DONE:
+            heapq.heappop(self.waiting)
 
     def precedes(self, request: Request) -> bool:
         return bool(self.waiting) and self.waiting[0] < request

@@ -240,9 +240,7 @@ class Plans:
             raise KeyError(key)
         return default
 
-    def get_many(self, keys: Iterable[Key], fence: Optional[int]) -> Plan[Dict[Key, Any]]:
-        names = distinct(keys)
-
+    def get_many(self, names: List[Key], fence: Optional[int]) -> Plan[Dict[Key, Any]]:
         def result(requests: List[Request]) -> Dict[Key, Any]:
             values, read = {}, self._decode
             for key, request in zip(names, requests):
@@ -336,10 +334,10 @@ class Plans:
         options = {} if version is None else {"ifversion": version}
         return [self._write("DEL", key, None, fence, **options)], found
 
-    def delete_many(self, keys: Iterable[Key], fence: Optional[int]) -> Plan[int]:
+    def delete_many(self, keys: List[Key], fence: Optional[int]) -> Plan[int]:
         def result(requests: List[Request]) -> int:
             return sum(found([request]) for request in requests)
-        return [self._write("DEL", key, None, fence) for key in distinct(keys)], result
+        return [self._write("DEL", key, None, fence) for key in keys], result
 
     def pop(self, key: Key, default: Any, fence: Optional[int]) -> Plan[Any]:
         return [self._write("GETDEL", key, None, fence)], self.get(key, default)[1]

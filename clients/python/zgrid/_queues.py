@@ -19,6 +19,7 @@ from ._plans import Key, Plan, Plans
 from ._renewal import INTERVAL, check_renewable
 from ._requests import Request
 from ._runtime import OVERRUN, RETRY_PAUSE, TRANSIENT, Runtime
+from ._scheduler import Flight
 from .codecs import decode, encode
 
 T = TypeVar("T")
@@ -153,15 +154,15 @@ class QueueState:
                     await self.run(P.with_limit(self._release_plan(job.receipt, None, self.reason_for(fault)), limit))
                 return False
         if self.renews:
-            lease = job.renewed = self.runtime.renewer.add(job, self.address(job.receipt), job.lease, sent_at)
+            lease = job.renewed = Lease(self.runtime, job, self.address(job.receipt), job.lease, sent_at)
             if monotonic() - sent_at > INTERVAL * job.lease:  # The lease began at some unknown time during the wait.
-                request, sent_at = lease.request(), monotonic()
+                flight = Flight(lease, lease.request())
                 try:
-                    await self.run(P.with_limit(([request], len), limit))
+                    await self.run(P.with_limit(([flight.request], len), limit))
                 except BaseException:
                     lease.set_abandoned(True)
                     raise
-                lease.answered(request.status, sent_at)
+                lease.answered(flight)
             return not lease.ended
         return True
 
@@ -223,7 +224,7 @@ class QueueState:
 
     async def _settle(self, receipt: str, plan: Plan[bool]) -> bool:
         """Sends an acknowledgment or a release. The renewal stops even if it fails."""
-        lease = self.runtime.renewer.leases.get(self.address(receipt))
+        lease = self.runtime.leases.get(self.address(receipt))
         if lease is None:
             return bool(await self.run(plan))
         with lease.settling():
@@ -246,7 +247,7 @@ class QueueState:
     def extend(self, receipt: str, lease: Optional[Duration]) -> Pending[bool]:
         lease = self.lease if lease is None else seconds_of(lease)
         plan = self._ack_plan(receipt, px=P.milliseconds(lease, "lease"))
-        renewed = self.runtime.renewer.leases.get(self.address(receipt))
+        renewed = self.runtime.leases.get(self.address(receipt))
         if renewed and lease != renewed.seconds:
             raise ValueError("the lease of a job that renews itself cannot be changed")
         return self.run(plan)
@@ -308,7 +309,7 @@ class JobState:
         if self.settled:
             return False
         if fault is None and self.renewed and self.renewed.watched and self.renewed.lost.is_set():
-            fault = E.LeaseLost("the lease could not be renewed")  # The program may have stopped its work halfway.
+            fault = self.renewed.error()  # The program may have stopped its work halfway.
         if fault is not None:
             with contextlib.suppress(E.Error):  # The program's own error matters more, and the lease will end anyway.
                 await self.release(None, self.queue.reason_for(fault))
@@ -377,6 +378,11 @@ class JobBase:
     def reason(self) -> Optional[str]:
         """Why the last attempt failed, for a job from a dead-letter queue. Otherwise None."""
         return self._state.reason
+
+    @property
+    def error(self) -> Optional[E.Error]:
+        """With renew=True, why the lease was lost or its last renewal has failed. Otherwise None."""
+        return self._state.renewed.error() if self._state.renewed else None
 
     @property
     def receipt(self) -> str:

@@ -51,6 +51,8 @@ class Request:
     stamp = -1         # Of the copy that is made of its reply; -1: none
     optimistic = False  # It is a read or a conditional commit of `transact`, which retries after a conflict
     unordered = False   # It neither waits for the client's other requests nor holds them back
+    background = False  # It belongs to background work, which needs to learn early why there is no connection
+    has_turn = False    # It begins a slice of a bulk call, which later calls are waiting for
     reserves = False    # It is never sent, and only reserves a turn in the TransactionGate
     blocks_writes = False  # It is a read that the ReadGate has counted
     limit = NEVER       # The time at which it is given up, whatever its timeout and wait are
@@ -118,7 +120,8 @@ class Request:
 
     @property
     def ends_on_close(self) -> bool:
-        return self.kind >= WAITS or self.record[0] in ("TAKE", "PING")
+        return self.kind >= WAITS or self.record[0] in ("TAKE", "PING") \
+            or (self.background and self.record[0] in ("RENEW", "LEASE", "ACK", "PEXPIRE"))
 
     @property
     def silent_until(self) -> float:
@@ -161,6 +164,7 @@ class Link:
         self.mixed = False      # There is a LOCK, CHANGES or WAIT in its queue, or something that is not to be sent any more
         self.out: List[bytes] = []
         self.since = 0.0        # When it began to connect
+        self.reached = False    # The current attempt has made its TCP connection
         self.heard_at = 0.0
         self.shunned_until = 0.0
         self.shuns = 0

@@ -18,8 +18,8 @@ from ._plans import Plan, with_timeout
 from ._requests import Request
 
 if TYPE_CHECKING:
-    from ._kept import Keeper
-    from ._leases import Renewer
+    from ._leases import Lease, Receipt
+    from ._scheduler import Scheduler
 
 T = TypeVar("T")
 TRANSIENT = (E.Timeout, E.Unavailable)  # The request was not executed, and a later attempt may succeed.
@@ -28,6 +28,7 @@ OVERRUN = 1.0                           # Seconds by which a wait may exceed its
 REQUEST_MIN = 0.5                       # Seconds that a request gets even if its call's time is almost up
 NO_FENCE: Any = object()                # The default of `fence`, which differs from the None of a lock that is not held
 StateCallback = Optional[Callable[[str], object]]
+Aborted = Optional[Callable[[], None]]
 
 
 class Event(Protocol):
@@ -47,8 +48,7 @@ class Load:
 
 
 class Runtime(ABC):
-    renewer: "Renewer"  # A subclass creates it in `attach`.
-    keeper: "Keeper"    # Likewise
+    scheduler: "Scheduler"  # A subclass creates it in `attach`.
     is_async = False
 
     def __init__(self, timeout: float, cluster: Optional[str]) -> None:
@@ -57,12 +57,13 @@ class Runtime(ABC):
         self.on_close: Set[Callable[[], None]] = set()
         self.loads: Dict[Tuple[str, bytes], Load] = {}  # The keys that get_or_load is loading in this process
         self.holds: Dict[object, Callable[[], List[Request]]] = {}  # How to release each renewing lock or job
+        self.leases: Dict["Receipt", "Lease"] = {}  # The jobs that are being renewed
         self.closing = False
         self.gave_empty_token = False
 
     def attach(self, machine: Machine) -> None:
         """Called for each new state machine: at first use, after a fork, and in a new event loop."""
-        self.on_close, self.loads, self.holds = set(), {}, {}
+        self.on_close, self.loads, self.holds, self.leases = set(), {}, {}, {}
         self._set_state("disconnected")
         machine.identity = self.identity
         machine.on_connected = lambda connected: self._set_state("connected" if connected else "disconnected")
@@ -98,6 +99,11 @@ class Runtime(ABC):
         the key was reserved. The blocking client reserves nothing, because the calls of different threads have no order."""
         yield False
 
+    @asynccontextmanager
+    async def hold_back(self, name: str) -> AsyncIterator[None]:
+        """Holds the client's later calls on a map back until the block ends. Only the asyncio client needs that."""
+        yield
+
     def releases(self) -> List[Request]:
         """The requests that release all renewing locks, leaderships and the jobs being worked on."""
         return [request for release in list(self.holds.values()) for request in release()]
@@ -118,6 +124,10 @@ class Runtime(ABC):
         """Passes a new connection state to the program later, because the state machine is running now."""
 
     @abstractmethod
+    def check_connection(self) -> None:
+        """Brings the state for on_state up to date, which the program's connections do not notice while they are unused."""
+
+    @abstractmethod
     async def run(self, plan: Plan[T]) -> T: ...
 
     @abstractmethod
@@ -133,6 +143,18 @@ class Runtime(ABC):
         """Calls a function of the program."""
 
     @abstractmethod
+    async def call_back(self, callback: Callable[..., Any], argument: Any, name: str, owner: str) -> None:
+        """Calls a callback of the program, and logs whatever it raises."""
+
+    def unless_exiting(self, function: Callable[[], None]) -> None:
+        """Calls a function, unless the event loop is about to end."""
+        function()
+
+    @abstractmethod
+    def checked_event(self, check: Callable[[], None]) -> Event:
+        """An event that calls `check` before it is read."""
+
+    @abstractmethod
     async def sleep(self, seconds: float) -> None: ...
 
     @abstractmethod
@@ -143,12 +165,13 @@ class Runtime(ABC):
         """Returns whether the event was set in time."""
 
     @abstractmethod
-    def spawn(self, coroutine: Coroutine[Any, Any, None]) -> None:
-        """Runs a coroutine in the background. It must end soon after the client is closed."""
+    def spawn(self, coroutine: Coroutine[Any, Any, None], aborted: Aborted = None) -> None:
+        """Runs a coroutine in the background. It must end soon after the client is closed. `aborted` is called if it
+        raises or is cancelled."""
 
-    def spawn_callbacks(self, coroutine: Coroutine[Any, Any, None]) -> None:
+    def spawn_callbacks(self, coroutine: Coroutine[Any, Any, None], aborted: Aborted = None) -> None:
         """Like spawn, but closing does not wait for it, because it calls the program, which may close the client."""
-        self.spawn(coroutine)
+        self.spawn(coroutine, aborted)
 
     @abstractmethod
     def caller(self) -> Any:

@@ -2,14 +2,19 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
+import contextlib
+import os
 import re
 import ssl
-from functools import lru_cache
-from typing import Any, Callable, Dict, NamedTuple, Optional, Type
+from time import monotonic
+from typing import Any, Dict, List, Optional, Type
 
 from ._wire import Login, User
 
 PEM_MAX = 16 << 20
+KEY_FILE_MAX = 65536
+REREAD_PAUSE = 1.0       # Seconds
+PARTIAL_CHAIN = 0x80000  # ssl.VERIFY_X509_PARTIAL_CHAIN, which Python 3.9 does not name
 
 
 def _socket_class() -> Type[ssl.SSLSocket]:
@@ -37,15 +42,56 @@ def _socket_class() -> Type[ssl.SSLSocket]:
     return _Socket
 
 
-class Safety(NamedTuple):
-    user: User = None
-    context: Optional[ssl.SSLContext] = None  # None: plain connections
-    context_for: Optional[Callable[[object], ssl.SSLContext]] = None  # The context that suits a given SSLSocket class
+class Safety:
+    """The credentials that all connections of a client share. It has no mutex, because rereading twice does no harm."""
+
+    def __init__(self, options: Optional[Dict[str, Any]] = None) -> None:
+        options = options or {}
+        self.user: User = Login(options["user"], options["password"]) if "user" in options else None
+        self.context: Optional[ssl.SSLContext] = None  # None for plain connections
+        self.paths = {name: _absolute(options[name]) for name in ("key", "ca", "cert", "cert_key") if name in options}
+        self.contents: List[bytes] = []  # The files that the context was made from
+        self.socket_class: object = None
+        self.is_suspect, self.reread_at = False, 0.0
+        if options.get("tls"):
+            self._load_context()
+
+    def handshake_failed(self) -> None:
+        self.is_suspect = self.context is not None
+        self.login()
+        self.is_suspect = self.context is not None  # The files may also change before the next attempt.
+
+    def login(self) -> User:
+        """Call it before each connection. After a failed handshake, it rereads the files, and ignores unusable ones."""
+        if self.is_suspect and monotonic() >= self.reread_at:
+            self.is_suspect, self.reread_at = False, monotonic() + REREAD_PAUSE
+            with contextlib.suppress(ValueError):
+                if os.path.isfile(self.paths.get("key", "")):  # Opening a pipe again could block forever.
+                    fields = read_key_file(self.paths["key"])
+                    self.user = Login(fields["user"], fields["secret"])
+            with contextlib.suppress(ValueError):
+                self._load_context()
+        return self.user
 
     def seal(self, sock: Any, host: str) -> Any:
         """The socket with TLS, before its handshake."""
-        assert self.context_for
-        return self.context_for(ssl.SSLSocket).wrap_socket(sock, server_hostname=host, do_handshake_on_connect=False)
+        if self.socket_class is not ssl.SSLSocket:  # A context from before gevent patched the ssl module no longer works.
+            self._load_context()
+        assert self.context
+        return self.context.wrap_socket(sock, server_hostname=host, do_handshake_on_connect=False)
+
+    def _load_context(self) -> None:
+        paths = dict(self.paths)
+        if "key" in paths and os.path.lexists(beside := os.path.join(os.path.dirname(paths["key"]), "tls.crt")):
+            paths.setdefault("ca", beside)
+        contents = [read_file(name, path, PEM_MAX) for name, path in paths.items() if name != "key"]
+        if contents != self.contents or self.socket_class is not ssl.SSLSocket:
+            self.context, self.paths, self.contents, self.socket_class = _context_of(paths), paths, contents, ssl.SSLSocket
+
+
+def _absolute(path: str) -> str:
+    """Symbolic links stay unresolved, because replacing one is a common way to rotate a file."""
+    return path if os.path.isabs(path) else os.path.join(os.getcwd(), path)
 
 
 def read_file(option: str, path: str, limit: int) -> bytes:
@@ -61,27 +107,29 @@ def read_file(option: str, path: str, limit: int) -> bytes:
     return data
 
 
-def safety_of(options: Dict[str, Any]) -> Safety:
-    """What a URL says of it."""
-    if not options.get("tls"):
-        return Safety()
-
-    @lru_cache(maxsize=1)
-    def context_for(_: object) -> ssl.SSLContext:
-        """A context that was created before gevent patched the ssl module no longer works, so it is then created again."""
-        return _context_of(options)
-    user = Login(options["user"], options["password"]) if "user" in options else None
-    return Safety(user, context_for(ssl.SSLSocket), context_for)
+def read_key_file(path: str) -> Dict[str, str]:
+    data = read_file("key", path, KEY_FILE_MAX)
+    fields: Dict[str, str] = {}
+    for number, line in enumerate(data.decode("utf-8-sig", "replace").splitlines(), 1):
+        words = line.split()
+        if not words or words[0].startswith("#") or words[0] == "server":
+            continue
+        if len(words) != 2 or words[0] not in ("user", "secret", "endpoints") or words[0] in fields:
+            raise ValueError("%s:%d: not a zgrid key file; create one with `zgrid keys user`" % (path, number))
+        fields[words[0]] = words[1]
+    for name, pattern in ("user", r"[\w.@-]{1,64}"), ("secret", r"[0-9a-fA-F]{64}"):
+        if not re.fullmatch(pattern, fields.get(name, ""), re.ASCII):
+            raise ValueError("%s: the `%s` line is missing or damaged; copy the key file again" % (path, name))
+    return fields
 
 
 def _context_of(options: Dict[str, Any]) -> ssl.SSLContext:
-    for name in "ca", "cert", "cert_key":
-        if name in options:
-            read_file(name, options[name], PEM_MAX)  # OpenSSL would not say which file is unreadable.
     try:
         context = ssl.create_default_context(cafile=options.get("ca"))
     except OSError as fault:
         raise ValueError("the ca file %s has no valid PEM certificate: %s" % (options.get("ca"), fault)) from None
+    if "ca" in options:  # Every certificate in the file is trusted, even without its authority.
+        context.verify_flags |= PARTIAL_CHAIN
     if "cert" in options:
         try:
             #  The empty password keeps OpenSSL from prompting on the terminal.

@@ -6,10 +6,12 @@ member of the current cluster answers. A cluster with another name is never take
 
 SPDX-License-Identifier: MPL-2.0
 """
-from typing import TYPE_CHECKING, Any, Dict, List, Optional, Set, Tuple
+from typing import TYPE_CHECKING, Any, Callable, Dict, List, Optional, Set, Tuple
 
 from . import errors as E
 from ._identity import WRONG_CLUSTER
+from ._network import HANDSHAKE_FAILED, SHORTAGE
+from ._requests import OPEN
 from ._wire import REFUSED
 
 if TYPE_CHECKING:
@@ -20,6 +22,9 @@ NEVER = float("inf")
 PAUSE = 0.25   # For an answer; doubled with each cycle, up to eight times
 GROUP = 3
 RENEWAL_WAIT = 1.0  # An unanswered renewal starts a search after this long
+EAGER_PAUSE = 0.5   # Seconds between two attempts to reconnect for renewals
+PATIENCE = 5.0      # Seconds for which background work waits for a connection, if its timeout is longer
+OBSTACLES = HANDSHAKE_FAILED, SHORTAGE
 
 
 class Search:
@@ -37,6 +42,21 @@ class Search:
         self.spare: Optional[Tuple["Link", Dict[str, Any]]] = None    # A member to take if there is no better one
         self.foreign: Optional[Tuple["Link", Dict[str, Any]]] = None  # Another cluster at a configured address
         self.causes: Dict[str, str] = {}
+        self.failed_at = -NEVER           # When the last of all candidates failed
+        self.is_eager: Callable[[], bool] = lambda: False
+
+    def share_routers(self, other: "Search") -> None:
+        """Passes the newer list between a client's two state machines, because the configured members may be gone."""
+        older, newer = (self, other) if self.machine.learned_at < other.machine.learned_at else (other, self)
+        if newer.routers and older.cluster in (None, newer.cluster):
+            older.cluster, older.routers = newer.cluster, newer.routers
+
+    def hurry(self) -> None:
+        """Background work paces its own retries, so each of them may try to connect."""
+        if self.machine.router is None:
+            self.machine.look_at = min(self.machine.look_at, self.machine.now + PATIENCE)
+            if self.active and not self.asked:
+                self.due = min(self.due, self.failed_at + PAUSE)
 
     def begin(self, silent: bool) -> None:
         """silent: the router does not answer, or there is none. Else it answers, but serves nothing."""
@@ -152,7 +172,17 @@ class Search:
 
     def failed(self, link: "Link", why: str) -> None:
         """A connection could not be made, or has ended."""
+        if link.reached and not link.frames.open:
+            self.machine.safety.handshake_failed()
+            if why == REFUSED and link.frames.user != self.machine.safety.user:
+                why = "the key file has changed"
         self.causes[link.endpoint] = why
+        if self.asked == {link} and not self.left and self.machine.router is None:
+            self.failed_at = self.machine.now
+            if self._is_blocked():
+                self.machine.look_at = self.machine.now
+            elif self.is_eager() and not self.foreign:
+                self.due = min(self.due, self.machine.now + EAGER_PAUSE)
         self.asked.discard(link)
         if self.spare and self.spare[0] is link:
             self.spare = None
@@ -174,6 +204,45 @@ class Search:
             return True
         return self.machine.router is None and all(self.causes.get(end) == REFUSED for end in self.configured)
 
+    def _has_cause(self, *prefixes: str) -> bool:
+        return any(self.causes.get(endpoint, "").startswith(prefixes) for endpoint in self._candidates())
+
+    def _is_blocked(self) -> bool:
+        return self._has_cause(REFUSED, WRONG_CLUSTER, *OBSTACLES)
+
+    def patience(self, request: "Request") -> float:
+        """When a request of background work stops waiting for a connection, so that the work can report the reason."""
+        if self.machine.router or not request.call or (request.link and request.link.state == OPEN):
+            return NEVER
+        asked_at = request.call.asked_at
+        return self.failed_at if self.failed_at >= asked_at and self._is_blocked() else asked_at + PATIENCE
+
+    def explain(self, request: "Request", in_doubt: bool) -> Tuple[int, Optional[Dict[str, Any]]]:
+        """The status and meta of a request that is given up."""
+        is_cut_off = self.machine.router is None
+        if in_doubt:
+            status = E.MAYBE
+            if is_cut_off and request.background:
+                request.cause = self.cause()
+        elif is_cut_off and (mismatch := self.mismatch()):
+            status, request.cause = E.CLUSTER_MISMATCH, mismatch
+        elif is_cut_off and request.background and self._has_cause(REFUSED):
+            status, request.cause = E.DENIED, self.cause()
+        elif is_cut_off and request.background and self._has_cause(*OBSTACLES):
+            return E.UNAVAILABLE, {"error": self.cause(), "obstructed": True}
+        elif request.refused in (E.UNAVAILABLE, E.BUSY, E.TRYAGAIN):
+            status = request.refused
+        elif is_cut_off:
+            status, request.cause = E.UNAVAILABLE, self.cause()
+        else:
+            status = E.TIMEOUT
+        return status, {"error": request.cause} if request.cause else None
+
+    def timeout_error(self, text: str) -> E.Error:
+        """The reason for background work that is overdue. Any thread may call it."""
+        return E.Timeout(text, E.TIMEOUT) if self.machine.router or not self.active \
+            else E.Unavailable(self.cause(), E.UNAVAILABLE)
+
     def _is_foreign(self, endpoint: str) -> bool:
         return self.causes.get(endpoint, "").startswith(WRONG_CLUSTER)
 
@@ -184,5 +253,6 @@ class Search:
 
     def cause(self) -> str:
         """Why there is no router."""
-        known = ["%s: %s" % (end, self.causes.get(end, "no answer")) for end in self.configured]
+        known = ["%s: %s" % (end, self.causes.get(end, "no answer")) for end in dict.fromkeys(self.configured + self.routers)
+                 if end in self.configured or self.causes.get(end, "").startswith((REFUSED, *OBSTACLES))]
         return "cannot reach a zgrid server (%s)" % "; ".join(known)

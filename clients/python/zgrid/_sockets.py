@@ -26,7 +26,7 @@ from typing import Any, Callable, Deque, Dict, List, Optional, Sequence, Set, Tu
 
 from . import errors as E
 from ._core import CONNECT_MIN, RELEASE_TIME, Machine
-from ._network import Resolver, dial, discard, in_background, is_numeric, start_connecting
+from ._network import Resolver, describe, dial, discard, in_background, is_numeric, start_connecting
 from ._plans import Plan, ping
 from ._requests import DONE, NEVER, Call, Link, Request
 from ._safety import Safety
@@ -37,6 +37,7 @@ JUST = 0.001
 IDLE = 0.02  # Seconds without a look at the sockets
 TURN_MS = 500  # How long a leader waits at most
 TURN = TURN_MS / 1000
+SERVE_MAX = 60.0  # The same in seconds for `serve`, whose thread runs no signal handlers
 GRACE = 0.25  # Seconds that a leader may be overdue
 POSTED_MAX = 4096  # Beyond this, the oldest posted requests are dropped
 READING, WRITING = selectors.EVENT_READ, selectors.EVENT_READ | selectors.EVENT_WRITE
@@ -70,6 +71,7 @@ class Sockets:
                  safety: Safety = Safety()) -> None:
         self.endpoints, self.timeout, self.greet, self.safety = endpoints, timeout, greet, safety
         self.closed = False
+        self.may_block = True              # Whether to connect in the calling thread if no other can be started
         self.close_by = NEVER              # Requests may finish until then; 0 once the sockets may be closed
         self.closer: Optional[int] = None  # The thread that finishes closing when its interrupted call returns
         self.begin()
@@ -77,7 +79,7 @@ class Sockets:
 
     def begin(self) -> None:
         """Also after a fork: the child has its own connections and sessions."""
-        self.machine = Machine(self.endpoints, self.timeout, self.safety.user)
+        self.machine = Machine(self.endpoints, self.timeout, self.safety)
         self.greet(self.machine)
         self.resolver = Resolver()
         self.dialing: List[Wire] = []
@@ -127,12 +129,12 @@ class Sockets:
         self.bell.close()
         self.rope.close()
 
-    def close(self, releases: Callable[[], List[Request]] = list) -> None:
+    def close(self, releases: Callable[[], List[Request]] = list, timeout: float = NEVER) -> None:
         """Gives pending requests the timeout to finish, and then sends `releases()`."""
         if self.closed:
             return
-        self.close_by, self.closed = monotonic() + self.timeout, True
-        self._ring()
+        self.close_by, self.closed = monotonic() + min(timeout, self.timeout), True
+        self.ring()
         if threading.get_ident() in self.inside:
             #  A signal handler cannot use the connections of the call that it has interrupted.
             self.closer = threading.get_ident()
@@ -159,7 +161,7 @@ class Sockets:
                 self._guarded(wind_down, [], True)
         finally:
             self.close_by = 0.0
-            self._ring()
+            self.ring()
             self._end()
 
     def _drain(self) -> None:
@@ -169,7 +171,7 @@ class Sockets:
         while (not self.machine.is_idle() or len(self.inside) > 1) and (now := monotonic()) < self.close_by:
             self._act(now)
             if self.machine.is_idle() or (self.leading and now < self.until + GRACE):
-                self._ring()
+                self.ring()
                 self._unlocked(self.close_by, time.sleep, IDLE / 4)
             else:
                 self._lead(call)
@@ -197,6 +199,20 @@ class Sockets:
                 raise kind("timed out waiting for another thread, which may be stuck in a signal handler") from None
         return result(requests)
 
+    def serve(self, calls: List[Call], until: Callable[[], float]) -> None:
+        """Sends calls that no thread waits for, and serves the connections once. It waits no longer than `until()`."""
+        def action(_: List[Request]) -> None:
+            now = monotonic()
+            if calls and now - self.read_at > IDLE:
+                self._read(self.selector.select(0), now)
+            for call in calls:
+                self.machine.ask(call, now)
+            self._act(now)
+            idle = Call([])
+            idle.deadline = now + self.timeout
+            self._lead(idle, min(until() - monotonic(), SERVE_MAX))
+        self._guarded(action, [])
+
     def glance(self) -> None:
         """Reads what has arrived, without waiting, unless another call just has."""
         if monotonic() - self.read_at > JUST and not self.leading and not self.closed:
@@ -206,7 +222,7 @@ class Sockets:
     def cancel(self, request: Request) -> None:
         """Ends the wait of a LOCK, TAKE, CHANGES or WAIT. It takes no lock, so that a signal handler can call it."""
         request.cancelled = self.cancelling = True
-        self._ring()
+        self.ring()
         if self.spare:
             self.spare.cancel(request)
 
@@ -258,16 +274,19 @@ class Sockets:
 
     def _unlocked(self, deadline: float, wait: Callable[[Any], T], limit: float) -> T:
         """Releases the lock for the duration of a wait."""
-        lock = self.lock
+        lock, inside = self.lock, self.inside
         lock.release()
         try:
             return wait(limit)
         except BaseException:
-            self.inside[threading.get_ident()] = True
+            inside[threading.get_ident()] = True
             raise
         finally:
+            if inside is not self.inside:  # Unlike a thread, a greenlet survives a fork.
+                inside[threading.get_ident()] = True
+                raise E.Closed("the request belongs to the parent process")
             if not lock.acquire(False) and not lock.acquire(True, max(deadline - monotonic(), TURN)):
-                self.inside[threading.get_ident()] = True
+                inside[threading.get_ident()] = True
                 raise Stalled
 
     def _spare(self) -> "Sockets":
@@ -292,7 +311,7 @@ class Sockets:
             self._read(self.selector.select(0), monotonic())
 
     def _execute(self, requests: List[Request]) -> None:
-        now, first, data = monotonic(), requests[0], None
+        now, first, data, machine = monotonic(), requests[0], None, self.machine
         try:
             if not (self.leading or self.sleepers):
                 if now - self.read_at > IDLE or self.damaged:
@@ -302,7 +321,7 @@ class Sockets:
             if data is None or not self._exchange(first, data, now):
                 self._wait(requests, now, data is not None)
         except BaseException:
-            if first.acquires:
+            if first.acquires and machine is self.machine:
                 self._disown(first)
             raise
 
@@ -340,7 +359,8 @@ class Sockets:
                 self.inside[threading.get_ident()] = True
                 raise E.Closed("the client was closed during the request")
         finally:
-            if self.lock.acquire(True, GRACE):  # It is held already, unless the wait for it has failed.
+            #  The lock is held already, unless the wait for it has failed.
+            if machine is self.machine and self.lock.acquire(True, GRACE):
                 try:
                     if call.left:
                         machine.abandon(call, monotonic())
@@ -353,7 +373,7 @@ class Sockets:
 
     def _start_withdrawing(self) -> None:
         if self.closed:
-            self._ring()  # The closing thread does it.
+            self.ring()  # The closing thread does it.
         elif not self.withdrawing:
             self.withdrawing = True
             in_background("unlock", self._withdraw)
@@ -418,7 +438,7 @@ class Sockets:
         now = monotonic()
         if self.narrow or self.machine.next_at() < self.until:
             self.until = min(self.until, now)
-            self._ring()
+            self.ring()
         gate = threading.Lock()
         gate.acquire()
         call.waiter = gate
@@ -428,10 +448,10 @@ class Sockets:
         finally:
             self.sleepers.discard(gate)
 
-    def _lead(self, call: Call) -> None:
+    def _lead(self, call: Call, seconds: float = TURN) -> None:
         """Waits for the sockets once."""
         now = monotonic()
-        due = min(self.machine.next_at(), now + TURN, self.close_by)
+        due = min(self.machine.next_at(), now + seconds, self.close_by)
         self.until = now if self.damaged or self.cancelling else max(now, due)
         self.leading, self.narrow = call, False
         try:
@@ -478,7 +498,7 @@ class Sockets:
         except (BlockingIOError, InterruptedError):
             return
         except OSError as fault:
-            self._broken(wire, fault.strerror or str(fault), now)
+            self._broken(wire, describe(fault, wire.link.frames.open), now)
             return
         if data:
             self.machine.receive(link, data, now)
@@ -533,11 +553,11 @@ class Sockets:
             if is_numeric(host):
                 self._adopt(wire, start_connecting(host, port))
                 return
+            wire.dialing = dial(self.resolver, host, port, max(self.timeout, CONNECT_MIN), self.may_block)
         except (OSError, ValueError) as fault:
-            self._broken(wire, getattr(fault, "strerror", None) or str(fault), now)
+            self._broken(wire, describe(fault), now)
             return
-        wire.dialing = dial(self.resolver, host, port, max(self.timeout, CONNECT_MIN))
-        wire.dialing.add_done_callback(lambda _: self._ring())
+        wire.dialing.add_done_callback(lambda _: self.ring())
         self.dialing.append(wire)
 
     def _adopt_dialed(self, now: float) -> None:
@@ -549,7 +569,7 @@ class Sockets:
                 try:
                     self._adopt(wire, dialing.result())
                 except OSError as fault:
-                    self._broken(wire, fault.strerror or str(fault), now)
+                    self._broken(wire, describe(fault, wire.link.frames.open), now)
         self.dialing = [wire for wire in self.dialing if wire.dialing]
 
     def _adopt(self, wire: Wire, sock: socket.socket) -> None:
@@ -565,7 +585,7 @@ class Sockets:
             self.selector.register(wire.sock, events, wire)
         wire.events = events
         if self.leading:
-            self._ring()
+            self.ring()
 
     def _writable(self, wire: Wire, now: float) -> None:
         fault = wire.sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
@@ -576,6 +596,7 @@ class Sockets:
 
     def _shake(self, wire: Wire, now: float) -> bool:
         """A step of the handshake of TLS. True: it is over."""
+        wire.link.reached = True
         try:
             if not isinstance(wire.sock, ssl.SSLSocket):
                 wire.sock = self.safety.seal(wire.sock, address(wire.link.endpoint)[0])
@@ -586,7 +607,7 @@ class Sockets:
         except ssl.SSLWantWriteError:
             self._watch(wire, WRITING)
         except (OSError, ValueError) as fault:
-            self._broken(wire, str(fault), now)
+            self._broken(wire, describe(fault), now)
         return not wire.shaking
 
     def _send(self, wire: Wire, now: float) -> None:
@@ -600,7 +621,7 @@ class Sockets:
             except (BlockingIOError, InterruptedError):
                 break
             except OSError as fault:
-                self._broken(wire, fault.strerror or str(fault), now)
+                self._broken(wire, describe(fault, wire.link.frames.open), now)
                 return
             wire.unsent = wire.unsent[sent:]
         self._watch(wire, WRITING if wire.unsent else READING)
@@ -609,7 +630,7 @@ class Sockets:
             wire.poll.register(wire.number, select.POLLIN)
             wire.poll.register(self.bell, select.POLLIN)
 
-    def _ring(self) -> None:
+    def ring(self) -> None:
         """Wakes the leader up."""
         try:
             if self.is_open:

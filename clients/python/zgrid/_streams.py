@@ -4,16 +4,16 @@ SPDX-License-Identifier: MPL-2.0
 """
 import asyncio
 import os
-from functools import partial
 from typing import Any, Awaitable, Callable, List, Optional, Sequence, Set, TypeVar
 
 from . import errors as E
 from ._core import CONNECT_MIN, RELEASE_TIME, Machine
-from ._network import Resolver, dial, discard
+from ._network import Resolver, describe, dial, discard
 from ._ordering import ReadGate, Runs
 from ._plans import Plan
 from ._requests import NEVER, Call, Link, Request
 from ._safety import Safety
+from ._turns import Turns, map_of
 from ._url import address
 
 T = TypeVar("T")
@@ -31,9 +31,13 @@ class Wire(asyncio.Protocol):
 
     async def dial(self) -> None:
         try:
-            await self.streams.connect(self.link.endpoint, partial(self.streams.loop.create_connection, lambda: self))
+            await self.streams.connect(self.link.endpoint, self._open)
         except (OSError, ValueError) as fault:
-            self.ended(getattr(fault, "strerror", None) or str(fault))
+            self.ended(describe(fault, self.link.frames.open))
+
+    async def _open(self, **options: Any) -> None:
+        self.link.reached = True
+        await self.streams.loop.create_connection(lambda: self, **options)
 
     def close(self) -> None:
         self.link.transport = None
@@ -65,7 +69,7 @@ class Wire(asyncio.Protocol):
             self.streams.act()
 
     def connection_lost(self, exc: Optional[Exception]) -> None:
-        self.ended(str(exc) if exc else "connection closed by the server")
+        self.ended(describe(exc, self.link.frames.open) if exc else "connection closed by the server")
 
 
 class Streams:
@@ -82,10 +86,11 @@ class Streams:
         if self.loop and self.loop.is_running() and self.process == os.getpid():
             raise RuntimeError("the client is in use by another event loop")
         self.loop, self.process = loop, os.getpid()
-        self.machine = Machine(self.endpoints, self.timeout, self.safety.user)
+        self.machine = Machine(self.endpoints, self.timeout, self.safety)
         self.machine.runs, self.machine.read_gate = Runs(self.machine.open), ReadGate()
         self.greet(self.machine)
         self.resolver = Resolver()
+        self.turns = Turns()
         self.fresh: List[Call] = []  # Asked since the last flush
         self.timer: Optional[asyncio.TimerHandle] = None
         self.timer_at = NEVER
@@ -99,12 +104,14 @@ class Streams:
     async def run(self, plan: Plan[T]) -> T:
         """Executes a plan and returns its result."""
         requests, result = plan
-        if self.closing:
+        if self.closing and (self.closed or not (requests and requests[0].has_turn)):
             raise E.Closed("the client is closed")
         loop = asyncio.get_running_loop()
         if loop is not self.loop:
             self._begin(loop)
         if requests:
+            if self.turns.line and self.turns.blocks(requests[0]):
+                await self._wait_for_turn(requests[0])
             call = Call(requests, loop.create_future())
             now = loop.time()
             self.machine.ask(call, now)
@@ -125,6 +132,19 @@ class Streams:
                     self.machine.abandon(call, loop.time())
                     self.act()
         return result(requests)
+
+    async def _wait_for_turn(self, request: Request) -> None:
+        timeout, began = request.timeout or self.timeout, self.loop.time()
+        async with self.turns.take(map_of(request), min(timeout, request.limit - began)):
+            if self.closed or request.cancelled:
+                raise E.Closed("the client or queue was closed during the request")
+        request.timeout = max(BLOCKED, began + timeout - self.loop.time())
+
+    def submit(self, calls: List[Call]) -> None:
+        """Sends calls that no task waits for."""
+        for call in calls:
+            self.machine.ask(call, self.loop.time())
+        self.act()
 
     def cancel(self, request: Request) -> None:
         """Ends the wait of a LOCK, TAKE, CHANGES or WAIT. Other threads may call it."""
@@ -147,8 +167,7 @@ class Streams:
         """Sends a request that nobody waits for. It uses no task, which could outlive the event loop."""
         def ask() -> None:
             if not self.closing:
-                self.machine.ask(Call([request]), self.loop.time())
-                self.act()
+                self.submit([Call([request])])
         if self.loop and not self.loop.is_closed():
             self.loop.call_soon_threadsafe(ask)
 
@@ -219,7 +238,7 @@ class Streams:
         """Whether the connections belong to this process and event loop."""
         return self.process == os.getpid() and self.loop is asyncio.get_running_loop()
 
-    async def close(self, releases: Callable[[], List[Request]]) -> None:
+    async def close(self, releases: Callable[[], List[Request]], timeout: float = NEVER) -> None:
         """Gives pending requests the timeout to finish, and then sends `releases()`."""
         was_closing, self.closing = self.closing, True
         if not self.is_current():
@@ -228,7 +247,7 @@ class Streams:
             while not self.closed:
                 await asyncio.sleep(DRAIN_CHECK)
         else:
-            end = self.loop.time() + self.timeout
+            end = self.loop.time() + min(timeout, self.timeout)
             try:
                 self.machine.wind_down(self.loop.time())
                 await self._drain(end)
@@ -243,7 +262,7 @@ class Streams:
     async def _drain(self, end: float) -> None:
         self.act()
         await asyncio.sleep(0)  # A task whose lock or job has just arrived gives it back.
-        while not self.machine.is_idle() and self.loop.time() < end:
+        while (self.turns.line or not self.machine.is_idle()) and self.loop.time() < end:
             await asyncio.sleep(DRAIN_CHECK)
 
     async def _disconnect(self) -> None:

@@ -14,6 +14,7 @@ from . import errors as E
 from ._identity import WRONG_CLUSTER, Identity
 from ._plans import Key, Plan, bytes_of, first, text_of
 from ._requests import NEVER, Request
+from ._safety import Safety
 from ._wire import SIGNATURE, Broken, Denied, Frames, User, frame, unpacker
 
 QUIET = 1.0   # Then it asks
@@ -32,19 +33,19 @@ def topic_of(channel: Key) -> bytes:
 
 
 class Topics:
-    def __init__(self, channels: Sequence[Key], user: User = None) -> None:
+    def __init__(self, channels: Sequence[Key]) -> None:
         if not channels:
             raise ValueError("at least one channel or pattern is required")
-        self.topics, self.user = [topic_of(channel) for channel in channels], user
+        self.topics = [topic_of(channel) for channel in channels]
         self.messages: Deque[Tuple[str, bytes]] = deque()
         self.lost = 0          # A gap of unknown size counts as one
         self.unpacker = unpacker()
         self.numbers: Dict[Tuple[bytes, int], int] = {}  # The last message on this connection, by topic and publisher
         self.confirmed = False
 
-    def connect(self, now: float, patience: float) -> bytes:
+    def connect(self, now: float, patience: float, user: User = None) -> bytes:
         """What to send first on a new connection. patience: seconds that each step of the handshake may take."""
-        self.frames = Frames(b"SUB", self.user)
+        self.frames = Frames(b"SUB", user)
         self.tokens: List[bytes] = []
         self.subscribed = False
         self.heard_at = self.asked_at = now
@@ -118,8 +119,8 @@ class Topics:
 class Attempts:
     """Chooses the members that a subscriber tries, until one confirms the subscription or the timeout has passed."""
 
-    def __init__(self, timeout: float, sealed: bool, configured: List[str], identity: Identity) -> None:
-        self.sealed, self.configured, self.identity = sealed, configured, identity
+    def __init__(self, timeout: float, safety: Safety, configured: List[str], identity: Identity) -> None:
+        self.safety, self.configured, self.identity = safety, configured, identity
         self.end = monotonic() + timeout
         self.rounds = 0
         self.why = "no server accepts subscriptions"
@@ -136,7 +137,7 @@ class Attempts:
         def result(requests: List[Request]) -> List[Tuple[str, float]]:
             if requests[0].status == E.TIMEOUT and self.rounds:
                 return []
-            ports = "routers" if self.sealed or self.identity.name else "pubsub"  # Only those speak TLS and answer HELLO.
+            ports = "routers" if self.safety.context or self.identity.name else "pubsub"  # Only those speak TLS and answer HELLO.
             ends = [end for end in first(requests).get(ports) or [] if end.startswith("tcp://")]
             start = os.urandom(1)[0] % len(ends) if ends else 0
             ends = ends[start:] + ends[:start]
@@ -154,6 +155,8 @@ class Attempts:
         """Notes why a member could not be used. Raises Refused if the user lacks the permission."""
         if isinstance(fault, Denied):
             raise E.error_of(E.DENIED, "SUBSCRIBE", {"error": str(fault)}) from None
+        if not isinstance(fault, ConnectionRefusedError):
+            self.safety.handshake_failed()
         self.why = "%s: %s" % (endpoint, str(fault) or "not responding")
 
 

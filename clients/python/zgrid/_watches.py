@@ -47,6 +47,7 @@ class WatchState:
         self.final = "", False                    # The cursor and in_snapshot after the last of them
         self.more = False                         # Whether the server knew of further changes in its last reply
         self.reachable = False                    # Whether that reply says that every partition has answered
+        self.background = False                   # Whether it serves a table or an observer
         self.request: Optional[Request] = None
 
     async def open(self) -> None:
@@ -61,7 +62,7 @@ class WatchState:
     async def _fetch(self, key: Optional[bytes], options: Dict[str, Any], timeout: float) -> None:
         options["checkpoints"] = True
         request = self.request = Request(("CHANGES", self.name, key, self.cursor, options), POLL_SLOT, POLLS)
-        request.timeout = timeout
+        request.timeout, request.background = timeout, self.background
         self._check_open()  # Only now can `close` find the request.
         self.receive(await self.runtime.run(([request], P.first)))
 

@@ -21,6 +21,7 @@ from ._async_transactions import (Transaction, TransactionHash, TransactionList,
                                   TransactionSet, TransactionSortedSet)
 from ._attempts import Attempt
 from ._background import ErrorCallback
+from ._bulk import DIRECT_MAX, Bulk
 from ._commits import Record, commit
 from ._durations import Duration, seconds_of, time_after
 from ._elections import Candidate, Leader, ObserverState, leader
@@ -283,18 +284,27 @@ class Map:
 
     async def get_many(self, keys: Iterable[Key], *, fence: Optional[int] = NO_FENCE) -> Dict[Key, Any]:
         """Those that exist, in one message for each server."""
+        keys = P.distinct(keys)
+        if len(keys) > DIRECT_MAX:
+            return await Bulk(self._grid._runtime, self._run, self._plans).get_many(keys, self._fence(fence))
         return await self._run(self._plans.get_many(keys, self._fence(fence)))
 
     async def set_many(self, values: Mapping[Key, Any], *, ttl: Optional[Duration] = None,
                        fence: Optional[int] = NO_FENCE) -> None:
         """Stores all, each on its own, in one message for each server."""
-        await self._run(self._plans.set_many(values, ttl, self._fence(fence)))
+        if len(values) > DIRECT_MAX:
+            await Bulk(self._grid._runtime, self._run, self._plans).set_many(values, ttl, self._fence(fence))
+        else:
+            await self._run(self._plans.set_many(values, ttl, self._fence(fence)))
 
     async def update(self, *values: Any, **more: Any) -> None:
         await self.set_many(dict(*values, **more))
 
     async def delete_many(self, keys: Iterable[Key], *, fence: Optional[int] = NO_FENCE) -> int:
         """Returns how many there were."""
+        keys = P.distinct(keys)
+        if len(keys) > DIRECT_MAX:
+            return await Bulk(self._grid._runtime, self._run, self._plans).delete_many(keys, self._fence(fence))
         return await self._run(self._plans.delete_many(keys, self._fence(fence)))
 
     async def entry(self, key: Key, *, fence: Optional[int] = NO_FENCE) -> Entry:
@@ -393,14 +403,14 @@ class Map:
              on_error: ErrorCallback = None) -> KeptEntry:
         """Keeps an entry for as long as this process renews it. It returns immediately, even if the cluster is down.
         If the process dies, the entry disappears after `ttl` seconds (0.1 to 3600). on_state gets each new state, and
-        on_error gets the errors that the server returns, which are otherwise logged."""
+        on_error gets each reason for a failure other than an outage once. Without them, the reasons are logged."""
         return KeptEntry(KeptState(self._grid._runtime, self._plans, key, value, ttl, on_state, on_error))
 
     def follow(self, prefix: Optional[Key] = None, on_change: ChangeCallback = None, *, on_error: ErrorCallback = None,
                max_entries: int = MAX_ENTRIES, max_bytes: int = MAX_BYTES) -> Table:
         """A local copy of the keys with a prefix, or of the whole map. It returns immediately, even if the cluster is down.
         on_change gets a Change of the kind "put" or "delete" for each difference. on_error gets a CodecError for each entry
-        that is left out, and the error that ends the table. Without it, these are logged."""
+        that is left out, and each reason for a failure other than an outage once. Without it, these are logged."""
         return Table(TableState(self._grid._runtime, self._plans, prefix, on_change, on_error, max_entries, max_bytes))
 
     def queue(self, key: Key, *, lease: Duration = 30.0, max_attempts: Optional[int] = None, renew: bool = False) -> Queue:
@@ -449,6 +459,11 @@ class Lock:
     def held(self) -> bool:
         """Whether the lock was acquired and not yet released. Its lease may have ended."""
         return self._state.held()
+
+    @property
+    def error(self) -> Optional[E.Error]:
+        """Why it was lost or its last automatic renewal has failed, or None."""
+        return self._state.error()
 
     @property
     def lost(self) -> asyncio.Event:
@@ -502,6 +517,11 @@ class Election:
         return self._state.token()
 
     @property
+    def error(self) -> Optional[E.Error]:
+        """Why it was lost or its last automatic renewal has failed, or None."""
+        return self._state.error()
+
+    @property
     def lost(self) -> asyncio.Event:
         """This event is set when the leadership is lost, before its lease can have ended."""
         event: asyncio.Event = self._state.lost()
@@ -533,7 +553,7 @@ class Subscription:
     with `async with`, or when it is first read."""
 
     def __init__(self, grid: Grid, channels: Tuple[Key, ...]) -> None:
-        self._grid, self._topics = grid, Topics(channels, grid._safety.user)
+        self._grid, self._topics = grid, Topics(channels)
         self._reader: Optional[asyncio.StreamReader] = None
         self._writer: Optional[asyncio.StreamWriter] = None
         self._closed = False
@@ -547,8 +567,7 @@ class Subscription:
 
     async def _connect(self) -> None:
         """To any member that confirms the subscription."""
-        attempts = Attempts(self._grid.timeout, self._grid._safety.context is not None, self._grid._configured,
-                            self._grid._runtime.identity)
+        attempts = Attempts(self._grid.timeout, self._grid._safety, self._grid._configured, self._grid._runtime.identity)
         while not self._closed:
             for endpoint, patience in await self._grid._run(attempts.next_round()):
                 attempts.left()
@@ -571,7 +590,7 @@ class Subscription:
         if attempts.identity.name:
             seconds = min(2 * patience, attempts.left())
             await asyncio.wait_for(self._verify(endpoint, attempts.identity), seconds)
-        writer.write(self._topics.connect(monotonic(), patience))
+        writer.write(self._topics.connect(monotonic(), patience, self._grid._safety.user))
         while not self._topics.confirmed:
             await self._read(min(0.1, attempts.left()))
 

@@ -29,6 +29,10 @@ class ClusterMismatch(Unavailable):
     """The server belongs to a cluster with another name than the expected one. Nothing was changed."""
 
 
+class Obstructed(Unavailable):
+    """Background work is held up by a failed TLS handshake, or by a shortage of threads, descriptors or memory."""
+
+
 class Conflict(Error):
     """The condition of a write does not hold: another client was there first. Nothing was changed."""
 
@@ -123,4 +127,7 @@ def error_of(status: int, what: str, meta: Any) -> Error:
     """The error for a status, with the server's own sentence if there is one."""
     name = NAMES[status] if status < len(NAMES) else "status %d" % status
     text = (meta.get("error") if isinstance(meta, dict) else None) or _TEXTS.get(status, "refused by the server")
-    return _TYPES.get(status, Refused)("%s: %s (%s)" % (what, text, name), status)
+    kind = _TYPES.get(status, Refused)
+    if isinstance(meta, dict) and meta.get("obstructed"):
+        kind = Obstructed
+    return kind("%s: %s (%s)" % (what, text, name), status)
