@@ -18,9 +18,9 @@ PYTHON_CLIENT = __init__.py _caches.py _core.py _grid.py _locks.py _near.py _net
     _transactions.py _watches.py _queues.py _async_collections.py _blocking_collections.py _commands.py _ordering.py \
     _requests.py _sessions.py _async_transactions.py _attempts.py _blocking_transactions.py _buffered_writes.py _commits.py \
     _durations.py _fenced_calls.py _fences.py _forks.py _identity.py _leases.py _batches.py _losers.py \
-    _background.py _kept.py _scheduler.py _tables.py
+    _background.py _kept.py _scheduler.py _tables.py _bulk.py _failures.py _turns.py
 PYTHON_CLIENT_TESTS = cachelib cases django features frameworks gevent history kept kill ordering server service settings \
-    workers
+    workers background
 EXTRA_DIST += clients/cases.json clients/packages.sh clients/python/README.md clients/python/pyproject.toml \
     clients/python/tests/bank.py clients/python/tests/worker.py clients/python/tests/counting_worker.py \
     clients/python/tests/closer.py clients/python/tests/service.py \
@@ -41,14 +41,15 @@ NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.
 EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
 JAVA_CLIENT = AsyncMap Call Callbacks Change Claim ClusterName Codec CommitBatch Losers ConnectOptions Connection \
     ConnectionState ElectionOptions Feed Fence Grid GridCollection GridHash GridList GridLock GridMap GridQueue \
-    GridSet GridSortedSet Holdings Job JobLease JobRenewer Json KeyOrder Leader LeaderObserver LeaderRecord Leadership \
+    GridSet GridSortedSet Holdings Job JobLease Json KeyOrder Leader LeaderObserver LeaderRecord Leadership \
     Link Load Loader Machine Message Near Operations Pack Pem PollingIterator Publishers QueueStats ReadTurn Release \
     Parking Renewal Request Resolver Runs Safety Scan Scored Sealed Search Session Settings Sockets StateFeed Status Step \
     Subscriber Subscription Take Transaction TransactionCollection TransactionHash TransactionList TransactionMap \
     TransactionOptions TransactionQueue TransactionSet TransactionSortedSet Url Versioned Views Watch WatchBuilder \
-    Wire Workers WriteBuffer ZgridException FollowOptions FollowedTable Follower KeptEntry TableRows
+    Wire Workers WriteBuffer ZgridException FollowOptions FollowedTable Follower KeptEntry TableRows \
+    Background Credentials Notifier Retries Scheduler Threads
 JAVA_CLIENT_TESTS = Bank CasesTest Closer ConnectionChecks FeatureCases Features History JobChecks KeyOrderTest Kill \
-    Lifecycle Registrant RegistryChecks Server Service TransactionChecks Worker
+    BackgroundChecks Lifecycle Registrant RegistryChecks Server Service TransactionChecks Worker
 EXTRA_DIST += clients/java/README.md clients/java/checkstyle.xml clients/java/pom.xml \
     $(JAVA_CLIENT:%=clients/java/src/main/java/zgrid/%.java) \
     $(JAVA_CLIENT_TESTS:%=clients/java/src/test/java/zgrid/%.java)

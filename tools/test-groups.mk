@@ -79,7 +79,8 @@ UPGRADE_TESTS = \
     tests/release/check_release.py \
     tests/release/check_release_0_2.py \
     tests/release/check_release_0_3.py \
-    tests/release/check_release_0_4.py
+    tests/release/check_release_0_4.py \
+    tests/release/check_release_0_5.py
 CLIENT_RELEASE_TESTS = $(patsubst %,tests/system/check_client_%.py,close go java python)
 GROUP_UPGRADES = $(UPGRADE_TESTS) $(CLIENT_RELEASE_TESTS)
 

@@ -163,6 +163,7 @@ EXTRA_DIST += tests/system/guides.py
 EXTRA_DIST += tests/release/pinned_output.py tests/release/tool-output.txt
 RELEASE_TESTS += tests/release/check_release_0_4.py tests/release/check_files_0_4.py tests/release/check_new_options.py
 RELEASE_TESTS += tests/release/check_release_0_5.py tests/release/check_files_0_5.py tests/release/check_full_upgrade.py
+RELEASE_TESTS += tests/release/check_release_0_6.py tests/release/check_files_0_6.py
 RELEASE_TESTS += tests/release/check_systemd.py
 EXTRA_DIST += tests/system/booted.py
 check_PROGRAMS += tests/release/new_options
@@ -175,6 +176,7 @@ EXTRA_DIST += tests/release/libtool.sh
 EXTRA_DIST += tests/release/releases.py tests/release/deployment.py tests/release/build.sh tests/release/packages.sh
 EXTRA_DIST += tests/release/upgrades.py tests/release/level_4_samples.py tests/release/files-0.4.tar.xz
 EXTRA_DIST += tests/release/level_4_workers.py tests/release/level_5_samples.py tests/release/files-0.5.tar.xz
+EXTRA_DIST += tests/release/level_5_workers.py tests/release/level_6_samples.py tests/release/files-0.6.tar.xz
 EXTRA_DIST += tests/release/saved_files.py
 
 #  Clusters of real processes; each is a row of the table in doc/consistency.md
