@@ -163,6 +163,11 @@ typedef void (zgrid_state_fn) (void *arg, int state);
 ZGRID_EXPORT void
 zgrid_client_on_state (zgrid_client_t *self, zgrid_state_fn *fn, void *arg);
 
+//  Kept entries, tables, observers, renewing locks and jobs write a line to standard error for each reason
+//  why they cannot work. If you report these yourself, call this with true before you create them.
+ZGRID_EXPORT void
+zgrid_client_set_quiet (zgrid_client_t *self, bool is_quiet);
+
 //  ----------------------------------------------------------------------------------------------
 //  Options of single operations. NULL: none. A field with 0 is absent, unless stated otherwise.
 

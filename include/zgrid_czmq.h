@@ -218,6 +218,8 @@ typedef struct {
 //    command, receipt, status, error message      The status is "NOTFOUND" if the lease has ended
 //    "ERROR", status, error message               The actor takes no more jobs
 //
+//  A denial is an "ERROR" only at the start. Later, the actor retries it and logs it to standard error.
+//
 //  Finish every job with ACK or RELEASE, because the actor waits for that. After a failed transaction or a
 //  rejected command, the job is still unfinished unless the status is "NOTFOUND". With a client from this
 //  header, no job is taken while zsys_interrupted is set. zactor_destroy waits up to the client's timeout for
@@ -249,6 +251,7 @@ zgrid_czmq_watch_actor (zgrid_watch_t *watch);
 //  Turns an observer and its client into an actor in the same way. You receive "ERROR" as above, or:
 //
 //    "LEADER", token, identity         The token is 0 if there is no leader
+//    "STATE", state                    As above. An observer that is retrying a denial is "disconnected"
 ZGRID_EXPORT zactor_t *
 zgrid_czmq_observer_actor (zgrid_observer_t *observer);
 
@@ -262,16 +265,17 @@ zgrid_czmq_lock_actor (zgrid_lock_t *lock);
 
 //  ----------------------------------------------------------------------------------------------
 //  Kept entries and followed tables as actors. Each owns its client, even after a failure, and returns NULL
-//  as zgrid_czmq_client_actor does. With a lazy client, they start while the cluster is down.
+//  as zgrid_czmq_client_actor does. With a lazy client, they start while the cluster is down. They retry
+//  whatever an operator can undo, and write the reason to standard error; see zgrid_client_set_quiet.
 
-//  Keeps an entry as zgrid_presence.h describes, with the same TTL. It is down at first, which is not
-//  reported. To change the value, send "SET" and the new one. zactor_destroy removes the entry, and waits for
-//  at most 2 s. You receive:
+//  Keeps an entry as zgrid_presence.h describes, with the same TTL. It is down at first, which is reported
+//  only if the servers reject it. To change the value, send "SET" and the new one. zactor_destroy removes the
+//  entry, and waits for at most 2 s. You receive:
 //
 //    "UP"                              The entry is stored
 //    "DOWN"                            It has lapsed or was not renewed for a TTL, and will be restored
 //    "REPLACED"                        Another owner or write has taken the key. This is final
-//    "ERROR", status, error message    Final, unless the status is "NOMEM" or a command was rejected
+//    "ERROR", status, error message    Final, unless a command or its value was rejected
 ZGRID_EXPORT zactor_t *
 zgrid_czmq_presence_actor (zgrid_client_t *client, const char *map, const char *key, const char *value,
                            uint32_t ttl_ms);

@@ -134,6 +134,7 @@ zgrid_election_leader (zgrid_client_t *client, const char *map, const char *name
 
 //  Starts to follow an election, which needs only the `read` permission. An observer is a watch, with the
 //  same rules and errors as in zgrid_watch.h, except that it automatically recovers from an expired cursor.
+//  Once it has started, it also retries whatever an operator can undo, such as a denial.
 ZGRID_EXPORT ZGRID_CHECKED int
 zgrid_observer_new (zgrid_observer_t **self_p, zgrid_client_t *client, const char *map, const char *name);
 
@@ -145,6 +146,11 @@ zgrid_observer_destroy (zgrid_observer_t **self_p);
 //  zgrid_watch_next does.
 ZGRID_EXPORT int
 zgrid_observer_next (zgrid_observer_t *self, zgrid_leader_t *leader, int timeout_ms);
+
+//  Returns ZGRID_OK if the servers have confirmed the observer within the last 5 s. Otherwise returns why its
+//  leader may be outdated, and copies the message to `why`, which has `size` bytes.
+ZGRID_EXPORT int
+zgrid_observer_stale_reason (const zgrid_observer_t *self, char *why, size_t size);
 
 //  Sets a callback for event loops, with the same rules as zgrid_watch_on_ready.
 typedef void (zgrid_observer_fn) (zgrid_observer_t *observer, void *arg);

@@ -4,7 +4,8 @@
 
     A presence stores an entry and renews it after each third of its TTL, so the entry disappears within the
     TTL plus half a second if the process dies. To readers it is an ordinary value. The presence restores an
-    entry that has lapsed. A newer owner, or any other write to the key, ends it permanently.
+    entry that has lapsed, and retries whatever an operator can undo, such as a denial. A newer owner, or any
+    other write to the key, ends it permanently.
 
     All of a client's presences share the thread of its renewing locks, and these functions may be called from
     any thread. Destroying the client removes the entries. A forked child can only destroy an inherited
@@ -52,20 +53,21 @@ ZGRID_EXPORT int
 zgrid_presence_state (zgrid_presence_t *self);
 
 //  Waits until the entry is up with its latest value, for up to timeout_ms or without a limit if that is -1.
-//  Returns ZGRID_OK; ZGRID_TIMEOUT; ZGRID_REPLACED; ZGRID_UNAVAILABLE after the client was destroyed; or the
-//  error with which the servers rejected the entry or its latest value, such as ZGRID_DENIED, ZGRID_TOOBIG,
-//  ZGRID_NOT_IN_AP_MODE or ZGRID_BADOP.
+//  Returns ZGRID_OK; ZGRID_TIMEOUT; ZGRID_REPLACED; ZGRID_UNAVAILABLE after the client was destroyed;
+//  ZGRID_TOOBIG for a new value. Until the entry is first stored, it also returns a rejection such as
+//  ZGRID_DENIED, ZGRID_NOT_IN_AP_MODE or ZGRID_BADOP, although the presence keeps trying.
 ZGRID_EXPORT int
 zgrid_presence_wait (zgrid_presence_t *self, int timeout_ms);
 
-//  Changes the value in the background, or as soon as the cluster is reachable. If the servers reject it, the
+//  Changes the value in the background, or as soon as the cluster is reachable. If it is too large, the
 //  previous value stays. Returns ZGRID_OK; ZGRID_MALFORMED; ZGRID_NOMEM; or, in a final state, the same as
 //  zgrid_presence_wait.
 ZGRID_EXPORT ZGRID_CHECKED int
 zgrid_presence_set (zgrid_presence_t *self, zgrid_bytes_t value);
 
 //  Returns the present error or ZGRID_OK, and copies its message to `why`, which has `size` bytes. Besides
-//  the errors of zgrid_presence_wait, this reports those that are being retried, such as ZGRID_NOMEM.
+//  the errors of zgrid_presence_wait, this reports those that are being retried, such as ZGRID_NOMEM, and
+//  the outage that keeps an entry down. Use zgrid_presence_state to tell whether an error is final.
 ZGRID_EXPORT int
 zgrid_presence_error (zgrid_presence_t *self, char *why, size_t size);
 

@@ -156,6 +156,10 @@ zgrid_delivery_reason (const zgrid_delivery_t *self);
 ZGRID_EXPORT int
 zgrid_delivery_status (zgrid_delivery_t *self);
 
+//  Returns why the lease was lost, or an empty string. It is valid until the delivery is destroyed.
+ZGRID_EXPORT const char *
+zgrid_delivery_error (zgrid_delivery_t *self);
+
 //  Waits up to timeout_ms, or without a limit if that is -1, until the job is finished or its lease is lost.
 //  Returns the same as zgrid_delivery_status.
 ZGRID_EXPORT int

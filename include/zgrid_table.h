@@ -3,7 +3,8 @@
     SPDX-License-Identifier: MPL-2.0
 
     A table is read without a round trip, and is therefore not linearizable. It keeps its contents during an
-    outage. After an expired cursor or a restore, it loads a new snapshot and swaps that in whole.
+    outage. After an expired cursor or a restore, it loads a new snapshot and swaps that in whole. It retries
+    whatever an operator can undo, such as a denial, and is stale meanwhile.
 
     Like a watch, a table uses its client's connection and thread, and must be destroyed before the client. It
     is updated within zgrid_table_wait_synced, zgrid_client_process and the client's blocking calls.
@@ -23,7 +24,7 @@ typedef enum {
     ZGRID_TABLE_SET = 0,     // The key is new, or has a different value
     ZGRID_TABLE_DEL = 1,     // The key was removed from the table
     ZGRID_TABLE_SYNCED = 2,  // The table has caught up, for the first time or after it was stale
-    ZGRID_TABLE_STALE = 3,   // The table has not been confirmed for 3 s, or needs a new snapshot
+    ZGRID_TABLE_STALE = 3,   // The table may be outdated; see zgrid_table_stale_reason
     ZGRID_TABLE_SKIPPED = 4, // The key holds a collection and is left out. The value names its type
     ZGRID_TABLE_FAILED = 5   // The table gets no more updates; see zgrid_table_error
 } zgrid_table_event_t;
@@ -58,17 +59,23 @@ ZGRID_EXPORT void
 zgrid_table_destroy (zgrid_table_t **self_p);
 
 //  Waits until the table is not stale, for up to timeout_ms or without a limit if that is -1. Returns
-//  ZGRID_OK, ZGRID_TIMEOUT, or the same as zgrid_table_error.
+//  ZGRID_OK, ZGRID_TIMEOUT, or the error that has ended the table. Until the servers have first accepted the
+//  table, it also returns their rejection, although the table keeps trying.
 ZGRID_EXPORT int
 zgrid_table_wait_synced (zgrid_table_t *self, int timeout_ms);
 
 //  Returns true before the first snapshot, after a failure, and from at most 5 s into an outage until the
-//  table has caught up again.
+//  table has caught up again. A table also becomes stale if you do not run its client for that long.
 ZGRID_EXPORT bool
 zgrid_table_stale (const zgrid_table_t *self);
 
-//  Returns ZGRID_OK, or the error that has ended the updates, such as ZGRID_TOOBIG, ZGRID_DENIED or
-//  ZGRID_NOT_IN_AP_MODE. Copies its message to `why`, which has `size` bytes.
+//  Returns why the table is stale, and copies the message to `why`, which has `size` bytes. Returns ZGRID_OK
+//  if it is synced, or has only just started.
+ZGRID_EXPORT int
+zgrid_table_stale_reason (const zgrid_table_t *self, char *why, size_t size);
+
+//  The same, but only for an error that has ended the table, such as ZGRID_TOOBIG for its limits, or a
+//  rejection that is being retried, such as ZGRID_DENIED or ZGRID_NOT_IN_AP_MODE. An outage is not an error.
 ZGRID_EXPORT int
 zgrid_table_error (const zgrid_table_t *self, char *why, size_t size);
 

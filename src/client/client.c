@@ -7,6 +7,7 @@
 
 #include "client/transport/client_inner.h"
 #include "base/mem.h"
+#include "host/files.h"
 
 #define S_INNER_MS 1000 // Time that a client of an embedded node waits for its table
 
@@ -21,6 +22,7 @@ s_new (const zgrid_client_options_t *options, context_t *context)
         context_release (&context);
         return NULL;
     }
+    files_guard_streams (); // Otherwise a connection could take the place of standard error, and get the log
     self->context = context;
     self->forks = descriptor_forks ();
     self->timeout_ms = options->timeout_ms ? options->timeout_ms : CLIENT_TIMEOUT_MS;
@@ -222,24 +224,16 @@ client_clone (const zgrid_client_t *source)
     const char *routers = self->indirect ? NULL : source->routes.routers;
     self->endpoints = source->endpoints ? mem_text (source->endpoints) : NULL;
     self->routes.routers = routers ? mem_text (routers) : NULL;
-    bool needs_key = server_key_is_missing (source->server_key);
-    self->server_key = needs_key ? server_key_clone (source->server_key, &self->keys_room) : NULL;
     if ((source->endpoints && !self->endpoints) || (routers && !self->routes.routers)
-        || (needs_key && !self->server_key) || !connection_to (self, source->connections[0]->endpoint))
+        || !credentials_copy (&self->credentials, &source->credentials, &self->keys_room)
+        || !connection_to (self, source->connections[0]->endpoint))
         zgrid_client_destroy (&self);
     return self;
 }
 
-void
-zgrid_client_destroy (zgrid_client_t **self_p)
+static void
+s_free (zgrid_client_t *self)
 {
-    zgrid_client_t *self = *self_p;
-    if (!self)
-        return;
-    if (fork_is_inherited (self))
-        fork_end_requests (self);
-    else
-        wait_for_requests (self);
     self->closing = true;
     if (self->connection_count)
         future_abandon (self);
@@ -276,9 +270,24 @@ zgrid_client_destroy (zgrid_client_t **self_p)
     if (self->near)
         self->local.close (&self->near);
     context_release (&self->context);
-    server_key_destroy (&self->server_key);
+    credentials_clear (&self->credentials);
     sodium_memzero (&self->keys_room, sizeof self->keys_room);
     mem_free (self);
+}
+
+void
+zgrid_client_destroy (zgrid_client_t **self_p)
+{
+    zgrid_client_t *self = *self_p;
+    if (!self)
+        return;
+    if (fork_is_inherited (self))
+        fork_end_requests (self);
+    else
+        wait_for_requests (self);
+    if (self->side) // Its requests only serve work that has ended
+        s_free (self->side);
+    s_free (self);
     *self_p = NULL;
 }
 
@@ -316,6 +325,12 @@ zgrid_client_set_timeout (zgrid_client_t *self, uint32_t timeout_ms)
     uint32_t before = self->timeout_ms;
     self->timeout_ms = timeout_ms ? timeout_ms : CLIENT_TIMEOUT_MS;
     return before;
+}
+
+void
+zgrid_client_set_quiet (zgrid_client_t *self, bool is_quiet)
+{
+    self->is_quiet = is_quiet;
 }
 
 const char *

@@ -57,6 +57,18 @@ zgrid_delivery_status (zgrid_delivery_t *self)
     return zgrid_delivery_wait (self, 0);
 }
 
+const char *
+zgrid_delivery_error (zgrid_delivery_t *self)
+{
+    if (!s_enter (self->renewer))
+        return "the job belongs to the parent process";
+    job_renewal_check (&self->lease);
+    //  A final reason never changes, so it can be read without the mutex.
+    const char *error = background_has_ended (&self->lease.work) ? self->lease.work.why : "";
+    pthread_mutex_unlock (&self->renewer->mutex);
+    return error;
+}
+
 int
 zgrid_delivery_fd (zgrid_delivery_t *self)
 {
@@ -161,7 +173,8 @@ s_take (zgrid_delivery_t *self, zgrid_client_t *client, const zgrid_delivery_opt
     taken.job.value.data = kept_copy (&self->copies, request_bytes (taken.job.value));
     self->reason = taken.entry.error ? kept_copy (&self->copies, bytes_str (taken.entry.error)) : "";
     self->attempts = reply_attempts (&taken.entry);
-    self->lease = job_renewal_begin (taken.job, options->lease_ms, taken.asked_at);
+    self->lease = job_renewal_begin (client, self->map, self->key, taken.job, options->lease_ms,
+                                     taken.asked_at);
     return taken.job.value.data && self->reason ? status
                                                 : client_fail (client, ZGRID_NOMEM, "TAKE", map, NULL);
 }

@@ -30,11 +30,14 @@ delivery_steps_advance (zgrid_delivery_t *self, zgrid_client_t *client)
     //  A release must not overtake a commit that the program started before it destroyed the delivery.
     if (self->unwanted && job_renewal_is_held (&self->lease) && !self->lease.settling) {
         self->lease.status = ZGRID_UNAVAILABLE;
+        background_end (&self->lease.work, ZGRID_UNAVAILABLE, "the client was destroyed");
         self->release = s_release (self, client);
     }
     uint64_t next = job_renewal_advance (&self->lease, client, self->map, self->key);
     if (self->release && zgrid_future_done (self->release))
         zgrid_future_destroy (&self->release);
+    if (self->lease.status != ZGRID_OK && !self->unwanted && self->event.number < 0)
+        background_report (&self->lease.work);
     delivery_steps_signal (self);
     self->retired = !job_renewal_is_held (&self->lease) && !self->release;
     return next;

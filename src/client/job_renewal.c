@@ -5,28 +5,36 @@
 #include <sys/param.h>
 
 job_renewal_t
-job_renewal_begin (zgrid_job_t job, uint32_t lease_ms, uint64_t asked_at)
+job_renewal_begin (const zgrid_client_t *client, const char *map, bytes_t key, zgrid_job_t job,
+                   uint32_t lease_ms, uint64_t asked_at)
 {
     job_renewal_t self = { .job = job, .lease_ms = (uint32_t) queue_lease_options (lease_ms, 0).px };
-    uint64_t now = lock_steps_clock (), took = wait_clock () - asked_at, interval = self.lease_ms / 3;
+    uint64_t now = background_clock (), took = wait_clock () - asked_at, interval = self.lease_ms / 3;
     //  A slow TAKE was granted at an unknown time, so its lease is confirmed at once instead of given up.
     uint64_t began_at = now - MIN (took, interval);
     self.due_at = began_at + interval;
     self.ends_at = began_at + self.lease_ms;
+    background_init (&self.work, client, "job from", map, key);
+    background_succeed (&self.work);
     return self;
 }
 
 static void
 s_lose (job_renewal_t *self, int status)
 {
-    if (job_renewal_is_held (self) && !self->settling)
-        self->status = self->in_doubt ? ZGRID_MAYBE : status;
+    if (!job_renewal_is_held (self) || self->settling)
+        return;
+    self->status = self->in_doubt ? ZGRID_MAYBE : status;
+    if (self->status == ZGRID_TIMEOUT)
+        background_lose_lease (&self->work);
+    else
+        background_end (&self->work, self->status, QUEUE_LEASE_ENDED);
 }
 
 void
 job_renewal_check (job_renewal_t *self)
 {
-    if (lock_steps_clock () >= self->ends_at)
+    if (background_clock () >= self->ends_at)
         s_lose (self, ZGRID_TIMEOUT);
 }
 
@@ -42,16 +50,20 @@ job_renewal_settle (job_renewal_t *self, int status)
 }
 
 static void
-s_handle_reply (job_renewal_t *self, int status, uint64_t now)
+s_handle_reply (job_renewal_t *self, const zgrid_client_t *client, zgrid_entry_t reply, uint64_t now)
 {
+    int status = reply.status;
     if (status == ZGRID_OK) {
+        background_succeed (&self->work);
         self->ends_at = self->sent_at + self->lease_ms;
         self->due_at = self->sent_at + self->lease_ms / 3;
         return;
     }
-    if (status == ZGRID_NOTFOUND)
+    if (status == ZGRID_NOTFOUND) {
         s_lose (self, status);
-    self->due_at = now + 1 + MIN (self->lease_ms / 20, CLIENT_REPEAT_MS);
+        status = ZGRID_TRYAGAIN; // If the job is still held, its own acknowledgment may explain the reply
+    }
+    self->due_at = now + background_retry (&self->work, client, status, reply.error, self->lease_ms);
 }
 
 //  A renewal must not wait behind the client's transactions on the queue.
@@ -67,11 +79,13 @@ s_renew (const job_renewal_t *self, zgrid_client_t *client, const char *map, byt
 uint64_t
 job_renewal_advance (job_renewal_t *self, zgrid_client_t *client, const char *map, bytes_t key)
 {
-    uint64_t now = lock_steps_clock ();
+    uint64_t now = background_clock ();
     if (self->request && zgrid_future_done (self->request)) {
-        s_handle_reply (self, zgrid_future_entry (self->request)->status, now);
+        s_handle_reply (self, client, *zgrid_future_entry (self->request), now);
         zgrid_future_destroy (&self->request);
     }
+    if (self->request)
+        background_note_pending (&self->work, client);
     job_renewal_check (self);
     if (!job_renewal_is_held (self)) {
         zgrid_future_destroy (&self->request);
@@ -81,7 +95,7 @@ job_renewal_advance (job_renewal_t *self, zgrid_client_t *client, const char *ma
         self->sent_at = now;
         self->request = s_renew (self, client, map, key);
         if (!self->request)
-            s_handle_reply (self, ZGRID_NOMEM, now);
+            s_handle_reply (self, client, entry_of (ZGRID_NOMEM), now);
     }
     uint64_t next = !self->request ? self->due_at : zgrid_future_done (self->request) ? now : TIME_NEVER;
     return self->settling ? next : MIN (next, self->ends_at);

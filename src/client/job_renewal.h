@@ -3,9 +3,9 @@
 #ifndef JOB_RENEWAL_H_INCLUDED
 #define JOB_RENEWAL_H_INCLUDED
 
-#include "lock_steps.h"
+#include "background.h"
 
-//  All times are on lock_steps_clock.
+//  All times are on background_clock.
 typedef struct {
     zgrid_job_t job;
     int status;        // As zgrid_delivery_status returns it
@@ -15,11 +15,13 @@ typedef struct {
     uint32_t lease_ms;
     uint64_t ends_at, due_at, sent_at;
     zgrid_future_t *request; // The renewal in flight, which the owner destroys with the lease
+    background_t work;
 } job_renewal_t;
 
 //  Begins a lease (0: the default) that has just been granted. `asked_at` is its TAKE's time on wait_clock.
 job_renewal_t
-job_renewal_begin (zgrid_job_t job, uint32_t lease_ms, uint64_t asked_at);
+job_renewal_begin (const zgrid_client_t *client, const char *map, bytes_t key, zgrid_job_t job,
+                   uint32_t lease_ms, uint64_t asked_at);
 
 static inline bool
 job_renewal_is_held (const job_renewal_t *self)

@@ -1,6 +1,7 @@
 #  SPDX-License-Identifier: MPL-2.0
 #  Both libraries contain these.
 CLIENT_SOURCES = \
+    src/client/background.c src/client/side_client.c \
     src/client/api.c src/client/batch.c src/client/client.c src/client/command.c src/client/delivery.c \
     src/client/delivery_steps.c src/client/iterator.c src/client/job_renewal.c src/client/loader.c src/client/local_call.c \
     src/client/local_read.c src/client/lock.c src/client/lock_steps.c src/client/many.c src/client/observer.c \
@@ -17,4 +18,4 @@ CLIENT_SOURCES = \
     src/client/transport/reply.c src/client/transport/reply_memory.c src/client/transport/request.c \
     src/client/transport/retry.c src/client/transport/routes.c src/client/transport/runs.c \
     src/client/transport/server_key.c src/client/transport/session.c src/client/transport/session_end.c \
-    src/client/transport/stream.c
+    src/client/transport/credentials.c src/client/transport/stream.c

@@ -96,7 +96,7 @@ zgrid_lock_remaining (zgrid_lock_t *self)
 {
     if (!s_enter (self))
         return 0;
-    uint64_t now = lock_steps_clock (), end = self->was_held ? self->renewed_at + self->lease_ms : 0;
+    uint64_t now = background_clock (), end = self->was_held ? self->renewed_at + self->lease_ms : 0;
     s_leave (self);
     return end > now ? (uint32_t) (end - now) : 0;
 }
@@ -106,8 +106,8 @@ zgrid_lock_error (zgrid_lock_t *self)
 {
     if (!s_enter (self))
         return "the lock belongs to the parent process";
-    //  The text is written only once, so it can be read without the mutex from then on
-    const char *error = *self->error ? self->error : "";
+    //  A final reason never changes, so it can be read without the mutex.
+    const char *error = background_has_ended (&self->work) ? self->work.why : "";
     s_leave (self);
     return error;
 }
@@ -185,8 +185,8 @@ s_new (const char *map, zgrid_bytes_t key, const zgrid_lock_options_t *options, 
     if (election)
         self->identity = options->identity ? mem_text (options->identity) : s_default_identity ();
     self->lease_ms = options->lease_ms ? options->lease_ms : election ? S_ELECTION_LEASE_MS : S_LOCK_LEASE_MS;
-    self->wait_until = options->wait_ms < 0 ? TIME_NEVER : lock_steps_clock () + (uint64_t) options->wait_ms;
-    self->give_up_at = options->timeout_ms ? lock_steps_clock () + options->timeout_ms : TIME_NEVER;
+    self->wait_until = options->wait_ms < 0 ? TIME_NEVER : background_clock () + (uint64_t) options->wait_ms;
+    self->give_up_at = options->timeout_ms ? background_clock () + options->timeout_ms : TIME_NEVER;
     if (self->map && !self->key.failed && (self->identity || !election))
         return self;
     lock_steps_free (self);
@@ -231,6 +231,7 @@ s_start (zgrid_lock_t **self_p, zgrid_client_t *client, const char *map, zgrid_b
     if (!self)
         return client_fail (client, ZGRID_NOMEM, "LOCK", name, "out of memory, threads or file descriptors");
     self->timeout_ms = client->timeout_ms;
+    background_init (&self->work, client, election ? "election" : "lock", map, request_bytes (key));
     if (!s_submit (self, renewer)) {
         lock_steps_free (self);
         return client_fail (client, ZGRID_BUSY, "LOCK", name,

@@ -45,16 +45,23 @@ lock_steps_end (zgrid_lock_t *self, int status, const char *why)
     if (s_has_ended (self))
         return;
     self->lost = self->was_held && !self->unwanted;
-    (void) snprintf (self->error, sizeof self->error, "%s", why ? why : status_text (status));
+    background_end (&self->work, status, why);
+    if (self->lost)
+        background_report (&self->work);
     s_set_status (self, status == ZGRID_TRYAGAIN ? ZGRID_TIMEOUT : status);
 }
 
 void
 lock_steps_check_lease (zgrid_lock_t *self)
 {
-    if (self->status == ZGRID_OK && lock_steps_clock () >= s_lost_at (self))
-        lock_steps_end (self, ZGRID_TIMEOUT, "could not renew the lease in time");
-    if (self->status == ZGRID_TRYAGAIN && lock_steps_clock () >= self->give_up_at)
+    //  A holder that watches the descriptor gets the reason with the loss, so it needs no log.
+    if (self->was_held && self->event.number >= 0)
+        self->work.is_quiet = true;
+    if (self->status == ZGRID_OK && background_clock () >= s_lost_at (self)) {
+        background_lose_lease (&self->work);
+        lock_steps_end (self, ZGRID_TIMEOUT, NULL);
+    }
+    if (self->status == ZGRID_TRYAGAIN && background_clock () >= self->give_up_at)
         lock_steps_end (self, ZGRID_TIMEOUT, "could not acquire the lock before the timeout");
 }
 
@@ -115,29 +122,38 @@ s_reply_while_acquiring (zgrid_lock_t *self, const zgrid_entry_t *reply, uint64_
         s_schedule (self, LOCK_STEP_ANNOUNCE, now);
     else {
         s_schedule (self, LOCK_STEP_RENEW, s_renew_at (self));
+        background_succeed (&self->work);
         s_set_status (self, ZGRID_OK);
     }
 }
 
 static void
-s_reply_while_held (zgrid_lock_t *self, int status, uint64_t now)
+s_reply_while_held (zgrid_lock_t *self, const zgrid_client_t *client, const zgrid_entry_t *reply,
+                    uint64_t now)
 {
-    if (status == ZGRID_NOSUCHLOCK || status == ZGRID_FENCED)
-        lock_steps_end (self, status, "lost the lock to another client");
-    else if (self->step == LOCK_STEP_RENEW && status != ZGRID_OK)
-        s_schedule (self, LOCK_STEP_RENEW, now + MIN (self->lease_ms / 20, CLIENT_REPEAT_MS));
-    else if (self->step == LOCK_STEP_RENEW) {
+    int status = reply->status;
+    bool is_renewal = self->step == LOCK_STEP_RENEW;
+    if (is_renewal && status == ZGRID_OK)
         self->renewed_at = self->sent_at;
-        s_schedule (self, self->identity ? LOCK_STEP_EXTEND : LOCK_STEP_RENEW,
-                    self->identity ? now : s_renew_at (self));
-    } else if (self->step == LOCK_STEP_EXTEND && status == ZGRID_NOTFOUND)
+    if (status == ZGRID_NOSUCHLOCK || status == ZGRID_FENCED)
+        lock_steps_end (self, status,
+                        is_renewal && reply->error ? reply->error : "lost the lock to another client");
+    else if (self->step == LOCK_STEP_EXTEND && status == ZGRID_NOTFOUND)
         s_schedule (self, LOCK_STEP_ANNOUNCE, now);
-    else
+    else if (status != ZGRID_OK) {
+        uint32_t pause_ms = background_retry (&self->work, client, status, reply->error, self->lease_ms);
+        s_schedule (self, LOCK_STEP_RENEW,
+                    is_renewal ? now + pause_ms : MIN (now + pause_ms, s_renew_at (self)));
+    } else if (is_renewal && self->identity)
+        s_schedule (self, LOCK_STEP_EXTEND, now);
+    else {
+        background_succeed (&self->work);
         s_schedule (self, LOCK_STEP_RENEW, s_renew_at (self));
+    }
 }
 
 static void
-s_handle_reply (zgrid_lock_t *self, const zgrid_entry_t *reply, uint64_t now)
+s_handle_reply (zgrid_lock_t *self, const zgrid_client_t *client, const zgrid_entry_t *reply, uint64_t now)
 {
     if (self->step == LOCK_STEP_WITHDRAW)
         s_schedule (self, LOCK_STEP_UNLOCK, now);
@@ -147,7 +163,7 @@ s_handle_reply (zgrid_lock_t *self, const zgrid_entry_t *reply, uint64_t now)
     } else if (self->status == ZGRID_TRYAGAIN)
         s_reply_while_acquiring (self, reply, now);
     else if (self->status == ZGRID_OK)
-        s_reply_while_held (self, reply->status, now);
+        s_reply_while_held (self, client, reply, now);
     else if (self->step == LOCK_STEP_ACQUIRE && reply->status == ZGRID_OK)
         self->token = (uint64_t) reply->integer; // Granted just as the program gave up
 }
@@ -224,11 +240,15 @@ uint64_t
 lock_steps_advance (zgrid_lock_t *self, zgrid_client_t *client)
 {
     lock_steps_check_lease (self);
-    uint64_t now = lock_steps_clock ();
+    uint64_t now = background_clock ();
     if (self->request && zgrid_future_done (self->request)) {
-        s_handle_reply (self, zgrid_future_entry (self->request), now);
+        s_handle_reply (self, client, zgrid_future_entry (self->request), now);
         zgrid_future_destroy (&self->request);
     }
+    if (self->status == ZGRID_TRYAGAIN)
+        background_check (&self->work, client, client->state == ZGRID_STATE_DISCONNECTED);
+    else if (self->request)
+        background_note_pending (&self->work, client);
     if (s_has_ended (self))
         s_schedule_release (self);
     if (self->step == LOCK_STEP_FINISHED)
@@ -238,7 +258,7 @@ lock_steps_advance (zgrid_lock_t *self, zgrid_client_t *client)
         self->request = s_send (self, client, now);
         if (!self->request) {
             zgrid_entry_t no_memory = entry_of (ZGRID_NOMEM);
-            s_handle_reply (self, &no_memory, now);
+            s_handle_reply (self, client, &no_memory, now);
             return now;
         }
     }

@@ -9,7 +9,7 @@
 
 #include <pthread.h>
 
-#include "client/transport/client_impl.h"
+#include "background.h"
 
 #define LOCK_STEPS_IDENTITY_MAX 1024u
 
@@ -25,7 +25,7 @@ typedef enum {
     LOCK_STEP_FINISHED
 } lock_step_t;
 
-//  All times are on lock_steps_clock.
+//  All times are on background_clock.
 struct zgrid_lock {
     renewer_t *renewer;
     pthread_cond_t *changed; // The renewer's, which is signalled when the status changes
@@ -44,7 +44,7 @@ struct zgrid_lock {
     bool unwanted;      // The program has released or destroyed it, or has destroyed the client
     bool destroyed;     // The thread frees it when it has finished
     int release_status; // The result of UNLOCK
-    char error[256];
+    background_t work;
     descriptor_t event; // An eventfd, which is opened on request
 
     lock_step_t step;
@@ -54,13 +54,6 @@ struct zgrid_lock {
     uint64_t renewed_at;    // When the last successful LOCK or LEASE was sent. The lease began after that
     uint64_t release_until; // The deadline for withdrawing and unlocking, or 0 before that begins
 };
-
-//  Leases run on while this machine is suspended, so the clock must too.
-static inline uint64_t
-lock_steps_clock (void)
-{
-    return clocks_ms (CLOCK_BOOTTIME);
-}
 
 //  Marks a held lock as lost if its lease is about to end, and stops acquiring at the timeout.
 void

@@ -1,9 +1,11 @@
 //  observer: reads and follows the entry in which the leader of an election publishes "TOKEN IDENTITY".
 //  SPDX-License-Identifier: MPL-2.0
+#include <sys/param.h>
+
 #include "base/hash.h"
 #include "base/mem.h"
-#include "client/transport/client_impl.h"
 #include "base/text/args.h"
+#include "watch_impl.h"
 
 struct zgrid_observer {
     zgrid_client_t *client;
@@ -15,6 +17,7 @@ struct zgrid_observer {
     bool reported; // The program has been told `token`
     uint64_t token;
     uint64_t identity_hash; // A server without persistence may reuse a token after a restart
+    background_t work;
     zgrid_observer_fn *on_ready;
     void *arg;
 };
@@ -52,6 +55,7 @@ s_watch_options (const zgrid_observer_t *self)
     zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
     options.key = zgrid_str (self->name);
     options.snapshot = true;
+    options.heartbeat_ms = WATCH_FOLLOW_MS;
     return options;
 }
 
@@ -70,7 +74,11 @@ zgrid_observer_new (zgrid_observer_t **self_p, zgrid_client_t *client, const cha
         status = zgrid_watch_new (&self->watch, client, self->map, &options);
     } else
         status = client_fail (client, ZGRID_NOMEM, "CHANGES", bytes_str (map), NULL);
-    if (status != ZGRID_OK)
+    if (self && status == ZGRID_OK) {
+        background_init (&self->work, client, "observer of", self->map, bytes_str (self->name));
+        background_succeed (&self->work);
+        watch_run_in_background (self->watch, &self->work);
+    } else
         zgrid_observer_destroy (&self);
     *self_p = self;
     return status;
@@ -105,6 +113,7 @@ s_reopen (zgrid_observer_t *self)
     zgrid_watch_t *watch = zgrid_watch_start (self->client, self->map, &options);
     if (!watch)
         return client_fail (self->client, ZGRID_NOMEM, "CHANGES", bytes_str (self->map), NULL);
+    watch_run_in_background (watch, &self->work);
     zgrid_watch_on_ready (watch, s_on_ready, self);
     zgrid_watch_destroy (&self->watch);
     self->watch = watch;
@@ -139,12 +148,23 @@ zgrid_observer_next (zgrid_observer_t *self, zgrid_leader_t *leader, int timeout
         if (!self->known && !zgrid_watch_behind (self->watch) && s_note (self, zgrid_str (""), leader))
             return ZGRID_OK;
         uint64_t now = wait_clock ();
-        int left_ms = timeout_ms < 0 ? -1 : until > now ? (int) (until - now) : 0;
+        int left_ms = until > now ? (int) MIN (until - now, BACKGROUND_CHECK_MS) : 0;
         status = zgrid_watch_next_batch (self->watch, &self->changes, &self->count, left_ms);
         if (zgrid_cursor_expired (status))
             status = s_reopen (self);
+        else if (status == ZGRID_TIMEOUT) {
+            background_check (&self->work, self->client, watch_is_stale (self->watch));
+            if (!self->client->inside && !wait_is_over (self->client, until))
+                status = ZGRID_OK;
+        }
     }
     return status;
+}
+
+int
+zgrid_observer_stale_reason (const zgrid_observer_t *self, char *why, size_t size)
+{
+    return background_reason (&self->work, watch_is_stale (self->watch), why, size);
 }
 
 void

@@ -62,6 +62,14 @@ s_on_reply (zgrid_future_t *future, void *arg)
     pthread_mutex_unlock (&self->renewer->mutex);
 }
 
+//  A finished future would call back at once and deadlock. It has already made the presence due.
+static void
+s_await_reply (zgrid_presence_t *self, zgrid_future_t *future)
+{
+    if (future && !zgrid_future_done (future))
+        zgrid_future_then (future, s_on_reply, self);
+}
+
 static void
 s_advance (zgrid_presence_t *self, uint64_t now)
 {
@@ -71,15 +79,16 @@ s_advance (zgrid_presence_t *self, uint64_t now)
     uint64_t due = presence_steps_advance (&self->steps, renewer->client, now);
     s_announce (self);
     if (self->steps.is_finished) {
+        if (self->steps.work.has_succeeded && !self->steps.close_by && self->event.number < 0)
+            background_report (&self->steps.work);
         timer_heap_unset (&renewer->presences, &self->timer);
         if (self->is_destroyed)
             s_free (self);
         pthread_cond_broadcast (&renewer->changed);
         return;
     }
-    //  A finished future would call back at once and deadlock. It has already made the presence due.
-    if (self->steps.request && !zgrid_future_done (self->steps.request))
-        zgrid_future_then (self->steps.request, s_on_reply, self);
+    s_await_reply (self, self->steps.write.future);
+    s_await_reply (self, self->steps.renewal.future);
     timer_heap_set (&renewer->presences, &self->timer, MAX (due, now + 1));
 }
 
@@ -87,7 +96,14 @@ static uint64_t
 s_advance_due (renewer_t *renewer)
 {
     const timer_heap_t *heap = &renewer->presences;
-    uint64_t now = lock_steps_clock ();
+    uint64_t now = background_clock ();
+    //  Each timer only moves among those that the loop has already visited.
+    if (learn_reconnect (renewer->client))
+        for (uint32_t at = 0; at < heap->count; at++) {
+            zgrid_presence_t *self = (zgrid_presence_t *) heap->timers[at];
+            presence_steps_renew_now (&self->steps);
+            s_make_due (self);
+        }
     while (heap->count && heap->timers[0]->at <= now)
         s_advance ((zgrid_presence_t *) heap->timers[0], now);
     return heap->count ? heap->timers[0]->at : TIME_NEVER;
@@ -101,7 +117,7 @@ s_enter (zgrid_presence_t *self)
         return false;
     pthread_mutex_lock (&self->renewer->mutex);
     //  After the process was paused, the program may run before the renewer's thread does.
-    presence_steps_check (&self->steps, lock_steps_clock ());
+    presence_steps_check (&self->steps, background_clock ());
     s_announce (self);
     return true;
 }
@@ -148,7 +164,7 @@ s_new (zgrid_presence_t **self_p, zgrid_client_t *client, const char *map, zgrid
     self->steps.if_free = if_free;
     int status = presence_steps_init (&self->steps, client, map, key, value, ttl_ms);
     if (status != ZGRID_OK)
-        (void) client_fail (client, status, "KEEP", name, self->steps.why);
+        (void) client_fail (client, status, "KEEP", name, self->steps.work.why);
     else if (!(self->renewer = renewer_of (client)))
         status = client_fail (client, ZGRID_NOMEM, "KEEP", name,
                               "out of memory, threads or file descriptors");
@@ -212,8 +228,10 @@ zgrid_presence_wait (zgrid_presence_t *self, int timeout_ms)
     uint64_t until = wait_deadline (timeout_ms);
     if (!s_enter (self))
         return ZGRID_UNAVAILABLE;
-    while (presence_steps_status (&self->steps) == ZGRID_TIMEOUT && !renewer_is_over (self->renewer, until))
+    while (presence_steps_status (&self->steps) == ZGRID_TIMEOUT && !renewer_is_over (self->renewer, until)) {
         renewer_sleep (self->renewer, until);
+        presence_steps_check (&self->steps, background_clock ());
+    }
     return s_leave (self, presence_steps_status (&self->steps));
 }
 
@@ -231,9 +249,10 @@ zgrid_presence_set (zgrid_presence_t *self, zgrid_bytes_t value)
 int
 zgrid_presence_error (zgrid_presence_t *self, char *why, size_t size)
 {
-    bool entered = s_enter (self);
-    (void) snprintf (why, size, "%s", entered ? self->steps.why : "the entry belongs to the parent process");
-    return entered ? s_leave (self, self->steps.error) : ZGRID_UNAVAILABLE;
+    if (s_enter (self))
+        return s_leave (self, presence_steps_error (&self->steps, why, size));
+    (void) snprintf (why, size, "the entry belongs to the parent process");
+    return ZGRID_UNAVAILABLE;
 }
 
 int

@@ -5,12 +5,15 @@
 #include <sys/param.h>
 
 #include "base/mem.h"
+#include "side_client.h"
 
 #define S_TTL_MS 10000u
 #define S_TTL_MIN_MS 100u
 #define S_TTL_MAX_MS 3600000u
 #define S_TIMEOUT_MIN_MS 2500u // A renewal must outlast two searches for another member
 #define S_TICKS 30u            // Renewals are aligned to this many points in a TTL, so that they form batches
+#define S_LARGE_VALUE 8192u    // A larger value travels on other connections than the renewals
+#define S_BYTES_PER_MS 128u    // The slowest link that the timeout of KEEP allows for
 #define S_LAPSE_SLACK_MS 1500u // The servers may remove an entry this long after its TTL
 
 static bool
@@ -28,28 +31,14 @@ s_set_state (presence_steps_t *self, zgrid_presence_state_t state)
     self->revision++;
 }
 
-static void
-s_set_error (presence_steps_t *self, int status, const char *why)
-{
-    if (s_is_final (self))
-        return;
-    self->error = status;
-    self->error_count += status != ZGRID_OK;
-    self->revision++;
-    if (status == ZGRID_BADOP && self->if_free)
-        why = "keeping an entry only if its key is free needs release 0.7 or later; upgrade the servers and "
-              "run `zgrid upgrade finish`";
-    else if (status == ZGRID_BADOP)
-        why = "kept entries need release 0.6 or later; upgrade the servers and run `zgrid upgrade finish`";
-    (void) snprintf (self->why, sizeof self->why, "%s", !status ? "" : why ? why : status_text (status));
-}
-
 static int
 s_end (presence_steps_t *self, int status, const char *why)
 {
-    s_set_error (self, status, why);
+    background_end (&self->work, status, why);
+    self->error_count++;
     s_set_state (self, status == ZGRID_REPLACED ? ZGRID_PRESENCE_REPLACED : ZGRID_PRESENCE_CLOSED);
-    zgrid_future_destroy (&self->request);
+    zgrid_future_destroy (&self->write.future);
+    zgrid_future_destroy (&self->renewal.future);
     self->is_finished = true;
     return status;
 }
@@ -69,6 +58,7 @@ presence_steps_init (presence_steps_t *self, const zgrid_client_t *client, const
         return s_end (self, status,
                       status == ZGRID_TOOBIG ? "the map name, key or value is too large"
                                              : "the map, key or value is not set");
+    background_init (&self->work, client, "kept entry", map, name);
     self->map = mem_text (map);
     buf_add (&self->key, key.data, key.size);
     buf_add (&self->value, value.data, value.size);
@@ -98,7 +88,7 @@ presence_steps_set (presence_steps_t *self, zgrid_bytes_t value)
 {
     buf_t copy = BUF_INIT;
     if (s_is_final (self))
-        return self->error;
+        return self->work.error;
     if (value.size && !value.data)
         return ZGRID_MALFORMED;
     buf_add (&copy, value.data, value.size);
@@ -106,7 +96,7 @@ presence_steps_set (presence_steps_t *self, zgrid_bytes_t value)
         return ZGRID_NOMEM;
     s_move (&self->wanted, &copy);
     self->has_wanted = true;
-    s_set_error (self, ZGRID_OK, NULL);
+    self->value_error = ZGRID_OK;
     return ZGRID_OK;
 }
 
@@ -114,9 +104,24 @@ void
 presence_steps_close (presence_steps_t *self)
 {
     if (!self->close_by)
-        self->close_by = lock_steps_clock () + PRESENCE_CLOSE_MS;
-    s_set_error (self, ZGRID_UNAVAILABLE, "the client was destroyed");
+        self->close_by = background_clock () + PRESENCE_CLOSE_MS;
+    background_end (&self->work, ZGRID_UNAVAILABLE, "the client was destroyed");
     s_set_state (self, ZGRID_PRESENCE_CLOSED);
+}
+
+int
+presence_steps_error (const presence_steps_t *self, char *why, size_t size)
+{
+    int status = background_reason (&self->work, self->state != ZGRID_PRESENCE_UP, why, size);
+    if (!status && self->value_error && size)
+        (void) snprintf (why, size, "%s", self->value_why);
+    return status ? status : self->value_error;
+}
+
+void
+presence_steps_renew_now (presence_steps_t *self)
+{
+    self->write.due_at = self->renewal.due_at = 0;
 }
 
 void
@@ -134,28 +139,34 @@ s_needs_keep (const presence_steps_t *self)
 int
 presence_steps_status (const presence_steps_t *self)
 {
-    if (s_is_final (self) || (self->error && self->error != ZGRID_NOMEM))
-        return self->error;
+    int status = background_wait_status (&self->work);
+    if (status || self->value_error)
+        return status ? status : self->value_error;
     return self->state == ZGRID_PRESENCE_UP && !s_needs_keep (self) ? ZGRID_OK : ZGRID_TIMEOUT;
 }
 
 static void
-s_handle_success (presence_steps_t *self, const zgrid_entry_t *entry)
+s_extend_lease (presence_steps_t *self, uint64_t sent_at)
 {
-    if (self->op == OP_KEEP) {
-        self->token = (uint64_t) entry->integer;
-        self->version = entry->version;
-        self->doubt_until = 0;
-        if (self->has_offered)
-            s_move (&self->value, &self->offered);
-        if (self->has_offered || self->error == ZGRID_NOMEM)
-            s_set_error (self, ZGRID_OK, NULL);
-        self->has_offered = false;
-    }
-    uint64_t due = self->sent_at + self->ttl_ms / 3;
-    self->is_stored = true;
-    self->renew_at = due - due % (self->ttl_ms / S_TICKS);
-    self->lapses_at = self->sent_at + self->ttl_ms;
+    uint64_t due = sent_at + self->ttl_ms / 3;
+    self->renewal.due_at = due - due % (self->ttl_ms / S_TICKS);
+    self->lapses_at = MAX (self->lapses_at, sent_at + self->ttl_ms);
+}
+
+static void
+s_handle_failure (presence_steps_t *self, const zgrid_client_t *client, presence_request_t *request,
+                  int status, const char *why, uint64_t now)
+{
+    if (status == ZGRID_BADOP && self->if_free)
+        why = "keeping an entry only if its key is free needs release 0.7 or later; upgrade the servers and "
+              "run `zgrid upgrade finish`";
+    else if (status == ZGRID_BADOP)
+        why = "kept entries need release 0.6 or later; upgrade the servers and run `zgrid upgrade finish`";
+    uint32_t lease_ms = now < self->lapses_at ? self->ttl_ms : 0;
+    if (background_classify (status) == FAILURE_FINAL)
+        (void) s_end (self, status, why);
+    else
+        request->due_at = now + background_retry (&self->work, client, status, why, lease_ms);
 }
 
 //  Returns the status to act on after a KEEP with nx.
@@ -173,47 +184,66 @@ s_interpret_claim (presence_steps_t *self, const zgrid_entry_t *entry, uint64_t 
         return status;
     if (self->doubt_until == TIME_NEVER)
         self->doubt_until = now + self->ttl_ms + S_LAPSE_SLACK_MS;
-    return self->sent_at < self->doubt_until ? ZGRID_TRYAGAIN : status;
+    return self->write.sent_at < self->doubt_until ? ZGRID_TRYAGAIN : status;
 }
 
 static void
-s_handle_reply (presence_steps_t *self, const zgrid_client_t *client, const zgrid_entry_t *entry,
+s_handle_write (presence_steps_t *self, const zgrid_client_t *client, const zgrid_entry_t *entry,
                 uint64_t now)
 {
-    int status = self->if_free && self->op == OP_KEEP ? s_interpret_claim (self, entry, now) : entry->status;
-    uint64_t retry_at = now + MIN (self->ttl_ms / 20, CLIENT_REPEAT_MS);
-    if (status == ZGRID_OK)
-        s_handle_success (self, entry);
-    else if (self->op == OP_RENEW && status == ZGRID_NOTFOUND)
-        self->is_stored = false;
-    else if (client_first_denial (client))
-        (void) s_end (self, ZGRID_DENIED, client_first_denial (client));
-    else if (reply_is_transient (status) || status == ZGRID_CLUSTER_MISMATCH
-             || status == ZGRID_SESSION_EXPIRED)
-        self->keep_at = self->renew_at = retry_at;
-    else if (status == ZGRID_NOMEM) {
-        if (self->error != status)
-            s_set_error (self, status, entry->error);
-        *(self->op == OP_KEEP ? &self->keep_at : &self->renew_at) = retry_at;
-    } else if (self->op == OP_KEEP && self->has_offered && status != ZGRID_REPLACED
-               && status != ZGRID_EXISTS) {
+    int status = self->if_free ? s_interpret_claim (self, entry, now) : entry->status;
+    if (status == ZGRID_OK) {
+        self->token = (uint64_t) entry->integer;
+        self->version = entry->version;
+        self->doubt_until = 0;
+        if (self->has_offered)
+            s_move (&self->value, &self->offered);
+        self->has_offered = false;
+        self->is_stored = true;
+        self->uses_side_client = false;
+        self->revision++;
+        zgrid_future_destroy (&self->renewal.future); // Its reply may describe the time before this write
+        s_extend_lease (self, self->write.sent_at);
+        background_succeed (&self->work);
+    } else if (self->has_offered && (status == ZGRID_TOOBIG || status == ZGRID_MALFORMED)) {
         self->has_offered = false;
         buf_clear (&self->offered);
-        if (!self->has_wanted)
-            s_set_error (self, status, entry->error);
+        if (self->has_wanted)
+            return;
+        self->value_error = status;
+        self->error_count++;
+        self->revision++;
+        (void) snprintf (self->value_why, sizeof self->value_why, "%s",
+                         entry->error ? entry->error : status_text (status));
     } else
-        (void) s_end (self, status, entry->error);
+        s_handle_failure (self, client, &self->write, status, entry->error, now);
+}
+
+static void
+s_handle_renewal (presence_steps_t *self, const zgrid_client_t *client, const zgrid_entry_t *entry,
+                  uint64_t now)
+{
+    //  An unanswered KEEP may have changed the token, so only a KEEP can then prove a replacement.
+    if (entry->status == ZGRID_NOTFOUND || (entry->status == ZGRID_REPLACED && self->has_offered)) {
+        self->is_stored = false;
+        (void) background_retry (&self->work, client, ZGRID_TIMEOUT, "the entry has lapsed", 0);
+    } else if (entry->status != ZGRID_OK)
+        s_handle_failure (self, client, &self->renewal, entry->status, entry->error, now);
+    else {
+        s_extend_lease (self, self->renewal.sent_at);
+        if (!self->has_offered) // Otherwise the error belongs to the new value
+            background_succeed (&self->work);
+    }
 }
 
 static void
 s_send (presence_steps_t *self, zgrid_client_t *client, op_t op, uint64_t now)
 {
+    presence_request_t *request = op == OP_RENEW ? &self->renewal : &self->write;
     bytes_t key = buf_bytes (&self->key);
     value_t value = value_int ((int64_t) self->token);
     options_t options = { .given = 0 };
-    //  KEEP waits for the disks, so it may never succeed with the short timeout of a renewal.
-    uint32_t timeout_ms = op == OP_KEEP ? CLIENT_TIMEOUT_MS
-                                        : MIN (MAX (self->ttl_ms / 3, S_TIMEOUT_MIN_MS), CLIENT_TIMEOUT_MS);
+    uint32_t timeout_ms = MIN (MAX (self->ttl_ms / 3, S_TIMEOUT_MIN_MS), CLIENT_TIMEOUT_MS);
     if (op == OP_KEEP) {
         if (self->has_wanted)
             s_move (&self->offered, &self->wanted);
@@ -223,52 +253,83 @@ s_send (presence_steps_t *self, zgrid_client_t *client, op_t op, uint64_t now)
         options.given = OPT_px | (self->token ? OPT_owner : 0) | (self->if_free ? OPT_nx : 0);
         options.time = self->ttl_ms;
         options.owner = self->token;
+        //  KEEP waits for the disks, so it may never succeed with the short timeout of a renewal.
+        timeout_ms = CLIENT_TIMEOUT_MS + (uint32_t) (value.bytes.size / S_BYTES_PER_MS);
+        self->uses_side_client = self->uses_side_client || value.bytes.size > S_LARGE_VALUE;
     }
+    //  A large value that has timed out may still be on its way, and later writes must not overtake it.
+    if (op != OP_RENEW && self->uses_side_client)
+        client = side_client_of (client);
     options.given |= OPT_deadline | (self->version && op != OP_UNKEEP ? OPT_stored : 0);
     options.stored = self->version;
-    options.deadline = timeout_ms;
-    self->op = op;
-    self->sent_at = now;
-    self->request = future_start (client, (record_t) { op, bytes_str (self->map), &key, &value, NULL },
-                                  &options, timeout_ms, ZGRID_OK);
-    if (!self->request)
-        self->keep_at = self->renew_at = now + CLIENT_REPEAT_MS;
+    options.deadline = MIN (timeout_ms, CLIENT_TIMEOUT_MS);
+    request->sent_at = now;
+    request->future = future_start (client, (record_t) { op, bytes_str (self->map), &key, &value, NULL },
+                                    &options, timeout_ms, ZGRID_OK);
+    if (!request->future)
+        s_handle_failure (self, client, request, ZGRID_NOMEM, "this process is out of memory", now);
 }
 
 //  A KEEP in flight may still return a token, so UNKEEP follows its reply.
 static uint64_t
 s_advance_close (presence_steps_t *self, zgrid_client_t *client, uint64_t now)
 {
-    if (self->op == OP_RENEW || client->awaits_hello)
-        zgrid_future_destroy (&self->request);
-    if (!self->request && self->token && self->op != OP_UNKEEP)
+    zgrid_future_destroy (&self->renewal.future);
+    if (client->awaits_hello && (!client->side || client->side->awaits_hello))
+        zgrid_future_destroy (&self->write.future);
+    if (!self->write.future && self->token && !self->is_removing) {
+        self->is_removing = true;
         s_send (self, client, OP_UNKEEP, now);
-    if (self->request && now < self->close_by)
-        return zgrid_future_done (self->request) ? now : self->close_by;
+    }
+    if (self->write.future && now < self->close_by)
+        return zgrid_future_done (self->write.future) ? now : self->close_by;
     (void) s_end (self, ZGRID_UNAVAILABLE, NULL);
     return TIME_NEVER;
+}
+
+//  Returns the request's future if it has finished, and otherwise NULL. The caller owns it.
+static zgrid_future_t *
+s_take_reply (presence_request_t *request)
+{
+    zgrid_future_t *future = request->future;
+    if (!future || !zgrid_future_done (future))
+        return NULL;
+    request->future = NULL;
+    return future;
+}
+
+//  Sends KEEP or RENEW if it is due, and returns when it next needs attention.
+static uint64_t
+s_advance_request (presence_steps_t *self, zgrid_client_t *client, op_t op, uint64_t now)
+{
+    const presence_request_t *request = op == OP_RENEW ? &self->renewal : &self->write;
+    if (!request->future && now >= request->due_at)
+        s_send (self, client, op, now);
+    return !request->future ? request->due_at : zgrid_future_done (request->future) ? now : TIME_NEVER;
 }
 
 uint64_t
 presence_steps_advance (presence_steps_t *self, zgrid_client_t *client, uint64_t now)
 {
-    if (self->request && zgrid_future_done (self->request)) {
-        zgrid_future_t *done = self->request;
-        self->request = NULL;
-        s_handle_reply (self, client, zgrid_future_entry (done), now);
-        zgrid_future_destroy (&done);
-    }
+    zgrid_future_t *done = s_take_reply (&self->write);
+    if (done && !self->is_removing)
+        s_handle_write (self, client, zgrid_future_entry (done), now);
+    zgrid_future_destroy (&done);
+    if ((done = s_take_reply (&self->renewal)))
+        s_handle_renewal (self, client, zgrid_future_entry (done), now);
+    zgrid_future_destroy (&done);
     if (self->is_finished)
         return TIME_NEVER;
     if (self->close_by)
         return s_advance_close (self, client, now);
     presence_steps_check (self, now);
-    uint64_t keep_at = s_needs_keep (self) ? self->keep_at : TIME_NEVER;
-    uint64_t renew_at = self->is_stored ? self->renew_at : TIME_NEVER, next = MIN (keep_at, renew_at);
-    //  The old value must be renewed while the servers have no memory for a new one.
-    if (!self->request && now >= next)
-        s_send (self, client, keep_at <= renew_at ? OP_KEEP : OP_RENEW, now);
-    if (self->request)
-        next = zgrid_future_done (self->request) ? now : TIME_NEVER;
-    return self->state == ZGRID_PRESENCE_UP ? MIN (next, self->lapses_at) : next;
+    bool is_up = self->state == ZGRID_PRESENCE_UP;
+    background_check (&self->work, client, !is_up);
+    uint64_t renew_at = self->is_stored ? s_advance_request (self, client, OP_RENEW, now) : TIME_NEVER;
+    uint64_t keep_at = s_needs_keep (self) ? s_advance_request (self, client, OP_KEEP, now) : TIME_NEVER;
+    int reason = presence_steps_error (self, NULL, 0);
+    self->revision += reason != self->reason;
+    self->reason = reason;
+    uint64_t next = MIN (renew_at, keep_at), check_at = is_up ? self->lapses_at : now + BACKGROUND_CHECK_MS;
+    return MIN (next, check_at);
 }

@@ -1,14 +1,19 @@
-//  presence_steps: the state machine of a kept entry, with one request in flight. The renewer's thread runs
-//  it for zgrid_presence_t, and the presence actor runs it on its own client. Times are on lock_steps_clock.
+//  presence_steps: the state machine of a kept entry. The renewer's thread runs it for zgrid_presence_t, and
+//  the presence actor runs it on its own client. Times are on background_clock.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef PRESENCE_STEPS_H_INCLUDED
 #define PRESENCE_STEPS_H_INCLUDED
 
 #include <zgrid_presence.h>
 
-#include "lock_steps.h"
+#include "background.h"
 
 #define PRESENCE_CLOSE_MS 2000u
+
+typedef struct {
+    zgrid_future_t *future; // NULL unless it is in flight
+    uint64_t sent_at, due_at;
+} presence_request_t;
 
 typedef struct {
     char *map;
@@ -23,14 +28,17 @@ typedef struct {
     uint64_t doubt_until; // Until then, an entry in the way may be from a KEEP whose reply was lost
     uint32_t ttl_ms;
     uint64_t token, version; // From the last KEEP; 0 until one has succeeded
-    zgrid_future_t *request;
-    op_t op; // Of the last request
-    uint64_t sent_at, keep_at, renew_at, lapses_at;
+    presence_request_t write, renewal; // KEEP or UNKEEP; RENEW, which does not wait for a slow KEEP
+    bool is_removing;                  // UNKEEP has been sent
+    bool uses_side_client;             // From a large KEEP until a KEEP succeeds
+    uint64_t lapses_at;
     uint64_t close_by; // 0 until the entry is to be removed
     zgrid_presence_state_t state;
-    int error;
-    char why[200];
-    uint64_t error_count; // Tells a new error from an earlier one with the same status
+    background_t work;
+    int reason;      // The last result of presence_steps_error that `revision` covers
+    int value_error; // Why the servers have rejected the latest value, or ZGRID_OK
+    char value_why[200];
+    uint64_t error_count; // Counts rejected values and the final failure
     uint64_t revision;    // Changes whenever a waiting thread should look again
 } presence_steps_t;
 
@@ -58,6 +66,14 @@ presence_steps_check (presence_steps_t *self, uint64_t now);
 //  Returns as zgrid_presence_wait does without waiting.
 int
 presence_steps_status (const presence_steps_t *self);
+
+//  Returns as zgrid_presence_error does.
+int
+presence_steps_error (const presence_steps_t *self, char *why, size_t size);
+
+//  Makes the next request due, because a server that has restarted may have lost the entry.
+void
+presence_steps_renew_now (presence_steps_t *self);
 
 //  Handles a reply and sends what is due. Returns when to call it again, unless a reply arrives earlier.
 uint64_t

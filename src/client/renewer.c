@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "host/threads.h"
+#include "side_client.h"
 
 #define S_SLEEP_MAX_MS 1000 // poll does not count the time during which the machine is suspended
 
@@ -53,7 +54,7 @@ s_advance (renewer_t *self)
     }
     if (next == TIME_NEVER)
         return -1;
-    uint64_t now = lock_steps_clock (), left = next > now ? next - now : 0;
+    uint64_t now = background_clock (), left = next > now ? next - now : 0;
     return left < S_SLEEP_MAX_MS ? (int) left : S_SLEEP_MAX_MS;
 }
 
@@ -65,7 +66,7 @@ s_run (void *arg)
     for (;;) {
         eventfd_t ignored;
         (void) eventfd_read (self->wake.number, &ignored);
-        (void) zgrid_client_process (self->client);
+        side_client_process_both (self->client);
         pthread_mutex_lock (&self->mutex);
         int wait_ms = s_advance (self);
         bool done = self->stopping && self->lock_count == 0 && self->delivery_count == 0
@@ -73,7 +74,7 @@ s_run (void *arg)
         pthread_mutex_unlock (&self->mutex);
         if (done)
             return NULL;
-        int client_ms = zgrid_client_timeout (self->client);
+        int client_ms = side_client_timeout_of_both (self->client);
         if (client_ms >= 0 && (wait_ms < 0 || client_ms < wait_ms))
             wait_ms = client_ms;
         struct pollfd items[] = { { self->wake.number, POLLIN, 0 },

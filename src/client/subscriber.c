@@ -406,6 +406,18 @@ s_request_router (zgrid_topic_t *self, uint64_t now)
     }
 }
 
+//  libzmq does not say why a handshake failed. Once both ports have failed, the control connection repeats
+//  its own handshake, which replaces outdated credentials.
+static void
+s_count_failure (zgrid_topic_t *self, uint64_t now)
+{
+    stream_t *router = self->control->connections[0]->stream;
+    if (++self->failures % 2 || !self->control->keys || !router || now < self->recheck_at)
+        return;
+    self->recheck_at = now + CREDENTIALS_RELOAD_MS;
+    stream_reconnect (router);
+}
+
 //  Maintains the connection.
 static void
 topic_chores (zgrid_topic_t *self)
@@ -414,7 +426,8 @@ topic_chores (zgrid_topic_t *self)
         return;
     uint64_t now = wait_clock ();
     if (self->sub && s_broken (self)) {
-        self->failures += !self->joined;
+        if (!self->joined)
+            s_count_failure (self, now);
         topic_disconnect (self);
         self->ask_at = now;
     }

@@ -8,31 +8,30 @@
 #include <zgrid_table.h>
 
 #include "base/mem.h"
-#include "lock_steps.h"
 #include "table_rows.h"
+#include "watch_impl.h"
 
 #define S_ENTRIES_MAX 1000000u
 #define S_BYTES_MAX (1u << 30)
-#define S_HEARTBEAT_MS 1500u
 #define S_PROBE_MS 1500u // How long the table goes without such a reply before it probes the partitions
-#define S_STALE_MS 3000u // Well below 5 s, because a router notices a silent partition only after some time
 #define S_TICK_MS 500u
+#define S_NO_MEMORY "this process has no memory for the table"
 
 struct zgrid_table {
     zgrid_client_t *client;
     char *map;
     buf_t prefix;
     zgrid_table_options_t options;
-    zgrid_watch_t *watch; // NULL until the next tick after an expired cursor or a lack of memory
+    zgrid_watch_t *watch; // NULL until restart_at after an expired cursor or a lack of memory
     zgrid_future_t *timer, *probe;
     table_rows_t rows;
     table_rows_t snapshot; // Replaces the rows when it is complete
     bool is_loading, is_synced;
-    bool must_reload;      // A change has exceeded a limit
-    uint64_t caught_up_at; // When the last reply without a backlog arrived, on lock_steps_clock
+    int reload_status;     // ZGRID_TRYAGAIN or ZGRID_NOMEM if a change could not be applied
+    uint64_t caught_up_at; // When the last reply without a backlog was current, on background_clock
     uint64_t reached_at;   // When all partitions last answered
-    int error;
-    char why[320];
+    uint64_t probed_at, restart_at;
+    background_t work;
 };
 
 static void
@@ -55,7 +54,8 @@ static bool
 s_is_confirmed (const zgrid_table_t *self)
 {
     uint64_t confirmed_at = MIN (self->caught_up_at, self->reached_at);
-    return confirmed_at && lock_steps_clock () < confirmed_at + S_STALE_MS;
+    return confirmed_at && background_clock () < confirmed_at + WATCH_STALE_MS
+           && !background_is_blocked (&self->work);
 }
 
 static void
@@ -69,10 +69,11 @@ s_stop (zgrid_table_t *self)
 static void
 s_fail (zgrid_table_t *self, int status, const char *why)
 {
-    if (self->error)
+    if (background_has_ended (&self->work))
         return;
-    self->error = status;
-    (void) snprintf (self->why, sizeof self->why, "%s", why ? why : status_text (status));
+    background_end (&self->work, status, why);
+    if (!self->options.on_change)
+        background_report (&self->work);
     s_stop (self);
     s_set_synced (self, false);
     s_notify (self, ZGRID_TABLE_FAILED, zgrid_str (""), zgrid_str (""));
@@ -144,14 +145,14 @@ s_apply (zgrid_table_t *self, const zgrid_change_t *change)
         return;
     //  Additions can arrive before earlier removals in other partitions, so only a snapshot proves an excess.
     if (!self->is_loading && (entries > self->options.max_entries || bytes > self->options.max_bytes)) {
-        self->must_reload = true;
+        self->reload_status = ZGRID_TRYAGAIN;
         return;
     }
     if (!s_check_size (self, entries, bytes))
         return;
     const table_row_t *row = table_rows_put (rows, change->key, change->value, is_collection);
     if (!row)
-        s_fail (self, ZGRID_NOMEM, NULL);
+        self->reload_status = ZGRID_NOMEM;
     else if (!self->is_loading)
         s_report_row (self, row, was_visible);
 }
@@ -179,21 +180,32 @@ s_swap_in_snapshot (zgrid_table_t *self)
 static void
 s_handle_batch (zgrid_table_t *self, const zgrid_change_t *changes, size_t count)
 {
-    uint64_t now = lock_steps_clock ();
-    for (size_t at = 0; at < count && !self->error && !self->must_reload; at++)
+    uint64_t confirmed_at = watch_confirmed_at (self->watch);
+    for (size_t at = 0; at < count && !background_has_ended (&self->work) && !self->reload_status; at++)
         s_apply (self, &changes[at]);
-    if (self->error || self->must_reload || zgrid_watch_in_snapshot (self->watch))
+    if (background_has_ended (&self->work) || self->reload_status || zgrid_watch_in_snapshot (self->watch))
         return;
     if (self->is_loading) {
-        self->reached_at = now;
+        self->reached_at = confirmed_at;
         s_swap_in_snapshot (self);
     }
     if (zgrid_watch_behind (self->watch))
         return;
-    self->caught_up_at = now;
+    self->caught_up_at = confirmed_at;
     if (count == 0 || watch_is_reachable (self->watch))
-        self->reached_at = now;
+        self->reached_at = confirmed_at;
+    if (s_is_confirmed (self))
+        background_succeed (&self->work);
     s_set_synced (self, s_is_confirmed (self));
+}
+
+static void
+s_reload_later (zgrid_table_t *self, int status, const char *why)
+{
+    self->restart_at = background_clock () + background_retry (&self->work, self->client, status, why, 0);
+    self->reload_status = ZGRID_OK;
+    s_stop (self);
+    s_set_synced (self, false);
 }
 
 static void
@@ -203,15 +215,20 @@ s_on_ready (zgrid_watch_t *watch, void *arg)
     const zgrid_change_t *changes;
     size_t count;
     int status = ZGRID_OK;
-    while (!self->error && !self->must_reload
+    while (!background_has_ended (&self->work) && !self->reload_status
            && (status = zgrid_watch_next_batch (watch, &changes, &count, 0)) == ZGRID_OK)
         s_handle_batch (self, changes, count);
-    if (self->must_reload || zgrid_cursor_expired (status) || status == ZGRID_NOMEM) {
-        self->must_reload = false;
-        s_stop (self);
-        s_set_synced (self, false);
-    } else if (status != ZGRID_OK && status != ZGRID_TIMEOUT)
+    if (self->reload_status)
+        s_reload_later (self, self->reload_status,
+                        self->reload_status == ZGRID_NOMEM ? S_NO_MEMORY
+                                                           : "reloading the table to check its size");
+    else if (zgrid_cursor_expired (status))
+        s_reload_later (self, ZGRID_CURSOR_EXPIRED, NULL);
+    else if (status == ZGRID_TOOBIG || background_classify (status) == FAILURE_FINAL)
+        //  The watch retries a server's TOOBIG, so this one is about the map's name or the prefix.
         s_fail (self, status, zgrid_client_error (self->client));
+    else if (status != ZGRID_OK && status != ZGRID_TIMEOUT)
+        s_reload_later (self, status, zgrid_client_error (self->client));
 }
 
 static void
@@ -220,10 +237,16 @@ s_start_watch (zgrid_table_t *self)
     zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
     options.prefix = (zgrid_bytes_t) { self->prefix.data, self->prefix.size };
     options.snapshot = self->is_loading = true;
-    options.heartbeat_ms = S_HEARTBEAT_MS;
+    options.heartbeat_ms = WATCH_FOLLOW_MS;
     self->watch = zgrid_watch_start (self->client, self->map, &options);
+    if (!self->watch) {
+        s_reload_later (self, ZGRID_NOMEM, S_NO_MEMORY);
+        return;
+    }
+    //  Retries are enabled last, so that a request that cannot even be sent ends the table.
+    zgrid_watch_on_ready (self->watch, s_on_ready, self);
     if (self->watch)
-        zgrid_watch_on_ready (self->watch, s_on_ready, self);
+        watch_run_in_background (self->watch, &self->work);
 }
 
 static void
@@ -232,7 +255,7 @@ s_on_probe (zgrid_future_t *future, void *arg)
     zgrid_table_t *self = arg;
     int status = zgrid_future_entry (future)->status;
     if (status != ZGRID_PARTIAL && !reply_is_transient (status))
-        self->reached_at = lock_steps_clock ();
+        self->reached_at = MAX (self->reached_at, self->probed_at);
     zgrid_future_destroy (&self->probe);
 }
 
@@ -241,6 +264,7 @@ s_probe (zgrid_table_t *self)
 {
     options_t options = { .given = OPT_deadline, .deadline = S_PROBE_MS };
     record_t record = { OP_SIZE, bytes_str (self->map), NULL, NULL, NULL };
+    self->probed_at = background_clock ();
     self->probe = future_start (self->client, record, &options, S_PROBE_MS, ZGRID_OK);
     if (self->probe)
         zgrid_future_then (self->probe, s_on_probe, self);
@@ -265,18 +289,18 @@ s_on_tick (zgrid_future_t *future, void *arg)
     zgrid_table_t *self = arg;
     (void) future;
     zgrid_future_destroy (&self->timer);
-    if (self->watch && watch_is_failing (self->watch) && client_first_denial (self->client))
-        s_fail (self, ZGRID_DENIED, client_first_denial (self->client));
-    if (self->error)
+    if (background_has_ended (&self->work))
         return;
+    background_check (&self->work, self->client, !s_is_confirmed (self));
     if (!s_is_confirmed (self))
         s_set_synced (self, false);
-    if (!self->watch)
+    if (!self->watch && background_clock () >= self->restart_at)
         s_start_watch (self);
-    else if (!self->probe && !watch_is_reachable (self->watch) && self->caught_up_at > self->reached_at
-             && lock_steps_clock () >= self->reached_at + S_PROBE_MS)
+    else if (self->watch && !self->probe && !watch_is_reachable (self->watch)
+             && self->caught_up_at > self->reached_at && background_clock () >= self->reached_at + S_PROBE_MS)
         s_probe (self);
-    uint64_t now = lock_steps_clock (), stale_at = MIN (self->caught_up_at, self->reached_at) + S_STALE_MS;
+    uint64_t now = background_clock (),
+             stale_at = MIN (self->caught_up_at, self->reached_at) + WATCH_STALE_MS;
     s_schedule (self, stale_at > now ? (uint32_t) MIN (stale_at - now, S_TICK_MS) : S_TICK_MS);
 }
 
@@ -294,6 +318,7 @@ zgrid_table_new (zgrid_table_t **self_p, zgrid_client_t *client, const char *map
     zgrid_table_t *self = mem_alloc_zero (1, sizeof *self);
     if (self) {
         self->client = client;
+        background_init (&self->work, client, "table", map, request_bytes (options.prefix));
         self->map = mem_text (map);
         buf_add (&self->prefix, options.prefix.data, options.prefix.size);
         table_set_limits (self, options.max_entries, options.max_bytes);
@@ -333,12 +358,14 @@ zgrid_table_wait_synced (zgrid_table_t *self, int timeout_ms)
     zgrid_client_t *client = self->client;
     uint64_t until = wait_deadline (timeout_ms);
     (void) zgrid_client_process (client);
-    while (!self->error && zgrid_table_stale (self) && !client->inside && !wait_is_over (client, until)) {
+    while (!background_wait_status (&self->work) && zgrid_table_stale (self) && !client->inside
+           && !wait_is_over (client, until)) {
         wait_turn (client, until);
         client->poked = true;
         future_call (client);
     }
-    return self->error ? self->error : zgrid_table_stale (self) ? ZGRID_TIMEOUT : ZGRID_OK;
+    int status = background_wait_status (&self->work);
+    return status ? status : zgrid_table_stale (self) ? ZGRID_TIMEOUT : ZGRID_OK;
 }
 
 bool
@@ -350,8 +377,22 @@ zgrid_table_stale (const zgrid_table_t *self)
 int
 zgrid_table_error (const zgrid_table_t *self, char *why, size_t size)
 {
-    (void) snprintf (why, size, "%s", self->why);
-    return self->error;
+    //  Programs may treat any error here as fatal, so outages and obstacles are left out.
+    bool has_error = self->work.failure >= FAILURE_REJECTION;
+    (void) snprintf (why, size, "%s", has_error ? self->work.why : "");
+    return has_error ? self->work.error : ZGRID_OK;
+}
+
+int
+zgrid_table_stale_reason (const zgrid_table_t *self, char *why, size_t size)
+{
+    return background_reason (&self->work, zgrid_table_stale (self), why, size);
+}
+
+bool
+table_is_blocked (const zgrid_table_t *self)
+{
+    return background_is_blocked (&self->work) && !background_has_ended (&self->work);
 }
 
 bool

@@ -1,8 +1,10 @@
 //  watch: follows changes with one CHANGES request at a time. The next request is sent when the program has
 //  taken the last change of a batch, which bounds memory and lets a slow program set the pace.
 //  SPDX-License-Identifier: MPL-2.0
+#include <sys/param.h>
+
 #include "base/mem.h"
-#include "client/transport/client_impl.h"
+#include "watch_impl.h"
 
 #define S_HEARTBEAT_MS 5000u
 #define S_CHANGE_FIELDS 6u
@@ -48,6 +50,9 @@ struct zgrid_watch {
     int failure;             // Final unless it is ZGRID_OK
     int last_status;         // Of the last request that had to be repeated
     char reason[256];        // The server's message for either of them, or empty
+    background_t *work;      // NULL unless it serves a table or an observer
+    uint64_t answer_by;      // One heartbeat after the request was sent, on background_clock
+    uint64_t confirmed_at;
     zgrid_watch_fn *on_ready;
     void *arg;
 };
@@ -90,19 +95,47 @@ s_extend_cursor (zgrid_watch_t *self, bytes_t text)
 //  Requests
 
 static zgrid_future_t *
-s_send (const zgrid_watch_t *self)
+s_send (zgrid_watch_t *self)
 {
     bytes_t key = buf_bytes (&self->key);
     value_t cursor = self->has_cursor ? value_bytes (buf_bytes (&self->cursor)) : value_nil ();
     record_t record = { OP_CHANGES, bytes_str (self->map), self->has_key ? &key : NULL, &cursor, NULL };
     uint32_t timeout_ms = (uint32_t) self->options.wait + CLIENT_TIMEOUT_MS;
+    self->answer_by = background_clock () + self->heartbeat_ms;
     return future_start (self->client, record, &self->options, timeout_ms, ZGRID_OK);
 }
 
 static void
 s_on_done (zgrid_future_t *future, void *arg);
 
-//  Repeats a request that has failed for a transient reason. Returns true if there is something to receive.
+static bool
+s_should_repeat (const zgrid_watch_t *self, int status)
+{
+    if (!self->work)
+        return reply_is_transient (status);
+    return status != ZGRID_OK && background_classify (status) != FAILURE_FINAL
+           && !(self->has_cursor && zgrid_cursor_expired (status));
+}
+
+//  Returns the pause before the next attempt.
+static uint32_t
+s_note_failure (zgrid_watch_t *self, const zgrid_entry_t *entry)
+{
+    self->last_status = entry->status;
+    snprintf (self->reason, sizeof self->reason, "%s", entry->error ? entry->error : "");
+    //  The router may still answer HELLO although it has lost contact with the other members
+    if (entry->status == ZGRID_TIMEOUT)
+        scout_begin (self->client, false);
+    if (!self->work)
+        return CLIENT_REPEAT_MS;
+    uint32_t pause_ms = background_retry (self->work, self->client, entry->status, entry->error, 0);
+    if (watch_is_stale (self))
+        background_check (self->work, self->client, true);
+    self->options.wait = 0; // The first reply ends the stale state, so the server must not hold it
+    return pause_ms;
+}
+
+//  Repeats a request that has failed but may succeed later. Returns true if there is something to receive.
 static bool
 s_is_ready (zgrid_watch_t *self)
 {
@@ -110,18 +143,12 @@ s_is_ready (zgrid_watch_t *self)
         return true;
     while (self->request && zgrid_future_done (self->request)) {
         const zgrid_entry_t *entry = zgrid_future_entry (self->request);
-        if (!self->pausing && !reply_is_transient (entry->status))
+        if (!self->pausing && !s_should_repeat (self, entry->status))
             return true;
-        if (!self->pausing) {
-            self->last_status = entry->status;
-            snprintf (self->reason, sizeof self->reason, "%s", entry->error ? entry->error : "");
-            //  The router may still answer HELLO although it has lost contact with the other members
-            if (entry->status == ZGRID_TIMEOUT)
-                scout_begin (self->client, false);
-        }
+        uint32_t pause_ms = self->pausing ? 0 : s_note_failure (self, entry);
         zgrid_future_destroy (&self->request);
         self->pausing = !self->pausing;
-        self->request = self->pausing ? future_timer (self->client, CLIENT_REPEAT_MS) : s_send (self);
+        self->request = self->pausing ? future_timer (self->client, pause_ms) : s_send (self);
     }
     if (self->request)
         zgrid_future_then (self->request, s_on_done, self);
@@ -246,6 +273,21 @@ s_move_to_end (zgrid_watch_t *self)
     s_extend_cursor (self, self->batch.cursor);
 }
 
+//  A reply may have waited in the socket for any length of time, so its age is counted from the request.
+static void
+s_note_success (zgrid_watch_t *self)
+{
+    const watch_batch_t *batch = &self->batch;
+    uint64_t now = background_clock ();
+    self->confirmed_at = MIN (now, self->answer_by);
+    bool is_late = self->work && now > self->confirmed_at + CLIENT_SILENCE_MS;
+    self->options.wait = is_late ? 0 : self->heartbeat_ms;
+    //  Changes from some partitions do not end an outage of the others.
+    bool is_partial = batch->count && !batch->reachable && !batch->snapshot && !batch->more;
+    if (self->work && (!is_partial || background_is_blocked (self->work)))
+        background_succeed (self->work);
+}
+
 //  Makes the finished request the current batch.
 static void
 s_accept_reply (zgrid_watch_t *self)
@@ -267,7 +309,7 @@ s_accept_reply (zgrid_watch_t *self)
     self->has_key = false;
     self->options.given = (self->options.given & (OPT_count | OPT_elements | OPT_skipkept)) | OPT_wait
                           | OPT_checkpoints;
-    self->options.wait = self->heartbeat_ms;
+    s_note_success (self);
     self->in_snapshot = self->in_snapshot || batch->snapshot || batch->completes;
     if (batch->count == 0)
         s_move_to_end (self);
@@ -469,6 +511,24 @@ zgrid_watch_on_ready (zgrid_watch_t *self, zgrid_watch_fn *fn, void *arg)
     self->arg = arg;
     if (fn && s_is_ready (self))
         fn (self, arg);
+}
+
+void
+watch_run_in_background (zgrid_watch_t *self, background_t *work)
+{
+    self->work = work;
+}
+
+uint64_t
+watch_confirmed_at (const zgrid_watch_t *self)
+{
+    return self->confirmed_at;
+}
+
+bool
+watch_is_stale (const zgrid_watch_t *self)
+{
+    return !self->confirmed_at || background_clock () >= self->confirmed_at + WATCH_STALE_MS;
 }
 
 bool

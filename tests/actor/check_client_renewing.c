@@ -78,7 +78,7 @@ TEST (a_loss_is_reported_while_a_tenth_of_the_lease_is_left)
     zgrid_lock_t *lock = s_acquire (one_node_clients[1], S_LONG_MS);
     //  Shortening the lease in place also works on a machine that has only just booted
     pthread_mutex_lock (&lock->renewer->mutex);
-    uint64_t now = lock_steps_clock (), elapsed = now / 10 * 9 < 900000 ? now / 10 * 9 : 900000;
+    uint64_t now = background_clock (), elapsed = now / 10 * 9 < 900000 ? now / 10 * 9 : 900000;
     lock->lease_ms = (uint32_t) (elapsed / 9 * 10);
     lock->renewed_at = now - elapsed;
     pthread_mutex_unlock (&lock->renewer->mutex);

@@ -99,6 +99,39 @@ TEST (a_replaced_owner_stays_out)
     zgrid_presence_destroy (&newer);
 }
 
+TEST (a_presence_for_a_free_key_never_displaces_an_owner)
+{
+    zgrid_presence_t *owners[2];
+    for (int at = 0; at < 2; at++) {
+        ck_assert_int_eq (zgrid_presence_new_if_free (&owners[at], one_node_clients[at], "m", zgrid_str ("k"),
+                                                      zgrid_str (at ? "second" : "first"), LONG_TTL_MS),
+                          ZGRID_OK);
+        ck_assert_int_eq (zgrid_presence_wait (owners[at], -1), at ? ZGRID_EXISTS : ZGRID_OK);
+    }
+    ck_assert_int_eq (zgrid_presence_state (owners[1]), ZGRID_PRESENCE_CLOSED);
+    zgrid_presence_destroy (&owners[1]);
+    s_expect_stored ("k", "first");
+    ck_assert_int_eq (zgrid_presence_set (owners[0], zgrid_str ("changed")), ZGRID_OK);
+    ck_assert_int_eq (zgrid_presence_wait (owners[0], -1), ZGRID_OK);
+    s_expect_stored ("k", "changed");
+    zgrid_presence_destroy (&owners[0]);
+}
+
+TEST (an_outage_is_a_reason_but_not_an_error_of_a_table)
+{
+    zgrid_table_t *table;
+    char why[200];
+    zgrid_client_t *client = one_node_connect ();
+    ck_assert_int_eq (zgrid_table_new (&table, client, "m", NULL), ZGRID_OK);
+    ck_assert_int_eq (zgrid_table_wait_synced (table, -1), ZGRID_OK);
+    s_stop_node ();
+    while (zgrid_table_stale_reason (table, why, sizeof why) != ZGRID_TIMEOUT || !strstr (why, s_endpoint))
+        one_node_turn (client);
+    ck_assert_int_eq (zgrid_table_error (table, NULL, 0), ZGRID_OK);
+    zgrid_table_destroy (&table);
+    zgrid_client_destroy (&client);
+}
+
 TEST (destroying_the_client_removes_entries_but_a_child_does_not)
 {
     zgrid_client_t *client = one_node_connect ();

@@ -34,6 +34,7 @@ LIBRARY_TESTS += tests/actor/check_client_transactions
 LIBRARY_TESTS += tests/actor/check_client_watch
 LIBRARY_TESTS += tests/actor/check_curve_sockets
 LIBRARY_TESTS += tests/actor/check_czmq_api
+LIBRARY_TESTS += tests/actor/check_czmq_background
 LIBRARY_TESTS += tests/actor/check_czmq_jobs
 LIBRARY_TESTS += tests/actor/check_czmq_presence
 LIBRARY_TESTS += tests/actor/check_czmq_proxy

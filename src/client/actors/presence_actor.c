@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "host/threads.h"
 #include "client/presence_steps.h"
+#include "client/side_client.h"
 
 #define S_SLEEP_MAX_MS 1000 // poll does not count the time during which the machine is suspended
 
@@ -14,6 +15,7 @@ typedef struct {
     zgrid_client_t *client;
     presence_steps_t steps;
     zgrid_presence_state_t reported_state;
+    bool has_reported_state;
     uint64_t reported_errors;
 } presence_actor_t;
 
@@ -30,10 +32,12 @@ s_destroy (presence_actor_t *self)
 static int
 s_turn (presence_actor_t *self)
 {
-    (void) zgrid_client_process (self->client);
-    uint64_t now = lock_steps_clock (), due = presence_steps_advance (&self->steps, self->client, now);
+    side_client_process_both (self->client);
+    if (learn_reconnect (self->client))
+        presence_steps_renew_now (&self->steps);
+    uint64_t now = background_clock (), due = presence_steps_advance (&self->steps, self->client, now);
     int wait_ms = due > now ? (int) MIN (due - now, S_SLEEP_MAX_MS) : 0;
-    int client_ms = zgrid_client_timeout (self->client);
+    int client_ms = side_client_timeout_of_both (self->client);
     return client_ms >= 0 ? MIN (wait_ms, client_ms) : wait_ms;
 }
 
@@ -42,12 +46,18 @@ s_report (presence_actor_t *self, zsock_t *pipe)
 {
     static const char *const names[] = { "DOWN", "UP", "REPLACED" };
     const presence_steps_t *steps = &self->steps;
-    if (steps->state != self->reported_state && steps->state != ZGRID_PRESENCE_CLOSED)
+    //  A program may be waiting for the first message, so it is told if the entry cannot come up.
+    bool is_news = steps->state != self->reported_state
+                   || (!self->has_reported_state && background_is_blocked (&steps->work));
+    if (is_news && steps->state != ZGRID_PRESENCE_CLOSED)
         (void) zstr_send (pipe, names[steps->state]);
     if (steps->state == ZGRID_PRESENCE_CLOSED && self->reported_state == ZGRID_PRESENCE_UP)
         (void) zstr_send (pipe, names[ZGRID_PRESENCE_DOWN]);
-    if (steps->error_count != self->reported_errors && steps->error && steps->error != ZGRID_REPLACED)
-        (void) zsock_send (pipe, "sss", "ERROR", zgrid_status_name (steps->error), steps->why);
+    int error = steps->is_finished ? steps->work.error : steps->value_error;
+    if (steps->error_count != self->reported_errors && error && error != ZGRID_REPLACED)
+        (void) zsock_send (pipe, "sss", "ERROR", zgrid_status_name (error),
+                           steps->is_finished ? steps->work.why : steps->value_why);
+    self->has_reported_state = self->has_reported_state || is_news;
     self->reported_state = steps->state;
     self->reported_errors = steps->error_count;
 }

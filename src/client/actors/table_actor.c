@@ -4,13 +4,14 @@
 #include <zgrid_czmq.h>
 
 #include "base/mem.h"
-#include "client/transport/client_impl.h"
+#include "client/watch_impl.h"
 #include "reporting_actor.h"
 
 typedef struct {
     zgrid_client_t *client;
     zgrid_table_t *table; // NULL if it could not be created
     int status;           // Of its creation
+    bool has_reported_state;
     zsock_t *pipe;
 } table_actor_t;
 
@@ -41,8 +42,10 @@ s_on_change (void *arg, int event, zgrid_bytes_t key, zgrid_bytes_t value)
         (void) zsock_send (self->pipe, "sb", "DEL", key.data, key.size);
     else if (event == ZGRID_TABLE_FAILED)
         s_send_error (self, zgrid_table_error (self->table, why, sizeof why), why);
-    else
+    else {
         (void) zstr_send (self->pipe, event == ZGRID_TABLE_SYNCED ? "SYNCED" : "STALE");
+        self->has_reported_state = true;
+    }
 }
 
 static bool
@@ -86,6 +89,9 @@ s_run (zsock_t *pipe, void *arg)
         s_send_error (self, self->status, zgrid_client_error (self->client));
     for (bool running = true; running;) {
         (void) zgrid_client_process (self->client);
+        //  A program may be waiting for the first message, so it is told if the table cannot load.
+        if (self->table && !self->has_reported_state && table_is_blocked (self->table))
+            s_on_change (self, ZGRID_TABLE_STALE, zgrid_str (""), zgrid_str (""));
         int descriptor = zgrid_client_fd (self->client);
         running = czmq_actor_wait (pipe, descriptor, zgrid_client_timeout (self->client));
         zmsg_t *message = running ? czmq_actor_receive (pipe) : NULL;

@@ -3,7 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <zgrid_czmq.h>
 
-#include "client/transport/client_impl.h"
+#include "client/watch_impl.h"
 #include "host/threads.h"
 #include "reporting_actor.h"
 
@@ -12,14 +12,15 @@
 #define S_DRAIN_MS 10000
 
 typedef struct {
-    zgrid_watch_t *watch;
+    zgrid_watch_t *watch; // Either this or the observer is NULL
+    zgrid_observer_t *observer;
     bool in_snapshot;
     bool reports_state; // Only on request, because programs of earlier releases do not expect the message
     int reported_state;
 } actor_source_t;
 
 //  Forwards one message, and returns as zgrid_watch_next does.
-typedef int (forward_fn) (zsock_t *pipe, void *source);
+typedef int (forward_fn) (zsock_t *pipe, actor_source_t *source);
 
 void
 reporting_actor_begin (zsock_t *pipe, const char *name)
@@ -33,28 +34,31 @@ reporting_actor_begin (zsock_t *pipe, const char *name)
 static void
 s_report_state (zsock_t *pipe, actor_source_t *source)
 {
-    int state = watch_is_failing (source->watch) ? ZGRID_STATE_DISCONNECTED
-                                                 : (int) watch_client (source->watch)->state;
+    bool is_failing = source->watch ? watch_is_failing (source->watch)
+                                          || watch_client (source->watch)->state != ZGRID_STATE_CONNECTED
+                                    : zgrid_observer_stale_reason (source->observer, NULL, 0) != ZGRID_OK;
+    int state = is_failing ? ZGRID_STATE_DISCONNECTED : ZGRID_STATE_CONNECTED;
     if (source->reports_state && state != source->reported_state)
         (void) zsock_send (pipe, "ss", "STATE", zgrid_state_name (state));
     source->reported_state = state;
 }
 
-//  Returns false when the actor must end. Ignores commands, except for CURSOR and STATE for a watch.
+//  Returns false when the actor must end. Ignores commands, except for CURSOR and STATE for a source.
 static bool
-s_wait (zsock_t *pipe, actor_source_t *watch, int descriptor, int timeout_ms)
+s_wait (zsock_t *pipe, actor_source_t *source, int descriptor, int timeout_ms)
 {
     if (!czmq_actor_wait (pipe, descriptor, timeout_ms))
         return false;
     zmsg_t *message = czmq_actor_receive (pipe);
     bool terminated = message && zframe_streq (zmsg_first (message), "$TERM");
-    if (watch && message && zframe_streq (zmsg_first (message), "CURSOR"))
-        (void) zsock_send (pipe, "ss", "CURSOR", zgrid_watch_cursor (watch->watch));
-    if (watch && message && zframe_streq (zmsg_first (message), "STATE")) {
-        watch_shorten_heartbeat (watch->watch);
-        watch->reports_state = true;
-        watch->reported_state = -1;
-        s_report_state (pipe, watch);
+    if (source && source->watch && message && zframe_streq (zmsg_first (message), "CURSOR"))
+        (void) zsock_send (pipe, "ss", "CURSOR", zgrid_watch_cursor (source->watch));
+    if (source && message && zframe_streq (zmsg_first (message), "STATE")) {
+        if (source->watch)
+            watch_shorten_heartbeat (source->watch);
+        source->reports_state = true;
+        source->reported_state = -1;
+        s_report_state (pipe, source);
     }
     zmsg_destroy (&message);
     return !terminated;
@@ -69,22 +73,22 @@ reporting_actor_end (zsock_t *pipe)
 }
 
 static void
-s_follow (zsock_t *pipe, zgrid_client_t *client, actor_source_t *watch, forward_fn *forward, void *source)
+s_follow (zsock_t *pipe, zgrid_client_t *client, actor_source_t *source, forward_fn *forward)
 {
-    reporting_actor_begin (pipe, watch ? "watch" : "observer");
+    reporting_actor_begin (pipe, source->watch ? "watch" : "observer");
     for (bool running = true; running;) {
         int status = ZGRID_OK;
         for (int count = 0; count < S_TURN_MESSAGES && status == ZGRID_OK; count++)
             status = forward (pipe, source);
         if (status == ZGRID_OK || status == ZGRID_TIMEOUT) {
             int descriptor = zgrid_client_fd (client);
-            running = s_wait (pipe, watch, descriptor,
+            running = s_wait (pipe, source, descriptor,
                               status == ZGRID_OK ? 0 : zgrid_client_timeout (client));
             continue;
         }
         (void) zsock_send (pipe, "sss", "ERROR", zgrid_status_name (status), zgrid_client_error (client));
         while (running)
-            running = s_wait (pipe, watch, -1, -1);
+            running = s_wait (pipe, source, -1, -1);
     }
     czmq_actor_stopping ();
 }
@@ -92,9 +96,8 @@ s_follow (zsock_t *pipe, zgrid_client_t *client, actor_source_t *watch, forward_
 //  ------------------------------------------------------------------------------------------------
 
 static int
-s_forward_change (zsock_t *pipe, void *arg)
+s_forward_change (zsock_t *pipe, actor_source_t *source)
 {
-    actor_source_t *source = arg;
     zgrid_change_t change;
     int status = zgrid_watch_next (source->watch, &change, 0);
     const char *cursor = zgrid_watch_cursor (source->watch);
@@ -117,7 +120,7 @@ s_run_watch (zsock_t *pipe, void *watch)
 {
     actor_source_t source = { .watch = watch, .in_snapshot = zgrid_watch_in_snapshot (watch) };
     zgrid_client_t *client = watch_client (watch);
-    s_follow (pipe, client, &source, s_forward_change, &source);
+    s_follow (pipe, client, &source, s_forward_change);
     zgrid_watch_destroy (&source.watch);
     zgrid_client_destroy (&client);
     reporting_actor_end (pipe);
@@ -138,12 +141,14 @@ zgrid_czmq_watch_actor (zgrid_watch_t *watch)
 //  ------------------------------------------------------------------------------------------------
 
 static int
-s_forward_leader (zsock_t *pipe, void *observer)
+s_forward_leader (zsock_t *pipe, actor_source_t *source)
 {
     zgrid_leader_t leader;
-    int status = zgrid_observer_next (observer, &leader, 0);
+    int status = zgrid_observer_next (source->observer, &leader, 0);
     if (status == ZGRID_OK)
         (void) zsock_send (pipe, "s8b", "LEADER", leader.token, leader.identity.data, leader.identity.size);
+    else
+        s_report_state (pipe, source);
     return status;
 }
 
@@ -152,7 +157,7 @@ s_run_observer (zsock_t *pipe, void *arg)
 {
     zgrid_observer_t *observer = arg;
     zgrid_client_t *client = observer_client (observer);
-    s_follow (pipe, client, NULL, s_forward_leader, observer);
+    s_follow (pipe, client, &(actor_source_t) { .observer = observer }, s_forward_leader);
     zgrid_observer_destroy (&observer);
     zgrid_client_destroy (&client);
     reporting_actor_end (pipe);

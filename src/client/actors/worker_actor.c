@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "host/threads.h"
 #include "client/job_renewal.h"
+#include "client/side_client.h"
 
 #define S_TURN_COMMANDS 256 // Commands that are read before the actor looks for replies again
 #define S_JOBS_MAX 1000u
@@ -23,6 +24,8 @@ typedef struct {
     uint64_t asked_at; // When it began
     op_t step;         // What `request` is: OP_TAKE, OP_WAIT, or OP_NONE for a pause
     bool failed;       // The program was sent ERROR
+    background_t work; // Taking jobs
+    uint32_t pause_ms;
     size_t count;
     job_renewal_t jobs[]; // The unfinished jobs, without their values
 } job_worker_t;
@@ -62,14 +65,26 @@ s_handle_result (job_worker_t *self, const zgrid_entry_t *entry)
         zsock_send (self->pipe, entry->error ? "ssb4s" : "ssb4", "JOB", job.receipt, job.value.data,
                     job.value.size, reply_attempts (entry), entry->error);
         job.value = zgrid_str ("");
-        self->jobs[self->count++] = job_renewal_begin (job, self->options.lease_ms, self->asked_at);
+        self->jobs[self->count++] = job_renewal_begin (self->client, self->map, buf_bytes (&self->key), job,
+                                                       self->options.lease_ms, self->asked_at);
     }
-    if (self->step == OP_NONE || entry->status == ZGRID_OK)
+    self->pause_ms = CLIENT_REPEAT_MS;
+    if (self->step == OP_NONE)
         return OP_TAKE;
-    if (entry->status == ZGRID_NOTFOUND)
-        return OP_WAIT;
-    if (!reply_is_transient (entry->status))
+    int status = entry->status;
+    if (status == ZGRID_OK || status == ZGRID_NOTFOUND) {
+        background_succeed (&self->work);
+        return status == ZGRID_OK ? OP_TAKE : OP_WAIT;
+    }
+    //  There is no call that waits for a worker's first success, so ERROR takes its place.
+    failure_class_t failure = background_classify (status);
+    if (failure == FAILURE_FINAL || status == ZGRID_WRONGTYPE
+        || (failure == FAILURE_REJECTION && !self->work.has_succeeded))
         s_fail (self, *entry);
+    else {
+        self->pause_ms = background_retry (&self->work, self->client, status, entry->error, 0);
+        background_check (&self->work, self->client, true);
+    }
     return OP_NONE;
 }
 
@@ -89,7 +104,7 @@ s_take_jobs (job_worker_t *self)
         if (self->step == OP_TAKE)
             options = queue_lease_options (self->options.lease_ms, self->options.max_attempts);
         self->asked_at = wait_clock ();
-        self->request = self->step == OP_NONE ? future_timer (self->client, CLIENT_REPEAT_MS)
+        self->request = self->step == OP_NONE ? future_timer (self->client, self->pause_ms)
                                               : s_send (self, self->step, value_nil (), options);
         if (!self->request)
             s_fail (self, entry_of (ZGRID_NOMEM));
@@ -104,17 +119,17 @@ s_renew_leases (job_worker_t *self)
     for (job_renewal_t *lease = self->jobs; self->options.renew && lease < self->jobs + self->count;
          lease++) {
         int before = lease->status;
-        uint64_t due = job_renewal_advance (lease, self->client, self->map, buf_bytes (&self->key));
+        uint64_t due = job_renewal_advance (lease, side_client_of (self->client), self->map,
+                                            buf_bytes (&self->key));
         next = MIN (next, due);
         if (lease->status != before)
             zsock_send (self->pipe, "ssss", "LOST", lease->job.receipt, zgrid_status_name (lease->status),
-                        lease->status == ZGRID_TIMEOUT ? "could not renew the lease in time"
-                                                       : QUEUE_LEASE_ENDED);
+                        lease->work.why);
     }
-    int client_ms = zgrid_client_timeout (self->client);
+    int client_ms = side_client_timeout_of_both (self->client);
     if (next == TIME_NEVER)
         return client_ms;
-    uint64_t now = lock_steps_clock ();
+    uint64_t now = background_clock ();
     int lease_ms = next > now ? (int) MIN (next - now, S_SLEEP_MAX_MS) : 0;
     return client_ms < 0 ? lease_ms : MIN (client_ms, lease_ms);
 }
@@ -299,7 +314,7 @@ s_run (zsock_t *pipe, void *arg)
     czmq_actor_begin (pipe);
     zsock_signal (pipe, 0);
     do {
-        zgrid_client_process (self->client);
+        side_client_process_both (self->client);
         s_take_jobs (self);
     } while (czmq_actor_wait (pipe, zgrid_client_fd (self->client), s_renew_leases (self))
              && s_read_commands (self));
@@ -329,6 +344,8 @@ zgrid_czmq_worker_actor (zgrid_client_t *client, const char *map, zgrid_bytes_t 
     self->client = client;
     self->options = given;
     self->step = OP_TAKE;
+    self->pause_ms = CLIENT_REPEAT_MS;
+    background_init (&self->work, client, "worker for", map, request_bytes (key));
     self->map = mem_text (map);
     buf_add (&self->key, key.data, key.size);
     zactor_t *actor = self->map && !self->key.failed ? czmq_actor_new (s_run, self) : NULL;

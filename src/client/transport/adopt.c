@@ -88,6 +88,7 @@ adopt (zgrid_client_t *client, connection_t *connection)
     }
     cluster_identity_follow (&client->cluster, &connection->cluster);
     client->counters.adopted++;
+    client->is_router_lost = true;
     client->scouting.barren = 0;
     client->scouting.best = client->scouting.stranger = NULL;
     s_forget_ends (client);

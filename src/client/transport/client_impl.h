@@ -348,7 +348,7 @@ struct zgrid_client {
     context_t *context;         // Where its sockets are
     const curve_config_t *keys; // Its own, and the server's; NULL: connections are not encrypted
     curve_config_t keys_room;
-    server_key_t *server_key; // Learns the server's key if a URL has the secret; otherwise NULL
+    credentials_t credentials; // Where those keys come from
     unsigned forks; // Identifies the process that it belongs to (descriptor_forks)
     uint32_t timeout_ms, batch_records, batch_bytes, window_records;
     size_t window_bytes, frame_max;
@@ -360,6 +360,9 @@ struct zgrid_client {
     bool inside;                // A future's function is running
     bool poked;                 // A socket was used outside of zgrid_client_process
     bool roomless;              // The present reply cannot be kept: out of memory
+    bool is_quiet;              // See zgrid_client_set_quiet
+    bool is_router_lost;        // The router's connection has ended, and no HELLO has succeeded since
+    bool has_reconnected;       // One has now; see learn_reconnect
     bool trim;                  // Routes have changed: close unused connections
     connection_t **connections; // [0] is the router's
     size_t connection_count;
@@ -419,6 +422,7 @@ struct zgrid_client {
     zgrid_state_t state;
     zgrid_state_fn *on_state; // NULL: no handler
     void *state_arg;
+    zgrid_client_t *side; // See side_client.h; usually NULL
     renewer_t *renewer; // NULL until the first renewing lock or delivery
     void (*stop_renewer) (renewer_t *renewer);
     //  Set by the first delivery. It is called when an ACK or a TRANSACT starts, and with its result if it
@@ -948,34 +952,9 @@ near_mget (zgrid_client_t *self, bytes_t map, const zgrid_bytes_t *keys, size_t 
            buf_t *stale);
 
 //  ------------------------------------------------------------------------------------------------
-//  watch.c, observer.c, table.c
+//  lock.c
 
 #define ELECTION_MAP "elections"
-
-zgrid_client_t *
-watch_client (const zgrid_watch_t *self);
-zgrid_client_t *
-observer_client (const zgrid_observer_t *self);
-
-//  Returns true if the watch's last request is overdue, or has failed and is being repeated.
-bool
-watch_is_failing (const zgrid_watch_t *self);
-
-//  Returns true if the last reply says that every partition has answered. Servers before release 0.6 never
-//  say so.
-bool
-watch_is_reachable (const zgrid_watch_t *self);
-
-//  Makes later requests wait so briefly that watch_is_failing shows an outage within 5 s.
-void
-watch_shorten_heartbeat (zgrid_watch_t *self);
-
-//  Changes the limits, where 0 means the default. The table fails if it already exceeds them.
-void
-table_set_limits (zgrid_table_t *self, uint64_t max_entries, uint64_t max_bytes);
-
-//  ------------------------------------------------------------------------------------------------
-//  lock.c
 
 //  Like zgrid_lock_acquire, but returns ZGRID_TIMEOUT at the deadline even during an outage.
 int

@@ -16,6 +16,18 @@ learn_soon (zgrid_client_t *client)
         client->learn_at = client->learned_at + CLIENT_LEARN_MS;
 }
 
+//  Looks for a router after a lost connection, even if no request needs one. Returns true once after each
+//  success.
+static inline bool
+learn_reconnect (zgrid_client_t *client)
+{
+    bool has_reconnected = client->has_reconnected;
+    client->has_reconnected = false;
+    if (client->is_router_lost)
+        learn_soon (client);
+    return has_reconnected;
+}
+
 static inline bool
 item_is_open (const client_request_t *item)
 {

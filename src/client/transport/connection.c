@@ -39,7 +39,8 @@ connection_new (zgrid_client_t *client, const char *endpoint, size_t frame_max, 
         return NULL;
     }
     if (self->stream) {
-        stream_fetch_key (self->stream, client->server_key);
+        if (client->credentials.keys)
+            stream_use_credentials (self->stream, &client->credentials);
         return self;
     }
     //  The window limits what is sent, so the queue needs no limit of its own; a server never has more

@@ -498,6 +498,8 @@ learn_hello (zgrid_client_t *client, connection_t *connection, bytes_t tree)
     client->awaits_session = false;
     if (connection == client->connections[0]) {
         client->router_epoch = hello.epoch;
+        client->has_reconnected = client->has_reconnected || client->is_router_lost;
+        client->is_router_lost = false;
         scout_ours (client);
         //  A client that only asks this member about itself, as `zgrid status` does, must stay with it.
         if (hello.isolated && learn_is_vigilant (client))

@@ -4,39 +4,14 @@
 #include "client_impl.h"
 
 #include <sodium.h>
-#include <unistd.h>
 #include <zgrid_czmq.h>
 
 #include "base/mem.h"
 #include "base/text/text.h"
+#include "host/files.h"
 #include "host/security/key_pair.h"
-#include "host/security/poly1305.h"
 #include "host/security/secret_file.h"
 #include "server_key.h"
-
-//  Secret stores put values into the environment, so ZGRID_KEY may hold the key itself instead of a path.
-static bool
-s_is_secret (const char *name)
-{
-    for (const char *at = name; *at; at++)
-        if (strspn (at, "0123456789abcdefABCDEF") >= 2 * (size_t) CURVE_KEY)
-            return access (name, F_OK) != 0;
-    return false;
-}
-
-//  False: see why.
-static bool
-s_read (const char *file, client_key_t *key, buf_t *why)
-{
-    if (s_is_secret (file))
-        return text_fail (why,
-                          "cannot find the key file, whose name looks like a secret; give the file's path");
-    buf_t text = BUF_INIT;
-    bool good = key_pair_start () && secret_file_read (file, KEYS_FILE_MAX, &text, why)
-                && keys_read_client (key, file, buf_bytes (&text), why);
-    secret_file_forget (&text);
-    return good;
-}
 
 //  Copies an error message to the caller's buffer, and frees it.
 static void
@@ -52,7 +27,7 @@ zgrid_client_check_key (const char *file, char *why, size_t room)
 {
     client_key_t key;
     buf_t text = BUF_INIT;
-    bool good = s_read (file, &key, &text);
+    bool good = credentials_read_key (file, &key, &text);
     sodium_memzero (&key, sizeof key);
     s_return_error (&text, why, room);
     return good ? ZGRID_OK : ZGRID_MALFORMED;
@@ -64,7 +39,7 @@ zgrid_cert_load (const char *key_file, char *why, size_t size)
     client_key_t key;
     buf_t error = BUF_INIT;
     zcert_t *cert = NULL;
-    if (s_read (key_file, &key, &error)) {
+    if (credentials_read_key (key_file, &key, &error)) {
         public_key_t own;
         char server[KEYS_Z85_MAX];
         keys_public (&key.secret, &own);
@@ -129,19 +104,6 @@ zgrid_cert_save (zcert_t *cert, const char *key_file, char *why, size_t size)
     return status;
 }
 
-static void
-s_use_key (zgrid_client_t *self, const client_key_t *key)
-{
-    public_key_t own;
-    keys_public (&key->secret, &own);
-    self->keys_room.random = randombytes_buf;
-    self->keys_room.poly1305 = poly1305_compute;
-    memcpy (self->keys_room.secret_key, &key->secret, CURVE_KEY);
-    memcpy (self->keys_room.public_key, &own, CURVE_KEY);
-    memcpy (self->keys_room.server_key, &key->server[0], CURVE_KEY);
-    self->keys = &self->keys_room;
-}
-
 //  The secret of a zgrids:// URL is the user's CURVE key, so only the server's key is missing.
 static int
 s_key_from_url (zgrid_client_t *self, const url_t *url, client_key_t *key, const char **why)
@@ -153,7 +115,7 @@ s_key_from_url (zgrid_client_t *self, const url_t *url, client_key_t *key, const
     else if (!key_pair_start ())
         return ZGRID_NOMEM;
     else
-        return server_key_new (&self->server_key, url, &self->keys_room, why);
+        return server_key_new (&self->credentials.server_key, url, &self->keys_room, why);
     return ZGRID_MALFORMED;
 }
 
@@ -162,7 +124,7 @@ s_key_from_file (const char *file, client_key_t *key, const char **why)
 {
     static _Thread_local char reason[512];
     buf_t text = BUF_INIT;
-    bool good = s_read (file, key, &text);
+    bool good = credentials_read_key (file, key, &text);
     if (!good && text.size) {
         snprintf (reason, sizeof reason, "%.*s", (int) text.size, (const char *) text.data);
         *why = reason;
@@ -190,8 +152,12 @@ s_use_address (zgrid_client_t *self, const url_t *url, const char *endpoints, co
                  : file     ? s_key_from_file (file, &key, why)
                  : url->tls ? s_key_from_url (self, url, &key, why)
                             : ZGRID_OK;
-    if (status == ZGRID_OK && (cert || file || url->tls))
-        s_use_key (self, &key);
+    if (status == ZGRID_OK && (cert || file || url->tls)) {
+        self->keys = self->credentials.keys = &self->keys_room;
+        credentials_use_key (&self->credentials, &key);
+    }
+    if (status == ZGRID_OK && file && !(self->credentials.key_file = files_absolute (file)))
+        status = ZGRID_NOMEM;
     if (status == ZGRID_OK && !(self->endpoints = mem_text (endpoints ? endpoints : key.endpoints)))
         status = ZGRID_NOMEM;
     sodium_memzero (&key, sizeof key);

@@ -388,6 +388,8 @@ reply_receive (zgrid_client_t *client, connection_t *connection, int wait_ms)
     //  No reply will come for the requests that were sent on the previous connection.
     if (connection->flying && stream != connection->received_on)
         client->look_at = 0;
+    if (stream && stream != connection->received_on && connection == client->connections[0])
+        client->is_router_lost = true;
     if (client->on_state && stream != connection->received_on && connection == client->connections[0])
         learn_soon (client);
     if (stream != connection->received_on)

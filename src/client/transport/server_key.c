@@ -12,6 +12,7 @@
 #    include <sodium.h>
 
 #    include "base/mem.h"
+#    include "host/files.h"
 #    include "host/security/tls_client.h"
 #    include "protocol/zmtp/zmtp.h"
 
@@ -19,7 +20,7 @@
 
 struct server_key {
     SSL_CTX *context;
-    char user[URL_WORD_MAX], secret[URL_WORD_MAX];
+    url_t url; // With absolute paths
     curve_config_t *keys;
     bool is_known;
 };
@@ -34,18 +35,32 @@ struct server_key_query {
     uint8_t reply[ZMTP_HANDSHAKE_MAX];
 };
 
+//  The program may change its directory before the file is read again. Returns false if out of memory.
+static bool
+s_make_absolute (char path[URL_TEXT_MAX])
+{
+    char *absolute = files_absolute (path);
+    if (!absolute)
+        return false;
+    if (strlen (absolute) < URL_TEXT_MAX)
+        memcpy (path, absolute, strlen (absolute) + 1);
+    mem_free (absolute);
+    return true;
+}
+
 int
 server_key_new (server_key_t **self_p, const url_t *url, curve_config_t *keys, const char **why)
 {
     static _Thread_local char s_why[1024];
     ERR_clear_error ();
     server_key_t *self = *self_p = mem_alloc_zero (1, sizeof *self);
-    if (!self || !(self->context = SSL_CTX_new (TLS_client_method ()))) {
+    if (self)
+        self->url = *url;
+    if (!self || !s_make_absolute (self->url.ca) || !s_make_absolute (self->url.cert)
+        || !s_make_absolute (self->url.cert_key) || !(self->context = SSL_CTX_new (TLS_client_method ()))) {
         server_key_destroy (self_p);
         return ZGRID_NOMEM;
     }
-    memcpy (self->user, url->user, sizeof self->user);
-    memcpy (self->secret, url->secret, sizeof self->secret);
     self->keys = keys;
     const char *file = tls_client_configure (self->context, url);
     if (file) {
@@ -55,6 +70,30 @@ server_key_new (server_key_t **self_p, const url_t *url, curve_config_t *keys, c
     }
     ERR_clear_error ();
     return file ? ZGRID_MALFORMED : ZGRID_OK;
+}
+
+//  A pipe can be read only once, and opening it again could block.
+static bool
+s_can_reread (const char *path)
+{
+    struct stat about;
+    return !*path || (stat (path, &about) == 0 && S_ISREG (about.st_mode));
+}
+
+void
+server_key_reload (server_key_t *self)
+{
+    const url_t *url = &self->url;
+    if (!s_can_reread (url->ca) || !s_can_reread (url->cert) || !s_can_reread (url->cert_key))
+        return;
+    SSL_CTX *context = SSL_CTX_new (TLS_client_method ());
+    if (context && !tls_client_configure (context, url)
+        && (!*url->cert || SSL_CTX_check_private_key (context) == 1)) {
+        SSL_CTX_free (self->context); // Running queries have their own references
+        self->context = context;
+    } else
+        SSL_CTX_free (context);
+    ERR_clear_error ();
 }
 
 server_key_t *
@@ -137,7 +176,7 @@ s_ask (server_key_query_t *self, char *why)
         return s_explain (self, result, why);
     uint8_t data[ZMTP_HANDSHAKE_MAX];
     buf_t request = { data, 0, sizeof data, false };
-    zmtp_ask_server_key (bytes_str (self->owner->user), bytes_str (self->owner->secret), &request);
+    zmtp_ask_server_key (bytes_str (self->owner->url.user), bytes_str (self->owner->url.secret), &request);
     result = SSL_write (self->ssl, data, (int) request.size);
     sodium_memzero (data, sizeof data);
     self->has_asked = result > 0;
@@ -158,9 +197,7 @@ s_read_reply (server_key_query_t *self, char *why)
             return s_explain (self, result, why);
         self->reply_size += (size_t) result;
     }
-    //  Other streams may already be using the key from an earlier query.
-    if (!self->owner->is_known)
-        memcpy (self->owner->keys->server_key, key, sizeof key);
+    memcpy (self->owner->keys->server_key, key, sizeof key);
     self->owner->is_known = true;
     return ZGRID_OK;
 }
@@ -206,6 +243,12 @@ server_key_new (server_key_t **self_p, const url_t *url, curve_config_t *keys, c
     *self_p = NULL;
     *why = "this build has no TLS; use a key file instead of a secret in the URL";
     return ZGRID_MALFORMED;
+}
+
+void
+server_key_reload (server_key_t *self)
+{
+    (void) self;
 }
 
 server_key_t *

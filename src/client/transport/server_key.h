@@ -1,6 +1,6 @@
 //  server_key: learns the cluster's CURVE public key over TLS, for a client that has a zgrids:// URL instead
-//  of a key file. All requests then use CURVE, as with a key file (ADR 49). It does no network I/O: until the
-//  key is known, each stream carries a query before its own handshake.
+//  of a key file. All requests then use CURVE, as with a key file (ADR 49). It does no network I/O: while the
+//  key is unknown or outdated, a stream carries a query before its own handshake.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SERVER_KEY_H_INCLUDED
 #define SERVER_KEY_H_INCLUDED
@@ -19,6 +19,10 @@ typedef struct server_key_query server_key_query_t;
 //  ZGRID_OK, ZGRID_NOMEM, or ZGRID_MALFORMED with a reason that is valid until this thread's next call.
 int
 server_key_new (server_key_t **self_p, const url_t *url, curve_config_t *keys, const char **why);
+
+//  Loads the certificates again, and keeps the previous ones if a file is missing or damaged.
+void
+server_key_reload (server_key_t *self);
 
 //  Returns a copy for a client on another thread, or NULL if out of memory.
 server_key_t *

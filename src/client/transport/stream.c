@@ -21,7 +21,7 @@
 #include "protocol/zmtp/zmtp_conn.h"
 
 #define S_AGAIN_MS 100    // Delay after a failed attempt to connect
-#define S_DENIED_MS 1000  // The same after a denied query for the key, because TLS handshakes are expensive
+#define S_DENIED_MS 1000  // The same after a denial, because handshakes are expensive
 #define S_RESOLVE_MS 1    // Delay while the name server is about to answer
 #define S_CONNECT_MS 2000 // Timeout of an attempt to connect
 #define S_VERIFY_MS 5000  // Timeout of the first HELLO behind a proxy, which can lose it silently
@@ -41,7 +41,8 @@ struct stream {
     const char *lookup_error;   // See stream_lookup_error
     const char *denial;         // See stream_denial
     unsigned unwelcome;         // Handshakes in a row that the server has ended instead of sending WELCOME
-    server_key_t *key_source;   // See stream_fetch_key
+    credentials_t *credentials; // May be NULL
+    bool is_key_outdated;       // The next connection asks for the server's key
     server_key_query_t *query;  // NULL except in S_FETCHES_KEY
     char query_denial[SERVER_KEY_WHY_SIZE];
     enum { S_WAITS, S_CONNECTS, S_FETCHES_KEY, S_GREETS, S_VERIFIES, S_OPEN } state;
@@ -144,6 +145,17 @@ s_send_handshake (stream_t *self)
     return true;
 }
 
+//  Delays the next attempt after a denial. The files are read just before it, so that it has the newest ones.
+static void
+s_deny (stream_t *self, const char *denial)
+{
+    self->denial = denial;
+    if (!self->credentials)
+        return;
+    self->credentials->have_failed = true;
+    dialer_retry_at (&self->dialer, wait_clock () + S_DENIED_MS);
+}
+
 //  Passes the received bytes to the query for the server's key, and sends its answer.
 static void
 s_advance_query (stream_t *self)
@@ -159,17 +171,16 @@ s_advance_query (stream_t *self)
     if (status == ZGRID_OK) {
         self->denial = NULL;
         dialer_repeat (&self->dialer);
-    } else if (status == ZGRID_DENIED) {
-        self->denial = self->query_denial;
-        dialer_retry_at (&self->dialer, wait_clock () + S_DENIED_MS);
-    }
+    } else if (status == ZGRID_DENIED)
+        s_deny (self, self->query_denial);
 }
 
 static void
 s_start_query (stream_t *self)
 {
     self->state = S_FETCHES_KEY;
-    if ((self->query = server_key_query_new (self->key_source, &self->dialer.endpoint)))
+    self->is_key_outdated = false; // If the query fails, the known key gets another chance
+    if ((self->query = server_key_query_new (self->credentials->server_key, &self->dialer.endpoint)))
         s_advance_query (self);
     else
         s_lose (self);
@@ -182,7 +193,10 @@ s_greet (stream_t *self)
     //  A blocking socket lets one system call wait for a reply and read it.
     fcntl (self->socket.number, F_SETFL, fcntl (self->socket.number, F_GETFL) & ~O_NONBLOCK);
     self->receive_ms = 0;
-    if (server_key_is_missing (self->key_source)) {
+    if (self->credentials)
+        credentials_reload (self->credentials, wait_clock ());
+    if (self->credentials
+        && (self->is_key_outdated || server_key_is_missing (self->credentials->server_key))) {
         s_start_query (self);
         return;
     }
@@ -204,12 +218,19 @@ s_accept_end (stream_t *self)
 {
     bool unwelcome = self->state == S_GREETS && self->conn.peer.state == ZMTP_READY && self->conn.peer.sealed
                      && self->conn.peer.curve->state == CURVE_GREETED;
+    if (self->credentials && (self->state == S_GREETS || self->state == S_FETCHES_KEY))
+        self->credentials->have_failed = true;
+    if (self->state != S_FETCHES_KEY)
+        self->unwelcome = unwelcome ? self->unwelcome + 1 : 0;
     s_lose (self);
-    self->unwelcome = unwelcome ? self->unwelcome + 1 : 0;
-    if (self->unwelcome >= S_UNWELCOME)
-        self->denial = STREAM_OTHER_SERVER_KEY;
-    else if (unwelcome)
+    if (!unwelcome)
+        return;
+    bool can_ask = self->credentials && self->credentials->server_key;
+    self->is_key_outdated = can_ask && self->unwelcome >= S_UNWELCOME;
+    if (self->unwelcome < S_UNWELCOME + (unsigned) can_ask)
         dialer_retry_at (&self->dialer, 0);
+    else // A failed query for the new key is the more useful reason
+        s_deny (self, self->denial == self->query_denial ? self->denial : STREAM_OTHER_SERVER_KEY);
 }
 
 //  Reads once. False: no data.
@@ -421,9 +442,11 @@ s_shake_hands (stream_t *self)
         self->denial = self->fault ? s_denial_of (self, self->fault) : NULL;
         self->unwelcome = 0;
     }
-    if (self->fault)
+    if (self->fault) {
         s_lose (self);
-    else if (s_send_handshake (self) && self->conn.peer.state == ZMTP_OPEN) {
+        if (self->denial)
+            s_deny (self, self->denial);
+    } else if (s_send_handshake (self) && self->conn.peer.state == ZMTP_OPEN) {
         self->was_busy = false;
         if (self->expected && self->expected->has_name)
             s_send_hello (self);
@@ -512,9 +535,16 @@ stream_destroy (stream_t **self_p)
 }
 
 void
-stream_fetch_key (stream_t *self, server_key_t *source)
+stream_use_credentials (stream_t *self, credentials_t *credentials)
 {
-    self->key_source = source;
+    self->credentials = credentials;
+}
+
+void
+stream_reconnect (stream_t *self)
+{
+    if (self->state == S_OPEN)
+        s_lose (self);
 }
 
 void

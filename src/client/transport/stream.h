@@ -9,7 +9,7 @@
 
 #include "base/bytes.h"
 #include "cluster_identity.h"
-#include "server_key.h"
+#include "credentials.h"
 #include "protocol/zmtp/curve.h"
 
 typedef struct stream stream_t;
@@ -24,10 +24,14 @@ stream_t *
 void
     stream_destroy (stream_t **self_p);
 
-//  While the server's key is missing, a connection only asks for that, and the next one uses it. `source` is
-//  not owned, and may be NULL.
+//  Makes a failed handshake reload these credentials, which are not owned. If they learn the server's key
+//  over TLS and that is missing or outdated, one connection only asks for it, and the next one uses it.
 void
-stream_fetch_key (stream_t *self, server_key_t *source);
+stream_use_credentials (stream_t *self, credentials_t *credentials);
+
+//  Closes an open connection, so that a new handshake shows whether the credentials are still valid.
+void
+stream_reconnect (stream_t *self);
 
 //  Once this cluster has a name, each new connection begins with a HELLO, and sends nothing else until the
 //  reply shows an acceptable cluster. The cluster is not owned. Behind a ZeroMQ proxy, every later message
