@@ -111,7 +111,8 @@ zgrid_czmq_topic_new (zgrid_topic_t **self_p, const zgrid_topic_options_t *optio
 //  Clients and subscribers as actors
 
 //  Turns a client into an actor, which owns it from then on, even after a failure. Returns NULL if `client`
-//  is NULL, or if the process is out of threads or file descriptors.
+//  is NULL, or if the process is out of threads, file descriptors or CZMQ's sockets. An actor takes two of
+//  those, and there are 1,024 unless you call zsys_set_max_sockets first.
 //
 //    request   operation, tag, map, key, value, options...
 //    reply     tag, status, value, version, error message

@@ -36,7 +36,8 @@ s_inherited (const zgrid_topic_t *self)
 static bool
 s_wait_is_over (const zgrid_topic_t *self, uint64_t until)
 {
-    return wait_clock () >= until || (self->interruptible && czmq_interrupted ());
+    return wait_clock () >= until || (self->interruptible && czmq_interrupted ())
+           || (self->is_actor && czmq_actor_is_exiting ());
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -59,6 +59,7 @@ struct zgrid_topic {
     char proxy[TOPIC_ENDPOINT_MAX]; // The endpoint of an XPUB/XSUB proxy, or empty
     uint64_t join_until;
     uint32_t failures; // Failed connection attempts; selects the port and the address to try next
+    bool is_actor;       // Its blocking calls end when the program exits
     uint64_t recheck_at; // The credentials are not checked again before this time
     zgrid_future_t *hello; // In flight
     uint64_t ask_at;       // Time of the next request

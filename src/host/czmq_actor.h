@@ -36,6 +36,18 @@ czmq_actor_stopping (void);
 void
 czmq_actor_end (void);
 
+//  Returns true once the program has called exit.
+bool
+czmq_actor_is_exiting (void);
+
+//  Waits until the pipe has room. Returns false after the timeout, or if the program is exiting.
+bool
+czmq_actor_await_room (zsock_t *pipe, int timeout_ms);
+
+//  Like zsock_send, but a wait for room ends when the program exits. All later messages are then dropped.
+void
+czmq_actor_send (zsock_t *pipe, const char *picture, ...);
+
 //  Returns the next message, or NULL if none has arrived.
 zmsg_t *
 czmq_actor_receive (void *pipe);

@@ -190,7 +190,6 @@ zgrid_node_actor (zsock_t *pipe, void *config)
 {
     threads_set_name ("node");
     czmq_actor_begin (pipe);
-    zsock_set_sndtimeo (pipe, 0); // The host may have closed its end
     node_actor_t self = { .pipe = pipe, .node = zgrid_node_new (), .backlog = zlist_new () };
     if (self.node) {
         self.node->while_waiting = s_watch_pipe;

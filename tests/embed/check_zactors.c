@@ -114,6 +114,67 @@ START_TEST (a_program_can_exit_without_destroying_its_actors)
 END_TEST
 
 static int
+s_leaves_its_pipes_full (void)
+{
+    static zactor_t *volatile s_actors[4];
+    zsys_set_logstream (NULL);
+    zactor_t *node = s_actors[0] = zactor_new (zgrid_node_actor, NULL);
+    zstr_send (node, "START");
+    HOLDS (zsock_wait (node) == 0);
+    zgrid_client_t *client = zgrid_czmq_node_client (node);
+    for (int number = 0; number < 5000; number++) {
+        char key[16];
+        (void) snprintf (key, sizeof key, "%d", number);
+        HOLDS (zgrid_client_put_str (client, "m", key, "v") == ZGRID_OK);
+    }
+    zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
+    options.snapshot = true;
+    s_actors[1] = zgrid_czmq_watch_actor (zgrid_watch_start (client, "m", &options));
+    s_actors[2] = zgrid_czmq_topic_actor (zgrid_czmq_node_topic (node));
+    s_actors[3] = zgrid_czmq_table_actor (zgrid_czmq_node_client (node), "m", NULL);
+    for (int number = 0; number < 25000; number++) {
+        zstr_send (s_actors[1], number % 10 ? "NOTHING" : "CURSOR");
+        zstr_send (s_actors[2], "NOTHING"); // It answers each with an error
+    }
+    //  A table sends its whole snapshot before it looks at anything else.
+    char *first = zstr_recv (s_actors[3]);
+    zstr_free (&first);
+    exit (0);
+}
+
+START_TEST (a_program_can_exit_without_reading_its_actors)
+{
+    ck_assert_int_eq (s_process (s_leaves_its_pipes_full), 0);
+}
+END_TEST
+
+static int
+s_runs_out_of_sockets (void)
+{
+    zactor_t *actors[9];
+    zsys_set_max_sockets (16);
+    zgrid_node_t *node = host_node (HOST_TCP);
+    HOLDS (node);
+    for (int at = 0; at < 9; at++) {
+        zgrid_client_t *client;
+        HOLDS (host_client (zgrid_node_endpoint (node), &client) == ZGRID_OK);
+        actors[at] = zgrid_czmq_client_actor (client);
+        HOLDS ((actors[at] != NULL) == (at < 8));
+    }
+    HOLDS (s_serve (zgrid_node_start_actors) == 2);
+    for (int at = 0; at < 9; at++)
+        zactor_destroy (&actors[at]);
+    zgrid_node_destroy (&node);
+    return 0;
+}
+
+START_TEST (too_few_sockets_are_an_error)
+{
+    ck_assert_int_eq (s_process (s_runs_out_of_sockets), 0);
+}
+END_TEST
+
+static int
 s_has_few_files (void)
 {
     host_allow_files (s_limit);
@@ -158,6 +219,8 @@ test_suite (void)
     tcase_set_timeout (all, TEST_TIMEOUT);
     tcase_add_test (all, only_the_czmq_start_uses_zactor_new);
     tcase_add_test (all, a_program_can_exit_without_destroying_its_actors);
+    tcase_add_test (all, a_program_can_exit_without_reading_its_actors);
+    tcase_add_test (all, too_few_sockets_are_an_error);
     tcase_add_test (all, too_few_files_or_threads_are_an_error);
     suite_add_tcase (suite, all);
     return suite;

@@ -95,9 +95,9 @@ actor_reply_send (zsock_t *pipe, zframe_t *tag, actor_form_t form, zgrid_entry_t
         value = czmq_bytes (first);
     } else if (is_integer && entry.status == ZGRID_OK)
         value = bytes_of (digits, (size_t) snprintf (digits, sizeof digits, "%" PRId64, entry.integer));
-    zsock_send (pipe, frames ? "bsb8sm" : "bsb8s", czmq_bytes (tag).data, czmq_bytes (tag).size,
-                zgrid_status_name (entry.status), value.data, value.size, entry.version,
-                actor_reply_error (&entry), frames);
+    czmq_actor_send (pipe, frames ? "bsb8sm" : "bsb8s", czmq_bytes (tag).data, czmq_bytes (tag).size,
+                     zgrid_status_name (entry.status), value.data, value.size, entry.version,
+                     actor_reply_error (&entry), frames);
     zframe_destroy (&first);
     zmsg_destroy (&frames);
 }

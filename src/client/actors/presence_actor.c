@@ -50,13 +50,13 @@ s_report (presence_actor_t *self, zsock_t *pipe)
     bool is_news = steps->state != self->reported_state
                    || (!self->has_reported_state && background_is_blocked (&steps->work));
     if (is_news && steps->state != ZGRID_PRESENCE_CLOSED)
-        (void) zstr_send (pipe, names[steps->state]);
+        czmq_actor_send (pipe, "s", names[steps->state]);
     if (steps->state == ZGRID_PRESENCE_CLOSED && self->reported_state == ZGRID_PRESENCE_UP)
-        (void) zstr_send (pipe, names[ZGRID_PRESENCE_DOWN]);
+        czmq_actor_send (pipe, "s", names[ZGRID_PRESENCE_DOWN]);
     int error = steps->is_finished ? steps->work.error : steps->value_error;
     if (steps->error_count != self->reported_errors && error && error != ZGRID_REPLACED)
-        (void) zsock_send (pipe, "sss", "ERROR", zgrid_status_name (error),
-                           steps->is_finished ? steps->work.why : steps->value_why);
+        czmq_actor_send (pipe, "sss", "ERROR", zgrid_status_name (error),
+                         steps->is_finished ? steps->work.why : steps->value_why);
     self->has_reported_state = self->has_reported_state || is_news;
     self->reported_state = steps->state;
     self->reported_errors = steps->error_count;
@@ -75,9 +75,9 @@ s_execute (presence_actor_t *self, zsock_t *pipe, zmsg_t *message)
                      : presence_steps_set (&self->steps,
                                            (zgrid_bytes_t) { zframe_data (value), zframe_size (value) });
     if (status != ZGRID_OK)
-        (void) zsock_send (pipe, "sss", "ERROR", zgrid_status_name (status),
-                           status == ZGRID_BADOP || status == ZGRID_MALFORMED ? "expected SET and a value"
-                                                                              : zgrid_status_text (status));
+        czmq_actor_send (pipe, "sss", "ERROR", zgrid_status_name (status),
+                         status == ZGRID_BADOP || status == ZGRID_MALFORMED ? "expected SET and a value"
+                                                                            : zgrid_status_text (status));
     return true;
 }
 

@@ -31,8 +31,8 @@ s_execute (zsock_t *pipe, zgrid_topic_t *topic, zmsg_t *message)
             status = s_commands[at].execute (topic, (zgrid_bytes_t) { name.data, name.size });
             why = status == ZGRID_OK ? "" : zgrid_topic_error (topic);
         }
-    zsock_send (pipe, "bbss", command.data, command.size, name.data, name.size, zgrid_status_name (status),
-                why);
+    czmq_actor_send (pipe, "bbss", command.data, command.size, name.data, name.size,
+                     zgrid_status_name (status), why);
 }
 
 //  Returns false if no message is waiting.
@@ -42,8 +42,8 @@ s_forward (zsock_t *pipe, zgrid_topic_t *topic)
     zgrid_message_t got;
     if (zgrid_topic_receive (topic, &got, 0) != ZGRID_OK)
         return false;
-    zsock_send (pipe, "sbbb8i", "MESSAGE", got.channel.data, got.channel.size, got.message.data,
-                got.message.size, got.pattern.data, got.pattern.size, got.lost, (int) got.gap);
+    czmq_actor_send (pipe, "sbbb8i", "MESSAGE", got.channel.data, got.channel.size, got.message.data,
+                     got.message.size, got.pattern.data, got.pattern.size, got.lost, (int) got.gap);
     return true;
 }
 
@@ -51,6 +51,7 @@ static void
 s_run (zsock_t *pipe, void *arg)
 {
     zgrid_topic_t *topic = arg;
+    topic->is_actor = true;
     threads_set_name ("subscriber");
     czmq_actor_begin (pipe);
     zsock_set_sndhwm (pipe, S_PIPE_MESSAGES);
@@ -71,7 +72,7 @@ s_run (zsock_t *pipe, void *arg)
     czmq_actor_stopping ();
     zgrid_topic_destroy (&topic);
     //  CZMQ sends the final signal without blocking, so wait until zactor_destroy has made space for it
-    zmq_poll (&(zmq_pollitem_t) { zsock_resolve (pipe), 0, ZMQ_POLLOUT, 0 }, 1, S_DRAIN_MS);
+    (void) czmq_actor_await_room (pipe, S_DRAIN_MS);
     czmq_actor_end ();
 }
 

@@ -27,7 +27,7 @@ s_destroy (table_actor_t *self)
 static void
 s_send_error (const table_actor_t *self, int status, const char *why)
 {
-    (void) zsock_send (self->pipe, "sss", "ERROR", zgrid_status_name (status), why);
+    czmq_actor_send (self->pipe, "sss", "ERROR", zgrid_status_name (status), why);
 }
 
 static void
@@ -36,14 +36,14 @@ s_on_change (void *arg, int event, zgrid_bytes_t key, zgrid_bytes_t value)
     table_actor_t *self = arg;
     char why[320];
     if (event == ZGRID_TABLE_SET || event == ZGRID_TABLE_SKIPPED)
-        (void) zsock_send (self->pipe, "sbb", event == ZGRID_TABLE_SET ? "SET" : "SKIPPED", key.data,
-                           key.size, value.data, value.size);
+        czmq_actor_send (self->pipe, "sbb", event == ZGRID_TABLE_SET ? "SET" : "SKIPPED", key.data, key.size,
+                         value.data, value.size);
     else if (event == ZGRID_TABLE_DEL)
-        (void) zsock_send (self->pipe, "sb", "DEL", key.data, key.size);
+        czmq_actor_send (self->pipe, "sb", "DEL", key.data, key.size);
     else if (event == ZGRID_TABLE_FAILED)
         s_send_error (self, zgrid_table_error (self->table, why, sizeof why), why);
     else {
-        (void) zstr_send (self->pipe, event == ZGRID_TABLE_SYNCED ? "SYNCED" : "STALE");
+        czmq_actor_send (self->pipe, "s", event == ZGRID_TABLE_SYNCED ? "SYNCED" : "STALE");
         self->has_reported_state = true;
     }
 }

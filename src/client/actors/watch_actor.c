@@ -39,7 +39,7 @@ s_report_state (zsock_t *pipe, actor_source_t *source)
                                     : zgrid_observer_stale_reason (source->observer, NULL, 0) != ZGRID_OK;
     int state = is_failing ? ZGRID_STATE_DISCONNECTED : ZGRID_STATE_CONNECTED;
     if (source->reports_state && state != source->reported_state)
-        (void) zsock_send (pipe, "ss", "STATE", zgrid_state_name (state));
+        czmq_actor_send (pipe, "ss", "STATE", zgrid_state_name (state));
     source->reported_state = state;
 }
 
@@ -52,7 +52,7 @@ s_wait (zsock_t *pipe, actor_source_t *source, int descriptor, int timeout_ms)
     zmsg_t *message = czmq_actor_receive (pipe);
     bool terminated = message && zframe_streq (zmsg_first (message), "$TERM");
     if (source && source->watch && message && zframe_streq (zmsg_first (message), "CURSOR"))
-        (void) zsock_send (pipe, "ss", "CURSOR", zgrid_watch_cursor (source->watch));
+        czmq_actor_send (pipe, "ss", "CURSOR", zgrid_watch_cursor (source->watch));
     if (source && message && zframe_streq (zmsg_first (message), "STATE")) {
         if (source->watch)
             watch_shorten_heartbeat (source->watch);
@@ -68,7 +68,7 @@ void
 reporting_actor_end (zsock_t *pipe)
 {
     //  CZMQ sends the final signal without blocking, so wait until zactor_destroy has made space for it
-    (void) zmq_poll (&(zmq_pollitem_t) { zsock_resolve (pipe), 0, ZMQ_POLLOUT, 0 }, 1, S_DRAIN_MS);
+    (void) czmq_actor_await_room (pipe, S_DRAIN_MS);
     czmq_actor_end ();
 }
 
@@ -86,7 +86,7 @@ s_follow (zsock_t *pipe, zgrid_client_t *client, actor_source_t *source, forward
                               status == ZGRID_OK ? 0 : zgrid_client_timeout (client));
             continue;
         }
-        (void) zsock_send (pipe, "sss", "ERROR", zgrid_status_name (status), zgrid_client_error (client));
+        czmq_actor_send (pipe, "sss", "ERROR", zgrid_status_name (status), zgrid_client_error (client));
         while (running)
             running = s_wait (pipe, source, -1, -1);
     }
@@ -105,12 +105,11 @@ s_forward_change (zsock_t *pipe, actor_source_t *source)
     if (status == ZGRID_OK) {
         char ttl[24];
         (void) snprintf (ttl, sizeof ttl, "%" PRId64, change.ttl_ms);
-        (void) zsock_send (pipe, "ssbb8ss", "CHANGE", zgrid_change_kind_name (change.kind), change.key.data,
-                           change.key.size, change.value.data, change.value.size, change.version, ttl,
-                           cursor);
+        czmq_actor_send (pipe, "ssbb8ss", "CHANGE", zgrid_change_kind_name (change.kind), change.key.data,
+                         change.key.size, change.value.data, change.value.size, change.version, ttl, cursor);
     }
     if (source->in_snapshot && !zgrid_watch_in_snapshot (source->watch))
-        (void) zsock_send (pipe, "ss", "SYNCED", cursor);
+        czmq_actor_send (pipe, "ss", "SYNCED", cursor);
     source->in_snapshot = zgrid_watch_in_snapshot (source->watch);
     return status;
 }
@@ -146,7 +145,7 @@ s_forward_leader (zsock_t *pipe, actor_source_t *source)
     zgrid_leader_t leader;
     int status = zgrid_observer_next (source->observer, &leader, 0);
     if (status == ZGRID_OK)
-        (void) zsock_send (pipe, "s8b", "LEADER", leader.token, leader.identity.data, leader.identity.size);
+        czmq_actor_send (pipe, "s8b", "LEADER", leader.token, leader.identity.data, leader.identity.size);
     else
         s_report_state (pipe, source);
     return status;
@@ -187,9 +186,9 @@ s_run_lock (zsock_t *pipe, void *arg)
     do {
         int status = zgrid_lock_status (lock);
         if (status != reported && status == ZGRID_OK)
-            (void) zsock_send (pipe, "s8", "HELD", zgrid_lock_token (lock));
+            czmq_actor_send (pipe, "s8", "HELD", zgrid_lock_token (lock));
         else if (status != reported) {
-            (void) zsock_send (pipe, "sss", "LOST", zgrid_status_name (status), zgrid_lock_error (lock));
+            czmq_actor_send (pipe, "sss", "LOST", zgrid_status_name (status), zgrid_lock_error (lock));
             descriptor = -1; // It stays readable from now on
         }
         reported = status;

@@ -53,7 +53,8 @@ static void
 s_fail (job_worker_t *self, zgrid_entry_t entry)
 {
     self->failed = true;
-    zsock_send (self->pipe, "sss", "ERROR", zgrid_status_name (entry.status), actor_reply_error (&entry));
+    czmq_actor_send (self->pipe, "sss", "ERROR", zgrid_status_name (entry.status),
+                     actor_reply_error (&entry));
 }
 
 //  Returns the next step.
@@ -62,8 +63,8 @@ s_handle_result (job_worker_t *self, const zgrid_entry_t *entry)
 {
     zgrid_job_t job;
     if (self->step == OP_TAKE && reply_parse_job (entry, &job)) {
-        zsock_send (self->pipe, entry->error ? "ssb4s" : "ssb4", "JOB", job.receipt, job.value.data,
-                    job.value.size, reply_attempts (entry), entry->error);
+        czmq_actor_send (self->pipe, entry->error ? "ssb4s" : "ssb4", "JOB", job.receipt, job.value.data,
+                         job.value.size, reply_attempts (entry), entry->error);
         job.value = zgrid_str ("");
         self->jobs[self->count++] = job_renewal_begin (self->client, self->map, buf_bytes (&self->key), job,
                                                        self->options.lease_ms, self->asked_at);
@@ -123,8 +124,8 @@ s_renew_leases (job_worker_t *self)
                                             buf_bytes (&self->key));
         next = MIN (next, due);
         if (lease->status != before)
-            zsock_send (self->pipe, "ssss", "LOST", lease->job.receipt, zgrid_status_name (lease->status),
-                        lease->work.why);
+            czmq_actor_send (self->pipe, "ssss", "LOST", lease->job.receipt,
+                             zgrid_status_name (lease->status), lease->work.why);
     }
     int client_ms = side_client_timeout_of_both (self->client);
     if (next == TIME_NEVER)
@@ -169,9 +170,9 @@ s_reply (worker_command_t *command, zgrid_entry_t entry)
     } else if (lease && command->settles)
         job_renewal_settle (lease, entry.status);
     if (self->pipe)
-        zsock_send (self->pipe, "fbss", command->name, receipt.data, receipt.size,
-                    zgrid_status_name (entry.status),
-                    entry.status == ZGRID_NOTFOUND ? QUEUE_LEASE_ENDED : actor_reply_error (&entry));
+        czmq_actor_send (self->pipe, "fbss", command->name, receipt.data, receipt.size,
+                         zgrid_status_name (entry.status),
+                         entry.status == ZGRID_NOTFOUND ? QUEUE_LEASE_ENDED : actor_reply_error (&entry));
     zframe_destroy (&command->name);
     zframe_destroy (&command->receipt);
 }

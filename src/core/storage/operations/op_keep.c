@@ -99,8 +99,8 @@ s_standing (op_context_t *call, const lock_t *record, uint64_t owner)
     return is_overwritten ? ZGRID_REPLACED : ZGRID_NOTFOUND;
 }
 
-//  Decides whether a KEEP may have the key. With `nx`, it displaces nothing, and *owner becomes 0 after a lapse,
-//  because others may have had the key with newer tokens since. Returns false after replying.
+//  Decides whether a KEEP may have the key. With `nx`, it displaces nothing, and *owner becomes 0 after a
+//  lapse, because others may have had the key with newer tokens since. Returns false after replying.
 static bool
 s_may_keep (op_context_t *call, const lock_t *record, uint64_t *owner)
 {
