@@ -43,10 +43,10 @@ zgrid_SOURCES = \
     src/cmd/zgrid/command_line/text_table.c src/cmd/zgrid/command_line/tool.c \
     src/cmd/zgrid/monitoring/activity.c src/cmd/zgrid/monitoring/check.c src/cmd/zgrid/monitoring/plugin.c \
     src/cmd/zgrid/monitoring/queues.c src/cmd/zgrid/monitoring/stats.c src/cmd/zgrid/monitoring/storage.c \
-    src/cmd/zgrid/monitoring/top.c \
+    src/cmd/zgrid/monitoring/holders.c src/cmd/zgrid/monitoring/top.c \
     src/cmd/zgrid/queries/all_stats.c src/cmd/zgrid/queries/cluster.c src/cmd/zgrid/queries/durability.c \
     src/cmd/zgrid/queries/map_list.c src/cmd/zgrid/queries/member_clients.c src/cmd/zgrid/queries/member_link.c \
-    src/cmd/zgrid/queries/migration_progress.c \
+    src/cmd/zgrid/queries/cluster_rows.c src/cmd/zgrid/queries/migration_progress.c \
     src/cmd/zgrid/subscriptions/events.c src/cmd/zgrid/subscriptions/topics.c src/cmd/zgrid/subscriptions/watch.c \
     src/cmd/zgrid/terminal/progress.c src/cmd/zgrid/terminal/screen.c src/cmd/zgrid/terminal/terminal.c \
     src/cmd/zgrid/terminal/words.c \

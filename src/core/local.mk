@@ -53,7 +53,7 @@ libzgrid_core_la_SOURCES += \
     src/core/data/journal_files/journal_file.c src/core/data/journal_files/journal_reader.c \
     src/core/data/journal_files/journal_shrink.c src/core/data/journal_files/journal_table.c \
     src/core/data/locks/keep_record.c src/core/data/locks/lock.c src/core/data/locks/lock_change.c \
-    src/core/data/locks/lock_code.c src/core/data/locks/lock_reader.c \
+    src/core/data/locks/holder.c src/core/data/locks/lock_code.c src/core/data/locks/lock_reader.c \
     src/core/data/partition/dedup.c src/core/data/partition/intent.c src/core/data/partition/lock_index.c \
     src/core/data/partition/log_entry.c src/core/data/partition/oplog.c src/core/data/partition/outcome.c \
     src/core/data/partition/follower_state.c \
@@ -73,6 +73,7 @@ libzgrid_core_la_SOURCES += \
     src/core/monitoring/statistics/stats.c src/core/monitoring/statistics/stats_request.c \
     src/core/monitoring/statistics/stats_table.c src/core/monitoring/statistics/warnings.c \
     src/core/protocol/cache.c src/core/protocol/command_name.c src/core/protocol/event_heartbeat.c \
+    src/core/protocol/origin.c \
     src/core/protocol/message.c src/core/protocol/op_options.c src/core/protocol/queue_keys.c src/core/protocol/slot.c \
     src/core/protocol/topic.c src/core/protocol/wire_reply.c src/core/protocol/wire_request.c \
     src/core/protocol/security/audit.c src/core/protocol/security/decoy_hash.c src/core/protocol/security/keys.c \
@@ -147,6 +148,7 @@ libzgrid_core_la_SOURCES += \
     src/core/router/transactions/commit_send.c src/core/router/transactions/committer.c \
     src/core/router/transactions/committer_queue.c src/core/router/transactions/contention.c \
     src/core/router/transactions/resolver.c \
+    src/core/storage/holder_report.c \
     src/core/storage/execute.c src/core/storage/intent_monitor.c src/core/storage/kept_lapses.c src/core/storage/resume.c \
     src/core/storage/storage.c src/core/storage/storage_housekeeping.c src/core/storage/storage_reader.c \
     src/core/storage/storage_stats.c src/core/storage/table_limits.c \
@@ -170,6 +172,7 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/maps/ap_record.c src/core/storage/maps/ap_sync.c src/core/storage/maps/ap_tombstones.c \
     src/core/storage/maps/ap_writers.c \
     src/core/storage/maps/ap_verify.c src/core/storage/maps/budget.c src/core/storage/maps/cache_exemption.c \
+    src/core/storage/maps/holders.c src/core/storage/maps/lapse_log.c \
     src/core/storage/maps/call.c src/core/storage/maps/election_reserve.c src/core/storage/maps/kept_count.c \
     src/core/storage/maps/last_publications.c src/core/storage/maps/missing_keys.c src/core/storage/maps/parking.c \
     src/core/storage/maps/scan_filter.c \
@@ -210,4 +213,4 @@ src/core/monitoring/http/overview.inc: $(OVERVIEW) tools/embed-page.sh
 	$(AM_V_GEN)$(MKDIR_P) src/core/monitoring/http && $(SHELL) $(srcdir)/tools/embed-page.sh $(srcdir)/src/core/monitoring/http overview > $@.new \
 	    && mv $@.new $@
 CLEANFILES += src/core/monitoring/http/overview.inc
-EXTRA_DIST += $(OVERVIEW) tools/embed-page.sh
+EXTRA_DIST += $(OVERVIEW) tools/embed-page.sh src/core/monitoring/http/overview_types.js

@@ -124,6 +124,7 @@ s_is_small (const request_t *request)
         case OP_TRYLOCK:
         case OP_UNLOCK:
         case OP_LEASE:
+        case OP_REVOKE:
         case OP_RENAME:
         case OP_COPY:
         case OP_BACKUP: // Their keys stand for partitions

@@ -192,11 +192,13 @@ s_verify_lock (void *arg, lock_t *lock)
         assert (waiter->lock == lock && waiter->timer.place);
         assert (!(next = TAILQ_NEXT (waiter, place)) || next->number > waiter->number);
         waiters++;
+        sum->bytes += holder_bytes (waiter->holder);
     }
     assert (waiters == lock->waiters);
     assert (lock->token || !TAILQ_EMPTY (&lock->queue) || lock->fence);
     assert (!lock->token || lock->lease.place);
     assert (!lock->floor.place == !lock->fence);
+    sum->bytes += holder_bytes (lock->holder);
     sum->count++;
     sum->held += lock->token != 0;
     sum->waiters += waiters;

@@ -67,10 +67,19 @@ s_node (void *arg, const request_t *request, buf_t *out)
     wire_reply (out, request->id, ZGRID_OK, value, 0, NULL);
 }
 
+static bytes_t
+s_believe_origin (const void *arg, bytes_t claimed, origin_room_t *room)
+{
+    (void) arg;
+    (void) room;
+    return origin_is_valid (claimed) ? claimed : bytes_of (NULL, 0);
+}
+
 size_t
 rig_run (rig_t *self, uint32_t actor)
 {
     request_batch_t batch = { .attachments = self->attachments,
+                              .origin = s_believe_origin,
                               .attachment_count = self->attachment_count,
                               .attached = &self->attached,
                               .attached_sizes = self->attached_sizes,

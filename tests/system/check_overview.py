@@ -12,7 +12,7 @@ import re
 import threading
 import urllib.request
 
-from browser import Browser
+from browser import Browser, Page
 from cluster import Cluster, PATIENCE, check, free_ports, main, say, wait, zgp
 
 PICTURES = os.environ.get("PICTURES")
@@ -48,6 +48,20 @@ def stored_text_is_text(page):
     say("shown as text: %s" % found)
     check(page.run("document.querySelectorAll('img, b b, td *').length") == 0, "text that was stored became elements")
     check("run" != page.run("document.title"), "text that was stored was run")
+
+
+def holders_are_shown(cluster: Cluster, page: Page, address: str) -> None:
+    with zgp.Peer(cluster.context, cluster.nodes["n1"].endpoint, 8) as peer:
+        peer.batch([("TRYLOCK", "jobs", b"nightly", None, {"ex": 3600}), ("KEEP", "workers", b"dead", b"", {"px": 100}),
+                    ("KEEP", "workers", b"alive", b"x" * 9000, {"ex": 3600})])
+    for table, text in (("locks", "nightlyjobs127."), ("kept", "aliveworkers127."), ("lapses", "not renewed"),
+                        ("big", "with its owner")):
+        wait("the table %s shows %s" % (table, text),
+             lambda table=table, text=text: text in texts(page, "#%s-rows" % table)[0], 30)
+    with urllib.request.urlopen("http://%s/metrics" % address, timeout=30) as reply:
+        metrics = reply.read().decode()
+    for name in ("locks_held", "locks_waiting", "kept_entries", "kept_lapsed_total", "lock_revoked_total"):
+        check("\nzgrid_%s " % name in metrics, "the metric %s is missing" % name)
 
 
 def a_member_fails_and_one_joins(cluster, page):
@@ -158,12 +172,15 @@ def made_up_overview(names):
     counts = {"type": "queue", "state": "no workers", "ready": 1200000, "leased": 0, "delayed": 0, "dead": 0, "blocked": 0,
               "added_per_min": 600, "removed_per_min": 0}
     named = {"hidden": False, "map": "notifications", "key": MARKUP, "address": "10.100.200.250:54321", "user": "application"}
+    held = {**named, "acquired_at": 1, "renewed_at": 1, "age_s": 9e6, "idle_s": 3, "expires_s": 27}
     return {"incomplete": [], "warnings": [{"certain": True, "text": MARKUP}], "usage": table(*usage),
             "queues": table({**named, **counts}, {"hidden": True, **counts}),
             "watchers": table({**named, "scope": "prefix", "state": "behind", "lag_ms": 9e4, "expiry_percent": 80}),
             "slow": table({**named, "at": 0, "took_ns": 2e9, "op": "EVAL", "command": "EVAL " + "0123456789" * 4},
                           {"hidden": True, "at": 0, "took_ns": 2e7, "op": "SORT"}),
             "maps": table({**named, "entries": 1e8, "used_bytes": 4e10, "get_hits": 9, "get_misses": 1, "evicted": 0}),
+            "locks": table({**held, "state": "revoked", "waiters": 4096}), "kept": table({**held, "ttl_ms": 10000}),
+            "lapses": table({**held, "at": 0, "type": "kept", "cause": "not renewed", "omitted": 100000}),
             "hot": table(), "big": table()}
 
 
@@ -196,7 +213,7 @@ def large(browser, address):
         wait("the large cluster is there", lambda: page_is_full(tab, 64), 30)
         wait("the charts have axes", lambda: texts(tab, ".y-axis span") == ["2K/s", "1K/s", "0/s", "10 µs", "5 µs", "0"], 30)
         wait("the application's problems are highlighted", lambda: texts(tab, "td[data-state=warn]") == [
-            "61 GB of 64 GB (95%)", "no workers", "no workers", "behind"], 30)
+            "61 GB of 64 GB (95%)", "no workers", "no workers", "behind", "revoked"], 30)
         check(texts(tab, "#queues-rows td:first-child") == [MARKUP, "(hidden)"], "the names of queues")
         #  From the text of the answer to the finished picture; the first times compile the script
         times = tab.run("""(async () => {
@@ -253,6 +270,7 @@ def play():
         say("three members")
         picture(page, "three")
         stored_text_is_text(page)
+        holders_are_shown(cluster, page, addresses[watched])
         keyboard_and_screen_reader(page)
         every_event_is_a_sentence(page)
         every_screen(page)

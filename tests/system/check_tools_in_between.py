@@ -27,6 +27,7 @@ COMMANDS = {
     "expire missing 1s": NEVER, "transact put a 1 put b 2": "",
     "lock door -- echo inside": "^inside$", "trylock gate --lease 1": r"^[1-9]", "unlock nothing 1": NEVER,
     "keep present 1 -- echo running": "^running$",
+    "locks": "USER|no locks", "kept": "USER|no kept", "lapses": "CAUSE|no lapses", "revoke nothing": NEVER,
     "lease nothing 1 1s": NEVER, "elect chair -- echo leading": "^leading$", "leader nobody": NEVER,
     "queue push jobs a": "", "queue take empty": NEVER, "queue length empty": "^0$", "requeue empty": "^0$",
     "--map data scan": r"\A(key\d+\n){%d}\Z" % ENTRIES, "--map data size": "^%d$" % ENTRIES,

@@ -35,6 +35,7 @@ tests_unit_protocol_check_slot_CPPFLAGS = $(UNIT_CPPFLAGS) $(JANSSON_CFLAGS)
 tests_unit_protocol_check_slot_LDADD = $(UNIT_LIBS) $(JANSSON_LIBS)
 CORE_TESTS += tests/unit/protocol/check_topic
 CORE_TESTS += tests/unit/protocol/check_wire
+CORE_TESTS += tests/unit/protocol/check_origin
 CORE_TESTS += tests/unit/protocol/check_wire_reply
 CORE_TESTS += tests/unit/protocol/check_wire_request
 
@@ -124,6 +125,7 @@ CORE_TESTS += tests/unit/data/tree/check_tree_edit
 CORE_TESTS += tests/unit/data/collections/check_collection
 
 CORE_TESTS += tests/unit/data/locks/check_lock
+CORE_TESTS += tests/unit/data/locks/check_holder
 CORE_TESTS += tests/unit/data/locks/check_lock_reader
 
 CORE_TESTS += tests/unit/data/watches/check_map_history
@@ -171,6 +173,8 @@ CORE_TESTS += tests/unit/storage/maps/check_election_reserve
 CORE_TESTS += tests/unit/storage/maps/check_intent_waiters
 CORE_TESTS += tests/unit/storage/maps/check_missing_keys
 CORE_TESTS += tests/unit/storage/maps/check_parking
+CORE_TESTS += tests/unit/storage/maps/check_lapse_log
+CORE_TESTS += tests/unit/storage/maps/check_holders
 CORE_TESTS += tests/unit/storage/maps/check_scan_filter
 
 CORE_TESTS += tests/unit/storage/feeds/check_change_feed
@@ -231,6 +235,7 @@ CORE_TESTS += tests/unit/storage/operations/check_op_exec
 CORE_TESTS += tests/unit/storage/operations/check_op_keep
 CORE_TESTS += tests/unit/storage/operations/check_op_key
 CORE_TESTS += tests/unit/storage/operations/check_op_lock
+CORE_TESTS += tests/unit/storage/check_holder_report
 CORE_TESTS += tests/unit/storage/operations/check_op_scan
 CORE_TESTS += tests/unit/storage/operations/check_scan_page
 CORE_TESTS += tests/unit/storage/operations/check_script_clock

@@ -758,6 +758,14 @@ zmtp_server_user (const zmtp_server_t *self, bytes_t route)
     return conn ? zmtp_user (&conn->zmtp.peer) : NULL;
 }
 
+const zmtp_t *
+zmtp_server_peer (const zmtp_server_t *self, bytes_t route, const char **address_p)
+{
+    const conn_t *conn = s_find (self, route);
+    *address_p = conn ? conn->base.entry.address : "";
+    return conn ? &conn->zmtp.peer : NULL;
+}
+
 void
 zmtp_server_review (zmtp_server_t *self, bool (*stays) (void *arg, const uint8_t *user), void *arg)
 {

@@ -133,6 +133,10 @@ zmtp_server_is_connected (const zmtp_server_t *self, bytes_t route);
 const uint8_t *
 zmtp_server_user (const zmtp_server_t *self, bytes_t route);
 
+//  Returns the other end of a connection and its address, or NULL and "" if it has closed.
+const zmtp_t *
+zmtp_server_peer (const zmtp_server_t *self, bytes_t route, const char **address_p);
+
 //  Closes a connection at the end of this turn, and sends the client the reason unless that is NULL.
 void
 zmtp_server_refuse (zmtp_server_t *self, bytes_t route, const char *reason);

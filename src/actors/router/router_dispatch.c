@@ -172,6 +172,24 @@ s_route_to_member (router_t *self, group_t *group, const client_msg_t *arrival, 
     buf_clear (&record);
 }
 
+//  The primary sees only this router, so a request for a lock or a kept entry has to name its client.
+static bool
+s_forward (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request,
+           const options_t *options)
+{
+    origin_room_t room;
+    options_t with_origin;
+    if (op_needs_origin (request->op)) {
+        bytes_t claimed = options->given & OPT_origin ? options->origin : bytes_of (NULL, 0);
+        with_origin = *options;
+        with_origin.given |= OPT_origin;
+        with_origin.origin = client_msg_origin (arrival, claimed, &room);
+        options = &with_origin;
+    }
+    return forward_record (self->forward, group, request, options, arrival->attachments,
+                           arrival->attachment_count, self->now);
+}
+
 //  Returns false if the record gets no reply.
 static bool
 s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request)
@@ -228,8 +246,7 @@ s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const r
                 self->maintain_at = sooner (self->maintain_at, self->now + WATCH_MONITOR_ROUND_MS);
             if (!open)
                 router_too_early (self, group, request->id);
-            else if (!forward_record (self->forward, group, request, &options, arrival->attachments,
-                                      arrival->attachment_count, self->now))
+            else if (!s_forward (self, group, arrival, request, &options))
                 return false;
     }
     if (options.unknown || options.ignored)

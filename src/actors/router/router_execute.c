@@ -26,7 +26,7 @@ s_is_quick (const request_t *request)
     options_t options;
     const char *why;
     if (request->faulty || !request->has_key || op_info (request->op)->routing != ROUTING_KEY
-        || op_is_archive (request->op) || op_waits_for_key (request->op))
+        || op_is_archive (request->op) || op_waits_for_key (request->op) || audit_covers (request->op))
         return false;
     //  It may be parked. Searching is cheaper than decoding, and a false match only takes the longer way.
     if (request->options.size
@@ -179,6 +179,8 @@ s_execute_batch (router_t *self, uint32_t actor, const client_msg_t *message, co
 {
     buf_t *requests = &self->batches[actor].requests;
     client_msg_t batch = { .sender = message->sender,
+                           .route = message->route,
+                           .socket = message->socket,
                            .requests = (const request_t *) (void *) requests->data,
                            .request_count = requests->size / sizeof (request_t),
                            .attachments = message->attachments,
@@ -264,6 +266,7 @@ router_handle_series (router_t *self, client_msg_t *message)
     memcpy (route, message->route.data, sizeof route);
     const client_msg_t series = { .route = bytes_of (route, sizeof route),
                                   .sender = message->sender,
+                                  .socket = message->socket,
                                   .user = message->user };
     client_socket_step_t step = CLIENT_SOCKET_TAKEN;
     bool executes = s_begin (self, message), writes = false;

@@ -7,6 +7,8 @@
 #include "actors/runtime/process_info.h"
 #include "redis/connection/command_stats.h"
 #include "monitoring/statistics/stats.h"
+#include "protocol/feature.h"
+#include "router/member_request.h"
 
 #define S_TIMEOUT_MS 5000
 #define S_CHECK_MS 100     // Interval of the checks for that timeout
@@ -158,6 +160,21 @@ s_describe_process (router_t *self, group_t *group, uint64_t id)
     buf_clear (&tree);
 }
 
+//  Storage actors leave out the rows that the client may not see, so the request has to name its user.
+static void
+s_encode_for_viewer (router_t *self, const client_msg_t *arrival, const request_t *request,
+                     const stats_request_t *report, buf_t *body)
+{
+    bool is_named;
+    const user_t *user = router_acting_user (self, arrival, request, &is_named);
+    const char *name = user && user != &user_member ? user->name : "";
+    //  At older levels, members relay a user's request without its name.
+    if (user == &user_member && report->is_relayed
+        && forward_view (self->forward)->level < FEATURE_RELAYED_USERS)
+        name = AUDIT_ANONYMOUS;
+    member_request_encode (request, request->id, bytes_str (name), true, body);
+}
+
 static void
 s_ask_storages (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request,
                 const stats_request_t *report)
@@ -168,7 +185,10 @@ s_ask_storages (router_t *self, group_t *group, const client_msg_t *arrival, con
         return;
     buf_t body = BUF_INIT;
     wire_begin (&body);
-    buf_add (&body, request->raw.data, request->raw.size);
+    if (stats_table_is_filtered (report->which))
+        s_encode_for_viewer (self, arrival, request, report, &body);
+    else
+        buf_add (&body, request->raw.data, request->raw.size);
     ticket_t *ticket = body.failed ? NULL
                                    : fan_in_open (self->fan_in, number, report->which, report->most,
                                                   self->now + S_TIMEOUT_MS);

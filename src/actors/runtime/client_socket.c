@@ -409,6 +409,7 @@ s_parse (client_socket_t *self, client_msg_t *arrival, uint64_t now)
         return s_discard (self, &self->counters->foreign, "it has too many attachments", now);
     size_t at = (size_t) body + 1;
     *arrival = (client_msg_t) { .route = frames->frames[0],
+                                .socket = self,
                                 .envelope = frames->frames + 1,
                                 .envelope_count = (size_t) body,
                                 .body = frames->frames[at],
@@ -446,7 +447,7 @@ s_sender (const client_socket_t *self, bytes_t route)
 const user_t *
 client_socket_find_user (const client_socket_t *self, bytes_t name)
 {
-    return users_find (self->users->users, name);
+    return self->users ? users_find (self->users->users, name) : NULL;
 }
 
 uint64_t
@@ -533,6 +534,25 @@ client_socket_receive (client_socket_t *self, bool plain, client_msg_t *arrival,
     if (self->keyring)
         s_admit (self, arrival, now);
     return s_join_route (self, arrival, now) ? CLIENT_SOCKET_TAKEN : CLIENT_SOCKET_JUNK;
+}
+
+bytes_t
+client_msg_origin (const void *arg, bytes_t claimed, origin_room_t *room)
+{
+    const client_msg_t *message = arg;
+    client_socket_t *self = message->socket;
+    const char *user = "", *address = "local";
+    bool is_trusted = !self;
+    if (self && proxy_route_connection (message->route).size == ZMTP_SERVER_ROUTE) {
+        const zmtp_t *peer = zmtp_server_peer (self->server, proxy_route_connection (message->route),
+                                               &address);
+        address = peer && !*address ? "local" : address;
+        is_trusted = peer && s_is_member (self, peer);
+        user = is_trusted ? CLIENT_STATS_MEMBER : self->user;
+    }
+    if (is_trusted && origin_is_valid (claimed))
+        return claimed;
+    return origin_make (bytes_str (user), bytes_str (address), room);
 }
 
 void

@@ -18,6 +18,7 @@
 #include "monitoring/statistics/stats_table.h"
 #include "host/security/keyring.h"
 #include "host/security/tls.h"
+#include "protocol/origin.h"
 #include "protocol/zmtp/curve.h"
 #include "protocol/zmtp/proxy_route.h"
 
@@ -100,7 +101,12 @@ typedef struct {
     bool first;         // The first message of a connection
     const user_t *user; // The sender; NULL: the node has no keys
     struct in_place *spanning; // See request_batch_t
+    client_socket_t *socket;   // Where it was received, or NULL if it comes from this process
 } client_msg_t;
+
+//  An origin_fn whose arg is the client_msg_t that is being handled.
+bytes_t
+client_msg_origin (const void *arg, bytes_t claimed, origin_room_t *room);
 
 typedef enum {
     CLIENT_SOCKET_EMPTY, // There was no message

@@ -28,12 +28,17 @@ node_info_stats (const node_info_t *info, const stats_t *sum, const stats_t *par
 void
 node_info_table (const node_info_t *info, stats_table_t *table, uint64_t now, buf_t *out)
 {
-    wire_add_map (out, STATS_TABLE_PAIRS + 4);
+    bytes_t cursor = stats_table_cursor (table);
+    wire_add_map (out, STATS_TABLE_PAIRS + 4 + (cursor.size > 0));
     wire_add_named_text (out, "name", info->name);
     wire_add_named_text (out, "version", info->version);
     wire_add_named_uint (out, "uptime_ms", now - info->started);
     wire_add_named_text (out, "table", stats_table_info (stats_table_which (table)).word);
     stats_table_encode (table, out);
+    if (cursor.size) {
+        wire_add_text (out, "cursor");
+        wire_add_bytes (out, cursor);
+    }
 }
 
 static bytes_t

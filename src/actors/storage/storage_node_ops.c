@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage_actor_impl.h"
 #include "cluster/health/alarm.h"
+#include "router/member_request.h"
+#include "storage/holder_report.h"
 #include "storage/limits/footprint.h"
 
 #include "actors/redis/lua_machine.h"
@@ -46,6 +48,19 @@ s_add_usage (storage_actor_t *self, stats_table_t *table)
         cells[CELL_usage_files_bytes].number = disk->log_bytes + disk->snapshot_bytes;
     }
     return stats_table_add (table, cells);
+}
+
+//  Returns the user who will see the reply, or NULL if this node does not know it.
+static const user_t *
+s_find_viewer (storage_actor_t *self, const request_t *request)
+{
+    if (self->arrival)
+        return self->arrival->user ? self->arrival->user : &user_member;
+    bytes_t name = member_request_user (request);
+    if (name.size == 0)
+        return &user_member;
+    (void) client_socket_users_version (self->clients); // Applies a reload that the router has seen already
+    return client_socket_find_user (self->clients, name);
 }
 
 static void
@@ -150,10 +165,13 @@ storage_actor_node_operation (void *arg, const request_t *request, buf_t *out)
         return;
     }
     if (report.kind == STATS_REQUEST_TABLE) {
+        if (stats_table_is_filtered (report.which))
+            report.viewer = s_find_viewer (self, request);
         s_report (self, request, &report, out);
         return;
     }
     s_update_counters (self);
+    holder_report_counts (self->storage, self->now);
     footprint_measure (self->storage, self->now); // For evictable_bytes
     buf_t tree = BUF_INIT;
     node_info_stats (&self->info, storage_stats (self->storage), NULL, 0, self->now, &tree);

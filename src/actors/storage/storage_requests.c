@@ -69,6 +69,8 @@ storage_actor_execute (storage_actor_t *self, const client_msg_t *arrival, const
                               .track = self->arrival ? storage_actor_track : NULL,
                               .audit = self->arrival ? client_socket_audit : NULL,
                               .audit_arg = self->clients,
+                              .origin = client_msg_origin,
+                              .origin_arg = arrival,
                               .node_arg = self,
                               .tag = back->way,
                               .before = back->late ? back->before : NULL,

@@ -10,7 +10,7 @@
 #define OPT_INTERNAL                                                                                         \
     (OPT_fwd | OPT_epoch | OPT_relayed | OPT_detach | OPT_far | OPT_split | OPT_result | OPT_nodes           \
      | OPT_plain | OPT_cause | OPT_park | OPT_after | OPT_acks | OPT_ticket | OPT_yield | OPT_publication    \
-     | OPT_oversize | OPT_peek | OPT_whole)
+     | OPT_oversize | OPT_peek | OPT_whole | OPT_origin)
 
 //  Every operation accepts these.
 #define OPT_COMMON (OPT_INTERNAL | OPT_session | OPT_ack | OPT_deadline | OPT_sent | OPT_attach | OPT_must)
@@ -31,6 +31,13 @@ static inline bool
 op_is_increment (unsigned op)
 {
     return op == OP_INCR || op == OP_DECR || op == OP_INCRBYFLOAT;
+}
+
+//  True if the primary may record who has sent this operation (origin.h).
+static inline bool
+op_needs_origin (unsigned op)
+{
+    return op == OP_LOCK || op == OP_TRYLOCK || op == OP_LEASE || op == OP_KEEP || op == OP_RENEW;
 }
 
 //  The further options of a gateway's request. Native clients do not have them.

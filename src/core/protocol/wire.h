@@ -197,7 +197,7 @@ typedef struct {
     value_t ifeq;    // VALUE_NIL or VALUE_BYTES
     value_t initial; // VALUE_INT or VALUE_BYTES
     uint64_t cursor, count, partition, deadline, ack, attach, epoch;
-    bytes_t match, read, regex, into, type, publication;
+    bytes_t match, read, regex, into, type, publication, origin;
     uint64_t wait;
     uint64_t fence, offset, far, result, cause, after, delay, attempts, ticket, asof, owner, stored, sent;
     value_t session;

@@ -24,7 +24,7 @@
 //  The router acts on these options, or replaces them.
 #define S_ROUTER_OPTIONS                                                                                     \
     (OPT_session | OPT_ack | OPT_after | OPT_deadline | OPT_fwd | OPT_relayed | OPT_attach | OPT_epoch       \
-     | OPT_park | OPT_read | OPT_wait | OPT_detach)
+     | OPT_park | OPT_read | OPT_wait | OPT_detach | OPT_origin)
 
 typedef struct {
     hash_link_t link;      // By lane
@@ -318,7 +318,7 @@ s_is_simple (const forward_t *self, const group_t *group, const request_t *reque
         || request->raw.size > S_REQUEST_MAX || request->value.kind == VALUE_ATTACHED)
         return false;
     if (op_info (op)->routing != ROUTING_KEY || op == OP_LOCK || op == OP_EXEC || op == OP_RUN
-        || op_waits_for_key (op) || op_is_archive (op))
+        || op == OP_REVOKE || op_waits_for_key (op) || op_is_archive (op))
         return false;
     if (!group->client->route_size && wire_id_is_in_order (request->id))
         return false;

@@ -264,6 +264,7 @@ struct forward_record {
     unsigned last_status; // Of the last refusal
     char *why;            // Its text; NULL: none
     uint8_t elements;     // After the id: op, map, key, value
+    uint8_t origin_size;  // The part of pairs_size that the router has added
     uint16_t slab_size;   // 0: it is not from the slab allocator
     uint32_t pair_count;
     size_t elements_size, pairs_size;

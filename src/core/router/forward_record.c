@@ -4,12 +4,13 @@
 #include "base/mem.h"
 #include "data/collections/collection.h"
 #include "data/partition/intent.h"
+#include "protocol/op_options.h"
 #include "protocol/slot.h"
 #include "protocol/status.h"
 #include "protocol/wire_impl.h"
 #include "protocol/zmtp/zmtp_slices.h"
 #include "base/fault_rules.h"
-#include "protocol/released_features.h"
+#include "protocol/feature.h"
 
 #define S_BYTES_HEAD 5   // The type and the length of an inserted value
 #define S_SMALL_MAX 2048 // Larger records use malloc, because nothing trims the router's slab allocator
@@ -44,8 +45,8 @@ record_free (forward_t *self, forward_record_t *record)
 static bool
 s_is_own_option (bytes_t name, const forward_record_t *record)
 {
-    static const char *const s_names[] = { "session", "ack",     "deadline", "fwd",   "attach",
-                                           "epoch",   "relayed", "park",     "after", "sent" };
+    static const char *const s_names[] = { "session", "ack",  "deadline", "fwd",  "attach", "epoch",
+                                           "relayed", "park", "after",    "sent", "origin" };
     for (size_t at = 0; at < sizeof s_names / sizeof s_names[0]; at++)
         if (bytes_equal (name, bytes_str (s_names[at])))
             return true;
@@ -181,6 +182,20 @@ s_insert_value (uint8_t *to, bytes_t value)
         memcpy (to, value.data, value.size);
 }
 
+//  Forwards the origin that the router has determined, in place of any that the client has sent.
+static void
+s_add_origin (const forward_t *self, const options_t *options, forward_record_t *record, buf_t *pairs)
+{
+    if (!(options->given & OPT_origin) || !op_needs_origin (record->op)
+        || self->view->level < FEATURE_HOLDERS)
+        return;
+    size_t before = pairs->size;
+    wire_add_text (pairs, "origin");
+    wire_add_bytes (pairs, options->origin);
+    record->pair_count++;
+    record->origin_size = (uint8_t) (pairs->size - before);
+}
+
 forward_record_t *
 record_new (forward_t *self, group_t *group, const request_t *request, const options_t *options,
             const bytes_t *attachments, size_t attachment_count, uint64_t now)
@@ -215,6 +230,7 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
     if (attached)
         made.elements_size += S_BYTES_HEAD + attachments[request->value.integer].size;
     made.pair_count = s_copy_pairs (request->options, &made, rest);
+    s_add_origin (self, options, &made, rest);
     made.pairs_size = rest->size;
     size_t size = made.elements_size + made.pairs_size;
     //  Later records of its queue wait for one that is marked `again`, so none of them can pass it.
@@ -289,7 +305,7 @@ record_send_poll (forward_t *self, const poll_request_t *request, uint64_t now)
 static uint64_t
 s_size (const forward_record_t *record)
 {
-    return record->elements_size + record->pairs_size;
+    return record->elements_size + record->pairs_size - record->origin_size;
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -43,6 +43,7 @@ struct housekeeping {
     uint64_t working_bytes; // What it has reported with budgets_add_working
     table_limits_t table_limits;
     uint64_t lapses_at; // When kept_lapses_tick last ran, or 0 if it found no records
+    uint64_t kept_count_at; // When holder_report.c may count the kept entries again
     uint64_t intent_monitor_at; // When intent_monitor.c looks at the intents again
     uint64_t backup_intents_at; // The same for those of the partitions that this member backs up
 };

@@ -4,6 +4,7 @@
 #include "data/locks/keep_record.h"
 #include "storage/commit/replica_lock.h"
 #include "storage/commit/replicated_log.h"
+#include "storage/maps/lapse_log.h"
 #include "housekeeping_impl.h"
 
 #define S_TICK_MS 200    // An outage that is shorter than this may go unnoticed
@@ -42,8 +43,10 @@ s_lapse (storage_t *storage, partition_t *part, lock_t *record, uint64_t now)
     uint32_t count = part->locks.lapses.count;
     if (entry && entry_version (entry) == record->seq)
         s_remove_entry (storage, record, now);
-    else
+    else {
+        lapse_log_add_record (storage, part, record, entry ? LAPSE_OVERWRITTEN : LAPSE_DELETED, now);
         (void) replica_lock_log (storage, part, &change, now);
+    }
     if (part->locks.lapses.count == count)
         keep_record_extend (&part->locks, record, now + S_RETRY_MS);
 }

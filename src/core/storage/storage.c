@@ -191,6 +191,7 @@ storage_destroy (storage_t **self_p)
     mem_free (self->partitions);
     mem_free (self->words);
     mem_free (self->tallies);
+    mem_free (self->lapses);
     op_stats_destroy (&self->op_stats);
     mem_free (self);
     *self_p = NULL;

@@ -14,6 +14,9 @@
 #include "storage/queues/queue_tracker.h"
 #include "monitoring/statistics/stats.h"
 #include "storage/maps/parking.h"
+#include "data/locks/keep_record.h"
+#include "storage/maps/lapse_log.h"
+#include "holder_report.h"
 #include "housekeeping_impl.h"
 
 #define S_STORES_MAX 16384 // Approximate number of stores examined for one page of maps
@@ -422,7 +425,10 @@ s_big (storage_t *self, stats_table_t *table, uint64_t now)
             [CELL_big_bytes] = s_number (key->bytes),
             [CELL_big_ttl_ms] = s_number (deadline ? deadline - now : 0),
             [CELL_big_type] = s_text (type == COLLECTION_NONE ? "string" : collection_type_name (type)),
-            [CELL_big_length] = s_number (s_length (entry, type))
+            [CELL_big_length] = s_number (s_length (entry, type)),
+            [CELL_big_kept] = s_number (keep_record_covers (&self->partitions[key->partition].locks,
+                                                            map_name (map), entry_key (entry),
+                                                            entry_version (entry)))
         };
         if (!stats_table_add (table, cells))
             return false;
@@ -441,6 +447,11 @@ storage_report (storage_t *self, stats_table_t *table, const stats_request_t *re
             return s_partitions (self, table, report);
         case TABLE_queues:
             return queue_report (self, table, moment.now);
+        case TABLE_locks:
+        case TABLE_kept:
+            return holder_report_page (self, table, report, moment.now);
+        case TABLE_lapses:
+            return lapse_log_report (self, report->viewer, table);
         case TABLE_operations:
             return !self->op_stats || s_operations (self, table);
         case TABLE_latency:

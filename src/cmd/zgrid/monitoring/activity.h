@@ -7,6 +7,10 @@
 #include "monitoring/statistics/stats_table.h"
 #include "cmd/zgrid/command_line/tool.h"
 
+//  stats.c: returns one row as a JSON object. `node` may be NULL.
+json_t *
+activity_json_row (const stats_table_info_t *info, const cell_t *cells, const char *node);
+
 //  stats.c: appends the rows of a table to a JSON array. `node` may be NULL.
 void
 activity_add_rows (json_t *rows, stats_table_t *table, const char *node);

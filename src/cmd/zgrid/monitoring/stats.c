@@ -53,8 +53,8 @@ s_json_histogram (const histogram_t *histogram)
         (json_int_t) histogram_percentile (histogram, 99.9), "max", (json_int_t) histogram->max);
 }
 
-static json_t *
-s_json_row (const stats_table_info_t *info, const cell_t *cells, const char *node)
+json_t *
+activity_json_row (const stats_table_info_t *info, const cell_t *cells, const char *node)
 {
     json_t *row = json_object ();
     if (node)
@@ -79,7 +79,7 @@ activity_add_rows (json_t *rows, stats_table_t *merged, const char *node)
     stats_table_info_t info = stats_table_info (stats_table_which (merged));
     uint32_t count = stats_table_settle (merged);
     for (uint32_t row = 0; row < count; row++)
-        json_array_append_new (rows, s_json_row (&info, stats_table_row (merged, row), node));
+        json_array_append_new (rows, activity_json_row (&info, stats_table_row (merged, row), node));
 }
 
 //  ----------------------------------------------------------------------------------------------

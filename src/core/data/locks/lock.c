@@ -90,6 +90,34 @@ lock_make (locks_t *self, bytes_t map, bytes_t key)
     return lock;
 }
 
+static void
+s_clear_holder (locks_t *self, stored_holder_t **stored_p)
+{
+    self->bytes -= holder_bytes (*stored_p);
+    mem_free (*stored_p);
+    *stored_p = NULL;
+}
+
+bool
+locks_set_holder (locks_t *self, stored_holder_t **stored_p, const holder_t *holder)
+{
+    stored_holder_t *stored = *stored_p;
+    if (stored && holder_is_known (holder) && bytes_equal (holder_load (stored).origin, holder->origin)) {
+        //  A renewal allocates nothing, so it succeeds even if memory has run out.
+        stored->acquired = holder->acquired;
+        stored->renewed = holder->renewed;
+        stored->is_revoked = holder->is_revoked;
+        stored->has_lapsed = false;
+        return true;
+    }
+    if (!holder_store (holder, &stored))
+        return false;
+    s_clear_holder (self, stored_p);
+    self->bytes += holder_bytes (stored);
+    *stored_p = stored;
+    return true;
+}
+
 //  Frees a lock if it is neither held nor waited for, and has no floor.
 static void
 lock_drop (locks_t *self, lock_t *lock)
@@ -101,6 +129,7 @@ lock_drop (locks_t *self, lock_t *lock)
     timer_heap_unset (&self->timers, &lock->floor);
     self->bytes -= s_size (lock);
     self->reserved -= lock->reserved;
+    s_clear_holder (self, &lock->holder);
     mem_free (lock);
     timer_heap_trim (&self->timers, 2 * self->names.count + self->waiters);
 }
@@ -145,8 +174,10 @@ s_free (lock_t *lock)
 {
     for (waiter_t *waiter = TAILQ_FIRST (&lock->queue), *next; waiter; waiter = next) {
         next = TAILQ_NEXT (waiter, place);
+        mem_free (waiter->holder);
         mem_free (waiter);
     }
+    mem_free (lock->holder);
     mem_free (lock);
 }
 
@@ -294,6 +325,7 @@ s_remove_waiter (locks_t *self, waiter_t *waiter)
     lock->waiters--;
     self->waiters--;
     self->bytes -= sizeof (waiter_t);
+    s_clear_holder (self, &waiter->holder);
     mem_free (waiter);
     if (self->waiters == 0 && self->by_number.room > S_BUCKETS_KEPT)
         s_free_waiter_tables (self);
@@ -418,7 +450,9 @@ s_wait (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t now)
     if (lock->waiters && TAILQ_LAST (&lock->queue, waiters)->number >= seq) // Already applied
         return true;
     waiter_t *waiter = lock_add_waiter (self, lock, seq, change->has_request ? &change->request : NULL);
-    if (!waiter) {
+    if (!waiter || !locks_set_holder (self, &waiter->holder, &change->holder)) {
+        if (waiter)
+            s_remove_waiter (self, waiter);
         lock_drop (self, lock);
         return false;
     }
@@ -429,10 +463,21 @@ s_wait (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t now)
     return true;
 }
 
+//  Finds or creates the lock, and gives it the change's holder. Returns NULL if out of memory.
+static lock_t *
+s_make_with_holder (locks_t *self, const lock_change_t *change)
+{
+    lock_t *lock = lock_make (self, change->map, change->key);
+    if (!lock || locks_set_holder (self, &lock->holder, &change->holder))
+        return lock;
+    lock_drop (self, lock);
+    return NULL;
+}
+
 static bool
 s_grant (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t now)
 {
-    lock_t *lock = lock_make (self, change->map, change->key);
+    lock_t *lock = s_make_with_holder (self, change);
     if (!lock)
         return false;
     waiter_t *waiter = change->number ? s_numbered (self, lock, change->number) : NULL;
@@ -452,6 +497,7 @@ s_free_lock (locks_t *self, lock_t *lock, uint64_t seq, uint64_t now)
     lock->token = 0;
     lock->seq = self->released = seq;
     self->held--;
+    s_clear_holder (self, &lock->holder);
     s_set_lease (self, lock, now);
     lock_drop (self, lock);
 }
@@ -533,7 +579,7 @@ bool
 lock_store_keep_record (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t now)
 {
     lock_t *record = timer_heap_reserve (&self->lapses, self->lapses.count + 1)
-                         ? lock_make (self, change->map, change->key)
+                         ? s_make_with_holder (self, change)
                          : NULL;
     if (!record)
         return false;
@@ -597,6 +643,8 @@ locks_apply (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t 
         return true;
     else if (change->kind == LOCK_FREED)
         s_free_lock (self, lock, seq, now);
+    else if (!locks_set_holder (self, &lock->holder, &change->holder))
+        return false;
     else {
         lock->seq = seq;
         timer_heap_set (&self->timers, &lock->lease, now + change->left);

@@ -57,6 +57,7 @@ typedef struct waiter {
     lock_request_t request;
     bool attached; // A client of this member waits for the reply
     void *parked;  // That reply, owned by the caller; or NULL
+    stored_holder_t *holder;
 } waiter_t;
 
 typedef struct lock {
@@ -70,6 +71,7 @@ typedef struct lock {
     uint64_t fence_ends; // When the floor expires on the table's clock, or 0 if it is in use
     uint64_t generation; // The table's generation when the lock was created or preserved (lock_reader.h)
     TAILQ_HEAD (waiters, waiter) queue;
+    stored_holder_t *holder;
     uint32_t ttl; // Only of a keep record (keep_record.h)
     uint16_t waiters;
     bool fence_idle : 1; // Its entry did not exist at the last check, and the fence was not used since
@@ -168,6 +170,10 @@ lock_waiter (const locks_t *self, const lock_t *lock, const lock_request_t *requ
 //  token, unknown waiter) have no effect. False: out of memory, nothing changed.
 bool
 locks_apply (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t now);
+
+//  Replaces the holder of a lock or waiter. Returns false if out of memory, and then changes nothing.
+bool
+locks_set_holder (locks_t *self, stored_holder_t **stored_p, const holder_t *holder);
 
 //  The next token at that format level; 0 if tokens are exhausted. `base` is the start of the epoch's range
 //  (cluster/view/numbering.h), and `wall` is the cluster's time in milliseconds since 1970.

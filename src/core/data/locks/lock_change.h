@@ -4,7 +4,7 @@
 #ifndef LOCK_CHANGE_H_INCLUDED
 #define LOCK_CHANGE_H_INCLUDED
 
-#include "base/bytes.h"
+#include "holder.h"
 
 #define LOCK_SESSION_SIZE 16 // SESSION_SIZE
 
@@ -37,11 +37,13 @@ typedef struct {
     bool timed;
     bool has_request;
     lock_request_t request; // For WAITS, GRANTED and LEFT
+    holder_t holder;        // For WAITS, GRANTED and LEASED, from FEATURE_HOLDERS on
 } lock_change_t;
 
-//  The value of a change in the log: flags u64 (1: over, 2: timed), token u64, number u64, lease u64 and
-//  optionally the request: session 16 bytes, id u64.
-#define LOCK_VALUE_MAX 56
+//  The value of a change in the log: flags u64 (1: over, 2: timed, 4: holder), token u64, number u64, lease
+//  u64, the holder if its flag is set, and optionally the request: session 16 bytes, id u64.
+#define LOCK_VALUE_WITHOUT_HOLDER 56
+#define LOCK_VALUE_MAX (LOCK_VALUE_WITHOUT_HOLDER + HOLDER_ENCODED_MAX)
 size_t
     lock_change_encode (const lock_change_t *change, uint8_t value[LOCK_VALUE_MAX]);
 //  The caller sets map, key, kind and left. False: malformed.

@@ -2,10 +2,12 @@
 //
 //      all    = seq u64, last token u64, released u64, count u32, [clock u64, allowance u64], lock…
 //      lock   = map size u8, key size u32, waiters u32, token u64, seq u64, left u64, fence u64,
-//               fence seq u64, [fence ends u64], map, key, waiter…
+//               fence seq u64, [fence ends u64], {holders size u32}, map, key, waiter…, {holder…}
 //      waiter = number u64, lease u64, left u64, has request u8, session 16 bytes, id u64
 //
 //  The fields in brackets need FEATURE_MANY_FENCES. The top bit of `count` or `waiters` announces them.
+//  Those in braces need FEATURE_HOLDERS, and the next bit of `waiters` announces them. There is one holder
+//  (holder.h) for the lock, and then one for each waiter.
 //  For a keep record, `left` is its whole TTL, because every new primary grants that.
 //  SPDX-License-Identifier: MPL-2.0
 #include "lock_impl.h"
@@ -17,6 +19,7 @@
 #define S_LOCK_SIZE 49 // Without its name and waiters
 #define S_WAITER_SIZE 49
 #define S_TIMED (1U << 31)
+#define S_HOLDERS (1U << 30)
 #define S_CLOCK_SIZE 16
 
 typedef struct {
@@ -37,11 +40,40 @@ s_put_left (const s_encode_t *encode, uint64_t at)
     s_put64 (encode->out, at > encode->now ? at - encode->now : 0);
 }
 
+//  Returns 0 if neither the holder nor any waiter is known.
+static uint32_t
+s_holders_size (const lock_t *lock)
+{
+    bool is_known = lock->holder != NULL;
+    size_t size = HOLDER_HEAD_SIZE + holder_load (lock->holder).origin.size;
+    const waiter_t *waiter;
+    TAILQ_FOREACH (waiter, &lock->queue, place) {
+        is_known = is_known || waiter->holder;
+        size += HOLDER_HEAD_SIZE + holder_load (waiter->holder).origin.size;
+    }
+    return is_known ? (uint32_t) size : 0;
+}
+
+static void
+s_put_holders (const lock_t *lock, buf_t *out)
+{
+    uint8_t encoded[HOLDER_ENCODED_MAX];
+    holder_t holder = holder_load (lock->holder);
+    if (lock->ttl) // A kept entry's renewals are not logged, so this time would soon be wrong
+        holder.renewed = 0;
+    buf_add (out, encoded, holder_encode (&holder, encoded));
+    const waiter_t *waiter;
+    TAILQ_FOREACH (waiter, &lock->queue, place) {
+        holder = holder_load (waiter->holder);
+        buf_add (out, encoded, holder_encode (&holder, encoded));
+    }
+}
+
 size_t
 lock_encoded_size (const lock_t *lock)
 {
     return S_LOCK_SIZE + sizeof lock->fence_ends + (size_t) lock->waiters * S_WAITER_SIZE + lock->map_size
-           + lock->key_size;
+           + lock->key_size + sizeof (uint32_t) + s_holders_size (lock);
 }
 
 void
@@ -49,7 +81,8 @@ lock_encode (const lock_t *lock, unsigned level, uint64_t now, buf_t *out)
 {
     const s_encode_t *encode = &(s_encode_t) { out, now, level };
     bool timed = level >= FEATURE_MANY_FENCES && lock->fence_ends;
-    uint32_t waiters = lock->waiters | (timed ? S_TIMED : 0);
+    uint32_t holders_size = level >= FEATURE_HOLDERS ? s_holders_size (lock) : 0;
+    uint32_t waiters = lock->waiters | (timed ? S_TIMED : 0) | (holders_size ? S_HOLDERS : 0);
     buf_add (out, &lock->map_size, sizeof lock->map_size);
     buf_add (out, &lock->key_size, sizeof lock->key_size);
     buf_add (out, &waiters, sizeof waiters);
@@ -60,6 +93,8 @@ lock_encode (const lock_t *lock, unsigned level, uint64_t now, buf_t *out)
     s_put64 (out, lock->fence_seq);
     if (timed)
         s_put64 (out, lock->fence_ends);
+    if (holders_size)
+        buf_add (out, &holders_size, sizeof holders_size);
     buf_add (out, lock->name, (size_t) lock->map_size + lock->key_size);
     const waiter_t *waiter;
     TAILQ_FOREACH (waiter, &lock->queue, place) {
@@ -71,6 +106,8 @@ lock_encode (const lock_t *lock, unsigned level, uint64_t now, buf_t *out)
         buf_add (out, waiter->request.session, LOCK_SESSION_SIZE);
         s_put64 (out, waiter->request.id);
     }
+    if (holders_size)
+        s_put_holders (lock, out);
 }
 
 void
@@ -135,18 +172,43 @@ s_decode_waiter (locks_t *self, lock_t *lock, bytes_t *from, uint64_t now)
 }
 
 static locks_decode_result_t
+s_decode_holder (locks_t *self, stored_holder_t **stored_p, bytes_t *from)
+{
+    holder_t holder;
+    if (!holder_decode (from, &holder))
+        return LOCKS_MALFORMED;
+    return locks_set_holder (self, stored_p, &holder) ? LOCKS_DECODED : LOCKS_NO_MEMORY;
+}
+
+static locks_decode_result_t
+s_decode_holders (locks_t *self, lock_t *lock, bytes_t *from, uint32_t size)
+{
+    bytes_t holders;
+    if (!s_read_name (from, &holders, size))
+        return LOCKS_MALFORMED;
+    if (size == 0 || !lock)
+        return LOCKS_DECODED;
+    locks_decode_result_t result = s_decode_holder (self, &lock->holder, &holders);
+    for (waiter_t *waiter = TAILQ_FIRST (&lock->queue); waiter && result == LOCKS_DECODED;
+         waiter = TAILQ_NEXT (waiter, place))
+        result = s_decode_holder (self, &waiter->holder, &holders);
+    return result == LOCKS_DECODED && holders.size ? LOCKS_MALFORMED : result;
+}
+
+static locks_decode_result_t
 s_decode_lock (locks_t *self, bytes_t *from, uint64_t now)
 {
     uint8_t map_size;
-    uint32_t key_size, waiters;
+    uint32_t key_size, waiters, holders_size = 0;
     uint64_t token, seq, left, fence, fence_seq, ends = 0;
     bytes_t map, key;
     if (!bytes_take (from, &map_size, 1) || !bytes_take (from, &key_size, 4)
         || !bytes_take (from, &waiters, 4) || !bytes_take (from, &token, 8) || !bytes_take (from, &seq, 8)
         || !bytes_take (from, &left, 8) || !bytes_take (from, &fence, 8) || !bytes_take (from, &fence_seq, 8)
-        || ((waiters & S_TIMED) && !bytes_take (from, &ends, 8)))
+        || ((waiters & S_TIMED) && !bytes_take (from, &ends, 8))
+        || ((waiters & S_HOLDERS) && !bytes_take (from, &holders_size, 4)))
         return LOCKS_MALFORMED;
-    waiters &= ~S_TIMED;
+    waiters &= ~(S_TIMED | S_HOLDERS);
     if ((ends && !fence) || !s_read_name (from, &map, map_size) || !s_read_name (from, &key, key_size)
         || (!token && !fence && !waiters) || waiters > LOCK_WAITERS_MAX || left > LOCK_LEASE_MAX)
         return LOCKS_MALFORMED;
@@ -154,8 +216,9 @@ s_decode_lock (locks_t *self, bytes_t *from, uint64_t now)
         const lock_change_t record = { .map = map, .key = key, .token = token, .lease = left };
         if (!token || !left || fence || waiters)
             return LOCKS_MALFORMED;
-        return HOLDS (keep_moved, lock_store_keep_record (self, &record, seq, now)) ? LOCKS_DECODED
-                                                                                    : LOCKS_NO_MEMORY;
+        return HOLDS (keep_moved, lock_store_keep_record (self, &record, seq, now))
+                   ? s_decode_holders (self, locks_find (self, map, key), from, holders_size)
+                   : LOCKS_NO_MEMORY;
     }
     lock_t *lock = lock_make (self, map, key);
     if (!lock)
@@ -172,7 +235,7 @@ s_decode_lock (locks_t *self, bytes_t *from, uint64_t now)
     locks_decode_result_t taken = LOCKS_DECODED;
     while (waiters-- && taken == LOCKS_DECODED)
         taken = s_decode_waiter (self, lock, from, now);
-    return taken;
+    return taken == LOCKS_DECODED ? s_decode_holders (self, lock, from, holders_size) : taken;
 }
 
 uint32_t
@@ -189,9 +252,13 @@ s_starts_with_whole_lock (bytes_t from)
     if (from.size < S_LOCK_SIZE)
         return false;
     uint64_t key_size = bytes_load4 (from.data + 1), waiters = bytes_load4 (from.data + 5);
-    uint64_t ends_size = waiters & S_TIMED ? sizeof (uint64_t) : 0;
-    return from.size - S_LOCK_SIZE
-           >= ends_size + from.data[0] + key_size + (waiters & ~S_TIMED) * S_WAITER_SIZE;
+    uint64_t size = S_LOCK_SIZE + (waiters & S_TIMED ? sizeof (uint64_t) : 0);
+    if (waiters & S_HOLDERS) {
+        if (from.size < size + sizeof (uint32_t))
+            return false;
+        size += sizeof (uint32_t) + bytes_load4 (from.data + size);
+    }
+    return from.size >= size + from.data[0] + key_size + (waiters & ~(S_TIMED | S_HOLDERS)) * S_WAITER_SIZE;
 }
 
 //  Does nothing until the whole head has arrived.

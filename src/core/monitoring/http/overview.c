@@ -29,7 +29,10 @@ static const struct {
                  { TABLE_slow, 4 * SLOW_LOG_ROOM, true },
                  { TABLE_maps, 100, false },
                  { TABLE_hot, 20, false },
-                 { TABLE_big, 20, false } };
+                 { TABLE_big, 20, false },
+                 { TABLE_locks, 100, false },
+                 { TABLE_kept, 100, false },
+                 { TABLE_lapses, 20, false } };
 #define S_TABLES (sizeof s_tables / sizeof *s_tables)
 
 typedef struct {
@@ -231,7 +234,11 @@ s_write_table (const overview_t *self, size_t table, const user_t *viewer, buf_t
     for (; row < self->rows[table] && written < s_tables[table].rows; row++) {
         const cell_t *cells = stats_table_row (self->tables[table], row);
         const bytes_t *map = s_map_of (&info, cells);
-        bool shows_names = s_may_see (viewer, map);
+        stats_table_id_t which = s_tables[table].which;
+        bool is_lock = which == TABLE_locks
+                       || (which == TABLE_lapses && bytes_is (cells[CELL_lapses_type].bytes, "lock"));
+        bool shows_names = s_may_see (viewer, map)
+                           || (is_lock && map && viewer && users_may (viewer, RIGHT_LOCK, *map));
         if (map && bytes_has_prefix (*map, S_INTERNAL_MAPS) && !s_tables[table].keeps_rows)
             continue;
         if (s_tables[table].which == TABLE_slow) {

@@ -1,43 +1,7 @@
 //  overview.js: asks the member that served the page for /api/…, and shows the answers. What users stored is only ever
 //  set as text. SPDX-License-Identifier: MPL-2.0
+/// <reference path="overview_types.js" />
 'use strict';
-
-/**
- * @typedef {{name: string, level: string, unsafe: boolean, member: string, text: string}} Finding
- * @typedef {{id: string, name: string, status: string, primaries: number, copies: number, zone: string,
- *   release: string, voter: boolean, witness: boolean, redis: string, master?: boolean}} Member
- * @typedef {{partition: number, to: string, state: string, bytes: number, total: number}} Move
- * @typedef {{name: string, state: string, cluster: string, version: number, partitions: number, safe: boolean,
- *   ready: boolean, findings: Finding[], members: Member[],
- *   health?: {under_replicated: number, lost: number, unavailable?: number, last_backup?: number},
- *   moves: {total: number, left: number, paused: boolean, active: Move[]}}} State
- * @typedef {[number, number, string | null, string[], string | null]} Row partition, epoch, primary, copies, learner
- * @typedef {{version: number, copies_now: number, coordinator: string | null, cluster_name: string, table: Row[],
- *   unavailable?: number[]}} Table
- * @typedef {string | {base64: string}} Stored
- * @typedef {{event?: string, at: number, node: string, partition?: number, member?: string, text?: string, state?: string,
- *   lost?: number}} Happening
- * @typedef {{key: string, at: number, count: number, what: Happening, partitions: Set<number>}} Group
- * @typedef {{step_ms: number, reads: (number | null)[], writes: (number | null)[], p50_ns: (number | null)[],
- *   p99_ns: (number | null)[]}} Past
- * @typedef {{member: string, memory_bytes: number, memory_limit: number, process_bytes: number, process_limit: number,
- *   entries: number, entries_limit: number, evicts: number, disk_bytes: number, disk_free_bytes: number}} Usage
- * @typedef {{hidden: boolean, map: string, key: Stored, key_size: number}} Entry Names are absent if it is hidden.
- * @typedef {Entry & {group: Stored, type: string, state: string, ready: number, leased: number, delayed: number,
- *   dead: number, blocked: number, added_per_min: number, removed_per_min: number}} Queue
- * @typedef {{address: string, user?: string, name?: string}} Client
- * @typedef {Entry & Client & {scope: string, state: string, lag_ms: number, expiry_percent: number}} Watcher
- * @typedef {Entry & Client & {at: number, took_ns: number, op: string, command?: string, script?: string,
- *   source?: string}} Slow
- * @typedef {Entry & {entries: number, used_bytes: number, get_hits: number, get_misses: number, evicted: number}} MapRow
- * @typedef {{incomplete: string[], warnings: {certain: boolean, text: string}[], usage: Rows<Usage>, queues: Rows<Queue>,
- *   watchers: Rows<Watcher>, slow: Rows<Slow>, maps: Rows<MapRow>, hot: Rows<Entry & {per_s: number, writes: number}>,
- *   big: Rows<Entry & {bytes: number, ttl_ms: number}>}} Overview
- */
-/**
- * @template T
- * @typedef {{rows: T[], hidden: number, more: boolean}} Rows
- */
 
 const STEP = 2000; // Milliseconds between two looks
 const PATIENCE = 6000; // After which an answer is missed
@@ -48,6 +12,7 @@ const MOVES = 8; // Moves that are listed
 const FULL = 0.8; // From this share of a limit on, a meter is highlighted
 const BACKUP_MS = 26 * 3600000; // A daily backup is never older
 const HIDDEN = '(hidden)';
+const HELD_KEY_MAX = 256; // Members truncate longer keys of locks and kept entries
 
 /** @type {State | null} */
 let state = null;
@@ -391,9 +356,9 @@ function highlight(id, column, isAlarming) {
 const mapOf = (row) => (row.hidden ? HIDDEN : visible(row.map));
 
 //  Long keys are cut by the member.
-/** @param {Entry} row */
-function keyOf(row) {
-  const cut = row.key_size > 64;
+/** @param {Entry} row @param {number} [limit] */
+function keyOf(row, limit = 64) {
+  const cut = row.key_size > limit;
   return visible(row.key, cut) + (cut ? ` … (${size(row.key_size)})` : '');
 }
 
@@ -427,9 +392,25 @@ function showQueues(queues) {
 }
 
 /** @param {Overview} now */
+function showHolders({ locks, kept, lapses }) {
+  const names = (/** @type {Holding} */ row) => [keyOf(row, HELD_KEY_MAX), mapOf(row), clientOf(row) || '–'];
+  const times = (/** @type {Holding} */ row) => [row.acquired_at ? period(row.age_s * 1000) : '–',
+    row.renewed_at ? `${period(row.idle_s * 1000)} ago` : '–'];
+  showRows('locks', locks, [0, 1], 'No locks are held', (row) => [...names(row), row.state, ...times(row),
+    period(row.expires_s * 1000), count(row.waiters)]);
+  highlight('locks', 3, locks.rows.map((row) => row.state === 'revoked'));
+  showRows('kept', kept, [0, 1], 'No kept entries', (row) => [...names(row), ...times(row),
+    row.ttl_ms < 1000 ? `${row.ttl_ms} ms` : period(row.ttl_ms)]);
+  showRows('lapses', lapses, [0, 1], 'No recent lapses', (row) => [...names(row), row.type,
+    row.cause + (row.omitted ? ` (and ${many(row.omitted, 'unlisted lapse')})` : ''),
+    `${period(Math.max(0, Date.now() - row.at * 1000))} ago`]);
+}
+
+/** @param {Overview} now */
 function showOverview(now) {
   overview = now;
   showQueues(now.queues);
+  showHolders(now);
   showRows('slow', now.slow, [2], 'No slow commands', (row) => [period(Math.max(0, Date.now() - row.at)),
     duration(row.took_ns), commandOf(row), clientOf(row)]);
   showRows('watchers', now.watchers, [0], 'No watchers', (row) => [
@@ -443,7 +424,7 @@ function showOverview(now) {
     count(row.evicted)]);
   showRows('hot', now.hot, [0, 1], 'No hot keys', (row) => [mapOf(row), keyOf(row), count(row.per_s), count(row.writes)]);
   showRows('big', now.big, [0, 1], 'No large entries', (row) => [mapOf(row), keyOf(row), size(row.bytes),
-    row.ttl_ms ? period(row.ttl_ms) : 'never']);
+    row.kept ? 'with its owner' : row.ttl_ms ? period(row.ttl_ms) : 'never']);
   if (state) showState(state);
 }
 

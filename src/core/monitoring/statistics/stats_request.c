@@ -53,6 +53,10 @@ stats_request_decode (const request_t *request, stats_request_t *decoded, const 
         decoded->most = (uint32_t) options.count;
     }
     decoded->after = request->has_key ? request->key : bytes_of (NULL, 0);
+    if (stats_table_has_cursor (decoded->which) && decoded->after.size % sizeof (uint64_t)) {
+        *why = "the key must be the cursor of the previous page";
+        return false;
+    }
     if (decoded->which == TABLE_partitions && !s_first (decoded)) {
         *why = "the key must be a partition number";
         return false;

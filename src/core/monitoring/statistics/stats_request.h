@@ -16,9 +16,10 @@ typedef struct {
     stats_request_kind_t kind;
     stats_table_id_t which; // For STATS_REQUEST_TABLE
     uint32_t most;          // Maximum number of rows, see stats_table_new
-    bytes_t after;          // Maps: continue after this name
+    bytes_t after;          // Maps: continue after this name. Locks and kept entries: the cursor
     uint64_t first;         // Partitions: first one to list, one after the requested key
     bool is_relayed;        // Another member asks on behalf of a client
+    const struct user *viewer; // The caller sets this for a filtered table. NULL sees no rows
 } stats_request_t;
 
 //  Formats bytes as hex, terminated by a zero and truncated to the room. Returns text.

@@ -53,6 +53,7 @@ struct stats_table {
     row_t **rows;
     uint32_t count, room;
     bool more;
+    buf_t cursor;
     row_t *bound; // Smallest last row among the parts that have more rows; rows after it may be incomplete
 };
 
@@ -88,7 +89,7 @@ stats_table_new (stats_table_id_t which, uint32_t most)
     self->info = stats_table_info (which);
     assert (self->info.columns_count <= STATS_TABLE_COLUMNS_MAX);
     bool own = most == UINT32_MAX || (most && most < self->info.most);
-    self->most = own ? most : self->info.most;
+    self->most = stats_table_has_cursor (which) ? UINT32_MAX : own ? most : self->info.most;
     return self;
 }
 
@@ -101,6 +102,7 @@ stats_table_destroy (stats_table_t **self_p)
     for (uint32_t at = 0; at < self->count; at++)
         mem_free (self->rows[at]);
     mem_free (self->rows);
+    buf_clear (&self->cursor);
     mem_free (self->bound);
     mem_free (self);
     *self_p = NULL;
@@ -172,6 +174,20 @@ void
 stats_table_more (stats_table_t *self)
 {
     self->more = true;
+}
+
+bool
+stats_table_add_cursor (stats_table_t *self, bytes_t part)
+{
+    self->more = true;
+    buf_add (&self->cursor, part.data, part.size);
+    return !self->cursor.failed;
+}
+
+bytes_t
+stats_table_cursor (const stats_table_t *self)
+{
+    return buf_bytes (&self->cursor);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -439,7 +455,8 @@ s_merge_bound (stats_table_t *self, bool any)
 {
     const row_t *last = any ? self->rows[self->count - 1] : NULL;
     self->more = true;
-    if (self->info.down || (last && self->bound && s_compare_ids (last, self->bound) >= 0))
+    if (self->info.down || stats_table_has_cursor (self->which)
+        || (last && self->bound && s_compare_ids (last, self->bound) >= 0))
         return true;
     if (!last) // Nothing is known of that part: no row is complete
         return true;
@@ -487,6 +504,10 @@ stats_table_merge (stats_table_t *self, bytes_t encoded)
             if (!mp_next (&reader, &token) || token.kind != MP_BOOL)
                 return false;
             if (token.integer && found && !s_merge_bound (self, taken > 0))
+                return false;
+        } else if (bytes_is (name, "cursor")) {
+            bytes_t part;
+            if (!mp_bytes (&reader, &part) || !stats_table_add_cursor (self, part))
                 return false;
         } else if (!mp_skip (&reader))
             return false;

@@ -73,6 +73,21 @@ stats_table_info_t
 stats_table_id_t
     stats_table_find (bytes_t word);
 
+//  True for the tables that are read in pages with a cursor. Storage actors limit the size of such a page,
+//  and merging never drops a row.
+static inline bool
+stats_table_has_cursor (stats_table_id_t which)
+{
+    return which == TABLE_locks || which == TABLE_kept;
+}
+
+//  True for the tables in which a user sees only the rows of the maps that it has access to.
+static inline bool
+stats_table_is_filtered (stats_table_id_t which)
+{
+    return stats_table_has_cursor (which) || which == TABLE_lapses;
+}
+
 //  Parameters of histograms in tables: precision 3.2 %, up to 18 minutes in nanoseconds.
 #define STATS_TABLE_BITS 4
 #define STATS_TABLE_TOP 40
@@ -104,6 +119,14 @@ bool
 //  Marks that rows were omitted, all of them after the added ones (for tables sorted by id).
 void
     stats_table_more (stats_table_t *self);
+
+//  Appends to the cursor of the next page, which has a part for each storage actor that has not finished.
+//  Returns false if out of memory.
+bool
+stats_table_add_cursor (stats_table_t *self, bytes_t part);
+//  The cursor is empty on the last page.
+bytes_t
+stats_table_cursor (const stats_table_t *self);
 
 //  Merges rows from the output of stats_table_encode, alone or within a larger map. False: malformed, or out
 //  of memory; earlier rows are already merged.

@@ -44,6 +44,10 @@ audit_describe_request (const request_t *request, audit_action_t *action)
     if (!request->options.size || !options_decode (request->options, &options, &why))
         options.given = 0;
     action->forwarded = options.given & (OPT_fwd | OPT_relayed);
+    if (request->op == OP_REVOKE) {
+        s_add (action, request->key);
+        return;
+    }
     if (request->op != OP_DESTROY) {
         action->scope = chooses ? AUDIT_WHOLE : AUDIT_CHUNK;
         return;

@@ -33,10 +33,11 @@ typedef struct {
 static inline bool
 audit_covers (unsigned op)
 {
-    return op == OP_DESTROY || op == OP_ADMIN || op == OP_BACKUP || op == OP_RESTORE || op == OP_VERIFY;
+    return op == OP_DESTROY || op == OP_ADMIN || op == OP_BACKUP || op == OP_RESTORE || op == OP_VERIFY
+           || op == OP_REVOKE;
 }
 
-//  Describes a native request that audit_covers. Keys and values are left out.
+//  Describes a native request that audit_covers. Values and the keys of entries are left out.
 void
     audit_describe_request (const request_t *request, audit_action_t *action);
 

@@ -10,6 +10,8 @@
 #include "redis/topology/cluster_redirect.h"
 #include "commands.h"
 #include "redis/connection/acl.h"
+#include "redis/connection/slow_command.h"
+#include "protocol/origin.h"
 #include "base/text/args.h"
 
 #define S_HOUR_MS 3600000u // The longest lease
@@ -22,6 +24,19 @@ s_send (redis_request_t *request, op_t op, value_t value, const options_t *optio
 {
     grid_request_t record = { op, request_arg (request, 1), request_arg (request, 2), true, value, options };
     request_send (request, &record, then, 0);
+}
+
+//  Sends a request that makes the connection's client the holder of a lock.
+static void
+s_send_as_holder (redis_request_t *request, op_t op, value_t value, options_t options, redis_reply_fn *then)
+{
+    origin_room_t room;
+    if (request_connection (request)) {
+        slow_log_record_t sender = slow_command_sender (request_connection (request));
+        options.given |= OPT_origin;
+        options.origin = origin_make (sender.user, sender.address, &room);
+    }
+    s_send (request, op, value, &options, then);
 }
 
 //  Olric's errors have their own codes.
@@ -367,7 +382,7 @@ cmd_dm_lock (redis_request_t *request)
         return;
     options.wait = options.wait < S_WAIT_MAX ? options.wait : S_WAIT_MAX;
     options.deadline = options.wait + request_config (request)->deadline;
-    s_send (request, OP_LOCK, value_nil (), &options, s_locked);
+    s_send_as_holder (request, OP_LOCK, value_nil (), options, s_locked);
 }
 
 //  Parses a token; an invalid one becomes a token that no lock has.
@@ -389,7 +404,7 @@ cmd_dm_locklease (redis_request_t *request)
 {
     options_t options = { .given = OPT_px };
     if (s_lease (request, 4, true, &options.time))
-        s_send (request, OP_LEASE, s_token (request_arg (request, 3)), &options, s_ok);
+        s_send_as_holder (request, OP_LEASE, s_token (request_arg (request, 3)), options, s_ok);
 }
 
 void
@@ -397,7 +412,7 @@ cmd_dm_plocklease (redis_request_t *request)
 {
     options_t options = { .given = OPT_px };
     if (s_lease (request, 4, false, &options.time))
-        s_send (request, OP_LEASE, s_token (request_arg (request, 3)), &options, s_ok);
+        s_send_as_holder (request, OP_LEASE, s_token (request_arg (request, 3)), options, s_ok);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -7,6 +7,7 @@
 #include "protocol/feature.h"
 #include "monitoring/statistics/stats.h"
 #include "intents.h"
+#include "storage/maps/lapse_log.h"
 #include "storage/maps/parking.h"
 #include "fence_expiry.h"
 #include "held_replies.h"
@@ -196,6 +197,10 @@ s_grant (storage_t *self, partition_t *part, waiter_t *waiter, uint64_t now)
     lock_change_t change = {
         .kind = LOCK_GRANTED, .token = token, .left = waiter->lease, .lease = waiter->lease
     };
+    if (storage_level (self) >= FEATURE_HOLDERS) {
+        change.holder.origin = holder_load (waiter->holder).origin;
+        change.holder.acquired = change.holder.renewed = now + self->wall_offset;
+    }
     if (!s_end_wait (self, part, waiter, &change, now))
         return false;
     self->stats->lock_grants++;
@@ -247,14 +252,29 @@ replica_lock_keep_token (storage_t *self, partition_t *part, const lock_t *lock,
     (void) replica_lock_log (self, part, &change, now); // If the log is full, the release fails as well
 }
 
+//  Frees a lock that its holder has not released.
+static bool
+s_take_away (storage_t *self, partition_t *part, const lock_t *lock, lapse_cause_t cause, uint64_t now)
+{
+    const lock_change_t change = { .kind = LOCK_FREED,
+                                   .map = lock_map (lock),
+                                   .key = lock_key (lock),
+                                   .token = lock->token,
+                                   .over = cause != LAPSE_FLUSHED };
+    holding_t holding;
+    holding_describe (&holding, self, part, lock);
+    if (!replica_lock_log (self, part, &change, now))
+        return false;
+    lapse_log_add (self, &holding, cause, now);
+    return true;
+}
+
 bool
 replica_lock_expire (storage_t *self, partition_t *part, lock_t *lock, uint64_t now)
 {
     replica_lock_keep_token (self, part, lock, now);
-    lock_change_t change = {
-        .kind = LOCK_FREED, .map = lock_map (lock), .key = lock_key (lock), .token = lock->token, .over = true
-    };
-    if (!replica_lock_log (self, part, &change, now))
+    lapse_cause_t cause = holder_load (lock->holder).is_revoked ? LAPSE_REVOKED : LAPSE_NOT_RENEWED;
+    if (!s_take_away (self, part, lock, cause, now))
         return false;
     self->stats->lock_expired++;
     return true;
@@ -274,10 +294,7 @@ s_free_held (void *arg, lock_t *lock)
     s_freeing_t *freeing = arg;
     if (!freeing->done || !lock->token || !bytes_equal (lock_map (lock), freeing->map))
         return;
-    lock_change_t change = {
-        .kind = LOCK_FREED, .map = lock_map (lock), .key = lock_key (lock), .token = lock->token
-    };
-    freeing->done = replica_lock_log (freeing->storage, freeing->part, &change, freeing->now);
+    freeing->done = s_take_away (freeing->storage, freeing->part, lock, LAPSE_FLUSHED, freeing->now);
 }
 
 bool

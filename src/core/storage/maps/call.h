@@ -150,7 +150,7 @@ call_missing_id (const op_context_t *call);
 static inline bool
 op_is_lock (unsigned op)
 {
-    return op >= OP_LOCK && op <= OP_LEASE;
+    return (op >= OP_LOCK && op <= OP_LEASE) || op == OP_REVOKE;
 }
 
 //  Adds a use of a key to the statistics of hot keys.

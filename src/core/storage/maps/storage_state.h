@@ -59,6 +59,7 @@ struct storage {
     op_stats_t *op_stats;         // NULL: no statistics beside stats
     store_tally_t *tallies;       // By local partition
     alarms_t alarms;
+    struct lapse_log *lapses; // NULL until the first lapse
     //  For handlers
     buf_t scratch;
     scan_regex_t regex;

@@ -9,6 +9,7 @@
 #include "monitoring/statistics/stats_request.h"
 #include "data/entries/reclaim.h"
 #include "data/entries/store.h"
+#include "protocol/origin.h"
 #include "protocol/wire.h"
 
 typedef struct storage storage_t;
@@ -131,6 +132,8 @@ typedef struct {
     //  Called before each request that audit_covers. NULL: nobody is told
     void (*audit) (void *audit_arg, const request_t *request);
     void *audit_arg;
+    origin_fn *origin; // NULL if the sender is unknown
+    const void *origin_arg;
 } request_batch_t;
 
 //  The storage of a script's sandbox holds copies of heads, which a PUT with the option `nodes` stores. It

@@ -9,6 +9,7 @@
 #include "storage/commit/replica_lock.h"
 #include "monitoring/statistics/stats.h"
 #include "storage/commit/write_set.h"
+#include "storage/maps/lapse_log.h"
 #include "operations.h"
 
 #define S_TTL_DEFAULT 10000
@@ -82,6 +83,15 @@ s_is_rolled_back (const op_context_t *call)
     return version < call->options.stored && !(jumped_to && version > jumped_to) && !is_from_backup;
 }
 
+//  Writes do not know that they end a keeping, so that lapse is listed when the record is next looked at.
+static void
+s_list_if_overwritten (const op_context_t *call, const lock_t *record)
+{
+    if (record && !s_is_kept (call, record))
+        lapse_log_add_record (call->storage, call->partition, record,
+                              call->place.entry ? LAPSE_OVERWRITTEN : LAPSE_DELETED, call->moment.now);
+}
+
 //  Returns OK if the owner has the entry, NOTFOUND if it may restore it, and otherwise REPLACED. If two
 //  owners restore one entry, the newer one wins, in whichever order they arrive.
 static unsigned
@@ -131,9 +141,10 @@ s_dismiss (op_context_t *call, const lock_t *record)
                                    .lease = record->ttl };
     if (!call_admit_lock_name (call, change.map, change.key))
         return false;
-    if (replica_lock_log (call->storage, call->partition, &change, call->moment.now))
-        return true;
-    return call_refuse_halt (call);
+    if (!replica_lock_log (call->storage, call->partition, &change, call->moment.now))
+        return call_refuse_halt (call);
+    lapse_log_add_record (call->storage, call->partition, record, LAPSE_NEW_OWNER, call->moment.now);
+    return true;
 }
 
 //  Adds a change of the key's record to the open write set. It has to come last, because it cannot be rolled
@@ -192,7 +203,14 @@ static void
 s_store (op_context_t *call, bytes_t value, uint64_t token, uint64_t ttl)
 {
     locks_t *locks = &call->partition->locks;
-    const lock_change_t change = { .kind = LOCK_GRANTED, .token = token, .lease = ttl };
+    const lock_t *record = s_find_record (call);
+    origin_room_t room;
+    lock_change_t change = {
+        .kind = LOCK_GRANTED, .token = token, .lease = ttl, .holder = holders_identify (call, &room)
+    };
+    change.holder.renewed = 0; // Only the primary knows about renewals
+    if (record && record->token == token && holder_is_known (&change.holder))
+        change.holder.acquired = holder_load (record->holder).acquired;
     uint64_t version;
     call->before = call->partition->sequence;
     call->command = LOG_CAUSE_KEEP;
@@ -202,6 +220,7 @@ s_store (op_context_t *call, bytes_t value, uint64_t token, uint64_t ttl)
         const meta_t meta = { .given = META_ttl, .ttl = (int64_t) ttl };
         call->status = ZGRID_OK;
         wire_reply (call->out, call->request->id, ZGRID_OK, value_int ((int64_t) token), version, &meta);
+        holders_note_renewal (call, s_find_record (call));
         locks->served_since = locks->served_since ? locks->served_since : call->moment.now;
     }
     write_set_end (call);
@@ -225,6 +244,7 @@ op_keep (op_context_t *call)
     if (!s_is_supported (call) || !call_value (call, &value) || !s_read_ttl (call, &ttl))
         return;
     const lock_t *record = s_find_record (call);
+    s_list_if_overwritten (call, record);
     if (!s_may_keep (call, record, &owner))
         return;
     //  A token from the future, such as one of another cluster, would make this partition skip its own.
@@ -247,6 +267,7 @@ s_find_own (op_context_t *call)
     unsigned status = s_standing (call, record, token);
     if (status == ZGRID_OK)
         return record;
+    s_list_if_overwritten (call, record);
     call_refuse (call, status, status == ZGRID_REPLACED ? S_REPLACED : NULL);
     return NULL;
 }
@@ -259,6 +280,7 @@ op_renew (op_context_t *call)
         return;
     if (!LEFT_OUT (keep_renewed))
         keep_record_renew (&call->partition->locks, record, call->moment.now);
+    holders_note_renewal (call, record);
     call_answer (call, ZGRID_OK, value_nil (), record->seq);
 }
 
@@ -291,6 +313,8 @@ op_unkeep (op_context_t *call)
     const locks_t *locks = &call->partition->locks;
     write_set_t *write_set = call->storage->write_set;
     bool has_lapsed = locks->served_since && keep_record_lapses_at (locks, record) <= call->moment.now;
+    holding_t holding;
+    holding_describe (&holding, call->storage, call->partition, record);
     uint64_t version;
     call->frees = true;
     call->command = OP_DEL;
@@ -298,8 +322,11 @@ op_unkeep (op_context_t *call)
     write_set->reason = has_lapsed ? REMOVAL_EXPIRED : REMOVAL_DELETED;
     if (call_remove (call, &version) && s_change_record (call, change, version)) {
         call_answer (call, ZGRID_OK, value_nil (), version);
-        if (has_lapsed)
+        if (has_lapsed) {
             CALL_COUNT (call, expired);
+            call->storage->stats->kept_lapsed++;
+            lapse_log_add (call->storage, &holding, LAPSE_NOT_RENEWED, call->moment.now);
+        }
     }
     write_set->reason = REMOVAL_DELETED;
     write_set_end (call);

@@ -1,4 +1,4 @@
-//  op_lock: LOCK, TRYLOCK, UNLOCK, LEASE, HELD, and the option fence (doc/dev/replication.md 10).
+//  op_lock: LOCK, TRYLOCK, UNLOCK, LEASE, REVOKE, HELD, and the option fence (doc/dev/replication.md 10).
 //  SPDX-License-Identifier: MPL-2.0
 #include "protocol/feature.h"
 #include "storage/limits/metadata_memory.h"
@@ -9,6 +9,7 @@
 #include "monitoring/statistics/stats.h"
 #include "storage/commit/intents.h"
 #include "storage/maps/parking.h"
+#include "storage/maps/lapse_log.h"
 #include "operations.h"
 
 #define S_PINNED_RETRY_MS 10
@@ -173,7 +174,9 @@ s_grant (op_context_t *call, uint64_t lease)
         call_refuse (call, ZGRID_OVERFLOW, "the partition has run out of lock tokens");
         return;
     }
+    origin_room_t room;
     lock_change_t change = { .kind = LOCK_GRANTED, .token = token, .left = lease, .lease = lease };
+    change.holder = holders_identify (call, &room);
     if (!s_change (call, &change))
         return;
     self->stats->lock_grants++;
@@ -233,7 +236,9 @@ s_queue (op_context_t *call, lock_t *lock, uint64_t lease, uint64_t wait)
     parked_t *parked = s_park (call);
     if (!parked)
         return;
+    origin_room_t room;
     lock_change_t change = { .kind = LOCK_WAITS, .left = wait, .lease = lease };
+    change.holder = holders_identify (call, &room);
     if (s_change (call, &change))
         s_attach (call, TAILQ_LAST (&lock->queue, waiters), parked);
     else
@@ -330,8 +335,14 @@ op_unlock (op_context_t *call)
     lock_change_t change = { .kind = LOCK_FREED, .token = lock->token };
     replica_lock_keep_token (call->storage, call->partition, lock, call->moment.now);
     call->before = call->partition->sequence;
+    holding_t holding;
+    bool was_revoked = holder_load (lock->holder).is_revoked;
+    if (was_revoked)
+        holding_describe (&holding, call->storage, call->partition, lock);
     if (!s_change (call, &change))
         return;
+    if (was_revoked)
+        lapse_log_add (call->storage, &holding, LAPSE_REVOKED, call->moment.now);
     call->lock_moves = true;
     call_answer (call, ZGRID_OK, value_nil (), change.token);
 }
@@ -345,12 +356,56 @@ op_lease (op_context_t *call)
     lock_t *lock = s_held (call);
     if (!lock)
         return;
+    if (holder_load (lock->holder).is_revoked) {
+        call_refuse (call, ZGRID_NOSUCHLOCK, "an administrator has revoked the lock");
+        return;
+    }
+    origin_room_t room;
     lock_change_t change = { .kind = LOCK_LEASED, .token = lock->token, .left = lease };
+    change.holder = holders_renew (call, lock, &room);
     if (!s_change (call, &change))
         return;
     meta_t meta = { .given = META_ttl, .ttl = (int64_t) lease };
     call->status = ZGRID_OK;
     wire_reply (call->out, call->request->id, ZGRID_OK, value_nil (), change.token, &meta);
+}
+
+//  The holder relies on its lease, so the lock must not pass to anybody else before that has ended.
+void
+op_revoke (op_context_t *call)
+{
+    lock_t *lock;
+    if (storage_level (call->storage) < FEATURE_HOLDERS) {
+        call_refuse (call, ZGRID_BADOP,
+                     "revoking a lock needs release 0.7 and format level 7; run `zgrid upgrade finish`");
+        return;
+    }
+    if (!s_find (call, &lock))
+        return;
+    if (!lock || !lock->token) {
+        call_refuse (call, ZGRID_NOSUCHLOCK, "nobody holds this lock; see `zgrid locks`");
+        return;
+    }
+    lock_change_t change = { .kind = LOCK_LEASED,
+                             .token = lock->token,
+                             .left = lock->lease.at - call->moment.now,
+                             .holder = holder_load (lock->holder) };
+    bool was_revoked = change.holder.is_revoked;
+    change.holder.is_revoked = true;
+    buf_t tree = BUF_INIT;
+    wire_add_map (&tree, 3);
+    wire_add_text (&tree, "user");
+    wire_add_str (&tree, origin_user (change.holder.origin));
+    wire_add_text (&tree, "address");
+    wire_add_str (&tree, origin_address (change.holder.origin));
+    wire_add_named_uint (&tree, "expires_ms", change.left);
+    if (tree.failed)
+        call_refuse_no_memory (call);
+    else if (was_revoked || s_change (call, &change)) {
+        call->storage->stats->lock_revoked += !was_revoked;
+        call_answer (call, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, 0);
+    }
+    buf_clear (&tree);
 }
 
 void

@@ -9,6 +9,7 @@
 #include "storage/commit/min_sync.h"
 #include "storage/commit/replica_lock.h"
 #include "storage/maps/kept_count.h"
+#include "storage/maps/lapse_log.h"
 #include "scan_page.h"
 #include "monitoring/statistics/stats.h"
 #include "storage/commit/intents.h"
@@ -133,7 +134,7 @@ s_list_owners (op_context_t *call, buf_t *records)
         if (bytes_equal (bytes_after (lock_map (record), 1), call->request->map)
             && kept_find_entry (call->storage, call->partition, record)) {
             buf_add (records, &record, sizeof (const lock_t *));
-            room += LOG_ENTRY_CHANGE_HEAD + record->map_size + record->key_size + LOCK_VALUE_MAX;
+            room += LOG_ENTRY_CHANGE_HEAD + record->map_size + record->key_size + LOCK_VALUE_WITHOUT_HOLDER;
         }
     }
     return room;
@@ -150,6 +151,7 @@ s_forget_owners (op_context_t *call, const buf_t *records)
         const lock_change_t change = {
             .kind = LOCK_FREED, .map = lock_map (record), .key = lock_key (record), .token = record->token
         };
+        lapse_log_add_record (call->storage, part, record, LAPSE_FLUSHED, call->moment.now);
         buf_t *log = call->open ? oplog_bytes (&part->log) : NULL;
         size_t before = log ? log->size : 0;
         if (log)

@@ -1,0 +1,33 @@
+//  check_holders: when holders are recorded, and who may see them.
+//  SPDX-License-Identifier: MPL-2.0
+#include "lib/test.h"
+#include "protocol/feature.h"
+#include "protocol/security/users.h"
+#include "storage/maps/holders.h"
+
+TEST_CASE ("holders", .timeout = TEST_TIMEOUT);
+
+TEST_LOOP (holders_are_recorded_only_from_their_format_level_on, FEATURE_HOLDERS - 1, FEATURE_HOLDERS + 1)
+{
+    static view_t view;
+    static storage_t storage;
+    view.level = (uint32_t) _i;
+    storage.cluster.view = &view;
+    request_batch_t batch = { .origin = NULL };
+    const op_context_t call = { .storage = &storage, .batch = &batch, .moment.now = 1 };
+    origin_room_t room;
+    holder_t first = holders_identify (&call, &room),
+             renewed = holders_renew (&call, &(lock_t) { .token = 1 }, &room);
+    ck_assert_int_eq (holder_is_known (&first), _i == FEATURE_HOLDERS);
+    ck_assert_int_eq (holder_is_known (&renewed), _i == FEATURE_HOLDERS);
+}
+
+TEST (the_lock_permission_reveals_locks_but_no_kept_entries)
+{
+    const user_rule_t rule = { RIGHT_LOCK, bytes_str ("jobs") };
+    const user_t user = { .rules = &rule, .rules_count = 1 };
+    ck_assert (holders_are_visible (&user, rule.pattern, false));
+    ck_assert (!holders_are_visible (&user, rule.pattern, true));
+    ck_assert (!holders_are_visible (&user, bytes_str ("other"), false));
+    ck_assert (!holders_are_visible (NULL, rule.pattern, false));
+}
