@@ -272,9 +272,28 @@ s_find_own (op_context_t *call)
     return NULL;
 }
 
+static bool
+s_names_any_owner (const op_context_t *call)
+{
+    return call->request->value.kind == VALUE_BYTES && bytes_is (call->request->value.bytes, "any");
+}
+
+//  Lets a writer find out whether it is about to dismiss an owner. Nothing is renewed.
+static void
+s_answer_whether_kept (op_context_t *call)
+{
+    if (s_is_supported (call))
+        call_answer (call, s_is_kept (call, s_find_record (call)) ? ZGRID_OK : ZGRID_NOTFOUND, value_nil (),
+                     0);
+}
+
 void
 op_renew (op_context_t *call)
 {
+    if (s_names_any_owner (call)) {
+        s_answer_whether_kept (call);
+        return;
+    }
     lock_t *record = s_find_own (call);
     if (!record)
         return;
@@ -302,7 +321,7 @@ s_unkeep_any (op_context_t *call)
 void
 op_unkeep (op_context_t *call)
 {
-    if (call->request->value.kind == VALUE_BYTES && bytes_is (call->request->value.bytes, "any")) {
+    if (s_names_any_owner (call)) {
         s_unkeep_any (call);
         return;
     }

@@ -70,6 +70,18 @@ TEST (renewals_write_nothing_and_the_entry_lapses_one_ttl_after_the_last)
     ck_assert_uint_eq (rig_stats (&s_rig).expired, 1);
 }
 
+TEST (renew_any_says_whether_an_entry_is_kept_without_renewing_it)
+{
+    s_keep ("a");
+    s_keep ("b");
+    rig_do (&s_rig, OP_PUT, "b", "plain", "");
+    ck_assert_uint_eq (rig_do (&s_rig, OP_RENEW, "b", "any", "").status, ZGRID_NOTFOUND);
+    rig_pass (&s_rig, 2900);
+    ck_assert_uint_eq (rig_do (&s_rig, OP_RENEW, "a", "any", "").status, ZGRID_OK);
+    rig_pass (&s_rig, 600);
+    ck_assert_uint_eq (rig_do (&s_rig, OP_RENEW, "a", "any", "").status, ZGRID_NOTFOUND);
+}
+
 TEST (an_entry_does_not_lapse_while_its_owner_waits_for_the_commit)
 {
     static copies_t copies;
