@@ -90,7 +90,8 @@ export interface KeepOptions {
   ttl?: number;
   /** Called whenever the state changes. */
   onState?: (state: KeptState) => unknown;
-  /** Receives permanent errors and `Full`. Without it, errors that no call receives become process warnings. */
+  /** Receives each failure once, except for outages. Most are retried.
+   *  Without it, errors that no call receives become process warnings. */
   onError?: (error: ZgridError) => unknown;
 }
 
@@ -103,12 +104,12 @@ export type TableChange<V = any> = { kind: 'put'; key: Key; value: V; previous: 
 export interface FollowOptions<V = any> {
   /** Follows only the keys that start with this. The default is the whole map. */
   prefix?: Key;
-  /** Called after each difference is applied, starting with the existing entries. A promise that it returns is not awaited. */
+  /** Called after each difference is applied, starting with the existing entries. A promise that it returns is awaited. */
   onChange?: (change: TableChange<V>) => unknown;
   /** Called whenever the state changes. */
   onState?: (state: TableState) => unknown;
-  /** Receives permanent errors, and an error with `key` for each entry that is left out. Without it, errors that no call
-   *  receives become process warnings. */
+  /** Receives each failure once, except for outages, and an error with `key` for each entry that is left out. Without it,
+   *  errors that no call receives become process warnings. */
   onError?: (error: ZgridError) => unknown;
   /** The table stops with `TableTooLarge` above this number of entries. The default is 1,000,000. */
   maxEntries?: number;
@@ -525,6 +526,8 @@ export class Election {
 /** Yields the current leader and every later one, with undefined while there is none. Leaving the loop closes it. */
 export class Observer implements AsyncIterableIterator<Leader | undefined> {
   private constructor();
+  /** The failure that the observer is retrying. While there is one, the last leader may be out of date. */
+  readonly error: ZgridError | undefined;
   next(): Promise<IteratorResult<Leader | undefined, undefined>>;
   return(): Promise<IteratorResult<Leader | undefined, undefined>>;
   close(): Promise<void>;
@@ -549,11 +552,11 @@ export class Watch<V = any> implements AsyncIterableIterator<Change<V>> {
 /** An entry that the client renews in the background, and restores if it has lapsed. */
 export class KeptEntry<V = any> {
   private constructor();
-  /** It is `down` at first, after a lapse or a permanent error, and when no renewal has succeeded for a TTL. `replaced` is final. */
+  /** It is `down` at first, after a lapse or a final error, and when no renewal has succeeded for a TTL. `replaced` is final. */
   readonly state: KeptState;
   /** The latest problem, until it is over. */
   readonly error: ZgridError | undefined;
-  /** Resolves when the entry is up. Rejects with `Replaced`, `Closed` or a permanent error. */
+  /** Resolves when the entry is up. Rejects with `Replaced` or `Closed`, and with `Refused` if it has never been up. */
   waitUp(options?: WaitOptions): Promise<void>;
   /** Changes the value, and resolves with true once it is stored. Resolves with false if the client will keep trying in the
    *  background, or if a later `set` came first. If it rejects because the value is too large, the old one is still kept. */
@@ -571,7 +574,7 @@ export class FollowedTable<V = any> implements Iterable<[Key, V]> {
   /** The latest problem, until it is over. */
   readonly error: ZgridError | undefined;
   readonly size: number;
-  /** Resolves when the table has caught up. Rejects with `Closed` or a permanent error, such as `TableTooLarge`. */
+  /** Resolves when the table has caught up. Rejects with `Closed` or `TableTooLarge`, and with `Refused` if it has never caught up. */
   waitSynced(options?: WaitOptions): Promise<void>;
   get(key: Key): V | undefined;
   has(key: Key): boolean;

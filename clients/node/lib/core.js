@@ -62,6 +62,7 @@ class Link {
     this.pushes = 0; // Number of the last push INVALIDATE
     this.confirmedAt = 0; // When the latest tracked read that it has answered was sent
     this.tells = false; // It owns partitions, and tells when keys change
+    this.obstructed = false; // Its last attempt failed in the handshake, or for lack of a local resource.
     this.transport = null; // The front end's
   }
 
@@ -116,6 +117,8 @@ class Machine {
     this.onInvalidate = () => {};
     this.onDone = () => {}; // Before anybody is told
     this.onConnected = () => {}; // May repeat the same value
+    this.onReconnect = () => {}; // A server may have restarted.
+    this.carriesRenewals = false; // See channel.js.
     this.search = new Search(this, endpoints);
   }
 
@@ -209,6 +212,7 @@ class Machine {
         if (isBody(body, 0)) this.replies(link, body, 3);
       }
     } catch (fault) {
+      link.obstructed = !frames.open;
       this.closes.push(link);
       this.drop(link, fault instanceof Broken ? fault.message : `malformed reply: ${fault.message}`);
       return;
@@ -260,6 +264,14 @@ class Machine {
     return this.router;
   }
 
+  //  A renewal cannot afford to wait for a handshake, so it goes through the router until the primary is connected.
+  openTarget(request) {
+    const link = this.target(request);
+    if (!this.router || link.state === OPEN) return link;
+    if (link.state === IDLE && !link.queue.length) this.question(link, 'HELLO', null, () => {});
+    return this.router;
+  }
+
   //  It has something to send.
   stir(link) {
     if (link.dirty) return;
@@ -291,7 +303,7 @@ class Machine {
       }
       this.useOf(request).add(request.slot);
     }
-    const link = this.target(request);
+    const link = this.carriesRenewals ? this.openTarget(request) : this.target(request);
     if (!link) {
       this.postpone(request, Infinity);
       this.search.begin(true);
@@ -504,6 +516,7 @@ class Machine {
       this.onConnected(false);
       this.search.begin(true);
     } else if (queued.length || flying.length || !wasOpen) this.shun(link);
+    if (wasOpen && this.router) this.onReconnect();
     this.search.failed(link, why, wrongCluster);
     //  Some may have found another way by now, or have been given up
     for (const request of flying) if (request.state === FLYING && request.link === link) this.lost(request);
@@ -759,6 +772,7 @@ class Machine {
   opened(link) {
     link.state = OPEN;
     link.shuns = 0;
+    link.obstructed = false;
     this.search.mismatches.delete(link.endpoint);
     this.stir(link);
   }
@@ -869,6 +883,7 @@ class Machine {
     this.reroute();
     this.resume();
     this.trim();
+    if (!former || anew) this.onReconnect();
   }
 
   beginAnew(router) {

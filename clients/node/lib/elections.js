@@ -3,12 +3,14 @@
 'use strict';
 
 const { hostname } = require('./builtins.js').os;
-const { check } = require('./calls.js');
-const { Closed, CursorExpired, LockLost, Maybe, S } = require('./errors.js');
+const { Background } = require('./background.js');
+const { check, milliseconds } = require('./calls.js');
+const { Closed, CodecError, CursorExpired, LockLost, Maybe, S } = require('./errors.js');
 const { Lock } = require('./locks.js');
 const { WRITE } = require('./request.js');
-const { RETRY_PAUSE, isTransient, sleep } = require('./timing.js');
-const { Stream } = require('./watch.js');
+const { FINAL, classOf } = require('./retry.js');
+const { isTransient } = require('./timing.js');
+const { Stream, Watch } = require('./watch.js');
 
 const CODEC = {
   name: 'leader',
@@ -44,8 +46,8 @@ class Election extends Lock {
 
   //  The entry may have expired during an outage that the lock has survived.
   async renewed(token) {
-    const found = await this.#leaders.expire(this.key, this.lease, { fence: token });
-    if (!found && this.held && !this.lost.aborted) await this.acquired(token);
+    const reply = await this.sendRenewal('PEXPIRE', milliseconds(this.lease, 'lease'), { fence: token }, this.briefTimeout);
+    if (check(reply, S.NOTFOUND).status !== S.OK && this.held && !this.lost.aborted) await this.acquired(token);
   }
 
   async unlock(token) {
@@ -70,25 +72,42 @@ class Observer extends Stream {
   #watch = null;
   #leader;
   #reported = -1; // The token that the program saw last, or 0 for no leader
-  #closed = false;
+  #background;
 
   constructor(leaders, key) {
     super();
     this.#leaders = leaders;
     this.#key = key;
+    this.#background = new Background(leaders.grid, { subject: `the observer of the election "${key}"`,
+      states: ['synced', 'stale'], close: async () => this.#watch?.close() });
+  }
+
+  get error() {
+    return this.#background.error;
   }
 
   async open() {
-    this.#watch = await this.#leaders.watch({ key: this.#key, snapshot: true });
-    this.#leader = undefined;
+    try {
+      await this.#openWatch();
+    } catch (fault) {
+      await this.close();
+      throw fault;
+    }
     return this;
   }
 
+  //  An observer polls only while the program waits, so silence does not make it stale.
+  async #openWatch() {
+    this.#watch = await Watch.open(this.#leaders, { key: this.#key, snapshot: true }, () => this.#background.confirm(Infinity));
+    this.#leader = undefined;
+  }
+
   async advance() {
-    while (!this.#closed) {
+    const background = this.#background;
+    while (!background.stoppedBy) {
       try {
         const token = this.#leader?.token ?? 0;
-        if (!this.#watch) await this.open();
+        if (!this.#watch) await this.#openWatch();
         else if (token !== this.#reported && !this.#watch.inSnapshot) {
           this.#reported = token;
           return this.#leader;
@@ -98,16 +117,15 @@ class Observer extends Stream {
         }
       } catch (fault) {
         if (fault instanceof CursorExpired) this.#watch = null;
-        else if (isTransient(fault)) await sleep(RETRY_PAUSE);
-        else throw fault;
+        else if (fault instanceof CodecError || classOf(fault) === FINAL) throw fault;
+        else if (!background.stoppedBy) await background.pause(background.failed(fault, true));
       }
     }
     throw new Closed('this observer was closed');
   }
 
-  async close() {
-    this.#closed = true;
-    await this.#watch?.close();
+  close() {
+    return this.#background.close();
   }
 }
 

@@ -4,6 +4,7 @@
 
 const { inspect } = require('./builtins.js').util;
 const { bytesOf, check, distinct, milliseconds, pxOf, textOf } = require('./calls.js');
+const { RenewalChannel } = require('./channel.js');
 const { codecOf, decodeWith, encodeWith } = require('./codecs.js');
 const { GridHash, GridList, GridSet, GridSortedSet } = require('./collections.js');
 const { commit } = require('./commits.js');
@@ -20,10 +21,11 @@ const { UNUSED_BY_READ, UNUSED_BY_REMOVE, UNUSED_BY_STORE, checkOptions, only, u
   unlessIndex } = require('./options.js');
 const { QUEUE_WAIT, Queue } = require('./queues.js');
 const { POLLS, POLL_SLOT, READ, Request, UNGUARDED, WAITS, WRITE } = require('./request.js');
-const { safetyOf } = require('./safety.js');
+const { Safety } = require('./safety.js');
 const { settingsOf } = require('./settings.js');
 const { Sockets } = require('./sockets.js');
 const { FollowedTable } = require('./table.js');
+const { fulfilledBy } = require('./timing.js');
 const { Subscription, subscriberEndpoints } = require('./topics.js');
 const { transact } = require('./transactions.js');
 const { Watch } = require('./watch.js');
@@ -45,6 +47,9 @@ function lockOptionsOf(options) {
     (name) => name === 'codec' || name === 'near' || (name === 'ttl' && options.lease !== undefined));
 }
 
+//  A bulk call sends some entries after it has returned, when the program may have reused its buffers.
+const detach = (data) => (data instanceof Uint8Array ? Buffer.from(data) : data);
+
 class Grid {
   #state = 'disconnected';
   #onState;
@@ -62,17 +67,25 @@ class Grid {
     this.near = new Near();
     this.subscriptions = new Set();
     this.renewals = new Set();
-    this.background = new Set(); // Kept entries and followed tables
+    this.background = new Set(); // Kept entries, followed tables and observers
     this.leases = new Map();
     this.loops = new Loops();
     this.loads = new Map(); // The keys that getOrLoad is loading in this process
     this.gaveEmptyToken = false; // The program has read the token of a lock that it no longer held.
-    this.safety = safetyOf(options);
+    this.safety = new Safety(options);
     this.configured = endpoints;
     this.sockets = new Sockets(endpoints, this.timeout, this.safety, cluster ?? options.cluster);
     this.sockets.machine.onInvalidate = (what) => this.near.invalidated(what);
     this.sockets.machine.onDone = (request) => this.near.done(request);
     this.sockets.machine.onConnected = (connected) => this.#setState(connected ? 'connected' : 'disconnected');
+    this.channel = new RenewalChannel(this.sockets, () => {
+      for (const work of this.background) work.onReconnect?.();
+    });
+  }
+
+  //  In milliseconds, or Infinity if the client renews nothing.
+  get shortestLease() {
+    return [...this.background, ...this.renewals, ...this.leases.values()].reduce((least, { lease }) => Math.min(least, lease), Infinity);
   }
 
   get level() {
@@ -219,8 +232,10 @@ class Grid {
     for (const renewal of this.renewals) renewal.abort('the client was closed');
     await this.sockets.drain(end);
     for (const held of [...leases, ...renewals]) held.giveBack();
-    if (renewals.length || leases.size || background.length) await this.sockets.drain(Math.max(end, performance.now() + RELEASE_TIME));
-    await Promise.all([this.sockets.close(), ...subscriptions, ...background]);
+    const releaseEnd = Math.max(end, performance.now() + RELEASE_TIME);
+    if (background.length) await fulfilledBy(Promise.all(background), releaseEnd);
+    if (renewals.length || leases.size || background.length) await this.sockets.drain(releaseEnd);
+    await Promise.all([this.sockets.close(), this.channel.close(), ...subscriptions, ...background]);
   }
 
   run(request) {
@@ -353,6 +368,7 @@ class GridMap {
 
   readNear(data) {
     const { near } = this.grid;
+    this.grid.sockets.bulkCalls.startEarlier(['GET', this.name, data]);
     const kept = near.find(this.name, data, performance.now(), this.oldest);
     if (kept) return kept;
     const request = new Request(['GET', this.name, data, null, { track: true }], slotOf(data));
@@ -381,25 +397,44 @@ class GridMap {
     return check(reply, S.NOTFOUND).status === S.OK;
   }
 
+  bulk(givenKeys, send, encode = () => undefined) {
+    const { grid } = this;
+    const keys = givenKeys.map(detach);
+    if (keys.length) grid.sockets.throwIfCancelled();
+    const prepare = (at) => ({ key: bytesOf(keys[at]), value: encode(at) });
+    return grid.sockets.bulkCalls.run({ map: String(this.name), keys, prepare, send, shortestLease: () => grid.shortestLease });
+  }
+
   async getMany(keys, options, source) {
     const { fence } = this.check(unlessIndex(options, source), UNUSED_BY_READ, 'fence');
     const names = distinct(keys);
-    const values = await Promise.all(names.map((key) => this.read('GET', key, fence)));
-    return new Map(names.flatMap((key, at) => (
-      check(values[at], S.NOTFOUND).status === S.OK ? [[key, this.decode(values[at].value)]] : [])));
+    const found = await this.bulk(names, async ({ key }) => {
+      const { status, value } = check(await this.read('GET', key, fence), S.NOTFOUND);
+      return status === S.OK && { value: this.decode(value) };
+    });
+    const values = new Map();
+    names.forEach((key, at) => found[at] && values.set(key, found[at].value));
+    return values;
   }
 
   async setMany(entries, options, source) {
     const given = this.times(this.check(unlessCallback(options, source), UNUSED_BY_STORE, 'ttl', 'keepTtl', 'fence'));
-    const pairs = [...(Symbol.iterator in entries ? entries : Object.entries(entries))]
-      .map(([key, value]) => [bytesOf(key), encodeWith(this.codec, value)]);
-    const replies = await Promise.all(pairs.map(([key, value]) => this.change('PUT', key, value, given)));
-    for (const reply of replies) check(reply);
+    const [keys, values] = [[], []];
+    for (const [key, value] of Symbol.iterator in entries ? entries : Object.entries(entries)) {
+      keys.push(key);
+      values.push(value);
+    }
+    await this.bulk(keys, async ({ key, value }) => {
+      check(await this.change('PUT', key, value, given));
+    }, (at) => {
+      const data = encodeWith(this.codec, values[at]);
+      return typeof values[at] === 'string' ? data : detach(data);
+    });
   }
 
   async deleteMany(keys, options, source) {
     const given = this.check(unlessCallback(options, source), UNUSED_BY_REMOVE, 'version', 'fence');
-    const were = await Promise.all(distinct(keys).map(bytesOf).map((key) => this.delete(key, given)));
+    const were = await this.bulk(distinct(keys), ({ key }) => this.delete(key, given));
     return were.filter(Boolean).length;
   }
 

@@ -5,21 +5,63 @@
 const { Background } = require('./background.js');
 const { bytesOf, check } = require('./calls.js');
 const { copyOf, encodeWith } = require('./codecs.js');
-const { Full, Maybe, Replaced, S } = require('./errors.js');
+const { Replaced, S, Unavailable } = require('./errors.js');
 const { only } = require('./options.js');
 const { INTERVAL } = require('./renewal.js');
 const { READ, Request, WRITE } = require('./request.js');
-const { RETRY_PAUSE, fulfilledBy, isTransient } = require('./timing.js');
+const { FINAL, classOf } = require('./retry.js');
+const { fulfilledBy } = require('./timing.js');
 const { slotOf } = require('./wire.js');
 
 const [TTL_MIN, TTL_MAX] = [0.1, 3600]; // Seconds
 const TIMEOUT_MIN = 1000; // Milliseconds. A shorter request would end before the client notices that a member is silent.
 const RENEW_TIMEOUT_MIN = 2500; // A renewal must outlast two searches for another member.
-const FULL_PAUSE = 1000; // The most milliseconds between two attempts while the servers are out of memory
-
-const isRetried = (fault) => isTransient(fault) || fault instanceof Maybe || fault instanceof Full;
+const SMALL_VALUE = 4096; // Restoring a value of more bytes could delay the renewals of other entries.
 
 /** @typedef {{ data: Buffer, resolve: (stored: boolean) => void, reject: (fault: Error) => void, remembered?: boolean }} Update */
+
+//  Runs one kind of request whenever it is due, with at most one in flight.
+class Routine {
+  /** @type {Promise<void> | undefined} */
+  running;
+  #step;
+  #timer;
+  #abandon;
+  #stopped = false;
+
+  /** @param {() => Promise<number>} step Resolves with the time at which it is due again. */
+  constructor(step) {
+    this.#step = step;
+  }
+
+  start() {
+    if (this.running || this.#stopped) return;
+    clearTimeout(this.#timer);
+    this.running = this.#step().then((due) => {
+      this.running = undefined;
+      if (due < Infinity) this.startAt(due);
+    });
+  }
+
+  startAt(due) {
+    clearTimeout(this.#timer);
+    if (!this.#stopped) this.#timer = setTimeout(() => this.start(), Math.max(0, Math.ceil(due - performance.now())));
+  }
+
+  send(sockets, request) {
+    this.#abandon = () => sockets.abandon(request);
+    return sockets.run(request);
+  }
+
+  abandon() {
+    if (this.running) this.#abandon?.();
+  }
+
+  stop() {
+    this.#stopped = true;
+    clearTimeout(this.#timer);
+  }
+}
 
 class KeptEntry {
   #map;
@@ -32,10 +74,10 @@ class KeptEntry {
   #token;
   #version; // From the last KEEP
   #exists = false;
-  #request; // The latest request. Only one is in flight at a time.
-  #round; // The promise of the running round of requests
-  #timer;
-  #guard; // A separate timer reports the state "down", so that a request that hangs cannot delay it.
+  #mayBeOvertaken = false; // A KEEP without a reply may still be on its way on the program's connections.
+  //  These run side by side, so that the entry is renewed while a new value is uploaded or retried.
+  #storing = new Routine(() => this.#store());
+  #renewing = new Routine(() => this.#renew());
 
   constructor(map, key, value, options) {
     const { ttl = 10, onState, onError } = only(options, 'ttl', 'onState', 'onError');
@@ -45,8 +87,10 @@ class KeptEntry {
     this.#key = copyOf(bytesOf(key));
     this.#ttl = Math.round(ttl * 1000);
     this.#data = copyOf(encodeWith(map.codec, value));
-    this.#background = new Background(map.grid, 'down', { onState, onError }, () => this.#remove());
-    this.#startRound();
+    this.#background = new Background(map.grid, { subject: `the kept entry "${this.#key}" in the map "${map.name}"`,
+      states: ['up', 'down'], callbacks: { onState, onError }, lease: this.#ttl, close: () => this.#remove(),
+      onReconnect: () => (this.#exists ? this.#renewing : this.#storing).startAt(0) });
+    this.#storing.start();
   }
 
   get state() {
@@ -58,7 +102,7 @@ class KeptEntry {
   }
 
   waitUp(options) {
-    return this.#background.waitFor('up', options);
+    return this.#background.waitUntilGood(options);
   }
 
   async set(value) {
@@ -67,7 +111,9 @@ class KeptEntry {
     return new Promise((resolve, reject) => {
       this.#update?.resolve(false);
       this.#update = { data, resolve, reject };
-      if (!this.#round) this.#startRound();
+      if (this.#background.rejection?.status === S.TOOBIG) this.#background.clearError(); // That was about another value.
+      this.#storing.startAt(0); // This covers a KEEP that is just finishing.
+      this.#storing.start();
     });
   }
 
@@ -79,115 +125,100 @@ class KeptEntry {
     return Math.min(this.#map.timeout || this.#map.grid.timeout, Math.max(TIMEOUT_MIN, Math.ceil(INTERVAL * this.#ttl)));
   }
 
-  //  RENEW is safe to repeat, so it needs no session. KEEP gets the whole timeout, because its value may be large.
-  #send(op, value, options) {
+  #request(op, kind, value, options, timeout) {
     const map = this.#map;
-    const kind = op === 'RENEW' ? READ : WRITE;
-    const request = this.#request = new Request([op, map.name, this.#key, value, options], slotOf(this.#key), kind);
-    request.givesBack = op === 'UNKEEP';
-    if (op !== 'RENEW') map.grid.near.forget(map.name, this.#key);
-    if (op === 'KEEP') return map.run(request);
-    request.setTimeout(Math.max(this.#briefTimeout, op === 'RENEW' ? RENEW_TIMEOUT_MIN : 0));
-    return map.grid.run(request);
+    const request = new Request([op, map.name, this.#key, value, options], slotOf(this.#key), kind);
+    if (timeout) request.setTimeout(timeout);
+    if (kind === WRITE) map.grid.near.forget(map.name, this.#key);
+    return request;
   }
 
-  #startRound() {
-    clearTimeout(this.#timer);
-    const update = this.#update;
-    this.#round = this.#runRound(update).then((due) => {
-      this.#round = undefined;
-      if (this.#background.stoppedBy) return;
-      const hasNewValue = this.#update && this.#update !== update;
-      this.#timer = setTimeout(() => this.#startRound(), hasNewValue ? 0 : Math.max(0, due - performance.now()));
-    });
-  }
-
-  //  Resolves with the time at which the next round is due.
-  async #runRound(update) {
-    const startedAt = performance.now();
+  //  RENEW is safe to repeat, so it needs no session.
+  async #renew() {
+    if (!this.#exists) return Infinity;
+    const [sentAt, version] = [performance.now(), this.#version];
     try {
-      if (update) await this.#storeUpdate(update);
-      else await this.#hold();
-      this.#confirm(undefined);
-      return startedAt + INTERVAL * this.#ttl;
+      const request = this.#request('RENEW', READ, this.#token, { stored: version }, Math.max(this.#briefTimeout, RENEW_TIMEOUT_MIN));
+      await this.#renewing.send(this.#map.grid.channel.sockets, request.skipOrdering());
+      if (this.#background.stoppedBy) return Infinity;
+      if (request.status !== S.OK && version !== this.#version) return 0; // A KEEP has succeeded meanwhile.
+      if (check(request, S.NOTFOUND).status === S.OK) {
+        this.#background.confirm(sentAt + this.#ttl, this.#update?.remembered);
+        return sentAt + INTERVAL * this.#ttl;
+      }
+      this.#exists = false;
+      this.#background.failed(new Unavailable('the entry has lapsed, and is being stored again', S.NOTFOUND), true);
+      this.#storing.startAt(0);
+      return Infinity;
     } catch (fault) {
-      this.#handle(fault);
-      const pause = fault instanceof Full ? Math.min(FULL_PAUSE, INTERVAL * this.#ttl) : Math.min(RETRY_PAUSE, this.#ttl / 10);
-      return performance.now() + pause;
+      return this.#handle(fault);
     }
   }
 
-  async #store(data) {
-    const options = { px: this.#ttl, owner: this.#token, stored: this.#version };
-    ({ value: this.#token, version: this.#version } = check(await this.#send('KEEP', data, options)));
-    this.#data = data;
-    this.#exists = true;
+  //  What the program asks for keeps its order with its other requests. Only restoring a small value counts as a renewal.
+  async #sendKeep(data) {
+    const { grid, timeout } = this.#map;
+    const isRenewal = this.#token !== undefined && !this.#exists && data.length <= SMALL_VALUE && !this.#mayBeOvertaken;
+    const sockets = isRenewal ? grid.channel.sockets : grid.sockets;
+    const request = this.#request('KEEP', WRITE, data, { px: this.#ttl, owner: this.#token, stored: this.#version }, timeout);
+    const { status } = await this.#storing.send(sockets, request);
+    if (sockets === grid.sockets && (status === S.OK || status === S.MAYBE)) this.#mayBeOvertaken = status === S.MAYBE;
+    return check(request);
   }
 
-  //  Renews the entry, or stores it if it does not exist.
-  async #hold() {
-    const options = { stored: this.#version };
-    if (this.#exists && check(await this.#send('RENEW', this.#token, options), S.NOTFOUND).status === S.OK) return;
-    this.#exists = false;
-    this.#background.setState('down');
-    if (!this.#background.stoppedBy) await this.#store(this.#data);
-  }
-
-  //  If the server rejects the new value, the old one still has to be renewed.
-  async #storeUpdate(update) {
+  async #store() {
+    const [sentAt, update] = [performance.now(), this.#update];
+    if (this.#exists && !update) return Infinity;
+    const data = update?.data ?? this.#data;
     try {
-      await this.#store(update.data);
-      update.resolve(true);
+      ({ value: this.#token, version: this.#version } = await this.#sendKeep(data));
+      [this.#data, this.#exists] = [data, true];
+      update?.resolve(true);
+      this.#map.grid.channel.open();
+      this.#renewing.startAt(sentAt + INTERVAL * this.#ttl);
+      this.#background.confirm(sentAt + this.#ttl);
     } catch (fault) {
-      if (this.#background.stoppedBy || (fault.status !== S.TOOBIG && fault.status !== S.NOMEM)) throw fault;
-      if (fault.status === S.NOMEM) {
-        await this.#hold();
-        this.#confirm(this.error);
-        throw fault;
-      }
-      if (this.#update === update) this.#update = undefined;
-      update.reject(fault);
-      if (update.remembered) this.#background.report(fault); // Its promise has already been resolved.
-      await this.#hold();
+      if (fault.status !== S.TOOBIG || !this.#update) return this.#storeFailed(fault, update);
+      update?.reject(fault);
+      if (update?.remembered) this.#background.report(fault); // Its promise has already been settled.
     }
     if (this.#update === update) this.#update = undefined;
+    return this.#update || !this.#exists ? 0 : Infinity;
   }
 
-  #confirm(error) {
-    if (this.#background.stoppedBy) return;
-    this.#guard = this.#guard?.refresh() ?? setTimeout(() => this.#background.setState('down'), this.#ttl);
-    this.#background.error = error;
-    this.#background.setState('up');
+  #storeFailed(fault, update) {
+    const due = this.#handle(fault);
+    if (!this.#update || this.#background.stoppedBy) return due;
+    const { rejection } = this.#background;
+    this.#update.remembered = true;
+    if (rejection && rejection.status !== S.TOOBIG) this.#update.reject(rejection);
+    else this.#update.resolve(false);
+    return this.#update === update ? due : 0;
   }
 
+  //  Returns the time of the next attempt.
   #handle(fault) {
-    const background = this.#background;
-    if (background.stoppedBy) return;
-    if (isRetried(fault)) {
-      const isNew = fault instanceof Full && !(background.error instanceof Full);
-      background.error = fault;
-      if (this.#update) Object.assign(this.#update, { remembered: true }).resolve(false);
-      if (isNew) background.report(fault);
-      return;
-    }
-    clearTimeout(this.#guard);
+    if (this.#background.stoppedBy) return Infinity;
+    if (classOf(fault) !== FINAL) return performance.now() + this.#background.failed(fault, false);
+    this.#storing.stop();
+    this.#renewing.stop();
     this.#update?.reject(fault);
-    if (fault instanceof Replaced) {
-      this.#token = undefined;
-      background.stop('replaced', fault);
-    } else background.fail('down', fault);
+    if (fault instanceof Replaced) this.#token = undefined;
+    this.#background.stop(fault);
+    return Infinity;
   }
 
   //  A KEEP in flight may still create the entry, and only its reply has the token that removes it.
   async #remove() {
-    clearTimeout(this.#timer);
-    clearTimeout(this.#guard);
-    if (this.#round) {
-      if (this.#request.record[0] === 'KEEP') await fulfilledBy(this.#round, performance.now() + this.#briefTimeout);
-      this.#map.grid.sockets.abandon(this.#request);
-    }
+    this.#storing.stop();
+    this.#renewing.stop();
+    this.#renewing.abandon();
+    if (this.#storing.running) await fulfilledBy(this.#storing.running, performance.now() + this.#briefTimeout);
+    this.#storing.abandon();
     this.#update?.reject(this.#background.stoppedBy);
-    if (this.#token !== undefined) await this.#send('UNKEEP', this.#token).catch(() => {}); // The entry will lapse anyway.
+    if (this.#token === undefined) return;
+    const request = Object.assign(this.#request('UNKEEP', WRITE, this.#token, undefined, this.#briefTimeout), { givesBack: true });
+    await this.#map.grid.run(request).catch(() => {}); // The entry will lapse anyway.
   }
 }
 

@@ -2,9 +2,10 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
+const { check } = require('./calls.js');
 const { LeaseLost, S } = require('./errors.js');
 const { INTERVAL } = require('./renewal.js');
-const { RETRY_PAUSE, fulfilledBy, startTimer } = require('./timing.js');
+const { fulfilledBy, startTimer } = require('./timing.js');
 
 const WRAP_UP = 1000; // Milliseconds that a closing client waits for a loop body whose job is already settled
 const GONE = 'the server no longer accepts its receipt';
@@ -19,10 +20,11 @@ class Lease {
   #requests;
   #controller; // Only a renewing lease has one.
   #job; // A weak reference, so that a job that the program has dropped is not renewed forever
-  #length = 0;
+  #length = Infinity;
   #expiresAt = Infinity;
   #acks = 0; // While an acknowledgment is in flight, it may be the reason why the lease is gone.
   #loss;
+  #retry;
   #cancelRenewal;
   #cancelExpiry;
 
@@ -37,6 +39,11 @@ class Lease {
     this.#requests = requests;
   }
 
+  //  The milliseconds that each renewal asks for, or Infinity without renewals.
+  get lease() {
+    return this.#length;
+  }
+
   get renews() {
     return Boolean(this.#controller);
   }
@@ -47,7 +54,8 @@ class Lease {
     return this.#controller.signal;
   }
 
-  startRenewing(job, length, sentAt) {
+  startRenewing(job, length, sentAt, retry) {
+    this.#retry = retry;
     this.#controller = new AbortController();
     this.#job = new WeakRef(job);
     this.extended(length, sentAt);
@@ -62,6 +70,7 @@ class Lease {
   extended(length, sentAt) {
     if (!this.renews || !this.#leases.has(this.#name)) return;
     if (this.#loss === LATE) this.#loss = undefined;
+    this.#retry.succeeded();
     this.#length = length;
     this.#expiresAt = sentAt + length;
     this.#cancelExpiry?.();
@@ -75,12 +84,19 @@ class Lease {
   }
 
   async #renew() {
-    if (!this.#job.deref()) return;
+    if (!this.#job.deref()) {
+      this.stopRenewing();
+      return;
+    }
     const [length, sentAt] = [this.#length, performance.now()];
-    const reply = await this.#requests.extend(length).catch(() => undefined);
-    if (reply?.status === S.OK) this.extended(length, sentAt);
-    else if (reply?.status === S.NOTFOUND) this.lose();
-    else this.#renewAt(performance.now() + Math.min(RETRY_PAUSE, length / 10));
+    try {
+      if (check(await this.#requests.extend(length), S.NOTFOUND).status === S.OK) this.extended(length, sentAt);
+      else this.lose();
+    } catch (fault) {
+      if (!this.#job) return;
+      if (this.#retry.renewalFailed(fault)) this.#renewAt(performance.now() + this.#retry.nextPause(length));
+      else this.lose(`it could not be renewed: ${fault.message}`);
+    }
   }
 
   beginAck() {
@@ -99,8 +115,11 @@ class Lease {
   lose(why = GONE) {
     this.#loss = why;
     if (this.settled || this.#acks) return;
+    const detail = why === LATE && this.#job ? `: ${this.#retry.overdue().message}` : '';
+    const loss = new LeaseLost(`the job's lease was lost, because ${why}${detail}`, S.NOTFOUND);
+    if (this.#job) this.#retry.reportLoss(loss);
     this.forget();
-    this.#controller?.abort(new LeaseLost(`the job's lease was lost, because ${why}`, S.NOTFOUND));
+    this.#controller?.abort(loss);
   }
 
   forget() {

@@ -59,6 +59,12 @@ class Lock {
     return this.grid.sockets.abortable(request, signal);
   }
 
+  sendRenewal(op, value, options, timeout) {
+    const request = new Request([op, this.map, this.key, value, options], slotOf(this.key), WRITE);
+    request.setTimeout(timeout);
+    return this.grid.channel.run(request);
+  }
+
   async acquire(signal) {
     const end = performance.now() + this.wait * 1000;
     while (!this.held) {
@@ -98,6 +104,7 @@ class Lock {
   //  Prepares a renewing lock for use, and resolves with the time from which its lease counts.
   async #confirm(token, lockSentAt, signal) {
     let sentAt = lockSentAt;
+    this.grid.channel.open();
     if (performance.now() - sentAt > INTERVAL * this.lease * 1000) { // The lease began at some unknown time during the wait.
       sentAt = performance.now();
       await unlessAborted(this.extend(token, this.briefTimeout), signal).catch((fault) => {
@@ -117,7 +124,7 @@ class Lock {
 
   //  A slow reply still extends the lease, so the request is given up only when its lease could no longer be trusted.
   async extend(token, timeout = Math.min(this.grid.timeout, Math.ceil(TRUSTED * this.lease * 1000))) {
-    check(await this.ask('LEASE', WRITE, token, { px: milliseconds(this.lease, 'lease') }, { timeout }));
+    check(await this.sendRenewal('LEASE', token, { px: milliseconds(this.lease, 'lease') }, timeout));
   }
 
   async unlock(token) {

@@ -21,16 +21,17 @@ const isBytes = (word) => typeof word === 'string' || word instanceof Uint8Array
 const arraysIn = (list) => (Array.isArray(list) ? list.filter(Array.isArray) : []);
 
 //  A raw request may have any shape, and it is up to the server to reject it.
-function namesOf([op, map, key, value, options]) {
+function keysOf([op, map, key, value, options]) {
   if (op === 'LEASE') return []; // A slow transaction must not cost a lock its lease.
   let pairs = [[map, key]];
   if (op === 'TRANSACT' || op === 'EXEC') {
     const records = arraysIn(value?.[1]).filter((record) => record[1] !== 'HELD'); // HELD names a lock, not an entry.
     pairs = [...arraysIn(value?.[0]), ...records.map((record) => record.slice(2))];
   } else if (op === 'RENAME' || op === 'COPY') pairs.push([options?.into ?? map, value]);
-  return new Set(pairs.filter((pair) => isBytes(pair[0]) && isBytes(pair[1]))
-    .map((pair) => nameOf(String(pair[0]), Buffer.from(pair[1]))));
+  return pairs.filter((pair) => isBytes(pair[0]) && isBytes(pair[1]));
 }
+
+const namesOf = (record) => new Set(keysOf(record).map(([map, key]) => nameOf(String(map), Buffer.from(key))));
 
 class Ordering {
   /** @type {Map<string, { first: Turn, last: Turn }>} */
@@ -127,4 +128,4 @@ class Ordering {
   }
 }
 
-module.exports = { Ordering };
+module.exports = { Ordering, keysOf };

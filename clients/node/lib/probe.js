@@ -22,6 +22,7 @@ function probe(endpoint, safety, onProgress, done) {
   const cancelDial = dial(endpoint, safety, undefined, (failure, connected) => {
     if (!connected) return finish(failure);
     onProgress();
+    safety.watchHandshake(connected, frames);
     socket = connected.on('error', finish).on('close', () => finish(new Error('connection closed by the server')));
     return socket.on('data', receive).write(frames.begin());
   });

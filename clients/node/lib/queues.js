@@ -12,6 +12,7 @@ const { Lease, acknowledging } = require('./leases.js');
 const { only, unlessCallback } = require('./options.js');
 const { INTERVAL, checkRenewable } = require('./renewal.js');
 const { POLLS, READ, Request, WRITE } = require('./request.js');
+const { Retry } = require('./retry.js');
 const { RETRY_PAUSE, isTransient, sleep, unlessAborted } = require('./timing.js');
 const { nameOf, slotOf } = require('./wire.js');
 
@@ -163,6 +164,7 @@ class Queue {
       }
     }
     let leasedAt = sentAt;
+    if (this.#renews) grid.channel.open();
     try {
       if (this.#renews && performance.now() - sentAt > INTERVAL * px) { // The lease began at some unknown time since then.
         leasedAt = performance.now();
@@ -175,7 +177,7 @@ class Queue {
     }
     const lease = this.#renews || inLoop ? this.#track(receipt) : undefined;
     const job = new Job(this, seconds, receipt, { attempts: request.meta?.attempts, reason: request.meta?.reason, decode, lease });
-    if (this.#renews) lease.startRenewing(job, px, leasedAt);
+    if (this.#renews) lease.startRenewing(job, px, leasedAt, new Retry(grid, `a job of the queue "${this.#key}"`));
     if (inLoop) grid.loops.working.add(lease);
     return job;
   }
@@ -195,9 +197,11 @@ class Queue {
       { extend: (px) => this.#renew(receipt, px), release: (reason) => this.#giveBack(receipt, reason) });
   }
 
-  //  A slow transaction on the queue must not cost a job its lease.
-  #renew(receipt, px) {
-    return this.#map.run(this.#request('ACK', WRITE, receipt, { px }).skipOrdering());
+  #renew(receipt, px, defaultTimeout = 0) {
+    const request = this.#request('ACK', WRITE, receipt, { px });
+    const timeout = this.#map.timeout || defaultTimeout;
+    if (timeout) request.setTimeout(timeout);
+    return this.#map.grid.channel.run(request);
   }
 
   //  A reason that the program has not asked for must not make a release fail on an older server.
@@ -257,7 +261,9 @@ class Queue {
     const [px, sentAt] = [milliseconds(seconds, 'lease'), performance.now()];
     const lease = this.#map.grid.leases.get(this.#leaseName(receipt));
     if (lease?.renews) checkRenewable(seconds);
-    const found = check(await this.#sendAck(receipt, { px }), S.NOTFOUND).status === S.OK;
+    //  On another connection, it could cross an automatic renewal that still has the old length.
+    const reply = lease?.renews ? this.#renew(receipt, px, Math.max(this.#map.grid.timeout, ACK_TIMEOUT)) : this.#sendAck(receipt, { px });
+    const found = check(await reply, S.NOTFOUND).status === S.OK;
     if (found) lease?.extended(px, sentAt);
     else lease?.lose();
     return found;

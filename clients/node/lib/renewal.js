@@ -2,12 +2,11 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
-const { Fenced, LockLost, S } = require('./errors.js');
-const { RETRY_PAUSE } = require('./timing.js');
+const { LockLost, S } = require('./errors.js');
+const { Retry } = require('./retry.js');
 
 const INTERVAL = 1 / 3; // The share of the lease after which it is renewed
 const TRUSTED = 0.9; // The share of the lease that the holder relies on, counted from when it sent the request
-const LATE = 'its lease could not be renewed in time';
 const LEASE_MIN = 0.1; // Seconds
 
 function checkRenewable(lease) {
@@ -19,26 +18,32 @@ class Renewal {
   #timer;
   #guard; // A separate timer reports the loss, so that a request that hangs cannot delay it.
   #trustedUntil;
+  #retry;
   #ended = false;
 
   //  sentAt: when the request that began the current lease was sent
   constructor(lock, token, sentAt) {
     Object.assign(this, { lock, token, lease: lock.lease * 1000 });
+    this.#retry = new Retry(lock.grid, `the lock "${lock.key}"`);
     lock.grid.renewals.add(this);
     this.#extend(sentAt);
   }
 
   //  Timers cannot fire while the program blocks the event loop, so this also looks at the clock.
   get lost() {
-    if (performance.now() >= this.#trustedUntil) this.lose(LATE);
+    if (performance.now() >= this.#trustedUntil) this.#expire();
     return this.#controller.signal;
+  }
+
+  #expire() {
+    if (!this.#ended) this.lose(`its lease could not be renewed in time: ${this.#retry.overdue().message}`);
   }
 
   #extend(sentAt) {
     this.#trustedUntil = sentAt + TRUSTED * this.lease;
     clearTimeout(this.#guard);
     const left = Math.max(0, this.#trustedUntil - performance.now());
-    this.#guard = setTimeout(() => this.lose(LATE), left);
+    this.#guard = setTimeout(() => this.#expire(), left);
     this.#renewAt(sentAt + INTERVAL * this.lease);
   }
 
@@ -48,15 +53,18 @@ class Renewal {
   }
 
   async #renew() {
+    if (this.lost.aborted) return;
     const sentAt = performance.now();
     try {
       await this.lock.extend(this.token);
       if (this.#ended) return;
       this.#extend(sentAt);
       await this.lock.renewed(this.token);
+      this.#retry.succeeded();
     } catch (fault) {
-      if (fault instanceof LockLost || fault instanceof Fenced) this.lose('the server no longer accepts its token');
-      else if (!this.#ended) this.#renewAt(performance.now() + Math.min(RETRY_PAUSE, this.lease / 10));
+      if (this.#ended) return;
+      if (this.#retry.renewalFailed(fault)) this.#renewAt(performance.now() + this.#retry.nextPause(this.lease));
+      else this.lose(`the server no longer accepts its token: ${fault.message}`);
     }
   }
 
@@ -86,6 +94,7 @@ class Renewal {
     const left = this.#trustedUntil + (1 - TRUSTED) * this.lease - performance.now();
     this.#timer = setTimeout(() => this.endGrace(), Math.max(0, left));
     this.#report(why);
+    this.#retry.reportLoss(this.#controller.signal.reason);
   }
 
   //  Releases a lost lock, unless that has been done or the client is closing.

@@ -73,7 +73,9 @@ class Search {
       this.asked.add(link);
       if (!link.awaitsHandshake) machine.question(link, 'HELLO', null, (from, reply) => this.answer(from, reply));
     }
-    this.due = machine.now + PAUSE * 2 ** Math.min(this.cycle, 3);
+    //  Leases are running out, and followers miss the entries that a restarted server has lost, so renewals back off less.
+    const doublings = machine.carriesRenewals && !machine.router ? Math.min(this.cycle >> 2, 2) : Math.min(this.cycle, 3);
+    this.due = machine.now + PAUSE * 2 ** doublings;
   }
 
   endCycle() {

@@ -2,13 +2,32 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
-const { lstatSync } = require('./builtins.js').fs;
+const { closeSync, lstatSync, openSync, readSync } = require('./builtins.js').fs;
 const { dirname, join } = require('./builtins.js').path;
-const { readFile } = require('./safety.js');
 const { parse, parseHosts } = require('./url.js');
 
 const KEY_FILE_MAX = 65536;
 const FILES = { key: 'key', ca: 'ca', cert: 'cert', certKey: 'cert_key' }; // Constructor options and their names in a URL
+
+//  Reads the file that an option names. The error omits a name that looks like a secret passed by mistake.
+function readFile(option, path, limit) {
+  const data = Buffer.allocUnsafe(limit + 1);
+  let size = 0;
+  let file;
+  try {
+    file = openSync(path);
+    for (let count = 1; count && size <= limit; size += count) count = readSync(file, data, size, data.length - size);
+  } catch (fault) {
+    const shown = /[0-9a-f]{64}|\n|-----/i.test(path) ? '' : ` ${path}`;
+    throw Object.assign(new Error(`cannot read the ${option} file${shown}: ${fault.code}`), { code: fault.code });
+  } finally {
+    if (file !== undefined) closeSync(file);
+  }
+  if (size > limit) throw new TypeError(`the ${option} file ${path} is larger than ${limit} bytes; check its name`);
+  return Buffer.from(data.subarray(0, size));
+}
+
+const caBeside = (keyFile) => join(dirname(keyFile), 'tls.crt');
 
 function readKeyFile(path) {
   const fields = {};
@@ -50,11 +69,11 @@ function settingsOf(url, given) {
     const fields = readKeyFile(options.key);
     Object.assign(options, { user: fields.user, password: fields.secret });
     if (!endpoints.length) endpoints.push(...serversOf(options.key, fields));
-    const beside = join(dirname(options.key), 'tls.crt');
+    const beside = caBeside(options.key);
     if (lstatSync(beside, { throwIfNoEntry: false })) options.ca ??= beside;
   }
   if (!endpoints.length) throw new TypeError('the URL names no server; add a host, or a key file with ?key=FILE');
   return { endpoints, options };
 }
 
-module.exports = { settingsOf };
+module.exports = { caBeside, readFile, readKeyFile, settingsOf };

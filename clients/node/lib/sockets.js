@@ -6,6 +6,7 @@
 const { performance } = require('./builtins.js').perfHooks;
 const process = require('./builtins.js').process;
 const { setImmediate: nextTurn } = require('./builtins.js').timersPromises;
+const { BulkCalls } = require('./bulk.js');
 const { Machine } = require('./core.js');
 const { dial } = require('./dial.js');
 const { Closed, S } = require('./errors.js');
@@ -15,8 +16,11 @@ const { TIMER_MAX, fulfilledBy } = require('./timing.js');
 const { PING } = require('./wire.js');
 
 const QUIET = 5; // Seconds of silence until a connection is probed
+const IDLE_DELAY = 10; // Additional seconds for an idle client that also has connections for renewals
 const BLOCKED = 20; // Milliseconds of delay that show that the program has blocked the event loop
 const DEAD = 12; // Seconds of silence until it is closed
+const SHORTAGES = ['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS'];
+const DISCONNECTS = ['ECONNRESET', 'EPIPE', 'ETIMEDOUT']; // A server that stops causes these, even during a handshake.
 
 //  The bytes that the kernel has accepted, and those that wait for it. Only the TCP handle reports the progress of a write.
 //  A TLS handle, whose parent it is, counts the whole write until the last byte has left.
@@ -27,8 +31,9 @@ function uploadOf({ _handle: handle }) {
 
 //  Closes a connection that has gone dead. TCP keepalive is not enough: it pauses while data is unacknowledged, and Node
 //  cannot set TCP_USER_TIMEOUT. Counts ticks instead of reading the clock, because a blocked event loop hears nothing.
-function watchForSilence(link, socket, tick = 1000) {
+function watchForSilence(link, socket, tick = 1000, mayDelay = () => false) {
   let silent = 0;
+  let delayed = 0;
   let heardAt = link.heardAt;
   let upload = uploadOf(socket);
   const timer = setInterval(() => {
@@ -38,6 +43,8 @@ function watchForSilence(link, socket, tick = 1000) {
     const progressed = before.unsent > 0 && upload.sent > before.sent;
     silent = !link.frames.open || link.heardAt !== heardAt || progressed ? 0 : silent + 1;
     heardAt = link.heardAt;
+    if (!silent) delayed = 0;
+    else if (silent === QUIET && mayDelay() && delayed++ < IDLE_DELAY) silent--;
     if (silent >= DEAD) socket.destroy(new Error(`no response for ${DEAD} seconds`));
     else if (silent === QUIET) socket.write(PING);
   }, tick).unref();
@@ -48,6 +55,8 @@ class Sockets {
   constructor(endpoints, timeout, safety, cluster) {
     this.machine = new Machine(endpoints, timeout, safety.user, cluster);
     this.safety = safety;
+    this.bulkCalls = new BulkCalls();
+    this.probesRarely = false;
     this.closing = false; // Only requests that give back a lock or a job are still accepted.
     this.closed = false;
     this.onIdle = null;
@@ -67,7 +76,8 @@ class Sockets {
   //  Resolves with the request when it is done.
   run(request) {
     return new Promise((resolve, reject) => {
-      if (this.closed || !request.givesBack) this.throwIfCancelled();
+      if (this.closed || !(request.givesBack || this.bulkCalls.sender)) this.throwIfCancelled();
+      if (!request.unordered) this.bulkCalls.startEarlier(request.record);
       request.done = { resolve, reject };
       this.machine.ask(request, performance.now());
       if (this.fresh.push(request) > 1) return;
@@ -99,6 +109,14 @@ class Sockets {
   abandon(request) {
     if (this.closed) return;
     this.machine.abandon(request, performance.now());
+    this.act();
+  }
+
+  //  Connects, or checks that the router still responds, without waiting for a request.
+  checkConnection() {
+    this.machine.now = performance.now();
+    if (this.machine.router) this.machine.learnSoon();
+    else this.machine.search.begin(true);
     this.act();
   }
 
@@ -143,6 +161,7 @@ class Sockets {
   tick(now) {
     if (this.closed) return;
     this.timerAt = Infinity;
+    this.safety.refresh();
     this.machine.tick(now);
     this.act();
   }
@@ -158,6 +177,8 @@ class Sockets {
   connect(link) {
     const transport = link.transport = { socket: null, cancel: null };
     let why = 'connection closed by the server';
+    let obstructed = false;
+    const { frames } = link;
     const callback = (size, buffer) => {
       if (link.transport !== transport) return;
       this.machine.receive(link, copyOf(buffer, size), performance.now());
@@ -165,7 +186,7 @@ class Sockets {
     };
     const ended = () => {
       if (link.transport !== transport) return;
-      link.transport = null;
+      Object.assign(link, { transport: null, obstructed });
       this.machine.closed(link, why, performance.now());
       this.act();
     };
@@ -173,13 +194,16 @@ class Sockets {
     transport.cancel = dial(link.endpoint, this.safety, onread, (failure, socket) => {
       if (!socket) {
         why = failure.message;
+        obstructed = SHORTAGES.includes(failure.code);
         ended();
         return;
       }
       transport.socket = socket.on('close', ended).on('error', (fault) => {
-        why = fault.message;
+        obstructed = !frames.open && !DISCONNECTS.includes(fault.code);
+        why = obstructed && this.safety.sealed ? `the TLS handshake failed: ${fault.reason ?? fault.message}` : fault.message;
       });
-      watchForSilence(link, socket);
+      this.safety.watchHandshake(socket, frames);
+      watchForSilence(link, socket, undefined, () => this.probesRarely && this.machine.idle);
       for (const part of link.out.splice(0)) socket.write(part);
     });
   }
@@ -198,6 +222,7 @@ class Sockets {
   //  Resolves when all requests are finished, or at the time `end`.
   async drain(end) {
     let idle;
+    await this.bulkCalls.close(end);
     do {
       await nextTurn(); // A reply may lead to another request, as when a leader resigns.
       if (this.machine.idle) return;

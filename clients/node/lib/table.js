@@ -6,14 +6,16 @@ const { Background } = require('./background.js');
 const { bytesOf, check, textOf } = require('./calls.js');
 const { copyOf } = require('./codecs.js');
 const { Contents, digestOf, idOf } = require('./contents.js');
-const { CursorExpired, Full, Refused, S, TableTooLarge } = require('./errors.js');
+const { CursorExpired, Refused, S, TableTooLarge, Unavailable, ZgridError } = require('./errors.js');
 const { only } = require('./options.js');
 const { Request } = require('./request.js');
-const { RETRY_PAUSE, isTransient, sleep } = require('./timing.js');
+const { FINAL, classOf } = require('./retry.js');
+const { RETRY_PAUSE, TimeSlice, sleep } = require('./timing.js');
 const { changesRequest, decodeChange, releaseCursor } = require('./watch.js');
 
 const CONFIRM_EVERY = 1500; // Milliseconds after which the table asks for proof that it is still current
-const STALE_AFTER = 3000; // Milliseconds without that proof. It is well below 5 s, because a proof can arrive after an outage began.
+const STALE_AFTER = 4900; // Milliseconds for which that proof counts
+const PROOF_AGE = 1900; // A router notices a silent partition only after this long, unless the request has no wait.
 const BUSY_REPLIES = 3; // After this many replies with changes, the table stops hoping for an empty one.
 
 class FollowedTable {
@@ -24,10 +26,8 @@ class FollowedTable {
   #snapshot; // The contents that are being built, until the snapshot is complete
   #cursor;
   #request;
-  #confirmedAt = -Infinity;
   #busyReplies = 0;
   #probe;
-  #guard; // A separate timer reports the state "stale", so that a request that hangs cannot delay it.
 
   constructor(map, options) {
     const { prefix, maxEntries = 1e6, maxBytes = 2 ** 30, ...callbacks } = only(options,
@@ -38,7 +38,8 @@ class FollowedTable {
     this.#map = map;
     this.#prefix = prefix === undefined || prefix === '' ? null : copyOf(bytesOf(prefix));
     this.#contents = new Contents(limits);
-    this.#background = new Background(map.grid, 'stale', callbacks, async () => this.#release());
+    this.#background = new Background(map.grid, { subject: `the followed table of the map "${map.name}"`,
+      states: ['synced', 'stale'], callbacks, close: async () => this.#release() });
     this.#follow();
   }
 
@@ -55,7 +56,7 @@ class FollowedTable {
   }
 
   waitSynced(options) {
-    return this.#background.waitFor('synced', options);
+    return this.#background.waitUntilGood(options);
   }
 
   close() {
@@ -99,58 +100,67 @@ class FollowedTable {
     while (!background.stoppedBy) {
       try {
         await this.#fetch();
+        await background.waitForRoom();
       } catch (fault) {
-        if (background.stoppedBy) return;
-        if (fault instanceof CursorExpired) this.#cursor = undefined;
-        //  Additions can arrive before earlier removals in other partitions, so only a snapshot proves an excess.
-        else if (fault instanceof TableTooLarge && !this.#snapshot) {
-          releaseCursor(this.#map, this.#cursor);
-          this.#cursor = undefined;
-        } else if (!isTransient(fault) && !(fault instanceof Full)) {
-          this.#release();
-          background.fail('stale', fault);
-          return;
-        }
-        this.#confirmedAt = -Infinity;
-        this.#cancelProbe();
-        background.error = fault;
-        background.setState('stale');
-        await sleep(RETRY_PAUSE);
+        if (!background.stoppedBy) await background.pause(this.#handle(fault));
       }
     }
   }
 
+  //  Returns the milliseconds until the next attempt.
+  #handle(fault) {
+    this.#cancelProbe();
+    //  Additions can arrive before earlier removals in other partitions, so only a snapshot proves an excess.
+    if (fault instanceof TableTooLarge && !this.#snapshot) {
+      this.#release();
+      return this.#background.failed(new Unavailable('reading a new snapshot to check the size of the table', S.TRYAGAIN), true);
+    }
+    if (classOf(fault) === FINAL) {
+      this.#release();
+      this.#background.stop(fault);
+      return 0;
+    }
+    if (fault instanceof CursorExpired) fault.message = 'some changes are no longer available, so the table is reading a new snapshot';
+    //  After an unexpected error, a reply may have been applied only in part.
+    if (fault instanceof CursorExpired || !(fault instanceof ZgridError)) this.#cursor = undefined;
+    return this.#background.failed(fault, true);
+  }
+
   async #fetch() {
     const opening = this.#cursor === undefined;
-    const wait = Math.max(0, Math.ceil(this.#confirmedAt + CONFIRM_EVERY - performance.now()));
+    const sentAt = performance.now();
+    const wait = Math.min(CONFIRM_EVERY, Math.max(0, Math.ceil(this.#background.validUntil - CONFIRM_EVERY - sentAt)));
     const options = { prefix: this.#prefix ? true : undefined, snapshot: opening || undefined, wait, checkpoints: true };
     this.#request = changesRequest(this.#map, this.#prefix, this.#cursor, options);
     const [cursor, changes, { snapshot, more, reachable }] = check(await this.#map.grid.run(this.#request)).value;
     if (this.#background.stoppedBy) return;
+    const provenAt = wait ? Math.min(sentAt, performance.now() - PROOF_AGE) : sentAt;
+    const slice = new TimeSlice();
     this.#cursor = cursor;
     if (opening) this.#snapshot = new Contents(this.#contents.limits);
     for (const change of changes) {
       this.#apply(change);
+      if (slice.isOver) await slice.next();
       if (this.#background.stoppedBy) return;
     }
     if (snapshot) return;
-    if (this.#snapshot) this.#swap();
-    if (more || opening) return;
+    if (this.#snapshot) await this.#swap(slice);
+    if (more || opening || this.#background.stoppedBy) return;
     //  Either proves that all partitions have answered.
-    if (reachable || !changes.length) this.#confirm();
-    else if (!wait && ++this.#busyReplies >= BUSY_REPLIES && !this.#probe) this.#probePartitions();
+    if (reachable || !changes.length) this.#confirm(provenAt);
+    else if (!wait && ++this.#busyReplies >= BUSY_REPLIES && !this.#probe) this.#probePartitions(sentAt);
   }
 
   //  Servers before release 0.6 never send `reachable`, and a busy map may never give an empty reply. SIZE also succeeds only
   //  if all partitions answer.
-  async #probePartitions() {
+  async #probePartitions(caughtUpAt) {
     const probe = this.#probe = new Request(['SIZE', this.#map.name]).skipOrdering();
     probe.setTimeout(CONFIRM_EVERY);
     await this.#map.grid.run(probe).catch(() => {}); // The client is closing, which also closes this table.
     if (probe.status !== S.OK) await sleep(RETRY_PAUSE);
     if (this.#probe !== probe) return;
     this.#probe = undefined;
-    if (probe.status === S.OK) this.#confirm();
+    if (probe.status === S.OK) this.#confirm(caughtUpAt);
   }
 
   #cancelProbe() {
@@ -158,13 +168,9 @@ class FollowedTable {
     this.#probe = undefined;
   }
 
-  #confirm() {
-    if (this.#background.stoppedBy) return;
-    this.#confirmedAt = performance.now();
+  #confirm(provenAt) {
     this.#busyReplies = 0;
-    this.#guard = this.#guard?.refresh() ?? setTimeout(() => this.#background.setState('stale'), STALE_AFTER);
-    this.#background.error = undefined;
-    this.#background.setState('synced');
+    this.#background.confirm(provenAt + STALE_AFTER);
   }
 
   #apply([kind, key, data]) {
@@ -190,21 +196,27 @@ class FollowedTable {
     if (problem && !this.#background.stoppedBy) this.#background.report(problem);
   }
 
-  #swap() {
+  async #swap(slice) {
     const [before, after] = [this.#contents.entries, this.#snapshot.entries];
     [this.#contents, this.#snapshot] = [this.#snapshot, undefined];
-    for (const [id, entry] of before) if (!after.has(id)) this.#reportDifference(entry, undefined);
-    for (const [id, entry] of after) this.#reportDifference(before.get(id), entry);
+    for (const [id, entry] of before) {
+      if (!after.has(id)) this.#reportDifference(entry, undefined);
+      if (slice.isOver) await slice.next();
+    }
+    for (const [id, entry] of after) {
+      this.#reportDifference(before.get(id), entry);
+      if (slice.isOver) await slice.next();
+    }
   }
 
   #reportDifference(previous, entry) {
     if (previous?.digest === entry?.digest || this.#background.stoppedBy) return;
-    const { key } = entry ?? previous;
-    this.#background.call('onChange', { kind: entry ? 'put' : 'delete', key, value: entry?.value, previous: previous?.value });
+    const { key, bytes } = entry ?? previous;
+    const change = { kind: entry ? 'put' : 'delete', key, value: entry?.value, previous: previous?.value };
+    this.#background.callbacks.call('onChange', change, bytes);
   }
 
   #release() {
-    clearTimeout(this.#guard);
     this.#cancelProbe();
     this.#map.grid.sockets.abandon(this.#request);
     if (this.#cursor !== undefined) releaseCursor(this.#map, this.#cursor);

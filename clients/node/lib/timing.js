@@ -2,10 +2,12 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
-const { setTimeout: sleep } = require('./builtins.js').timersPromises;
+const { performance } = require('./builtins.js').perfHooks;
+const { setImmediate: nextTurn, setTimeout: sleep } = require('./builtins.js').timersPromises;
 const { Timeout, Unavailable } = require('./errors.js');
 
 const RETRY_PAUSE = 100; // Milliseconds between two attempts during an outage
+const SLICE = 10; // Milliseconds for which a long loop may block the event loop
 const TIMER_MAX = 2 ** 31 - 1; // Milliseconds; a longer timer would fire at once
 
 //  The request was not executed, and a later attempt may succeed.
@@ -46,4 +48,18 @@ function unlessAborted(promise, signal) {
   });
 }
 
-module.exports = { RETRY_PAUSE, TIMER_MAX, fulfilledBy, isTransient, sleep, startTimer, unlessAborted };
+//  Lets a long loop give timers and sockets their turn, so that renewals continue.
+class TimeSlice {
+  startedAt = performance.now();
+
+  get isOver() {
+    return performance.now() - this.startedAt >= SLICE;
+  }
+
+  async next() {
+    await nextTurn();
+    this.startedAt = performance.now();
+  }
+}
+
+module.exports = { RETRY_PAUSE, TIMER_MAX, TimeSlice, fulfilledBy, isTransient, sleep, startTimer, unlessAborted };

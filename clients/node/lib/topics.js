@@ -74,6 +74,7 @@ class Subscription {
       return;
     }
     if (this.closed) return;
+    this.safety.refresh();
     const round = Math.floor(this.attempts / ends.length);
     const patience = ends.length > 1 ? PATIENCE * 2 ** Math.min(round, 5) : Math.max(this.timeout, DEAD);
     Object.assign(this, { frames: new Frames('SUB', this.safety.user), tokens: [], subscribed: false,
@@ -109,6 +110,7 @@ class Subscription {
       if (this.socket === socket) this.again(fault);
     };
     this.socket = socket;
+    this.safety.watchHandshake(socket, this.frames);
     this.heardAt = performance.now();
     socket.on('error', end).on('close', () => end(new Error('connection closed by the server')));
     socket.on('data', (data) => {

@@ -56,6 +56,8 @@ class Watch extends Stream {
   #request = null;
   #fetching = null; // A request outlives a poll that times out, so the next poll continues with it.
   #closed = false;
+  #onReply;
+  #hasFailed = false;
 
   constructor(map, cursor) {
     super();
@@ -64,12 +66,14 @@ class Watch extends Stream {
     this.inSnapshot = false;
   }
 
-  static async open(map, options) {
+  //  A caller that passes onReply paces its own retries, so it gets every failure.
+  static async open(map, options, onReply = undefined) {
     const { key, prefix, snapshot, cursor } = only(options, 'key', 'prefix', 'snapshot', 'cursor');
     if (key !== undefined && prefix !== undefined) throw new TypeError('key and prefix cannot be combined');
     if (typeof (cursor ?? '') !== 'string' && !(cursor instanceof Uint8Array))
       throw new TypeError(`the cursor must be the string that a watch returned, not ${typeof cursor}`);
     const watch = new Watch(map, cursor instanceof Uint8Array ? Buffer.from(cursor).toString() : cursor);
+    watch.#onReply = onReply;
     const filter = key === undefined ? prefix : key;
     const flags = { prefix: prefix !== undefined || undefined, snapshot: Boolean(snapshot) || undefined };
     await watch.#fetch(filter === undefined ? null : bytesOf(filter), { ...flags, wait: 0 });
@@ -79,13 +83,16 @@ class Watch extends Stream {
   async #fetch(key, options) {
     this.#request = changesRequest(this.#map, key, this.cursor, { ...options, checkpoints: true });
     this.receive(check(await this.#map.grid.run(this.#request)).value);
+    this.#onReply?.();
   }
 
   async #fetchMore() {
     try {
-      await this.#fetch(null, { wait: WAIT });
+      await this.#fetch(null, { wait: this.#hasFailed ? 0 : WAIT }); // The end of a failure should show at once.
+      this.#hasFailed = false;
     } catch (fault) {
-      if (!isTransient(fault)) throw fault;
+      this.#hasFailed = true;
+      if (this.#onReply || !isTransient(fault)) throw fault;
       if (!this.#closed) await sleep(RETRY_PAUSE);
     }
   }

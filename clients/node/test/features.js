@@ -28,20 +28,23 @@ async function waitFor(condition) {
 }
 
 //  From now on, the client's requests and their replies vanish, but its connections stay open.
-function cutOff({ sockets: { machine } }) {
-  Object.defineProperty(machine, 'sends', { get: () => [], set() {} });
-  machine.receive = () => {};
+function cutOff(grid) {
+  for (const { machine } of [grid.sockets, grid.channel]) {
+    Object.defineProperty(machine, 'sends', { get: () => [], set() {} });
+    machine.receive = () => {};
+  }
 }
 
 //  Holds back the client's replies until the returned function is called. Its requests still reach the server.
-function holdReplies({ sockets }) {
-  const held = [];
-  sockets.machine.receive = (link, data) => held.push([link, link.transport, data]);
+async function holdReplies(grid) {
+  await waitFor(() => grid.channel.machine.router);
+  const [held, both] = [[], [grid.sockets, grid.channel.sockets]];
+  for (const sockets of both) sockets.machine.receive = (link, data) => held.push([sockets, link, link.transport, data]);
   return () => {
-    delete sockets.machine.receive;
-    for (const [link, transport, data] of held)
+    for (const sockets of both) delete sockets.machine.receive;
+    for (const [sockets, link, transport, data] of held)
       if (link.transport === transport) sockets.machine.receive(link, data, performance.now());
-    sockets.act();
+    for (const sockets of both) sockets.act();
   };
 }
 
@@ -201,7 +204,7 @@ const checks = {
 
   async slowRenewal(grid) {
     const lock = await grid.lock('js slow', { lease: 9, renew: true });
-    const deliver = holdReplies(grid);
+    const deliver = await holdReplies(grid);
     await Promise.all([lock.extend(lock.token), sleep(3300).then(deliver)]); // More than a third of the lease
     await lock.release();
   },
@@ -210,7 +213,7 @@ const checks = {
   async lostLock(grid) {
     const lock = await grid.lock('js lost', { lease: 3, renew: true });
     const unlocks = () => grid.sockets.machine.unfinished.filter(({ record }) => record[0] === 'UNLOCK').length;
-    const deliver = holdReplies(grid);
+    const deliver = await holdReplies(grid);
     await lostOf(lock);
     same(unlocks(), 0);
     await rejects(lock.release(), 'LockLost');
