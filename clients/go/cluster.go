@@ -75,7 +75,7 @@ func (s *sockets) checkMember(ctx context.Context, endpoint string) error {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	hello, err := exchangeHello(conn, s.safety.user)
+	hello, err := exchangeHello(conn, s.safety.user.Load())
 	if err != nil {
 		return err
 	}

@@ -260,7 +260,7 @@ func TestKeyFiles(t *testing.T) {
 		_, _, err := settingsOf("", ConnectOptions{KeyFile: file})
 		want(t, true, err != nil && !strings.Contains(err.Error(), secret), nil)
 	}
-	grid := &Grid{sockets: newSockets(nil, time.Second, safety{user: &user{"app", secret}})}
+	grid := &Grid{sockets: newSockets(nil, time.Second, must(safetyOf(map[string]string{"tls": "true", "user": "app", "password": secret})))}
 	defer grid.Close()
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q"} {
 		want(t, false, strings.Contains(fmt.Sprintf(verb, []any{grid, MapOf[int](grid, "m")})+fmt.Sprintf(verb, grid), secret), nil)

@@ -106,6 +106,7 @@ type request struct {
 
 	named       []nearKey // The distinct keys of a TRANSACT's conditions and records
 	isRenewal   bool      // It extends the life of a kept entry, a lock or a job
+	continues   bool      // It begins a later part of a bulk call, which a closing client still accepts
 	optimistic  bool      // It may be in flight together with other such requests on its keys
 	urgent      bool      // It never waits for the client's other requests, because those may be waiting for a claim
 	chained     bool      // It is in the chains of its keys
@@ -276,6 +277,7 @@ type link struct {
 	confirmedAt  int64  // When the latest tracked read that it has answered was sent; guarded by near.mutex
 	verified     bool   // This connection leads to the client's cluster; see cluster.go
 	verifying    bool
+	obstructed   bool // Its last attempt failed in the handshake, or for lack of a local resource
 	transport    *transport
 }
 
@@ -288,7 +290,7 @@ type lane struct {
 type machine struct {
 	timeout      int64
 	connectUntil int64 // A caller whose context allows more than the timeout waits for a connection until then
-	user         *user
+	user         func() *user
 	links        map[string]*link
 	router       *link
 	owners       []*link // By partition
@@ -333,13 +335,17 @@ type machine struct {
 	search       search
 	cluster      clusterIdentity
 	level        atomic.Int64 // The cluster's format level. Callers read it without the mutex
+
+	carriesRenewals bool   // See channel.go
+	onReconnect     func() // A server may have restarted
 }
 
 func newMachine(endpoints []string, timeout int64) *machine {
 	m := &machine{timeout: timeout, links: map[string]*link{}, era: -1, lockEra: -1, window: 1, batch: 1,
 		windowBytes: 1 << 16, frameMax: 1 << 16, lastID: 1, later: map[int]*lane{}, laterAt: never, lookAt: never,
 		learnAt: never, learnedAt: -never, askedAt: never, refusedFrom: never, refusedFor: 1000,
-		onInvalidate: func([]any) {}, onDone: func(*request) {}, chains: map[nearKey][]*request{}}
+		onInvalidate: func([]any) {}, onDone: func(*request) {}, onReconnect: func() {}, chains: map[nearKey][]*request{}}
+	m.user = func() *user { return nil }
 	m.search = search{machine: m, configured: endpoints, due: never, begunAt: -never, asked: map[*link]bool{},
 		causes: map[string]string{}, mismatched: map[string]bool{}}
 	return m
@@ -390,7 +396,8 @@ func (m *machine) flush(now int64) {
 			m.write(link)
 		} else if link.state == idle && len(link.queue) > 0 {
 			link.state, link.since = connecting, now
-			link.frames, link.out = frames{socket: "DEALER", user: m.user}, greeting("DEALER", m.user)
+			login := m.user()
+			link.frames, link.out = frames{socket: "DEALER", user: login}, greeting("DEALER", login)
 			m.connects = append(m.connects, link)
 			m.lookAt = min(m.lookAt, now+silence)
 		}
@@ -408,6 +415,7 @@ func (m *machine) receive(link *link, data []byte, now int64) {
 		return nil
 	})
 	if err != nil {
+		link.obstructed = !link.frames.open
 		m.disconnect(link, err.Error())
 		return
 	}
@@ -426,7 +434,7 @@ func (m *machine) receive(link *link, data []byte, now int64) {
 func (m *machine) opened(link *link) {
 	if link.state == connecting && link.frames.open {
 		link.state = open
-		link.shuns = 0
+		link.shuns, link.obstructed = 0, false
 		m.stir(link)
 	}
 }
@@ -521,6 +529,9 @@ func (m *machine) place(r *request) {
 		m.useOf(r).add(r.slot)
 	}
 	link := m.target(r)
+	if m.carriesRenewals {
+		link = m.openTarget(r)
+	}
 	if link == nil {
 		m.postpone(r, never)
 		m.search.begin(true)

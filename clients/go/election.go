@@ -53,16 +53,25 @@ type leaderRecord struct {
 	lease          time.Duration
 }
 
+func (r *leaderRecord) text(token uint64) string { return fmt.Sprintf("%d %s", token, r.identity) }
+
 func (r *leaderRecord) publish(ctx context.Context, token uint64) error {
-	return r.records.Set(ctx, r.name, fmt.Sprintf("%d %s", token, r.identity), TTL(r.lease), Fence(token))
+	return r.records.Set(ctx, r.name, r.text(token), TTL(r.lease), Fence(token))
 }
 
 func (r *leaderRecord) refresh(ctx context.Context, token uint64) error {
-	exists, err := r.records.Expire(ctx, r.name, r.lease, Fence(token))
-	if err == nil && !exists { // It was evicted or deleted
-		return r.publish(ctx, token)
+	sockets, px := r.records.grid.sockets, max(1, r.lease.Milliseconds())
+	expire, _ := r.records.writeOf("PEXPIRE", r.name, px, []pair{{"fence", token}})
+	expire.urgent = true
+	if err := sockets.forRenewal().run(ctx, expire); err != nil {
+		return err
 	}
-	return err
+	if expire.status == StatusNotFound {
+		// It was evicted or deleted. The write must stay in order with withdraw, and the next renewal must not wait for it.
+		put, _ := r.records.writeOf("PUT", r.name, bin(r.text(token)), []pair{{"px", px}, {"fence", token}})
+		sockets.start(put)
+	}
+	return check(expire, "PEXPIRE", r.records.name, r.name, StatusNotFound)
 }
 
 // withdraw sends the deletion without waiting for it. The UNLOCK that follows has the same key, and cannot overtake it.
@@ -109,6 +118,9 @@ func (l *Leadership) Token() uint64 { return l.lock.Token() }
 // Lost returns a channel that is closed if the leadership is lost, which happens before another leader can be elected.
 func (l *Leadership) Lost() <-chan struct{} { return l.lock.Lost() }
 
+// Err returns why the leadership was lost, like Lock.Err.
+func (l *Leadership) Err() error { return l.lock.Err() }
+
 // Resign lets the next candidate take over at once. Like Lock.Release, it works even if the context has ended.
 func (l *Leadership) Resign(ctx context.Context) error { return l.lock.Release(ctx) }
 
@@ -153,11 +165,12 @@ func (g *Grid) Observe(ctx context.Context, name string, options ...ElectionOpti
 	if err != nil {
 		return nil, err
 	}
+	watch.retrier = &retrier{sockets: g.sockets, subject: fmt.Sprintf("the observer of the election %.100q", name)}
 	return &Observer{watch: watch}, nil
 }
 
 // Next returns the current state on its first call, and then waits until the leader differs. The zero Leader means that
-// there is none. If the context ends first, it returns the context's error.
+// there is none. If the context ends first, it returns the context's error. It keeps waiting through outages and rejections.
 func (o *Observer) Next(ctx context.Context) (Leader, error) {
 	o.mutex.Lock()
 	defer o.mutex.Unlock()
@@ -193,6 +206,9 @@ func (o *Observer) All(ctx context.Context) iter.Seq2[Leader, error] {
 		}
 	}
 }
+
+// Err returns the failure that Next is retrying, or nil. While there is one, the last leader may be out of date.
+func (o *Observer) Err() error { return o.watch.retrier.lastError() }
 
 // Close stops observing.
 func (o *Observer) Close() error { return o.watch.Close() }

@@ -115,6 +115,8 @@ type Error struct {
 	Detail string // The server's own sentence
 	kind   error
 	ended  error // Of the context
+
+	obstructed bool // The cause is a failed handshake or a local shortage
 }
 
 func (e *Error) Error() string {

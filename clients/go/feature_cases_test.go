@@ -106,7 +106,7 @@ func answer(s *sockets, reply []any) (record []any) {
 func TestTransactionCases(t *testing.T) {
 	for _, one := range readCases(t).Transactions {
 		t.Run(one.Name, func(t *testing.T) {
-			grid := &Grid{codec: auto, sockets: newSockets(nil, 20*time.Second, safety{})}
+			grid := &Grid{codec: auto, sockets: newSockets(nil, 20*time.Second, &safety{})}
 			defer grid.Close()
 			result := make(chan any, 1)
 			go func() {

@@ -239,7 +239,7 @@ func checkCutOff(ctx context.Context, t *testing.T, grid *Grid) {
 	other := member(t)
 	contested := must(grid.Lock(ctx, "go contested", Lease(3*time.Second), AutoRenew))
 	untouched := must(grid.Lock(ctx, "go untouched", Lease(3*time.Second), AutoRenew))
-	grid.sockets.mutex.Lock() // From now on, the client neither sends nor receives anything
+	resume := cutOff(grid)
 	_, err := other.Lock(ctx, "go contested")
 	want(t, uint64(0), contested.Token(), err)
 	select {
@@ -247,7 +247,7 @@ func checkCutOff(ctx context.Context, t *testing.T, grid *Grid) {
 	case <-ctx.Done():
 		t.Error("the holder was not told")
 	}
-	grid.sockets.mutex.Unlock()
+	resume()
 	want(t, ErrLockLost, nil, contested.Release(ctx))
 
 	// A holder that is told of the loss has the rest of its lease to stop.

@@ -11,11 +11,9 @@ import (
 )
 
 const (
-	followCheckEvery = 2500 * time.Millisecond // How often a table checks that it has caught up with all partitions
 	followStaleAfter = 4900 * time.Millisecond // Counted from the start of the last successful check
 	followProofAge   = 1900 * time.Millisecond // A router notices a silent partition only after some time
 	followQuietWait  = 1500 * time.Millisecond // How long the server holds a request while nothing changes
-	followPauseMax   = time.Second
 )
 
 // follower applies the changes of a watch to a table. Its fields belong to the goroutine in run.
@@ -28,7 +26,6 @@ type follower[V any] struct {
 
 	feed      feed
 	snapshot  *tableContents // Not nil while a snapshot is being read
-	checkAt   time.Time
 	probe     chan time.Time // Receives the start time of the running probe, or zero if it fails
 	reachedAt time.Time      // When all partitions were found reachable during the current check, or zero
 }
@@ -37,30 +34,29 @@ func (f *follower[V]) run() {
 	defer f.table.end()
 	defer func() { f.release(&f.feed) }()
 	f.restart()
-	for failures := 0; f.life.Err() == nil; {
+	for f.life.Err() == nil {
 		err := f.step()
 		switch {
 		case err == nil:
-			if !f.table.Stale() {
-				failures = 0
-			}
 			continue
 		case errors.Is(err, ErrClosed) || f.life.Err() != nil:
 			return
 		case errors.Is(err, ErrCursorExpired):
+			if failure, ok := err.(*Error); ok {
+				failure.Detail = "some changes are no longer available, so the table is reading a new snapshot"
+			}
 			f.restart()
 		case errors.Is(err, ErrTableFull) && f.snapshot == nil:
 			// Additions can arrive before earlier removals in other partitions, so only a snapshot proves an excess.
 			f.release(&f.feed)
 			f.restart()
-		case errors.Is(err, ErrRefused) || errors.Is(err, ErrTableFull):
+			err = &Error{Op: "Follow", Status: StatusTryAgain, kind: ErrUnavailable, Detail: "reading a new snapshot to check the table's size"}
+		case classOf(err) == final:
 			f.table.health.finish(TableStale, err)
 			return
 		}
-		f.table.health.fail(err, true)
-		f.checkAt, f.reachedAt = time.Time{}, time.Time{}
-		failures++
-		pause(f.life, backoff(failures, followPauseMax))
+		f.reachedAt = time.Time{}
+		pause(f.life, f.table.health.fail(err, 0))
 	}
 }
 
@@ -89,7 +85,7 @@ func (f *follower[V]) release(open *feed) {
 // step fetches and applies one reply. When a check is due, the request has no wait, because only then does the server
 // ask every partition again.
 func (f *follower[V]) step() error {
-	sent, wait := time.Now(), max(0, time.Until(f.checkAt).Milliseconds())
+	sent, wait := time.Now(), min(max(0, f.table.health.timeLeft()-followQuietWait), followQuietWait).Milliseconds()
 	if err := f.fetch(&f.feed, wait); err != nil {
 		return err
 	}
@@ -107,11 +103,10 @@ func (f *follower[V]) step() error {
 	}
 	switch {
 	case f.feed.behind:
-	case (f.feed.reachable || isEmpty) && wait > 0:
+	case (f.feed.reachable || isEmpty) && wait > 0 && received.Sub(sent) < followProofAge:
 		f.confirm(received.Add(-followProofAge))
-		f.checkAt = received.Add(followQuietWait)
 	case f.feed.reachable || isEmpty:
-		f.confirm(sent)
+		f.confirm(sent) // The reply may have waited in the socket while the program was paused
 	case wait == 0:
 		f.checkByProbe()
 	}
@@ -120,8 +115,8 @@ func (f *follower[V]) step() error {
 
 // confirm marks the table as synced, given the time at which all partitions were asked.
 func (f *follower[V]) confirm(askedAt time.Time) {
-	f.table.health.confirm(askedAt.Add(followStaleAfter))
-	f.checkAt, f.probe, f.reachedAt = askedAt.Add(followCheckEvery), nil, time.Time{}
+	f.table.health.confirm(askedAt.Add(followStaleAfter), false)
+	f.probe, f.reachedAt = nil, time.Time{}
 }
 
 // checkByProbe is for servers before release 0.6, which never send the flag reachable, and may never send an empty
@@ -208,16 +203,13 @@ func (f *follower[V]) swap() {
 }
 
 func (f *follower[V]) report(change TableChange[V]) {
-	defer func() {
-		if cause := recover(); cause != nil {
-			log.Printf("zgrid: the Follow callback panicked for the key %.100q: %v", change.Key, cause)
-		}
-	}()
 	if f.life.Err() != nil {
 		return
 	}
 	if f.onChange != nil {
-		f.onChange(change)
+		if cause := runCallback(func() { f.onChange(change) }); cause != nil {
+			log.Printf("zgrid: the Follow callback panicked for the key %.100q: %v", change.Key, cause)
+		}
 	} else if change.Err != nil {
 		log.Print(change.Err)
 	}

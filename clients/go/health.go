@@ -9,23 +9,29 @@ import (
 	"time"
 )
 
+const startTime = 5 * time.Second // Work that has not started by then reports why
+
 // health is the state of a kept entry or a followed table. It is up until the last confirmation from the cluster expires.
 type health[S comparable] struct {
 	up, down S
+	retrier  *retrier
 	states   stateFeed[S]
 	done     chan struct{} // Closed when the background work has ended
 	mutex    sync.Mutex    // Guards the fields below
 	state    S
-	err      error
+	started  bool // It has been up
+	starting bool // An outage is not worth a report yet
 	finished bool
 	expires  time.Time
 	timer    *time.Timer   // Reports the expiry even if the background work is stuck
-	changed  chan struct{} // Closed and replaced when the state changes or the work ends
+	changed  chan struct{} // Closed and replaced when the state changes, an attempt fails or the work ends
 }
 
-func newHealth[S comparable](up, down S) *health[S] {
+func newHealth[S comparable](up, down S, retrier *retrier) *health[S] {
 	h := &health[S]{up: up, down: down, state: down, done: make(chan struct{}), changed: make(chan struct{})}
 	h.states.current, h.states.listeners = down, map[*stateListener[S]]bool{}
+	h.retrier, h.starting, h.expires = retrier, true, time.Now().Add(startTime)
+	h.timer = time.AfterFunc(startTime, func() { h.current() })
 	return h
 }
 
@@ -34,18 +40,33 @@ func newHealth[S comparable](up, down S) *health[S] {
 func (h *health[S]) current() (state S, changed <-chan struct{}, err error) {
 	h.mutex.Lock()
 	defer h.mutex.Unlock()
-	if h.state == h.up && !time.Now().Before(h.expires) {
-		h.setLocked(h.down)
-	}
-	return h.state, h.changed, h.err
-}
-
-func (h *health[S]) setLocked(state S) {
-	if state != h.state {
-		h.state = state
-		h.states.set(state)
+	if (h.state == h.up || h.starting) && !time.Now().Before(h.expires) {
+		h.starting = false
+		h.retrier.overdue()
+		h.retrier.report(h.setLocked(h.down))
 		h.wakeLocked()
 	}
+	return h.state, h.changed, h.retrier.lastError()
+}
+
+// timeLeft returns how much longer the last confirmation counts.
+func (h *health[S]) timeLeft() time.Duration {
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	if h.state != h.up {
+		return 0
+	}
+	return time.Until(h.expires)
+}
+
+// setLocked reports whether a callback gets a change.
+func (h *health[S]) setLocked(state S) bool {
+	if state == h.state {
+		return false
+	}
+	h.state = state
+	h.wakeLocked()
+	return h.states.set(state)
 }
 
 func (h *health[S]) wakeLocked() {
@@ -53,32 +74,49 @@ func (h *health[S]) wakeLocked() {
 	h.changed = make(chan struct{})
 }
 
-// confirm clears the error, and sets the state to up until the given time.
-func (h *health[S]) confirm(expires time.Time) {
+// confirm sets the state to up until the given time. It clears the error, unless another part of the work still fails.
+func (h *health[S]) confirm(expires time.Time, keepsError bool) {
 	h.mutex.Lock()
 	defer h.mutex.Unlock()
 	left := time.Until(expires)
 	if h.finished || left <= 0 {
 		return
 	}
-	h.err, h.expires = nil, expires
-	h.setLocked(h.up)
-	if h.timer == nil {
-		h.timer = time.AfterFunc(left, func() { h.current() })
-	} else {
+	if h.started, h.starting = true, false; !keepsError {
+		h.retrier.succeeded()
+	}
+	if h.state != h.up || expires.After(h.expires) {
+		h.expires = expires
 		h.timer.Reset(left)
 	}
+	h.setLocked(h.up)
 }
 
-// fail records an error that will be retried. With isDown, the last confirmation no longer counts.
-func (h *health[S]) fail(err error, isDown bool) {
+// fail records an error, and returns the pause before the next attempt. If the lease is 0, the last confirmation no
+// longer counts.
+func (h *health[S]) fail(err error, lease time.Duration) time.Duration {
 	h.mutex.Lock()
 	defer h.mutex.Unlock()
 	if h.finished {
-		return
+		return 0
 	}
-	if h.err = err; isDown {
-		h.setLocked(h.down)
+	if h.state != h.up || !time.Now().Before(h.expires) {
+		lease = 0
+	}
+	delay := h.retrier.failed(err, lease)
+	if lease == 0 && !h.starting {
+		h.retrier.report(h.setLocked(h.down))
+	}
+	h.wakeLocked()
+	return delay
+}
+
+// forgetTooBig clears a rejection that was about an earlier value.
+func (h *health[S]) forgetTooBig() {
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	if _, status := classify(h.retrier.lastError()); status == StatusTooBig && !h.started {
+		h.retrier.succeeded()
 	}
 }
 
@@ -89,21 +127,20 @@ func (h *health[S]) finish(state S, err error) {
 	if h.finished {
 		return
 	}
-	if h.timer != nil {
-		h.timer.Stop()
-	}
-	h.finished, h.err = true, err
-	h.setLocked(state)
+	h.timer.Stop()
+	h.finished, h.starting = true, false
+	h.retrier.failed(err, 0)
+	h.retrier.report(h.setLocked(state))
 	h.wakeLocked()
 	close(h.done)
 }
 
-// finalError returns the reason why the work has ended, or nil if it continues.
-func (h *health[S]) finalError() error {
+// waitError returns the error that ends a wait: why the work has ended, or a rejection before its first success.
+func (h *health[S]) waitError() error {
 	h.mutex.Lock()
 	defer h.mutex.Unlock()
-	if h.finished {
-		return h.err
+	if err := h.retrier.lastError(); h.finished || !h.started && classOf(err) == rejection {
+		return err
 	}
 	return nil
 }
@@ -114,9 +151,12 @@ func (h *health[S]) waitUp(ctx context.Context) error {
 		state, changed, failure := h.current()
 		if state == h.up {
 			return nil
-		} else if err := h.finalError(); err != nil {
+		} else if err := h.waitError(); err != nil {
 			return err
 		} else if ctx.Err() != nil {
+			if cause := h.retrier.sockets.connectionFailure(); failure == nil && cause != nil {
+				failure = cause
+			}
 			return errors.Join(ctx.Err(), failure)
 		}
 		select {

@@ -5,6 +5,7 @@ package zgrid
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -144,6 +145,16 @@ func (j *Job[V]) Lost() <-chan struct{} {
 	}
 	j.state.renewal.checkClock() // A program that has been paused may run before the timer does
 	return j.state.renewal.lost
+}
+
+// Err returns nil until Lost is closed, and then an ErrLeaseLost that wraps the reason why the last renewal failed.
+func (j *Job[V]) Err() error {
+	select {
+	case <-j.Lost():
+		return fmt.Errorf("zgrid: %w: %w", ErrLeaseLost, j.state.renewal.cause)
+	default:
+		return nil
+	}
 }
 
 // beginAcks returns the jobs that a commit is about to acknowledge.

@@ -6,10 +6,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"runtime"
 	"sync"
 	"time"
 )
+
+var errAbandoned = errors.New("the program had stopped working on the job")
 
 // jobRenewal keeps a job's lease alive. It runs on timers, so a job needs no goroutine between its renewals. A nil
 // jobRenewal belongs to a job without AutoRenew, and ignores all updates.
@@ -18,6 +21,8 @@ type jobRenewal struct {
 	queue   nearKey
 	receipt string
 	lost    chan struct{}
+	retrier *retrier
+	cause   error // Why the lease was lost. It may be read once lost is closed
 
 	mutex     sync.Mutex
 	lease     time.Duration
@@ -36,6 +41,8 @@ type jobRenewal struct {
 func (j *Job[V]) startRenewal(ctx context.Context, sent time.Time, lease time.Duration) {
 	m := j.queue.source
 	k := &jobRenewal{grid: m.grid, queue: nearKey{m.name, j.queue.key}, receipt: j.Receipt, lease: lease, lost: make(chan struct{})}
+	k.retrier = &retrier{sockets: m.grid.sockets, subject: fmt.Sprintf("cannot renew a job of the queue %.100q", j.queue.key)}
+	m.grid.sockets.openChannel()
 	// After a slow TAKE, the start of the lease is unknown, and the job could count as lost right away.
 	if now := time.Now(); now.Sub(sent) > lease/3 && k.extend(ctx, lease) == nil {
 		sent = now
@@ -74,6 +81,9 @@ func (k *jobRenewal) update(change func()) {
 
 func (k *jobRenewal) finish(lost bool) {
 	if k.over = true; lost {
+		if k.cause = errAbandoned; !k.abandoned {
+			k.cause = k.retrier.lost()
+		}
 		close(k.lost)
 	}
 	k.next.Stop()
@@ -83,8 +93,14 @@ func (k *jobRenewal) finish(lost bool) {
 }
 
 func (k *jobRenewal) checkClock() { k.update(func() {}) }
-func (k *jobRenewal) markGone()   { k.update(func() { k.gone = true }) }
+func (k *jobRenewal) markGone()   { k.update(k.markGoneLocked) }
 func (k *jobRenewal) beginAck()   { k.update(func() { k.acks++ }) }
+
+func (k *jobRenewal) markGoneLocked() {
+	k.gone = true
+	k.retrier.failed(&Error{Op: "ACK", Map: k.queue.table, Key: k.queue.key, Status: StatusNotFound, kind: ErrNotFound,
+		Detail: "the server no longer accepts the receipt"}, 0)
+}
 
 func (k *jobRenewal) endAck(succeeded bool, err error) {
 	k.update(func() {
@@ -106,12 +122,14 @@ func (k *jobRenewal) resize(sent time.Time, lease time.Duration) {
 }
 
 func (k *jobRenewal) confirm(sent time.Time, lease time.Duration) {
+	k.retrier.succeeded()
 	k.expires = sent.Add(lease)
 	k.expiry.Reset(time.Until(k.expires))
 	k.next.Reset(time.Until(sent.Add(lease / 3)))
 }
 
 func (k *jobRenewal) renew() {
+	k.checkClock()
 	k.mutex.Lock()
 	lease, stopped := k.lease, k.over || k.abandoned
 	k.mutex.Unlock()
@@ -124,16 +142,16 @@ func (k *jobRenewal) renew() {
 		if err == nil {
 			k.confirm(sent, min(lease, k.lease))
 		} else if errors.Is(err, ErrNotFound) {
-			k.gone = true
-		} else {
-			k.next.Reset(retryPause)
+			k.markGoneLocked()
+		} else if delay := k.retrier.failed(err, lease); classOf(err) != final {
+			k.next.Reset(delay)
 		}
 	})
 }
 
 func (k *jobRenewal) extend(ctx context.Context, lease time.Duration) error {
 	r := k.request(k.receipt, pair{"px", (lease - 1).Milliseconds() + 1})
-	return cmp.Or(k.grid.sockets.run(ctx, r), check(r, "ACK", k.queue.table, k.queue.key))
+	return cmp.Or(k.grid.sockets.forRenewal().run(ctx, r), check(r, "ACK", k.queue.table, k.queue.key))
 }
 
 func (k *jobRenewal) releaseOnClose() {

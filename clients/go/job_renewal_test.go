@@ -17,6 +17,17 @@ func isLost(job *Job[int]) bool {
 	}
 }
 
+// cutOff keeps a client from sending or receiving anything.
+func cutOff(grid *Grid) (resume func()) {
+	channel := grid.sockets.openChannel()
+	grid.sockets.mutex.Lock()
+	channel.mutex.Lock()
+	return func() {
+		channel.mutex.Unlock()
+		grid.sockets.mutex.Unlock()
+	}
+}
+
 func queueWithJob(t *testing.T) *Queue[int] {
 	jobs := QueueOf[int](connect(t, "?timeout=20"), "go "+t.Name())
 	must(jobs.Push(patiently(t), 1))
@@ -53,9 +64,8 @@ func TestUnconfirmedLeaseIsLost(t *testing.T) {
 	t.Parallel()
 	ctx, jobs := patiently(t), queueWithJob(t)
 	job := must(jobs.Take(ctx, Lease(time.Second), AutoRenew))
-	lost, s := job.Lost(), jobs.source.grid.sockets
-	s.mutex.Lock() // From now on, the client neither sends nor receives anything
-	defer s.mutex.Unlock()
+	lost := job.Lost()
+	defer cutOff(jobs.source.grid)()
 	select {
 	case <-lost:
 	case <-ctx.Done():

@@ -77,13 +77,14 @@ func (k *Kept[V]) OnState(callback func(KeptState)) (stop func()) {
 	return k.keeper.health.states.listen(callback)
 }
 
-// WaitUp waits until the state is KeptUp. If the entry is no longer kept, it returns the same error as Err.
+// WaitUp waits until the state is KeptUp. If the entry is no longer kept, or is rejected before it has ever been up,
+// it returns the same error as Err. The client keeps trying after a rejection.
 func (k *Kept[V]) WaitUp(ctx context.Context) error { return k.keeper.health.waitUp(ctx) }
 
 // Done returns a channel that is closed when the entry is no longer kept. Err then says why.
 func (k *Kept[V]) Done() <-chan struct{} { return k.keeper.health.done }
 
-// Err returns ErrReplaced, ErrClosed or an ErrRefused once Done is closed. Before that, it returns the failure that is
+// Err returns a final error such as ErrReplaced or ErrClosed once Done is closed. Before that, it returns the failure that is
 // being retried, such as ErrFull, or the reason why the latest value from Set was not stored, or nil.
 func (k *Kept[V]) Err() error {
 	if _, _, err := k.keeper.health.current(); err != nil {
@@ -94,9 +95,10 @@ func (k *Kept[V]) Err() error {
 	return k.keeper.updateErr
 }
 
-// Set changes the value. While the entry is up, it waits for the cluster, and a value that is rejected leaves the old
-// one kept. While the entry is down, it returns nil, and the latest value is stored as soon as possible. That also
-// happens if the context ends during the wait, or the client's timeout if the context has no deadline.
+// Set changes the value. While the entry is up, it waits for the cluster, and a value that is too large leaves the old
+// one kept. While the entry is down, the latest value is stored as soon as possible, and Set returns nil unless WaitUp
+// would fail. The value is also stored later if the context ends during the wait, or the client's timeout if the context
+// has no deadline.
 func (k *Kept[V]) Set(ctx context.Context, value V) error {
 	data, err := encodeWith(k.codec, value)
 	if err != nil {

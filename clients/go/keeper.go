@@ -5,6 +5,7 @@ package zgrid
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 )
@@ -13,10 +14,10 @@ const (
 	// keepTimeoutMin lets a request outlast two searches for another member; see checkRenewal.
 	keepTimeoutMin = 2500 * time.Millisecond
 	keepCloseWait  = 2 * time.Second
-	keepPauseMax   = time.Second
+	keepSmallValue = 4096 // Restoring a value of more bytes could delay the renewals of other entries
 )
 
-// keeper stores, renews, restores and removes one kept entry, with one request in flight.
+// keeper stores, renews, restores and removes one kept entry. Renewals continue while a KEEP is in flight.
 type keeper struct {
 	grid       *Grid
 	table, key string
@@ -38,8 +39,20 @@ type keeper struct {
 	stored   bool   // The cluster had the entry at its last reply
 	renewAt  time.Time
 	storeAt  time.Time // A KEEP that has failed is not repeated before this time
-	failures int
-	inFlight *request // The KEEP that was unanswered when life ended
+	inFlight *sentKeep
+
+	failing     bool // The last KEEP has failed, and will be repeated
+	inDoubt     bool // A KEEP without a reply may still be on its way on the program's connections
+	reconnected <-chan struct{}
+}
+
+// sentKeep is a KEEP whose reply has not been handled.
+type sentKeep struct {
+	request *request
+	sockets *sockets
+	sent    time.Time
+	value   []byte
+	update  *keptUpdate // nil if the value is not new
 }
 
 // keptUpdate is a new value that the cluster has not accepted yet.
@@ -49,7 +62,9 @@ type keptUpdate struct {
 }
 
 func (k *keeper) start(value []byte) {
-	k.value, k.health, k.wake = value, newHealth(KeptUp, KeptDown), make(chan struct{}, 1)
+	failures := &retrier{sockets: k.grid.sockets, subject: fmt.Sprintf("the kept entry %.100q in the map %q", k.key, k.table)}
+	k.reconnected = *k.grid.sockets.reconnected.Load()
+	k.value, k.health, k.wake = value, newHealth(KeptUp, KeptDown, failures), make(chan struct{}, 1)
 	k.life, k.end = context.WithCancel(k.grid.sockets.renewals)
 	k.grid.sockets.addHolders(1)
 	go k.run()
@@ -62,37 +77,55 @@ func (k *keeper) run() {
 		if err := k.step(); errors.Is(err, ErrReplaced) {
 			k.health.finish(KeptReplaced, err)
 			return
-		} else if errors.Is(err, ErrRefused) {
-			k.health.finish(KeptDown, err)
-			return
 		} else if errors.Is(err, ErrClosed) {
 			<-k.life.Done() // A closing client first lets the program's other requests finish
 		} else if err != nil {
-			k.health.fail(err, false)
+			k.health.finish(KeptDown, err)
+			return
 		}
 	}
 	k.closeErr = k.remove()
 	k.health.finish(KeptClosed, ErrClosed)
 }
 
-// step sends the request that is due, or waits for one to become due. Renewals continue while a new value is retried.
+// step sends the request that is due, or waits for one to become due. It returns only final errors.
 func (k *keeper) step() error {
 	k.mutex.Lock()
 	update := k.update
 	k.mutex.Unlock()
-	due := k.renewAt
-	if !k.stored || update != nil && k.storeAt.Before(due) {
+	due, answered := time.Now().Add(k.ttl), chan struct{}(nil)
+	if k.inFlight != nil {
+		answered = k.inFlight.request.done
+	} else if !k.stored || update != nil {
 		if due = k.storeAt; time.Until(due) <= 0 {
-			return k.store(update)
+			k.startStore(update)
+			return nil
 		}
-	} else if time.Until(due) <= 0 {
-		return k.renew()
+	}
+	if k.stored && k.renewAt.Before(due) {
+		if due = k.renewAt; time.Until(due) <= 0 && len(answered) == 0 {
+			return k.renew()
+		}
 	}
 	select {
 	case <-time.After(time.Until(due)):
+	case <-answered:
+		return k.finishStore()
+	case <-k.reconnected: // A server without persistence has lost the entry
+		k.reconnected, k.renewAt, k.storeAt = *k.grid.sockets.reconnected.Load(), time.Time{}, time.Time{}
 	case <-k.wake:
+		k.storeAt = time.Time{}
 	case <-k.life.Done():
 	}
+	return nil
+}
+
+// retryLater sets the time of the next attempt, or returns the error if it is final.
+func (k *keeper) retryLater(err error, due *time.Time) error {
+	if classOf(err) == final {
+		return err
+	}
+	*due = time.Now().Add(k.health.fail(err, k.ttl))
 	return nil
 }
 
@@ -100,16 +133,6 @@ func (k *keeper) newRequest(kind kind, op string, rest ...any) *request {
 	r, _ := newRequest(kind, slotOf(k.key), append([]any{op, k.table, bin(k.key)}, rest...)...) // These types always encode
 	r.minTimeout = keepTimeoutMin.Milliseconds()
 	return r
-}
-
-// await returns the result of a request that has been started. If the context ends first, the request continues.
-func (k *keeper) await(ctx context.Context, r *request) (answered bool, err error) {
-	select {
-	case <-r.done:
-	case <-ctx.Done():
-		return false, ErrClosed
-	}
-	return true, k.check(r)
 }
 
 func (k *keeper) check(r *request) error {
@@ -126,28 +149,29 @@ func (k *keeper) check(r *request) error {
 func (k *keeper) renew() error {
 	// It can be repeated freely, so it needs no session.
 	sent, r := time.Now(), k.newRequest(read, "RENEW", k.token, []pair{{"stored", k.version}})
-	if err := k.grid.sockets.run(k.life, r); err != nil {
-		return err
+	r.urgent = true
+	if k.grid.sockets.forRenewal().run(k.life, r) != nil || k.life.Err() != nil {
+		return ErrClosed
 	}
 	err := k.check(r)
 	if err == nil {
 		k.confirm(sent)
 	} else if r.status == StatusNotFound {
 		k.stored, k.storeAt = false, time.Time{}
-		k.health.fail(err, true)
+		k.health.fail(fmt.Errorf("%w; the entry has lapsed, and is being stored again", err), 0)
 	} else {
-		k.renewAt = time.Now().Add(min(retryPause, k.ttl/10))
+		return k.retryLater(err, &k.renewAt)
 	}
-	return err
+	return nil
 }
 
 func (k *keeper) confirm(sent time.Time) {
 	k.stored, k.renewAt = true, sent.Add(k.ttl/3)
-	k.health.confirm(sent.Add(k.ttl))
+	k.health.confirm(sent.Add(k.ttl), k.failing)
 }
 
-// store sends KEEP with the new value if there is one, and otherwise with the current value.
-func (k *keeper) store(update *keptUpdate) error {
+// startStore sends KEEP with the new value if there is one, and otherwise with the current value.
+func (k *keeper) startStore(update *keptUpdate) {
 	value, options := k.value, []pair{{"px", k.ttl.Milliseconds()}}
 	if update != nil {
 		value = update.value
@@ -155,26 +179,33 @@ func (k *keeper) store(update *keptUpdate) error {
 	if k.token != 0 {
 		options = append(options, pair{"owner", k.token}, pair{"stored", k.version})
 	}
-	sent, r := time.Now(), k.newRequest(write, "KEEP", value, options)
+	// What the program asks for keeps its order with its other requests. Only restoring a small value counts as a renewal.
+	via := k.grid.sockets
+	if k.token != 0 && !k.stored && len(value) <= keepSmallValue && !k.inDoubt {
+		via = via.forRenewal()
+	}
+	k.inFlight = &sentKeep{k.newRequest(write, "KEEP", value, options), via, time.Now(), value, update}
 	k.grid.near.forget(k.table, k.key)
-	k.grid.sockets.start(r)
-	answered, err := k.await(k.life, r)
-	if !answered {
-		k.inFlight = r
-		return err
+	via.start(k.inFlight.request)
+}
+
+func (k *keeper) finishStore() error {
+	keep, r := k.inFlight, k.inFlight.request
+	k.inFlight, k.failing = nil, false
+	if keep.sockets == k.grid.sockets && (r.status == StatusOK || r.status == StatusMaybe) {
+		k.inDoubt = r.status == StatusMaybe
 	}
+	err := k.check(r)
 	if err == nil {
-		k.value, k.token, k.version, k.failures = value, versionOf(r.value), r.version, 0
-		k.confirm(sent)
+		k.value, k.token, k.version = keep.value, versionOf(r.value), r.version
+		k.grid.sockets.openChannel()
+		k.confirm(keep.sent)
 	}
-	if update != nil && k.settle(update, err) {
+	if keep.update != nil && k.settle(keep.update, err) || err == nil {
 		return nil
 	}
-	if err != nil {
-		k.failures++
-		k.storeAt = time.Now().Add(backoff(k.failures, min(k.ttl/3, keepPauseMax)))
-	}
-	return err
+	k.failing = true
+	return k.retryLater(err, &k.storeAt)
 }
 
 // settle applies the result of a KEEP to a new value, and reports whether that value has been stored or rejected.
@@ -183,7 +214,7 @@ func (k *keeper) settle(update *keptUpdate, err error) bool {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
 	k.updateErr = err
-	if err != nil && !errors.Is(err, ErrRefused) && !(errors.Is(err, ErrFull) && update.result != nil) {
+	if _, status := classify(err); err != nil && status != StatusTooBig && !(errors.Is(err, ErrFull) && update.result != nil) {
 		return false
 	}
 	if k.update == update {
@@ -191,15 +222,15 @@ func (k *keeper) settle(update *keptUpdate, err error) bool {
 	}
 	if update.result != nil {
 		update.result <- err
+	} else if err != nil {
+		k.health.retrier.log(err)
 	}
 	return true
 }
 
 // set passes a new value to the goroutine in run, and waits for the result while the entry is up.
 func (k *keeper) set(ctx context.Context, value []byte) (err error) {
-	if err := k.health.finalError(); err != nil {
-		return err
-	}
+	k.health.forgetTooBig()
 	result := make(chan error, 1)
 	update := &keptUpdate{value, result}
 	k.mutex.Lock()
@@ -209,7 +240,7 @@ func (k *keeper) set(ctx context.Context, value []byte) (err error) {
 	for len(result) == 0 && err == nil {
 		state, changed, _ := k.health.current()
 		if state != KeptUp {
-			err = k.health.finalError()
+			err = k.health.waitError()
 			break
 		}
 		select {
@@ -236,9 +267,9 @@ func (k *keeper) remove() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	if r := k.inFlight; r != nil {
-		if err := k.awaitLast(ctx, r); err == nil {
-			k.token = versionOf(r.value)
+	if keep := k.inFlight; keep != nil {
+		if err := k.awaitLast(ctx, keep.sockets, keep.request); err == nil {
+			k.token = versionOf(keep.request.value)
 		} else if errors.Is(err, ErrMaybe) {
 			return err
 		}
@@ -249,18 +280,14 @@ func (k *keeper) remove() error {
 	r := k.newRequest(write, "UNKEEP", k.token)
 	k.grid.near.forget(k.table, k.key)
 	k.grid.sockets.start(r)
-	if err := k.awaitLast(ctx, r); !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrReplaced) {
+	if err := k.awaitLast(ctx, k.grid.sockets, r); !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrReplaced) {
 		return err
 	}
 	return nil
 }
 
-// awaitLast is like await, but gives the request up when the context ends.
-func (k *keeper) awaitLast(ctx context.Context, r *request) error {
-	answered, err := k.await(ctx, r)
-	if !answered {
-		k.grid.sockets.abandon(ctx, r)
-		_, err = k.await(context.Background(), r)
-	}
-	return err
+// awaitLast returns the result of a request that has been started, and gives it up when the context ends.
+func (k *keeper) awaitLast(ctx context.Context, via *sockets, r *request) error {
+	via.await(ctx, r, []*request{r})
+	return k.check(r)
 }

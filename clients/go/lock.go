@@ -79,7 +79,11 @@ func (l *Lock) run(ctx context.Context, kind kind, wait int64, op string, value 
 		return nil, err
 	}
 	r.wait = wait
-	if err := l.grid.sockets.run(ctx, r); err != nil {
+	via := l.grid.sockets
+	if l.renewing && r.isRenewal {
+		via, r.urgent = via.forRenewal(), true
+	}
+	if err := via.run(ctx, r); err != nil {
 		return nil, err
 	}
 	if kind == waits && r.status == StatusMaybe && r.ended != nil {
@@ -174,6 +178,9 @@ func (l *Lock) notHeld(op string) error {
 	failure := &Error{Op: op, Status: StatusNoSuchLock, kind: ErrLockLost}
 	if l != nil {
 		failure.Map, failure.Key = l.table, l.key
+		if l.renewal.isLost() {
+			failure.Detail = "the lock is no longer held: " + l.renewal.cause.Error()
+		}
 	}
 	return failure
 }

@@ -311,7 +311,10 @@ func (m *Map[V]) many(ctx context.Context, op string, keys []string, make func(k
 		}
 		requests = append(requests, r)
 	}
-	if err := m.run(ctx, requests...); err != nil {
+	if m.err != nil {
+		return m.err
+	}
+	if err := m.grid.sockets.runBulk(ctx, requests); err != nil {
 		return err
 	}
 	for at, r := range requests {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-const retryPause = 50 * time.Millisecond // Between the attempts of watches, renewals and candidates
+const retryPause = 50 * time.Millisecond // Between the attempts of watches and candidates, and at the start of an outage
 
 // isTransient reports whether a call has failed only because the cluster did not answer in time.
 func isTransient(err error) bool {

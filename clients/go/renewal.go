@@ -5,6 +5,7 @@ package zgrid
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 )
@@ -25,6 +26,8 @@ func (autoRenewOption) lockOption(l *Lock) error {
 // renewal keeps a lock's lease alive, and reports its loss while a tenth of the lease is still left.
 type renewal struct {
 	lease   time.Duration
+	retrier *retrier
+	cause   error           // Why the lock was lost. It may be read once lost is closed
 	life    context.Context // Ends when the lock is released or lost, or the client is closed
 	end     context.CancelFunc
 	lost    chan struct{}
@@ -38,6 +41,7 @@ type renewal struct {
 // startRenewal starts to renew a lock that was requested at the given time.
 func (l *Lock) startRenewal(ctx context.Context, sent time.Time) error {
 	lease := time.Duration(l.lease) * time.Millisecond
+	l.grid.sockets.openChannel()
 	if time.Since(sent) > lease/10 { // The request has waited, so the start of the lease is unknown
 		sent = time.Now()
 		if err := l.Renew(ctx); err != nil {
@@ -46,6 +50,7 @@ func (l *Lock) startRenewal(ctx context.Context, sent time.Time) error {
 		}
 	}
 	k := &renewal{lease: lease, lost: make(chan struct{}), stopped: make(chan struct{}), expires: sent.Add(lease / 10 * 9)}
+	k.retrier = &retrier{sockets: l.grid.sockets, subject: fmt.Sprintf("cannot renew the lock %.100q", l.key)}
 	k.life, k.end = context.WithCancel(l.grid.sockets.renewals)
 	k.timer = time.AfterFunc(time.Until(k.expires), func() { k.isLost() })
 	l.renewal = k
@@ -61,12 +66,17 @@ func (l *Lock) keepRenewing(sent time.Time) {
 		sent = time.Now()
 		err := l.Renew(k.life)
 		if err == nil && k.extend(sent) && l.record != nil {
-			err = l.record.refresh(k.life, l.Token())
+			err = l.record.refresh(k.life, l.granted)
 		}
-		if errors.Is(err, ErrLockLost) || errors.Is(err, ErrFenced) {
+		if k.life.Err() != nil {
 			break
-		} else if due = sent.Add(k.lease / 3); err != nil {
-			due = time.Now().Add(min(retryPause, k.lease/10))
+		} else if due = sent.Add(k.lease / 3); err == nil {
+			k.retrier.succeeded()
+			continue
+		}
+		due = time.Now().Add(k.retrier.failed(err, k.lease))
+		if classOf(err) == final && !errors.Is(err, ErrClosed) { // A closing client first lets the protected writes finish
+			break
 		}
 	}
 	k.finish(true)
@@ -126,6 +136,7 @@ func (k *renewal) finishLocked(lost bool) {
 		return
 	}
 	if k.over = true; lost {
+		k.cause = k.retrier.lost()
 		close(k.lost)
 	}
 	k.end()
@@ -145,5 +156,14 @@ func (l *Lock) Lost() <-chan struct{} {
 	if l == nil || l.renewal == nil {
 		return nil
 	}
+	l.renewal.isLost() // A program that has been paused may run before the timer does
 	return l.renewal.lost
+}
+
+// Err returns nil until Lost is closed, and then an ErrLockLost that wraps the reason why the last renewal failed.
+func (l *Lock) Err() error {
+	if l == nil || !l.renewal.isLost() {
+		return nil
+	}
+	return fmt.Errorf("zgrid: %w: %w", ErrLockLost, l.renewal.cause)
 }

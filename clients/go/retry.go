@@ -171,6 +171,9 @@ func (m *machine) drop(link *link, why string) {
 	} else if len(waiting) > 0 || len(sent) > 0 || !wasOpen {
 		m.shun(link)
 	}
+	if wasOpen && m.router != nil {
+		m.onReconnect()
+	}
 	m.search.failed(link, why)
 	for _, r := range sent { // Some may have found another way by now, or have been given up
 		if r.state == flying && r.link == link {

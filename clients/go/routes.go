@@ -228,6 +228,9 @@ func (m *machine) settle(router *link, hello *hello, anew bool) {
 	m.reroute()
 	m.resume()
 	m.trim()
+	if former == nil || anew {
+		m.onReconnect()
+	}
 }
 
 func (m *machine) beginAnew(router *link) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 )
 
 // Looks for a public endpoint that answers, at the start and whenever the present one does not serve.
@@ -42,6 +43,8 @@ type search struct {
 	foreign    *found // Another cluster at a configured address
 	causes     map[string]string
 	mismatched map[string]bool // The endpoints at which a cluster with another name is answering
+
+	failure atomic.Pointer[Error] // Why there is no router. Background work reads it without the mutex
 }
 
 func (s *search) begin(silent bool) {
@@ -107,7 +110,12 @@ func (s *search) tick() {
 		}
 	}
 	s.left = s.left[group:]
-	s.due = m.now + int64(searchPause)<<min(s.cycle, 3)
+	doublings := min(s.cycle, 3)
+	if m.carriesRenewals && m.router == nil {
+		// Leases are running out, and followers miss the entries that a restarted server has lost.
+		doublings = min(s.cycle/4, 2)
+	}
+	s.due = m.now + int64(searchPause)<<doublings
 }
 
 func (s *search) endCycle() {
@@ -136,6 +144,7 @@ func (s *search) answer(from *link, answer *request) {
 		if answer.status == StatusTryAgain {
 			s.causes[from.endpoint] = "not ready"
 		}
+		s.publishFailure()
 		return
 	}
 	if !s.active {
@@ -144,6 +153,7 @@ func (s *search) answer(from *link, answer *request) {
 	s.asked[from] = true // An earlier search may have asked it
 	if err := s.machine.cluster.check(hello); err != nil {
 		s.causes[from.endpoint], s.mismatched[from.endpoint] = err.Error(), true
+		s.publishFailure()
 		if s.displaced() {
 			s.machine.lookAt = s.machine.now
 		}
@@ -174,6 +184,7 @@ func (s *search) answer(from *link, answer *request) {
 func (s *search) take(one *found, anew bool) {
 	s.end()
 	s.machine.cluster.id = one.hello.cluster
+	s.failure.Store(nil)
 	clear(s.causes)
 	clear(s.mismatched)
 	s.machine.settle(one.link, one.hello, anew)
@@ -228,6 +239,26 @@ func (s *search) failed(link *link, why string) {
 	if s.denied() {
 		s.machine.lookAt = s.machine.now
 	}
+	s.publishFailure()
+}
+
+func (s *search) publishFailure() {
+	if s.machine.router != nil {
+		return
+	}
+	failure := &Error{Op: "connect", Status: StatusUnavailable, kind: ErrUnavailable, Detail: s.cause()}
+	if s.foundMismatch() {
+		failure.Status, failure.kind = StatusClusterMismatch, ErrClusterMismatch
+	}
+	for endpoint, why := range s.causes {
+		if why == refusedUser {
+			failure.Status, failure.kind, failure.obstructed = StatusDenied, ErrRefused, false
+			break
+		} else if link := s.machine.links[endpoint]; link != nil && link.obstructed {
+			failure.obstructed = true
+		}
+	}
+	s.failure.Store(failure)
 }
 
 // forget drops the last error of an endpoint that is no longer used, unless error messages still need it.

@@ -61,7 +61,8 @@ func settingsOf(url string, files ConnectOptions) (endpoints []string, options m
 		return nil, nil, err
 	}
 	options["tls"], options["user"], options["password"] = "true", fields["user"], fields["secret"]
-	beside := filepath.Join(filepath.Dir(keyFile), "tls.crt")
+	options["key"] = keyFile
+	beside := caBeside(keyFile)
 	if _, err := os.Lstat(beside); !errors.Is(err, os.ErrNotExist) {
 		options["ca"] = cmp.Or(options["ca"], beside)
 	}
@@ -69,6 +70,10 @@ func settingsOf(url string, files ConnectOptions) (endpoints []string, options m
 		endpoints, err = serversOf(keyFile, fields["endpoints"])
 	}
 	return endpoints, options, err
+}
+
+func caBeside(keyFile string) string {
+	return filepath.Join(filepath.Dir(keyFile), "tls.crt")
 }
 
 func readKeyFile(file string) (map[string]string, error) {

@@ -18,7 +18,7 @@ func (s *sockets) close() {
 		s.closing = true
 		s.cancelWaits()
 		// Writes that were made under a lock must take effect before the next holder gets it.
-		s.waitFor(timeout, func() bool { return m.open.first == nil })
+		s.waitFor(timeout, func() bool { return m.open.first == nil && s.bulkCalls == 0 })
 		s.endRenewals()
 		s.waitFor(max(time.Until(deadline), releaseGrace), func() bool {
 			return s.holders == 0 && m.open.first == nil && m.locks.first == nil
@@ -28,6 +28,9 @@ func (s *sockets) close() {
 		s.waitFor(linger, func() bool { return m.router == nil || m.router.transport == nil || !m.router.transport.writing })
 		s.disconnect()
 	})
+	if channel := s.channel.Load(); channel != nil {
+		channel.close()
+	}
 	s.running.Wait()
 }
 
@@ -35,7 +38,7 @@ func (s *sockets) close() {
 func (s *sockets) cancelWaits() {
 	m := s.machine
 	for _, r := range all(&m.open, &m.locks, &m.polls) {
-		if (r.parks() || r.op == "TAKE") && !r.forsaken {
+		if (r.parks() || r.op == "TAKE" || m.carriesRenewals) && !r.forsaken {
 			m.abandon(r, s.now())
 			r.status = statusClosed
 		}
@@ -63,6 +66,14 @@ func (s *sockets) addHolders(count int) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	s.holders += count
+	tell(s.progress)
+}
+
+// addBulkCalls counts the calls that are sent in parts, so that close can let them finish.
+func (s *sockets) addBulkCalls(count int) {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	s.bulkCalls += count
 	tell(s.progress)
 }
 

@@ -40,7 +40,7 @@ func TestCloseGivesBack(t *testing.T) {
 }
 
 func TestCloseIsBounded(t *testing.T) {
-	s, r := newSockets(nil, 50*time.Millisecond, safety{}), must(newRequest(read, -1, "PING"))
+	s, r := newSockets(nil, 50*time.Millisecond, &safety{}), must(newRequest(read, -1, "PING"))
 	r.deadline = never
 	s.start(r)
 	s.close()

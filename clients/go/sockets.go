@@ -5,10 +5,13 @@ package zgrid
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"runtime"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -18,13 +21,14 @@ const (
 	lateMin  = 10      // Milliseconds by which the timer must be late to suggest that the program was paused
 	graceMax = 50      // Milliseconds that the readers then get
 	timerMax = 1 << 36 // Milliseconds; a much longer delay would overflow a time.Duration
+	bulkPart = 1 << 14 // The most unanswered requests of one bulk call
 	notSent  = "the request was not sent"
 )
 
 // sockets gives the state machine its connections and its time. What goroutines ask at the same time goes into one
 // message.
 type sockets struct {
-	safety   safety
+	safety   *safety
 	mutex    sync.Mutex
 	machine  *machine
 	begin    time.Time
@@ -46,9 +50,13 @@ type sockets struct {
 	closeOnce   sync.Once
 	closing     bool            // Only the release of a lock, a job or a claim may still start
 	progress    chan struct{}   // Wakes close
+	bulkCalls   int             // See addBulkCalls
 	holders     int             // See addHolders
 	renewals    context.Context // Ends when close releases the renewing locks and jobs
 	endRenewals context.CancelFunc
+
+	channel     atomic.Pointer[sockets]       // See channel.go
+	reconnected atomic.Pointer[chan struct{}] // Closed and replaced whenever the channel has reconnected
 }
 
 // transport is the socket of a link. Its fields belong to the mutex of sockets.
@@ -58,14 +66,17 @@ type transport struct {
 	raw     syscall.RawConn
 	unsent  []byte
 	writing bool // A goroutine sends what is unsent
+	opened  bool // Its handshake has succeeded
 	cancel  context.CancelFunc
 	try     tryWriter
 	reading
 }
 
-func newSockets(endpoints []string, timeout time.Duration, safety safety) *sockets {
+func newSockets(endpoints []string, timeout time.Duration, safety *safety) *sockets {
 	s := &sockets{safety: safety, machine: newMachine(endpoints, timeout.Milliseconds()), begin: time.Now(), timerAt: never}
-	s.machine.user = safety.user
+	s.machine.user = safety.user.Load
+	reconnected := make(chan struct{})
+	s.reconnected.Store(&reconnected)
 	s.states.current, s.states.listeners = Disconnected, map[*stateListener[ConnectionState]]bool{}
 	s.life, s.end = context.WithCancel(context.Background())
 	s.renewals, s.endRenewals = context.WithCancel(s.life)
@@ -107,6 +118,28 @@ func (s *sockets) run(ctx context.Context, requests ...*request) error {
 	for _, r := range requests {
 		if r.status < 0 {
 			return ErrClosed
+		}
+	}
+	return nil
+}
+
+// runBulk is like run, but sends a part at a time, because the state machine's periodic work grows with its queue. It
+// stops after a part that meets an outage, so only the requests up to the first failure have a status.
+func (s *sockets) runBulk(ctx context.Context, requests []*request) error {
+	if len(requests) <= bulkPart {
+		return s.run(ctx, requests...)
+	}
+	s.addBulkCalls(1)
+	defer s.addBulkCalls(-1)
+	for part := range slices.Chunk(requests, bulkPart) {
+		part[0].continues = part[0] != requests[0]
+		if err := s.run(ctx, part...); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(part, func(r *request) bool {
+			return r.misdirected || isTransient(check(r, r.op, r.table, r.key, StatusNotFound))
+		}) {
+			break
 		}
 	}
 	return nil
@@ -154,7 +187,7 @@ func (s *sockets) ask(ctx context.Context, requests []*request) (*transport, err
 	}
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	if s.closing {
+	if s.closing && (!requests[0].continues || s.renewals.Err() != nil) {
 		return nil, ErrClosed
 	}
 	now := s.now()
@@ -297,30 +330,38 @@ func (s *sockets) connect(link *link) {
 	go func() {
 		defer s.running.Done()
 		defer cancel()
-		why := s.serve(ctx, t)
+		err := s.serve(ctx, t)
 		s.mutex.Lock()
 		defer s.mutex.Unlock()
 		if t.conn != nil {
 			t.conn.Close()
 		}
+		if t.conn != nil && !t.opened && !s.closed {
+			s.safety.handshakeFailed()
+		}
 		if link.transport == t && !s.closed {
-			link.transport = nil
-			s.machine.closed(link, why, s.now())
+			if errors.Is(err, io.EOF) {
+				err = errors.New("connection closed by the server")
+			} else if t.conn != nil && !t.opened && s.safety.isEncrypted() {
+				err = fmt.Errorf("%w: %w", errHandshake, err) // TLS 1.3 rejects a client certificate this late
+			}
+			link.transport, link.obstructed = nil, isObstacle(err)
+			s.machine.closed(link, err.Error(), s.now())
 			s.act()
 		}
 	}()
 }
 
 // serve connects, and reads until the connection ends. It returns the reason.
-func (s *sockets) serve(ctx context.Context, t *transport) string {
+func (s *sockets) serve(ctx context.Context, t *transport) error {
 	conn, err := s.safety.dial(ctx, t.link.endpoint)
 	if err != nil {
-		return err.Error()
+		return err
 	}
 	s.mutex.Lock()
 	if t.conn = conn; ctx.Err() != nil {
 		s.mutex.Unlock()
-		return ctx.Err().Error()
+		return ctx.Err()
 	}
 	if raw, ok := conn.(syscall.Conn); ok {
 		t.raw, _ = raw.SyscallConn()
@@ -330,18 +371,16 @@ func (s *sockets) serve(ctx context.Context, t *transport) string {
 	for t.data = make([]byte, readSize); ; {
 		size, err := conn.Read(t.data)
 		if size > 0 && !s.received(t, t.data[:size]) {
-			return "connection closed"
+			return net.ErrClosed
 		}
-		if errors.Is(err, io.EOF) {
-			return "connection closed by the server"
-		} else if err != nil {
-			return err.Error()
+		if err != nil {
+			return err
 		}
 		if s.lend(t) {
 			select {
 			case <-t.back:
 			case <-ctx.Done():
-				return ctx.Err().Error()
+				return ctx.Err()
 			}
 		}
 	}
@@ -358,6 +397,7 @@ func (s *sockets) take(t *transport, data []byte) bool {
 		return false
 	}
 	s.machine.receive(t.link, data, s.now())
+	t.opened = t.link.frames.open
 	s.act()
 	return true
 }

@@ -60,13 +60,15 @@ func (f *stateFeed[S]) listen(callback func(S)) (stop func()) {
 	}
 }
 
-func (f *stateFeed[S]) set(state S) {
+// set reports whether any callback gets the new state.
+func (f *stateFeed[S]) set(state S) bool {
 	f.mutex.Lock()
 	defer f.mutex.Unlock()
 	f.current = state
 	for listener := range f.listeners {
 		f.notify(listener)
 	}
+	return len(f.listeners) > 0
 }
 
 func (f *stateFeed[S]) notify(listener *stateListener[S]) {
@@ -95,10 +97,7 @@ func (f *stateFeed[S]) deliver(listener *stateListener[S]) {
 }
 
 func (l *stateListener[S]) call(state S) {
-	defer func() {
-		if cause := recover(); cause != nil {
-			log.Printf("zgrid: the OnState callback panicked: %v", cause)
-		}
-	}()
-	l.callback(state)
+	if cause := runCallback(func() { l.callback(state) }); cause != nil {
+		log.Printf("zgrid: the OnState callback panicked: %v", cause)
+	}
 }

@@ -70,7 +70,7 @@ func (s *Subscription) connect(timeout time.Duration) (*subscriber, error) {
 	}
 	table, _ := r.value.(map[string]any)
 	ports := "pubsub"
-	if s.grid.sockets.safety.config != nil {
+	if s.grid.sockets.safety.isEncrypted() {
 		ports = "routers" // Only the client ports speak TLS
 	}
 	untried := endpointsOf(table[ports])
@@ -115,7 +115,8 @@ func (s *Subscription) handshake(ctx context.Context, endpoint string) (*subscri
 	if err != nil {
 		return nil, err
 	}
-	t := &subscriber{Conn: conn, owner: s, frames: frames{socket: "SUB", user: safety.user, answer: greeting("SUB", safety.user)},
+	login := safety.user.Load()
+	t := &subscriber{Conn: conn, owner: s, frames: frames{socket: "SUB", user: login, answer: greeting("SUB", login)},
 		data: make([]byte, readSize), numbers: map[string]uint64{}, backlog: -1}
 	unwatch := context.AfterFunc(ctx, func() { conn.Close() })
 	for err == nil && !t.frames.open {
@@ -126,6 +127,7 @@ func (s *Subscription) handshake(ctx context.Context, endpoint string) (*subscri
 	}
 	if err != nil {
 		conn.Close()
+		safety.handshakeFailed()
 		return nil, err
 	}
 	return t, nil

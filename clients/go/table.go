@@ -128,7 +128,8 @@ func (m *Map[V]) Follow(prefix string, onChange func(TableChange[V]), options ..
 	case m.grid.sockets.renewals.Err() != nil:
 		return nil, ErrClosed
 	}
-	t := &Table[V]{source: m, health: newHealth(TableSynced, TableStale), contents: newTableContents()}
+	failures := &retrier{sockets: m.grid.sockets, subject: fmt.Sprintf("the followed table %.100q in the map %q", prefix, m.name)}
+	t := &Table[V]{source: m, health: newHealth(TableSynced, TableStale, failures), contents: newTableContents()}
 	f := &follower[V]{table: t, prefix: prefix, limits: limits, onChange: onChange}
 	f.life, t.end = context.WithCancel(m.grid.sockets.renewals)
 	context.AfterFunc(f.life, func() { t.Close() }) // The follower may be in onChange when the client closes
@@ -198,13 +199,14 @@ func (t *Table[V]) OnState(callback func(TableState)) (stop func()) {
 	return t.health.states.listen(callback)
 }
 
-// WaitSynced waits until the table is not stale. If the table has stopped, it returns the same error as Err.
+// WaitSynced waits until the table is not stale. If the table has stopped, or is rejected before it has ever been
+// synced, it returns the same error as Err. The client keeps trying after a rejection.
 func (t *Table[V]) WaitSynced(ctx context.Context) error { return t.health.waitUp(ctx) }
 
 // Done returns a channel that is closed when the table has stopped following the map. Err then says why.
 func (t *Table[V]) Done() <-chan struct{} { return t.health.done }
 
-// Err returns ErrTableFull, ErrClosed or an ErrRefused once Done is closed. Before that, it returns the failure that is
+// Err returns a final error such as ErrTableFull or ErrClosed once Done is closed. Before that, it returns the failure that is
 // being retried, or nil.
 func (t *Table[V]) Err() error {
 	_, _, err := t.health.current()

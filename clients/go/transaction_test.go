@@ -157,7 +157,7 @@ func TestSlowTransactionGetsItsTurn(t *testing.T) {
 }
 
 func TestUnusedClaimIsReleased(t *testing.T) {
-	grid := &Grid{codec: auto, sockets: newSockets(nil, 20*time.Second, safety{})}
+	grid := &Grid{codec: auto, sockets: newSockets(nil, 20*time.Second, &safety{})}
 	defer grid.Close()
 	grid.sockets.machine.level.Store(5)
 	var claims []*request

@@ -74,6 +74,9 @@ type Watch[V any] struct {
 	mutex  sync.Mutex    // Guards the fields below
 	feed   feed
 	poll   *request // The CHANGES in flight. It outlives a call whose context ends
+
+	retrier *retrier  // Only an observer's watch has one, and then retries every failure that is not final
+	retryAt time.Time // It belongs to the goroutine that has the turn
 }
 
 // Watch opens a watch. Every change that commits after it returns is delivered. The context limits only this call.
@@ -146,8 +149,23 @@ func (w *Watch[V]) next(ctx context.Context, untilCurrent bool) (change Change[V
 			}
 			return change, err
 		}
+		if delay := time.Until(w.retryAt); delay > 0 {
+			w.mutex.Unlock()
+			select {
+			case <-time.After(delay):
+			case <-w.life.Done():
+			case <-w.source.grid.sockets.life.Done():
+			case <-ctx.Done():
+				return change, ctx.Err()
+			}
+			continue
+		}
 		if w.poll == nil {
-			w.poll = w.feed.request()
+			wait := int64(changesWait)
+			if w.retrier != nil && w.retrier.lastError() != nil {
+				wait = 0 // The reply ends the error, so it should not be held back
+			}
+			w.poll = w.feed.requestWithWait(wait)
 			w.source.grid.sockets.start(w.poll)
 		}
 		poll := w.poll
@@ -179,8 +197,17 @@ func (w *Watch[V]) await(ctx context.Context, poll *request) error {
 		err = w.feed.accept(poll)
 	}
 	w.mutex.Unlock()
-	if isTransient(err) {
-		return pause(ctx, retryPause)
+	switch {
+	case w.retrier == nil:
+		if isTransient(err) {
+			return pause(ctx, retryPause)
+		}
+	case err == nil:
+		w.retrier.succeeded()
+	case classOf(err) != final && !errors.Is(err, ErrCursorExpired):
+		w.retryAt = time.Now().Add(w.retrier.failed(err, 0))
+		w.retrier.report(false)
+		return nil
 	}
 	return err
 }
