@@ -59,12 +59,12 @@ class Request {
 
   //  Lets it overtake the client's other requests, and lets them overtake it.
   skipOrdering() {
-    this.lane = UNORDERED_LANE;
+    this.lane = UNORDERED_LANE - (this.isRenewal ? 1 + this.slot : 0); // One failing partition must not delay all renewals.
     return this;
   }
 
   get unordered() {
-    return this.lane === UNORDERED_LANE;
+    return this.lane <= UNORDERED_LANE;
   }
 
   //  Replaces the client's timeout, and tells the server.
