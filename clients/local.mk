@@ -37,7 +37,7 @@ NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.
     lib/probe.js lib/reads.js lib/request.js lib/transaction-collections.js test/harness.js test/identity.js test/jobs.js \
     test/service.js test/transactions.js lib/batches.js lib/losers.js \
     lib/background.js lib/builtins.js lib/contents.js lib/kept.js lib/table.js test/presence.js test/uploads.js \
-    lib/fallback.js loader.js test/registrant.js
+    lib/fallback.js loader.js test/registrant.js lib/bulk.js lib/callbacks.js lib/channel.js lib/retry.js test/background.js
 EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
 JAVA_CLIENT = AsyncMap Call Callbacks Change Claim ClusterName Codec CommitBatch Losers ConnectOptions Connection \
     ConnectionState ElectionOptions Feed Fence Grid GridCollection GridHash GridList GridLock GridMap GridQueue \
@@ -64,5 +64,5 @@ GO_CLIENT = README.md bank_test.go cases_test.go codec.go commit.go contracts_te
     cluster.go cluster_test.go compatibility.go fence.go claim.go tx_map.go tx_access.go tx_collection.go \
     tx_hash.go tx_list.go tx_set.go tx_sorted_set.go job.go job_renewal.go service_test.go transaction_test.go \
     job_renewal_test.go frozen_linux_test.go health.go keep.go keeper.go keep_test.go table.go follower.go \
-    table_test.go registrant_test.go
+    table_test.go registrant_test.go background.go background_test.go channel.go
 EXTRA_DIST += $(GO_CLIENT:%=clients/go/%)
