@@ -226,7 +226,7 @@ EXTRA_DIST += tests/system/operated.py tests/system/wrong_clock.py tests/system/
 STORAGE_TESTS = tests/system/check_storage.py tests/system/check_storage_ap.py tests/system/check_storage_kill.py \
     tests/system/check_unavailable.py tests/system/check_slow_member.py tests/system/check_stuck_threads.py \
     tests/system/check_sessions.py \
-    tests/system/check_kept_entries.py tests/system/check_storage_restored.py \
+    tests/system/check_holders.py tests/system/check_kept_entries.py tests/system/check_storage_restored.py \
     tests/system/check_storage_power.py tests/system/check_storage_recover.py tests/system/check_transact.py \
     tests/system/check_starting.py tests/system/check_tokens.py tests/system/check_verify.py tests/system/check_zones.py \
     tests/system/check_contention_hint.py \
