@@ -90,6 +90,9 @@ s_print_table (stats_table_t *merged)
 {
     stats_table_info_t info = stats_table_info (stats_table_which (merged));
     text_table_t table = { 0 };
+    if (stats_table_which (merged)
+        == TABLE_big) // Scripts read the last column, so newer ones are only in JSON
+        info.columns_count = CELL_big_length + 1;
     for (const column_t *column = info.columns; column < info.columns + info.columns_count; column++) {
         bool is_detail = options_index ("key_size|tag|error", column->name) >= 0;
         text_table_add (&table, "%s%s%s", is_detail ? "~" : "", s_is_text (column) ? "" : ">", column->name);
