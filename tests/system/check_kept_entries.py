@@ -126,6 +126,7 @@ def check_standalone():
             for part in (check_life, check_replacement, check_newer_owner_wins, check_refusals):
                 part(peer)
             check_cache(disk, peer)
+            check_edits_warn(disk.node, peer)
             token = keep(peer, b"survivor", px=2000).value
         disk.node.kill()
         time.sleep(2.5)  # The outage has to outlast the TTL
@@ -145,6 +146,14 @@ def tool(node, *words):
     done = run_tool(node, *words)
     check(done.returncode == 0, "zgrid %s: %s" % (" ".join(words), done.stderr))
     return done.stdout + done.stderr
+
+
+def check_edits_warn(node, peer):
+    for command in "put edited 2", "incr edited", "expire edited 1h", "transact put plain 1 put edited 2":
+        token = keep(peer, b"edited", b"1").value
+        first, second = (run_tool(node, "--map", MAP, *command.split()) for _ in range(2))
+        check(first.returncode == 0 and "kept entry" in first.stderr and not second.stderr, "%r, then %r" % (first, second))
+        expect(peer.ask("RENEW", MAP, b"edited", token), zgp.REPLACED, "RENEW after " + command)
 
 
 def check_memory_limit():

@@ -8,6 +8,8 @@
 #include "cmd/zgrid/command_line/commands.h"
 #include "get_collection.h"
 
+#define S_PROBE_MS 1000
+
 static struct {
     bool raw, if_absent, if_present;
     const char *read;
@@ -84,6 +86,27 @@ COMMAND (get, HELP_ENTRIES + 1, 1, 1, "KEY [--raw] [--count N] [--read lease|con
     return tool_fail (tool, ZGRID_NOMEM, NULL);
 }
 
+//  Returns ZGRID_OK if the entry is kept. That only causes a warning, so the write reports any failure.
+static int
+s_probe_kept (const tool_t *tool, const char *map, const char *name)
+{
+    zgrid_bytes_t key = zgrid_str (name), any_owner = zgrid_str ("any");
+    zgrid_options_t options = ZGRID_OPTIONS_INIT;
+    zgrid_entry_t entry;
+    options.timeout_ms = tool->timeout_ms && tool->timeout_ms / 4 < S_PROBE_MS ? tool->timeout_ms / 4 + 1
+                                                                               : S_PROBE_MS;
+    return zgrid_client_call (tool->client, "RENEW", map, &key, &any_owner, &options, &entry);
+}
+
+static void
+s_warn_if_dismissed (const tool_t *tool, int probe, int status)
+{
+    if (probe == ZGRID_OK && status == ZGRID_OK)
+        tool_warn (tool,
+                   "this write has replaced a kept entry, so its owner stops keeping it, and it will not "
+                   "disappear with that owner; to undo that, restart the owner or delete the key");
+}
+
 COMMAND (put, HELP_ENTRIES + 2, 2, 2, "KEY VALUE [--ttl TIME] [--nx | --xx] [--fence TOKEN]", "Store a value",
          .uses_map = true, .examples = "put greeting hello --ttl 5m\nput photo - < photo.jpg",
          OPTIONS (TIME ("ttl", s_options.ttl_ms, INT64_MAX, "Expire the entry after this time"),
@@ -100,9 +123,11 @@ COMMAND (put, HELP_ENTRIES + 2, 2, 2, "KEY VALUE [--ttl TIME] [--nx | --xx] [--f
     options.if_present = s_options.if_present;
     options.fence = s_options.fence;
     zgrid_entry_t entry;
+    int probe = s_probe_kept (tool, tool->map, tool->operands[0]);
     int status = zgrid_client_put (tool->client, tool->map, zgrid_str (tool->operands[0]), value, &options,
                                    &entry);
     free (own);
+    s_warn_if_dismissed (tool, probe, status);
     if (status != ZGRID_OK)
         return tool_fail_client (tool, status);
     if (!tool->json)
@@ -149,8 +174,10 @@ COMMAND (incr, HELP_ENTRIES + 4, 1, 2, "KEY [DELTA] [--initial-ttl TIME] [--fenc
     options.fence = s_options.fence;
     options.ttl_ms = s_options.ttl_ms;
     options.ttl_if_new = s_options.ttl_ms != 0;
+    int probe = s_probe_kept (tool, tool->map, tool->operands[0]);
     int status = zgrid_client_incr (tool->client, tool->map, zgrid_str (tool->operands[0]), s_delta, &options,
                                     &result);
+    s_warn_if_dismissed (tool, probe, status);
     if (status != ZGRID_OK)
         return s_handle_failure (tool, status, NULL);
     return tool_finish_integer (tool, status, "value", result);
@@ -173,13 +200,15 @@ COMMAND (expire, HELP_ENTRIES + 6, 2, 2, "KEY TIME [--fence TOKEN]", "Set the TT
         return tool_complain (tool, "invalid time: %s; expected at least 1 ms, such as 30s, 500ms or 500",
                               tool->operands[1]);
     options.fence = s_options.fence;
+    int probe = s_probe_kept (tool, tool->map, tool->operands[0]);
     int status = zgrid_client_expire (tool->client, tool->map, zgrid_str (tool->operands[0]), &options);
+    s_warn_if_dismissed (tool, probe, status);
     return tool_finish (tool, status);
 }
 
 //  Adds the step that starts at operand `at`. Returns its number of words, or 0 after reporting a mistake.
 static int
-s_add_step (const tool_t *self, zgrid_transaction_t *transaction, int at, const char **map)
+s_add_step (const tool_t *self, zgrid_transaction_t *transaction, int at, const char **map, int *probe)
 {
     const char *const *words = self->operands + at;
     int left = self->operand_count - at;
@@ -194,6 +223,8 @@ s_add_step (const tool_t *self, zgrid_transaction_t *transaction, int at, const 
         return 2;
     }
     if (strcmp (words[0], "put") == 0 && left >= 3) {
+        if (*probe == ZGRID_NOTFOUND)
+            *probe = s_probe_kept (self, *map, words[1]);
         (void) zgrid_transaction_put (transaction, *map, zgrid_str (words[1]), zgrid_str (words[2]), NULL);
         return 3;
     }
@@ -215,11 +246,13 @@ COMMAND (transact, HELP_ENTRIES + 7, 2, -1, "STEP...",
         return tool_fail (tool, ZGRID_NOMEM, NULL);
     const char *map = tool->map;
     int words = 1;
+    int probe = ZGRID_NOTFOUND;
     for (int at = 0; words && at < tool->operand_count; at += words)
-        words = s_add_step (tool, transaction, at, &map);
+        words = s_add_step (tool, transaction, at, &map, &probe);
     int status = words ? zgrid_transaction_commit (transaction, 0) : ZGRID_OK;
     zgrid_transaction_destroy (&transaction);
     if (!words)
         return EXIT_USAGE;
+    s_warn_if_dismissed (tool, probe, status);
     return tool_finish (tool, status);
 }
