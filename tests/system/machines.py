@@ -96,7 +96,7 @@ def play_block(machines, block):
     machine.shell.play(block)
 
 
-def machines_main(name, scenario, network=False, count=3):
+def machines_main(name, scenario, network=False, count=3, seconds=240):
     """Runs a scenario on the machines; network: each has an address of its own, and the scenario is given the net."""
     net.enter()
     if os.environ.get("CUTS") != "namespaces" or os.geteuid() != 0:
@@ -115,4 +115,4 @@ def machines_main(name, scenario, network=False, count=3):
             finally:
                 for machine in machines:
                     machine.end()
-    main(name, play)
+    main(name, play, seconds)
