@@ -1,6 +1,6 @@
 #!/usr/bin/python3 -B
 """check_lock_supervisor: no process of a command that `zgrid lock` or `zgrid elect` runs is left when the next holder gets
-the lock, unless the command has exited by itself. The command keeps the terminal and job control.
+the lock, unless the command has exited by itself. The command keeps the terminal and job control, and gets each signal once.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -10,10 +10,12 @@ import pty
 import shlex
 import signal
 import subprocess
+import sys
 import tempfile
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import PATIENCE, check, main, wait
+from cluster import PATIENCE, SOURCE, Node, check, main, say, wait
 from storage import Disk
 from tool_runs import command, run, start
 
@@ -27,6 +29,7 @@ sh -c 'echo $$ > worker; until [ -e finish ]; do sleep 0.1; done'
 exit 7
 """
 PROCESSES = ("shell", "daemon", "stubborn", "worker")
+COUNTER = shlex.join([sys.executable, "-IS", os.path.abspath(SOURCE) + "/tests/system/signal_counter.py"])
 
 
 def process_status(pid):
@@ -105,7 +108,7 @@ def endings():
     def kill(name):
         return lambda job: os.kill(int(job.read(name)), signal.SIGKILL)
     for number in signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGUSR1:
-        yield number.name, send(number), 128 + number
+        yield number.name, send(number), -number if number == signal.SIGINT else 128 + number
     yield "SIGKILL", send(signal.SIGKILL), -signal.SIGKILL
     yield "SIGKILL for the process group", lambda job: os.killpg(job.tool.pid, signal.SIGKILL), -signal.SIGKILL
     yield "a stopped tool", send(signal.SIGSTOP), 137
@@ -181,14 +184,123 @@ def check_terminal(node):
         os.close(slave)
 
 
+def children_of(pid: int) -> list[int]:
+    return [int(name) for name in os.listdir("/proc") if name.isdigit() and process_status(int(name))[1:2] == [str(pid)]]
+
+
+def to_unit(pid: int, number: int) -> None:
+    """Like systemd, this signals the main process and then all others."""
+    processes = [pid]
+    for parent in processes:
+        processes.extend(children_of(parent))
+    for process in processes:
+        os.kill(process, number)
+
+
+def to_tool_and_children(pid: int, number: int) -> None:
+    for process in [*children_of(pid), pid]:
+        os.kill(process, number)
+
+
+def signals_of(job: Job, name: str) -> list[str]:
+    """Returns all signals that a counter has been sent so far."""
+    markers = job.read(name).count("PWR")
+    os.kill(int(job.read(name).split()[0]), signal.SIGPWR)
+    wait("the marker", lambda: job.read(name).count("PWR") > markers, 30)
+    return [word for word in job.read(name).split()[1:] if word != "PWR"]
+
+
+def check_once(node: Node, send: Callable[[int, int], None], prefix: str) -> None:
+    """The tool forwards signals in order, so a second copy would arrive before the marker."""
+    with new_job(node, script="exec %s %s log" % (prefix, COUNTER)) as job:
+        job.start()
+        job.await_files("log")
+        expected: list[str] = []
+        for how, name in (send, "HUP"), (send, "TERM"), (os.kill, "TERM"):
+            how(job.tool.pid, signal.Signals["SIG" + name])
+            job.tool.send_signal(signal.SIGPWR)
+            expected += name, "PWR"
+            wait("the marker", lambda: job.read("log").count("PWR") == expected.count("PWR"), 30)
+        check(job.read("log").split()[1:] == expected, "%s %s: %r" % (send.__name__, prefix, job.read("log")))
+
+
+def check_children_are_left_to_their_parent(node: Node, script: str) -> None:
+    server = shlex.join(["sh", "-c", "%s child & exec %s parent" % (COUNTER, COUNTER)])
+    with new_job(node, script=script.replace("SERVER", "sh server.sh")) as job:
+        with open(job.directory + "/server.sh", "w", encoding="utf-8") as file:
+            file.write("exec " + server)
+        job.start()
+        job.await_files("parent", "child")
+        job.tool.terminate()
+        wait("the stop request under " + script, lambda: "TERM" in job.read("parent"), 30)
+        run(node, "trylock", job.name, code=1)
+        received = signals_of(job, "parent"), signals_of(job, "child")
+        check(received == (["TERM"], []), "%s: the server and its child got %s" % (script, received))
+        os.remove(job.directory + "/parent")
+        wait("the orphan to be terminated", lambda: "TERM" in job.read("child"), 30)
+        check(job.tool.poll() is None, "the tool has not waited for the orphan")
+        os.remove(job.directory + "/child")
+        job.tool.wait(60)
+
+
+def check_background_is_left_to_trap(node: Node, shell: str) -> None:
+    script = "trap 'echo yes > trapped' TERM; %s log & wait; wait" % COUNTER
+    with new_job(node, script=shlex.join(["exec", shell, "-c", script])) as job:
+        job.start()
+        job.await_files("log")
+        job.tool.terminate()
+        job.await_files("trapped")
+        check(not signals_of(job, "log"), "%s: a trap that forwards the signal would repeat it" % shell)
+
+
+def check_group_signal_is_not_repeated_for_orphans(node: Node) -> None:
+    with new_job(node, script="setsid %s outside & %s inside; :" % (COUNTER, COUNTER)) as job:
+        job.start()
+        job.await_files("outside", "inside")
+        os.killpg(job.tool.pid, signal.SIGTERM)
+        wait("the daemon to be terminated", lambda: "TERM" in job.read("outside"), 30)
+        check(signals_of(job, "inside") == ["TERM"], "the command got %r" % job.read("inside"))
+
+
+def check_sigint_statuses(node: Node) -> None:
+    """The tool dies of SIGINT only if it has received one and the program has died of it."""
+    run(node, "lock", "interrupted", "--", "sh", "-c", "kill -INT $$", code=130)
+    with new_job(node, script="trap 'exit 130' INT; echo $$ > shell; while :; do sleep 0.1; done") as job:
+        job.start()
+        job.await_files("shell")
+        job.tool.send_signal(signal.SIGINT)
+        check(job.tool.wait(60) == 130, "the exit status is %d" % job.tool.returncode)
+
+
+def check_stopped_standby(node: Node, is_first_process: bool) -> None:
+    container = ["unshare", "--pid", "--mount-proc", "--kill-child"] if is_first_process else []
+    if subprocess.run([*container, "true"], check=False).returncode:
+        say("cannot create a PID namespace, so the tool is not tested as process 1")
+        return
+    with new_job(node, "elect") as job:
+        run(node, "trylock", job.name, "--lease", "5m")
+        job.start(*container)
+        pid = wait("the container", lambda: children_of(job.tool.pid), 30)[0] if container else job.tool.pid
+        wait("the tool to start its threads", lambda: len(os.listdir("/proc/%d/task" % pid)) > 1, 30)
+        os.kill(pid, signal.SIGTERM)
+        code = job.tool.wait(60)
+        check(code == (143 if container else -signal.SIGTERM) and not job.read("shell"), "a standby exits with %d" % code)
+
+
 def scenario():
-    for number in signal.SIGINT, signal.SIGHUP:  # The jobs would inherit an ignored signal
+    for number in signal.SIGINT, signal.SIGHUP, signal.SIGQUIT:  # The jobs would inherit an ignored signal
         signal.signal(number, signal.default_int_handler)
     with Disk() as disk, ThreadPoolExecutor(6) as pool:
         node = start(disk)
         tests = [(check_terminal,), (check_lost_lock,), (check_cleanup,), (check_own_exit, "lock"), (check_own_exit, "elect")]
         tests += [(check_ending, "lock", *ending) for ending in endings()]
         tests += [(check_ending, "elect", *ending) for ending in endings() if ending[0] in ("SIGTERM", "SIGKILL")]
+        tests += [(check_once, send, prefix) for send in (os.killpg, to_unit, to_tool_and_children) for prefix in ("", "setsid")]
+        tests += [(check_children_are_left_to_their_parent, script) for script in (
+            "exec SERVER", "SERVER; :", "SERVER & wait", "trap : TERM; bash -c 'trap : TERM; : | SERVER; :'")]
+        tests += [(check_background_is_left_to_trap, shell) for shell in ("sh", "bash")]
+        tests += [(check_group_signal_is_not_repeated_for_orphans,), (check_sigint_statuses,)]
+        tests += [(check_stopped_standby, False), (check_stopped_standby, True)]
         for result in [pool.submit(test, node, *arguments) for test, *arguments in tests]:
             result.result()
 

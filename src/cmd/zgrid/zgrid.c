@@ -12,6 +12,7 @@
 #include "cmd/zgrid/command_line/server.h"
 #include "cmd/zgrid/command_line/shell.h"
 #include "cmd/zgrid/command_line/tool.h"
+#include "cmd/zgrid/data/stop_signals.h"
 
 #define LONG_TIMEOUT_MS 30000 // For an answer to a long job
 
@@ -241,6 +242,7 @@ s_connect_and_run (tool_t *tool, const tool_command_t *command)
     options.key = key;
     options.lazy = command->is_lazy;
     options.timeout_ms = tool->timeout_ms || !command->is_long ? tool->timeout_ms : LONG_TIMEOUT_MS;
+    tool->client_options = options;
     int status = zgrid_client_new (&tool->client, &options);
     if (status == ZGRID_OK)
         zgrid_client_skip_kept (tool->client, command->skips_kept);
@@ -293,7 +295,7 @@ s_run (tool_t *tool, int argc, char **argv)
     tool->map = tool->map ? tool->map : "default";
     if (!command && shell_wanted ())
         return shell_run (argc, argv);
-    if (!s_check (&parser))
+    if (!s_check (&parser) || !command)
         return -1;
     s_warn (&parser);
     if (command->prepare && !command->prepare (tool))
@@ -304,9 +306,11 @@ s_run (tool_t *tool, int argc, char **argv)
 int
 main (int argc, char **argv)
 {
+    stop_signals_init ();
     tool_t *tool = &tool_globals.tool;
     tool->operands = calloc ((size_t) argc + 1, sizeof *tool->operands);
     int code = tool->operands ? s_run (tool, argc, argv) : tool_fail (tool, ZGRID_NOMEM, NULL);
     free (tool->operands);
+    stop_signals_finish ();
     return code >= 0 ? tool_flush (code) : tool->nagios ? PLUGIN_UNKNOWN : EXIT_USAGE;
 }

@@ -38,6 +38,7 @@ typedef struct {
     const char **operands;
     int operand_count;
     zgrid_client_t *client;
+    zgrid_client_options_t client_options; // Those with which it was created
 } tool_t;
 
 //  The exit code for a status.

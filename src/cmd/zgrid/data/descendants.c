@@ -3,86 +3,72 @@
 #include "descendants.h"
 
 #include <dirent.h>
-#include <fcntl.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/buf.h"
 #include "host/clocks.h"
 
 #define KILL_AGAIN_MS 50 // A process can fork between the listing and the signal
-
-typedef struct {
-    pid_t id, parent;
-} s_process_t;
-
-//  Returns 0 if the process is gone.
-static pid_t
-s_read_parent (pid_t id)
-{
-    char path[32], text[256];
-    snprintf (path, sizeof path, "/proc/%d/stat", (int) id);
-    int file = open (path, O_RDONLY | O_CLOEXEC);
-    if (file < 0)
-        return 0;
-    ssize_t size = read (file, text, sizeof text - 1);
-    close (file);
-    text[size > 0 ? size : 0] = 0;
-    //  The line starts with "ID (NAME) STATE PARENT", and the name may contain any character.
-    const char *name_end = strrchr (text, ')');
-    return name_end && strlen (name_end) > 4 ? (pid_t) strtol (name_end + 4, NULL, 10) : 0;
-}
-
-//  If /proc belongs to another PID namespace, its numbers would address unrelated processes.
-static bool
-s_is_own_proc (void)
-{
-    char text[16] = "";
-    return readlink ("/proc/self", text, sizeof text - 1) > 0 && strtol (text, NULL, 10) == getpid ();
-}
 
 //  Lists all processes, because many kernels are built without /proc/PID/task/TID/children.
 static bool
 s_list_processes (buf_t *list)
 {
-    DIR *directory = s_is_own_proc () ? opendir ("/proc") : NULL;
+    DIR *directory = process_info_is_available () ? opendir ("/proc") : NULL;
     if (!directory)
         return false;
     for (const struct dirent *entry; (entry = readdir (directory));) {
-        s_process_t process = { .id = (pid_t) strtol (entry->d_name, NULL, 10) };
-        process.parent = process.id > 0 ? s_read_parent (process.id) : 0;
-        if (process.parent > 0)
-            buf_add (list, &process, sizeof process);
+        descendant_t item = { .parent = NULL };
+        pid_t id = (pid_t) strtol (entry->d_name, NULL, 10);
+        if (id > 0 && process_info_read (&item.process, id))
+            buf_add (list, &item, sizeof item);
     }
     closedir (directory);
     return !list->failed;
 }
 
 bool
-descendants_signal (int number)
+descendants_list (descendants_t *self)
 {
-    buf_t list = BUF_INIT;
-    bool listed = s_list_processes (&list);
-    s_process_t *processes = (s_process_t *) (void *) list.data;
-    size_t count = listed ? list.size / sizeof *processes : 0, found = 0;
-    //  This breadth-first search collects the descendants at the front of the list. Parents are signalled
-    //  first, because a shell would otherwise see its child end and start its next command.
-    for (size_t visited = 0; visited <= found; visited++) {
-        pid_t parent = visited ? processes[visited - 1].id : getpid ();
-        for (size_t at = found; at < count; at++) {
-            s_process_t process = processes[at];
-            if (process.parent != parent)
+    *self = (descendants_t) { .memory = BUF_INIT };
+    if (!s_list_processes (&self->memory))
+        return false;
+    self->items = (descendant_t *) (void *) self->memory.data;
+    size_t total = self->memory.size / sizeof *self->items;
+    //  This breadth-first search collects the descendants at the front of the list.
+    for (size_t visited = 0; visited <= self->count; visited++) {
+        const descendant_t *parent = visited ? &self->items[visited - 1] : NULL;
+        pid_t parent_id = parent ? parent->process.id : getpid ();
+        for (size_t at = self->count; at < total; at++) {
+            descendant_t item = self->items[at];
+            if (item.process.parent != parent_id)
                 continue;
-            processes[at] = processes[found];
-            processes[found++] = process;
-            kill (process.id, number);
+            item.parent = parent;
+            self->items[at] = self->items[self->count];
+            self->items[self->count++] = item;
         }
     }
-    buf_clear (&list);
+    return true;
+}
+
+void
+descendants_clear (descendants_t *self)
+{
+    buf_clear (&self->memory);
+    self->count = 0;
+}
+
+//  Parents are signalled first, because a shell would otherwise see its child end and start its next command.
+bool
+descendants_signal (int number)
+{
+    descendants_t list;
+    bool listed = descendants_list (&list);
+    for (size_t at = 0; at < list.count; at++)
+        kill (list.items[at].process.id, number);
+    descendants_clear (&list);
     return listed;
 }
 

@@ -1,16 +1,22 @@
 //  locks: commands for locks and elections, and running a program while a lock is held.
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "cmd/zgrid/command_line/commands.h"
 #include "cmd/zgrid/terminal/progress.h"
+#include "stop_signals.h"
 #include "supervisor.h"
 
 #define LEASE_MAX_MS 3600000
+#define QUEUED_MS 200 // A request that takes longer is probably waiting for the holder
+#define RETRY_MS 1000
+#define ELECTION_MAP "elections" // The default of all clients
 #define TOKEN_VARIABLE "ZGRID_TOKEN="
 
 static struct {
@@ -84,19 +90,20 @@ typedef struct {
     bool is_lost;
 } s_holder_t;
 
-static bool
-s_check_lease (void *arg, uint32_t *left_ms)
+static void
+s_check_lease (void *arg, supervisor_lease_t *lease)
 {
     s_holder_t *self = arg;
     int status = zgrid_lock_status (self->lock);
     if (status != ZGRID_OK && !self->is_lost) {
-        char text[300];
+        char text[600];
         snprintf (text, sizeof text, "%s; terminating the command", zgrid_lock_error (self->lock));
         tool_report (self->tool, status, text);
         self->is_lost = true;
     }
-    *left_ms = zgrid_lock_remaining (self->lock);
-    return !self->is_lost;
+    lease->is_lost = self->is_lost;
+    lease->left_ms = zgrid_lock_remaining (self->lock);
+    lease->fds[0] = self->is_lost ? -1 : zgrid_lock_fd (self->lock);
 }
 
 //  Runs the program with the token in its environment, and returns its exit code. The environment is copied,
@@ -119,7 +126,6 @@ s_run (s_holder_t *self)
     //  The arguments belong to this process, and are not modified
     const supervisor_job_t job = { .words = (char **) (uintptr_t) (self->tool->operands + 1),
                                    .environment = environment,
-                                   .lease_fd = zgrid_lock_fd (self->lock),
                                    .check_lease = s_check_lease,
                                    .arg = self };
     int code = supervisor_run (self->tool, &job);
@@ -140,25 +146,92 @@ s_run_with (const tool_t *self, zgrid_lock_t *lock)
     return holder.is_lost ? EXIT_NO : tool_fail (self, status, "could not release the lock");
 }
 
-static zgrid_lock_options_t
-s_lock_options (void)
+//  ----------------------------------------------------------------------------------------------
+//  Waiting for the lock
+
+typedef struct {
+    const tool_t *tool;
+    const char *map;
+    bool is_election;
+    zgrid_lock_t *lock;
+    bool was_permitted; // The servers have let this user wait, so a later denial may be an operator's slip
+    bool has_reported;
+    char why[800];
+} s_waiter_t;
+
+//  A waiting request gets no reply, so this asks with a renewal for a token that no lock has.
+static bool
+s_is_permitted (const s_waiter_t *self)
 {
+    zgrid_client_t *client = self->tool->client;
+    uint32_t timeout_ms = zgrid_client_set_timeout (client, RETRY_MS); // It must not prolong --wait by much
+    int status = zgrid_client_lease (client, self->map, zgrid_str (self->tool->operands[0]), INT64_MAX,
+                                     RETRY_MS);
+    (void) zgrid_client_set_timeout (client, timeout_ms);
+    return status == ZGRID_NOSUCHLOCK;
+}
+
+//  Returns the lock's status, which is ZGRID_TRYAGAIN if a signal has ended the wait.
+static int
+s_acquire (s_waiter_t *self, int wait_ms)
+{
+    zgrid_client_t *client = self->tool->client;
+    const char *name = self->tool->operands[0];
     zgrid_lock_options_t options = ZGRID_LOCK_OPTIONS_INIT;
     options.lease_ms = s_options.lease_ms;
     options.identity = s_options.identity;
-    if (s_options.wait_ms)
-        options.wait_ms = (int) s_options.wait_ms;
-    return options;
+    options.wait_ms = wait_ms;
+    int status = self->is_election
+                     ? zgrid_election_start (&self->lock, client, self->map, name, &options)
+                     : zgrid_lock_start (&self->lock, client, self->map, zgrid_str (name), &options);
+    if (status != ZGRID_OK) {
+        snprintf (self->why, sizeof self->why, "%s", zgrid_client_error (client));
+        return status;
+    }
+    struct pollfd item = { zgrid_lock_fd (self->lock), POLLIN, 0 };
+    bool is_queued = false;
+    while ((status = zgrid_lock_status (self->lock)) == ZGRID_TRYAGAIN && !stop_signals_deferred ())
+        if (poll (&item, 1, is_queued ? RETRY_MS : QUEUED_MS) == 0 && !is_queued && s_is_permitted (self)) {
+            is_queued = self->was_permitted = true;
+            self->has_reported = false;
+        }
+    snprintf (self->why, sizeof self->why, "LOCK %s: %s", self->map, zgrid_lock_error (self->lock));
+    return status;
+}
+
+static int
+s_acquire_and_run (const tool_t *tool, const char *map, bool is_election)
+{
+    s_waiter_t self = { .tool = tool, .map = map, .is_election = is_election };
+    double until = progress_now () + (double) s_options.wait_ms / 1000;
+    zgrid_client_set_quiet (tool->client, tool->json); // The library's log lines are not JSON
+    stop_signals_defer ();
+    while (!stop_signals_deferred ()) {
+        double left_ms = (until - progress_now ()) * 1000;
+        int status = s_acquire (&self, s_options.wait_ms ? (int) MAX (left_ms, 1) : -1);
+        if (status == ZGRID_OK && !stop_signals_deferred ())
+            return s_run_with (tool, self.lock);
+        zgrid_lock_destroy (&self.lock);
+        if (stop_signals_deferred ())
+            break;
+        if (status == ZGRID_LOCKED && is_election)
+            return tool_report (tool, status, "another candidate is still the leader; see zgrid leader");
+        left_ms = s_options.wait_ms ? (until - progress_now ()) * 1000 : RETRY_MS;
+        if (!self.was_permitted || tool_exit_code (status) != EXIT_REFUSED || left_ms <= 0)
+            return tool_fail (tool, status, self.why);
+        if (!self.has_reported)
+            tool_warn (tool, "%s; retrying", self.why);
+        self.has_reported = true;
+        poll (NULL, 0, (int) MIN (left_ms, RETRY_MS) + 1);
+    }
+    return EXIT_NO; // The tool dies of the signal instead
 }
 
 COMMAND (lock, HELP_LOCKS + 1, 2, -1, "KEY [--lease TIME] [--wait TIME] -- PROGRAM...",
          "Run a program while holding a lock", .uses_map = true,
          .examples = "lock nightly --wait 1m -- ./report.sh", OPTIONS (S_LEASE, WAIT (s_options.wait_ms)))
 {
-    zgrid_lock_options_t options = s_lock_options ();
-    zgrid_lock_t *lock;
-    int status = zgrid_lock_acquire (&lock, tool->client, tool->map, zgrid_str (tool->operands[0]), &options);
-    return status == ZGRID_OK ? s_run_with (tool, lock) : tool_fail_client (tool, status);
+    return s_acquire_and_run (tool, tool->map, false);
 }
 
 //  ----------------------------------------------------------------------------------------------
@@ -168,7 +241,7 @@ COMMAND (lock, HELP_LOCKS + 1, 2, -1, "KEY [--lease TIME] [--wait TIME] -- PROGR
 static const char *
 s_election_map (const tool_t *self)
 {
-    return self->map_explicit ? self->map : NULL;
+    return self->map_explicit ? self->map : ELECTION_MAP;
 }
 
 COMMAND (elect, HELP_ELECTIONS + 1, 2, -1,
@@ -180,13 +253,7 @@ COMMAND (elect, HELP_ELECTIONS + 1, 2, -1,
                           "How this candidate appears to observers (default: host:pid)"),
                   WAIT (s_options.wait_ms)))
 {
-    zgrid_lock_options_t options = s_lock_options ();
-    zgrid_lock_t *lock;
-    int status = zgrid_election_campaign (&lock, tool->client, s_election_map (tool), tool->operands[0],
-                                          &options);
-    if (status == ZGRID_LOCKED)
-        return tool_report (tool, status, "another candidate is still the leader; see zgrid leader");
-    return status == ZGRID_OK ? s_run_with (tool, lock) : tool_fail_client (tool, status);
+    return s_acquire_and_run (tool, s_election_map (tool), true);
 }
 
 static int
@@ -238,7 +305,7 @@ COMMAND (leader, HELP_ELECTIONS + 2, 1, 1, "NAME [--watch [--count N] [--wait TI
     if (!s_options.watch && (s_options.count || s_options.wait_ms))
         return tool_complain (tool, "--count and --wait require --watch");
     zgrid_observer_t *observer = NULL;
-    zgrid_leader_t leader;
+    zgrid_leader_t leader = { .token = 0 };
     int status = s_options.watch
                      ? zgrid_observer_new (&observer, tool->client, s_election_map (tool), tool->operands[0])
                      : zgrid_election_leader (tool->client, s_election_map (tool), tool->operands[0],

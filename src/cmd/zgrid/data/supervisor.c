@@ -3,41 +3,38 @@
 #include "supervisor.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/prctl.h>
-#include <sys/signalfd.h>
-#include <sys/socket.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
 #include "host/clocks.h"
 #include "descendants.h"
+#include "signal_queue.h"
+#include "stop_signals.h"
+#include "supervisor_process.h"
 
 #define EXIT_NOT_RUN 126 // The exit code of env and nice
 #define EXIT_NOT_FOUND 127
 #define EXIT_SIGNAL 128 // Plus the signal's number
 
-#define GRACE_MS 10000    // The longest time from SIGTERM to SIGKILL once the program or the tool is gone
-#define MARGIN_MAX_MS 100 // Killing takes time, so it starts up to this long before the lease ends
-#define POLL_MAX_MS 1000  // The timeout of poll does not count the time for which the machine is suspended
-
-//  If the tool closes the channel without MESSAGE_LEAVE, or dies, the supervisor ends all processes.
-typedef enum {
-    MESSAGE_SIGNAL,   // To the supervisor: forward this signal
-    MESSAGE_DEADLINE, // To the supervisor: the new time at which to kill all processes
-    MESSAGE_LEAVE,    // To the supervisor: exit, and leave the remaining processes running
-    MESSAGE_FAILED,   // To the tool: the program could not be started, with this errno
-    MESSAGE_EXITED    // To the tool: the program has ended, with this wait status
-} s_kind_t;
+#define MARGIN_MAX_MS 100   // Killing takes time, so it starts up to this long before the lease ends
+#define WITHDRAW_MAX_MS 900 // This leaves time to deliver the signal within a second
+#define QUEUE_POLL_MS 20
 
 typedef struct {
-    uint64_t kind, value;
-} s_message_t;
+    const tool_t *tool;
+    const supervisor_job_t *job;
+    subprocess_t supervisor;
+    signal_queue_t signals;
+    supervisor_lease_t lease;
+    uint32_t margin_ms;
+    uint64_t started_at, deadline;
+    supervisor_message_t outcome; // SUPERVISOR_EXITED or SUPERVISOR_FAILED
+    uint64_t ended_at;            // When that arrived, or 0
+    bool has_sent_loss, is_cleaning_up, is_done;
+} s_run_t;
 
 static uint64_t
 s_now (void)
@@ -45,309 +42,177 @@ s_now (void)
     return clocks_ms (CLOCK_BOOTTIME); // The clock by which the library measures leases
 }
 
-//  A deadline may be dropped if the channel is full, because the next one replaces it.
 static void
-s_send (int channel, s_kind_t kind, uint64_t value)
+s_send (const s_run_t *self, supervisor_message_kind_t kind, int value, uint64_t time)
 {
-    s_message_t message = { kind, value };
-    (void) send (channel, &message, sizeof message,
-                 MSG_NOSIGNAL | (kind == MESSAGE_DEADLINE ? MSG_DONTWAIT : 0));
+    supervisor_process_send (self->supervisor.channel, kind, value, time);
 }
 
-//  Returns 1 for a message, 0 if none is waiting, and -1 if the other process has closed the channel.
+//  Returns as subprocess_receive does.
 static int
-s_receive (int channel, s_message_t *message)
+s_receive (s_run_t *self, int timeout_ms)
 {
-    ssize_t size = recv (channel, message, sizeof *message, MSG_DONTWAIT);
-    //  A peer that exits with unread messages causes this error once, ahead of the messages that it has sent.
-    if (size < 0 && errno == ECONNRESET)
-        size = recv (channel, message, sizeof *message, MSG_DONTWAIT);
-    return size == sizeof *message ? 1 : size < 0 && errno == EAGAIN ? 0 : -1;
-}
-
-//  These signals ask for the whole job to end. Others, such as SIGHUP, are often requests to the program.
-static bool
-s_is_for_all (int number)
-{
-    return number == SIGTERM || number == SIGINT || number == SIGQUIT;
-}
-
-//  ----------------------------------------------------------------------------------------------
-//  The supervising process
-
-typedef struct {
-    int channel;
-    pid_t program;     // 0 once it has been reaped
-    uint64_t deadline; // See MESSAGE_DEADLINE
-    bool sent_sigterm; // To all processes. Many programs skip their cleanup after a second one
-} s_supervisor_t;
-
-//  Like posix_spawnp, but the program gets SIGTERM if the supervisor is killed. Returns 0 or an errno.
-static int
-s_start_program (const supervisor_job_t *job, const sigset_t *mask, pid_t *program)
-{
-    int failure[2], error = 0;
-    pid_t parent = getpid ();
-    if (pipe2 (failure, O_CLOEXEC) != 0)
-        return errno;
-    *program = fork ();
-    if (*program == 0) {
-        sigprocmask (SIG_SETMASK, mask, NULL);
-        if (prctl (PR_SET_PDEATHSIG, SIGTERM) == 0 && getppid () == parent)
-            execvpe (job->words[0], job->words, job->environment);
-        error = errno;
-        _exit (write (failure[1], &error, sizeof error) < 0 ? EXIT_NOT_RUN : EXIT_NOT_FOUND);
+    supervisor_message_t message;
+    int received = subprocess_receive (self->supervisor.channel, &message, sizeof message, timeout_ms);
+    if (received > 0 && (message.kind == SUPERVISOR_EXITED || message.kind == SUPERVISOR_FAILED)) {
+        self->outcome = message;
+        self->ended_at = s_now ();
     }
-    if (*program < 0)
-        error = errno;
-    close (failure[1]);
-    if (read (failure[0], &error, sizeof error) > 0) // A successful exec closes the pipe instead
-        waitpid (*program, NULL, 0);
-    close (failure[0]);
-    return error;
-}
-
-//  The supervisor must not keep the tool's connections and pipes open. Returns the channel's new descriptor.
-static int
-s_close_other_files (int channel)
-{
-    dup2 (channel, 0);
-#ifdef SYS_close_range
-    if (syscall (SYS_close_range, 1, ~0U, 0) == 0)
-        return 0;
-#endif
-    for (long file = MIN (sysconf (_SC_OPEN_MAX), 65536) - 1; file > 0; file--)
-        close ((int) file);
-    return 0;
+    self->is_done |= received > 0 && message.kind == SUPERVISOR_DONE;
+    return received;
 }
 
 static void
-s_deliver (s_supervisor_t *self, int number)
+s_check_lease (s_run_t *self)
 {
-    bool delivered = (s_is_for_all (number) || number == SIGKILL) && descendants_signal (number);
-    if (!delivered && self->program)
-        kill (self->program, number);
-    if (number == SIGTERM) {
-        self->sent_sigterm = true;
-        (void) descendants_signal (SIGCONT); // A stopped process could not act on it
-    }
-}
-
-static void
-s_reap (s_supervisor_t *self, int children)
-{
-    struct signalfd_siginfo info;
-    int status;
-    while (read (children, &info, sizeof info) > 0)
-        continue;
-    for (pid_t reaped; (reaped = waitpid (-1, &status, WNOHANG)) > 0;)
-        if (reaped == self->program) {
-            self->program = 0;
-            s_send (self->channel, MESSAGE_EXITED, (uint64_t) status);
-        }
-}
-
-//  Follows the tool's messages. Returns true if all processes are to be ended.
-static bool
-s_serve (s_supervisor_t *self, int children)
-{
-    while (true) {
-        s_message_t message;
-        int received;
-        s_reap (self, children);
-        while ((received = s_receive (self->channel, &message)) > 0) {
-            if (message.kind == MESSAGE_LEAVE)
-                return false;
-            if (message.kind == MESSAGE_DEADLINE)
-                self->deadline = message.value;
-            else
-                s_deliver (self, (int) message.value);
-        }
-        if (received < 0)
-            return true;
-        uint64_t now = s_now ();
-        if (now >= self->deadline) {
-            //  The program's status is reported first, and the remaining processes are killed afterward.
-            s_deliver (self, SIGKILL);
-            if (!self->program)
-                return true;
-        }
-        struct pollfd items[] = { { self->channel, POLLIN, 0 }, { children, POLLIN, 0 } };
-        poll (items, 2, now < self->deadline ? (int) MIN (self->deadline - now, POLL_MAX_MS) : POLL_MAX_MS);
-    }
-}
-
-//  Runs in the forked process, in which all signals are blocked. `mask` is for the program.
-static void
-s_supervise (s_supervisor_t *self, const supervisor_job_t *job, const sigset_t *mask)
-{
-    //  With its own name, it survives `killall -9 zgrid` and can clean up.
-    prctl (PR_SET_NAME, "zg-supervisor");
-    int error = prctl (PR_SET_CHILD_SUBREAPER, 1) == 0 ? s_start_program (job, mask, &self->program) : errno;
-    if (error) {
-        s_send (self->channel, MESSAGE_FAILED, (uint64_t) error);
-        return;
-    }
-    //  In its own session, it survives a SIGKILL for the whole process group, and job control ignores it.
-    setsid ();
-    self->channel = s_close_other_files (self->channel);
-    sigset_t children;
-    sigemptyset (&children);
-    sigaddset (&children, SIGCHLD);
-    if (!s_serve (self, signalfd (-1, &children, SFD_NONBLOCK)))
-        return;
-    if (!self->sent_sigterm)
-        s_deliver (self, SIGTERM);
-    descendants_await (MIN (self->deadline, s_now () + GRACE_MS));
-}
-
-//  ----------------------------------------------------------------------------------------------
-//  The tool's side
-
-typedef struct {
-    const tool_t *tool;
-    const supervisor_job_t *job;
-    int channel, signals;
-    pid_t supervisor;
-    uint32_t margin_ms;
-    uint64_t deadline;
-    bool is_lost, is_interrupted;
-} s_run_t;
-
-//  Returns the milliseconds after which the deadline should be updated again.
-static int
-s_update_deadline (s_run_t *self, bool *is_held)
-{
-    uint32_t left_ms;
     uint64_t now = s_now ();
-    *is_held = self->job->check_lease (self->job->arg, &left_ms);
+    self->lease = (supervisor_lease_t) { .fds = { -1, -1 }, .check_ms = SUPERVISOR_POLL_MS };
+    self->lease.running_ms = self->started_at ? now - self->started_at : 0;
+    self->job->check_lease (self->job->arg, &self->lease);
+    uint32_t left_ms = self->lease.left_ms;
     if (!self->margin_ms)
         self->margin_ms = MIN (left_ms / 50, MARGIN_MAX_MS) + 1;
     self->deadline = now + left_ms - MIN (left_ms, self->margin_ms);
-    return (int) MAX (MIN (left_ms / 8, POLL_MAX_MS), 5);
+    self->lease.check_ms = MIN (self->lease.check_ms, (int) MAX (left_ms / 8, 5));
+}
+
+//  Returns a stop request that the tool has received, or 0. A script's background commands ignore SIGINT,
+//  because Ctrl-C is not meant for them.
+static int
+s_stop_request (const s_run_t *self)
+{
+    for (int number = 1; number <= SIGTERM; number++)
+        if (self->signals.received & SIGNAL_BIT (number) && stop_signals_is_request (number)
+            && !stop_signals_is_ignored (number))
+            return number;
+    return stop_signals_deferred ();
 }
 
 //  Returns 0 or an errno.
 static int
-s_start_supervisor (s_run_t *self)
+s_start (s_run_t *self)
 {
-    //  Job control belongs to the shell, and faults to this process.
-    static const int kept[] = { SIGTSTP, SIGTTIN, SIGTTOU, SIGCONT, SIGSEGV, SIGBUS,
-                                SIGFPE,  SIGILL,  SIGSYS,  SIGTRAP, SIGABRT };
-    sigset_t all, forwarded, original;
-    int ends[2];
-    bool is_held;
-    sigfillset (&all);
-    forwarded = all;
-    for (size_t at = 0; at < sizeof kept / sizeof kept[0]; at++)
-        sigdelset (&forwarded, kept[at]);
-    self->signals = signalfd (-1, &forwarded, SFD_NONBLOCK | SFD_CLOEXEC);
-    if (self->signals < 0 || socketpair (AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
-        return errno;
+    supervisor_program_t program = { .words = self->job->words, .environment = self->job->environment };
     signal (SIGCHLD, SIG_DFL); // If our parent left it ignored, we would never learn that the program ended
-    s_update_deadline (self, &is_held);
-    pthread_sigmask (SIG_BLOCK, &all, &original);
-    self->supervisor = fork ();
-    if (self->supervisor == 0) {
-        close (ends[0]);
-        s_supervise (&(s_supervisor_t) { .channel = ends[1], .deadline = self->deadline }, self->job,
-                     &original);
-        _exit (0);
-    }
-    int error = self->supervisor < 0 ? errno : 0;
-    sigorset (&all, &original, &forwarded);
-    pthread_sigmask (SIG_SETMASK, &all, NULL);
-    close (ends[1]);
-    self->channel = ends[0];
-    return error;
+    int error = signal_queue_open (&self->signals, &program.mask);
+    if (error)
+        return error;
+    s_check_lease (self);
+    program.deadline = self->deadline;
+    error = subprocess_start (&self->supervisor, "zg-supervisor", supervisor_process_run, &program);
+    if (error)
+        return error;
+    (void) s_receive (self, -1);
+    signal_queue_start_decoy (&self->signals);
+    signal_queue_update (&self->signals, s_now ());
+    s_check_lease (self);
+    s_send (self, SUPERVISOR_START, self->lease.is_lost ? SIGTERM : s_stop_request (self), 0);
+    s_send (self, SUPERVISOR_DEADLINE, 0, self->deadline);
+    self->started_at = s_now ();
+    return 0;
 }
 
-static bool
-s_is_ignored (int number)
-{
-    struct sigaction action;
-    return sigaction (number, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
-}
-
+//  `now` is the time of the queue's last update. A lost lease leaves no time to wait.
 static void
-s_forward_signals (s_run_t *self)
+s_forward_signals (s_run_t *self, uint64_t now, bool is_withdrawing)
 {
-    struct signalfd_siginfo info;
-    while (read (self->signals, &info, sizeof info) == sizeof info) {
-        int number = (int) info.ssi_signo;
-        //  Under nohup, a hangup is not meant to end anything.
-        self->is_interrupted |= s_is_for_all (number) || (number == SIGHUP && !s_is_ignored (number));
-        //  The terminal signals the whole process group, but reports a hangup only to the session leader.
-        bool from_terminal = info.ssi_code == SI_KERNEL && !(number == SIGHUP && getsid (0) == getpid ());
-        if (number != SIGCHLD && !from_terminal)
-            s_send (self->channel, MESSAGE_SIGNAL, (uint64_t) number);
+    uint64_t delay_ms = self->lease.is_lost ? 0 : is_withdrawing ? WITHDRAW_MAX_MS : SIGNAL_QUEUE_DELAY_MS;
+    while (self->signals.count && now >= self->signals.items[0].received_at + delay_ms) {
+        queued_signal_t item = signal_queue_pop (&self->signals);
+        s_send (self, SUPERVISOR_SIGNAL, item.number, item.broadcast_at);
     }
 }
 
-//  Waits for the supervisor's report about the program. Returns false if the supervisor has died.
 static bool
-s_await_report (s_run_t *self, s_message_t *report)
+s_is_ordinary_exit (const s_run_t *self)
 {
-    while (true) {
-        //  Signals are read after the report, so that a Ctrl-C that has ended the program is not missed.
-        int received = s_receive (self->channel, report);
-        s_forward_signals (self);
-        bool is_held;
-        int timeout_ms = s_update_deadline (self, &is_held);
-        s_send (self->channel, MESSAGE_DEADLINE, self->deadline);
-        if (!is_held && !self->is_lost)
-            s_send (self->channel, MESSAGE_SIGNAL, SIGTERM);
-        self->is_lost |= !is_held;
-        if (received)
-            return received > 0;
-        struct pollfd items[] = { { self->channel, POLLIN, 0 },
-                                  { self->signals, POLLIN, 0 },
-                                  { self->is_lost ? -1 : self->job->lease_fd, POLLIN, 0 } };
-        poll (items, 3, timeout_ms);
+    //  Under nohup, a hangup is not meant to end anything.
+    uint64_t interruptions = SIGNAL_BIT (SIGTERM) | SIGNAL_BIT (SIGINT) | SIGNAL_BIT (SIGQUIT)
+                             | (stop_signals_is_ignored (SIGHUP) ? 0 : SIGNAL_BIT (SIGHUP));
+    return self->outcome.kind == SUPERVISOR_EXITED && WIFEXITED (self->outcome.value)
+           && !(self->signals.received & interruptions) && !self->lease.is_lost;
+}
+
+//  Returns once the supervisor has finished or died.
+static void
+s_serve (s_run_t *self)
+{
+    const supervisor_job_t *job = self->job;
+    //  Signals are read after the outcome, so that a Ctrl-C that has ended the program is not missed.
+    while (s_receive (self, 0) >= 0 && !self->is_done) {
+        uint64_t now = s_now ();
+        signal_queue_update (&self->signals, now);
+        while (waitpid (-1, NULL, WNOHANG) > 0) // As process 1, the tool inherits the container's orphans
+            continue;
+        bool is_withdrawing = job->withdraw && (self->ended_at || s_stop_request (self))
+                              && !job->withdraw (job->arg);
+        s_check_lease (self);
+        s_send (self, SUPERVISOR_DEADLINE, 0, self->deadline);
+        s_forward_signals (self, now, is_withdrawing);
+        if (self->lease.is_lost && !self->has_sent_loss)
+            s_send (self, SUPERVISOR_LOST, 0, 0);
+        self->has_sent_loss = self->lease.is_lost;
+        //  The supervisor must first learn of a broadcast, or its cleanup would repeat the signal.
+        bool is_queued = self->signals.count > 0;
+        if (self->ended_at && !self->is_cleaning_up
+            && (!is_queued || now >= self->ended_at + WITHDRAW_MAX_MS)) {
+            s_send (self, s_is_ordinary_exit (self) ? SUPERVISOR_LEAVE : SUPERVISOR_CLEAN_UP, 0, 0);
+            self->is_cleaning_up = true;
+        }
+        struct pollfd items[] = { { self->supervisor.channel, POLLIN, 0 },
+                                  { self->signals.count < SIGNAL_QUEUE_MAX ? self->signals.fd : -1, POLLIN,
+                                    0 },
+                                  { self->lease.fds[0], POLLIN, 0 },
+                                  { self->lease.fds[1], POLLIN, 0 } };
+        poll (items, 4, is_queued ? MIN (self->lease.check_ms, QUEUE_POLL_MS) : self->lease.check_ms);
     }
 }
 
-//  Returns the exit code once the supervisor has finished. `adopts` is true if every process below the tool
-//  belongs to the program.
-static int
-s_finish (s_run_t *self, bool adopts)
+//  `adopts` is true if every process below the tool belongs to the program.
+static void
+s_replace_killed_supervisor (s_run_t *self, bool adopts)
 {
-    s_message_t report = { .kind = MESSAGE_EXITED, .value = SIGKILL }; // In case none arrives
-    bool reported = s_await_report (self, &report);
-    int value = (int) report.value, supervisor_status = 0;
-    if (reported && report.kind == MESSAGE_EXITED && WIFEXITED (value) && !self->is_interrupted
-        && !self->is_lost)
-        s_send (self->channel, MESSAGE_LEAVE, 0);
-    shutdown (self->channel, SHUT_WR);
-    waitpid (self->supervisor, &supervisor_status, 0);
-    if (WIFSIGNALED (supervisor_status)) {
-        tool_complain (self->tool, "the process that supervises %s was killed; %s", self->job->words[0],
-                       adopts ? "terminating the command" : "some of its processes may still be running");
-        if (adopts) {
-            (void) descendants_signal (SIGTERM);
-            descendants_await (MIN (self->deadline, s_now () + GRACE_MS));
-        }
+    tool_complain (self->tool, "the process that supervises %s was killed; %s", self->job->words[0],
+                   adopts ? "terminating the command" : "some of its processes may still be running");
+    if (self->job->withdraw)
+        (void) self->job->withdraw (self->job->arg);
+    if (adopts) {
+        (void) descendants_signal (SIGTERM);
+        descendants_await (MIN (self->deadline, s_now () + SUPERVISOR_GRACE_MS));
     }
-    if (report.kind == MESSAGE_EXITED)
-        return WIFEXITED (value) ? WEXITSTATUS (value) : EXIT_SIGNAL + WTERMSIG (value);
-    tool_complain (self->tool, "%s: %s", self->job->words[0], strerror (value));
-    return value == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
+}
+
+static int
+s_exit_code (const s_run_t *self)
+{
+    int value = self->outcome.value;
+    if (self->outcome.kind == SUPERVISOR_FAILED) {
+        tool_complain (self->tool, "%s: %s", self->job->words[0], strerror (value));
+        return value == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
+    }
+    if (WIFEXITED (value))
+        return WEXITSTATUS (value);
+    //  A shell continues its script after Ctrl-C unless the command has died of that signal.
+    if (WTERMSIG (value) == SIGINT && self->signals.received & SIGNAL_BIT (SIGINT))
+        stop_signals_raise_at_exit (SIGINT);
+    return EXIT_SIGNAL + WTERMSIG (value);
 }
 
 int
 supervisor_run (const tool_t *tool, const supervisor_job_t *job)
 {
-    s_run_t self = { .tool = tool, .job = job, .channel = -1, .signals = -1 };
+    s_run_t self = { .tool = tool, .job = job, .outcome = { SUPERVISOR_EXITED, SIGKILL, 0 } };
     //  If the supervisor is killed, the tool inherits its processes and ends them. It cannot do that if a
     //  shell has left it other children through exec, because it could not tell them apart.
     bool adopts = !descendants_exist () && prctl (PR_SET_CHILD_SUBREAPER, 1) == 0;
-    int error = job->lease_fd < 0 ? EMFILE : s_start_supervisor (&self);
-    int code = error ? EXIT_NOT_RUN : s_finish (&self, adopts);
+    int error = s_start (&self);
     if (error)
-        tool_complain (tool, "%s: %s", job->words[0], strerror (error));
-    if (self.channel >= 0)
-        close (self.channel);
-    if (self.signals >= 0)
-        close (self.signals);
-    return code;
+        self.outcome = (supervisor_message_t) { SUPERVISOR_FAILED, error, 0 };
+    else
+        s_serve (&self);
+    subprocess_stop (&self.supervisor);
+    signal_queue_close (&self.signals);
+    if (!error && !self.is_done)
+        s_replace_killed_supervisor (&self, adopts);
+    return s_exit_code (&self);
 }

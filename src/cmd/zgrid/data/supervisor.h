@@ -11,11 +11,21 @@
 #include "cmd/zgrid/command_line/tool.h"
 
 typedef struct {
+    uint64_t running_ms; // How long ago the program was started. The callback sets the other fields
+    bool is_lost;
+    uint32_t left_ms; // Until all processes must be gone
+    int fds[2];       // The lease is checked again when one of these is readable. Unused ones are -1
+    int check_ms;     // It is also checked after this time, which the callback may shorten
+} supervisor_lease_t;
+
+typedef struct {
     char *const *words;       // The program and its arguments, followed by NULL
     char *const *environment; // Likewise
-    int lease_fd;             // Becomes readable when the lease is lost
-    //  Sets the milliseconds that are left of the lease, and returns false once it is lost.
-    bool (*check_lease) (void *arg, uint32_t *left_ms);
+    //  Neither callback may block.
+    void (*check_lease) (void *arg, supervisor_lease_t *lease);
+    //  Optional. Called repeatedly once the program is to stop or has ended. A stop request is held back
+    //  until this returns true, but for at most a second.
+    bool (*withdraw) (void *arg);
     void *arg;
 } supervisor_job_t;
 

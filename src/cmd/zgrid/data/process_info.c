@@ -1,0 +1,151 @@
+//  process_info: see process_info.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "process_info.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "cmd/zgrid/command_line/commands.h"
+
+#define S_SHELLS "sh|ash|bash|rbash|dash|ksh|ksh93|mksh|yash|zsh|csh|tcsh|fish"
+#define S_KCMP_FILE 0 // From linux/kcmp.h
+
+//  The fields of /proc/PID/stat, numbered as in proc(5)
+enum { STAT_PARENT = 4, STAT_GROUP = 5, STAT_START_TIME = 22, STAT_IGNORED = 33 };
+
+//  Like s_read_link, this returns `text`, which is empty after a failure.
+static char *
+s_read_file (pid_t id, const char *name, char *text, size_t room)
+{
+    char path[64];
+    snprintf (path, sizeof path, "/proc/%d/%s", (int) id, name);
+    int file = open (path, O_RDONLY | O_CLOEXEC);
+    ssize_t size = file < 0 ? 0 : read (file, text, room - 1);
+    if (file >= 0)
+        close (file);
+    text[size > 0 ? size : 0] = 0;
+    return text;
+}
+
+static char *
+s_read_link (pid_t id, const char *name, char *text, size_t room)
+{
+    char path[64];
+    snprintf (path, sizeof path, "/proc/%d/%s", (int) id, name);
+    ssize_t size = readlink (path, text, room - 1);
+    text[size > 0 ? size : 0] = 0;
+    return text;
+}
+
+bool
+process_info_is_available (void)
+{
+    char text[16] = "";
+    return readlink ("/proc/self", text, sizeof text - 1) > 0 && strtol (text, NULL, 10) == getpid ();
+}
+
+bool
+process_info_read (process_info_t *self, pid_t id)
+{
+    char text[1024];
+    uint64_t fields[STAT_IGNORED + 1];
+    //  The line starts with "ID (NAME) STATE PARENT", and the name may contain any character.
+    char *next = strrchr (s_read_file (id, "stat", text, sizeof text), ')');
+    if (!next || strlen (next) <= 4)
+        return false;
+    next += 4;
+    for (int field = STAT_PARENT; field <= STAT_IGNORED; field++)
+        fields[field] = strtoull (next, &next, 10);
+    *self = (process_info_t) { .id = id,
+                               .parent = (pid_t) fields[STAT_PARENT],
+                               .group = (pid_t) fields[STAT_GROUP],
+                               .started_at = fields[STAT_START_TIME] * 1000
+                                             / (uint64_t) sysconf (_SC_CLK_TCK),
+                               .ignored = fields[STAT_IGNORED] };
+    return true;
+}
+
+uint64_t
+process_info_pending_signals (pid_t id)
+{
+    static const char label[] = "\nShdPnd:";
+    char text[16384]; // The user's groups come first, and there can be many
+    const char *line = strstr (s_read_file (id, "status", text, sizeof text), label);
+    return line ? strtoull (line + strlen (label), NULL, 16) : 0;
+}
+
+bool
+process_info_is_in_own_unit (pid_t id)
+{
+    char own[4096], other[4096], *rest;
+    s_read_file (getpid (), "cgroup", own, sizeof own);
+    s_read_file (id, "cgroup", other, sizeof other);
+    for (const char *line = strtok_r (own, "\n", &rest); line; line = strtok_r (NULL, "\n", &rest))
+        if (!strstr (other, line))
+            return false;
+    return true;
+}
+
+//  ----------------------------------------------------------------------------------------------
+//  Shells
+
+static bool
+s_has_name (const char *path, const char *names)
+{
+    const char *slash = strrchr (path, '/'), *name = slash ? slash + 1 : path;
+    return options_index (names, name + (*name == '-')) >= 0; // A login shell's name starts with a hyphen
+}
+
+//  These shells sleep in sigsuspend only during `wait`. Others look the same whatever they wait for.
+static bool
+s_is_in_wait_builtin (pid_t shell)
+{
+    char text[512];
+    return s_has_name (s_read_link (shell, "exe", text, sizeof text), "dash|busybox")
+           && strstr (s_read_file (shell, "wchan", text, sizeof text), "sigsuspend");
+}
+
+//  Recognizes `exec > >(tee log)`, which has to stay for the output of the cleanup.
+static bool
+s_is_output_pipe (pid_t shell, const char *file)
+{
+    char text[64];
+    return strncmp (file, "pipe:", 5) == 0
+           && (strcmp (file, s_read_link (shell, "fd/1", text, sizeof text)) == 0
+               || strcmp (file, s_read_link (shell, "fd/2", text, sizeof text)) == 0);
+}
+
+//  POSIX has a script start its background commands with SIGINT and SIGQUIT ignored, and with /dev/null as
+//  their input. A command can change both. In doubt it counts as a foreground command, because a repeated
+//  stop request does less harm than one that never arrives.
+static bool
+s_is_background (const process_info_t *child, const process_info_t *shell, const char *input)
+{
+    const uint64_t both = SIGNAL_BIT (SIGINT) | SIGNAL_BIT (SIGQUIT);
+    uint64_t ignored = child->ignored & both;
+    if (!ignored)
+        return false;
+    //  This tells a reopened /dev/null from an inherited one. Containers often forbid the call.
+    long difference = syscall (SYS_kcmp, child->id, shell->id, S_KCMP_FILE, 0L, 0L);
+    bool is_inherited = shell->ignored & SIGNAL_BIT (SIGINT);
+    if (strcmp (input, "/dev/null") == 0)
+        return difference > 0 || (difference < 0 && !is_inherited);
+    return difference > 0 && ignored == both && !is_inherited; // A later command of a pipeline
+}
+
+bool
+process_info_is_foreground_command (const process_info_t *child, const process_info_t *parent)
+{
+    char name[512], input[64];
+    //  A script's process is named after the script, but its first argument names the interpreter.
+    if (!s_has_name (s_read_file (parent->id, "cmdline", name, sizeof name), S_SHELLS))
+        return false;
+    s_read_link (child->id, "fd/0", input, sizeof input);
+    return !s_is_in_wait_builtin (parent->id) && !s_is_output_pipe (parent->id, input)
+           && !s_is_background (child, parent, input);
+}
