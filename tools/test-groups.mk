@@ -13,6 +13,7 @@ GROUP_LONG = \
     $(filter %_all.py,$(TESTS)) \
     tests/interop/check_conformance_fails.sh \
     tests/release/check_systemd.py \
+    tests/system/check_signal_matrix.py \
     tests/system/check_configure.sh \
     tests/system/check_client_installed.py \
     tests/system/check_object_storage.py \
@@ -75,6 +76,7 @@ GROUP_VARIANTS = \
 #  The step `upgrades` has these, and repeats the client tests that use every release that has been built.
 UPGRADE_TESTS = \
     tests/release/check_full_upgrade.py \
+    tests/release/check_keep_command_0_6.py \
     tests/release/check_new_options.py \
     tests/release/check_release.py \
     tests/release/check_release_0_2.py \
