@@ -174,31 +174,31 @@ s_find_tls_endpoints (const tool_t *self, buf_t *why, char endpoints[KEYS_ENDPOI
 }
 
 static int
-s_tls (const tool_t *self, const char *folder)
+s_tls (const tool_t *self, const char *directory)
 {
     buf_t why = BUF_INIT;
     char endpoints[KEYS_ENDPOINTS_MAX + 1] = "";
-    keys_tls_t tls = { .directory = folder, .endpoints = endpoints, .members = s_options.members };
+    keys_tls_t tls = { .directory = directory, .endpoints = endpoints, .members = s_options.members };
     if (!s_find_tls_endpoints (self, &why, endpoints) || !keys_tls_renew (self, &why, &tls))
         return s_fail (self, &why);
     if (self->json)
-        return tool_print_json (json_pack ("{s:s}", "folder", folder));
+        return tool_print_json (json_pack ("{s:s}", "folder", directory));
     //  Piped output must stay as it was released, and an unnecessary copy does no harm.
     printf ("%s/tls.crt  new TLS certificate: %scopy it and tls.key to members, then run zgrid reload\n",
-            folder, tls.clients_need_copy || !isatty (STDOUT_FILENO) ? "copy it to clients, " : "");
+            directory, tls.clients_need_copy || !isatty (STDOUT_FILENO) ? "copy it to clients, " : "");
     return EXIT_DONE;
 }
 
 static int
-s_ca (const tool_t *self, const char *folder)
+s_ca (const tool_t *self, const char *directory)
 {
     buf_t why = BUF_INIT;
-    keys_tls_t tls = { .directory = folder, .admin_key = self->key ? self->key : getenv ("ZGRID_KEY") };
+    keys_tls_t tls = { .directory = directory, .admin_key = self->key ? self->key : getenv ("ZGRID_KEY") };
     if (!keys_tls_add_authority (self, &why, &tls, s_options.replace))
         return s_fail (self, &why);
     if (self->json)
-        return tool_print_json (json_pack ("{s:s, s:s}", "folder", folder, "ca_key", tls.authority_key));
-    printf ("%s/tls.crt  %s\n", folder,
+        return tool_print_json (json_pack ("{s:s, s:s}", "folder", directory, "ca_key", tls.authority_key));
+    printf ("%s/tls.crt  %s\n", directory,
             tls.clients_need_copy
                 ? "added a certificate authority: copy the file to members and clients before you "
                   "next run zgrid keys tls"
