@@ -203,6 +203,8 @@ EXTRA_DIST += tests/system/hidden-entries.tar.gz tests/system/tool_runs.py
 CLUSTER_TESTS += tests/system/check_kubernetes_life_cycle.py
 CLUSTER_TESTS += tests/system/check_object_storage.py tests/system/check_redis_guide.py
 EXTRA_DIST += tests/system/manifest.py tests/system/pods.py tests/system/pod_client.py
+CLUSTER_TESTS += tests/system/check_certificate_authority.py tests/system/check_procedures_all.py
+EXTRA_DIST += tests/system/procedures.py tests/system/registry_workers.py
 CLUSTER_TESTS += tests/system/check_operations.py tests/system/check_five_lines.py tests/system/check_kubernetes.py tests/system/check_confine.py
 dist_check_SCRIPTS += $(CLUSTER_TESTS) tests/system/check_clock.py tests/system/check_http.py \
     tests/system/check_notify.py tests/system/check_overview.py tests/system/check_reload.py
