@@ -6,6 +6,7 @@ SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
 import pathlib
+import re
 import shlex
 import signal
 import subprocess
@@ -138,6 +139,16 @@ def check_outage(node: Node) -> None:
         node.resume()
 
 
+def check_unanswered_claim(node: Node) -> None:
+    """After a conditional KEEP has timed out, the library waits a whole TTL to learn whose entry it sees."""
+    with keeper(node, "k", "first", "--ttl", "5m", "--timeout", "30s"), \
+            keeper(node, "k", "second", "--ttl", "5m", "--timeout", "30s") as second:
+        node.pause()
+        wait("the claim to time out", lambda: re.search("cannot keep|is up", second.output.read_text()), 30)
+        node.resume()
+        wait("the takeover after the outage", lambda: stored(node) == "second", 30)
+
+
 def check_denials(disk: Disk) -> None:
     keys, admin, app = (disk.disk + name for name in ("/keys", "/admin.key", "/app.key"))
     run_tool("keys", "new", keys, "--key", admin, "--members", disk.node.host)
@@ -172,10 +183,11 @@ def check_denials(disk: Disk) -> None:
 
 
 def scenario() -> None:
-    with Disk() as disk, Disk() as secured, ThreadPoolExecutor(6) as pool:
+    with Disk() as disk, Disk() as secured, Disk() as paused, ThreadPoolExecutor(6) as pool:
         node = start(disk)
         results = [pool.submit(test, node) for test in (
             check_lifetime, check_second_start, check_readiness, check_hanging_readiness, check_removal_precedes_signal)]
+        results.append(pool.submit(check_unanswered_claim, start(paused)))
         for result in results:
             result.result()
         outage = pool.submit(check_outage, node)

@@ -69,12 +69,18 @@ s_store (registration_t *self, bool if_free)
     self->is_conditional = if_free;
 }
 
+static bool
+s_may_displace (const registration_t *self)
+{
+    return self->may_displace && !self->was_up;
+}
+
 static void
 s_begin_attempt (registration_t *self)
 {
     uint64_t now = clocks_ms (CLOCK_MONOTONIC);
     zgrid_options_t options = s_impossible_condition ();
-    bool displaces = self->may_displace && !self->was_up;
+    bool displaces = s_may_displace (self);
     if (!displaces && now < self->retry_at) {
         self->wait_ms = (int) (self->retry_at - now);
         return;
@@ -167,7 +173,10 @@ registration_update (registration_t *self)
         s_check_lookup (self);
     if (self->presence)
         s_check_presence (self);
-    if (!self->is_wanted && self->state != REGISTRATION_LOST)
+    //  After a conditional KEEP has timed out, the library waits a whole TTL in case the entry that it finds
+    //  is its own. That does not matter to a tool that may displace any owner, so the tool starts over.
+    bool is_in_doubt = self->presence && self->is_conditional && self->error == ZGRID_TRYAGAIN;
+    if ((!self->is_wanted || (is_in_doubt && s_may_displace (self))) && self->state != REGISTRATION_LOST)
         s_begin_removal (self);
 }
 
