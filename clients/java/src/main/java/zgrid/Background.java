@@ -71,7 +71,7 @@ final class Background {
         return !own.isConnected() && main.isConnected() && (main.isIdle() || own.hasFailed()) ? main : own;
     }
 
-    /** For a renewal or KEEP that the program asks for, which keeps its place among its requests unless some wait. */
+    /** For a renewal that the program asks for, which keeps its place among its requests unless some wait. */
     Sockets forProgram() {
         return main.isClosed() || main.isConnected() && main.isIdle() ? main : forRenewal();
     }

@@ -87,7 +87,7 @@ public final class KeptEntry<V> implements AutoCloseable {
             finish();
             throw closedError();
         }
-        sendKeep(grid.background.forProgram());
+        sendKeep();
         task.wakeAt(overdueAt);
         grid.background.open();
         return this;
@@ -147,7 +147,7 @@ public final class KeptEntry<V> implements AutoCloseable {
             rejectedValue = null;
             if (updated == null) updated = new CompletableFuture<>();
             CompletableFuture<Void> result = updated;
-            if (keeping == null && Sockets.now() >= keepAt) sendKeep(grid.background.forProgram());
+            if (keeping == null && Sockets.now() >= keepAt) sendKeep();
             else task.wake();
             return result;
         }
@@ -179,7 +179,7 @@ public final class KeptEntry<V> implements AutoCloseable {
         long now = Sockets.now();
         long next = overdueAt;
         if (keeping == null && (!stored || update != null)) {
-            if (now >= keepAt) sendKeep(grid.background.forRenewal());
+            if (now >= keepAt) sendKeep();
             else next = Math.min(next, keepAt);
         }
         if (renewing == null && stored) {
@@ -190,10 +190,13 @@ public final class KeptEntry<V> implements AutoCloseable {
         return next;
     }
 
-    private void sendKeep(Sockets preferred) {
+    /** Only restoring a small value counts as a renewal. Any other KEEP stays in order with the program's requests. */
+    private void sendKeep() {
         byte[] data = update != null && (stored || !updateFailed) ? update : value;
-        keeping = send(data.length > SMALL ? grid.sockets : preferred, data, new Request(Kind.WRITE, Wire.slotOf(key),
-            "KEEP", map, key, data, Pack.options("px", ttl, "owner", token, "stored", version)));
+        boolean isRenewal = token != null && !stored && data.length <= SMALL;
+        Sockets sockets = isRenewal ? grid.background.forRenewal() : grid.sockets;
+        keeping = send(sockets, data, new Request(Kind.WRITE, Wire.slotOf(key), "KEEP", map, key, data,
+            Pack.options("px", ttl, "owner", token, "stored", version)));
     }
 
     private Attempt send(Sockets preferred, byte[] data, Request request) {

@@ -25,7 +25,7 @@ import java.util.function.Consumer;
 final class BackgroundChecks {
     static final List<Lifecycle.Check> ALL = List.of(BackgroundChecks::threadLimit, BackgroundChecks::fullHeap,
         BackgroundChecks::hostileCallbacks, BackgroundChecks::blockedProgram, grid -> pacing(), grid -> keyFile(),
-        grid -> removals());
+        grid -> removals(), BackgroundChecks::keyOrder);
     private static final Duration LEASE = Duration.ofSeconds(3);
 
     private BackgroundChecks() {
@@ -121,6 +121,25 @@ final class BackgroundChecks {
             frozen.unlock();
         }
         result(updated);
+    }
+
+    /** A busy client must not let keep and set overtake the program's requests for the key, or fall behind them. */
+    private static void keyOrder(Grid grid) throws Exception {
+        GridMap<String, String> map = grid.map("key order", Codec.TEXT);
+        eventually(() -> grid.background.open().isConnected());
+        String large = "x".repeat(1 << 19);
+        for (int round = 0; round < 20; round++) {
+            map.async().set("a", large);
+            try (KeptEntry<String> entry = map.keep("a", "1", HOUR)) {
+                check("1".equals(map.get("a")), "keep has lost its place among the requests");
+                check(entry.awaitUp(PATIENCE), "the entry is not up");
+                map.async().set("{a}upload", large);
+                CompletableFuture<String> before = map.async().get("a");
+                entry.set("2");
+                same("2", map.get("a"));
+                same("1", result(before));
+            }
+        }
     }
 
     private static void pacing() {
