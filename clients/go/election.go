@@ -207,8 +207,20 @@ func (o *Observer) All(ctx context.Context) iter.Seq2[Leader, error] {
 	}
 }
 
-// Err returns the failure that Next is retrying, or nil. While there is one, the last leader may be out of date.
-func (o *Observer) Err() error { return o.watch.retrier.lastError() }
+// observerStaleAfter allows for two long polls, and some slack.
+const observerStaleAfter = 2*changesWait*time.Millisecond + 2*time.Second
+
+// Err returns why the last leader may be out of date, or nil. That is the failure that Next is retrying, or ErrTimeout if
+// the leader has not been confirmed for 12 s.
+func (o *Observer) Err() error {
+	w := o.watch
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	if err := w.retrier.lastError(); err != nil || w.life.Err() != nil || time.Since(w.confirmedAt) < observerStaleAfter {
+		return err
+	}
+	return &Error{Op: "CHANGES", Status: StatusTimeout, kind: ErrTimeout, Detail: "the cluster has not confirmed the leader in time"}
+}
 
 // Close stops observing.
 func (o *Observer) Close() error { return o.watch.Close() }

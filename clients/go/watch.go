@@ -75,6 +75,9 @@ type Watch[V any] struct {
 	feed   feed
 	poll   *request // The CHANGES in flight. It outlives a call whose context ends
 
+	polledAt    time.Time // When that request was sent
+	confirmedAt time.Time // When the last successful one was sent
+
 	retrier *retrier  // Only an observer's watch has one, and then retries every failure that is not final
 	retryAt time.Time // It belongs to the goroutine that has the turn
 }
@@ -98,7 +101,7 @@ func (m *Map[V]) Watch(ctx context.Context, options ...WatchOption) (*Watch[V], 
 }
 
 func (m *Map[V]) openWatch(ctx context.Context, options ...WatchOption) (*Watch[V], error) {
-	w := &Watch[V]{source: m, turn: make(chan struct{}, 1), feed: feed{table: m.name}}
+	w := &Watch[V]{source: m, turn: make(chan struct{}, 1), feed: feed{table: m.name}, confirmedAt: time.Now()}
 	for _, option := range options {
 		option.watchOption(&w.feed.options)
 	}
@@ -162,10 +165,10 @@ func (w *Watch[V]) next(ctx context.Context, untilCurrent bool) (change Change[V
 		}
 		if w.poll == nil {
 			wait := int64(changesWait)
-			if w.retrier != nil && w.retrier.lastError() != nil {
-				wait = 0 // The reply ends the error, so it should not be held back
+			if w.retrier != nil && (w.retrier.lastError() != nil || time.Since(w.confirmedAt) >= observerStaleAfter/2) {
+				wait = 0 // The reply ends or prevents an error, so it should not be held back
 			}
-			w.poll = w.feed.requestWithWait(wait)
+			w.poll, w.polledAt = w.feed.requestWithWait(wait), time.Now()
 			w.source.grid.sockets.start(w.poll)
 		}
 		poll := w.poll
@@ -195,6 +198,9 @@ func (w *Watch[V]) await(ctx context.Context, poll *request) error {
 	err := ErrClosed
 	if poll.status >= 0 && w.life.Err() == nil {
 		err = w.feed.accept(poll)
+	}
+	if err == nil {
+		w.confirmedAt = w.polledAt
 	}
 	w.mutex.Unlock()
 	switch {

@@ -526,7 +526,7 @@ export class Election {
 /** Yields the current leader and every later one, with undefined while there is none. Leaving the loop closes it. */
 export class Observer implements AsyncIterableIterator<Leader | undefined> {
   private constructor();
-  /** The failure that the observer is retrying. While there is one, the last leader may be out of date. */
+  /** Why the last leader may be out of date: a failure that is being retried, or 12 s without a confirmation. */
   readonly error: ZgridError | undefined;
   next(): Promise<IteratorResult<Leader | undefined, undefined>>;
   return(): Promise<IteratorResult<Leader | undefined, undefined>>;

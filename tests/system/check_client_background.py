@@ -157,10 +157,10 @@ class Player:
         self._command("upload the-upload NAME %d %d" % (count, size))
         wait("the upload has begun", lambda: sum(self.net.traffic.values()) > self.net.bandwidth, 30)
 
-    def pause(self, milliseconds):
+    def pause(self, kinds, milliseconds):
         """The programs resume with old replies in their sockets, and are asked for their states before any timer can fire.
         The server is frozen by then, so they cannot have fresh evidence."""
-        kinds = "table", "entry", "lock", "job"
+        kinds = kinds.split()
         with self.clients.frozen():
             time.sleep(milliseconds / 1000)
             self.node.pause()

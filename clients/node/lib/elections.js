@@ -5,7 +5,7 @@
 const { hostname } = require('./builtins.js').os;
 const { Background } = require('./background.js');
 const { check, milliseconds } = require('./calls.js');
-const { Closed, CodecError, CursorExpired, LockLost, Maybe, S } = require('./errors.js');
+const { Closed, CodecError, CursorExpired, LockLost, Maybe, S, Timeout } = require('./errors.js');
 const { Lock } = require('./locks.js');
 const { WRITE } = require('./request.js');
 const { FINAL, classOf } = require('./retry.js');
@@ -73,6 +73,7 @@ class Observer extends Stream {
   #leader;
   #reported = -1; // The token that the program saw last, or 0 for no leader
   #background;
+  #staleAt = Infinity;
 
   constructor(leaders, key) {
     super();
@@ -83,7 +84,9 @@ class Observer extends Stream {
   }
 
   get error() {
-    return this.#background.error;
+    const { error, stoppedBy } = this.#background;
+    if (error || stoppedBy || performance.now() < this.#staleAt) return error;
+    return new Timeout('the cluster has not confirmed the leader in time', S.TIMEOUT);
   }
 
   async open() {
@@ -96,9 +99,12 @@ class Observer extends Stream {
     return this;
   }
 
-  //  An observer polls only while the program waits, so silence does not make it stale.
+  //  An observer polls only while the program waits, so silence shows in `error`, but is not logged.
   async #openWatch() {
-    this.#watch = await Watch.open(this.#leaders, { key: this.#key, snapshot: true }, () => this.#background.confirm(Infinity));
+    this.#watch = await Watch.open(this.#leaders, { key: this.#key, snapshot: true }, (staleAt) => {
+      this.#staleAt = staleAt;
+      this.#background.confirm(Infinity);
+    });
     this.#leader = undefined;
   }
 

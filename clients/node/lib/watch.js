@@ -9,6 +9,7 @@ const { POLLS, POLL_SLOT, Request } = require('./request.js');
 const { RETRY_PAUSE, fulfilledBy, isTransient, sleep } = require('./timing.js');
 
 const WAIT = 5000; // Milliseconds that the server holds a request while nothing changes
+const STALE_AFTER = 2 * WAIT + 2000; // An observer is stale if no request that it sent within this time has succeeded.
 
 function changesRequest(map, key, cursor, options) {
   return new Request(['CHANGES', map.name, key, cursor, options], POLL_SLOT, POLLS);
@@ -57,7 +58,7 @@ class Watch extends Stream {
   #fetching = null; // A request outlives a poll that times out, so the next poll continues with it.
   #closed = false;
   #onReply;
-  #hasFailed = false;
+  #longPollsUntil = 0; // After a failure or a late reply, an observer needs the next reply at once.
 
   constructor(map, cursor) {
     super();
@@ -82,16 +83,17 @@ class Watch extends Stream {
 
   async #fetch(key, options) {
     this.#request = changesRequest(this.#map, key, this.cursor, { ...options, checkpoints: true });
+    const sentAt = performance.now();
     this.receive(check(await this.#map.grid.run(this.#request)).value);
-    this.#onReply?.();
+    this.#longPollsUntil = this.#onReply ? sentAt + STALE_AFTER / 2 : Infinity;
+    this.#onReply?.(sentAt + STALE_AFTER);
   }
 
   async #fetchMore() {
     try {
-      await this.#fetch(null, { wait: this.#hasFailed ? 0 : WAIT }); // The end of a failure should show at once.
-      this.#hasFailed = false;
+      await this.#fetch(null, { wait: performance.now() < this.#longPollsUntil ? WAIT : 0 });
     } catch (fault) {
-      this.#hasFailed = true;
+      this.#longPollsUntil = 0;
       if (this.#onReply || !isTransient(fault)) throw fault;
       if (!this.#closed) await sleep(RETRY_PAUSE);
     }

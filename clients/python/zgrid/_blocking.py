@@ -67,8 +67,8 @@ class Observer:
 
     @property
     def error(self) -> Optional[Error]:
-        """Why the observer cannot follow the election at present, or None."""
-        return self._state.failures.error
+        """Why the last leader may be out of date, or None."""
+        return self._state.error()
 
     def close(self) -> None:
         """Another thread or a signal handler may call it to end the iteration."""

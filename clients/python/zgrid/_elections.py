@@ -21,6 +21,8 @@ from ._scheduler import Flight
 from ._watches import WAIT, WatchState
 from .codecs import Codec
 
+STALE_AFTER = 2 * WAIT + 2.0  # Seconds for two long polls, and some slack
+
 
 class Leader(NamedTuple):
     token: int
@@ -113,6 +115,12 @@ class ObserverState:
         self.closed = False
         self.failures = Failures()
 
+    def error(self) -> Optional[E.Error]:
+        """After a pause, the program may ask before any request has failed."""
+        if self.failures.error or self.closed or monotonic() - self.watch.confirmed_at < STALE_AFTER:
+            return self.failures.error
+        return E.Timeout("the cluster has not confirmed the leader in time", E.TIMEOUT)
+
     def _new_watch(self) -> WatchState:
         return WatchState(self.runtime, self.name, CODEC, self.key, None, True, None)
 
@@ -132,11 +140,13 @@ class ObserverState:
                 self.leader = change.value if change.kind == "put" else None
                 continue
             watch.background = True
+            can_wait = not self.failures.error and monotonic() - watch.confirmed_at < STALE_AFTER / 2
             try:
-                await (watch.fetch(0.0 if self.failures.error else WAIT) if watch.opened else watch.open())
+                await (watch.fetch(WAIT if can_wait else 0.0) if watch.opened else watch.open())
                 self.failures.clear()
             except E.CursorExpired:
                 self.watch, self.leader = self._new_watch(), None
+                self.watch.confirmed_at = watch.confirmed_at
             except E.Error as error:
                 if not self.closed:
                     await self._failed(error)

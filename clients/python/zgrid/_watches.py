@@ -48,6 +48,7 @@ class WatchState:
         self.more = False                         # Whether the server knew of further changes in its last reply
         self.reachable = False                    # Whether that reply says that every partition has answered
         self.background = False                   # Whether it serves a table or an observer
+        self.confirmed_at = monotonic()           # When the last successful request was sent
         self.request: Optional[Request] = None
 
     async def open(self) -> None:
@@ -64,7 +65,9 @@ class WatchState:
         request = self.request = Request(("CHANGES", self.name, key, self.cursor, options), POLL_SLOT, POLLS)
         request.timeout, request.background = timeout, self.background
         self._check_open()  # Only now can `close` find the request.
+        sent_at = monotonic()
         self.receive(await self.runtime.run(([request], P.first)))
+        self.confirmed_at = sent_at
 
     def _check_open(self) -> None:
         if self.closed:

@@ -11,6 +11,8 @@ import java.util.concurrent.TimeUnit;
  * while a thread polls it, and retries whatever an operator can undo.
  */
 public final class LeaderObserver implements Iterable<Leader>, AutoCloseable {
+    private static final long STALE_AFTER = 12000; // Milliseconds for two long polls, and some slack
+
     private final Operations<String, String> operations;
     private final Sockets sockets;
     private final WatchBuilder<String, String> source;
@@ -19,6 +21,8 @@ public final class LeaderObserver implements Iterable<Leader>, AutoCloseable {
     private final CountDownLatch closed = new CountDownLatch(1);
     private volatile Feed feed; // null while a new snapshot is needed
     private volatile Request pending; // It outlives a poll that times out.
+    private volatile long confirmedAt; // When the last successful request was sent
+    private long sentAt = Sockets.now();
     private long retryAt = -Machine.NEVER;
     private long overdueAt = Machine.NEVER;
     private boolean current; // The feed has delivered its snapshot.
@@ -35,7 +39,9 @@ public final class LeaderObserver implements Iterable<Leader>, AutoCloseable {
 
     /** Why the leader from the last poll may be out of date, or null. The next successful request clears it. */
     public ZgridException error() {
-        return retries.error();
+        ZgridException error = retries.error();
+        return error != null || isClosed() || Sockets.now() - confirmedAt < STALE_AFTER ? error
+            : ZgridException.of(Status.TIMEOUT, "CHANGES", "the cluster has not confirmed the leader in time");
     }
 
     /** The next state, or null if the leader stays the same for so long or the observer is closed. */
@@ -62,8 +68,10 @@ public final class LeaderObserver implements Iterable<Leader>, AutoCloseable {
         long now = Sockets.now();
         if (pending != null && pending.isTold()) takeReply();
         else if (pending == null && now >= retryAt) {
+            boolean canWait = error() == null && now - confirmedAt < STALE_AFTER / 2;
+            sentAt = now;
             pending = feed == null ? source.firstRequest()
-                : error() == null ? feed.request(operations.name()) : feed.request(operations.name(), 0);
+                : canWait ? feed.request(operations.name()) : feed.request(operations.name(), 0);
             overdueAt = Math.min(overdueAt, now + pending.patience() + Retries.START_WAIT);
             sockets.run(pending);
         } else if (now >= overdueAt) {
@@ -95,6 +103,7 @@ public final class LeaderObserver implements Iterable<Leader>, AutoCloseable {
         current &= target == feed;
         target.accept(reply.value);
         feed = target;
+        confirmedAt = sentAt;
         overdueAt = Machine.NEVER;
         retries.succeeded();
     }
