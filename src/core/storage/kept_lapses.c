@@ -8,7 +8,7 @@
 #include "housekeeping_impl.h"
 
 #define S_TICK_MS 200    // An outage that is shorter than this may go unnoticed
-#define S_PAUSE_MS 600   // If a tick comes this late, the thread was not running, and renewals may be waiting
+#define S_PAUSE_MS 400   // With this long between ticks, the thread has stalled, and renewals may be waiting
 #define S_OUTAGE_MS 3000 // After a longer stall, owners may have gone to look for other members
 #define S_RETRY_MS 50
 #define S_STEPS_PER_TICK 512
@@ -80,7 +80,7 @@ s_account_for_stalls (storage_t *storage, partition_t *part, uint64_t last, uint
 {
     locks_t *locks = &part->locks;
     bool serves = replica_serves (storage, part) && !storage->cluster.restoring;
-    if (!locks->stalled_since && (!serves || now > last + S_PAUSE_MS))
+    if (!locks->stalled_since && (!serves || now >= last + S_PAUSE_MS))
         locks->stalled_since = last;
     if (!serves)
         return false;

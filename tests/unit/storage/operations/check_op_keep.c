@@ -140,6 +140,15 @@ TEST (a_pause_of_the_node_grants_a_whole_ttl)
     ck_assert (!s_exists ("a"));
 }
 
+TEST_LOOP (a_stall_of_400_ms_is_noticed_whenever_it_begins, 0, 5)
+{
+    ck_assert_uint_eq (rig_do (&s_rig, OP_KEEP, "a", "here", "px=500").status, ZGRID_OK);
+    rig_pass (&s_rig, 150 + 50 * (unsigned) _i);
+    s_rig.moment.now += 400;
+    rig_pass (&s_rig, 50);
+    ck_assert (s_exists ("a"));
+}
+
 TEST (repeated_stalls_add_their_length_and_one_second)
 {
     uint64_t token = s_keep ("live");
