@@ -435,6 +435,16 @@ s_is_link_to_absent_member (const view_t *view, const finding_t *alarm)
     return peer && peer->status == MEMBER_SUSPECT && !peer->quarantined;
 }
 
+//  Every member reports a followed map's idle timeout, in the same words.
+static bool
+s_is_repeated_hint (const finding_t *alarms, uint32_t index)
+{
+    for (uint32_t at = 0; alarms[index].kind == FINDING_FOLLOWED_IDLE && at < index; at++)
+        if (alarms[at].kind == FINDING_FOLLOWED_IDLE && strcmp (alarms[at].map, alarms[index].map) == 0)
+            return true;
+    return false;
+}
+
 static const char *
 s_why_not_ready (const health_t *self)
 {
@@ -474,7 +484,7 @@ health_find (const health_t *self, health_fn *report, void *arg)
     if (self->foreign && *self->foreign)
         report (arg, &(finding_t) { .kind = FINDING_FOREIGN, .map = self->foreign });
     for (uint32_t at = 0; at < self->alarms_count; at++)
-        if (!s_is_link_to_absent_member (view, &self->alarms[at]))
+        if (!s_is_link_to_absent_member (view, &self->alarms[at]) && !s_is_repeated_hint (self->alarms, at))
             report (arg, &self->alarms[at]);
     s_report (&reporter, FINDING_PAUSED, view->moves_paused, 0);
     s_find_pinned (view, &reporter);

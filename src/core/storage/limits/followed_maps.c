@@ -44,6 +44,23 @@ s_hint (storage_t *storage, finding_kind_t kind, const map_t *map, uint64_t now)
         alarms_raise (&storage->alarms, kind, 0, 0, map_name (map), now);
 }
 
+//  Ends a hint as soon as the operator has followed its advice, which also makes way for another map's.
+static void
+s_end_hint_if_resolved (storage_t *storage, finding_kind_t kind, uint64_t now)
+{
+    alarm_t *alarm = &storage->alarms.list[kind - ALARM_FIRST];
+    if (!alarm_is_on (alarm, now))
+        return;
+    const map_t *map = map_find (storage, bytes_str (alarm->map));
+    if (!map)
+        return;
+    const eviction_t *eviction = map->eviction ? map->eviction : &storage->limits->eviction;
+    if (kind == FINDING_FOLLOWED_IDLE ? map->idle == 0 : eviction->policy == MAP_POLICY_NONE) {
+        alarm->at = 0;
+        storage->alarms.changed = true;
+    }
+}
+
 //  Lists the followed maps with the smallest first.
 static void
 s_list (storage_t *storage, buf_t *list, uint64_t now)
@@ -151,7 +168,11 @@ followed_maps_review (storage_t *storage, uint64_t now)
     followed_maps_t *self = &limits->followed;
     bool has_limit = limits->bytes.share || limits->entries.share;
     bool is_needed = histories_were_used (&storage->histories) && (has_limit || limits->idle.shortest);
-    if (now < self->due_at || !(is_needed || self->protects || self->claimed.bytes))
+    if (now < self->due_at)
+        return;
+    s_end_hint_if_resolved (storage, FINDING_FOLLOWED_IDLE, now);
+    s_end_hint_if_resolved (storage, FINDING_FOLLOWED_LARGE, now);
+    if (!(is_needed || self->protects || self->claimed.bytes))
         return;
     self->due_at = now + S_REVIEW_MS + storage->histories.count / S_STORES_PER_MS;
     map_t *map;

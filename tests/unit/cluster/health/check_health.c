@@ -275,6 +275,17 @@ TEST (the_firewall_is_not_blamed_for_a_member_that_is_down)
     s_end ();
 }
 
+TEST (a_followed_map_with_an_idle_timeout_is_reported_once)
+{
+    s_begin (3, 2);
+    const finding_t alarms[] = { { .kind = FINDING_FOLLOWED_IDLE, .node = 1, .map = "config" },
+                                 { .kind = FINDING_FOLLOWED_IDLE, .node = 2, .map = "flags" },
+                                 { .kind = FINDING_FOLLOWED_IDLE, .node = 3, .map = "config" } };
+    s_find (&(health_t) { .view = s_view, .coordinator = 1, .alarms = alarms, .alarms_count = 3 });
+    ck_assert_uint_eq (s_found[FINDING_FOLLOWED_IDLE], 2);
+    s_end ();
+}
+
 TEST (a_member_that_is_not_ready_says_why)
 {
     s_begin (3, 2);

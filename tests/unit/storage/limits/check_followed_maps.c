@@ -6,6 +6,7 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "storage/limits/followed_maps.h"
+#include "storage/limits/map_limits.h"
 #include "storage/limits/storage_limits.h"
 
 #define ACTORS 4
@@ -113,6 +114,21 @@ TEST_LOOP (a_large_map_shrinks_to_a_twentieth_even_in_one_partition, 0, 2)
     unsigned left = s_each (OP_EXISTS, "config", prefix, 600, "");
     ck_assert_uint_le (left, LIMIT / 20);
     ck_assert_uint_ge (left, LIMIT / 22);
+}
+
+TEST (the_hint_ends_once_the_map_is_exempt_from_eviction)
+{
+    s_open (MAP_POLICY_LRU, LIMIT, 0);
+    s_store ("config", "", 600);
+    s_follow ("config");
+    ck_assert (s_has_hint ());
+    const map_settings_t settings = { .name = "config", .policy = MAP_POLICY_NONE };
+    for (unsigned at = 0; at < ACTORS; at++) {
+        storage_t *storage = s_rig.storage[at];
+        ck_assert (limits_apply (storage, map_find (storage, bytes_str ("config")), &settings));
+    }
+    rig_pass (&s_rig, 200);
+    ck_assert (!s_has_hint ());
 }
 
 TEST (the_protection_ends_some_time_after_the_last_follower)
