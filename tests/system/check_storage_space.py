@@ -153,6 +153,33 @@ def empties_full_cluster():
         check(redis(node, "DBSIZE") == ":0" and redis(node, "SET key value") == "+OK", "the cluster was not emptied")
 
 
+def use_up_reserve(peer: zgp.Peer) -> None:
+    """With the fault "full", the space that the reserve releases cannot be allocated either."""
+    peer.batch([("PUT", "filler", b"%d" % number, VALUE) for number in range(150)])
+
+
+def watch_names_exhausted_disk() -> None:
+    """The reason must arrive before the deadline, at which a client stops listening."""
+    with Site(1, 1, power=True) as site:
+        site.begin_all()
+        site.powers["n1"].fault("full")
+        with connect(site, site.nodes["n1"]) as peer:
+            use_up_reserve(peer)
+            reply = peer.ask("CHANGES", "config", b"", None, {"prefix": True, "snapshot": True, "deadline": 60000})
+        check("the disk is full" in repr(reply), "a new watch gets %r" % (reply,))
+
+
+def idle_claim_needs_no_disk() -> None:
+    with Disk(power=True, sets={"storage.log_bytes": "1MiB"}) as disk:
+        disk.begin()
+        check(redis(disk.node, "XGROUP CREATE jobs workers $ MKSTREAM") == "+OK", "the group cannot be created")
+        disk.power.fault("full")
+        with connect(disk, disk.node) as peer:
+            use_up_reserve(peer)
+        answer = redis(disk.node, "XAUTOCLAIM jobs workers ann 1000 0")
+        check(answer == "*3", "an empty claim gets " + answer)
+
+
 def starts_on_full_disk(sync):
     """Another program has taken all free space while the member was down. Its new process ID is longer than the old one."""
     with Site(1, 1, power=True, sets={"storage.sync": sync}, profile="lan") as site:
@@ -215,6 +242,7 @@ def scenario():
     with concurrent.futures.ThreadPoolExecutor(8) as pool:  # They mostly wait
         parts = [pool.submit(shrinks, how) for how in ("restart", "destroy", "expiry")]
         parts += [pool.submit(members_shrink), pool.submit(empties_full_cluster)]
+        parts += [pool.submit(watch_names_exhausted_disk), pool.submit(idle_claim_needs_no_disk)]
         parts += [pool.submit(empties_full_disk, how) for how in ("flush", "delete", "ap")]
         parts += [pool.submit(starts_on_full_disk, sync) for sync in ("always", "second")]
         parts += [pool.submit(reserve_holds_space, fault) for fault in ("sparse", "no fallocate")]

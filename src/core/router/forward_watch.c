@@ -350,6 +350,16 @@ s_can_reply (const watcher_t *watcher, uint64_t now)
     return summary.checked && (now >= watcher->until || refreshes || completes_snapshot);
 }
 
+//  This is reported before the deadline, because a client with the same timeout would never get the reason.
+static bool
+s_lacks_disk_to_open (const watch_reader_t *reader)
+{
+    if (reader->phase != WATCH_OPENING || reader->failure != ZGRID_UNAVAILABLE)
+        return false;
+    bytes_t why = bytes_str (reader->why);
+    return bytes_strip_prefix (&why, "the disk ");
+}
+
 //  Replies to the watcher's request if possible. Otherwise it sends the missing polls, and sets the timer.
 static void
 s_advance (forward_t *self, watcher_t *watcher, uint64_t now)
@@ -379,7 +389,7 @@ s_advance (forward_t *self, watcher_t *watcher, uint64_t now)
         s_reply (self, watcher, now);
     else if (now >= watcher->confirm_by)
         s_reply_error (self, watcher, ZGRID_UNAVAILABLE, STATUS_NO_QUORUM, now);
-    else if (now >= watcher->deadline)
+    else if (now >= watcher->deadline || s_lacks_disk_to_open (polling))
         s_reply_error (self, watcher, polling->failure ? polling->failure : ZGRID_TIMEOUT,
                        polling->failure ? polling->why : "timed out waiting for the map's primaries", now);
     else

@@ -158,13 +158,16 @@ op_query (op_context_t *call)
 
 //  The reply is reserved first, because an element that has been popped must not be lost for lack of memory.
 static bool
-s_make_room (op_context_t *call, const collection_op_t *op)
+s_make_room (op_context_t *call, collection_op_t *op)
 {
     const tree_draft_t *draft = &call->storage->companions->draft;
     if (!buf_reserve (call->out, op->reply->size + 64)) {
         call->out->failed = false;
         return call_refuse_no_memory (call);
     }
+    //  A consumer that gets nothing must neither fail because of the disk, nor use up its reserve.
+    if (op->changed && op->is_mere_attempt && call->storage->logs.halt && !call->grouped)
+        op->changed = op->created_consumer = false;
     if (!op->changed || call->grouped)
         return true;
     call->frees = op->command->access & ACCESS_REMOVES;

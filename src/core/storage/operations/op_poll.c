@@ -29,7 +29,7 @@ typedef struct {
     buf_t *out;
     uint32_t changes, steps; // How many are left
     bool answers;            // There is something to report, so the poll must not wait
-    bool lacks_disk;         // The start of a history could not be logged
+    bool lacks_disk;         // The start of a history cannot be committed
     partition_t *depends_on; // The snapshot has seen uncommitted writes of this partition
 } s_poll_t;
 
@@ -88,7 +88,6 @@ s_open (s_poll_t *self, partition_t *part, watch_span_t *span)
     map_history_t *history = replica_history (storage, part, self->map);
     //  On a full disk, this small log entry uses the room that is reserved for removals.
     bool can_log = storage->logs.halt == HALT_NONE || storage->logs.halt == HALT_FULL;
-    self->lacks_disk |= !history && storage->logs.halt > HALT_FULL;
     if (!history && can_log && !replica_full (storage, part)) {
         if (!history_end_make_room (storage, part, self->now)) {
             s_add_status (self, span, WATCH_ITEM_TOO_MANY);
@@ -102,6 +101,7 @@ s_open (s_poll_t *self, partition_t *part, watch_span_t *span)
         s_note_reader (self, part, history);
     uint64_t visible = replica_visible (storage, part);
     if (!history || history->floor.seq > visible || history->floor.seq == 0) {
+        self->lacks_disk |= storage->logs.halt > HALT_FULL;
         s_add_status (self, span, WATCH_ITEM_RETRY);
         return;
     }

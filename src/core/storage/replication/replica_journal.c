@@ -137,7 +137,7 @@ storage_synced (storage_t *self, uint64_t batch, uint64_t now)
     memmove (unsynced->data, unsynced->data + done * sizeof item, unsynced->size);
 }
 
-//  Redis clients get MISCONF for reasons that begin with "the disk".
+//  Reasons must begin with "the disk": Redis clients then get MISCONF, and routers tell watchers.
 static const struct {
     const char *reason; // For clients
     const char *alarm;  // Completes the sentence of FINDING_DISK
