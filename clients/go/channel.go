@@ -49,7 +49,7 @@ func (s *sockets) openChannel() *sockets {
 }
 
 // forRenewal returns the sockets for the next renewal. The program's own stand in while the channel is not connected, if
-// they are idle or if it cannot connect at all.
+// they have no backlog or if it cannot connect at all.
 func (s *sockets) forRenewal() *sockets {
 	channel := s.openChannel()
 	channel.mutex.Lock()
@@ -61,10 +61,21 @@ func (s *sockets) forRenewal() *sockets {
 	}
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	if !s.closing && s.machine.router != nil && (isFailing || s.machine.open.first == nil) {
+	if !s.closing && s.machine.router != nil && (isFailing || !s.machine.hasBacklog()) {
 		return s
 	}
 	return channel
+}
+
+// backlogBytes is how many bytes of unanswered requests may be ahead of a renewal.
+const backlogBytes = 64 << 10
+
+func (m *machine) hasBacklog() bool {
+	size := 0
+	for r := m.open.first; r != nil && size <= backlogBytes; r = r.behind {
+		size += len(r.body)
+	}
+	return size > backlogBytes
 }
 
 // checkConnection connects, or checks that the router still responds, without waiting for a request.

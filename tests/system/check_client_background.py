@@ -4,6 +4,7 @@ contract in doc/dev/client-design.md. Each case gets a new server and new progra
 
 SPDX-License-Identifier: MPL-2.0
 """
+import asyncio
 import collections
 import contextlib
 import json
@@ -30,11 +31,27 @@ def name_of(kind, client="NAME"):
     return "the-" + kind, "the-%s/%s" % (kind, client)
 
 
+class StallingNetwork(DelayedNetwork):
+    """Connections that are opened while `is_stalling` is set deliver nothing."""
+
+    is_stalling = False
+
+    def _gate(self, host, caller):
+        async def stall():
+            while self.is_stalling:
+                await asyncio.sleep(0.1)
+        return stall if self.is_stalling else super()._gate(host, caller)
+
+    def close(self):
+        self.is_stalling = False
+        super().close()
+
+
 class Player:
     """Each public method is a step. `kinds` lists kinds of work, separated by spaces."""
 
     def __init__(self, stack, installed):
-        self.net = stack.enter_context(contextlib.closing(DelayedNetwork(0)))
+        self.net = stack.enter_context(contextlib.closing(StallingNetwork(0)))
         self.server = stack.enter_context(Disk(sets={"storage.actors": 1}))
         self.root, self.node = pathlib.Path(self.server.disk), self.server.node
         self.node.host, self.node.client_port = self.net.add("n1")[0], CLIENT_PORT
@@ -143,6 +160,9 @@ class Player:
     def bandwidth(self, per_client):
         self.net.bandwidth = per_client * len(self.names)
 
+    def stall_new_connections(self):
+        self.net.is_stalling = True
+
     # What the programs do
 
     def start(self, kinds, milliseconds, callbacks):
@@ -218,8 +238,9 @@ def scenario():
     with tempfile.TemporaryDirectory() as folder:
         installed = dict(commands(folder))
         for name in sys.argv[1:] or cases:
+            chosen = {client: command for client, command in installed.items() if client not in cases[name].get("except", ())}
             with contextlib.ExitStack() as stack:
-                player = Player(stack, installed)
+                player = Player(stack, chosen)
                 for step, *arguments in cases[name]["steps"]:
                     say("%s: %s %s" % (name, step, arguments))
                     getattr(player, step)(*arguments)

@@ -4,6 +4,18 @@
 
 const { Sockets } = require('./sockets.js');
 
+const BACKLOG_BYTES = 64 << 10; // How many bytes of unanswered requests may be ahead of a renewal
+
+/** @param {import('./core.js').Machine} machine */
+function hasBacklog(machine) {
+  let size = 0;
+  for (const request of machine.open.values()) {
+    size += request.data?.length ?? 0;
+    if (size > BACKLOG_BYTES) return true;
+  }
+  return false;
+}
+
 class RenewalChannel {
   #main;
   #onReconnect;
@@ -37,14 +49,14 @@ class RenewalChannel {
   }
 
   /**
-   * The program's connections stand in while the channel is not connected, if they are idle or if it cannot connect at all.
+   * The program's connections stand in while the channel is not connected, if they have no backlog or if it cannot connect.
    * @returns {Sockets} The connections for the next renewal.
    */
   get sockets() {
     this.open();
     if (!this.#own) return this.#main;
     const [{ router, search }, main] = [this.#own.machine, this.#main.machine];
-    return !router && main.router && (!main.open.size || (search.cycle > 0 && search.causes.size > 0)) ? this.#main : this.#own;
+    return !router && main.router && (!hasBacklog(main) || (search.cycle > 0 && search.causes.size > 0)) ? this.#main : this.#own;
   }
 
   /** @param {import('./request.js').Request} request */

@@ -193,6 +193,7 @@ class KeptState(Background, Work):
             self.keeping = self.scheduler.upload(self, request)
         else:
             self.keeping = self.scheduler.send(self, request, len(self.sent.data))
+            self.keeping.is_pinned = self.is_delayed
         return NEVER
 
     def _renew(self, now: float) -> float:
@@ -235,6 +236,7 @@ class KeptState(Background, Work):
 
     def _keep_answered(self, flight: Flight, now: float) -> None:
         request, value = flight.request, self.sent
+        self.is_upload |= flight.is_diverted
         if request.status in (E.OK, E.NOMEM, E.TOOBIG):
             self.is_delayed = False
         if request.status == E.OK:

@@ -27,6 +27,7 @@ EARLY = 0.1             # The share of its lease or TTL by which a renewal may b
 VALUE_BYTES = 64 << 10  # How many bytes of values may be ahead of a renewal
 UPLOADS_MAX = 4         # Batches of further values that may be in flight on the program's connections
 NOTICES_MAX = 100_000   # If the callbacks fall further behind, the oldest notices are dropped.
+CONNECT_WAIT = 0.1      # Seconds that requests wait for the scheduler's connections before they may use the program's
 LEARN_AGAIN = 60.0      # Seconds. Renewals need few probes, because their session reveals another cluster.
 
 
@@ -60,6 +61,8 @@ class Flight:
         request.background = request.unordered = True
         self.work, self.request, self.size, self.sent_at = work, request, size, monotonic()
         self.fault: Optional[E.Error] = None  # A local failure, after which the outcome is unknown
+        self.is_pinned = False  # It must use the scheduler's session.
+        self.is_diverted = False  # It has used the program's connections instead.
 
     def is_done(self) -> bool:
         return self.request.status >= 0 or self.fault is not None
@@ -81,6 +84,8 @@ class Scheduler(ABC):
         self.flights: Dict[Request, Flight] = {}
         self.value_bytes = 0
         self.unsent: Dict[float, List[Request]] = {}  # By timeout, which the requests of a call share
+        self.divert_at = NEVER  # When they may take the program's connections
+        self.main_id = 0        # The program's last request when that time was set
         self.uploads: List[Flight] = []
         self.uploading: Set[Flight] = set()  # The first of each batch
         self.notices: Deque[Callable[[], Awaitable[None]]] = deque(maxlen=NOTICES_MAX)
@@ -190,10 +195,11 @@ class Scheduler(ABC):
                 heapq.heappush(self.heap, (look_at, id(work), work))
         if len(self.heap) > 2 * len(self.works):  # Most items are outdated.
             self.heap = sorted(item for item in self.heap if item[0] == item[2].look_at and item[2] in self.works)
+        calls = self._take_calls(monotonic())
         self._start_upload()
         self.start_callbacks()
-        self.wakes_at = min(self.heap[0][0] if self.heap else NEVER, monotonic() + OBSTACLE_PAUSE if self.notices else NEVER)
-        calls, self.unsent = [Call(requests) for requests in self.unsent.values()], {}
+        self.wakes_at = min(self.heap[0][0] if self.heap else NEVER, self.divert_at,
+                            monotonic() + OBSTACLE_PAUSE if self.notices else NEVER)
         if self.must_connect and not calls and not (self.machine and self.machine.links):
             calls.append(Call(P.ping()[0]))
         return calls
@@ -220,6 +226,35 @@ class Scheduler(ABC):
                 due.add(work)
         return due
 
+    def _take_calls(self, now: float) -> List[Call]:
+        """A busy server may delay new connections for longer than a lease. The program's then stand in while they are prompt."""
+        if self.connected or not self.main.router or not self.unsent:
+            unsent, self.unsent, self.divert_at = self.unsent, {}, NEVER
+            return [Call(requests) for requests in unsent.values()]
+        if now < self.divert_at < NEVER:
+            return []
+        if now >= self.divert_at and self._is_main_prompt():
+            self.divert_at = NEVER
+            return self._divert()
+        self.divert_at, self.main_id = now + CONNECT_WAIT, self.main.last_id
+        return [] if self.machine and self.machine.open else [Call(P.ping()[0])]
+
+    def _is_main_prompt(self) -> bool:
+        ahead = self.main.open.copy()  # Other threads change the original.
+        return all(number > self.main_id for number in ahead) and sum(len(one.data) for one in ahead.values()) <= VALUE_BYTES
+
+    def _divert(self) -> List[Call]:
+        """Moves the unsent requests to the program's connections, and returns the calls for those that are pinned."""
+        unsent, self.unsent, calls = self.unsent, {}, []
+        for flight in (self.flights[request] for requests in unsent.values() for request in requests):
+            if flight.is_pinned:
+                calls.append(Call([flight.request]))
+            else:
+                flight.is_diverted = True
+                self.value_bytes -= flight.size
+                self.uploads.append(self.flights.pop(flight.request))
+        return calls
+
     def _answered(self, request: Request) -> None:
         if request.record[0] in ("KEEP", "UNKEEP", "PUT", "DEL"):
             self.near.done(request)
@@ -232,6 +267,8 @@ class Scheduler(ABC):
             return
         was_down, self.connected = self.connected is False, connected
         self.runtime.check_connection()
+        if self.unsent:
+            self.wake()
         if was_down:
             for work in list(self.works):
                 work.reconnected()
@@ -240,7 +277,7 @@ class Scheduler(ABC):
         if self.uploads and len(self.uploading) < UPLOADS_MAX:
             batch, self.uploads = self.uploads, []
             self.uploading.add(batch[0])
-            aborted = partial(self._end_upload, batch, E.Maybe("the task that was storing the value was cancelled", E.MAYBE))
+            aborted = partial(self._end_upload, batch, E.Maybe("the task that was sending the request was cancelled", E.MAYBE))
             try:
                 self.runtime.spawn(self._upload(batch), aborted)
             except (RuntimeError, MemoryError) as fault:

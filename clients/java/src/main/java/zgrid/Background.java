@@ -68,7 +68,7 @@ final class Background {
     Sockets forRenewal() {
         Sockets own = open();
         if (own == null || own.isClosed() || main.states.current() == ConnectionState.CLOSED) return main;
-        return !own.isConnected() && main.isConnected() && (main.isIdle() || own.hasFailed()) ? main : own;
+        return !own.isConnected() && main.isConnected() && (!main.hasBacklog() || own.hasFailed()) ? main : own;
     }
 
     /** For a renewal that the program asks for, which keeps its place among its requests unless some wait. */

@@ -25,6 +25,7 @@ import java.util.concurrent.locks.ReentrantLock;
  * {@link ReadTurn} lets a lone caller stand in for it.
  */
 final class Sockets {
+    private static final int BACKLOG_BYTES = 64 << 10;
     private static final int WATCH = 2; // Seconds between two checks for silence
     private static final int QUIET = 6; // Seconds of silence until a connection is probed
     private static final int DEAD = 12; // Seconds of silence until it is closed
@@ -63,6 +64,7 @@ final class Sockets {
     private long wakeAt; // When the thread looks at the clock by itself
     private long stepAt; // When the last step wanted the next one
     private volatile boolean idle; // No ordinary request is unanswered
+    private volatile long busyBytes; // The size of all requests since it was last idle
     private long watchAt = now(); // When it next looks for dead connections
     private volatile boolean telling; // It wakes several threads, and sends what they ask for next in one message
     private volatile boolean closing;
@@ -129,6 +131,16 @@ final class Sockets {
     /** Whether a new request would have no other one ahead of it. */
     boolean isIdle() {
         return inbox.isEmpty() && idle;
+    }
+
+    /** Whether so many bytes may be unanswered that they would delay a renewal. */
+    boolean hasBacklog() {
+        long bytes = busyBytes;
+        for (Request request : inbox) {
+            bytes += request.data.length;
+            if (bytes > BACKLOG_BYTES) break;
+        }
+        return bytes > BACKLOG_BYTES;
     }
 
     /** Whether a whole round of connection attempts has failed. */
@@ -256,8 +268,13 @@ final class Sockets {
         long now = now();
         if (damaged) return;
         if (!inbox.isEmpty()) idle = false;
-        for (admitting = inbox.poll(); admitting != null; admitting = inbox.poll()) machine.ask(admitting, now);
+        long bytes = busyBytes;
+        for (admitting = inbox.poll(); admitting != null; admitting = inbox.poll()) {
+            bytes += admitting.data.length;
+            machine.ask(admitting, now);
+        }
         idle = machine.open.isEmpty();
+        busyBytes = idle ? 0 : bytes;
         machine.flush(now);
         if (machine.sends.isEmpty()) return;
         List<Link> links = machine.sends;
