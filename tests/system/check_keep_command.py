@@ -5,6 +5,7 @@ ends the command once the entry is replaced. It outlives a denial, and so does a
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
+import copy
 import pathlib
 import re
 import shlex
@@ -149,6 +150,18 @@ def check_unanswered_claim(node: Node) -> None:
         wait("the takeover after the outage", lambda: stored(node) == "second", 30)
 
 
+def check_exit_during_outage(disk: Disk) -> None:
+    server = copy.copy(disk.node)  # A killed node forgets its endpoint
+    disk.node.kill()
+    with keeper(server, "gone", "v", "--ttl", "5m", trap="echo stopping") as service:
+        service.tool.terminate()
+        service.await_text("stopping")
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            service.tool.wait(1.5)
+        start(disk)
+    check(not stored(disk.node, "gone"), "the tool has stored its entry after the command had ended")
+
+
 def check_denials(disk: Disk) -> None:
     keys, admin, app = (disk.disk + name for name in ("/keys", "/admin.key", "/app.key"))
     run_tool("keys", "new", keys, "--key", admin, "--members", disk.node.host)
@@ -192,6 +205,7 @@ def scenario() -> None:
             result.result()
         outage = pool.submit(check_outage, node)
         check_denials(secured)
+        check_exit_during_outage(paused)
         outage.result()
 
 
