@@ -86,22 +86,31 @@ s_budgets (const storage_t *storage)
     return storage->config.budgets ? budgets_node (storage->config.budgets) : NULL;
 }
 
+//  With `whole`, these two concern only the maps that fit completely.
 static room_t
-s_claimed_by_all (const storage_t *storage)
+s_claimed_by_others (const storage_t *storage, bool whole)
 {
+    const followed_maps_t *self = &storage->limits->followed;
     const budget_pair_t *node = s_budgets (storage);
-    return node ? (room_t) { .entries = node->entries.followed, .bytes = node->bytes.followed }
-                : storage->limits->followed.claimed;
+    if (!node)
+        return (room_t) { 0, 0 };
+    return whole ? (room_t) { .entries = node->entries.followed_whole - self->claimed_whole.entries,
+                              .bytes = node->bytes.followed_whole - self->claimed_whole.bytes }
+                 : (room_t) { .entries = node->entries.followed - self->claimed.entries,
+                              .bytes = node->bytes.followed - self->claimed.bytes };
 }
 
 static void
-s_claim (storage_t *storage, room_t room)
+s_claim (storage_t *storage, room_t room, bool whole)
 {
-    room_t *claimed = &storage->limits->followed.claimed;
+    followed_maps_t *self = &storage->limits->followed;
+    room_t *claimed = whole ? &self->claimed_whole : &self->claimed;
     budget_pair_t *node = s_budgets (storage);
     if (node) {
-        atomic_fetch_add (&node->entries.followed, room.entries - claimed->entries);
-        atomic_fetch_add (&node->bytes.followed, room.bytes - claimed->bytes);
+        atomic_fetch_add (whole ? &node->entries.followed_whole : &node->entries.followed,
+                          room.entries - claimed->entries);
+        atomic_fetch_add (whole ? &node->bytes.followed_whole : &node->bytes.followed,
+                          room.bytes - claimed->bytes);
     }
     *claimed = room;
 }
@@ -132,33 +141,51 @@ s_are_last (storage_t *storage)
 {
     followed_maps_t *self = &storage->limits->followed;
     bool is_short = (self->eviction_failed || self->short_reviews)
-                    && footprint_node_evictable (storage) <= s_claimed_by_all (storage).bytes;
+                    && footprint_node_evictable (storage)
+                           <= s_claimed_by_others (storage, false).bytes + self->claimed.bytes;
     self->short_reviews = is_short ? (unsigned) sooner (self->short_reviews + 1, S_SHORT_REVIEWS) : 0;
     self->eviction_failed = false;
     return self->short_reviews == S_SHORT_REVIEWS;
 }
 
+//  Returns the room for the next map, after this actor has given `used` to smaller ones.
+static room_t
+s_room_left (const storage_t *storage, room_t used, bool whole)
+{
+    const room_t others = s_claimed_by_others (storage, whole);
+    uint64_t entries = s_available (&storage->limits->entries, others.entries);
+    uint64_t bytes = s_available (&storage->limits->bytes, others.bytes);
+    return (room_t) { .entries = entries - sooner (entries, used.entries),
+                      .bytes = bytes - sooner (bytes, used.bytes) };
+}
+
+//  A map that is too large anyway must not take the room of a small one that lives in another actor.
 static void
 s_share_out (storage_t *storage, bytes_t list, uint64_t now)
 {
-    struct limits *limits = storage->limits;
-    const room_t all = s_claimed_by_all (storage), own = limits->followed.claimed;
-    const room_t most = { .entries = s_available (&limits->entries, all.entries - own.entries),
-                          .bytes = s_available (&limits->bytes, all.bytes - own.bytes) };
-    room_t left = most;
-    limits->followed.protects = !s_are_last (storage) && list.size;
+    followed_maps_t *self = &storage->limits->followed;
+    room_t used = { 0, 0 }, used_whole = { 0, 0 };
+    self->protects = !s_are_last (storage) && list.size;
     for (s_followed_t item; bytes_take (&list, &item, sizeof item);) {
         map_t *map = item.map;
-        if (limits->followed.protects) {
+        room_t left = s_room_left (storage, used, true);
+        if (item.size.entries <= left.entries && item.size.bytes <= left.bytes) {
+            used_whole.entries += item.size.entries;
+            used_whole.bytes += item.size.bytes;
+        } else {
+            left = s_room_left (storage, used, false);
+            if (item.deserves_hints)
+                s_hint (storage, FINDING_FOLLOWED_LARGE, map, now);
+        }
+        if (self->protects) {
             map->allowance.entries = s_allowance (map->tally.entries, item.size.entries, left.entries);
             map->allowance.bytes = s_allowance (map->tally.used_bytes, item.size.bytes, left.bytes);
         }
-        if (item.deserves_hints && (item.size.entries > left.entries || item.size.bytes > left.bytes))
-            s_hint (storage, FINDING_FOLLOWED_LARGE, map, now);
-        left.entries -= sooner (left.entries, item.size.entries);
-        left.bytes -= sooner (left.bytes, item.size.bytes);
+        used.entries += sooner (left.entries, item.size.entries);
+        used.bytes += sooner (left.bytes, item.size.bytes);
     }
-    s_claim (storage, (room_t) { .entries = most.entries - left.entries, .bytes = most.bytes - left.bytes });
+    s_claim (storage, used, false);
+    s_claim (storage, used_whole, true);
 }
 
 void

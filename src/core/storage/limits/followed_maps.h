@@ -12,6 +12,7 @@
 typedef struct {
     uint64_t due_at;
     room_t claimed;         // This actor's part of budget_t.followed
+    room_t claimed_whole;   // The same, but only for the maps that fit completely
     bool protects;          // Some map has an allowance
     bool eviction_failed;   // Since the last review
     unsigned short_reviews; // Consecutive reviews that found memory short, and only followed maps to evict

@@ -24,7 +24,7 @@ typedef struct {
     _Atomic uint64_t evictable;
     _Atomic uint64_t reducible, unsynced; // See reduction_basis_t in footprint.h
     _Atomic uint64_t expiring; // See storage/limits/expiring_room.h
-    _Atomic uint64_t followed; // See storage/limits/followed_maps.h
+    _Atomic uint64_t followed, followed_whole; // See storage/limits/followed_maps.h
     _Atomic unsigned reducing; // The number of actors that are busy (storage/limits/reduction.h)
     _Atomic uint64_t metadata, metadata_debt; // See metadata_memory.h
     eviction_debt_t debt;

@@ -90,18 +90,19 @@ s_has_hint (void)
 
 TEST_CASE ("followed maps", .teardown = s_teardown, .timeout = TEST_TIMEOUT);
 
-TEST_LOOP (a_small_map_survives_even_beside_a_large_followed_one, 0, 6)
+TEST_LOOP (a_small_map_survives_even_beside_a_large_followed_one, 0, 12)
 {
+    const char *prefix = _i < 6 ? "" : "{tag}";
     const map_policy_t policies[] = { MAP_POLICY_LRU, MAP_POLICY_S3FIFO, MAP_POLICY_VOLATILE_LRU };
-    s_open (policies[_i / 2], _i % 2 ? LIMIT : 0, _i % 2 ? 0 : 120 * LIMIT);
-    s_store ("config", "", 100);
+    s_open (policies[_i / 2 % 3], _i % 2 ? LIMIT : 0, _i % 2 ? 0 : 120 * LIMIT);
+    s_store ("config", prefix, 100);
     s_follow ("config");
     s_store ("cache", "a", 4 * LIMIT);
     ck_assert (!s_has_hint ());
     s_follow ("cache");
     s_store ("cache", "b", 4 * LIMIT);
     ck_assert (s_has_hint ());
-    ck_assert_uint_eq (s_each (OP_EXISTS, "config", "", 100, ""), 100);
+    ck_assert_uint_eq (s_each (OP_EXISTS, "config", prefix, 100, ""), 100);
 }
 
 TEST_LOOP (a_large_map_shrinks_to_a_twentieth_even_in_one_partition, 0, 2)
