@@ -129,6 +129,7 @@ def check_permissions(site: SecuredSite) -> None:
 
 
 def holdings(site: SecuredSite) -> set[tuple[Any, ...]]:
+    wait("all partitions are served", lambda: not any(site.state(node)["health"]["unavailable"] for node in site.living), 60)
     return {(table, key, row["user"], row["address"], row["acquired_at"], row.get("state"))
             for table in ("locks", "kept") for key, row in by_key(site.tool("--json", table)).items()}
 

@@ -2,10 +2,13 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "cluster_rows.h"
 
+#include <poll.h>
+
 #include "base/mem.h"
 #include "cluster.h"
 
-#define S_ATTEMPTS 3
+#define S_ATTEMPTS 6
+#define S_PAUSE_MS 500 // Together, the attempts outlast a failover
 
 void
 cluster_rows_clear (cluster_rows_t *self)
@@ -100,6 +103,7 @@ cluster_rows_read (cluster_rows_t *self, tool_t *tool, stats_table_id_t which)
         return s_read_members (self, tool, which);
     for (unsigned attempt = 0; attempt < S_ATTEMPTS; attempt++) {
         int code = EXIT_DONE;
+        poll (NULL, 0, attempt ? S_PAUSE_MS : 0);
         cluster_rows_clear (self);
         json_auto_t *before = cluster_read (tool, &code);
         code = before ? s_read_members (self, tool, which) : code;
