@@ -186,6 +186,7 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/operations/op_number.c src/core/storage/operations/op_outcome.c src/core/storage/operations/op_poll.c \
     src/core/storage/operations/op_scan.c src/core/storage/operations/op_sequence.c src/core/storage/replication/op_verify.c \
     src/core/storage/operations/scan_page.c src/core/storage/operations/script_clock.c \
+    src/core/storage/queues/consumer_attempts.c \
     src/core/storage/queues/dead_letter.c src/core/storage/queues/exec_jobs.c src/core/storage/queues/job_grace.c \
     src/core/storage/queues/job_schedule.c src/core/storage/queues/op_jobs.c src/core/storage/queues/op_queue.c \
     src/core/storage/queues/op_wait.c src/core/storage/queues/queue_mark.c src/core/storage/queues/queue_report.c \

@@ -210,14 +210,25 @@ def check_backlog(client: Wire) -> None:
     check(client.value("MEMORY", "USAGE", "backlog") < 1000, "stale items remain")
 
 
+def idle_times(client: Wire, key: str) -> list:
+    return [row[5] for row in client.value("XINFO", "CONSUMERS", key, "g")]
+
+
 def check_full_memory() -> None:
     """The small value_max also makes each read end early."""
     limits = {"memory.limit": "32MiB", "memory.policy": "none", "limits.value_max": 65536}
     with one_node(shared=True, **limits) as grid, Wire(grid.up().address, SECONDS) as client:
         add_entries(client, "jobs", 3000)
+        client.value("XGROUP", "CREATE", "quiet", "g", 0, "MKSTREAM")
         while not isinstance(reply := client.value("XADD", "jobs", "*", "f", "x" * 60000), Error):
             pass
         check(reply.startswith("OOM"), "XADD fails with " + reply)
+        polls = ";".join("XREADGROUP GROUP g %s STREAMS quiet >" % name for name in "abc")
+        run(client, polls)
+        wait("the consumers are idle", lambda: min(idle_times(client, "quiet")) > 1500, 20)
+        start = time.monotonic()
+        run(client, polls)
+        wait("all attempts are recorded", lambda: max(idle_times(client, "quiet")) < 1000 * (time.monotonic() - start) + 500, 20)
         entries = []
         while streams := run(client, "XREADGROUP GROUP g a STREAMS jobs >")[0]:
             entries += [entry[0] for entry in streams[0][1]]

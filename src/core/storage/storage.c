@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "storage/queues/consumer_attempts.h"
 #include "storage/writes/command_buffers.h"
 #include "storage/feeds/archive.h"
 #include "storage/feeds/poll_wait.h"
@@ -192,6 +193,7 @@ storage_destroy (storage_t **self_p)
     mem_free (self->words);
     mem_free (self->tallies);
     mem_free (self->lapses);
+    consumer_attempts_clear (self);
     op_stats_destroy (&self->op_stats);
     mem_free (self);
     *self_p = NULL;

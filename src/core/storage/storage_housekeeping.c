@@ -1,5 +1,6 @@
 //  storage_housekeeping: background work in small steps: expiry, resizing, compaction, finding large entries.
 //  SPDX-License-Identifier: MPL-2.0
+#include "storage/queues/consumer_attempts.h"
 #include "storage/feeds/archive.h"
 #include "storage/feeds/history_budget.h"
 #include "storage/feeds/log_tail.h"
@@ -299,6 +300,7 @@ storage_tick (storage_t *self, uint64_t now)
     if (!self->companions->due.garbage.size || now >= self->companions->due.tidy_at) {
         wait = s_tidy (self, now);
         wait = sooner (wait, kept_lapses_tick (self, now));
+        consumer_attempts_tick (self, storage_execute_own, now);
         self->companions->due.tidy_at = now + sooner (wait, S_TICK_MS);
     }
     bool had_work = self->companions->due.garbage.size || self->companions->due.leases.size;

@@ -111,7 +111,7 @@ struct collection_op {
     bool changed; // The pages have to be stored
     bool emptied; // And the key has to be removed
     bool created_consumer;
-    bool is_mere_attempt; // It has only recorded that a consumer has tried to read
+    bool is_mere_attempt; // It only records that consumers have tried to read. For XREADY: that is due
     bool has_garbage; // It has detached subtrees, so no further command may use the pages
 };
 

@@ -1,6 +1,7 @@
 //  group_admin: the subcommands of XGROUP, and XRESTORE, with which tools copy consumer groups.
 //  SPDX-License-Identifier: MPL-2.0
 #include "consumer_group.h"
+#include "effects.h"
 
 static bool
 s_open (consumer_group_t *group, collection_op_t *op, bool may_create)
@@ -164,6 +165,27 @@ s_restore_consumer (consumer_group_t *group)
     return s_select_with_time (group, &time) && group_touch_consumer (group, group->op->args[2], time, true);
 }
 
+//  seen group consumer... Watchers get the form above, which a mirror's older target understands too.
+static bool
+s_record_attempts (consumer_group_t *group)
+{
+    collection_op_t *op = group->op;
+    if (!group_select (group, op->args[1], GROUP_MISSING))
+        return false;
+    op->is_mere_attempt = true;
+    for (uint32_t at = 2; at < op->count; at++) {
+        if (!group_find_consumer (group, op->args[at]))
+            continue;
+        group_touch_consumer (group, op->args[at], group->now, false);
+        effects_begin (op->effects, "XRESTORE", 4);
+        effects_add (op->effects, bytes_str ("consumer"));
+        effects_add (op->effects, op->args[1]);
+        effects_add (op->effects, op->args[at]);
+        effects_add_number (op->effects, 0);
+    }
+    return true;
+}
+
 //  pending group consumer id deliveries idle
 static bool
 s_restore_pending (consumer_group_t *group)
@@ -196,6 +218,7 @@ stream_restore (collection_op_t *op)
                        : bytes_is (kind, "group") && op->count == 4    ? s_restore_group (&group)
                        : bytes_is (kind, "consumer") && op->count == 4 ? s_restore_consumer (&group)
                        : bytes_is (kind, "pending") && op->count == 6  ? s_restore_pending (&group)
+                       : bytes_is (kind, "seen")                       ? s_record_attempts (&group)
                                                                        : op_reject (op, COLLECTION_SYNTAX);
     if (is_restored)
         s_finish (&group);

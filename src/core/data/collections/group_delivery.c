@@ -167,6 +167,7 @@ stream_is_ready (collection_op_t *op)
     else if (s_open_for_reading (&batch, op, op->args[1], &after)) {
         bool has_result = !bytes_is (op->args[1], ">") || stream_rank_after (op, after) < op_length (op);
         bool records = !has_result && op->count == 3 && group_attempt_is_due (&batch.group, op->args[2]);
+        op->is_mere_attempt = records && group_find_consumer (&batch.group, op->args[2]);
         wire_add_uint (op->reply, has_result ? XREADY_RESULT : records ? XREADY_ATTEMPT : XREADY_NOTHING);
     }
 }

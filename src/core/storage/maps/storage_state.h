@@ -60,6 +60,7 @@ struct storage {
     store_tally_t *tallies;       // By local partition
     alarms_t alarms;
     struct lapse_log *lapses; // NULL until the first lapse
+    struct consumer_attempts *attempts; // NULL between two rounds
     //  For handlers
     buf_t scratch;
     scan_regex_t regex;

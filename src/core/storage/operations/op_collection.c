@@ -1,5 +1,6 @@
 //  op_collection: QUERY and UPDATE, and the stored form of collections for the sandboxes of scripts.
 //  SPDX-License-Identifier: MPL-2.0
+#include "storage/queues/consumer_attempts.h"
 #include "storage/writes/collection_call.h"
 #include "storage/writes/command_buffers.h"
 #include "storage/writes/string_write.h"
@@ -152,6 +153,11 @@ op_query (op_context_t *call)
     if (!s_begin (call, &op, false) || (call->options.given & OPT_asof && !s_reads_present (call, &op))
         || !call_run_command (call, &op))
         return;
+    if (op.is_mere_attempt && !call->stale && !call->storage->sandbox.read_node
+        && consumer_attempts_defer (call->storage, call->request, op.args[0], op.args[2], call->moment.now)) {
+        buf_reset (op.reply);
+        wire_add_uint (op.reply, XREADY_NOTHING);
+    }
     s_count_read (call);
     s_answer (call, &op, entry ? entry_version (entry) : 0);
 }
@@ -170,7 +176,7 @@ s_make_room (op_context_t *call, collection_op_t *op)
         op->changed = op->created_consumer = false;
     if (!op->changed || call->grouped)
         return true;
-    call->frees = op->command->access & ACCESS_REMOVES;
+    call->frees = op->command->access & ACCESS_REMOVES || (op->is_mere_attempt && !op->created_consumer);
     return call->frees
            || (call_make_store (call)
                && call_make_room (call, draft->pages.head->view.size + draft_growth (draft)));
