@@ -35,9 +35,9 @@ def used(path):
     return total
 
 
-def store(peer, name, count, options=None):
+def store(peer, name, count):
     for number in range(count):
-        reply = peer.ask("PUT", name, b"%d" % number, VALUE, options)
+        reply = peer.ask("PUT", name, b"%d" % number, VALUE)
         check(reply.status == zgp.OK, "PUT: %r" % (reply,))
 
 
@@ -106,9 +106,13 @@ def shrinks(how):
         empty = used(disk.data)
         with connect(disk, disk.node) as peer:
             store(peer, "kept", 2)
-            store(peer, "removed", 250, {"px": 3000} if how == "expiry" else None)
-            if how != "expiry":
-                check(used(disk.data) > empty + 10 * MIB, "the data takes no space")
+            store(peer, "removed", 250)
+            check(used(disk.data) > empty + 10 * MIB, "the data takes no space")
+            if how == "expiry":
+                #  All must expire together, because a remainder of less than 4 MiB gets no second pass.
+                replies = peer.batch([("PEXPIRE", "removed", b"%d" % number, 3000) for number in range(250)])
+                check(all(reply.status == zgp.OK for reply in replies), "PEXPIRE: %r" % (replies[0],))
+            else:
                 check(peer.ask("DESTROY", "removed").status == zgp.OK, "DESTROY")
         if how == "restart":
             disk.node.kill()
