@@ -156,6 +156,39 @@ def check_headers(endpoint):
         assert len(found) == count and len(said.splitlines()) == 1, said
 
 
+#  A configuration file's name and text, the exit status of loading it, and its entries after the conversion
+SETTINGS = [
+    ("app.json", '{"id": 9007199254740993, "debug": false, "proxy": null}', 6,
+     {"id": "9007199254740993", "debug": "false", "proxy": ""}),
+    ("Ann's $app.json", '{\n  "key": "K\u00f6ln",\n  "db": {"port": 1}\n}\n', 6, {"key": "K\u00f6ln", "db": '{"port": 1}'}),
+    (".env", "# Broker\nexport NAME=\"a b\" # note\n\nSECRET='$x#${y}'\nEMPTY=\nURL=http://h/?a=b\n", 6,
+     {"NAME": "a b", "SECRET": "$x#${y}", "EMPTY": "", "URL": "http://h/?a=b"}),
+    ("app.env", "PORTS=1,2\nSIZES=3,4\n", 6, {"PORTS": "1,2", "SIZES": "3,4"}),
+    (".env.local", "HOSTS=a,b,c\nZONES=x,y,z\n", 2, {"HOSTS": "a,b,c", "ZONES": "x,y,z"}),
+    ("app.yaml", "---\ncountry: NO\nversion: 1.10 # note\nhosts:\n  - a\ntext: |\n  one\n  two\n", 2,
+     {"country": "NO", "version": "1.10", "hosts": '["a"]', "text": "one\ntwo\n"}),
+]
+
+
+def check_settings(endpoint: str) -> None:
+    """Nothing of a configuration file is stored, and the printed command converts it."""
+    with tempfile.TemporaryDirectory() as directory:
+        for (name, text, code, expected), piped in itertools.product(SETTINGS, (False, True)):
+            path, data = os.path.join(directory, name), MARK + windows(text).encode() if piped else text.encode()
+            with open(path, "wb") as file:
+                file.write(data)
+            done = tool(endpoint, "--map", "settings", "load", "-" if piped else path, data=data)
+            assert (done.returncode, entries(endpoint, "settings")) == (code, {}), (name, done)
+            converted = subprocess.run(done.stderr.splitlines()[1], shell=True, input=data if piped else b"", timeout=60,
+                                       env={"PATH": os.path.dirname(sys.executable)}, stdout=subprocess.PIPE, check=True)
+            found, _ = load(endpoint, converted.stdout)
+            assert found == {key.encode(): value.encode() for key, value in expected.items()}, (name, found)
+    for data, *words in ((b"ID=1,5\nID=2,6\n",), (b"a=1,5\nb=2,6\n",), (b"QQ==,5\nQUI=,6\n",), (b"A=1\t5\nB=2\t6\n",),
+                         (b"to: a,5\ncc: b,6\n",), (b"Report: May\nkey,value\na,5\nb,6\n",),
+                         (b"A=1,5\nB=2,6\n", "--format", "csv"), (b"A=1,5\nB=2,6\n", "--header", "no")):
+        assert sorted(load(endpoint, data, *words)[0].values()) == [b"5", b"6"], data
+
+
 def check_columns(endpoint):
     table = 'Stock list;;\nSKU;Name;Preis \u20ac\n007;"Chair; ""oak""\nlarge";1,50\n008;Lamp;1,50\n'.encode("cp1252")
     encoding = "--encoding", "windows-1252"
@@ -358,6 +391,7 @@ def main():
         check_same(endpoint)
         check_told(endpoint)
         check_headers(endpoint)
+        check_settings(endpoint)
         check_columns(endpoint)
         check_json_values(endpoint)
         check_csv_dump(endpoint)

@@ -15,6 +15,7 @@
 #include "cmd/zgrid/terminal/progress.h"
 #include "host/clocks.h"
 #include "input_entry.h"
+#include "input_settings.h"
 #include "target.h"
 
 #define BINARY_CONTROLS_MIN 16
@@ -472,6 +473,33 @@ s_explain_binary_file (bytes_t text)
                : NULL;
 }
 
+//  Explains how to convert a configuration file. Scripts see the same result as for any other text that holds
+//  no entries: a usage error (false) if it is an unclear table, and otherwise a count of invalid lines.
+static bool
+s_refuse_settings (load_t *self, const input_settings_t *settings, bytes_t text, bool last)
+{
+    table_layout_t *layout = &self->table.layout;
+    buf_t why = BUF_INIT, command = BUF_INIT;
+    bool has_lines = input_entry_is_json (text)
+                     || (!table_layout_detect (layout, &self->options, text, last)
+                         && (layout->pairs || csv_count (&layout->first) == 0
+                             || table_columns_select (&self->table.columns, layout, &self->options, &why)));
+    if (has_lines)
+        s_report (self, 1, ZGRID_MALFORMED, settings->advice);
+    else
+        s_refuse_file (self, 1, bytes_str (settings->advice));
+    input_settings_command (settings, self->lines.file == stdin ? NULL : self->file, &command);
+    if (command.size && self->tool->json)
+        tool_warn (self->tool, "%.*s", (int) command.size, (const char *) command.data);
+    else if (command.size)
+        terminal_printf (stderr, "    %.*s\n", (int) command.size, (const char *) command.data);
+    buf_clear (&command);
+    buf_clear (&why);
+    while (has_lines && lines_next (&self->lines))
+        self->wrong += text_trim (bytes_of (self->lines.line, self->lines.size)).size > 0;
+    return has_lines;
+}
+
 //  Detects the format and skips everything above the entries. Returns false if the user has to decide.
 static bool
 s_examine (load_t *self)
@@ -482,6 +510,13 @@ s_examine (load_t *self)
     self->options.marked = text_input_is_marked (&self->lines.input);
     if (self->format == FORMAT_AUTO && s_explain_binary_file (text))
         return s_refuse_file (self, 1, bytes_str (s_explain_binary_file (text)));
+    if (self->format == FORMAT_AUTO && !s_options.separator && !s_options.key_column
+        && !s_options.value_column) {
+        const input_settings_t *settings = input_settings_detect (self->file, text,
+                                                                  self->options.header != TABLE_HEADER_AUTO);
+        if (settings)
+            return s_refuse_settings (self, settings, text, last);
+    }
     if (self->format == FORMAT_AUTO && !s_options.separator && input_entry_is_json (text))
         self->format = FORMAT_JSONL;
     if (self->format != FORMAT_JSONL)
