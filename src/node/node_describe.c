@@ -566,6 +566,7 @@ s_summary (zgrid_node_t *self, const beacon_question_t *question, buf_t *out)
         .alarms = question->alarms,
         .alarms_count = question->alarms_count,
         .solitary = cluster_is_solitary (question->cluster),
+        .standalone = !node_has_peers (self),
         .foreign = cluster_foreign (question->cluster),
         .level_known = s_level_known (question),
     };

@@ -155,6 +155,18 @@ def try_upgrade_after_restart(serving):
     check(status == 0 and not refusals, "upgrade finish exits with %d: %s" % (status, output))
 
 
+def try_upgrade_halfway(serving: str) -> None:
+    """The member that answers knows no level above the cluster's, but other members do."""
+    def outdate(record: list) -> None:
+        value = record[2] if len(record) > 2 else None
+        if isinstance(value, dict) and "level" in value and "members" in value:
+            value["level"] = value["level_known"] = value["level"] - 1
+
+    with Switchboard(lambda _: serving, outdate) as relay:
+        status, output = zgrid(relay.endpoint, "--timeout", "30s", "upgrade")
+    check(status == 0 and "upgrade the members" in output, "halfway through an upgrade: %s" % output)
+
+
 def try_restart_during_drain(cluster, starting):
     """Migrations are slow, so the member still has its data when the tool loses sight of it."""
     with restart_after("ADMIN", cluster.nodes["n1"].endpoint, starting) as relay:
@@ -200,12 +212,15 @@ def scenario():
         standalone = others.nodes["standalone"].start("--set", "node.peer=")
         standalone.ready()
         check(zgrid(standalone.endpoint, "put", "only", "1")[0] == 0, "PUT")
+        status, output = zgrid(standalone.endpoint, "--timeout", "30s", "check")
+        check(status == 0 and "a standalone node keeps one replica" in output, "the advice for a standalone node: %s" % output)
         cluster.up(3)
         fill(cluster, scratch)
         serving = cluster.nodes["n1"].endpoint
         try_starting([node.endpoint for node in cluster.nodes.values()], starting, scratch, standalone.endpoint)
         try_restart_during_backup(serving, standalone.endpoint, scratch)
         try_upgrade_after_restart(serving)
+        try_upgrade_halfway(serving)
         try_restart_during_drain(cluster, starting)
         try_stopping(cluster, scratch, standalone.endpoint)
 

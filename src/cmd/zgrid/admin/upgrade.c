@@ -72,6 +72,7 @@ s_print (json_t *tree)
     JSON_EACH (member, json_object_get (tree, "members")) {
         text_table_add (&table, "%s\t%s", cluster_text (member, "name"), upgrade_release (member));
         json_int_t least = cluster_number (member, "level_known");
+        known = least > known ? least : known; // The member that answered may still run the old release
         if (least)
             text_table_add (&table, "supports level %lld\n", (long long) least);
         else if (cluster_flag (member, "confirmed"))

@@ -9,6 +9,8 @@
 
 #define S_NUMBER_MAX 24
 #define S_ID_SIZE 17 // In a name: # and 16 digits
+#define S_STANDALONE                                                                                         \
+    "a standalone node keeps one replica instead of {number}; to accept that, run `zgrid set copies 1`"
 
 static const finding_info_t s_infos[FINDING_LIMIT] = {
 #define FINDING(NAME, name, level, unsafe, sentence) { name, sentence, FINDING_##level, unsafe },
@@ -51,7 +53,7 @@ void
 finding_describe (const finding_t *self, const view_t *view, buf_t *out)
 {
     char text[S_NUMBER_MAX];
-    const char *at = s_infos[self->kind].sentence, *open, *close;
+    const char *at = self->sentence ? self->sentence : s_infos[self->kind].sentence, *open, *close;
     while ((open = strchr (at, '{')) && (close = strchr (open, '}'))) {
         bytes_t word = bytes_of (open + 1, (size_t) (close - open) - 1);
         const char *meant = s_word (self, view, word, text);
@@ -478,7 +480,12 @@ health_find (const health_t *self, health_fn *report, void *arg)
     s_find_unavailable (self, &reporter);
     s_report (&reporter, FINDING_SHORT, health.under_replicated, copies);
     s_report (&reporter, FINDING_MOVING, health.moving, 0);
-    if (copies < view->copies)
+    if (copies < view->copies && self->solitary && self->standalone)
+        report (arg, &(finding_t) { .kind = FINDING_ALONE,
+                                    .number = view->copies,
+                                    .limit = copies,
+                                    .sentence = S_STANDALONE });
+    else if (copies < view->copies)
         s_report (&reporter, self->solitary ? FINDING_ALONE : FINDING_FEW_MEMBERS, view->copies, copies);
     s_find_min_sync (view, &reporter);
     if (self->foreign && *self->foreign)
