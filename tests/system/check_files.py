@@ -163,7 +163,7 @@ SETTINGS = [
     ("Ann's $app.json", '{\n  "key": "K\u00f6ln",\n  "db": {"port": 1}\n}\n', 6, {"key": "K\u00f6ln", "db": '{"port": 1}'}),
     (".env", "# Broker\nexport NAME=\"a b\" # note\n\nSECRET='$x#${y}'\nEMPTY=\nURL=http://h/?a=b\n", 6,
      {"NAME": "a b", "SECRET": "$x#${y}", "EMPTY": "", "URL": "http://h/?a=b"}),
-    ("app.env", "PORTS=1,2\nSIZES=3,4\n", 6, {"PORTS": "1,2", "SIZES": "3,4"}),
+    ("app.env", "PORTS=1,2\nSIZES=3,4\nA=5\n", 6, {"PORTS": "1,2", "SIZES": "3,4", "A": "5"}),
     (".env.local", "HOSTS=a,b,c\nZONES=x,y,z\n", 2, {"HOSTS": "a,b,c", "ZONES": "x,y,z"}),
     ("app.yaml", "---\ncountry: NO\nversion: 1.10 # note\nhosts:\n  - a\ntext: |\n  one\n  two\n", 2,
      {"country": "NO", "version": "1.10", "hosts": '["a"]', "text": "one\ntwo\n"}),
@@ -187,6 +187,9 @@ def check_settings(endpoint: str) -> None:
                          (b"to: a,5\ncc: b,6\n",), (b"Report: May\nkey,value\na,5\nb,6\n",),
                          (b"A=1,5\nB=2,6\n", "--format", "csv"), (b"A=1,5\nB=2,6\n", "--header", "no")):
         assert sorted(load(endpoint, data, *words)[0].values()) == [b"5", b"6"], data
+    done = tool(endpoint, "--map", "ambiguous", "load", "-", data=b"A=1,5\nB=2,6\n")
+    assert done.returncode == 0 and b".env" in done.stderr, done
+    assert entries(endpoint, "ambiguous") == {b"A=1": b"5", b"B=2": b"6"}
 
 
 def check_columns(endpoint):

@@ -82,7 +82,7 @@ s_take_variable (bytes_t *line)
 }
 
 //  HOSTS=a,b is also a row of two cells. It counts as a variable only if the names are distinct and in upper
-//  case, and the equals sign is not Base64 padding. Tables with keys such as id=7 therefore still load.
+//  case, and the equals sign is not Base64 padding. Tables with keys such as id=7 get no warning.
 static bool
 s_is_env (const s_sample_t *self, bool named, bool expects_table)
 {
@@ -138,8 +138,9 @@ s_is_named (const char *path, const char *pattern, const char *alternative)
 }
 
 const input_settings_t *
-input_settings_detect (const char *path, bytes_t text, bool expects_table)
+input_settings_detect (const char *path, bytes_t text, bool expects_table, bool *is_certain)
 {
+    *is_certain = true;
     text = text_input_unmark (text);
     if (input_entry_is_json (text))
         return s_is_json_object (text) ? &s_json : NULL;
@@ -147,8 +148,11 @@ input_settings_detect (const char *path, bytes_t text, bool expects_table)
     s_read_sample (&sample, text);
     if (sample.count == 0 || s_contains (sample.lines[0], "\t") || s_is_named (path, "*.[ct]sv", "*.[CT]SV"))
         return NULL;
-    if (s_is_env (&sample, s_is_named (path, "*.env", ".env.*"), expects_table))
+    bool has_env_name = s_is_named (path, "*.env", ".env.*");
+    if (s_is_env (&sample, has_env_name, expects_table)) {
+        *is_certain = has_env_name || sample.has_single_cell;
         return &s_env;
+    }
     return s_is_yaml (&sample, s_is_named (path, "*.yaml", "*.yml")) ? &s_yaml : NULL;
 }
 

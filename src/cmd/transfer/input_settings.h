@@ -11,9 +11,10 @@ typedef struct {
 } input_settings_t;
 
 //  Examines the name and the beginning of a file. Returns NULL unless it is a single JSON object, a .env file
-//  or a YAML mapping. With `expects_table`, text that is also a plausible table counts as one.
+//  or a YAML mapping. With `expects_table`, text that is also a plausible table counts as one. Otherwise,
+//  `is_certain` is set to false for such text.
 const input_settings_t *
-input_settings_detect (const char *path, bytes_t text, bool expects_table);
+input_settings_detect (const char *path, bytes_t text, bool expects_table, bool *is_certain);
 
 //  Appends a shell command that prints the file as JSON Lines. If `path` is NULL, it reads standard input.
 void

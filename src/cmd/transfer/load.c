@@ -473,13 +473,25 @@ s_explain_binary_file (bytes_t text)
                : NULL;
 }
 
+static void
+s_print_conversion (const load_t *self, const input_settings_t *settings)
+{
+    buf_t command = BUF_INIT;
+    input_settings_command (settings, self->lines.file == stdin ? NULL : self->file, &command);
+    if (command.size && self->tool->json)
+        tool_warn (self->tool, "%.*s", (int) command.size, (const char *) command.data);
+    else if (command.size)
+        terminal_printf (stderr, "    %.*s\n", (int) command.size, (const char *) command.data);
+    buf_clear (&command);
+}
+
 //  Explains how to convert a configuration file. Scripts see the same result as for any other text that holds
 //  no entries: a usage error (false) if it is an unclear table, and otherwise a count of invalid lines.
 static bool
 s_refuse_settings (load_t *self, const input_settings_t *settings, bytes_t text, bool last)
 {
     table_layout_t *layout = &self->table.layout;
-    buf_t why = BUF_INIT, command = BUF_INIT;
+    buf_t why = BUF_INIT;
     bool has_lines = input_entry_is_json (text)
                      || (!table_layout_detect (layout, &self->options, text, last)
                          && (layout->pairs || csv_count (&layout->first) == 0
@@ -488,12 +500,7 @@ s_refuse_settings (load_t *self, const input_settings_t *settings, bytes_t text,
         s_report (self, 1, ZGRID_MALFORMED, settings->advice);
     else
         s_refuse_file (self, 1, bytes_str (settings->advice));
-    input_settings_command (settings, self->lines.file == stdin ? NULL : self->file, &command);
-    if (command.size && self->tool->json)
-        tool_warn (self->tool, "%.*s", (int) command.size, (const char *) command.data);
-    else if (command.size)
-        terminal_printf (stderr, "    %.*s\n", (int) command.size, (const char *) command.data);
-    buf_clear (&command);
+    s_print_conversion (self, settings);
     buf_clear (&why);
     while (has_lines && lines_next (&self->lines))
         self->wrong += text_trim (bytes_of (self->lines.line, self->lines.size)).size > 0;
@@ -512,10 +519,15 @@ s_examine (load_t *self)
         return s_refuse_file (self, 1, bytes_str (s_explain_binary_file (text)));
     if (self->format == FORMAT_AUTO && !s_options.separator && !s_options.key_column
         && !s_options.value_column) {
-        const input_settings_t *settings = input_settings_detect (self->file, text,
-                                                                  self->options.header != TABLE_HEADER_AUTO);
-        if (settings)
+        bool expects_table = self->options.header != TABLE_HEADER_AUTO, is_certain;
+        const input_settings_t *settings = input_settings_detect (self->file, text, expects_table,
+                                                                  &is_certain);
+        if (settings && is_certain)
             return s_refuse_settings (self, settings, text, last);
+        if (settings) { // Earlier releases load such a table, so scripts may rely on it.
+            tool_warn (self->tool, "reading the input as CSV, but %s", settings->advice);
+            s_print_conversion (self, settings);
+        }
     }
     if (self->format == FORMAT_AUTO && !s_options.separator && input_entry_is_json (text))
         self->format = FORMAT_JSONL;
