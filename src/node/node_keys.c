@@ -147,6 +147,13 @@ s_log_warnings (node_keys_t *self)
     if (self->requires_certificates && !required)
         self->logger.line (self->logger.arg, LOG_FN_WARNING, "TLS clients no longer need a certificate",
                            removed);
+    if (state->certificate.rejects_all_clients) {
+        const char *reason = "no certificate in tls-clients.crt allows client authentication, as in a copy "
+                             "of zgrid's tls.crt; add the CA that signs your clients' certificates, or "
+                             "remove the file";
+        const char *const pairs[] = { "reason", reason, NULL };
+        self->logger.line (self->logger.arg, LOG_FN_WARNING, "all TLS clients will be rejected", pairs);
+    }
     self->requires_certificates = required;
     keyring_release (self->keyring, state);
 }

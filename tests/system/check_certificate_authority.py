@@ -199,6 +199,12 @@ def check_client_certificates(work: Workspace, node: Node) -> None:
         admitted = [name for name in ("employee", "stranger", "ours", "keys/tls") if is_admitted(node, port, name)]
         check(admitted == ["employee"], f"these client certificates are accepted: {admitted}")
 
+    warning = "warning all TLS clients will be rejected"
+    check(not node.logged(warning), "a usable tls-clients.crt causes a warning")
+    put(node, "tls-clients.crt", bundle)
+    node.reload()
+    node.wait_for_line(warning, "tls-clients.crt", "or remove the file")
+
     put(node, "tls.crt", issue(node, "server", "company") + company)
     put(node, "tls.key", (work.path / "server.key").read_text("ascii"))
     shutil.copy(node.file("tls.crt"), node.file("tls-clients.crt"))

@@ -222,6 +222,16 @@ s_narrow_all (certificate_period_t *period, STACK_OF (X509) * certificates)
         s_narrow (period, sk_X509_value (certificates, at));
 }
 
+//  OpenSSL reports every usage for a certificate that does not restrict them.
+static bool
+s_any_allows_clients (STACK_OF (X509) * authorities)
+{
+    for (int at = 0; at < sk_X509_num (authorities); at++)
+        if (X509_get_extended_key_usage (sk_X509_value (authorities, at)) & XKU_SSL_CLIENT)
+            return true;
+    return false;
+}
+
 //  Clients must present a certificate if there is a file of authorities.
 static bool
 s_require_certificates (certificate_t *self, const char *path, buf_t *why)
@@ -244,6 +254,7 @@ s_require_certificates (certificate_t *self, const char *path, buf_t *why)
         s_refuse (why, path, "the file contains an unusable certificate");
     SSL_CTX_set_verify (context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     s_narrow_all (&self->periods[CERTIFICATE_CLIENT_CA], chain);
+    self->rejects_all_clients = !s_any_allows_clients (chain);
     X509_STORE_free (store);
     sk_X509_pop_free (chain, X509_free);
     return good;

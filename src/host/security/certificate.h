@@ -31,6 +31,7 @@ typedef struct {
     struct stack_st_X509 *hosts; // The others for the same key; NULL: none
     struct x509_st *own;         // The one of them for this member's advertised host; NULL: none
     certificate_period_t periods[CERTIFICATE_ROLES];
+    bool rejects_all_clients; // No certificate in tls-clients.crt allows client authentication
 } certificate_t;
 
 //  Reads the files. host: advertised by this member; "": none. True without a context: there are no files.
