@@ -13,6 +13,8 @@
 #define S_TIMEOUT_MIN_MS 2500u // A renewal must outlast two searches for another member
 #define S_TICKS 30u            // Renewals are aligned to this many points in a TTL, so that they form batches
 #define S_LARGE_VALUE 8192u    // A larger value travels on other connections than the renewals
+#define S_SIDE_WAIT_MS 2000u   // How long it waits for those connections to open
+#define S_SIDE_POLL_MS 20u     // How often it checks them meanwhile
 #define S_BYTES_PER_MS 128u    // The slowest link that the timeout of KEEP allows for
 #define S_LAPSE_SLACK_MS 1500u // The servers may remove an entry this long after its TTL
 
@@ -200,7 +202,8 @@ s_handle_write (presence_steps_t *self, const zgrid_client_t *client, const zgri
             s_move (&self->value, &self->offered);
         self->has_offered = false;
         self->is_stored = true;
-        self->uses_side_client = false;
+        self->writer = NULL;
+        self->fallback_at = 0;
         self->revision++;
         zgrid_future_destroy (&self->renewal.future); // Its reply may describe the time before this write
         s_extend_lease (self, self->write.sent_at);
@@ -236,6 +239,17 @@ s_handle_renewal (presence_steps_t *self, const zgrid_client_t *client, const zg
     }
 }
 
+//  Chooses the client for a large value. Returns false while it is worth waiting for the side client.
+static bool
+s_choose_writer (presence_steps_t *self, zgrid_client_t *client, uint64_t now)
+{
+    if (!self->fallback_at)
+        self->fallback_at = now + S_SIDE_WAIT_MS;
+    if (side_client_connect (client) || now >= self->fallback_at)
+        self->writer = side_client_or_main (client);
+    return self->writer != NULL;
+}
+
 static void
 s_send (presence_steps_t *self, zgrid_client_t *client, op_t op, uint64_t now)
 {
@@ -255,11 +269,14 @@ s_send (presence_steps_t *self, zgrid_client_t *client, op_t op, uint64_t now)
         options.owner = self->token;
         //  KEEP waits for the disks, so it may never succeed with the short timeout of a renewal.
         timeout_ms = CLIENT_TIMEOUT_MS + (uint32_t) (value.bytes.size / S_BYTES_PER_MS);
-        self->uses_side_client = self->uses_side_client || value.bytes.size > S_LARGE_VALUE;
+        if (value.bytes.size > S_LARGE_VALUE && !self->writer && !s_choose_writer (self, client, now)) {
+            request->due_at = now + S_SIDE_POLL_MS;
+            return;
+        }
     }
     //  A large value that has timed out may still be on its way, and later writes must not overtake it.
-    if (op != OP_RENEW && self->uses_side_client)
-        client = side_client_of (client);
+    if (op != OP_RENEW && self->writer)
+        client = self->writer;
     options.given |= OPT_deadline | (self->version && op != OP_UNKEEP ? OPT_stored : 0);
     options.stored = self->version;
     options.deadline = MIN (timeout_ms, CLIENT_TIMEOUT_MS);

@@ -30,7 +30,8 @@ typedef struct {
     uint64_t token, version; // From the last KEEP; 0 until one has succeeded
     presence_request_t write, renewal; // KEEP or UNKEEP; RENEW, which does not wait for a slow KEEP
     bool is_removing;                  // UNKEEP has been sent
-    bool uses_side_client;             // From a large KEEP until a KEEP succeeds
+    zgrid_client_t *writer;            // Sends all writes from a large KEEP until a KEEP succeeds, or NULL
+    uint64_t fallback_at;              // When a large KEEP stops waiting for the side client, or 0
     uint64_t lapses_at;
     uint64_t close_by; // 0 until the entry is to be removed
     zgrid_presence_state_t state;

@@ -6,6 +6,8 @@
 
 #include "client/transport/client_impl.h"
 
+#define S_BACKLOG_MAX 65536u // A renewal may wait behind this many bytes of other requests
+
 zgrid_client_t *
 side_client_of (zgrid_client_t *client)
 {
@@ -14,6 +16,34 @@ side_client_of (zgrid_client_t *client)
         && epoll_ctl (zgrid_client_fd (client), EPOLL_CTL_ADD, zgrid_client_fd (client->side), &event) != 0)
         zgrid_client_destroy (&client->side);
     return client->side ? client->side : client;
+}
+
+static bool
+s_is_connected (const zgrid_client_t *client)
+{
+    const stream_t *router = client->connections[0]->stream;
+    return !router || stream_is_open (router);
+}
+
+bool
+side_client_connect (zgrid_client_t *client)
+{
+    zgrid_client_t *side = side_client_of (client);
+    if (s_is_connected (side))
+        return true;
+    learn_soon (side);
+    return false;
+}
+
+zgrid_client_t *
+side_client_or_main (zgrid_client_t *client)
+{
+    if (side_client_connect (client) || !s_is_connected (client))
+        return side_client_of (client);
+    size_t backlog = client->later_bytes;
+    for (size_t at = 0; at < client->connection_count; at++)
+        backlog += client->connections[at]->queued_bytes + client->connections[at]->flying_bytes;
+    return backlog <= S_BACKLOG_MAX ? client : client->side;
 }
 
 void

@@ -10,6 +10,15 @@
 zgrid_client_t *
 side_client_of (zgrid_client_t *client);
 
+//  Returns true if the side client is connected. Creates it if necessary, and makes it reconnect.
+bool
+side_client_connect (zgrid_client_t *client);
+
+//  Returns the side client, or the main client while only that is connected and has little to send. A busy
+//  server can delay new connections for longer than a lease.
+zgrid_client_t *
+side_client_or_main (zgrid_client_t *client);
+
 //  Like zgrid_client_process and zgrid_client_timeout, for the client and its side client together.
 void
 side_client_process_both (zgrid_client_t *client);

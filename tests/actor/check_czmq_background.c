@@ -226,3 +226,42 @@ TEST (a_table_continues_after_its_user_gets_a_new_key)
     EXPECT (table, "SYNCED");
     zactor_destroy (&table);
 }
+
+//  Returns a client whose connection works, but which cannot open another because the socket file is gone.
+static zgrid_client_t *
+s_connect_for_the_last_time (void)
+{
+    one_node_teardown ();
+    s_start_with_new_server_key ("ipc://socket");
+    zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
+    options.key = "app.key";
+    options.timeout_ms = ONE_NODE_WAIT_MS;
+    options.indirect = true;
+    zgrid_client_t *client;
+    ck_assert_int_eq (zgrid_client_new (&client, &options), ZGRID_OK);
+    ck_assert_int_eq (unlink ("socket"), 0);
+    return client;
+}
+
+TEST (a_worker_renews_its_job_without_new_connections)
+{
+    zgrid_worker_options_t options = ZGRID_WORKER_OPTIONS_INIT;
+    options.renew = true;
+    options.lease_ms = 3000;
+    zgrid_client_t *client = s_connect_for_the_last_time ();
+    zactor_t *worker = zgrid_czmq_worker_actor (client, "m", zgrid_str ("jobs"), &options);
+    s_push_job (worker);
+    zpoller_t *poller = zpoller_new (worker, NULL);
+    ck_assert_msg (!zpoller_wait (poller, (int) options.lease_ms + 500), "the job was lost");
+    zpoller_destroy (&poller);
+    zactor_destroy (&worker);
+}
+
+TEST (a_large_value_is_kept_without_new_connections)
+{
+    char value[20000] = "";
+    memset (value, 'x', sizeof value - 1);
+    zactor_t *me = zgrid_czmq_presence_actor (s_connect_for_the_last_time (), "m", "me", value, 0);
+    EXPECT (me, "UP");
+    zactor_destroy (&me);
+}

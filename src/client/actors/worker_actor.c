@@ -120,7 +120,7 @@ s_renew_leases (job_worker_t *self)
     for (job_renewal_t *lease = self->jobs; self->options.renew && lease < self->jobs + self->count;
          lease++) {
         int before = lease->status;
-        uint64_t due = job_renewal_advance (lease, side_client_of (self->client), self->map,
+        uint64_t due = job_renewal_advance (lease, side_client_or_main (self->client), self->map,
                                             buf_bytes (&self->key));
         next = MIN (next, due);
         if (lease->status != before)
