@@ -97,7 +97,9 @@ def _measure (bench: Bench, start: Callable [[Bench], servers.Zgrid | Etcd], **o
     _programs (bench.options.build)
     cluster, started_at = start (bench), time.monotonic ()
     clients = Clients (bench, cluster, **options)
-    time.sleep (max (1, started_at + SETTLE_SECONDS - time.monotonic ()))
+    #  A worker's first renewal opens a connection, which is a cost of starting and not of being idle.
+    warm_up = TTL_SECONDS / 2 if options.get ('workers') else 1
+    time.sleep (max (warm_up, started_at + SETTLE_SECONDS - time.monotonic ()))
 
     before, times, began = clients.counters (), thread_times (cluster.processes), time.monotonic ()
     time.sleep (POLL_SECONDS * math.ceil (bench.options.seconds / POLL_SECONDS))
