@@ -89,13 +89,13 @@ static const struct {
     bool is_repeatable; // Executing one twice does no harm, so they need no session
 } s_traits[COMMIT_OVER] = {
     [COMMIT_PREPARING] = { OP_EXEC, .has_deadline = true },
-    [COMMIT_DECIDING] = { OP_EXEC },
-    [COMMIT_FINISHING] = { OP_EXEC }, // But see s_is_repeatable
+    [COMMIT_DECIDING] = { .op = OP_EXEC },
+    [COMMIT_FINISHING] = { .op = OP_EXEC }, // But see s_is_repeatable
     [COMMIT_FORGETTING] = { OP_EXEC, .is_repeatable = true },
     [COMMIT_RELEASING] = { OP_EXEC, .is_repeatable = true },
     [COMMIT_DEFERRING] = { OP_PREVIEW, .has_deadline = true },
-    [COMMIT_WITHDRAWING] = { OP_EXEC },
-    [COMMIT_RECORDING] = { OP_EXEC },
+    [COMMIT_WITHDRAWING] = { .op = OP_EXEC },
+    [COMMIT_RECORDING] = { .op = OP_EXEC },
     [COMMIT_AWAITING] = { OP_EXEC, .is_repeatable = true },
     [COMMIT_EXECUTING] = { OP_EXEC, .has_deadline = true },
     [COMMIT_PROBING] = { OP_EXEC, .has_deadline = true },
