@@ -154,5 +154,6 @@ endif
 -include $(top_srcdir)/tools/test-groups.mk
 -include $(top_srcdir)/tools/test-defaults.mk
 -include $(top_srcdir)/tools/compile.mk
+-include $(top_srcdir)/tools/dist.mk
 EXTRA_DIST += tools/compile.mk tools/archive.sh tools/link-test.sh tools/link-library.sh tools/seal-archive.sh \
-    tools/optimize.mk tools/train.sh
+    tools/dist.mk tools/optimize.mk tools/train.sh
