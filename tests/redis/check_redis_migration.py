@@ -46,6 +46,8 @@ class Target:
 
 
 def encode(value):
+    if isinstance(value, Error):
+        return b"-%s\r\n" % value.encode()
     if isinstance(value, list):
         return b"*%d\r\n" % len(value) + b"".join(map(encode, value))
     return b":%d\r\n" % value if isinstance(value, int) else b"$%d\r\n%s\r\n" % (len(value), value.encode())
@@ -58,7 +60,8 @@ def mock(answers):
         with contextlib.suppress(OSError), listener.accept()[0] as connection, connection.makefile("rb") as file:
             while line := file.readline():
                 name, *words = (file.read(int(file.readline()[1:]) + 2)[:-2].decode() for _ in range(int(line[1:])))
-                connection.sendall(encode("PONG" if name == "PING" else answers[name](port, *words)))
+                answer = answers.get(name, lambda *_: Error("ERR unknown command"))
+                connection.sendall(encode("PONG" if name == "PING" else answer(port, *words)))
     with socket.create_server(("127.0.0.1", 0)) as listener:
         port = listener.getsockname()[1]
         for _ in range(2):

@@ -243,6 +243,8 @@ def check_copies():
             expect(old.ask("KEEP", "default", b"worker", b"here", {"px": HOUR}), zgp.OK, "KEEP")
             tool(target.node, "import", source.node.endpoint.replace("tcp", "redis"))
             check(new.ask("SIZE", "default").value == 1, "the import has copied a kept entry")
+            tool(target.node, "--map", "olric", "import", source.node.endpoint.replace("tcp", "olric") + "/default")
+            check(new.ask("SIZE", "olric").value == 1, "the import over Olric's protocol has copied a kept entry")
         check_closed_start(backup)
     say("dumps, backups and mirrors passed")
 

@@ -55,14 +55,17 @@ s_number (const json_t *object, const char *name)
 }
 
 //  Adds the part of a DMap that is in one partition. Olric counts and lists a key once for each table that
-//  has a version of it, and does not say how many keys have a TTL.
+//  has a version of it, and does not say how many keys have a TTL. A zgrid member also counts the kept
+//  entries that its scans leave out, so with `skips_kept` the count is only an upper bound.
 static bool
-s_add_fragment (source_t *self, const char *name, const json_t *stats)
+s_add_fragment (source_t *self, const char *name, const json_t *stats, bool skips_kept)
 {
     uint64_t keys = s_number (stats, "length"), tables = s_number (stats, "num_tables");
     uint64_t allocated = s_number (json_object_get (stats, "slab_info"), "allocated");
-    source_keyspace_t keyspace = { .census = { .keys = keys, .with_ttl = keys },
-                                   .table_size = tables > 1 ? allocated / tables : 0 };
+    source_keyspace_t keyspace = {
+        .census = { .keys = keys, .with_ttl = keys, .maybe_expired = skips_kept ? keys : 0 },
+        .table_size = tables > 1 ? allocated / tables : 0
+    };
     if (*self->address.path && strcmp (name, self->address.path) != 0)
         return true;
     if ((size_t) snprintf (keyspace.name, sizeof keyspace.name, "%s", name) >= sizeof keyspace.name)
@@ -72,10 +75,29 @@ s_add_fragment (source_t *self, const char *name, const json_t *stats)
     return source_add_keyspace (self, &keyspace);
 }
 
+//  The source may be a zgrid member, which speaks Olric's protocol too. Olric rejects both commands.
+static bool
+s_skip_kept (source_t *self, resp_client_t *client, bool *skips_kept)
+{
+    resp_token_t token;
+    resp_client_command (client, "CLIENT", "SKIP-KEPT", "ON");
+    if (!resp_client_next (client, &token))
+        return false;
+    *skips_kept = token.type == TOKEN_STRING;
+    resp_client_command (client, "INFO", "server");
+    if (!resp_client_next (client, &token))
+        return false;
+    self->lists_kept |= token.type == TOKEN_STRING && source_info_lists_kept (token.text);
+    return true;
+}
+
 static bool
 s_count_keys (source_t *self, resp_client_t *client)
 {
     resp_token_t token;
+    bool skips_kept;
+    if (!s_skip_kept (self, client, &skips_kept))
+        return false;
     resp_client_command (client, "STATS");
     if (!resp_client_expect (client, TOKEN_STRING, "STATS", &token))
         return false;
@@ -89,7 +111,7 @@ s_count_keys (source_t *self, resp_client_t *client)
     {
         json_object_foreach (json_object_get (partition, "dmaps"), name, dmap)
         {
-            good = good && s_add_fragment (self, name, dmap);
+            good = good && s_add_fragment (self, name, dmap, skips_kept);
         }
     }
     json_decref (stats);

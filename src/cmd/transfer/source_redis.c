@@ -97,8 +97,7 @@ s_count_keys (source_t *self, source_node_t *node, bool *counts_writes)
     }
     if (!source_redis_info (node->client, NULL, &info) || !source_watch_role (self, node, info))
         return false;
-    bytes_t release = source_info_field (info, "zgrid_version");
-    self->lists_kept |= bytes_strip_prefix (&release, "0.6.");
+    self->lists_kept |= source_info_lists_kept (info);
     bool keeps_expired = self->is_zgrid || source_keeps_expired_keys (info);
     //  Every write raises the first field, and only a save lowers it
     const bytes_t fields[] = { source_info_field (info, "rdb_changes_since_last_save"), bytes_str (" "),

@@ -9,7 +9,7 @@
 typedef struct {
     uint64_t keys;
     uint64_t with_ttl;      // At most this many of them have a TTL
-    uint64_t maybe_expired; // At most this many are counted but not listed, because they have expired
+    uint64_t maybe_expired; // At most this many are counted but not listed: expired keys or kept entries
     uint64_t hashes_with_field_ttls;
 } source_census_t;
 
@@ -32,6 +32,10 @@ source_missing_keys (const source_census_t *census, const source_tally_t *tally,
 //  Returns true if INFO shows a server that does not delete expired keys when it scans them.
 bool
 source_keeps_expired_keys (bytes_t info);
+
+//  Returns true if INFO shows a release of zgrid that has kept entries, but cannot leave them out of a scan.
+bool
+source_info_lists_kept (bytes_t info);
 
 //  The replication state of a Redis server. Initialize with zeros.
 typedef struct {
