@@ -131,3 +131,16 @@ TEST (waiting_for_an_element_is_not_slow)
     S_HAS (s_send ("INFO commandstats\r\n"), "cmdstat_blpop:calls=2,usec=0,");
     ck_assert_uint_eq (s_logged (), 0);
 }
+
+TEST (the_slow_log_never_shows_a_lock_token)
+{
+    s_step = 20000000;
+    s_send ("DM.LOCKLEASE jobs nightly 987654321 30\r\n");
+    s_send ("DM.PLOCKLEASE jobs nightly 987654321 500\r\n");
+    s_send ("DM.UNLOCK jobs nightly 987654321\r\n");
+    ck_assert_uint_eq (s_logged (), 3);
+    s_step = 0;
+    const char *log = s_send ("SLOWLOG GET\r\n");
+    S_HAS (log, "nightly\r\n$10\r\n(redacted)\r\n$2\r\n30\r\n");
+    ck_assert_ptr_null (strstr (log, "987654321"));
+}

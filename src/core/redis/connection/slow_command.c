@@ -150,6 +150,14 @@ s_may_hold_secrets (const command_t *command)
            || command->group == COMMAND_GROUP_CLUSTER;
 }
 
+//  A lock's token follows its key. Whoever knows it can release the lock, so not even a reader may see it.
+static bool
+s_is_lock_token (const command_t *command, uint32_t index)
+{
+    return command->rights == RIGHT_LOCK && !(command->flags & COMMAND_WAITS_FOR_LOCK)
+           && index == (uint32_t) command->first + 1;
+}
+
 static void
 s_describe (const redis_request_t *request, const command_keys_t *keys, buf_t *words)
 {
@@ -161,7 +169,7 @@ s_describe (const redis_request_t *request, const command_keys_t *keys, buf_t *w
         bytes_t prefix = s_arg (request, at, &size);
         bool is_name = at < names || s_is_key (keys, at) || at == command->numkeys_position
                        || at == command->map_position || (at == 1 && s_has_digest (command));
-        if (at >= names && s_may_hold_secrets (command))
+        if (at >= names && (s_may_hold_secrets (command) || s_is_lock_token (command, at)))
             s_add_name (words, bytes_str (SLOW_LOG_REDACTED));
         else
             slow_log_add_word (words, prefix, size, !is_name);
