@@ -8,11 +8,13 @@ import contextlib
 import os
 import pty
 import shlex
+import shutil
 import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable
+import time
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import PATIENCE, SOURCE, Node, check, main, say, wait
@@ -253,6 +255,41 @@ def check_background_is_left_to_trap(node: Node, shell: str) -> None:
         check(not signals_of(job, "log"), "%s: a trap that forwards the signal would repeat it" % shell)
 
 
+def check_trap_does_not_repeat_request(node: Node) -> None:
+    """Like Celery, this background command handles SIGINT and SIGQUIT, so it looks like a foreground command."""
+    script = "env --default-signal %s log & trap 'sleep 0.01; kill $!; echo yes > trapped' TERM; wait; wait" % COUNTER
+    with new_job(node, script=shlex.join(["exec", "bash", "-c", script])) as job:
+        job.start()
+        job.await_files("log")
+        began = time.monotonic()
+        job.tool.terminate()
+        job.await_files("trapped")
+        is_timely = time.monotonic() - began < 0.4  # The tool waits 200 ms, and gives the trap 200 ms more
+        received = signals_of(job, "log")
+        check(received == ["TERM"] or (not is_timely and received == ["TERM"] * 2), "the command got %s" % received)
+
+
+def check_foreground_command_is_reached(node: Node, shell: str, line: str) -> None:
+    """The trap runs only once the command has exited, so the command must not be left to it."""
+    script = "trap 'exit 9' TERM; %s; :" % line.replace("COUNTER", COUNTER)
+    with new_job(node, script="exec %s -c %s" % (shell, shlex.quote(script))) as job:
+        job.start()
+        job.await_files("log")
+        job.tool.terminate()
+        wait("the stop request under %s: %s" % (shell, line), lambda: "TERM" in job.read("log"), 30)
+        check(signals_of(job, "log") == ["TERM"], "%s: the command got %r" % (line, job.read("log")))
+        os.remove(job.directory + "/log")
+        check(job.tool.wait(60) == 9, "%s: the exit status is %d" % (line, job.tool.returncode))
+
+
+def foreground_commands() -> Iterator[tuple[str, str]]:
+    yield "bash", 'bash -c "COUNTER log; :" < /dev/null'
+    #  This is how a script starts the tool with &.
+    yield "env --ignore-signal=INT,QUIT bash", "COUNTER log < /dev/null"
+    if shutil.which("busybox"):
+        yield "busybox sh", "COUNTER log"
+
+
 def check_group_signal_is_not_repeated_for_orphans(node: Node) -> None:
     with new_job(node, script="setsid %s outside & %s inside; :" % (COUNTER, COUNTER)) as job:
         job.start()
@@ -299,6 +336,8 @@ def scenario():
         tests += [(check_children_are_left_to_their_parent, script) for script in (
             "exec SERVER", "SERVER; :", "SERVER & wait", "trap : TERM; bash -c 'trap : TERM; : | SERVER; :'")]
         tests += [(check_background_is_left_to_trap, shell) for shell in ("sh", "bash")]
+        tests += [(check_foreground_command_is_reached, *example) for example in foreground_commands()]
+        tests += [(check_trap_does_not_repeat_request,)]
         tests += [(check_group_signal_is_not_repeated_for_orphans,), (check_sigint_statuses,)]
         tests += [(check_stopped_standby, False), (check_stopped_standby, True)]
         for result in [pool.submit(test, node, *arguments) for test, *arguments in tests]:

@@ -10,7 +10,7 @@
 typedef struct descendant {
     process_info_t process;
     const struct descendant *parent; // NULL for a child of this process
-    bool is_selected;                // For the caller's use
+    bool is_selected, is_paused;     // For the caller's use
 } descendant_t;
 
 typedef struct {

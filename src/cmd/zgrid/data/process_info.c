@@ -16,7 +16,7 @@
 #define S_KCMP_FILE 0 // From linux/kcmp.h
 
 //  The fields of /proc/PID/stat, numbered as in proc(5)
-enum { STAT_PARENT = 4, STAT_GROUP = 5, STAT_START_TIME = 22, STAT_IGNORED = 33 };
+enum { STAT_PARENT = 4, STAT_GROUP = 5, STAT_START_TIME = 22, STAT_IGNORED = 33, STAT_CAUGHT = 34 };
 
 //  Like s_read_link, this returns `text`, which is empty after a failure.
 static char *
@@ -53,20 +53,23 @@ bool
 process_info_read (process_info_t *self, pid_t id)
 {
     char text[1024];
-    uint64_t fields[STAT_IGNORED + 1];
+    uint64_t fields[STAT_CAUGHT + 1];
     //  The line starts with "ID (NAME) STATE PARENT", and the name may contain any character.
     char *next = strrchr (s_read_file (id, "stat", text, sizeof text), ')');
     if (!next || strlen (next) <= 4)
         return false;
+    bool is_suspended = next[2] == 'T';
     next += 4;
-    for (int field = STAT_PARENT; field <= STAT_IGNORED; field++)
+    for (int field = STAT_PARENT; field <= STAT_CAUGHT; field++)
         fields[field] = strtoull (next, &next, 10);
     *self = (process_info_t) { .id = id,
                                .parent = (pid_t) fields[STAT_PARENT],
                                .group = (pid_t) fields[STAT_GROUP],
                                .started_at = fields[STAT_START_TIME] * 1000
                                              / (uint64_t) sysconf (_SC_CLK_TCK),
-                               .ignored = fields[STAT_IGNORED] };
+                               .ignored = fields[STAT_IGNORED],
+                               .caught = fields[STAT_CAUGHT],
+                               .is_suspended = is_suspended };
     return true;
 }
 
@@ -101,6 +104,25 @@ s_has_name (const char *path, const char *names)
     return options_index (names, name + (*name == '-')) >= 0; // A login shell's name starts with a hyphen
 }
 
+//  A script's process is named after the script, but its first argument names the interpreter.
+static bool
+s_is_shell (pid_t id)
+{
+    char words[512] = "";
+    const char *name = s_read_file (id, "cmdline", words, sizeof words - 1);
+    if (s_has_name (name, "busybox"))
+        name += strlen (name) + 1;
+    return s_has_name (name, S_SHELLS);
+}
+
+//  Tells a reopened /dev/null from an inherited one. Returns 0 if both processes share their input, a
+//  positive number if they do not, and -1 if the call is forbidden, as it often is in containers.
+static long
+s_compare_inputs (pid_t child, pid_t shell)
+{
+    return syscall (SYS_kcmp, child, shell, S_KCMP_FILE, 0L, 0L);
+}
+
 //  These shells sleep in sigsuspend only during `wait`. Others look the same whatever they wait for.
 static bool
 s_is_in_wait_builtin (pid_t shell)
@@ -124,28 +146,40 @@ s_is_output_pipe (pid_t shell, const char *file)
 //  their input. A command can change both. In doubt it counts as a foreground command, because a repeated
 //  stop request does less harm than one that never arrives.
 static bool
-s_is_background (const process_info_t *child, const process_info_t *shell, const char *input)
+s_is_background (const process_info_t *child, const process_info_t *shell, const char *input, bool is_newest)
 {
     const uint64_t both = SIGNAL_BIT (SIGINT) | SIGNAL_BIT (SIGQUIT);
     uint64_t ignored = child->ignored & both;
-    if (!ignored)
+    //  Bash, zsh and BusyBox always ignore SIGQUIT.
+    if (!ignored || (ignored == SIGNAL_BIT (SIGQUIT) && s_is_shell (child->id)))
         return false;
-    //  This tells a reopened /dev/null from an inherited one. Containers often forbid the call.
-    long difference = syscall (SYS_kcmp, child->id, shell->id, S_KCMP_FILE, 0L, 0L);
+    long difference = s_compare_inputs (child->id, shell->id);
+    //  If the whole script runs in the background, `command < /dev/null` looks like `command &`. But the
+    //  shell starts nothing else while a foreground command runs.
     bool is_inherited = shell->ignored & SIGNAL_BIT (SIGINT);
     if (strcmp (input, "/dev/null") == 0)
-        return difference > 0 || (difference < 0 && !is_inherited);
+        return is_inherited ? difference > 0 && !is_newest : difference != 0;
     return difference > 0 && ignored == both && !is_inherited; // A later command of a pipeline
 }
 
 bool
-process_info_is_foreground_command (const process_info_t *child, const process_info_t *parent)
+process_info_is_foreground_command (const process_info_t *child, const process_info_t *parent, bool is_newest)
 {
-    char name[512], input[64];
-    //  A script's process is named after the script, but its first argument names the interpreter.
-    if (!s_has_name (s_read_file (parent->id, "cmdline", name, sizeof name), S_SHELLS))
+    char input[64];
+    if (!s_is_shell (parent->id))
         return false;
     s_read_link (child->id, "fd/0", input, sizeof input);
     return !s_is_in_wait_builtin (parent->id) && !s_is_output_pipe (parent->id, input)
-           && !s_is_background (child, parent, input);
+           && !s_is_background (child, parent, input, is_newest);
+}
+
+bool
+process_info_may_get_trap_signal (const process_info_t *child, const process_info_t *parent)
+{
+    char text[512];
+    //  With job control, each command has its own group, and the shell does notice a suspension.
+    return parent->caught & SIGNAL_BIT (SIGTERM) && child->group == parent->group
+           && s_has_name (s_read_link (parent->id, "exe", text, sizeof text), "bash")
+           && strcmp (s_read_link (child->id, "fd/0", text, sizeof text), "/dev/null") == 0
+           && s_compare_inputs (child->id, parent->id) != 0;
 }

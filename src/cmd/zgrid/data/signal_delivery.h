@@ -22,9 +22,10 @@ typedef struct {
 
 //  Sends a signal to the program, and a stop request also to a shell's foreground commands, unless the
 //  broadcast has reached them. If `program` is 0, a stop request goes to the processes that are still
-//  stopping.
+//  stopping. It may wait briefly for a script's trap, but not beyond `deadline`.
 void
-signal_delivery_forward (signal_delivery_t *self, pid_t program, int number, signal_broadcast_t broadcast);
+signal_delivery_forward (signal_delivery_t *self, pid_t program, int number, signal_broadcast_t broadcast,
+                         uint64_t deadline);
 
 //  Sends SIGTERM to every descendant that has not had it.
 void

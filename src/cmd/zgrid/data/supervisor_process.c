@@ -104,7 +104,8 @@ s_forward (s_supervisor_t *self, int number, uint64_t broadcast_at)
     bool to_unit = self->signalled_at[number] + SUPERVISOR_POLL_MS > broadcast_at;
     self->signalled_at[number] = 0;
     signal_delivery_forward (&self->delivery, self->program, number,
-                             (signal_broadcast_t) { broadcast_at, to_unit, self->tool_group });
+                             (signal_broadcast_t) { broadcast_at, to_unit, self->tool_group },
+                             self->deadline);
 }
 
 //  Returns false if the supervisor is to exit now.
