@@ -4,20 +4,22 @@ import sys
 
 import zmq
 
-socket = zmq.Context().socket(zmq.REQ)
-socket.setsockopt(zmq.REQ_RELAXED, 1)    # Allow a resend
-socket.setsockopt(zmq.REQ_CORRELATE, 1)  # Discard late replies
-socket.setsockopt(zmq.LINGER, 0)
-socket.connect(sys.argv[1])
 
+def connect() -> "zmq.Socket[bytes]":
+    new = zmq.Context.instance().socket(zmq.REQ)
+    new.setsockopt(zmq.LINGER, 0)
+    new.connect(sys.argv[1])
+    return new
+
+
+socket = connect()
 for name in sys.argv[2:]:
     for timeout in 500, 500, 1000, 1000, 2000, 2000, 4000, 4000:
-        socket.setsockopt(zmq.RCVTIMEO, timeout)  # poll() would also report a late reply, which recv() then discards
         socket.send_string(name)
-        try:
+        if socket.poll(timeout):  # Unlike RCVTIMEO, this timeout does not start over after a signal
             print(socket.recv_string())
             break
-        except zmq.Again:
-            continue
+        socket.close()  # A new socket has no queued requests, and gets no late replies
+        socket = connect()
     else:
         sys.exit("no reply in 15 s: check that the broker and a worker are running")

@@ -11,6 +11,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 
 from client_builds import CLIENTS, QUICK_START, build_java, version
@@ -34,8 +35,12 @@ def check_listings():
 
 
 def check_late_reply() -> None:
-    """The reply to the first attempt arrives during the second, which is lost. The client must try again."""
-    with zmq.Context() as context, context.socket(zmq.ROUTER) as broker:
+    """The reply to the first attempt arrives during the second, which is lost. The client must try again, although
+    signals keep interrupting its wait."""
+    with zmq.Context() as context, context.socket(zmq.ROUTER) as broker, tempfile.TemporaryDirectory() as directory:
+        library = directory + "/frequent_signals.so"
+        subprocess.run(["cc", "-shared", "-fPIC", os.path.join(SOURCE, "tests/system/frequent_signals.c"), "-o", library],
+                       check=True)
         broker.linger = 0
         endpoint = "tcp://127.0.0.1:%d" % broker.bind_to_random_port("tcp://127.0.0.1")
 
@@ -43,9 +48,11 @@ def check_late_reply() -> None:
             check(broker.poll(30000), "the client has stopped sending")
             return broker.recv_multipart()
 
-        with subprocess.Popen([sys.executable, "-B", EXAMPLES / "client.py", endpoint, "Ann"], stdout=subprocess.PIPE) as client:
+        with subprocess.Popen([sys.executable, "-B", EXAMPLES / "client.py", endpoint, "Ann"], stdout=subprocess.PIPE,
+                              env=dict(os.environ, LD_PRELOAD=library)) as client:
             try:
-                first, _ = receive(), receive()
+                first, second = receive(), receive()
+                check(first[0] != second[0], "the client resends on a connection that may still hold the first copy")
                 broker.send_multipart([*first[:-1], b"late"])
                 broker.send_multipart(receive())
                 while client.poll() is None:
