@@ -96,7 +96,9 @@ s_record_connection (background_t *self, const zgrid_client_t *client)
     const char *denial = NULL, *detail = stream_lookup_error (router->stream);
     for (size_t at = 0; at < client->connection_count && !denial; at++)
         denial = connection_denial (client->connections[at]);
-    if (denial) // Like zgrid_client_new, a first wait returns a failed handshake as a denial
+    if (stream_shortage (router->stream))
+        s_record (self, FAILURE_OBSTACLE, ZGRID_UNAVAILABLE, stream_shortage (router->stream));
+    else if (denial) // Like zgrid_client_new, a first wait returns a failed handshake as a denial
         s_record (self, self->has_succeeded ? FAILURE_OBSTACLE : FAILURE_REJECTION, ZGRID_DENIED, denial);
     else if (connection_rejected (router)) {
         cluster_identity_explain (&client->cluster, connection_rejected (router), router->endpoint, why);

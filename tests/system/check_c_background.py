@@ -6,6 +6,7 @@ SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
 import os
+import resource
 import shutil
 
 from check_client_background import CLIENT_PORT, Player
@@ -66,7 +67,24 @@ def check_new_server_key(player: Player, stack: contextlib.ExitStack) -> None:
     say("both certificates stay trusted without their file")
 
 
+def check_no_descriptors(player: Player) -> None:
+    """The reason must not blame the cluster, which is running."""
+    player.start("entry table observer", 3000, "none")
+    player.up("entry table observer")
+    pid = player.clients.programs["C"].pid
+    limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+    player.kill()
+    player.serve()
+    player.down("entry table observer", "UNAVAILABLE", "out of file descriptors")
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
+    player.up("entry table observer")
+    say("a shortage of descriptors is named, and the work outlasts it")
+
+
 def scenario() -> None:
+    with contextlib.ExitStack() as stack:
+        check_no_descriptors(Player(stack, INSTALLED))
     with contextlib.ExitStack() as stack:
         check_large_value(Player(stack, INSTALLED))
     with contextlib.ExitStack() as stack:

@@ -39,6 +39,7 @@ struct stream {
     bool bare;                  // The next connection does without it (keys->optional)
     const char *fault;          // Why the last handshake failed
     const char *lookup_error;   // See stream_lookup_error
+    const char *shortage;       // See stream_shortage
     const char *denial;         // See stream_denial
     unsigned unwelcome;         // Handshakes in a row that the server has ended instead of sending WELCOME
     credentials_t *credentials; // May be NULL
@@ -120,9 +121,14 @@ s_connect (stream_t *self)
 {
     uint64_t now = wait_clock ();
     dialer_retry_at (&self->dialer, now + S_AGAIN_MS); // In case there is no address
+    self->shortage = NULL;
     if (!s_choose_address (self, now))
         return;
     if (!descriptor_open_socket (&self->socket, self->dialer.address.any.sa_family)) {
+        if (errno == EMFILE || errno == ENFILE)
+            self->shortage = "cannot open a connection, because this process is out of file descriptors";
+        else if (errno == ENOMEM || errno == ENOBUFS)
+            self->shortage = "cannot open a connection, because this process is out of memory";
         //  The kernel may lack this address's family, so the next attempt must use another address.
         dialer_back_off (&self->dialer, now);
         return;
@@ -632,6 +638,12 @@ const char *
 stream_lookup_error (const stream_t *self)
 {
     return self->lookup_error;
+}
+
+const char *
+stream_shortage (const stream_t *self)
+{
+    return self->shortage;
 }
 
 const char *

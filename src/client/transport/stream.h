@@ -100,6 +100,10 @@ const char *
 const char *
     stream_lookup_error (const stream_t *self);
 
+//  Says which local resource the last attempt to connect lacked, or returns NULL.
+const char *
+    stream_shortage (const stream_t *self);
+
 //  Why the server does not admit this client, until a handshake succeeds: one of these, ZMTP_WANTS_KEY,
 //  ZMTP_REFUSED_KEY, or why the query for its key has failed. NULL: it does, or that is not known.
 #define STREAM_OTHER_SERVER_KEY "the server's public key does not match the one in the key file"
