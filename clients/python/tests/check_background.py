@@ -117,6 +117,26 @@ class Connections(ServerCase):
 
 
 class Forks(ServerCase):
+    def test_every_thread_waits_for_a_resuming_table(self) -> None:
+        def child() -> None:
+            config["a"], values, new_watch = 2, [], type(table._state)._new_watch
+            other = threading.Thread(target=lambda: values.append(table["a"]))
+
+            def read_meanwhile(state: Any) -> Any:
+                other.start()
+                other.join(0.2)
+                return new_watch(state)
+            with mock.patch("zgrid._tables.RESUME_TIME", PATIENCE):
+                with mock.patch("zgrid._tables.TableState._new_watch", read_meanwhile):
+                    values.append(table["a"])
+                other.join()
+            self.assertEqual(values, [2, 2])
+        config = self.grid.map("config")
+        config["a"] = 1
+        with config.follow() as table:
+            self.assertTrue(table.wait_synced(PATIENCE))
+            self.assertTrue(succeeds_in_child(child))
+
     def test_a_table_resumes_without_its_callbacks(self) -> None:
         def child() -> None:
             config["a"] = 2

@@ -24,6 +24,7 @@ WAIT = 1.5         # Seconds that the server holds a request while nothing chang
 STALE_AFTER = 4.5  # Seconds for which a confirmation counts from its request. The next one is due after two waits.
 PROBE_TIME = 1.0   # Seconds in which all partitions must answer a probe
 RESUME_TIME = 1.0  # Seconds for which the first reads after a fork wait for current contents
+RESUME_POLL = 0.002  # Seconds between checks while another thread resumes the table
 
 
 class Contents:
@@ -135,6 +136,10 @@ class TableState(Background):
                 log.warning("%s: %s", self.what, error)
         self.resume_at.append(due)
         return None
+
+    def is_resuming(self) -> bool:
+        """True while a thread is creating the successor."""
+        return self.is_suspended and not self.resume_at and not self.closed
 
     def error(self) -> Optional[E.Error]:
         error = self.failures.error
@@ -294,10 +299,17 @@ class TableBase(Mapping[str, Any]):
             state.close()
         return self._state
 
+    def _resumed(self) -> TableState:
+        """Waits if another thread is resuming the table, because the old contents may date from long before the fork."""
+        end = monotonic() + RESUME_TIME
+        while (state := self._current()).is_resuming() and not state.runtime.is_async and monotonic() < end:
+            complete(state.runtime.sleep(RESUME_POLL))
+        return self._state
+
     def _values(self) -> Dict[str, Any]:
         state = self._state
         if state.is_suspended or state.reads_wait_until:
-            state = self._current()
+            state = self._resumed()
             if state.reads_wait_until:
                 with suppress(E.Error):
                     complete(state.wait_synced(max(0.0, state.reads_wait_until - monotonic())))
