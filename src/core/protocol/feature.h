@@ -13,6 +13,9 @@ enum {
     FEATURE_FLUSH_LAPSES = 7,   // DESTROY also removes the records of the map's kept entries
     FEATURE_CONSUMER_TIMES = 7, // A stream's consumer has the times of its last attempt and its last delivery
     FEATURE_HOLDERS = 7,        // Locks and kept entries name their holders, and can be listed and revoked
+    FEATURE_OWNED_TABLES = 7,   // OWN, and hashes with HEAD_OWNED
+    FEATURE_KEPT_INSTANCES = 7, // The record of a kept entry holds the option `instance`
+    FEATURE_KEPT_FENCES = 7,    // HELD accepts the token of a kept entry
 };
 
 #endif

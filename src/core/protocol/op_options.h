@@ -37,7 +37,8 @@ op_is_increment (unsigned op)
 static inline bool
 op_needs_origin (unsigned op)
 {
-    return op == OP_LOCK || op == OP_TRYLOCK || op == OP_LEASE || op == OP_KEEP || op == OP_RENEW;
+    return op == OP_LOCK || op == OP_TRYLOCK || op == OP_LEASE || op == OP_KEEP || op == OP_RENEW
+           || op == OP_OWN;
 }
 
 //  The further options of a gateway's request. Native clients do not have them.

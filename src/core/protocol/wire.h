@@ -184,6 +184,10 @@ typedef struct {
 //  well above the differences between members' clocks and the delays of healthy links.
 #define WIRE_SENT_AGE_MAX 2000
 
+//  The most rows that one OWN may set or remove, and the most bytes of their fields and values.
+#define WIRE_OWN_ROWS_MAX 10000
+#define WIRE_OWN_BYTES_MAX (8u << 20)
+
 //  Options of one record, decoded.
 typedef struct {
     option_set_t given;    // The options that are present (for a flag: and true)
@@ -200,6 +204,7 @@ typedef struct {
     bytes_t match, read, regex, into, type, publication, origin;
     uint64_t wait;
     uint64_t fence, offset, far, result, cause, after, delay, attempts, ticket, asof, owner, stored, sent;
+    uint64_t instance, step;
     value_t session;
     bool must_delay; // For encoding: `must` names delay, so that only release 0.4 and later accept the record
 } options_t;

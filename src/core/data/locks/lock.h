@@ -67,7 +67,10 @@ typedef struct lock {
     uint64_t token;            // 0: free
     uint64_t seq;              // Log entry that granted it or changed its lease
     uint64_t fence;            // Fencing floor; 0: none
-    uint64_t fence_seq;
+    union {
+        uint64_t fence_seq;
+        uint64_t instance; // Of a keep record, which has no fence: its owner's option `instance`, or 0
+    };
     uint64_t fence_ends; // When the floor expires on the table's clock, or 0 if it is in use
     uint64_t generation; // The table's generation when the lock was created or preserved (lock_reader.h)
     TAILQ_HEAD (waiters, waiter) queue;

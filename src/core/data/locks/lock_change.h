@@ -29,7 +29,7 @@ typedef struct {
     bytes_t map, key;
     uint64_t left;
     uint64_t token;
-    uint64_t number;
+    uint64_t number; // For a keep record, the owner's `instance`
     uint64_t lease;
     bool over;
     //  For LOCK_FENCE from level 5 on: `number` is the table's clock, `lease` is its allowance, and `over`

@@ -2,7 +2,8 @@
 //  fails has changed nothing. Each copy also records its changes as a patch for the log.
 //
 //      head     = type u8, height u8, flags u8, items u32, next node number u48, ID (11 bytes),
-//                 hash seed u64, 40 more bytes for a stream or 8 with HEAD_INDEX_STATE, root node
+//                 hash seed u64, further fields, root node
+//      further fields: 40 bytes for a stream, 8 with HEAD_INDEX_STATE, 16 with HEAD_OWNED, or none
 //      node key = "{", two bytes that hash to the head's slot, "}", ID, node number u48
 //      patch    = (offset u16, bytes removed u16, bytes added u16, added bytes)…
 //
@@ -41,6 +42,9 @@ enum {
     HEAD_STALE = 32,   // Stale items in a sorted set's index, as a u32 (score_index.h)
     HEAD_UNMOVED = 36, // Members below this rank, a u32, may still have their items in the old range
     HEAD_INDEX_SIZE = 40,
+    HEAD_STEP = 32,    // The `step` of an owned table's last OWN, as a u64
+    HEAD_CREATED = 40, // The version from which its owner has kept it without a break, as a u64
+    HEAD_OWNED_SIZE = 48,
     HEAD_STREAM_SIZE = 72
 };
 #define HEAD_SORTED 1u       // Set once a hash or set has given up the order of insertion
@@ -51,8 +55,14 @@ enum {
 #define HEAD_LOW_INDEX 32u   // Its index is in the lower of the two ranges
 #define HEAD_TAGGED 64u      // Items of the list may have tags (tree.h)
 #define HEAD_GROUPS 128u     // The stream has consumer groups (group_items.h). For lists, see packed.h
+#define HEAD_OWNED 2u        // The hash is an owned table (data/collections/owned_rows.h)
+#define HEAD_LOADING 4u      // Its owner has not sent all rows yet
 
 #define PAGES_ID_SIZE 11
+//  The two highest bits of an ID's first u64. Other IDs begin with a version, which is below 2^63.
+#define PAGES_ID_KIND (UINT64_C (3) << 62)
+#define PAGES_ID_OWNED (UINT64_C (2) << 62)   // The collection is an owned table
+#define PAGES_ID_SANDBOX (UINT64_C (3) << 62) // It exists only in a script's sandbox
 #define PAGES_NUMBER_SIZE 6
 #define PAGES_TAG_SIZE 4
 #define PAGES_KEY_SIZE (PAGES_TAG_SIZE + PAGES_ID_SIZE + PAGES_NUMBER_SIZE)
@@ -226,12 +236,34 @@ head_type (bytes_t head)
     return valid ? (collection_type_t) head.data[HEAD_TYPE] : COLLECTION_NONE;
 }
 
+static inline bool
+head_is_owned (bytes_t head)
+{
+    return head_type (head) == COLLECTION_HASH && head.data[HEAD_FLAGS] & HEAD_OWNED;
+}
+
+static inline bool
+head_is_loading (bytes_t head)
+{
+    return head_is_owned (head) && head.data[HEAD_FLAGS] & HEAD_LOADING;
+}
+
+//  True if this key of a companion is that of an owned table's node.
+static inline bool
+pages_key_is_owned (bytes_t key)
+{
+    return key.size == PAGES_KEY_SIZE
+           && (bytes_load8 (key.data + PAGES_TAG_SIZE) & PAGES_ID_KIND) == PAGES_ID_OWNED;
+}
+
 //  The offset of the root node.
 static inline size_t
 head_fixed_size (bytes_t head)
 {
     if (head_type (head) == COLLECTION_ZSET && head.data[HEAD_FLAGS] & HEAD_INDEX_STATE)
         return HEAD_INDEX_SIZE;
+    if (head_is_owned (head))
+        return HEAD_OWNED_SIZE;
     return head_type (head) == COLLECTION_STREAM ? HEAD_STREAM_SIZE : HEAD_SIZE;
 }
 

@@ -350,3 +350,9 @@ op_unkeep (op_context_t *call)
     write_set->reason = REMOVAL_DELETED;
     write_set_end (call);
 }
+
+void
+op_own (op_context_t *call)
+{
+    call_refuse (call, ZGRID_BADOP, "this server does not support owned tables");
+}
