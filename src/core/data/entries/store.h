@@ -53,6 +53,7 @@ typedef struct {
     void *observer_arg;
     size_t (*queue_bytes) (bytes_t head); // For store_t.queue_bytes; may be NULL
     size_t (*node_elements) (bytes_t head); // For store_t.node_elements; NULL only if queue_bytes is
+    bool (*is_table_node) (bytes_t key);    // For store_t.table_nodes; may be NULL
     undo_log_t undo;                      // While it is open, each change needs undo_log_reserve first
 } pool_t;
 
@@ -92,6 +93,8 @@ typedef struct store {
     size_t node_elements, expiring_node_elements;
     uint64_t sample_place; // Where the search for entries with a TTL continues (storage/limits/eviction.h)
     size_t queue_bytes;    // Estimated memory of its queues, including their nodes in the companion
+    //  In a hidden store, the nodes of owned tables and their memory, including those that wait to be freed
+    size_t table_nodes, table_bytes;
     hash_table_t counters; // For the observer. The store frees the items
     uint64_t sweep_place;  // Position of the sweep for expired entries (index_sweep)
     uint64_t sweep_tick;   // Deadlines up to this tick were handled by the last complete round
