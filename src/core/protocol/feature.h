@@ -16,6 +16,7 @@ enum {
     FEATURE_OWNED_TABLES = 7,   // OWN, and hashes with HEAD_OWNED
     FEATURE_KEPT_INSTANCES = 7, // The record of a kept entry holds the option `instance`
     FEATURE_KEPT_FENCES = 7,    // HELD accepts the token of a kept entry
+    FEATURE_WHOLE_COMMITS = 7,  // Histories name transactions, and CHANGES has `commits` and `rows`
 };
 
 #endif

@@ -202,7 +202,7 @@ typedef struct {
     value_t initial; // VALUE_INT or VALUE_BYTES
     uint64_t cursor, count, partition, deadline, ack, attach, epoch;
     bytes_t match, read, regex, into, type, publication, origin;
-    uint64_t wait;
+    uint64_t wait, sync;
     uint64_t fence, offset, far, result, cause, after, delay, attempts, ticket, asof, owner, stored, sent;
     uint64_t instance, step;
     value_t session;

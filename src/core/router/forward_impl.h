@@ -321,6 +321,8 @@ typedef struct {
     timer_heap_t timers;    // Of all watchers
     hash_table_t by_cursor; // Those without a request,
     TAILQ_HEAD (, watcher) idle; // and the same, the oldest first
+    hash_table_t waiting;     // Those with the option `commits` whose request waits, by its cursor
+    uint64_t clock;           // Orders the arrivals of changes and the starts of rounds (watch_round.h)
     hash_table_t feeds;       // By map, filter and options
     timer_heap_t feed_timers; // Of the feeds that are running
     uint64_t bytes;

@@ -75,6 +75,10 @@ collection_type_of (bytes_t value, bool is_collection);
 //  The number of elements, given a head.
 uint32_t
 collection_count (bytes_t head);
+//  Appends the fields and values of an open hash from the sort key *cursor_p on, until it has added about
+//  `most` fields or `most_bytes`. Returns the number of fields, and leaves the next cursor, or 0 at the end.
+uint32_t
+hash_read_rows (pages_t *pages, uint64_t *cursor_p, uint32_t most, size_t most_bytes, buf_t *out);
 //  Estimates the memory of an open collection from a few of its elements.
 uint64_t
 collection_estimate_bytes (pages_t *pages);

@@ -332,3 +332,28 @@ hash_scan (collection_op_t *op)
     }
     op_end_scan (op, &scan, next);
 }
+
+uint32_t
+hash_read_rows (pages_t *pages, uint64_t *cursor_p, uint32_t most, size_t most_bytes, buf_t *out)
+{
+    tree_cursor_t cursor;
+    tree_item_t item;
+    s_pair_t pair;
+    uint64_t last = 0;
+    uint32_t count = 0;
+    size_t full = out->size + most_bytes;
+    bool is_sorted = s_is_sorted (pages);
+    bool has_place = tree_seek_key (&cursor, pages, is_sorted ? *cursor_p : 0);
+    *cursor_p = 0;
+    for (; has_place && tree_read (&cursor, &item) && s_split (pages, item.payload, &pair); count++) {
+        if (is_sorted && item.key != last && (count >= most || out->size >= full)) {
+            *cursor_p = item.key;
+            break;
+        }
+        last = item.key;
+        wire_add_bytes (out, pair.field);
+        wire_add_bytes (out, pair.value);
+        tree_skip (&cursor);
+    }
+    return count;
+}

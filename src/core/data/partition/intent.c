@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "data/collections/collection.h"
 #include "protocol/slot.h"
@@ -146,6 +147,13 @@ intent_name (bytes_t key)
     name.reserves = strcmp (end, ".l") == 0;
     name.read_only = name.reserves || strcmp (end, ".r") == 0;
     return name;
+}
+
+uint64_t
+intent_transaction (bytes_t key)
+{
+    (void) bytes_cut (&key, '}');
+    return hash_bytes (key) | 1;
 }
 
 bytes_t

@@ -121,6 +121,10 @@ void
 intent_name_t
     intent_name (bytes_t key);
 
+//  A number that is the same for all intents of one attempt of a transaction, and is never 0.
+uint64_t
+intent_transaction (bytes_t key);
+
 //  The part of a key that all slices in a partition share.
 bytes_t
     intent_key_without_slice (bytes_t key);

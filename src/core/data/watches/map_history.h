@@ -60,15 +60,18 @@ typedef struct {
     bytes_t key, value;
     uint64_t deadline; // 0: no TTL
     uint64_t time;     // When it happened; may be negative if it was before the machine started
+    uint64_t transaction; // The same for all parts of a transaction across partitions; 0 for other changes
 } history_change_t;
 
 typedef struct {
     uint64_t seq, deadline, time;
     uint32_t index, key_size, value_size;
     uint16_t offset; // From the start of its block
-    uint8_t kind;
-    uint8_t data[]; // The key and the value
+    uint8_t kind;    // A history_kind_t, perhaps with HISTORY_IN_TRANSACTION
+    uint8_t data[];  // The key and the value
 } history_record_t;
+
+#define HISTORY_IN_TRANSACTION 0x80u // The value is followed by the transaction, as a u64
 
 #define HISTORY_RECORD_OVERHEAD 64 // Bytes counted for a record besides its key and value
 
@@ -115,6 +118,7 @@ typedef struct {
     uint64_t sweep_above;  // With no more histories than this, even those of abandoned maps stay
     uint64_t serial;
     uint64_t time; // Of the last change that was appended
+    uint64_t transaction; // The one whose changes are being recorded, or 0
     hash_table_t maps;
     timer_heap_t by_size; // Of maps; the largest is first
     struct watched_map *last_map;
@@ -204,9 +208,15 @@ history_seek (const map_history_t *self, history_position_t position, uint32_t *
 static inline history_change_t
 history_record_change (const history_record_t *self)
 {
-    return (history_change_t) { (history_kind_t) self->kind, bytes_of (self->data, self->key_size),
-                                bytes_of (self->data + self->key_size, self->value_size), self->deadline,
-                                self->time };
+    const uint8_t *value = self->data + self->key_size;
+    return (history_change_t) {
+        .kind = (history_kind_t) (self->kind & ~HISTORY_IN_TRANSACTION),
+        .key = bytes_of (self->data, self->key_size),
+        .value = bytes_of (value, self->value_size),
+        .deadline = self->deadline,
+        .time = self->time,
+        .transaction = self->kind & HISTORY_IN_TRANSACTION ? bytes_load8 (value + self->value_size) : 0
+    };
 }
 
 #endif

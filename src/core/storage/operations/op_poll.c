@@ -167,7 +167,10 @@ s_add_entry (s_poll_t *self, const watch_span_t *span, const s_found_t *found)
         version = lease_version (self->storage, found->entry);
         watch_note_encode_lease (note, change.key, &lease);
         self->out->failed |= note->failed;
-        change = (history_change_t) { HISTORY_COLLECTION, lease.queue, buf_bytes (note), change.deadline, 0 };
+        change = (history_change_t) { .kind = HISTORY_COLLECTION,
+                                      .key = lease.queue,
+                                      .value = buf_bytes (note),
+                                      .deadline = change.deadline };
     } else if (entry_is_collection (found->entry)) {
         change.kind = HISTORY_COLLECTION;
         change.value = bytes_str (collection_type_name (collection_type_of (change.value, true)));

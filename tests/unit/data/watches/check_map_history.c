@@ -37,7 +37,7 @@ s_add (histories_t *all, map_history_t *history, uint64_t first, uint64_t last, 
     for (uint64_t seq = first; seq <= last; seq++)
         histories_append (
             all, history, seq,
-            &(history_change_t) { HISTORY_PUT, bytes_str ("k"), bytes_of (s_value, size), 0, seq });
+            &(history_change_t) { HISTORY_PUT, bytes_str ("k"), bytes_of (s_value, size), 0, seq, 0 });
 }
 
 static bool
