@@ -44,6 +44,7 @@ libzgrid_core_la_SOURCES += \
     src/core/data/collections/effects.c src/core/data/collections/group_admin.c src/core/data/collections/group_delivery.c \
     src/core/data/collections/group_items.c src/core/data/collections/hashes.c src/core/data/collections/hyperloglog.c \
     src/core/data/collections/job_list.c src/core/data/collections/list.c src/core/data/collections/packed.c \
+    src/core/data/collections/owned_rows.c \
     src/core/data/collections/packer.c src/core/data/collections/score_index.c src/core/data/collections/sorted_set.c \
     src/core/data/collections/stream.c src/core/data/collections/stream_info.c src/core/data/collections/string_commands.c \
     src/core/data/entries/access_clock.c src/core/data/entries/fifo.c src/core/data/entries/ghost.c \
@@ -183,6 +184,7 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/operations/op_archive.c src/core/storage/operations/op_bye.c \
     src/core/storage/operations/op_collection.c src/core/storage/operations/op_copy.c src/core/storage/operations/op_exec.c \
     src/core/storage/operations/op_keep.c src/core/storage/operations/op_key.c src/core/storage/operations/op_lock.c \
+    src/core/storage/operations/op_own.c \
     src/core/storage/operations/op_number.c src/core/storage/operations/op_outcome.c src/core/storage/operations/op_poll.c \
     src/core/storage/operations/op_scan.c src/core/storage/operations/op_sequence.c src/core/storage/replication/op_verify.c \
     src/core/storage/operations/scan_page.c src/core/storage/operations/script_clock.c \

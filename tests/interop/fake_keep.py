@@ -1,13 +1,15 @@
-"""fake_keep: the kept entries of the fake server, written from doc/reference/protocol.md 10.12.
+"""fake_keep: the kept entries of the fake server, written from doc/reference/protocol.md 10.12 and 10.13.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import time
+from typing import Any
 
 from fake_store import Refused, integer
-from zgp import EXISTS, MALFORMED, NOTFOUND, OK, REPLACED
+from zgp import EXISTS, MALFORMED, MISMATCH, NOTFOUND, OK, REPLACED, WRONGTYPE
 
-OPS = ("KEEP", "RENEW", "UNKEEP")
+OPS = ("KEEP", "RENEW", "UNKEEP", "OWN")
+TABLE_EDITS = ("UPDATE", "EXPIRE", "PEXPIRE", "EXPIREAT", "PEXPIREAT", "PERSIST", "RENAME", "COPY")
 
 
 class Owners:
@@ -15,6 +17,7 @@ class Owners:
         self.wrong, self.store = wrong, store
         self.owners = {}  # The token, the entry and its TTL, by map and key
         self.last = 0
+        self.tables = {}  # The entry, the instance, the last step and the rows, by map and key
 
     def standing(self, name, key, token):
         entry = self.store.find(name, key)
@@ -44,7 +47,41 @@ class Owners:
         self.owners[name, key] = token, entry, ttl
         return OK, token, entry.version, {"ttl": ttl}
 
+    def table(self, name: bytes, key: bytes) -> Any:
+        table = self.tables.get((name, key))
+        return table if table and table[0] is self.store.find(name, key) else None
+
+    def own(self, name: bytes, key: bytes, words: Any, options: dict[str, Any]) -> Any:
+        if not isinstance(words, list) or len(words) % 2 or not options.get("instance") or not options.get("step"):
+            raise Refused(MALFORMED, "no rows, instance or step")
+        entry, instance, step, rows = self.table(name, key) or (None, 0, 0, {})
+        if instance == options["instance"]:
+            options = dict(options, owner=self.owners[name, key][0])
+            if options["step"] == step:
+                return OK, options["owner"], entry.version, None
+            if options["step"] < step and 112 not in self.wrong:
+                raise Refused(MISMATCH)
+        standing = self.standing(name, key, options.get("owner"))
+        if standing != OK and not options.get("reset"):
+            raise Refused(standing)
+        reply = self.keep(name, key, b"", options)
+        rows = {**({} if options.get("reset") else rows), **dict(zip(words[::2], words[1::2]))}
+        rows = {field: value for field, value in rows.items() if value is not None or 111 in self.wrong}
+        self.tables[name, key] = self.store.find(name, key), options["instance"], options["step"], rows
+        return reply
+
+    def use_table(self, op: str, name: bytes, key: bytes) -> Any:
+        """Answers another client's request for an owned table, or returns None if the store can. Every QUERY is HGETALL."""
+        table = self.table(name, key)
+        if table and op in TABLE_EDITS and 113 not in self.wrong:
+            raise Refused(WRONGTYPE, "an owned table")
+        if table and op == "QUERY":
+            return OK, [word for row in table[3].items() for word in row], table[0].version, None
+        return None
+
     def execute(self, op, name, key, value, options):
+        if op == "OWN":
+            return self.own(name, key, value, options)
         if op == "KEEP":
             return self.keep(name, key, value, options)
         if op == "UNKEEP" and value == b"any":

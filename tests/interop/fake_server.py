@@ -350,6 +350,8 @@ class Fake:
                 return self.owners.execute(op, name, key, value, options)
             if op != "EXEC":
                 self.locks.fence((name, key), options)
+            if reply := self.owners.use_table(op, name, key):
+                return reply
             if op == "DEL" and options.get("skipkept") and self.owners.is_kept(name, key):
                 raise Refused(NOTFOUND)
             if op in fake_queue.OPS:

@@ -45,7 +45,7 @@ def listed(label: str) -> set[str]:
 READS = listed("Never changes") - {"WITH", "HELD", "PREVIEW", "CLAIM", "RENEW"}
 KEY_READS = READS - listed("Only a map") - listed("No map")
 UNFENCED = READS - KEY_READS | set("DESTROY BYE WITH LOCK TRYLOCK UNLOCK LEASE PUBLISH HELD PREVIEW CLAIM".split())
-UNFENCED |= {"KEEP", "RENEW", "UNKEEP"}
+UNFENCED |= {"KEEP", "RENEW", "UNKEEP", "OWN"}
 TYPES = {name: cells[0] for name, cells in rows("options").items()}
 
 

@@ -13,7 +13,7 @@ KEY, OTHER = b"{t}k", b"{t}other"
 LATER = 4000000000  # Unix time in seconds
 LIST_OPS = ("QUERY", "UPDATE", "TAKE", "ACK", "WAIT", "JOBS", "REQUEUE")
 WAITING = {op for op, options in HONORED.items() if "wait" in options}
-LEASE_OPS = ("LOCK", "TRYLOCK", "LEASE", "TAKE", "ACK", "KEEP")
+LEASE_OPS = ("LOCK", "TRYLOCK", "LEASE", "TAKE", "ACK", "KEEP", "OWN")
 IN_EXEC = HONORED.keys() - UNFENCED - WAITING - {"EXEC", "TRANSACT", "TAKE", "ACK", "JOBS", "REQUEUE"}
 #  The entry exists, has no TTL and has seen a larger fence, so these conditions fail.
 FAILING = {"ifversion": 2**62, "ifeq": b"other", "fence": 1, "gt": True, "type": b"zset"}
@@ -26,8 +26,10 @@ def request_for(op: str, name: str) -> tuple[Any, Any, dict[str, Any]]:
     values = dict.fromkeys("PUT GETPUT CAS APPEND SETRANGE PUBLISH INCRBYFLOAT UNLOCK LEASE HELD KEEP RENEW UNKEEP".split(), b"7")
     values.update(EXPIRE=100, PEXPIRE=100000, EXPIREAT=LATER, PEXPIREAT=LATER * 1000)
     values.update(PREVIEW=transaction, RENAME=OTHER, COPY=OTHER, ACK="0" * 15 + "1")
-    values.update(EXEC=transaction, TRANSACT=transaction, QUERY=["LLEN"], UPDATE=["RPUSH", "x"], NUMSUB=["c"])
+    values.update(EXEC=transaction, TRANSACT=transaction, OWN=[], QUERY=["LLEN"], UPDATE=["RPUSH", "x"], NUMSUB=["c"])
     needed = {"CAS": {"ifeq": b"1"}, "BYE": {"partition": 0, "session": bytes(16)}}.get(op, {})
+    if op == "OWN":
+        needed = {"instance": 1, "step": 1, "reset": True}
     if op in WAITING:
         needed["wait"] = 0
     return b"{t}lock" if "LOCK" in op else KEY, values.get(op), needed

@@ -46,6 +46,8 @@ s_digest_lock (void *arg, lock_t *lock)
     uint64_t *sum = arg;
     uint64_t own = hash_mix (hash_bytes (lock_map (lock)) * 3 + hash_bytes (lock_key (lock)));
     own = hash_mix (own + lock->token) + hash_mix (own ^ lock->fence);
+    if (lock->ttl)
+        own = hash_mix (own + lock->instance);
     const waiter_t *waiter;
     TAILQ_FOREACH (waiter, &lock->queue, place)
         own = hash_mix (own + waiter->number * 5 + waiter->request.id);
@@ -178,7 +180,7 @@ storage_verify (storage_t *self)
 }
 
 typedef struct {
-    uint32_t count, held, waiters, floors, timers;
+    uint32_t count, held, waiters, floors, timers, records;
     size_t bytes;
 } s_lock_sum_t;
 
@@ -200,10 +202,13 @@ s_verify_lock (void *arg, lock_t *lock)
     assert (!lock->floor.place == !lock->fence);
     sum->bytes += holder_bytes (lock->holder);
     sum->count++;
-    sum->held += lock->token != 0;
+    bool is_record = keep_record_is_name (lock_map (lock)); // Its timer is in another heap
+    assert (is_record == (lock->ttl != 0));
+    sum->records += is_record;
+    sum->held += lock->token && !is_record;
     sum->waiters += waiters;
     sum->floors += lock->fence != 0;
-    sum->timers += waiters + (lock->lease.place != 0) + (lock->floor.place != 0);
+    sum->timers += waiters + (lock->lease.place && !is_record) + (lock->floor.place != 0);
     sum->bytes += lock_bytes (lock_map (lock), lock_key (lock)) + waiters * sizeof (waiter_t);
 }
 
@@ -214,7 +219,7 @@ locks_verify (const locks_t *self)
     locks_visit (self, s_verify_lock, &sum);
     assert (sum.count == self->names.count && sum.held == self->held);
     assert (sum.waiters == self->waiters && sum.floors == self->floors);
-    assert (sum.timers == self->timers.count);
+    assert (sum.timers == self->timers.count && sum.records == self->lapses.count);
     assert (sum.bytes == self->bytes && (self->fence_bytes > 0) == (self->floors > 0));
     for (uint32_t place = 1; place <= self->timers.count; place++) {
         const heap_timer_t *timer = self->timers.timers[place - 1];
@@ -225,7 +230,7 @@ locks_verify (const locks_t *self)
 
 typedef struct {
     uint64_t entries, expiring;
-    size_t data, used, expiring_bytes;
+    size_t data, used, expiring_bytes, table_nodes, table_bytes;
 } s_count_t;
 
 static void
@@ -240,6 +245,8 @@ s_count_one (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     count->expiring_bytes += entry_deadline (entry) ? slab_block_size (entry_size (entry)) : 0;
     count->data += key.size + value.size;
     count->used += slab_block_size (entry_size (entry));
+    count->table_nodes += pages_key_is_owned (key);
+    count->table_bytes += pages_key_is_owned (key) ? slab_block_size (entry_size (entry)) : 0;
     uint64_t code = atomic_load_explicit (slot, memory_order_relaxed) >> 56;
     assert (code == index_code (entry_deadline (entry)));
     (void) code;
@@ -256,6 +263,8 @@ store_verify (store_t *self)
     assert (self->hidden || count.expiring_bytes == self->expiring_bytes);
     assert (count.data == self->data_bytes);
     assert (count.used == self->used_bytes);
+    assert (!self->hidden || !self->pool->is_table_node
+            || (count.table_nodes == self->table_nodes && count.table_bytes == self->table_bytes));
 }
 
 uint32_t

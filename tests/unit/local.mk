@@ -236,6 +236,7 @@ CORE_TESTS += tests/unit/storage/operations/check_op_exec
 CORE_TESTS += tests/unit/storage/operations/check_op_keep
 CORE_TESTS += tests/unit/storage/operations/check_op_key
 CORE_TESTS += tests/unit/storage/operations/check_op_lock
+CORE_TESTS += tests/unit/storage/operations/check_op_own
 CORE_TESTS += tests/unit/storage/check_holder_report
 CORE_TESTS += tests/unit/storage/operations/check_op_scan
 CORE_TESTS += tests/unit/storage/operations/check_scan_page

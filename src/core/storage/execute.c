@@ -202,7 +202,7 @@ s_execute_key (op_context_t *call, s_item_t *item)
         call->map = map_find (self, item->request.map);
     call->store = call->map ? map_store (call->map, local) : NULL;
     call->partition = &self->partitions[local];
-    if (item->request.op == OP_KEEP)
+    if (item->request.op == OP_KEEP || item->request.op == OP_OWN)
         call_renew_by_keep (call);
     if ((self->config.durable == DURABLE_LATER && !replica_admit_step (call)) || !call_admit (call))
         return;

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "holder_report.h"
 
+#include "data/collections/collection.h"
 #include "data/locks/keep_record.h"
 #include "monitoring/statistics/stats.h"
 #include "storage/commit/replicated_log.h"
@@ -99,13 +100,18 @@ s_add_kept (void *arg, linear_link_t *link)
     if (!keep_record_is_name (lock_map (record)))
         return;
     bytes_t map = bytes_after (lock_map (record), 1);
-    if (!kept_find_entry (page->storage, page->part, record)
-        || !holders_are_visible (page->request->viewer, map, true))
+    const entry_t *entry = kept_find_entry (page->storage, page->part, record);
+    if (!entry || !holders_are_visible (page->request->viewer, map, true))
         return;
     cell_t cells[STATS_TABLE_COLUMNS_MAX] = { 0 };
     cells[CELL_kept_expires_s].number = s_seconds_until (page,
                                                          keep_record_lapses_at (&page->part->locks, record));
     cells[CELL_kept_ttl_ms].number = record->ttl;
+    bool is_table = entry_is_owned_table (entry);
+    cells[CELL_kept_type].bytes = bytes_str (!is_table                               ? "value"
+                                             : head_is_loading (entry_value (entry)) ? "loading"
+                                                                                     : "table");
+    cells[CELL_kept_rows].number = is_table ? collection_count (entry_value (entry)) : 0;
     s_add_row (page, record, cells);
 }
 

@@ -64,6 +64,13 @@ s_lay_out (storage_t *self, uint8_t *block)
     return used;
 }
 
+//  The memory of owned tables is counted exactly, so their rows must not be part of the estimate for the rest.
+static size_t
+s_evictable_node_elements (bytes_t head)
+{
+    return head_is_owned (head) ? 0 : head_node_elements (head);
+}
+
 storage_t *
 storage_new (const storage_config_t *config, epochs_t *epochs)
 {
@@ -85,7 +92,8 @@ storage_new (const storage_config_t *config, epochs_t *epochs)
     self->pool.expire = s_expire;
     self->pool.expire_arg = self;
     self->pool.queue_bytes = head_queue_bytes;
-    self->pool.node_elements = head_node_elements;
+    self->pool.node_elements = s_evictable_node_elements;
+    self->pool.is_table_node = pages_key_is_owned;
     self->ages.store_at = map_store_at;
     self->ages.owner = self;
     self->epochs = epochs;

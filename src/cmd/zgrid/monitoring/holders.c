@@ -118,6 +118,11 @@ s_add_kept (text_table_t *table, const cell_t *cells)
         text_table_add (table, "%" PRIu64 "ms", ttl);
     else
         s_add_seconds (table, true, ttl / 1000);
+    if (bytes_is (cells[CELL_kept_type].bytes, "value"))
+        text_table_add (table, "-");
+    else
+        text_table_add (table, "%" PRIu64 "%s", cells[CELL_kept_rows].number,
+                        bytes_is (cells[CELL_kept_type].bytes, "loading") ? " (loading)" : "");
 }
 
 static void
@@ -144,7 +149,7 @@ s_print_text (const cluster_rows_t *list, stats_table_id_t which)
         return;
     }
     text_table_add (&table, which == TABLE_locks  ? S_HOLDING_TITLES "\t~>EXPIRES\t!STATE\t!>WAITERS\t~NEXT\n"
-                            : which == TABLE_kept ? S_HOLDING_TITLES "\t~>EXPIRES\t>TTL\n"
+                            : which == TABLE_kept ? S_HOLDING_TITLES "\t~>EXPIRES\t>TTL\t>ROWS\n"
                                                   : "!TIME\t~TYPE\t" S_HOLDING_TITLES "\t!CAUSE\n");
     for (uint32_t at = 0; at < list->count; at++) {
         (which == TABLE_locks  ? s_add_lock
@@ -201,9 +206,11 @@ COMMAND (locks, HELP_LOCKS + 10, 0, 1, "[PREFIX]", "List locks with their holder
     return s_list (tool, TABLE_locks);
 }
 
-COMMAND (kept, HELP_LOCKS + 11, 0, 1, "[PREFIX]", "List kept entries with their owners", .uses_map = true,
-         .selects_map = true, .details = "RENEWED is the time since the last renewal. " S_SCOPE,
-         .examples = "kept worker/ --map services")
+COMMAND (
+    kept, HELP_LOCKS + 11, 0, 1, "[PREFIX]", "List kept entries with their owners", .uses_map = true,
+    .selects_map = true,
+    .details = "RENEWED is the time since the last renewal, and ROWS is the size of an owned table. " S_SCOPE,
+    .examples = "kept worker/ --map services")
 {
     return s_list (tool, TABLE_kept);
 }

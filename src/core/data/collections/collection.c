@@ -1,9 +1,11 @@
 //  collection: see collection.h.
 //  SPDX-License-Identifier: MPL-2.0
+#include "base/fault_rules.h"
 #include "collection_impl.h"
 #include "protocol/command_name.h"
 #include "effects.h"
 #include "data/tree/garbage.h"
+#include "owned_rows.h"
 #include "small_hash.h"
 #include "string_commands.h"
 
@@ -203,6 +205,25 @@ s_open_small_hash (collection_op_t *op)
     return true;
 }
 
+//  Every route to a collection passes here, including the sandboxes of scripts, which have a copy of the head.
+//  Commands for other types fail by themselves.
+static bool
+s_would_change_owned_table (const collection_op_t *op)
+{
+    const collection_command_t *command = op->command;
+    return command->access != ACCESS_READS && op->stored.is_collection
+           && head_is_owned (bytes_of (op->stored.value.data, op->stored.value.size))
+           && (command->type == COLLECTION_HASH || command->type == COLLECTION_NONE)
+           && command != &owned_rows_command && !LEFT_OUT (own_protected);
+}
+
+static bool
+s_may_be_empty (const pages_t *pages)
+{
+    return pages_type (pages) == COLLECTION_STREAM
+           || (head_is_owned (bytes_of (pages_head (pages), pages->root)) && !LEFT_OUT (own_empty));
+}
+
 static void
 s_run_command (collection_op_t *op)
 {
@@ -220,7 +241,11 @@ s_run_command (collection_op_t *op)
     pages_t *pages = op->pages;
     op->error = NULL;
     op->created_consumer = op->is_mere_attempt = false;
-    op->command->function (op);
+    if (s_would_change_owned_table (op)) {
+        op->status = ZGRID_WRONGTYPE;
+        op->error = OWNED_TABLE_ERROR;
+    } else
+        op->command->function (op);
     op->has_garbage = pages->garbage.size != 0;
     if (op_is_sound (op) && pages->garbage.size)
         garbage_settle (pages, S_FREED_AT_ONCE);
@@ -231,7 +256,7 @@ s_run_command (collection_op_t *op)
         op->error = failures[pages->status].error;
     }
     op->changed = op->status == ZGRID_OK && pages->changed;
-    op->emptied = op->changed && tree_count (pages) == 0 && pages_type (pages) != COLLECTION_STREAM;
+    op->emptied = op->changed && tree_count (pages) == 0 && !s_may_be_empty (pages);
 }
 
 void

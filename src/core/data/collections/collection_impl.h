@@ -45,6 +45,9 @@ op_open (collection_op_t *op);
 //  hashes.c: stores a field, and returns true if it is new.
 bool
 hash_put (pages_t *pages, bytes_t field, bytes_t value);
+//  Removes a field or member, and returns true if it existed.
+bool
+hash_delete (pages_t *pages, bytes_t field);
 //  sorted_set.c: the sort key of a score.
 uint64_t
 zset_key_of (double score);

@@ -3,6 +3,7 @@
 #include "collection_impl.h"
 #include "effects.h"
 #include "job_list.h"
+#include "owned_rows.h"
 #include "stream.h"
 
 static uint32_t
@@ -74,7 +75,7 @@ effects_finish (const collection_op_t *op)
     const collection_command_t *command = op->command;
     if (command == &collection_commands[COLLECTION_UNPACK] || op->is_converted)
         return false;
-    if (op->effects->count)
+    if (op->effects->count || command == &owned_rows_command) // An OWN may have no rows
         return !op->effects->commands.failed;
     if (command == &job_commands[JOB_POP_DUE] || command == &job_commands[JOB_POP_DEAD]
         || command->function == list_pop)

@@ -85,7 +85,8 @@ s_store (pages_t *pages, s_place_t *place, bytes_t field, bytes_t value)
     const bytes_t parts[] = { bytes_of (size, prefix), field, value };
     if (pages->status == PAGES_OK && !s_is_sorted (pages)
         && pages->head->view.size + (most < TREE_ITEM_MAX ? most : TREE_ITEM_MAX) > PAGE_SIZE_MAX
-        && tree_sort_root (pages) && pages_set (pages, HEAD_FLAGS, &(uint8_t) { HEAD_SORTED }, 1))
+        && tree_sort_root (pages)
+        && pages_set (pages, HEAD_FLAGS, &(uint8_t) { pages_head (pages)[HEAD_FLAGS] | HEAD_SORTED }, 1))
         s_find (pages, field, place);
     return pages->status == PAGES_OK
            && (place->found ? tree_replace (&place->cursor, parts, 3)
@@ -98,6 +99,13 @@ hash_put (pages_t *pages, bytes_t field, bytes_t value)
     s_place_t place;
     s_find (pages, field, &place);
     return s_store (pages, &place, field, value) && !place.found;
+}
+
+bool
+hash_delete (pages_t *pages, bytes_t field)
+{
+    s_place_t place;
+    return s_find (pages, field, &place) && tree_remove (&place.cursor);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -149,10 +157,9 @@ void
 hash_remove (collection_op_t *op)
 {
     uint32_t removed = 0;
-    s_place_t place;
     op_open (op);
     for (uint32_t at = 0; at < op->count && op_is_sound (op); at++)
-        removed += s_find (op->pages, op->args[at], &place) && tree_remove (&place.cursor);
+        removed += hash_delete (op->pages, op->args[at]);
     wire_add_uint (op->reply, removed);
 }
 

@@ -126,7 +126,8 @@ collection_unpack (collection_op_t *op)
 {
     static const char invalid[] = "the argument is not a packed collection";
     bytes_t packed = op->args[0];
-    if (head_type (packed) == COLLECTION_NONE || packed.size < head_fixed_size (packed)) {
+    if (head_type (packed) == COLLECTION_NONE || packed.size < head_fixed_size (packed)
+        || head_is_owned (packed)) { // Such a table would have no owner, and could never be changed
         op_reject (op, invalid);
         return;
     }

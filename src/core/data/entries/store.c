@@ -212,6 +212,15 @@ s_note_head (store_t *self, const lookup_t *place, bool exists)
         self->pool->observer->note_head (self->pool->observer_arg, self, place->hash, place->entry, exists);
 }
 
+static inline void
+s_add_table_node (store_t *self, bytes_t key, size_t nodes, size_t bytes)
+{
+    if (self->hidden && self->pool->is_table_node && self->pool->is_table_node (key)) {
+        self->table_nodes += nodes;
+        self->table_bytes += bytes;
+    }
+}
+
 //  Adds an entry to the accounting, or removes it.
 static void
 s_account (store_t *self, const entry_t *entry, bool add)
@@ -230,6 +239,7 @@ s_account (store_t *self, const entry_t *entry, bool add)
         self->node_elements += elements;
         self->expiring_node_elements += expires ? elements : 0;
     }
+    s_add_table_node (self, key, sign, used);
     s_note_hidden (self, entry, add);
 }
 
@@ -434,7 +444,10 @@ store_overwrite (store_t *self, lookup_t *place, entry_t *spare, bytes_t value, 
             slab_free (self->pool->heap, old, entry_size (old));
     }
     place->entry = entry;
-    s_add_up (self, value.size - old_size, spare ? slab_block_size (entry_size (entry)) - old_block : 0);
+    size_t growth = spare ? slab_block_size (entry_size (entry)) - old_block : 0;
+    s_add_up (self, value.size - old_size, growth);
+    if (growth)
+        s_add_table_node (self, entry_key (entry), 0, growth);
 }
 
 bool
@@ -454,6 +467,7 @@ store_add (store_run_t *run, uint64_t hash, const index_hint_t *hint, bytes_t da
         memcpy (at, data.data, data.size);
     index_fill (&self->index, slot, hash, entry, index_code (deadline));
     s_note_hidden (self, entry, true);
+    s_add_table_node (self, bytes_of (at, key_size), 1, slab_block_size (size));
     run->entries++;
     run->expiring += deadline != 0;
     run->expiring_bytes += deadline ? slab_block_size (size) : 0;

@@ -586,6 +586,7 @@ lock_store_keep_record (locks_t *self, const lock_change_t *change, uint64_t seq
     record->token = change->token;
     record->seq = seq;
     record->ttl = (uint32_t) change->lease;
+    record->instance = change->number;
     record->had_grace = false;
     timer_heap_set (&self->lapses, &record->lease, now + change->lease);
     return true;

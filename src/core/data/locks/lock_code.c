@@ -8,7 +8,8 @@
 //  The fields in brackets need FEATURE_MANY_FENCES. The top bit of `count` or `waiters` announces them.
 //  Those in braces need FEATURE_HOLDERS, and the next bit of `waiters` announces them. There is one holder
 //  (holder.h) for the lock, and then one for each waiter.
-//  For a keep record, `left` is its whole TTL, because every new primary grants that.
+//  For a keep record, `left` is its whole TTL, because every new primary grants that, and `fence seq` is
+//  its owner's instance.
 //  SPDX-License-Identifier: MPL-2.0
 #include "lock_impl.h"
 
@@ -213,7 +214,9 @@ s_decode_lock (locks_t *self, bytes_t *from, uint64_t now)
         || (!token && !fence && !waiters) || waiters > LOCK_WAITERS_MAX || left > LOCK_LEASE_MAX)
         return LOCKS_MALFORMED;
     if (keep_record_is_name (map)) {
-        const lock_change_t record = { .map = map, .key = key, .token = token, .lease = left };
+        const lock_change_t record = {
+            .map = map, .key = key, .token = token, .number = fence_seq, .lease = left
+        };
         if (!token || !left || fence || waiters)
             return LOCKS_MALFORMED;
         return HOLDS (keep_moved, lock_store_keep_record (self, &record, seq, now))

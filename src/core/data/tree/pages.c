@@ -187,13 +187,24 @@ pages_reset (pages_t *self, collection_type_t type)
                             bytes_of (zeros, self->root - HEAD_SIZE));
 }
 
+//  Backups recognize the nodes of an owned table by their keys, which contain the ID.
+static void
+s_assign_id (pages_t *self)
+{
+    uint8_t id[PAGES_ID_SIZE];
+    memcpy (id, self->source.id, sizeof id);
+    if (head_is_owned (bytes_of (pages_head (self), self->root)))
+        memcpy (id, &(uint64_t) { (bytes_load8 (id) & ~PAGES_ID_KIND) | PAGES_ID_OWNED }, sizeof (uint64_t));
+    pages_set (self, HEAD_ID, id, sizeof id);
+}
+
 //  Returns 0 after a failure.
 static uint64_t
 s_next_number (pages_t *self)
 {
     uint64_t number = pages_load6 (pages_head (self) + HEAD_NEXT) + 1;
     if (number == 1)
-        pages_set (self, HEAD_ID, self->source.id, PAGES_ID_SIZE);
+        s_assign_id (self);
     if (number >> 8 * PAGES_NUMBER_SIZE)
         return pages_fail (self, PAGES_EXHAUSTED);
     if (s_find (self, number))

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <zgrid_error.h>
 
+#include "data/collections/owned_rows.h"
 #include "protocol/feature.h"
 
 grid_request_t
@@ -67,8 +68,11 @@ collection_has_result (redis_request_t *request, const reply_t *reply)
     char text[WIRE_ERROR_MAX], error[sizeof "ERR " + WIRE_ERROR_MAX];
     if (reply->status == ZGRID_OK && !reply_is_dropped (reply))
         return true;
-    if (reply->status == ZGRID_WRONGTYPE)
-        return request_fail (request, REDIS_WRONG_TYPE);
+    if (reply->status == ZGRID_WRONGTYPE) {
+        wire_reply_text (reply, text);
+        return request_fail (request, strcmp (text, OWNED_TABLE_ERROR) == 0 ? "WRONGTYPE " OWNED_TABLE_ERROR
+                                                                            : REDIS_WRONG_TYPE);
+    }
     if (reply->status == ZGRID_MALFORMED || reply->status == ZGRID_MISMATCH
         || reply->status == ZGRID_TOOBIG) {
         wire_reply_text (reply, text);

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/timer_heap.h"
+#include "data/collections/owned_rows.h"
 #include "protocol/status.h"
 #include "far_expiry.h"
 #include "acl.h"
@@ -563,6 +564,10 @@ request_fail_status (redis_request_t *request, const reply_t *reply)
     if (reply->status == ZGRID_NOMEM)
         request->gateway->context.full_until = request->gateway->context.moment.now + GATEWAY_FULL_MS;
     wire_reply_text (reply, text);
+    if (reply->status == ZGRID_WRONGTYPE && strcmp (text, OWNED_TABLE_ERROR) == 0) {
+        request_fail (request, "WRONGTYPE " OWNED_TABLE_ERROR);
+        return;
+    }
     if (reply->status == ZGRID_UNAVAILABLE) {
         s_fail_unavailable (request, text);
         return;

@@ -11,10 +11,9 @@
 #include "write_set.h"
 #include "companions.h"
 
-#define S_FREED_AT_ONCE 8                 // Nodes that the removal of a head frees itself
-#define S_CACHED_ENTRIES 512              // With fewer, all nodes are likely to be in the processor's cache
-#define S_MEMORY_SLACK (4u << 20)         // For the private copies, on top of twice limits.value_max
-#define S_SANDBOX_ID (UINT64_C (1) << 63) // Keeps the IDs in a sandbox apart from those of the copied keys
+#define S_FREED_AT_ONCE 8         // Nodes that the removal of a head frees itself
+#define S_CACHED_ENTRIES 512      // With fewer, all nodes are likely to be in the processor's cache
+#define S_MEMORY_SLACK (4u << 20) // For the private copies, on top of twice limits.value_max
 
 static const bytes_t s_nothing = { NULL, 0 };
 
@@ -124,7 +123,7 @@ void
 draft_begin (tree_draft_t *self, storage_t *storage, partition_t *part, bytes_t map, uint64_t version)
 {
     pages_source_t *source = &self->pages.source;
-    uint64_t id[] = { version | (storage->sandbox.read_node ? S_SANDBOX_ID : 0),
+    uint64_t id[] = { version | (storage->sandbox.read_node ? PAGES_ID_SANDBOX : 0),
                       ++storage->companions->drafts };
     self->storage = storage;
     self->part = part;

@@ -14,7 +14,7 @@
 
 const size_t transactions_state_size = sizeof (struct transactions);
 
-#define S_DRAIN_MS 50 // How long a refused DESTROY keeps new transactions out; it is retried much sooner
+#define S_DRAIN_MS 50 // How long a waiting request keeps new transactions out; it is retried much sooner
 
 //  The partition's intents; NULL: none.
 static store_t *
@@ -148,6 +148,12 @@ intents_refuse (op_context_t *call, bool patient)
 //  ------------------------------------------------------------------------------------------------
 //  DESTROY
 
+void
+intents_drain (partition_t *part, uint64_t now)
+{
+    part->primary.drain_until = now + S_DRAIN_MS;
+}
+
 bool
 intents_admit_destroy (op_context_t *call, uint32_t first, uint32_t count)
 {
@@ -160,7 +166,7 @@ intents_admit_destroy (op_context_t *call, uint32_t first, uint32_t count)
         return true;
     //  Overlapping transactions could otherwise keep some key locked forever
     for (uint32_t local = first; local < first + count; local++)
-        self->partitions[local].primary.drain_until = call->moment.now + S_DRAIN_MS;
+        intents_drain (&self->partitions[local], call->moment.now);
     return call_again (call, INTENTS_RETRY_MS);
 }
 

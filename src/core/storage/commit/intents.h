@@ -51,6 +51,10 @@ call_lock_readers (op_context_t *call)
         read_guard_lock (call->partition->shared, READ_GUARD_ALL_KEYS);
 }
 
+//  Briefly keeps new transactions from being prepared, for a request that waits for the present ones to end.
+void
+intents_drain (partition_t *part, uint64_t now);
+
 //  The room that prepared transactions have been promised.
 room_t
 intents_promised (const storage_t *self);

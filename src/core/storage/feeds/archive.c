@@ -79,7 +79,8 @@ archive_keep (storage_t *self, const store_t *store, const entry_t *entry)
     entry_parts (entry, &item.key, &item.value);
     if (map->number == place->map && hash_key (&self->secret, item.key) < place->hash)
         return;
-    if (keep_record_covers (&archive->part->locks, map_name (map), item.key, item.version))
+    if (keep_record_covers (&archive->part->locks, map_name (map), item.key, item.version)
+        || key_is_table_node (map_name (map), item.key))
         return;
     uint64_t deadline = entry_deadline (entry), since = archive->since.now;
     item.left = deadline == 0 ? 0 : deadline > since ? deadline - since : 1;

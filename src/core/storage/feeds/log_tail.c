@@ -3,6 +3,7 @@
 #include "log_tail.h"
 
 #include "base/mem.h"
+#include "storage/maps/cache_exemption.h"
 #include "capture_impl.h"
 
 #define S_HEAD 16 // Each item starts with its log number and the time of the change
@@ -73,6 +74,8 @@ s_end_item (storage_t *self, partition_t *part, size_t size_before, size_t entry
 void
 log_tail_add (storage_t *self, partition_t *part, const change_t *change, uint64_t seq, uint64_t now)
 {
+    if (key_is_table_node (change->map, change->key))
+        return;
     buf_t *items = &part->tail->items;
     bytes_t none = bytes_of (NULL, 0);
     size_t size = items->size, entry_at = s_begin_item (items, seq, now);

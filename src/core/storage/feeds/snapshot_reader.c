@@ -110,7 +110,8 @@ s_qualifies (const s_visit_t *visit, const entry_t *entry, uint64_t hash)
     return hash >= visit->low && hash <= visit->last && version <= reader->newest
            && (reader->ranges.bits == 0 || range_sums_needs (&reader->ranges, hash, version))
            && !(reader->skips_kept
-                && keep_record_covers (visit->locks, visit->map, entry_key (entry), version));
+                && (keep_record_covers (visit->locks, visit->map, entry_key (entry), version)
+                    || key_is_table_node (visit->map, entry_key (entry))));
 }
 
 static void

@@ -38,12 +38,13 @@ s_expiring_node_bytes (const store_t *store, const store_t *nodes)
 {
     if (!nodes || store->expiring_node_elements == 0)
         return 0;
-    uint64_t bytes = nodes->used_bytes - sooner (nodes->used_bytes, store->queue_bytes);
+    uint64_t bytes = nodes->used_bytes - sooner (nodes->used_bytes, store->queue_bytes + nodes->table_bytes);
     return (uint64_t) ((double) bytes * (double) store->expiring_node_elements
                        / (double) store->node_elements);
 }
 
-//  The nodes of collections are evicted with their heads, so the companion counts too, except for queues.
+//  The nodes of collections are evicted with their heads, so the companion counts too, except for queues and
+//  owned tables.
 static void
 s_add_map (const storage_t *storage, room_t *sum, const map_t *map, const map_t *companion, uint32_t local)
 {
@@ -56,7 +57,7 @@ s_add_map (const storage_t *storage, room_t *sum, const map_t *map, const map_t 
         sum->bytes += store->expiring_bytes + s_expiring_node_bytes (store, nodes);
         return;
     }
-    uint64_t bytes = store->used_bytes + (nodes ? nodes->used_bytes : 0);
+    uint64_t bytes = store->used_bytes + (nodes ? nodes->used_bytes - nodes->table_bytes : 0);
     sum->entries += store_entries (store);
     sum->bytes += bytes > store->queue_bytes ? bytes - store->queue_bytes : 0;
 }

@@ -22,6 +22,7 @@ s_may_create_key (const request_t *request)
         case OP_LOCK:
         case OP_TRYLOCK:
         case OP_KEEP:
+        case OP_OWN:
             return true;
         case OP_UPDATE: {
             const collection_command_t *command = collection_command_of (request->value);

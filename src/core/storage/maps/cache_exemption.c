@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "cache_exemption.h"
 
+#include "protocol/companion_name.h"
 #include "protocol/wire.h"
 #include "election_reserve.h"
 
@@ -21,9 +22,15 @@ entry_is_kept (const partition_t *part, bytes_t map, const entry_t *entry)
 }
 
 bool
+key_is_table_node (bytes_t map, bytes_t key)
+{
+    return is_companion (map) && pages_key_is_owned (key);
+}
+
+bool
 entry_is_cache_exempt (const partition_t *part, bytes_t map, const entry_t *entry)
 {
-    return entry_is_collection (entry) ? entry_is_queue (entry)
+    return entry_is_collection (entry) ? entry_is_queue (entry) || entry_is_owned_table (entry)
                                        : bytes_is (map, WIRE_MIRROR_MAP) || s_names_leader (part, map, entry)
                                              || entry_is_kept (part, map, entry);
 }

@@ -26,8 +26,19 @@ entry_is_list (const entry_t *entry)
     return entry && entry_is_collection (entry) && head_type (entry_value (entry)) == COLLECTION_LIST;
 }
 
+//  The entry may be NULL.
+static inline bool
+entry_is_owned_table (const entry_t *entry)
+{
+    return entry && entry_is_collection (entry) && head_is_owned (entry_value (entry));
+}
+
 bool
 entry_is_kept (const struct partition *part, bytes_t map, const entry_t *entry);
+
+//  True if backups omit this key of a map or companion, because it is a node of an owned table.
+bool
+key_is_table_node (bytes_t map, bytes_t key);
 
 //  An exempt entry still expires if it has a TTL.
 bool

@@ -29,6 +29,18 @@ kept_count (storage_t *storage, const partition_t *part, const bytes_t *map)
     return count;
 }
 
+uint64_t
+kept_count_nodes (storage_t *storage, const partition_t *part)
+{
+    uint64_t count = 0;
+    const map_t *map;
+    for (uint32_t number = 0; (map = map_numbered (storage, number)); number++) {
+        const store_t *store = map_store (map, (uint32_t) (part - storage->partitions));
+        count += store ? store->table_nodes : 0;
+    }
+    return count;
+}
+
 room_t
 kept_room (storage_t *storage, const partition_t *part, kept_select_fn *selects)
 {

@@ -9,6 +9,10 @@
 uint64_t
 kept_count (storage_t *storage, const partition_t *part, const bytes_t *map);
 
+//  Counts the nodes of the partition's owned tables, in all maps.
+uint64_t
+kept_count_nodes (storage_t *storage, const partition_t *part);
+
 //  Adds up the number and the memory of the partition's kept entries, in the maps that `selects` accepts.
 typedef bool (kept_select_fn) (const storage_t *storage, const map_t *map);
 //  It also adds them to each map's `kept`.

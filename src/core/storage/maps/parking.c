@@ -236,9 +236,9 @@ s_copy_request (const op_context_t *call, const wait_for_t *wait)
     wait_kind_t kind = wait->rules->kind;
     bool has_attachment = batch->attachment_count && !op_waits_for_key (request->op)
                           && request->op != OP_POLL;
-    //  A KEEP needs its message to find out who has sent it.
+    //  A KEEP or OWN needs its message to find out who has sent it.
     bool needs_message = batch->options || has_attachment || call->options.given & OPT_track
-                         || request->op == OP_KEEP;
+                         || request->op == OP_KEEP || request->op == OP_OWN;
     bytes_t record = needs_message ? bytes_of (NULL, 0) : request->raw;
     size_t state_units = (wait->state_size + sizeof (max_align_t) - 1) / sizeof (max_align_t);
     size_t size = sizeof (parked_t) + state_units * sizeof (max_align_t) + request->map.size

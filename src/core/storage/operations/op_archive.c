@@ -421,6 +421,7 @@ op_restore (op_context_t *call)
     else
         call_answer (call, ZGRID_OK,
                      value_int ((int64_t) (tally->entries + tally->hidden
-                                           - kept_count (call->storage, call->partition, NULL))),
+                                           - kept_count (call->storage, call->partition, NULL)
+                                           - kept_count_nodes (call->storage, call->partition))),
                      0);
 }

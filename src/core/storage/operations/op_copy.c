@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage/writes/collection_call.h"
 #include "storage/limits/storage_maps.h"
+#include "storage/maps/cache_exemption.h"
 #include "storage/writes/entry_ttl.h"
 #include "storage/commit/intents.h"
 #include "storage/commit/write_set.h"
@@ -105,6 +106,11 @@ s_copy (op_context_t *call, const request_t *source, const request_t *renamed, b
     uint64_t deadline = bytes_equal (source->map, renamed->map) ? entry_deadline (call->place.entry)
                                                                 : call_final_deadline (call);
     call_turn_to (call, renamed);
+    if (packs && entry_is_owned_table (call->place.entry)) { // UNPACK would have to reuse the table's ID
+        if (!call_remove (call, NULL))
+            return false;
+        call_turn_to (call, renamed);
+    }
     if (!s_write (call, type, packs, deadline, version_p))
         return false;
     if (source->op == OP_COPY)

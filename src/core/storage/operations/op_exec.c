@@ -179,7 +179,8 @@ s_may_be_part (unsigned op)
 {
     return op_info (op)->routing == ROUTING_KEY && !op_is_lock (op) && !op_is_archive (op) && op != OP_EXEC
            && op != OP_TAKE && op != OP_ACK && !op_waits_for_key (op) && op != OP_JOBS && op != OP_RUN
-           && op != OP_REQUEUE && op != OP_PREVIEW && op != OP_KEEP && op != OP_RENEW && op != OP_UNKEEP;
+           && op != OP_REQUEUE && op != OP_PREVIEW && op != OP_KEEP && op != OP_RENEW && op != OP_UNKEEP
+           && op != OP_OWN;
 }
 
 bool

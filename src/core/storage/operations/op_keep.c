@@ -1,6 +1,9 @@
 //  op_keep: KEEP, RENEW and UNKEEP, for entries that live as long as their owner (ADR 108).
 //  SPDX-License-Identifier: MPL-2.0
+#include "op_keep.h"
+
 #include "base/fault_rules.h"
+#include "data/collections/owned_rows.h"
 #include "protocol/feature.h"
 #include "storage/limits/request_limits.h"
 #include "storage/limits/storage_limits.h"
@@ -9,6 +12,9 @@
 #include "storage/commit/replica_lock.h"
 #include "monitoring/statistics/stats.h"
 #include "storage/commit/write_set.h"
+#include "storage/commit/intents.h"
+#include "storage/maps/cache_exemption.h"
+#include "storage/maps/kept_count.h"
 #include "storage/maps/lapse_log.h"
 #include "operations.h"
 
@@ -83,6 +89,16 @@ s_is_rolled_back (const op_context_t *call)
     return version < call->options.stored && !(jumped_to && version > jumped_to) && !is_from_backup;
 }
 
+//  True if the table has lapsed since the owner's last OWN, and a late copy of an old request has created it
+//  again. It then lacks the rows that the owner has sent in between.
+static bool
+s_is_recreated (const op_context_t *call)
+{
+    return call->options.given & OPT_stored && entry_is_owned_table (call->place.entry)
+           && call->options.stored < owned_head_number (entry_value (call->place.entry), HEAD_CREATED)
+           && !LEFT_OUT (own_created);
+}
+
 //  Writes do not know that they end a keeping, so that lapse is listed when the record is next looked at.
 static void
 s_list_if_overwritten (const op_context_t *call, const lock_t *record)
@@ -109,8 +125,49 @@ s_standing (op_context_t *call, const lock_t *record, uint64_t owner)
     return is_overwritten ? ZGRID_REPLACED : ZGRID_NOTFOUND;
 }
 
-//  Decides whether a KEEP may have the key. With `nx`, it displaces nothing, and *owner becomes 0 after a
-//  lapse, because others may have had the key with newer tokens since. Returns false after replying.
+//  The reply with the owner's token may have been lost, so its instance identifies it too.
+static uint64_t
+s_find_token (const op_context_t *call, const lock_t *record)
+{
+    const options_t *options = &call->options;
+    if (record && record->instance && options->given & OPT_instance && options->instance == record->instance
+        && !LEFT_OUT (keep_instance))
+        return record->token;
+    return options->given & OPT_owner ? options->owner : 0;
+}
+
+bool
+keep_identify (op_context_t *call, keeper_t *keeper)
+{
+    if (!s_is_supported (call) || !s_read_ttl (call, &keeper->ttl))
+        return false;
+    const lock_t *record = s_find_record (call);
+    s_list_if_overwritten (call, record);
+    keeper->token = s_find_token (call, record);
+    keeper->has_entry = s_is_kept (call, record) && record->token == keeper->token;
+    return true;
+}
+
+static bool
+s_require_entry (op_context_t *call, const lock_t *record, uint64_t token)
+{
+    unsigned status = s_standing (call, record, token);
+    if (status == ZGRID_OK && s_is_recreated (call))
+        status = ZGRID_NOTFOUND;
+    if (status == ZGRID_OK)
+        return true;
+    s_list_if_overwritten (call, record);
+    return call_refuse (call, status, status == ZGRID_REPLACED ? S_REPLACED : NULL);
+}
+
+bool
+keep_require_entry (op_context_t *call, const keeper_t *keeper)
+{
+    return s_require_entry (call, s_find_record (call), keeper->token);
+}
+
+//  With `nx`, the request displaces nothing, and *owner becomes 0 after a lapse, because others may have had
+//  the key with newer tokens since. Returns false after replying.
 static bool
 s_may_keep (op_context_t *call, const lock_t *record, uint64_t *owner)
 {
@@ -125,6 +182,43 @@ s_may_keep (op_context_t *call, const lock_t *record, uint64_t *owner)
         return call_refuse (call, ZGRID_REPLACED, S_REPLACED);
     *owner = 0;
     return true;
+}
+
+//  A prepared transaction with HELD relies on the last owner's token until it is decided. Returns false after
+//  replying.
+static bool
+s_await_transactions (op_context_t *call, const lock_t *record)
+{
+    if (!intents_pin (call->storage, call->partition, call->request->map, call->request->key)
+        || LEFT_OUT (keep_pinned))
+        return true;
+    if (s_is_kept (call, record)) // The live owner's transactions could otherwise overlap forever
+        intents_drain (call->partition, call->moment.now);
+    return call_again (call, INTENTS_RETRY_MS);
+}
+
+bool
+keep_choose_token (op_context_t *call, keeper_t *keeper)
+{
+    const lock_t *record = s_find_record (call);
+    uint64_t owner = keeper->token;
+    if (!s_may_keep (call, record, &owner))
+        return false;
+    //  A token from the future, such as one of another cluster, would make this partition skip its own.
+    uint64_t next = replica_lock_token (call->storage, call->partition, call->moment.now);
+    keeper->token = owner ? sooner (owner, next) : next;
+    keeper->has_entry = keeper->has_entry && record->token == keeper->token;
+    if (!keeper->token)
+        return call_refuse (call, ZGRID_OVERFLOW, "the partition has run out of tokens");
+    return keeper->has_entry || s_await_transactions (call, record);
+}
+
+bool
+keep_has_token (op_context_t *call, uint64_t token)
+{
+    const lock_t *record = s_find_record (call);
+    call->saw = call->partition->sequence; // The record, or its removal, may be uncommitted
+    return record && record->token == token && kept_find_entry (call->storage, call->partition, record);
 }
 
 //  Remembers the former owner for one TTL. It could otherwise take the key for lapsed, and restore it, if the
@@ -185,54 +279,61 @@ s_check_overdraft (op_context_t *call, size_t size)
                         "reached memory.limit or memory.entries, and kept entries cannot be evicted");
 }
 
-//  Does what needs separate log entries, before the write set begins. Returns false after replying.
-static bool
-s_prepare (op_context_t *call, const lock_t *record, uint64_t token, size_t size)
+bool
+keep_make_room (op_context_t *call, size_t size)
 {
-    keep_record_name_t room;
-    if (!request_limits_allow_value (call, size)) // Nothing may be evicted for such a value
-        return call_too_big (call, "value", size, "limits.value_max", call->storage->config.value_max);
-    if (!call_make_store (call) || !call_make_room (call, size) || !s_check_overdraft (call, size))
-        return false;
-    if (!record)
-        return call_admit_lock_name (call, keep_record_name (call->request->map, &room), call->request->key);
-    return record->token == token || LEFT_OUT (keep_dismissed) || s_dismiss (call, record);
+    return call_make_store (call) && call_make_room (call, size) && s_check_overdraft (call, size);
 }
 
-static void
-s_store (op_context_t *call, bytes_t value, uint64_t token, uint64_t ttl)
+bool
+keep_prepare_record (op_context_t *call, const keeper_t *keeper)
+{
+    const lock_t *record = s_find_record (call);
+    keep_record_name_t room;
+    bool is_ready = record ? record->token == keeper->token || LEFT_OUT (keep_dismissed)
+                                 || s_dismiss (call, record)
+                           : call_admit_lock_name (call, keep_record_name (call->request->map, &room),
+                                                   call->request->key);
+    call->before = call->partition->sequence; // Evictions and the dismissal have log entries of their own
+    return is_ready;
+}
+
+void
+keep_answer (op_context_t *call, const keeper_t *keeper, uint64_t version)
+{
+    const meta_t meta = { .given = META_ttl, .ttl = (int64_t) keeper->ttl };
+    call->status = ZGRID_OK;
+    wire_reply (call->out, call->request->id, ZGRID_OK, value_int ((int64_t) keeper->token), version, &meta);
+}
+
+void
+keep_store_record (op_context_t *call, const keeper_t *keeper, uint64_t version)
 {
     locks_t *locks = &call->partition->locks;
     const lock_t *record = s_find_record (call);
     origin_room_t room;
-    lock_change_t change = {
-        .kind = LOCK_GRANTED, .token = token, .lease = ttl, .holder = holders_identify (call, &room)
-    };
+    lock_change_t change = { .kind = LOCK_GRANTED,
+                             .token = keeper->token,
+                             .lease = keeper->ttl,
+                             .holder = holders_identify (call, &room) };
+    if (call->options.given & OPT_instance && storage_level (call->storage) >= FEATURE_KEPT_INSTANCES)
+        change.number = call->options.instance;
     change.holder.renewed = 0; // Only the primary knows about renewals
-    if (record && record->token == token && holder_is_known (&change.holder))
+    if (record && record->token == keeper->token && holder_is_known (&change.holder))
         change.holder.acquired = holder_load (record->holder).acquired;
-    uint64_t version;
-    call->before = call->partition->sequence;
-    call->command = LOG_CAUSE_KEEP;
-    write_set_begin (call);
-    if (call_store (call, value, bytes_of (NULL, 0), 0, false, &version)
-        && s_change_record (call, change, version)) {
-        const meta_t meta = { .given = META_ttl, .ttl = (int64_t) ttl };
-        call->status = ZGRID_OK;
-        wire_reply (call->out, call->request->id, ZGRID_OK, value_int ((int64_t) token), version, &meta);
-        holders_note_renewal (call, s_find_record (call));
-        locks->served_since = locks->served_since ? locks->served_since : call->moment.now;
-    }
-    write_set_end (call);
+    if (!s_change_record (call, change, version))
+        return;
+    keep_answer (call, keeper, version);
+    holders_note_renewal (call, s_find_record (call));
+    locks->served_since = locks->served_since ? locks->served_since : call->moment.now;
 }
 
 void
 call_renew_by_keep (op_context_t *call)
 {
-    lock_t *record = call->options.given & OPT_owner ? s_find_record (call) : NULL;
-    const entry_t *entry = map_find_entry (call->storage, call->partition, call->request->map,
-                                           call->request->key);
-    if (record && record->token == call->options.owner && entry && entry_version (entry) == record->seq)
+    lock_t *record = s_find_record (call);
+    if (record && record->token == s_find_token (call, record)
+        && kept_find_entry (call->storage, call->partition, record))
         keep_record_renew (&call->partition->locks, record, call->moment.now);
 }
 
@@ -240,20 +341,21 @@ void
 op_keep (op_context_t *call)
 {
     bytes_t value;
-    uint64_t ttl, owner = call->options.given & OPT_owner ? call->options.owner : 0;
-    if (!s_is_supported (call) || !call_value (call, &value) || !s_read_ttl (call, &ttl))
+    keeper_t keeper;
+    uint64_t version;
+    if (!keep_identify (call, &keeper) || !call_value (call, &value) || !keep_choose_token (call, &keeper))
         return;
-    const lock_t *record = s_find_record (call);
-    s_list_if_overwritten (call, record);
-    if (!s_may_keep (call, record, &owner))
+    if (!request_limits_allow_value (call, value.size)) { // Nothing may be evicted for such a value
+        call_too_big (call, "value", value.size, "limits.value_max", call->storage->config.value_max);
         return;
-    //  A token from the future, such as one of another cluster, would make this partition skip its own.
-    uint64_t token = replica_lock_token (call->storage, call->partition, call->moment.now);
-    token = owner ? sooner (owner, token) : token;
-    if (!token)
-        call_refuse (call, ZGRID_OVERFLOW, "the partition has run out of tokens");
-    else if (s_prepare (call, record, token, value.size))
-        s_store (call, value, token, ttl);
+    }
+    if (!keep_make_room (call, value.size) || !keep_prepare_record (call, &keeper))
+        return;
+    call->command = LOG_CAUSE_KEEP;
+    write_set_begin (call);
+    if (call_store (call, value, bytes_of (NULL, 0), 0, false, &version))
+        keep_store_record (call, &keeper, version);
+    write_set_end (call);
 }
 
 //  Returns the record if the request's token owns the entry. Otherwise it replies, and returns NULL.
@@ -264,12 +366,7 @@ s_find_own (op_context_t *call)
     if (!s_is_supported (call) || !s_read_token (call, &token))
         return NULL;
     lock_t *record = s_find_record (call);
-    unsigned status = s_standing (call, record, token);
-    if (status == ZGRID_OK)
-        return record;
-    s_list_if_overwritten (call, record);
-    call_refuse (call, status, status == ZGRID_REPLACED ? S_REPLACED : NULL);
-    return NULL;
+    return s_require_entry (call, record, token) ? record : NULL;
 }
 
 static bool
@@ -349,10 +446,4 @@ op_unkeep (op_context_t *call)
     }
     write_set->reason = REMOVAL_DELETED;
     write_set_end (call);
-}
-
-void
-op_own (op_context_t *call)
-{
-    call_refuse (call, ZGRID_BADOP, "this server does not support owned tables");
 }

@@ -1,5 +1,7 @@
 //  op_key: reading, storing and removing one entry.
 //  SPDX-License-Identifier: MPL-2.0
+#include "base/fault_rules.h"
+#include "data/collections/owned_rows.h"
 #include "storage/writes/collection_call.h"
 #include "storage/writes/load_ticket.h"
 #include "storage/writes/string_write.h"
@@ -98,13 +100,26 @@ s_has_wanted_type (const op_context_t *call)
     return bytes_is (call->options.type, is_collection ? collection_type_name (call_type (call)) : "string");
 }
 
+//  These would turn the rows of an owned table into ordinary data. UPDATE is refused by the collection itself.
+static bool
+s_would_detach_rows (const op_context_t *call)
+{
+    unsigned op = call->request->op;
+    return entry_is_owned_table (call->place.entry)
+           && ((op >= OP_EXPIRE && op <= OP_PERSIST) || op == OP_RENAME || op == OP_COPY)
+           && !LEFT_OUT (own_protected);
+}
+
 void
 call_dispatch (op_context_t *call, op_fn *handler)
 {
     if (call_has_idle_timer (call) && write_counts_as_access (call->request->op, call->options.given))
         call_restart_idle_timer (call);
     if (!call->place.entry || (!s_needs_string (call) && s_has_wanted_type (call))) {
-        handler (call);
+        if (s_would_detach_rows (call))
+            call_refuse (call, ZGRID_WRONGTYPE, OWNED_TABLE_ERROR);
+        else
+            handler (call);
         return;
     }
     const meta_t meta = { .given = META_error,

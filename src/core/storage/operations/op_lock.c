@@ -10,6 +10,7 @@
 #include "storage/commit/intents.h"
 #include "storage/maps/parking.h"
 #include "storage/maps/lapse_log.h"
+#include "op_keep.h"
 #include "operations.h"
 
 #define S_PINNED_RETRY_MS 10
@@ -434,8 +435,14 @@ call_check_holder (op_context_t *call)
         return false;
     if (lock && lock->token == token)
         return true;
+    if (keep_has_token (call, token))
+        return storage_level (call->storage) >= FEATURE_KEPT_FENCES
+               || call_refuse (call, ZGRID_BADOP,
+                               "fencing with a kept entry needs release 0.7 and format level 7; run `zgrid "
+                               "upgrade finish`");
     call->storage->stats->lock_fenced++;
-    return call_refuse (call, ZGRID_FENCED, "the lock is no longer held with this token; acquire it again");
+    return call_refuse (call, ZGRID_FENCED,
+                        "the lock or kept entry is no longer held with this token; acquire it again");
 }
 
 //  An EXEC has checked its HELD records before it began.

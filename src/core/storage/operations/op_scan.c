@@ -251,7 +251,8 @@ s_one_partition (op_context_t *call, uint32_t local, uint64_t *sum)
     store = call->options.given & OPT_nodes
                 ? companion_store (call->storage, call->partition, call->request->map)
                 : NULL;
-    *sum += store ? store_entries (store) : 0;
+    if (store)
+        *sum += store_entries (store) - (call->options.given & OPT_skipkept ? store->table_nodes : 0);
     return true;
 }
 

@@ -70,11 +70,15 @@ watch_note_collection (op_context_t *call, const collection_op_t *op)
         return;
     bytes_t head = op ? bytes_of (pages_head (op->pages), op->pages->root) : entry_value (entry);
     const char *type = collection_type_name (collection_type_of (head, true));
-    s_begin (out, type, 4);
+    s_begin (out, type, head_is_owned (head) ? 6 : 4);
     wire_add_text (out, "type");
     wire_add_text (out, type);
     wire_add_named_uint (out, "previous", entry ? entry_version (entry) : 0);
     s_add_flag (out, "queue", head_is_queue (head));
+    if (head_is_owned (head)) {
+        s_add_flag (out, "owned", true);
+        s_add_flag (out, "loading", head_is_loading (head));
+    }
     wire_add_text (out, "commands");
     wire_add_array (out, effects ? effects->count : 0);
     if (effects)
