@@ -154,13 +154,46 @@ zgrid_czmq_topic_new (zgrid_topic_t **self_p, const zgrid_topic_options_t *optio
 //    "DEL", map, key
 //    "PUSH", map, key, job             Can be followed by the option delay
 //    "ACK", map, key, receipt
-//    "HELD", map, key, token           The status is "FENCED" unless this lock is held with this token
+//    "HELD", map, key, token           The status is "FENCED" unless this lock or entry has this token
 //    "INCR", map, key, delta           Can be followed by the options initial, ex, px and newttl
 //    "INCRBYFLOAT", map, key, delta    The same
 //    "COMMAND", map, key, n, words...  A write to a collection in n words. Can be followed by ex or px
 //
 //  STATE with a tag subscribes to the connection state. The present state and each change are sent as
 //  replies with that tag, the status "OK" and the value "connected" or "disconnected".
+//
+//  The actor also runs any number of tasks, so that one actor can serve a whole program. A task has the tag
+//  of the request that starts it. It sends the same messages as the actor for such work below, each preceded
+//  by that tag, and "STOPPED" as its last. After that, the tag is free again.
+//
+//    "PRESENCE", tag, map, key, value, options...    Keeps an entry, like zgrid_czmq_presence_actor
+//    "OWN", tag, map, key, options...                Owns a table, with the same messages
+//    "FOLLOW", tag, map, prefix, options...          Follows a table, like zgrid_czmq_table_actor
+//    "ELECT", tag, map, name, identity, options...   Stands for election, like zgrid_czmq_lock_actor
+//    "OBSERVE", tag, map, name                       Observes one, like zgrid_czmq_observer_actor
+//    "STOP", tag                                     Ends a task. It removes its entry or resigns first
+//
+//  The options "ex" and "px" set the TTL or the lease. "if_free" makes PRESENCE and OWN take only a free key,
+//  and ends the task with "ERROR" and "EXISTS" otherwise. For PRESENCE, it is the last option, and may be
+//  followed by more keys to try in order. "UP" is followed by the key and the token, for the step HELD.
+//  An empty map is "elections" for ELECT and OBSERVE, and an empty identity is "host:pid". An observer sends
+//  "STATE" whenever that changes. FOLLOW takes "max_entries" and "max_bytes" with a number, "commits" to get
+//  "COMMIT" after the messages of each commit, and "rows" to get these as well:
+//
+//    tag, "HASH", key, owned, loading    A new hash, or a change of these flags, which are "0" or "1"
+//    tag, "ROW", key, field, value       The row is new, or has a different value
+//    tag, "DELROW", key, field           When a whole hash is removed, there is only "DEL"
+//
+//  Send the commands of those actors with the tag as their second frame: SET, SYNC, LIMIT, COMMITS and AGAIN.
+//  An owned table takes SYNC and the following. Each step is "SET", field, value or "DEL", field:
+//
+//    "ROWS", tag, steps...               Changes rows in one commit; see zgrid_presence_update
+//    "LOAD", tag, steps...               Changes any number of rows in pieces; see zgrid_presence_load
+//    "CLEAR", tag                        Removes all rows
+//
+//  These have no reply, except for tag, "ERROR", status and error message if they are rejected. An error is
+//  final only if "STOPPED" follows. Entries and leases are renewed by one more thread, even while the pipe is
+//  full. zactor_destroy stops all tasks, after the requests have finished.
 //
 //  Every other request gets one reply, even if it is invalid. Replies for different keys can arrive in any
 //  order, so each carries the tag of its request, which can be any bytes. The status is a name such as "OK"
@@ -253,14 +286,19 @@ zgrid_czmq_watch_actor (zgrid_watch_t *watch);
 //
 //    "LEADER", token, identity         The token is 0 if there is no leader
 //    "STATE", state                    As above. An observer that is retrying a denial is "disconnected"
+//
+//  With a lazy client and zgrid_observer_start, it starts while the cluster is down.
 ZGRID_EXPORT zactor_t *
 zgrid_czmq_observer_actor (zgrid_observer_t *observer);
 
 //  Turns a renewing lock or a candidate in an election into an actor, which owns the lock but not its client.
-//  The lock may still be waiting. zactor_destroy releases it. You receive each of these at most once:
+//  The lock may still be waiting. zactor_destroy releases it. You receive each of these at most once a term:
 //
 //    "HELD", token
 //    "LOST", status, error message     The lock was lost, or could not be acquired
+//
+//  After "LOST", stop the work that the lock has protected. You can then send "AGAIN" to wait for another
+//  term, without a time limit. At other times, that command does nothing.
 ZGRID_EXPORT zactor_t *
 zgrid_czmq_lock_actor (zgrid_lock_t *lock);
 
@@ -277,19 +315,23 @@ zgrid_czmq_lock_actor (zgrid_lock_t *lock);
 //    "DOWN"                            It has lapsed or was not renewed for a TTL, and will be restored
 //    "REPLACED"                        Another owner or write has taken the key. This is final
 //    "ERROR", status, error message    Final, unless a command or its value was rejected
+//    "SYNC", status, error message     Answers "SYNC", with the result of zgrid_presence_wait
 ZGRID_EXPORT zactor_t *
 zgrid_czmq_presence_actor (zgrid_client_t *client, const char *map, const char *key, const char *value,
                            uint32_t ttl_ms);
 
 //  Follows the keys with a prefix, or the whole map if that is NULL, as zgrid_table.h describes. The actor
 //  pauses while its pipe is full. To replace the default limits, send "LIMIT" with the maximum numbers of
-//  entries and of bytes. You receive:
+//  entries and of bytes. Send "COMMITS" to learn where commits end, which is answered by a first "COMMIT".
+//  You receive:
 //
 //    "SET", key, value                 The key is new, or has a different value
 //    "DEL", key
 //    "SYNCED"                          The messages so far add up to the present contents
 //    "STALE"                           They may be outdated, until the next "SYNCED"
 //    "SKIPPED", key, type              The key holds a collection, and is left out
+//    "COMMIT"                          The messages so far contain only whole transactions
+//    "SYNC", status, error message     Answers "SYNC", with the result of zgrid_table_sync
 //    "ERROR", status, error message    Final, unless a command was rejected
 ZGRID_EXPORT zactor_t *
 zgrid_czmq_table_actor (zgrid_client_t *client, const char *map, const char *prefix);

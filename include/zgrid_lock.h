@@ -138,6 +138,12 @@ zgrid_election_leader (zgrid_client_t *client, const char *map, const char *name
 ZGRID_EXPORT ZGRID_CHECKED int
 zgrid_observer_new (zgrid_observer_t **self_p, zgrid_client_t *client, const char *map, const char *name);
 
+//  Like zgrid_observer_new, but does not wait for a server, so it works while the cluster is down. Returns
+//  ZGRID_OK or ZGRID_NOMEM. Until the servers have first accepted the observer, zgrid_observer_next also
+//  returns their rejection, such as ZGRID_DENIED, although the observer keeps trying.
+ZGRID_EXPORT ZGRID_CHECKED int
+zgrid_observer_start (zgrid_observer_t **self_p, zgrid_client_t *client, const char *map, const char *name);
+
 //  Sets *self_p to NULL. Accepts NULL.
 ZGRID_EXPORT void
 zgrid_observer_destroy (zgrid_observer_t **self_p);

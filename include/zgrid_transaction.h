@@ -115,7 +115,8 @@ zgrid_transaction_fence (zgrid_transaction_t *self, uint64_t token);
 
 //  Makes the commit fail with ZGRID_FENCED unless the lock is still held with this token, even if the
 //  transaction writes nothing. It needs the `lock` permission, and counts toward the limit for writes. A
-//  transaction can require several locks. The token 0 is ZGRID_MALFORMED.
+//  transaction can require several locks. The token 0 is ZGRID_MALFORMED. From release 0.7, the fence can
+//  also be that of a kept entry or an owned table; see zgrid_presence_fence.
 ZGRID_EXPORT int
 zgrid_transaction_require_lock (zgrid_transaction_t *self, zgrid_fence_t fence);
 

@@ -15,7 +15,8 @@ from typing import Iterator
 #  Files that handle commands for an actor whose header has another name
 DELEGATES = {"storage_command.c": "storage/storage_actor.h", "gateway_host.c": "router/router_actor.h"}
 #  The function in zgrid_czmq.h for each file whose name is not simply that function's ending
-PUBLIC_NAMES = {"subscriber_actor": "topic_actor", "actor_request": "client_actor"}
+PUBLIC_NAMES = {"subscriber_actor": "topic_actor", "actor_request": "client_actor", "actor_rows": "client_actor",
+                "actor_task": "client_actor", "tagged_tasks": "client_actor"}
 PIPE_HANDLER = re.compile(r"^\w*command \([^)]*\)\n\{.*?^\}", re.M | re.S)
 COMPARISON = re.compile(r'(?:strn?cmp|streq) \((?:[^,;]+), ("[^"]+"|[A-Z_]+\b)|\{ ("[A-Z]+"), zgrid_')
 

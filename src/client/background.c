@@ -4,6 +4,7 @@
 
 #include <stdatomic.h>
 #include <sys/param.h>
+#include <sys/random.h>
 
 #include "base/hash.h"
 #include "host/files.h"
@@ -16,6 +17,21 @@
 #define S_LOG_LINES 50u // For each status in one period, because thousands of entries can fail together
 #define S_NOT_RENEWED "could not renew the lease in time"
 #define S_NO_REPLY "the cluster has not answered in time"
+
+uint64_t
+background_random_id (void)
+{
+    uint64_t number;
+    //  Early in the boot there may be no random numbers yet. The ID only has to be unique, not secret.
+    if (getrandom (&number, sizeof number, GRND_NONBLOCK) != (ssize_t) sizeof number) {
+        struct timespec now;
+        (void) clock_gettime (CLOCK_REALTIME, &now);
+        const uint64_t seed[] = { (uint64_t) now.tv_sec, (uint64_t) now.tv_nsec, (uint64_t) getpid (),
+                                  (uintptr_t) &number };
+        number = hash_bytes (bytes_of (seed, sizeof seed));
+    }
+    return number % ((UINT64_C (1) << 53) - 1) + 1;
+}
 
 failure_class_t
 background_classify (int status)

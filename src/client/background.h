@@ -31,6 +31,10 @@ background_clock (void)
     return clocks_ms (CLOCK_BOOTTIME);
 }
 
+//  Returns a random number from 1 to 2^53 - 1, by which the servers can recognize a series of requests.
+uint64_t
+background_random_id (void);
+
 failure_class_t
 background_classify (int status);
 

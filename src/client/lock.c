@@ -9,6 +9,7 @@
 #define S_LOCK_LEASE_MS 30000u
 #define S_ELECTION_LEASE_MS 10000u
 #define S_LOCKS_MAX 4096u
+#define S_RESTART_PAUSE_MS 1000u
 
 //  Takes the mutex. Returns false in a forked child, where the lock still belongs to the parent.
 static bool
@@ -193,13 +194,15 @@ s_new (const char *map, zgrid_bytes_t key, const zgrid_lock_options_t *options, 
     return NULL;
 }
 
-//  Hands a lock to the thread. Returns false if it has too many.
-static bool
+//  Hands a lock to the thread. Returns ZGRID_OK, ZGRID_BUSY if it has too many, or ZGRID_UNAVAILABLE.
+static int
 s_submit (zgrid_lock_t *self, renewer_t *renewer)
 {
     pthread_mutex_lock (&renewer->mutex);
-    bool has_room = renewer->lock_count < S_LOCKS_MAX;
-    if (has_room) {
+    int status = renewer->stopping                   ? ZGRID_UNAVAILABLE
+                 : renewer->lock_count < S_LOCKS_MAX ? ZGRID_OK
+                                                     : ZGRID_BUSY;
+    if (status == ZGRID_OK) {
         self->renewer = renewer;
         self->changed = &renewer->changed;
         LIST_INSERT_HEAD (&renewer->locks, self, place);
@@ -208,7 +211,7 @@ s_submit (zgrid_lock_t *self, renewer_t *renewer)
         renewer_wake (renewer);
     }
     pthread_mutex_unlock (&renewer->mutex);
-    return has_room;
+    return status;
 }
 
 static int
@@ -231,14 +234,56 @@ s_start (zgrid_lock_t **self_p, zgrid_client_t *client, const char *map, zgrid_b
     if (!self)
         return client_fail (client, ZGRID_NOMEM, "LOCK", name, "out of memory, threads or file descriptors");
     self->timeout_ms = client->timeout_ms;
+    self->is_quiet = client->is_quiet;
     background_init (&self->work, client, election ? "election" : "lock", map, request_bytes (key));
-    if (!s_submit (self, renewer)) {
+    if (s_submit (self, renewer) != ZGRID_OK) {
         lock_steps_free (self);
         return client_fail (client, ZGRID_BUSY, "LOCK", name,
                             "a client can have at most 4,096 renewing locks");
     }
     *self_p = self;
     return ZGRID_OK;
+}
+
+int
+lock_restart (zgrid_lock_t **self_p)
+{
+    zgrid_lock_t *old = *self_p;
+    zgrid_lock_options_t options = ZGRID_LOCK_OPTIONS_INIT;
+    options.lease_ms = old->lease_ms;
+    options.identity = old->identity;
+    zgrid_lock_t *self = s_new (old->map, zgrid_lock_fence (old).key, &options, old->identity != NULL);
+    if (!self)
+        return ZGRID_NOMEM;
+    if (!s_enter (old)) {
+        lock_steps_free (self);
+        return ZGRID_UNAVAILABLE;
+    }
+    self->timeout_ms = old->timeout_ms;
+    self->work = (background_t) { .is_quiet = old->is_quiet, .started_at = background_clock () };
+    self->is_quiet = old->is_quiet;
+    memcpy (self->work.name, old->work.name, sizeof self->work.name);
+    //  A program that always tries again must not spin on a rejection.
+    self->due_at = old->was_held ? 0 : background_clock () + S_RESTART_PAUSE_MS;
+    s_leave (old);
+    int status = s_submit (self, old->renewer);
+    if (status != ZGRID_OK) {
+        lock_steps_free (self);
+        return status;
+    }
+    zgrid_lock_destroy (self_p);
+    *self_p = self;
+    return ZGRID_OK;
+}
+
+bool
+lock_has_finished (zgrid_lock_t *self)
+{
+    if (!s_enter (self))
+        return true;
+    bool has_finished = self->step == LOCK_STEP_FINISHED;
+    s_leave (self);
+    return has_finished;
 }
 
 //  Like other blocking calls, this lets the client's futures make progress.

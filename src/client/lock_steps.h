@@ -34,6 +34,7 @@ struct zgrid_lock {
     buf_t key;
     char *identity; // NULL unless this is an election
     uint32_t lease_ms, timeout_ms;
+    bool is_quiet; // The setting of the program's client
     uint64_t wait_until;
     uint64_t give_up_at; // Acquiring ends then, even without a reply
 

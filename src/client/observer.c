@@ -59,11 +59,11 @@ s_watch_options (const zgrid_observer_t *self)
     return options;
 }
 
-int
-zgrid_observer_new (zgrid_observer_t **self_p, zgrid_client_t *client, const char *map, const char *name)
+static int
+s_new (zgrid_observer_t **self_p, zgrid_client_t *client, const char *map, const char *name, bool waits)
 {
     zgrid_observer_t *self = mem_alloc_zero (1, sizeof *self);
-    int status;
+    int status = ZGRID_OK;
     if (self) {
         self->client = client;
         self->map = mem_text (map ? map : ELECTION_MAP);
@@ -71,17 +71,34 @@ zgrid_observer_new (zgrid_observer_t **self_p, zgrid_client_t *client, const cha
     }
     if (self && self->map && self->name) {
         zgrid_watch_options_t options = s_watch_options (self);
-        status = zgrid_watch_new (&self->watch, client, self->map, &options);
-    } else
-        status = client_fail (client, ZGRID_NOMEM, "CHANGES", bytes_str (map), NULL);
-    if (self && status == ZGRID_OK) {
+        if (waits)
+            status = zgrid_watch_new (&self->watch, client, self->map, &options);
+        else
+            self->watch = zgrid_watch_start (client, self->map, &options);
+    }
+    if (self && self->watch) {
         background_init (&self->work, client, "observer of", self->map, bytes_str (self->name));
-        background_succeed (&self->work);
+        if (waits)
+            background_succeed (&self->work);
         watch_run_in_background (self->watch, &self->work);
-    } else
+    } else {
+        status = status ? status : client_fail (client, ZGRID_NOMEM, "CHANGES", bytes_str (map), NULL);
         zgrid_observer_destroy (&self);
+    }
     *self_p = self;
     return status;
+}
+
+int
+zgrid_observer_new (zgrid_observer_t **self_p, zgrid_client_t *client, const char *map, const char *name)
+{
+    return s_new (self_p, client, map, name, true);
+}
+
+int
+zgrid_observer_start (zgrid_observer_t **self_p, zgrid_client_t *client, const char *map, const char *name)
+{
+    return s_new (self_p, client, map, name, false);
 }
 
 void
@@ -153,8 +170,11 @@ zgrid_observer_next (zgrid_observer_t *self, zgrid_leader_t *leader, int timeout
         if (zgrid_cursor_expired (status))
             status = s_reopen (self);
         else if (status == ZGRID_TIMEOUT) {
-            background_check (&self->work, self->client, watch_is_stale (self->watch));
-            if (!self->client->inside && !wait_is_over (self->client, until))
+            observer_check (self);
+            if (background_wait_status (&self->work))
+                status = client_fail (self->client, self->work.error, "CHANGES", bytes_str (self->map),
+                                      self->work.why);
+            else if (!self->client->inside && !wait_is_over (self->client, until))
                 status = ZGRID_OK;
         }
     }
@@ -179,4 +199,22 @@ zgrid_client_t *
 observer_client (const zgrid_observer_t *self)
 {
     return self->client;
+}
+
+void
+observer_check (zgrid_observer_t *self)
+{
+    background_check (&self->work, self->client, watch_is_stale (self->watch));
+}
+
+bool
+observer_has_started (const zgrid_observer_t *self)
+{
+    return self->work.has_succeeded;
+}
+
+bool
+observer_has_failed (const zgrid_observer_t *self, int status)
+{
+    return status != ZGRID_OK && status != ZGRID_TIMEOUT && status != background_wait_status (&self->work);
 }

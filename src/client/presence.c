@@ -1,10 +1,11 @@
-//  presence: the program's side of kept entries. The renewer's thread sends all their requests.
+//  presence: the program's side of kept entries and owned tables. The renewer's thread sends all their
+//  requests.
 //  SPDX-License-Identifier: MPL-2.0
 #include <sys/eventfd.h>
 #include <sys/param.h>
 
 #include "base/mem.h"
-#include "presence_steps.h"
+#include "presence_impl.h"
 #include "renewer.h"
 
 #define S_PRESENCES_MAX 65536u
@@ -34,7 +35,7 @@ s_announce (zgrid_presence_t *self)
     self->announced = self->steps.revision;
     if (self->event.number >= 0)
         (void) eventfd_write (self->event.number, 1);
-    pthread_cond_broadcast (&self->renewer->changed);
+    renewer_announce (self->renewer);
 }
 
 //  Returns true while the thread still runs it.
@@ -79,12 +80,13 @@ s_advance (zgrid_presence_t *self, uint64_t now)
     uint64_t due = presence_steps_advance (&self->steps, renewer->client, now);
     s_announce (self);
     if (self->steps.is_finished) {
-        if (self->steps.work.has_succeeded && !self->steps.close_by && self->event.number < 0)
+        bool is_watched = self->event.number >= 0 || renewer->event.number >= 0;
+        if (self->steps.work.has_succeeded && !self->steps.close_by && !is_watched)
             background_report (&self->steps.work);
         timer_heap_unset (&renewer->presences, &self->timer);
         if (self->is_destroyed)
             s_free (self);
-        pthread_cond_broadcast (&renewer->changed);
+        renewer_announce (renewer);
         return;
     }
     s_await_reply (self, self->steps.write.future);
@@ -129,6 +131,22 @@ s_leave (zgrid_presence_t *self, int result)
     return result;
 }
 
+presence_steps_t *
+presence_enter (zgrid_presence_t *self)
+{
+    return s_enter (self) ? &self->steps : NULL;
+}
+
+void
+presence_leave (zgrid_presence_t *self, bool has_work)
+{
+    if (has_work) {
+        s_make_due (self);
+        renewer_wake (self->renewer);
+    }
+    pthread_mutex_unlock (&self->renewer->mutex);
+}
+
 //  Hands a presence to the thread. Returns ZGRID_OK, ZGRID_NOMEM, or ZGRID_BUSY if it has too many.
 static int
 s_submit (zgrid_presence_t *self)
@@ -149,27 +167,25 @@ s_submit (zgrid_presence_t *self)
     return status;
 }
 
-static int
-s_new (zgrid_presence_t **self_p, zgrid_client_t *client, const char *map, zgrid_bytes_t key,
-       zgrid_bytes_t value, uint32_t ttl_ms, bool if_free)
+int
+presence_new (zgrid_presence_t **self_p, zgrid_client_t *client, const presence_spec_t *spec)
 {
-    bytes_t name = bytes_str (map);
+    bytes_t name = bytes_str (spec->map);
+    const char *op = spec->has_rows ? "OWN" : "KEEP";
     *self_p = NULL;
     if (!client_claim (client) || client->closing)
-        return client_fail (client, ZGRID_UNAVAILABLE, "KEEP", name, "the client is being destroyed");
+        return client_fail (client, ZGRID_UNAVAILABLE, op, name, "the client is being destroyed");
     zgrid_presence_t *self = mem_alloc_zero (1, sizeof *self);
     if (!self)
-        return client_fail (client, ZGRID_NOMEM, "KEEP", name, NULL);
+        return client_fail (client, ZGRID_NOMEM, op, name, NULL);
     self->event = DESCRIPTOR_CLOSED;
-    self->steps.if_free = if_free;
-    int status = presence_steps_init (&self->steps, client, map, key, value, ttl_ms);
+    int status = presence_steps_init (&self->steps, client, spec);
     if (status != ZGRID_OK)
-        (void) client_fail (client, status, "KEEP", name, self->steps.work.why);
+        (void) client_fail (client, status, op, name, self->steps.work.why);
     else if (!(self->renewer = renewer_of (client)))
-        status = client_fail (client, ZGRID_NOMEM, "KEEP", name,
-                              "out of memory, threads or file descriptors");
+        status = client_fail (client, ZGRID_NOMEM, op, name, "out of memory, threads or file descriptors");
     else if ((status = s_submit (self)) != ZGRID_OK)
-        (void) client_fail (client, status, "KEEP", name,
+        (void) client_fail (client, status, op, name,
                             status == ZGRID_BUSY ? "a client can keep at most 65,536 entries" : NULL);
     if (status == ZGRID_OK)
         *self_p = self;
@@ -182,14 +198,23 @@ int
 zgrid_presence_new (zgrid_presence_t **self_p, zgrid_client_t *client, const char *map, zgrid_bytes_t key,
                     zgrid_bytes_t value, uint32_t ttl_ms)
 {
-    return s_new (self_p, client, map, key, value, ttl_ms, false);
+    presence_spec_t spec = { .map = map, .keys = &key, .key_count = 1, .value = value, .ttl_ms = ttl_ms };
+    return presence_new (self_p, client, &spec);
 }
 
 int
 zgrid_presence_new_if_free (zgrid_presence_t **self_p, zgrid_client_t *client, const char *map,
                             zgrid_bytes_t key, zgrid_bytes_t value, uint32_t ttl_ms)
 {
-    return s_new (self_p, client, map, key, value, ttl_ms, true);
+    return zgrid_presence_claim (self_p, client, map, &key, 1, value, ttl_ms);
+}
+
+int
+zgrid_presence_claim (zgrid_presence_t **self_p, zgrid_client_t *client, const char *map,
+                      const zgrid_bytes_t *keys, size_t count, zgrid_bytes_t value, uint32_t ttl_ms)
+{
+    presence_spec_t spec = { map, keys, count, value, ttl_ms, .if_free = true };
+    return presence_new (self_p, client, &spec);
 }
 
 void
@@ -200,6 +225,9 @@ zgrid_presence_destroy (zgrid_presence_t **self_p)
     if (!self || !s_enter (self))
         return;
     renewer_t *renewer = self->renewer;
+    table_rows_t rows = { .bytes = 0 }; // Freeing many rows must not hold up the renewals of others
+    if (self->steps.rows)
+        rows = kept_rows_detach_all (self->steps.rows);
     presence_steps_close (&self->steps);
     s_make_due (self);
     renewer_wake (renewer);
@@ -209,6 +237,7 @@ zgrid_presence_destroy (zgrid_presence_t **self_p)
     if (!s_is_running (self))
         s_free (self);
     renewer_unlock_and_release (renewer);
+    table_rows_clear (&rows);
 }
 
 int
@@ -228,11 +257,13 @@ zgrid_presence_wait (zgrid_presence_t *self, int timeout_ms)
     uint64_t until = wait_deadline (timeout_ms);
     if (!s_enter (self))
         return ZGRID_UNAVAILABLE;
-    while (presence_steps_status (&self->steps) == ZGRID_TIMEOUT && !renewer_is_over (self->renewer, until)) {
+    uint64_t change = self->steps.last_change;
+    while (presence_steps_status (&self->steps, change) == ZGRID_TIMEOUT
+           && !renewer_is_over (self->renewer, until)) {
         renewer_sleep (self->renewer, until);
         presence_steps_check (&self->steps, background_clock ());
     }
-    return s_leave (self, presence_steps_status (&self->steps));
+    return s_leave (self, presence_steps_status (&self->steps, change));
 }
 
 int
@@ -241,9 +272,8 @@ zgrid_presence_set (zgrid_presence_t *self, zgrid_bytes_t value)
     if (!s_enter (self))
         return ZGRID_UNAVAILABLE;
     int status = presence_steps_set (&self->steps, value);
-    s_make_due (self);
-    renewer_wake (self->renewer);
-    return s_leave (self, status);
+    presence_leave (self, true);
+    return status;
 }
 
 int
@@ -263,4 +293,26 @@ zgrid_presence_fd (zgrid_presence_t *self)
     if (self->event.number < 0 && descriptor_open_event (&self->event) && self->announced)
         (void) eventfd_write (self->event.number, 1);
     return s_leave (self, self->event.number);
+}
+
+zgrid_fence_t
+zgrid_presence_fence (zgrid_presence_t *self)
+{
+    bool has_entered = s_enter (self);
+    zgrid_fence_t fence = { self->steps.map, presence_steps_key (&self->steps), self->steps.token };
+    if (has_entered)
+        presence_leave (self, false);
+    return fence;
+}
+
+zgrid_bytes_t
+zgrid_presence_key (zgrid_presence_t *self)
+{
+    return zgrid_presence_fence (self).key;
+}
+
+uint64_t
+zgrid_presence_token (zgrid_presence_t *self)
+{
+    return zgrid_presence_fence (self).token;
 }

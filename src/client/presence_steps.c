@@ -15,8 +15,8 @@
 #define S_LARGE_VALUE 8192u    // A larger value travels on other connections than the renewals
 #define S_SIDE_WAIT_MS 2000u   // How long it waits for those connections to open
 #define S_SIDE_POLL_MS 20u     // How often it checks them meanwhile
-#define S_BYTES_PER_MS 128u    // The slowest link that the timeout of KEEP allows for
-#define S_LAPSE_SLACK_MS 1500u // The servers may remove an entry this long after its TTL
+#define S_BYTES_PER_MS 128u    // The slowest link that the timeout of a write allows for
+#define S_NO_MEMORY "this process is out of memory"
 
 static bool
 s_is_final (const presence_steps_t *self)
@@ -45,33 +45,73 @@ s_end (presence_steps_t *self, int status, const char *why)
     return status;
 }
 
-int
-presence_steps_init (presence_steps_t *self, const zgrid_client_t *client, const char *map, zgrid_bytes_t key,
-                     zgrid_bytes_t value, uint32_t ttl_ms)
+static int
+s_check_names (const zgrid_client_t *client, const presence_spec_t *spec)
 {
-    bytes_t name = request_bytes (key);
-    value_t content = value_bytes (request_bytes (value));
-    self->ttl_ms = ttl_ms ? ttl_ms : S_TTL_MS;
+    value_t value = value_bytes (request_bytes (spec->value));
+    int status = spec->map && spec->keys && spec->key_count ? ZGRID_OK : ZGRID_MALFORMED;
+    for (size_t at = 0; status == ZGRID_OK && at < spec->key_count; at++) {
+        bytes_t key = request_bytes (spec->keys[at]);
+        status = request_check (client, &(record_t) { OP_KEEP, bytes_str (spec->map), &key, &value, NULL });
+    }
+    return status;
+}
+
+static zgrid_bytes_t *
+s_copy_keys (const zgrid_bytes_t *keys, size_t count)
+{
+    size_t size = count * sizeof *keys;
+    for (size_t at = 0; at < count; at++)
+        size += keys[at].size + 1;
+    zgrid_bytes_t *copy = mem_alloc_zero (1, size);
+    if (!copy)
+        return NULL;
+    char *text = (char *) (copy + count);
+    for (size_t at = 0; at < count; text += keys[at++].size + 1) {
+        if (keys[at].size)
+            memcpy (text, keys[at].data, keys[at].size);
+        copy[at] = (zgrid_bytes_t) { text, keys[at].size };
+    }
+    return copy;
+}
+
+static void
+s_name_work (presence_steps_t *self, const zgrid_client_t *client)
+{
+    background_init (&self->work, client, self->rows ? "owned table" : "kept entry", self->map,
+                     request_bytes (presence_steps_key (self)));
+}
+
+int
+presence_steps_init (presence_steps_t *self, const zgrid_client_t *client, const presence_spec_t *spec)
+{
+    self->ttl_ms = spec->ttl_ms ? spec->ttl_ms : S_TTL_MS;
     if (self->ttl_ms < S_TTL_MIN_MS || self->ttl_ms > S_TTL_MAX_MS)
         return s_end (self, ZGRID_MALFORMED, "the TTL must be between 100 ms and one hour");
-    int status = map ? request_check (client, &(record_t) { OP_KEEP, bytes_str (map), &name, &content, NULL })
-                     : ZGRID_MALFORMED;
+    int status = s_check_names (client, spec);
     if (status != ZGRID_OK)
         return s_end (self, status,
                       status == ZGRID_TOOBIG ? "the map name, key or value is too large"
                                              : "the map, key or value is not set");
-    background_init (&self->work, client, "kept entry", map, name);
-    self->map = mem_text (map);
-    buf_add (&self->key, key.data, key.size);
-    buf_add (&self->value, value.data, value.size);
-    return self->map && !self->key.failed && !self->value.failed ? ZGRID_OK : s_end (self, ZGRID_NOMEM, NULL);
+    self->instance = background_random_id ();
+    self->if_free = spec->if_free;
+    self->last_change = 1;
+    self->map = mem_text (spec->map);
+    self->keys = s_copy_keys (spec->keys, spec->key_count);
+    self->key_count = spec->key_count;
+    self->rows = spec->has_rows ? kept_rows_new () : NULL;
+    buf_add (&self->value, spec->value.data, spec->value.size);
+    s_name_work (self, client);
+    bool has_memory = self->map && self->keys && !self->value.failed && (self->rows || !spec->has_rows);
+    return has_memory ? ZGRID_OK : s_end (self, ZGRID_NOMEM, NULL);
 }
 
 void
 presence_steps_clear (presence_steps_t *self)
 {
     mem_free (self->map);
-    buf_clear (&self->key);
+    mem_free (self->keys);
+    kept_rows_destroy (&self->rows);
     buf_clear (&self->value);
     buf_clear (&self->offered);
     buf_clear (&self->wanted);
@@ -91,6 +131,8 @@ presence_steps_set (presence_steps_t *self, zgrid_bytes_t value)
     buf_t copy = BUF_INIT;
     if (s_is_final (self))
         return self->work.error;
+    if (self->rows)
+        return ZGRID_WRONGTYPE;
     if (value.size && !value.data)
         return ZGRID_MALFORMED;
     buf_add (&copy, value.data, value.size);
@@ -98,8 +140,21 @@ presence_steps_set (presence_steps_t *self, zgrid_bytes_t value)
         return ZGRID_NOMEM;
     s_move (&self->wanted, &copy);
     self->has_wanted = true;
-    self->value_error = ZGRID_OK;
+    presence_steps_note_change (self);
     return ZGRID_OK;
+}
+
+int
+presence_steps_check_rows (const presence_steps_t *self)
+{
+    return s_is_final (self) ? self->work.error : self->rows ? ZGRID_OK : ZGRID_WRONGTYPE;
+}
+
+void
+presence_steps_note_change (presence_steps_t *self)
+{
+    self->last_change++;
+    self->value_error = ZGRID_OK;
 }
 
 void
@@ -133,18 +188,23 @@ presence_steps_check (presence_steps_t *self, uint64_t now)
 }
 
 static bool
-s_needs_keep (const presence_steps_t *self)
+s_needs_write (const presence_steps_t *self)
 {
-    return !self->is_stored || self->has_offered || self->has_wanted;
+    const kept_rows_t *rows = self->rows;
+    if (!rows)
+        return !self->is_stored || self->has_offered || self->has_wanted;
+    //  A request without rows can still be needed to end a load.
+    return rows->needs_reset || kept_rows_has_unsent (rows)
+           || (self->stored_change != self->last_change && !rows->open_loads);
 }
 
 int
-presence_steps_status (const presence_steps_t *self)
+presence_steps_status (const presence_steps_t *self, uint64_t change)
 {
     int status = background_wait_status (&self->work);
     if (status || self->value_error)
         return status ? status : self->value_error;
-    return self->state == ZGRID_PRESENCE_UP && !s_needs_keep (self) ? ZGRID_OK : ZGRID_TIMEOUT;
+    return self->state == ZGRID_PRESENCE_UP && self->stored_change >= change ? ZGRID_OK : ZGRID_TIMEOUT;
 }
 
 static void
@@ -159,7 +219,9 @@ static void
 s_handle_failure (presence_steps_t *self, const zgrid_client_t *client, presence_request_t *request,
                   int status, const char *why, uint64_t now)
 {
-    if (status == ZGRID_BADOP && self->if_free)
+    if (status == ZGRID_BADOP && self->rows)
+        why = "owned tables need release 0.7 or later; upgrade all members and run `zgrid upgrade finish`";
+    else if (status == ZGRID_BADOP && self->if_free)
         why = "keeping an entry only if its key is free needs release 0.7 or later; upgrade the servers and "
               "run `zgrid upgrade finish`";
     else if (status == ZGRID_BADOP)
@@ -171,70 +233,131 @@ s_handle_failure (presence_steps_t *self, const zgrid_client_t *client, presence
         request->due_at = now + background_retry (&self->work, client, status, why, lease_ms);
 }
 
-//  Returns the status to act on after a KEEP with nx.
-static int
-s_interpret_claim (presence_steps_t *self, const zgrid_entry_t *entry, uint64_t now)
+static void
+s_handle_lapse (presence_steps_t *self, const zgrid_client_t *client)
 {
-    int status = entry->status;
-    //  Release 0.6 rejects a write with a condition that it does not support.
-    if (status == ZGRID_MALFORMED && entry->error && strstr (entry->error, "option nx"))
-        return ZGRID_BADOP;
-    //  A failover grants every entry a new TTL, so the wait for a lapse starts only after the outage.
-    if (status == ZGRID_MAYBE || (self->doubt_until && reply_is_transient (status)))
-        self->doubt_until = TIME_NEVER;
-    if (status != ZGRID_EXISTS && status != ZGRID_REPLACED)
-        return status;
-    if (self->doubt_until == TIME_NEVER)
-        self->doubt_until = now + self->ttl_ms + S_LAPSE_SLACK_MS;
-    return self->write.sent_at < self->doubt_until ? ZGRID_TRYAGAIN : status;
+    self->is_stored = false;
+    if (self->rows) {
+        kept_rows_restart (self->rows);
+        self->stored_change = self->sent_change = 0;
+    }
+    (void) background_retry (&self->work, client, ZGRID_TIMEOUT, "the entry has lapsed", 0);
+}
+
+static void
+s_handle_taken_key (presence_steps_t *self, const zgrid_client_t *client)
+{
+    if (self->key_index + 1 == self->key_count) {
+        (void) s_end (self, ZGRID_EXISTS, self->key_count > 1 ? "all keys are taken" : "the key is taken");
+        return;
+    }
+    bool is_quiet = self->work.is_quiet; // The renewer's client does not have this setting
+    self->key_index++;
+    s_name_work (self, client);
+    self->work.is_quiet = is_quiet;
+}
+
+static void
+s_handle_stored (presence_steps_t *self, const zgrid_entry_t *entry)
+{
+    kept_rows_t *rows = self->rows;
+    self->token = (uint64_t) entry->integer;
+    self->version = entry->version;
+    if (self->has_offered)
+        s_move (&self->value, &self->offered);
+    //  A renewal may have found a table lapsed after this write, and only a reset brings it back.
+    self->is_stored = self->is_stored || !rows || self->may_have_reset;
+    if (!rows || !rows->request.is_loading)
+        self->stored_change = self->sent_change;
+    if (rows)
+        kept_rows_acknowledge (rows);
+    self->has_offered = self->may_have_reset = false;
+    self->writer = NULL;
+    self->fallback_at = self->write.due_at = 0;
+    self->revision++;
+    zgrid_future_destroy (&self->renewal.future); // Its reply may describe the time before this write
+    s_extend_lease (self, self->write.sent_at);
+    background_succeed (&self->work);
+}
+
+static void
+s_reject_value (presence_steps_t *self, int status, const char *why)
+{
+    self->value_error = status;
+    self->error_count++;
+    self->revision++;
+    (void) snprintf (self->value_why, sizeof self->value_why, "%s", why ? why : status_text (status));
+}
+
+//  Returns true if that has dealt with the failure.
+static bool
+s_handle_unstored_value (presence_steps_t *self, int status, const char *why)
+{
+    if (!self->has_offered || (status != ZGRID_TOOBIG && status != ZGRID_MALFORMED))
+        return false;
+    self->has_offered = false;
+    buf_clear (&self->offered);
+    if (!self->has_wanted)
+        s_reject_value (self, status, why);
+    return true;
+}
+
+static bool
+s_handle_unstored_rows (presence_steps_t *self, const zgrid_client_t *client, int status, const char *why)
+{
+    if (status == ZGRID_TOOBIG) {
+        owned_shrink_t result = kept_rows_shrink (self->rows);
+        if (result == OWNED_DROPPED)
+            s_reject_value (self, status, why);
+        return result != OWNED_STUCK;
+    }
+    kept_rows_take_back (self->rows, status);
+    bool has_lapsed = status == ZGRID_NOTFOUND && !self->may_have_reset;
+    if (has_lapsed)
+        s_handle_lapse (self, client);
+    return has_lapsed;
 }
 
 static void
 s_handle_write (presence_steps_t *self, const zgrid_client_t *client, const zgrid_entry_t *entry,
                 uint64_t now)
 {
-    int status = self->if_free ? s_interpret_claim (self, entry, now) : entry->status;
+    int status = entry->status;
+    //  Release 0.6 rejects a write with a condition that it does not support.
+    if (self->if_free && status == ZGRID_MALFORMED && entry->error && strstr (entry->error, "option nx"))
+        status = ZGRID_BADOP;
+    self->has_failed = false;
     if (status == ZGRID_OK) {
-        self->token = (uint64_t) entry->integer;
-        self->version = entry->version;
-        self->doubt_until = 0;
-        if (self->has_offered)
-            s_move (&self->value, &self->offered);
-        self->has_offered = false;
-        self->is_stored = true;
-        self->writer = NULL;
-        self->fallback_at = 0;
-        self->revision++;
-        zgrid_future_destroy (&self->renewal.future); // Its reply may describe the time before this write
-        s_extend_lease (self, self->write.sent_at);
-        background_succeed (&self->work);
-    } else if (self->has_offered && (status == ZGRID_TOOBIG || status == ZGRID_MALFORMED)) {
-        self->has_offered = false;
-        buf_clear (&self->offered);
-        if (self->has_wanted)
-            return;
-        self->value_error = status;
-        self->error_count++;
-        self->revision++;
-        (void) snprintf (self->value_why, sizeof self->value_why, "%s",
-                         entry->error ? entry->error : status_text (status));
-    } else
+        s_handle_stored (self, entry);
+        return;
+    }
+    if (self->rows ? s_handle_unstored_rows (self, client, status, entry->error)
+                   : s_handle_unstored_value (self, status, entry->error))
+        return;
+    //  REPLACED answers an owner without a token if a lost attempt had got the key, and has lost it again.
+    if (self->if_free && !self->token && (status == ZGRID_EXISTS || status == ZGRID_REPLACED))
+        s_handle_taken_key (self, client);
+    else {
+        self->has_failed = true;
         s_handle_failure (self, client, &self->write, status, entry->error, now);
+    }
 }
 
 static void
 s_handle_renewal (presence_steps_t *self, const zgrid_client_t *client, const zgrid_entry_t *entry,
                   uint64_t now)
 {
+    bool is_gone = entry->status == ZGRID_NOTFOUND || entry->status == ZGRID_REPLACED;
+    if (is_gone && self->may_have_reset)
+        self->renewal.due_at = now + self->ttl_ms / 10; // The reply to the reset will tell
     //  An unanswered KEEP may have changed the token, so only a KEEP can then prove a replacement.
-    if (entry->status == ZGRID_NOTFOUND || (entry->status == ZGRID_REPLACED && self->has_offered)) {
-        self->is_stored = false;
-        (void) background_retry (&self->work, client, ZGRID_TIMEOUT, "the entry has lapsed", 0);
-    } else if (entry->status != ZGRID_OK)
+    else if (entry->status == ZGRID_NOTFOUND || (is_gone && self->has_offered))
+        s_handle_lapse (self, client);
+    else if (entry->status != ZGRID_OK)
         s_handle_failure (self, client, &self->renewal, entry->status, entry->error, now);
     else {
         s_extend_lease (self, self->renewal.sent_at);
-        if (!self->has_offered) // Otherwise the error belongs to the new value
+        if (!self->has_failed)
             background_succeed (&self->work);
     }
 }
@@ -251,29 +374,15 @@ s_choose_writer (presence_steps_t *self, zgrid_client_t *client, uint64_t now)
 }
 
 static void
-s_send (presence_steps_t *self, zgrid_client_t *client, op_t op, uint64_t now)
+s_start_request (presence_steps_t *self, zgrid_client_t *client, op_t op, value_t value, options_t options,
+                 uint64_t now)
 {
     presence_request_t *request = op == OP_RENEW ? &self->renewal : &self->write;
-    bytes_t key = buf_bytes (&self->key);
-    value_t value = value_int ((int64_t) self->token);
-    options_t options = { .given = 0 };
-    uint32_t timeout_ms = MIN (MAX (self->ttl_ms / 3, S_TIMEOUT_MIN_MS), CLIENT_TIMEOUT_MS);
-    if (op == OP_KEEP) {
-        if (self->has_wanted)
-            s_move (&self->offered, &self->wanted);
-        self->has_offered = self->has_offered || self->has_wanted;
-        self->has_wanted = false;
-        value = value_bytes (buf_bytes (self->has_offered ? &self->offered : &self->value));
-        options.given = OPT_px | (self->token ? OPT_owner : 0) | (self->if_free ? OPT_nx : 0);
-        options.time = self->ttl_ms;
-        options.owner = self->token;
-        //  KEEP waits for the disks, so it may never succeed with the short timeout of a renewal.
-        timeout_ms = CLIENT_TIMEOUT_MS + (uint32_t) (value.bytes.size / S_BYTES_PER_MS);
-        if (value.bytes.size > S_LARGE_VALUE && !self->writer && !s_choose_writer (self, client, now)) {
-            request->due_at = now + S_SIDE_POLL_MS;
-            return;
-        }
-    }
+    bytes_t key = request_bytes (presence_steps_key (self));
+    //  A write waits for the disks, so it may never succeed with the short timeout of a renewal.
+    uint32_t timeout_ms = op == OP_KEEP || op == OP_OWN
+                              ? CLIENT_TIMEOUT_MS + (uint32_t) (value.bytes.size / S_BYTES_PER_MS)
+                              : MIN (MAX (self->ttl_ms / 3, S_TIMEOUT_MIN_MS), CLIENT_TIMEOUT_MS);
     //  A large value that has timed out may still be on its way, and later writes must not overtake it.
     if (op != OP_RENEW && self->writer)
         client = self->writer;
@@ -283,11 +392,64 @@ s_send (presence_steps_t *self, zgrid_client_t *client, op_t op, uint64_t now)
     request->sent_at = now;
     request->future = future_start (client, (record_t) { op, bytes_str (self->map), &key, &value, NULL },
                                     &options, timeout_ms, ZGRID_OK);
-    if (!request->future)
-        s_handle_failure (self, client, request, ZGRID_NOMEM, "this process is out of memory", now);
 }
 
-//  A KEEP in flight may still return a token, so UNKEEP follows its reply.
+static void
+s_send_token (presence_steps_t *self, zgrid_client_t *client, op_t op, uint64_t now)
+{
+    presence_request_t *request = op == OP_RENEW ? &self->renewal : &self->write;
+    s_start_request (self, client, op, value_int ((int64_t) self->token), (options_t) { .given = 0 }, now);
+    if (!request->future)
+        s_handle_failure (self, client, request, ZGRID_NOMEM, S_NO_MEMORY, now);
+}
+
+static void
+s_start_own (presence_steps_t *self, zgrid_client_t *client, options_t options, uint64_t now)
+{
+    const owned_request_t *request = &self->rows->request;
+    buf_t encoded = BUF_INIT;
+    options.given |= OPT_step | (request->resets ? OPT_reset : 0) | (request->is_loading ? OPT_loading : 0);
+    options.step = ++self->step;
+    self->may_have_reset = self->may_have_reset || request->resets;
+    kept_rows_encode (self->rows, &encoded);
+    if (!encoded.failed)
+        s_start_request (self, client, OP_OWN,
+                         (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&encoded) }, options, now);
+    buf_clear (&encoded);
+}
+
+static void
+s_send_write (presence_steps_t *self, zgrid_client_t *client, uint64_t now)
+{
+    options_t options = { .given = OPT_px | OPT_instance, .instance = self->instance, .owner = self->token };
+    options.given |= (self->token ? OPT_owner : 0) | (self->if_free ? OPT_nx : 0);
+    options.time = self->ttl_ms;
+    if (self->rows)
+        kept_rows_begin_request (self->rows);
+    else if (self->has_wanted) {
+        s_move (&self->offered, &self->wanted);
+        self->has_offered = true;
+        self->has_wanted = false;
+    }
+    self->sent_change = self->last_change;
+    bytes_t value = buf_bytes (self->has_offered ? &self->offered : &self->value);
+    size_t size = self->rows ? self->rows->request.bytes : value.size;
+    bool can_send = size <= S_LARGE_VALUE || self->writer || s_choose_writer (self, client, now);
+    if (can_send && self->rows)
+        s_start_own (self, client, options, now);
+    else if (can_send)
+        s_start_request (self, client, OP_KEEP, value_bytes (value), options, now);
+    if (self->write.future)
+        return;
+    if (self->rows)
+        kept_rows_take_back (self->rows, ZGRID_TRYAGAIN);
+    if (can_send)
+        s_handle_failure (self, client, &self->write, ZGRID_NOMEM, S_NO_MEMORY, now);
+    else
+        self->write.due_at = now + S_SIDE_POLL_MS;
+}
+
+//  A write in flight may still return a token, so UNKEEP follows its reply.
 static uint64_t
 s_advance_close (presence_steps_t *self, zgrid_client_t *client, uint64_t now)
 {
@@ -296,7 +458,7 @@ s_advance_close (presence_steps_t *self, zgrid_client_t *client, uint64_t now)
         zgrid_future_destroy (&self->write.future);
     if (!self->write.future && self->token && !self->is_removing) {
         self->is_removing = true;
-        s_send (self, client, OP_UNKEEP, now);
+        s_send_token (self, client, OP_UNKEEP, now);
     }
     if (self->write.future && now < self->close_by)
         return zgrid_future_done (self->write.future) ? now : self->close_by;
@@ -315,14 +477,27 @@ s_take_reply (presence_request_t *request)
     return future;
 }
 
-//  Sends KEEP or RENEW if it is due, and returns when it next needs attention.
+//  Returns when a request next needs attention.
 static uint64_t
-s_advance_request (presence_steps_t *self, zgrid_client_t *client, op_t op, uint64_t now)
+s_next_turn (const presence_request_t *request, uint64_t now)
 {
-    const presence_request_t *request = op == OP_RENEW ? &self->renewal : &self->write;
-    if (!request->future && now >= request->due_at)
-        s_send (self, client, op, now);
     return !request->future ? request->due_at : zgrid_future_done (request->future) ? now : TIME_NEVER;
+}
+
+static uint64_t
+s_advance_renewal (presence_steps_t *self, zgrid_client_t *client, uint64_t now)
+{
+    if (!self->renewal.future && now >= self->renewal.due_at)
+        s_send_token (self, client, OP_RENEW, now);
+    return s_next_turn (&self->renewal, now);
+}
+
+static uint64_t
+s_advance_write (presence_steps_t *self, zgrid_client_t *client, uint64_t now)
+{
+    if (!self->write.future && (now >= self->write.due_at || (self->rows && kept_rows_can_free (self->rows))))
+        s_send_write (self, client, now);
+    return s_next_turn (&self->write, now);
 }
 
 uint64_t
@@ -342,8 +517,8 @@ presence_steps_advance (presence_steps_t *self, zgrid_client_t *client, uint64_t
     presence_steps_check (self, now);
     bool is_up = self->state == ZGRID_PRESENCE_UP;
     background_check (&self->work, client, !is_up);
-    uint64_t renew_at = self->is_stored ? s_advance_request (self, client, OP_RENEW, now) : TIME_NEVER;
-    uint64_t keep_at = s_needs_keep (self) ? s_advance_request (self, client, OP_KEEP, now) : TIME_NEVER;
+    uint64_t renew_at = self->is_stored ? s_advance_renewal (self, client, now) : TIME_NEVER;
+    uint64_t keep_at = s_needs_write (self) ? s_advance_write (self, client, now) : TIME_NEVER;
     int reason = presence_steps_error (self, NULL, 0);
     self->revision += reason != self->reason;
     self->reason = reason;

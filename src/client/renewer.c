@@ -42,7 +42,10 @@ s_advance (renewer_t *self)
     next = MIN (next, presence_due);
     for (zgrid_lock_t *lock = LIST_FIRST (&self->locks), *following; lock; lock = following) {
         following = LIST_NEXT (lock, place);
+        int status = lock->status;
         uint64_t due = lock_steps_advance (lock, self->client);
+        if (lock->status != status)
+            renewer_announce (self);
         next = due < next ? due : next;
         if (lock->step != LOCK_STEP_FINISHED)
             continue;
@@ -50,7 +53,7 @@ s_advance (renewer_t *self)
         self->lock_count--;
         if (lock->destroyed)
             lock_steps_free (lock);
-        pthread_cond_broadcast (&self->changed);
+        renewer_announce (self);
     }
     if (next == TIME_NEVER)
         return -1;
@@ -88,6 +91,7 @@ s_free (renewer_t *self)
 {
     pthread_cond_destroy (&self->changed);
     pthread_mutex_destroy (&self->mutex);
+    descriptor_close (&self->event);
     mem_free (self->presences.timers);
     mem_free (self);
 }
@@ -97,6 +101,25 @@ renewer_wake (renewer_t *self)
 {
     if (!self->stopping)
         (void) eventfd_write (self->wake.number, 1);
+}
+
+int
+renewer_fd (renewer_t *self)
+{
+    pthread_mutex_lock (&self->mutex);
+    if (self->event.number < 0)
+        (void) descriptor_open_event (&self->event);
+    int number = self->event.number;
+    pthread_mutex_unlock (&self->mutex);
+    return number;
+}
+
+void
+renewer_announce (renewer_t *self)
+{
+    if (self->event.number >= 0)
+        (void) eventfd_write (self->event.number, 1);
+    pthread_cond_broadcast (&self->changed);
 }
 
 bool
@@ -169,7 +192,7 @@ renewer_of (zgrid_client_t *client)
     self->references = 1;
     self->forks = descriptor_forks ();
     self->interruptible = client->interruptible;
-    self->wake = DESCRIPTOR_CLOSED;
+    self->wake = self->event = DESCRIPTOR_CLOSED;
     self->client = client_clone (client);
     if (!self->client || zgrid_client_fd (self->client) < 0 || !descriptor_open_event (&self->wake)
         || threads_start (&self->thread, s_run, self) != 0) {

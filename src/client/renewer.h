@@ -15,6 +15,7 @@ struct renewer {
     pthread_cond_t changed; // A lock or a delivery has changed its status or has finished
     pthread_t thread;
     descriptor_t wake;              // An eventfd that tells the thread to look at the locks
+    descriptor_t event;             // See renewer_fd
     zgrid_client_t *client;         // Used only by the thread
     LIST_HEAD (, zgrid_lock) locks; // Those that have not finished
     LIST_HEAD (, zgrid_delivery) deliveries;
@@ -34,6 +35,15 @@ renewer_of (zgrid_client_t *client);
 //  Tells the thread to look at the locks. The caller holds the mutex.
 void
 renewer_wake (renewer_t *self);
+
+//  Returns an eventfd that becomes readable whenever a lock or a presence has changed, or -1 if none can be
+//  opened. It serves an actor that looks after many of them, and which resets it.
+int
+renewer_fd (renewer_t *self);
+
+//  Wakes whoever waits for a change. The caller holds the mutex.
+void
+renewer_announce (renewer_t *self);
 
 //  Returns true if a wait with this deadline must end now.
 bool

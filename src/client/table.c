@@ -8,7 +8,7 @@
 #include <zgrid_table.h>
 
 #include "base/mem.h"
-#include "table_rows.h"
+#include "client/rows/table_commit.h"
 #include "watch_impl.h"
 
 #define S_ENTRIES_MAX 1000000u
@@ -25,9 +25,10 @@ struct zgrid_table {
     zgrid_watch_t *watch; // NULL until restart_at after an expired cursor or a lack of memory
     zgrid_future_t *timer, *probe;
     table_rows_t rows;
-    table_rows_t snapshot; // Replaces the rows when it is complete
-    bool is_loading, is_synced;
-    int reload_status;     // ZGRID_TRYAGAIN or ZGRID_NOMEM if a change could not be applied
+    table_commit_t commit; // The changes since the end of the last commit
+    bool is_synced;
+    int reload_status; // ZGRID_TRYAGAIN, ZGRID_NOMEM or ZGRID_WRONGTYPE if a change could not be applied
+    uint64_t wanted_sync, completed_sync; // See watch_request_sync
     uint64_t caught_up_at; // When the last reply without a backlog was current, on background_clock
     uint64_t reached_at;   // When all partitions last answered
     uint64_t probed_at, restart_at;
@@ -62,7 +63,7 @@ static void
 s_stop (zgrid_table_t *self)
 {
     zgrid_watch_destroy (&self->watch);
-    table_rows_clear (&self->snapshot);
+    table_commit_reset (&self->commit, true);
     self->caught_up_at = 0;
 }
 
@@ -104,91 +105,106 @@ table_set_limits (zgrid_table_t *self, uint64_t max_entries, uint64_t max_bytes)
 }
 
 static bool
-s_has_value (const table_row_t *row, zgrid_bytes_t value, bool is_collection)
+s_can_continue (const zgrid_table_t *self)
 {
-    return row && row->is_collection == is_collection
-           && bytes_equal (request_bytes (row->value), request_bytes (value));
+    return !background_has_ended (&self->work) && !self->reload_status;
 }
 
+//  Returns true if the table may have this size. Otherwise it fails, or is reloaded.
 static bool
-s_is_visible (const table_row_t *row)
+s_admit (zgrid_table_t *self, uint64_t entries, uint64_t bytes)
 {
-    return row && !row->is_collection;
-}
-
-static void
-s_report_row (const zgrid_table_t *self, const table_row_t *row, bool was_visible)
-{
-    if (was_visible && row->is_collection)
-        s_notify (self, ZGRID_TABLE_DEL, row->key, zgrid_str (""));
-    s_notify (self, row->is_collection ? ZGRID_TABLE_SKIPPED : ZGRID_TABLE_SET, row->key, row->value);
-}
-
-//  A collection gets a row too, so that neither its changes nor a new snapshot report it again.
-static void
-s_apply (zgrid_table_t *self, const zgrid_change_t *change)
-{
-    table_rows_t *rows = self->is_loading ? &self->snapshot : &self->rows;
-    table_row_t *old = table_rows_find (rows, change->key);
-    bool was_visible = s_is_visible (old), is_collection = change->kind == ZGRID_CHANGE_COLLECTION;
-    if (change->kind != ZGRID_CHANGE_PUT && !is_collection) {
-        if (old)
-            table_rows_remove (rows, old);
-        if (was_visible && !self->is_loading)
-            s_notify (self, ZGRID_TABLE_DEL, change->key, zgrid_str (""));
-        return;
-    }
-    uint64_t bytes = (old ? rows->bytes - old->value.size : rows->bytes + change->key.size)
-                     + change->value.size;
-    uint64_t entries = (uint64_t) rows->index.count + !old;
-    if (s_has_value (old, change->value, is_collection))
-        return;
+    if (self->commit.is_snapshot)
+        return s_check_size (self, entries, bytes);
     //  Additions can arrive before earlier removals in other partitions, so only a snapshot proves an excess.
-    if (!self->is_loading && (entries > self->options.max_entries || bytes > self->options.max_bytes)) {
+    if (entries > self->options.max_entries || bytes > self->options.max_bytes)
         self->reload_status = ZGRID_TRYAGAIN;
-        return;
-    }
-    if (!s_check_size (self, entries, bytes))
-        return;
-    const table_row_t *row = table_rows_put (rows, change->key, change->value, is_collection);
-    if (!row)
-        self->reload_status = ZGRID_NOMEM;
-    else if (!self->is_loading)
-        s_report_row (self, row, was_visible);
+    return !self->reload_status;
+}
+
+//  A collection gets an entry too, so that neither its changes nor a new snapshot report it again.
+static void
+s_stage (zgrid_table_t *self, const zgrid_change_t *change)
+{
+    table_commit_t *commit = &self->commit;
+    row_kind_t kind = change->kind == ZGRID_CHANGE_PUT          ? ROW_VALUE
+                      : change->kind == ZGRID_CHANGE_COLLECTION ? ROW_COLLECTION
+                                                                : ROW_REMOVED;
+    self->reload_status = change->kind == WATCH_CHANGE_ROWS
+                              ? table_commit_add_rows (commit, &self->rows, change->key,
+                                                       request_bytes (change->value))
+                              : table_commit_add (commit, kind, change->key, change->value);
+    if (!self->reload_status)
+        (void) s_admit (self, commit->is_snapshot ? commit->staged.index.count : 0, commit->staged.bytes);
 }
 
 static void
-s_swap_in_snapshot (zgrid_table_t *self)
+s_report_commit (const zgrid_table_t *self)
 {
-    table_rows_t old = self->rows;
-    size_t place = 0;
-    self->rows = self->snapshot;
-    self->snapshot = (table_rows_t) { .bytes = 0 };
-    self->is_loading = false;
-    for (const table_row_t *row = NULL; (row = table_rows_next (&old, &place, row));)
-        if (!row->is_collection && !table_rows_find (&self->rows, row->key))
-            s_notify (self, ZGRID_TABLE_DEL, row->key, zgrid_str (""));
-    place = 0;
-    for (const table_row_t *row = NULL; (row = table_rows_next (&self->rows, &place, row));) {
-        const table_row_t *before = table_rows_find (&old, row->key);
-        if (!s_has_value (before, row->value, row->is_collection))
-            s_report_row (self, row, s_is_visible (before));
+    const zgrid_table_change_t *changes = (const void *) self->commit.changes.data;
+    size_t count = self->commit.changes.size / sizeof *changes;
+    for (size_t at = 0; at < count; at++)
+        if (changes[at].event != ZGRID_TABLE_ROW_SET && changes[at].event != ZGRID_TABLE_ROW_DEL)
+            s_notify (self, (zgrid_table_event_t) changes[at].event, changes[at].key, changes[at].value);
+    if (count && self->options.on_commit)
+        self->options.on_commit (self->options.arg, changes, count);
+}
+
+static void
+s_end_commit (zgrid_table_t *self)
+{
+    table_commit_t *commit = &self->commit;
+    if (!table_commit_prepare (commit, &self->rows, self->options.on_change || self->options.on_commit))
+        self->reload_status = ZGRID_NOMEM;
+    if (self->reload_status || !s_admit (self, commit->entries, commit->bytes))
+        return;
+    if (commit->is_snapshot)
+        self->reached_at = watch_confirmed_at (self->watch);
+    table_commit_apply (commit, &self->rows);
+    s_report_commit (self);
+    table_commit_reset (commit, false);
+}
+
+static void
+s_apply_commits (zgrid_table_t *self, const zgrid_change_t *changes, size_t count, const uint32_t *ends,
+                 size_t end_count)
+{
+    for (size_t at = 0, end = 0; s_can_continue (self) && (at < count || end < end_count);)
+        if (end < end_count && ends[end] == at) {
+            s_end_commit (self);
+            end++;
+        } else
+            s_stage (self, &changes[at++]);
+}
+
+//  Older servers do not say where commits end. A reply counts as one, except that a key's changes are kept
+//  apart, so that the program still gets each of them.
+static void
+s_apply_reply (zgrid_table_t *self, const zgrid_change_t *changes, size_t count)
+{
+    for (size_t at = 0; s_can_continue (self) && at < count; at++) {
+        if (!self->commit.is_snapshot && table_rows_find (&self->commit.staged, changes[at].key))
+            s_end_commit (self);
+        if (s_can_continue (self))
+            s_stage (self, &changes[at]);
     }
-    table_rows_clear (&old);
+    if (s_can_continue (self) && !zgrid_watch_in_snapshot (self->watch))
+        s_end_commit (self);
 }
 
 static void
 s_handle_batch (zgrid_table_t *self, const zgrid_change_t *changes, size_t count)
 {
     uint64_t confirmed_at = watch_confirmed_at (self->watch);
-    for (size_t at = 0; at < count && !background_has_ended (&self->work) && !self->reload_status; at++)
-        s_apply (self, &changes[at]);
-    if (background_has_ended (&self->work) || self->reload_status || zgrid_watch_in_snapshot (self->watch))
+    const uint32_t *ends;
+    size_t end_count;
+    if (watch_commit_ends (self->watch, &ends, &end_count))
+        s_apply_commits (self, changes, count, ends, end_count);
+    else
+        s_apply_reply (self, changes, count);
+    if (!s_can_continue (self))
         return;
-    if (self->is_loading) {
-        self->reached_at = confirmed_at;
-        s_swap_in_snapshot (self);
-    }
+    self->completed_sync = MAX (self->completed_sync, watch_completed_sync (self->watch));
     if (zgrid_watch_behind (self->watch))
         return;
     self->caught_up_at = confirmed_at;
@@ -215,13 +231,14 @@ s_on_ready (zgrid_watch_t *watch, void *arg)
     const zgrid_change_t *changes;
     size_t count;
     int status = ZGRID_OK;
-    while (!background_has_ended (&self->work) && !self->reload_status
+    while (s_can_continue (self)
            && (status = zgrid_watch_next_batch (watch, &changes, &count, 0)) == ZGRID_OK)
         s_handle_batch (self, changes, count);
     if (self->reload_status)
         s_reload_later (self, self->reload_status,
-                        self->reload_status == ZGRID_NOMEM ? S_NO_MEMORY
-                                                           : "reloading the table to check its size");
+                        self->reload_status == ZGRID_NOMEM       ? S_NO_MEMORY
+                        : self->reload_status == ZGRID_WRONGTYPE ? "the server has sent invalid rows"
+                                                                 : "reloading the table to check its size");
     else if (zgrid_cursor_expired (status))
         s_reload_later (self, ZGRID_CURSOR_EXPIRED, NULL);
     else if (status == ZGRID_TOOBIG || background_classify (status) == FAILURE_FINAL)
@@ -236,13 +253,15 @@ s_start_watch (zgrid_table_t *self)
 {
     zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
     options.prefix = (zgrid_bytes_t) { self->prefix.data, self->prefix.size };
-    options.snapshot = self->is_loading = true;
+    options.snapshot = true;
     options.heartbeat_ms = WATCH_FOLLOW_MS;
-    self->watch = zgrid_watch_start (self->client, self->map, &options);
+    self->watch = watch_start_commits (self->client, self->map, &options, self->options.rows);
     if (!self->watch) {
         s_reload_later (self, ZGRID_NOMEM, S_NO_MEMORY);
         return;
     }
+    if (self->wanted_sync > self->completed_sync)
+        watch_request_sync (self->watch, self->wanted_sync);
     //  Retries are enabled last, so that a request that cannot even be sent ends the table.
     zgrid_watch_on_ready (self->watch, s_on_ready, self);
     if (self->watch)
@@ -318,6 +337,7 @@ zgrid_table_new (zgrid_table_t **self_p, zgrid_client_t *client, const char *map
     zgrid_table_t *self = mem_alloc_zero (1, sizeof *self);
     if (self) {
         self->client = client;
+        table_commit_reset (&self->commit, true);
         background_init (&self->work, client, "table", map, request_bytes (options.prefix));
         self->map = mem_text (map);
         buf_add (&self->prefix, options.prefix.data, options.prefix.size);
@@ -331,7 +351,9 @@ zgrid_table_new (zgrid_table_t **self_p, zgrid_client_t *client, const char *map
         return client_fail (client, ZGRID_NOMEM, "CHANGES", bytes_str (map), NULL);
     }
     self->options.on_change = options.on_change;
+    self->options.on_commit = options.on_commit;
     self->options.arg = options.arg;
+    self->options.rows = options.rows;
     *self_p = self;
     return ZGRID_OK;
 }
@@ -352,20 +374,52 @@ zgrid_table_destroy (zgrid_table_t **self_p)
     mem_free (self);
 }
 
+uint64_t
+table_begin_sync (zgrid_table_t *self)
+{
+    self->wanted_sync++;
+    if (self->watch)
+        watch_request_sync (self->watch, self->wanted_sync);
+    return self->wanted_sync;
+}
+
+//  The number 0 asks only for a table that is not stale.
 int
-zgrid_table_wait_synced (zgrid_table_t *self, int timeout_ms)
+table_sync_status (const zgrid_table_t *self, uint64_t number)
+{
+    int status = background_wait_status (&self->work);
+    bool is_done = number ? self->completed_sync >= number : !zgrid_table_stale (self);
+    return status ? status : is_done ? ZGRID_OK : ZGRID_TIMEOUT;
+}
+
+static int
+s_wait (zgrid_table_t *self, uint64_t sync, int timeout_ms)
 {
     zgrid_client_t *client = self->client;
     uint64_t until = wait_deadline (timeout_ms);
     (void) zgrid_client_process (client);
-    while (!background_wait_status (&self->work) && zgrid_table_stale (self) && !client->inside
+    while (table_sync_status (self, sync) == ZGRID_TIMEOUT && !client->inside
            && !wait_is_over (client, until)) {
         wait_turn (client, until);
         client->poked = true;
         future_call (client);
     }
-    int status = background_wait_status (&self->work);
-    return status ? status : zgrid_table_stale (self) ? ZGRID_TIMEOUT : ZGRID_OK;
+    return table_sync_status (self, sync);
+}
+
+int
+zgrid_table_wait_synced (zgrid_table_t *self, int timeout_ms)
+{
+    return s_wait (self, 0, timeout_ms);
+}
+
+int
+zgrid_table_sync (zgrid_table_t *self, int timeout_ms)
+{
+    if (self->client->inside)
+        return client_fail (self->client, ZGRID_MALFORMED, "CHANGES", bytes_str (self->map),
+                            "cannot wait in a callback");
+    return s_wait (self, table_begin_sync (self), timeout_ms);
 }
 
 bool
@@ -395,26 +449,71 @@ table_is_blocked (const zgrid_table_t *self)
     return background_is_blocked (&self->work) && !background_has_ended (&self->work);
 }
 
+static bool
+s_get (const table_rows_t *rows, zgrid_bytes_t key, zgrid_bytes_t *value)
+{
+    const table_row_t *row = table_rows_find (rows, key);
+    bool has_value = row && row->kind == ROW_VALUE;
+    if (has_value && value)
+        *value = table_row_value (row);
+    return has_value;
+}
+
 bool
 zgrid_table_get (const zgrid_table_t *self, zgrid_bytes_t key, zgrid_bytes_t *value)
 {
-    const table_row_t *row = table_rows_find (&self->rows, key);
-    if (s_is_visible (row) && value)
-        *value = row->value;
-    return s_is_visible (row);
+    return s_get (&self->rows, key, value);
 }
 
 size_t
 zgrid_table_size (const zgrid_table_t *self)
 {
-    return self->rows.index.count - self->rows.collections;
+    return self->rows.index.count - self->rows.hidden;
+}
+
+static void
+s_each (const table_rows_t *rows, zgrid_table_event_t event, zgrid_table_fn *fn, void *arg)
+{
+    size_t place = 0;
+    for (const table_row_t *row = NULL; (row = table_rows_next (rows, &place, row));)
+        if (table_row_is_visible (row))
+            fn (arg, (int) (row->hash ? ZGRID_TABLE_HASH : event), table_row_key (row),
+                table_row_value (row));
 }
 
 void
 zgrid_table_each (const zgrid_table_t *self, zgrid_table_fn *fn, void *arg)
 {
-    size_t place = 0;
-    for (const table_row_t *row = NULL; (row = table_rows_next (&self->rows, &place, row));)
-        if (!row->is_collection)
-            fn (arg, ZGRID_TABLE_SET, row->key, row->value);
+    s_each (&self->rows, ZGRID_TABLE_SET, fn, arg);
+}
+
+static const table_hash_t *
+s_find_hash (const zgrid_table_t *self, zgrid_bytes_t key)
+{
+    const table_row_t *entry = table_rows_find (&self->rows, key);
+    return entry ? entry->hash : NULL;
+}
+
+bool
+zgrid_table_hash (const zgrid_table_t *self, zgrid_bytes_t key, zgrid_table_hash_t *hash)
+{
+    const table_hash_t *found = s_find_hash (self, key);
+    if (found && hash)
+        *hash = (zgrid_table_hash_t) { found->rows.index.count, found->is_owned, found->is_loading };
+    return found != NULL;
+}
+
+bool
+zgrid_table_row (const zgrid_table_t *self, zgrid_bytes_t key, zgrid_bytes_t field, zgrid_bytes_t *value)
+{
+    const table_hash_t *hash = s_find_hash (self, key);
+    return hash && s_get (&hash->rows, field, value);
+}
+
+void
+zgrid_table_each_row (const zgrid_table_t *self, zgrid_bytes_t key, zgrid_table_fn *fn, void *arg)
+{
+    const table_hash_t *hash = s_find_hash (self, key);
+    if (hash)
+        s_each (&hash->rows, ZGRID_TABLE_ROW_SET, fn, arg);
 }

@@ -8,6 +8,9 @@
 
 #define S_HEARTBEAT_MS 5000u
 #define S_CHANGE_FIELDS 6u
+#define S_LASTING_OPTIONS (OPT_count | OPT_elements | OPT_skipkept | OPT_commits | OPT_rows)
+#define S_NO_ROWS                                                                                            \
+    "following rows needs release 0.7 or later; upgrade all members and run `zgrid upgrade finish`"
 
 static const char *const s_kinds[] = { [ZGRID_CHANGE_PUT] = "put",
                                        [ZGRID_CHANGE_DELETE] = "delete",
@@ -29,9 +32,10 @@ typedef struct {
     zgrid_future_t *future;
     buf_t changes; // Array of zgrid_change_t
     buf_t marks;   // Array of watch_mark_t
+    buf_t ends;    // Array of uint32_t; see watch_commit_ends
     size_t count, taken;
     bytes_t cursor; // The position after the whole batch
-    bool snapshot, more, completes, reachable;
+    bool snapshot, more, completes, reachable, has_ends;
     bool unread; // The program has not reached the end of the batch, which may be empty
 } watch_batch_t;
 
@@ -53,6 +57,9 @@ struct zgrid_watch {
     background_t *work;      // NULL unless it serves a table or an observer
     uint64_t answer_by;      // One heartbeat after the request was sent, on background_clock
     uint64_t confirmed_at;
+    uint64_t wanted_sync, completed_sync; // See watch_request_sync
+    uint64_t running_sync;                // The one that the option `sync` stands for, or 0
+    uint64_t sync_answer_by;              // The answer_by of its first request
     zgrid_watch_fn *on_ready;
     void *arg;
 };
@@ -94,12 +101,28 @@ s_extend_cursor (zgrid_watch_t *self, bytes_t text)
 //  ------------------------------------------------------------------------------------------------
 //  Requests
 
+//  All requests of one sync carry the same number, so that the server can ignore the writes after the first.
+static void
+s_add_sync (zgrid_watch_t *self)
+{
+    if (!self->running_sync && self->opened && self->wanted_sync > self->completed_sync) {
+        self->running_sync = self->wanted_sync;
+        self->sync_answer_by = background_clock () + self->heartbeat_ms;
+        self->options.sync = background_random_id ();
+    }
+    if (self->running_sync && (self->options.given & OPT_wait)) {
+        self->options.given |= OPT_sync;
+        self->options.wait = 0;
+    }
+}
+
 static zgrid_future_t *
 s_send (zgrid_watch_t *self)
 {
     bytes_t key = buf_bytes (&self->key);
     value_t cursor = self->has_cursor ? value_bytes (buf_bytes (&self->cursor)) : value_nil ();
     record_t record = { OP_CHANGES, bytes_str (self->map), self->has_key ? &key : NULL, &cursor, NULL };
+    s_add_sync (self);
     uint32_t timeout_ms = (uint32_t) self->options.wait + CLIENT_TIMEOUT_MS;
     self->answer_by = background_clock () + self->heartbeat_ms;
     return future_start (self->client, record, &self->options, timeout_ms, ZGRID_OK);
@@ -177,7 +200,7 @@ s_skip (mp_reader_t *reader, uint32_t count)
 }
 
 static bool
-s_parse_change (mp_reader_t *reader, zgrid_change_t *change, watch_mark_t *mark)
+s_parse_change (mp_reader_t *reader, bool has_rows, zgrid_change_t *change, watch_mark_t *mark)
 {
     uint32_t fields;
     bytes_t kind, key, encoded;
@@ -200,19 +223,41 @@ s_parse_change (mp_reader_t *reader, zgrid_change_t *change, watch_mark_t *mark)
     change->kind = 0;
     while (change->kind < S_KINDS && !bytes_equal (kind, bytes_str (s_kinds[change->kind])))
         change->kind++;
+    bool is_rows = has_rows && bytes_is (kind, "rows");
+    if (is_rows)
+        change->kind = WATCH_CHANGE_ROWS;
     change->key = (zgrid_bytes_t) { key.data, key.size };
     change->value = value.kind == MP_BYTES ? (zgrid_bytes_t) { value.bytes.data, value.bytes.size }
                                            : zgrid_str ("");
     change->ttl_ms = ttl.kind == MP_INT ? ttl.integer : -1;
-    return change->kind < S_KINDS && (value.kind == MP_BYTES || value.kind == MP_NIL)
+    return (change->kind < S_KINDS || is_rows) && (value.kind == MP_BYTES || value.kind == MP_NIL)
            && (ttl.kind == MP_INT || ttl.kind == MP_NIL);
 }
 
 static bool
-s_parse_state (mp_reader_t *reader, watch_batch_t *batch)
+s_parse_ends (bytes_t encoded, watch_batch_t *batch, uint32_t changes)
+{
+    mp_reader_t reader = mp_of (encoded);
+    uint32_t count, previous = 0;
+    batch->has_ends = true;
+    if (!mp_array (&reader, &count))
+        return false;
+    while (count--) {
+        uint64_t end;
+        if (!mp_uint (&reader, &end) || end < previous || end > changes)
+            return false;
+        previous = (uint32_t) end;
+        buf_add (&batch->ends, &previous, sizeof previous);
+    }
+    return true;
+}
+
+static bool
+s_parse_state (mp_reader_t *reader, watch_batch_t *batch, uint32_t changes)
 {
     uint32_t pairs;
-    batch->snapshot = batch->more = batch->completes = batch->reachable = false;
+    batch->snapshot = batch->more = batch->completes = batch->reachable = batch->has_ends = false;
+    buf_reset (&batch->ends);
     if (!mp_map (reader, &pairs))
         return false;
     while (pairs--) {
@@ -228,6 +273,8 @@ s_parse_state (mp_reader_t *reader, watch_batch_t *batch)
             batch->completes = is_true;
         else if (bytes_equal (name, bytes_str ("reachable")))
             batch->reachable = is_true;
+        else if (bytes_equal (name, bytes_str ("ends")) && !s_parse_ends (value, batch, changes))
+            return false;
     }
     return true;
 }
@@ -248,15 +295,15 @@ s_parse_batch (zgrid_watch_t *self, bytes_t reply)
     for (uint32_t at = 0; at < count; at++) {
         zgrid_change_t change;
         watch_mark_t mark;
-        if (!s_parse_change (&reader, &change, &mark))
+        if (!s_parse_change (&reader, (self->options.given & OPT_rows) != 0, &change, &mark))
             return ZGRID_WRONGTYPE;
         buf_add (&batch->changes, &change, sizeof change);
         buf_add (&batch->marks, &mark, sizeof mark);
         marks_size += mark.text.size;
     }
-    if (!s_parse_state (&reader, batch))
+    if (!s_parse_state (&reader, batch, count))
         return ZGRID_WRONGTYPE;
-    if (batch->changes.failed || batch->marks.failed
+    if (batch->changes.failed || batch->marks.failed || batch->ends.failed
         || !buf_reserve (&self->cursor, marks_size + batch->cursor.size + 1))
         return ZGRID_NOMEM;
     batch->count = count;
@@ -280,6 +327,11 @@ s_note_success (zgrid_watch_t *self)
     const watch_batch_t *batch = &self->batch;
     uint64_t now = background_clock ();
     self->confirmed_at = MIN (now, self->answer_by);
+    if (self->running_sync && !batch->snapshot && !batch->more && (!batch->count || batch->reachable)) {
+        self->completed_sync = self->running_sync;
+        self->running_sync = 0;
+        self->confirmed_at = MIN (self->confirmed_at, self->sync_answer_by);
+    }
     bool is_late = self->work && now > self->confirmed_at + CLIENT_SILENCE_MS;
     self->options.wait = is_late ? 0 : self->heartbeat_ms;
     //  Changes from some partitions do not end an outage of the others.
@@ -307,8 +359,13 @@ s_accept_reply (zgrid_watch_t *self)
     }
     batch->unread = self->opened = true;
     self->has_key = false;
-    self->options.given = (self->options.given & (OPT_count | OPT_elements | OPT_skipkept)) | OPT_wait
-                          | OPT_checkpoints;
+    self->options.given = (self->options.given & S_LASTING_OPTIONS) | OPT_wait | OPT_checkpoints;
+    if ((self->options.given & OPT_rows) && !batch->has_ends) {
+        s_move_to_end (self); // The cursor is needed to close the watch
+        batch->unread = false;
+        s_fail (self, ZGRID_BADOP, S_NO_ROWS);
+        return;
+    }
     s_note_success (self);
     self->in_snapshot = self->in_snapshot || batch->snapshot || batch->completes;
     if (batch->count == 0)
@@ -380,8 +437,8 @@ s_configure (zgrid_watch_t *self, const zgrid_watch_options_t *given)
         s_fail (self, ZGRID_MALFORMED, "set either a key or a prefix, but not both");
 }
 
-zgrid_watch_t *
-zgrid_watch_start (zgrid_client_t *client, const char *map, const zgrid_watch_options_t *options)
+static zgrid_watch_t *
+s_start (zgrid_client_t *client, const char *map, const zgrid_watch_options_t *options, option_set_t flags)
 {
     zgrid_watch_t *self = mem_alloc_zero (1, sizeof *self);
     if (!self)
@@ -389,6 +446,7 @@ zgrid_watch_start (zgrid_client_t *client, const char *map, const zgrid_watch_op
     self->client = client;
     self->map = mem_text (map ? map : "");
     s_configure (self, options);
+    self->options.given |= flags;
     if (!self->map || self->key.failed || self->cursor.failed) {
         zgrid_watch_destroy (&self);
         return NULL;
@@ -397,6 +455,18 @@ zgrid_watch_start (zgrid_client_t *client, const char *map, const zgrid_watch_op
         self->request = s_send (self);
     (void) s_is_ready (self);
     return self;
+}
+
+zgrid_watch_t *
+zgrid_watch_start (zgrid_client_t *client, const char *map, const zgrid_watch_options_t *options)
+{
+    return s_start (client, map, options, 0);
+}
+
+zgrid_watch_t *
+watch_start_commits (zgrid_client_t *client, const char *map, const zgrid_watch_options_t *options, bool rows)
+{
+    return s_start (client, map, options, OPT_commits | (rows ? OPT_rows : 0));
 }
 
 int
@@ -443,6 +513,7 @@ zgrid_watch_destroy (zgrid_watch_t **self_p)
     s_announce_close (self);
     buf_clear (&self->batch.changes);
     buf_clear (&self->batch.marks);
+    buf_clear (&self->batch.ends);
     buf_clear (&self->cursor);
     buf_clear (&self->key);
     mem_free (self->map);
@@ -511,6 +582,33 @@ zgrid_watch_on_ready (zgrid_watch_t *self, zgrid_watch_fn *fn, void *arg)
     self->arg = arg;
     if (fn && s_is_ready (self))
         fn (self, arg);
+}
+
+bool
+watch_commit_ends (const zgrid_watch_t *self, const uint32_t **ends, size_t *count)
+{
+    *ends = (const uint32_t *) (const void *) self->batch.ends.data;
+    *count = self->batch.ends.size / sizeof **ends;
+    return self->batch.has_ends;
+}
+
+void
+watch_request_sync (zgrid_watch_t *self, uint64_t number)
+{
+    self->wanted_sync = number;
+    if (!self->request || self->pausing || !self->options.wait || zgrid_future_done (self->request))
+        return;
+    //  The server is holding the request. Its reply can be ignored, because the cursor has not moved.
+    zgrid_future_destroy (&self->request);
+    self->request = s_send (self);
+    if (s_is_ready (self) && self->on_ready)
+        self->on_ready (self, self->arg);
+}
+
+uint64_t
+watch_completed_sync (const zgrid_watch_t *self)
+{
+    return self->completed_sync;
 }
 
 void

@@ -6,6 +6,8 @@
 #include "actor_request.h"
 #include "base/mem.h"
 #include "host/threads.h"
+#include "reporting_actor.h"
+#include "tagged_tasks.h"
 
 #define S_TURN_REQUESTS 256 // Requests that are read before the actor looks for replies again
 
@@ -14,6 +16,7 @@ typedef struct {
     zgrid_client_t *client;
     LIST_HEAD (, actor_request) requests;
     zframe_t *state_tag; // The tag for changes of the connection state, or NULL
+    tagged_tasks_t tasks;
 } client_actor_t;
 
 typedef struct actor_request {
@@ -64,6 +67,11 @@ s_handle_request (client_actor_t *self, zmsg_t *message)
         s_on_state (self, (int) self->client->state);
         return;
     }
+    if (tagged_tasks_execute (&self->tasks, name, tag, message)) {
+        zframe_destroy (&name);
+        zframe_destroy (&tag);
+        return;
+    }
     actor_form_t form = { OP_NONE, FRAMES_PLAIN };
     zgrid_entry_t failure = entry_of (ZGRID_NOMEM);
     actor_request_t *request = mem_alloc (sizeof *request);
@@ -86,6 +94,7 @@ static void
 s_stop (client_actor_t *self)
 {
     self->pipe = NULL;
+    tagged_tasks_mute (&self->tasks);
     czmq_actor_stopping ();
     for (actor_request_t *request = LIST_FIRST (&self->requests), *next; request; request = next) {
         next = LIST_NEXT (request, place);
@@ -98,11 +107,13 @@ static void
 s_run (zsock_t *pipe, void *client)
 {
     client_actor_t self = { .pipe = pipe, .client = client };
+    tagged_tasks_init (&self.tasks, client, pipe);
     threads_set_name ("client");
     czmq_actor_begin (pipe);
     zsock_signal (pipe, 0);
     //  After an interrupt, zgrid_client_destroy finishes the requests, but within the client's timeout.
     while (self.pipe || (!LIST_EMPTY (&self.requests) && !czmq_interrupted ())) {
+        tagged_tasks_advance (&self.tasks);
         int timeout_ms = zgrid_client_timeout (client);
         if (!self.pipe && (timeout_ms < 0 || timeout_ms > CZMQ_INTERRUPT_MS))
             timeout_ms = CZMQ_INTERRUPT_MS;
@@ -119,9 +130,15 @@ s_run (zsock_t *pipe, void *client)
         }
         zgrid_client_process (client);
     }
+    bool has_had_tasks = self.tasks.by_tag.room > 0;
+    //  The requests have finished first, because they may be fenced by an entry or a leadership.
+    tagged_tasks_clear (&self.tasks);
     zgrid_client_destroy (&self.client);
     zframe_destroy (&self.state_tag);
-    czmq_actor_end ();
+    if (has_had_tasks) // A follower may have filled the pipe
+        reporting_actor_end (pipe);
+    else
+        czmq_actor_end ();
 }
 
 zactor_t *

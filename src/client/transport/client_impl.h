@@ -965,6 +965,15 @@ lock_acquire_until (zgrid_lock_t **self_p, zgrid_client_t *client, const char *m
 int
 lock_release_until (zgrid_lock_t *self, uint64_t until, bool interruptible);
 
+//  Replaces a lock that has ended with a new one for the same name, which waits without a limit. It needs no
+//  access to the client. Returns ZGRID_OK, or ZGRID_NOMEM, ZGRID_BUSY or ZGRID_UNAVAILABLE without a change.
+int
+lock_restart (zgrid_lock_t **self_p);
+
+//  Returns true if the lock has ended and has nothing more to send.
+bool
+lock_has_finished (zgrid_lock_t *self);
+
 #include "client_batch.h"
 #include "client_near_cache.h"
 #include "client_queue.h"

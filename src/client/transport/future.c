@@ -199,7 +199,7 @@ future_any_worth_waiting (const zgrid_client_t *client, bool with_abandoned)
     LIST_FOREACH (self, &client->open, place) {
         const client_request_t *item = &self->item;
         //  Delivering this would list an owner that is gone, and could displace a live one.
-        if (self->orphan && item->op == OP_KEEP)
+        if (self->orphan && (item->op == OP_KEEP || item->op == OP_OWN))
             continue;
         if (self->orphan && s_acquires (item) && (self->abandoned || item->waits)) {
             if (with_abandoned)

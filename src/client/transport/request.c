@@ -270,7 +270,7 @@ s_is_renewal (const record_t *record)
 {
     const options_t *options = record->options;
     return record->op == OP_RENEW || record->op == OP_LEASE
-           || (record->op == OP_KEEP && options && (options->given & OPT_owner))
+           || ((record->op == OP_KEEP || record->op == OP_OWN) && options && (options->given & OPT_owner))
            || (record->op == OP_ACK && options && (options->given & OPT_px));
 }
 

@@ -173,10 +173,7 @@ registration_update (registration_t *self)
         s_check_lookup (self);
     if (self->presence)
         s_check_presence (self);
-    //  After a conditional KEEP has timed out, the library waits a whole TTL in case the entry that it finds
-    //  is its own. That does not matter to a tool that may displace any owner, so the tool starts over.
-    bool is_in_doubt = self->presence && self->is_conditional && self->error == ZGRID_TRYAGAIN;
-    if ((!self->is_wanted || (is_in_doubt && s_may_displace (self))) && self->state != REGISTRATION_LOST)
+    if (!self->is_wanted && self->state != REGISTRATION_LOST)
         s_begin_removal (self);
 }
 
