@@ -18,9 +18,10 @@ PYTHON_CLIENT = __init__.py _caches.py _core.py _grid.py _locks.py _near.py _net
     _transactions.py _watches.py _queues.py _async_collections.py _blocking_collections.py _commands.py _ordering.py \
     _requests.py _sessions.py _async_transactions.py _attempts.py _blocking_transactions.py _buffered_writes.py _commits.py \
     _durations.py _fenced_calls.py _fences.py _forks.py _identity.py _leases.py _batches.py _losers.py \
-    _background.py _kept.py _scheduler.py _tables.py _bulk.py _failures.py _turns.py
+    _background.py _kept.py _scheduler.py _tables.py _bulk.py _failures.py _turns.py \
+    _contents.py _drafts.py _keeper.py _outbox.py _owned.py
 PYTHON_CLIENT_TESTS = cachelib cases django features frameworks gevent history kept kill ordering server service settings \
-    workers background
+    workers background tables
 EXTRA_DIST += clients/cases.json clients/packages.sh clients/python/README.md clients/python/pyproject.toml \
     clients/python/tests/bank.py clients/python/tests/worker.py clients/python/tests/counting_worker.py \
     clients/python/tests/closer.py clients/python/tests/service.py \

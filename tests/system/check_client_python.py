@@ -24,7 +24,7 @@ def scenario():
     run([sys.executable, "-B", os.path.join(TESTS, "check_settings.py")])
     run([sys.executable, "-B", os.path.join(TESTS, "check_ordering.py")])
     for suite, release in ("check_service.py", "release-0.3"), ("check_workers.py", "release-0.4"), \
-            ("check_kept.py", "release-0.5"):
+            ("check_kept.py", "release-0.5"), ("check_tables.py", "release-0.6"):
         old = os.path.join(BUILD, release)
         builds = [BUILD, old] if os.path.exists(os.path.join(old, "done")) else [BUILD]
         run([sys.executable, "-B", os.path.join(TESTS, suite), *(os.path.join(one, "zgridd") for one in builds)], seconds=180)

@@ -6,7 +6,7 @@ import contextlib
 import os
 import sys
 import threading
-from typing import Any, Dict, Tuple
+from typing import Any, Callable, Dict, List, Set, Tuple
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import zgrid  # noqa: E402
@@ -14,6 +14,13 @@ import zgrid  # noqa: E402
 
 def status_of(error):
     return (error.status or 0) if error else 0
+
+
+def outcome(call: Callable[[], bool]) -> Tuple[int]:
+    try:
+        return (0 if call() else zgrid.errors.TIMEOUT,)
+    except zgrid.Error as error:
+        return (status_of(error),)
 
 
 def throw(_: object) -> None:
@@ -26,6 +33,8 @@ class Commands:
     def __init__(self, grid: zgrid.Grid) -> None:
         self.grid, self.table_key, self.leader = grid, "", None
         self.work: Dict[str, Any] = {}
+        self.commits = self.changes = 0
+        self.totals: Set[int] = set()
 
     def start(self, kind: str, name: str, key: str, milliseconds: str, callbacks: str) -> Tuple[int]:
         data, seconds = self.grid.map(name), int(milliseconds) / 1000
@@ -51,15 +60,12 @@ class Commands:
                 self.leader = leader and leader.identity
 
     def wait(self, kind: str, milliseconds: str) -> Tuple[int]:
-        wait = self.work[kind].wait_up if kind == "entry" else self.work[kind].wait_synced
-        try:
-            return (0 if wait(int(milliseconds) / 1000) else zgrid.errors.TIMEOUT,)
-        except zgrid.Error as error:
-            return (error.status,)
+        wait = self.work[kind].wait_synced if kind == "table" else self.work[kind].wait_up
+        return outcome(lambda: wait(int(milliseconds) / 1000))
 
     def show(self, kind: str) -> Tuple[object, ...]:
         work, value = self.work[kind], None
-        if kind == "entry":
+        if kind in ("entry", "owned"):
             is_up = work.state == "up"
         elif kind == "table":
             is_up, value = not work.stale, work.get(self.table_key)
@@ -77,12 +83,72 @@ class Commands:
         threading.Thread(target=write, daemon=True).start()
         return (0,)
 
+    def own(self, name: str, key: str, milliseconds: str, if_free: str) -> Tuple[int]:
+        self.work["owned"] = self.grid.map(name).own(key, int(milliseconds) / 1000, if_free=if_free == "1")
+        return (0,)
+
+    def update(self, *words: str) -> Tuple[int]:
+        put = dict(word.split("=", 1) for word in words if word[0] != "-")
+        return outcome(lambda: self.work["owned"].commit(put=put, delete=[word[1:] for word in words if word[0] == "-"]))
+
+    def load(self, count: str, size: str) -> Tuple[int]:
+        return outcome(lambda: self.work["owned"].load(("row%d" % number, "x" * int(size)) for number in range(int(count))))
+
+    def disown(self) -> Tuple[int]:
+        return self._close("owned")
+
+    def _close(self, kind: str) -> Tuple[int]:
+        if kind in self.work:
+            self.work.pop(kind).close()
+        return (0,)
+
+    def follow(self, name: str, prefix: str) -> Tuple[int]:
+        def on_commit(changes: List[zgrid.Change]) -> None:
+            is_known.wait()
+            if balances := [int(value) for key, value in table.items() if "account" in key]:
+                self.totals.add(sum(balances))
+            self.commits, self.changes = self.commits + 1, self.changes + len(changes)
+        self._close("followed")
+        self.commits, self.changes, self.totals, is_known = 0, 0, set(), threading.Event()
+        table = self.work["followed"] = self.grid.map(name).follow(prefix, rows=True, on_commit=on_commit)
+        is_known.set()
+        return (0,)
+
+    def sync(self, milliseconds: str) -> Tuple[int]:
+        return outcome(lambda: self.work["followed"].sync(int(milliseconds) / 1000))
+
+    def value(self, key: str) -> Tuple[str]:
+        value = self.work["followed"].get(key)
+        return (value if isinstance(value, str) else "-",)
+
+    def rows(self, key: str) -> Tuple[object, ...]:
+        rows = self.work["followed"].copy().get(key)
+        return (len(rows), int(rows.loading)) if isinstance(rows, zgrid.Rows) else ("-",)
+
+    def row(self, key: str, field: str) -> Tuple[str]:
+        rows = self.work["followed"].get(key)
+        return (rows.get(field, "-") if isinstance(rows, zgrid.Rows) else "-",)
+
+    def counts(self) -> Tuple[int, ...]:
+        return (self.commits, self.changes, *sorted(self.totals))
+
+    def claim(self, name: str, milliseconds: str, *names: str) -> Tuple[object, ...]:
+        self._close("claim")
+        try:
+            entry = self.work["claim"] = self.grid.map(name).claim(names, "here", int(milliseconds) / 1000)
+        except zgrid.Error as error:
+            return status_of(error), "-", 0
+        return 0, entry.key, entry.token
+
+    def fenced(self, name: str, key: str, value: str) -> Tuple[int]:
+        return outcome(lambda: self.grid.commit(put=[(name, key, value)], fence=self.work["claim"].fence))
+
 
 with zgrid.Grid(sys.argv[1], codec="text") as grid, contextlib.ExitStack() as handles:
     commands = Commands(grid)
     for line in sys.stdin:
         command, *words = line.split()
-        if command in ("start", "wait", "show", "upload"):
+        if command in vars(Commands):
             print(*getattr(commands, command)(*words), flush=True)
             continue
         if command == "open":

@@ -4,14 +4,16 @@ SPDX-License-Identifier: MPL-2.0
 """
 import threading
 from functools import cached_property
-from typing import Any, Iterator, NoReturn, Optional, Type
+from typing import Any, Iterable, Iterator, MutableMapping, NoReturn, Optional, Tuple, Type
 
 from ._durations import Duration
 from ._elections import Leader, ObserverState
 from ._kept import KeptBase
+from ._owned import OwnedBase, Pairs, pairs_of
+from ._plans import Key
 from ._queues import JobBase, LoopState, QueueState, QueueStats
 from ._runtime import complete
-from ._tables import TableBase
+from ._tables import TableBase, TableState
 from ._watches import Change, WatchState
 from .errors import Error
 
@@ -93,8 +95,8 @@ class KeptEntry(KeptBase):
     """An entry that the client renews in the background, and restores if it lapses, until it is closed or replaced."""
 
     def wait_up(self, timeout: Optional[Duration] = None) -> bool:
-        """Waits until the entry is stored, or returns False after `timeout` seconds. Raises Replaced or Closed. Until
-        the entry is first up, it also raises the server's rejection, although the client keeps trying."""
+        """Waits until the entry is stored, or returns False after `timeout` seconds. Raises NameTaken, Replaced or Closed.
+        Until the entry is first up, it also raises the server's rejection, although the client keeps trying."""
         return complete(self._state.wait_up(timeout))
 
     def set(self, value: Any) -> bool:
@@ -113,6 +115,54 @@ class KeptEntry(KeptBase):
         self.close()
 
 
+class OwnedTable(OwnedBase, MutableMapping[str, Any]):
+    """A hash that the client keeps like a KeptEntry, and that nobody else can change. Reads are local. Assignment and `del`
+    wait for their commit like `update`."""
+
+    def wait_up(self, timeout: Optional[Duration] = None) -> bool:
+        """Like KeptEntry.wait_up, but it also waits until all earlier writes are stored."""
+        return complete(self._state.wait_up(timeout))
+
+    def update(self, rows: Pairs = (), /, **named: Any) -> bool:  # type: ignore[override]
+        """Sets rows in one commit, and returns whether they have been stored. If the cluster is down or full, it returns False
+        and they are stored later. With more than 10,000 rows or 8 MiB, it raises UpdateTooLarge and changes nothing."""
+        return complete(self._state.wait_stored(self._state.write(pairs_of(rows, named))))
+
+    def commit(self, *, put: Pairs = (), delete: Iterable[Key] = ()) -> bool:
+        """Like update, but it then removes the rows in `delete`, in the same commit. They need not exist."""
+        return complete(self._state.wait_stored(self._state.write(pairs_of(put), delete)))
+
+    def load(self, rows: Pairs) -> bool:
+        """Like update, but for any number of rows, which it sends in pieces. It waits as long as that makes progress.
+        Followers see `loading`, and get the rows when all are stored."""
+        return complete(self._state.load(pairs_of(rows)))
+
+    def clear(self) -> bool:  # type: ignore[override]
+        """Removes all rows in one small commit, and returns like update. The table keeps its key."""
+        return complete(self._state.wait_stored(self._state.clear()))
+
+    def __setitem__(self, field: Key, value: Any) -> None:
+        self.commit(put=[(field, value)])
+
+    def __delitem__(self, field: Key) -> None:
+        complete(self._state.wait_stored(self._state.remove(field)))
+
+    def popitem(self) -> Tuple[str, Any]:
+        row, write = self._state.pop_row()
+        complete(self._state.wait_stored(write))
+        return row
+
+    def close(self) -> None:
+        """Removes the table with all its rows if it is still this owner's. If the cluster is down, it lapses after its TTL."""
+        complete(self._state.close())
+
+    def __enter__(self) -> "OwnedTable":
+        return self
+
+    def __exit__(self, *_: Any) -> None:
+        self.close()
+
+
 class Table(TableBase):
     """A read-only local copy of a map's entries, which follows their changes in the background."""
 
@@ -120,7 +170,12 @@ class Table(TableBase):
         """Waits until the table is not stale, or returns False after `timeout` seconds. Raises TableTooLarge or Closed.
         Until the table is first synced, it also raises the server's rejection, although the client keeps trying.
         Do not call it from one of the table's callbacks."""
-        return complete(self._wait_synced(timeout))
+        return complete(self._wait(TableState.wait_synced, timeout))
+
+    def sync(self, timeout: Optional[Duration] = None) -> bool:
+        """Waits until the table has every write that was acknowledged, to any client, before this call. Returns False after
+        `timeout` seconds, and raises like wait_synced. Do not call it from one of the table's callbacks."""
+        return complete(self._wait(TableState.sync, timeout))
 
     def close(self) -> None:
         """Stops following. The contents remain readable."""

@@ -14,7 +14,21 @@ from .codecs import CODECS, encode
 T = TypeVar("T")
 DIRECT_MAX = 1000  # A call with up to this many keys needs none of this.
 SLICE = 10_000     # Keys that are in flight together
-TURN = 0.01        # Seconds of encoding after which other tasks may run
+TURN = 0.01        # Seconds of computing after which other tasks may run
+
+
+class Pacer:
+    """Lets other tasks run now and then during a long computation."""
+
+    def __init__(self, runtime: Runtime) -> None:
+        self.runtime, self.turn_ends = runtime, monotonic() + TURN
+
+    def is_due(self) -> bool:
+        return monotonic() > self.turn_ends
+
+    async def pause(self) -> None:
+        await self.runtime.sleep(TURN / 100)  # With 0, gevent would not always poll its sockets.
+        self.turn_ends = monotonic() + TURN
 
 
 class Bulk:
@@ -51,10 +65,9 @@ class Bulk:
         return self.run(plan)
 
     async def _collect(self, source: Iterable[T]) -> List[T]:
-        items, turn_ends = [], monotonic() + TURN
+        items, pacer = [], Pacer(self.runtime)
         for item in source:
             items.append(item)
-            if monotonic() > turn_ends:
-                await self.runtime.sleep(TURN / 100)  # With 0, gevent would not always poll its sockets.
-                turn_ends = monotonic() + TURN
+            if pacer.is_due():
+                await pacer.pause()
         return items

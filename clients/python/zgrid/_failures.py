@@ -30,8 +30,8 @@ class Kind(Enum):
 
 
 def classify(error: E.Error) -> Kind:
-    if error.status == E.MALFORMED or isinstance(error, (E.Replaced, E.LockLost, E.LeaseLost, E.Fenced, E.TableTooLarge,
-                                                         E.Closed)):
+    if error.status == E.MALFORMED or isinstance(error, (E.Replaced, E.NameTaken, E.LockLost, E.LeaseLost, E.Fenced,
+                                                         E.TableTooLarge, E.Closed)):
         return Kind.FINAL
     if isinstance(error, (E.Full, E.ClusterMismatch, E.Obstructed)):
         return Kind.OBSTACLE

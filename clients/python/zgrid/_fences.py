@@ -10,9 +10,9 @@ from ._plans import Key, bytes_of, text_of
 
 @dataclass(frozen=True)
 class Fence:
-    """Names one acquisition of a lock or leadership. A call with this fence raises Fenced once that has ended.
+    """Names one acquisition of a lock, leadership or kept entry. A call with this fence raises Fenced once that has ended.
 
-    Get it from `lock.fence` or `leader.fence`. Another process can unpickle it, or rebuild it from its three fields."""
+    Get it from their attribute `fence`. Another process can unpickle it, or rebuild it from its three fields."""
 
     map: str
     key: Key

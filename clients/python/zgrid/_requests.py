@@ -116,7 +116,7 @@ class Request:
     def is_renewal(self) -> bool:
         """Whether it extends the life of a kept entry, a lock or a job."""
         op, options = self.record[0], len(self.record) > 4 and self.record[4] or ()
-        return op in ("RENEW", "LEASE") or (op == "KEEP" and "owner" in options) or (op == "ACK" and "px" in options)
+        return op in ("RENEW", "LEASE") or (op in ("KEEP", "OWN") and "owner" in options) or (op == "ACK" and "px" in options)
 
     @property
     def ends_on_close(self) -> bool:

@@ -256,7 +256,7 @@ class Scheduler(ABC):
         return calls
 
     def _answered(self, request: Request) -> None:
-        if request.record[0] in ("KEEP", "UNKEEP", "PUT", "DEL"):
+        if request.record[0] in ("KEEP", "OWN", "UNKEEP", "PUT", "DEL"):
             self.near.done(request)
         if flight := self.flights.pop(request, None):
             self.value_bytes -= flight.size

@@ -6,19 +6,23 @@ import os
 import weakref
 from contextlib import suppress
 from time import monotonic
-from typing import Any, Callable, Dict, ItemsView, Iterator, KeysView, List, Mapping, Optional, ValuesView
+from typing import Any, Awaitable, Callable, Dict, ItemsView, Iterator, KeysView, List, Mapping, Optional, Tuple, ValuesView
 
 from . import _plans as P
 from . import errors as E
 from ._background import Background, ErrorCallback
+from ._bulk import Pacer
+from ._contents import Contents
+from ._drafts import CommitDraft
 from ._durations import Duration, time_after
 from ._failures import as_error, log
 from ._requests import NEVER
 from ._runtime import RETRY_PAUSE, TRANSIENT, Runtime, complete
 from ._watches import Change, WatchState
-from .codecs import CODECS, Codec, decode_entry
+from .codecs import CODECS, Codec
 
 ChangeCallback = Optional[Callable[[Change], object]]
+CommitCallback = Optional[Callable[[List[Change]], object]]
 MAX_ENTRIES, MAX_BYTES = 1_000_000, 1 << 30
 WAIT = 1.5         # Seconds that the server holds a request while nothing changes
 STALE_AFTER = 4.5  # Seconds for which a confirmation counts from its request. The next one is due after two waits.
@@ -27,72 +31,30 @@ RESUME_TIME = 1.0  # Seconds for which the first reads after a fork wait for cur
 RESUME_POLL = 0.002  # Seconds between checks while another thread resumes the table
 
 
-class Contents:
-    """The entries of one snapshot and the changes after it."""
-
-    def __init__(self, codec: Codec, max_entries: int, max_bytes: int) -> None:
-        self.codec, self.max_entries, self.max_bytes = codec, max_entries, max_bytes
-        self.stored: Dict[str, Change] = {}  # Every entry as the server has it, including those that are left out
-        self.values: Dict[str, Any] = {}
-        self.errors: Dict[str, str] = {}     # Why an entry is left out
-        self.size = 0
-
-    def apply(self, change: Change) -> None:
-        key, old = change.key, self.stored.get(change.key)
-        exists = change.kind in ("put", "collection")
-        size = self.size - (_size_of(old) if old else 0) + (_size_of(change) if exists else 0)
-        if exists and not old and len(self.stored) >= self.max_entries:
-            raise E.TableTooLarge("the table has more than %d entries; raise max_entries or follow a longer prefix"
-                                  % self.max_entries)
-        if size > self.max_bytes:
-            raise E.TableTooLarge("the table has more than %d bytes; raise max_bytes or follow a longer prefix" % self.max_bytes)
-        self.size = size
-        if not exists:
-            for entries in self.stored, self.values, self.errors:
-                entries.pop(key, None)
-            return
-        self.stored[key] = change
-        if not _is_same(old, change):
-            self._decode(change)
-
-    def _decode(self, change: Change) -> None:
-        key = change.key
-        self.errors.pop(key, None)
-        if change.kind == "collection":
-            self.errors[key] = "key %r: it holds a %s, which a table cannot follow" % (key, change.value)
-        else:
-            try:
-                self.values[key] = decode_entry(self.codec, key, change.value)
-                return
-            except E.CodecError as fault:
-                self.errors[key] = str(fault)
-        self.values.pop(key, None)
-
-
-def _size_of(change: Change) -> int:
-    return len(P.bytes_of(change.key)) + len(change.value)
-
-
-def _is_same(old: Optional[Change], new: Optional[Change]) -> bool:
-    """Encoded values are compared, because decoded ones may have no equality, or the program may have modified them."""
-    return old is not None and new is not None and old.kind == new.kind and old.value == new.value
+def new_contents(codec: Codec, rows: bool, max_entries: int, max_bytes: int) -> Contents:
+    for name, limit in ("max_entries", max_entries), ("max_bytes", max_bytes):
+        if isinstance(limit, bool) or not isinstance(limit, int) or limit < 1:
+            raise ValueError("%s must be a positive integer, not %r" % (name, limit))
+    return Contents(codec, bool(rows), max_entries, max_bytes)
 
 
 class TableState(Background):
-    def __init__(self, runtime: Runtime, plans: P.Plans, prefix: Optional[P.Key], on_change: ChangeCallback,
-                 on_error: ErrorCallback, max_entries: int, max_bytes: int, contents: Optional[Contents] = None) -> None:
-        for name, limit in ("max_entries", max_entries), ("max_bytes", max_bytes):
-            if isinstance(limit, bool) or not isinstance(limit, int) or limit < 1:
-                raise ValueError("%s must be a positive integer, not %r" % (name, limit))
+    def __init__(self, runtime: Runtime, plans: P.Plans, prefix: Optional[P.Key], contents: Contents, is_resumed: bool = False, *,
+                 on_change: ChangeCallback = None, on_commit: CommitCallback = None, on_error: ErrorCallback = None) -> None:
         self.plans, self.prefix = plans, None if prefix is None else P.bytes_of(prefix) or None
-        super().__init__(runtime, "the table of the map %r" % plans.name, on_change=on_change, on_error=on_error)
-        self.contents = contents or Contents(plans.codec, max_entries, max_bytes)
+        super().__init__(runtime, "the table of the map %r" % plans.name, on_change=on_change, on_commit=on_commit,
+                         on_error=on_error)
+        self.contents = contents
+        self.worker: Any = None        # The thread or task that follows the changes and runs the callbacks
+        self.requests = 0              # The number of the latest request
+        self.synced = 0                # The table had every write that was acknowledged before this request was sent.
+        self.syncs: Dict[object, int] = {}  # The request that each waiting `sync` needs
         self.confirmed_at = -NEVER  # The table had every change that was made before this time.
         self.probe_at = 0.0
         self.watch = self._new_watch()
         self.is_suspended = False  # A fork or a cancellation has stopped the work, and the next use resumes it.
         self.resume_at: List[float] = []  # It is a list, because `pop` lets exactly one of several threads resume the table.
-        self.reads_wait_until = monotonic() + RESUME_TIME if contents and not runtime.is_async else 0.0
+        self.reads_wait_until = monotonic() + RESUME_TIME if is_resumed and not runtime.is_async else 0.0
         runtime.on_close.add(self.close)
         try:
             runtime.spawn_callbacks(self._run(), self._cancelled)
@@ -123,11 +85,10 @@ class TableState(Background):
         except IndexError:
             return None
         if monotonic() >= due and not self.runtime.closing:
-            callbacks, old = self.callbacks if self.process == os.getpid() else {}, self.contents
+            callbacks = self.callbacks if self.process == os.getpid() else {}
             try:
                 if self.runtime.caller() is not None:  # An asyncio table can resume only in a task.
-                    state = TableState(self.runtime, self.plans, self.prefix, callbacks.get("on_change"),
-                                       callbacks.get("on_error"), old.max_entries, old.max_bytes, old)
+                    state = TableState(self.runtime, self.plans, self.prefix, self.contents, True, **callbacks)
                     state.failures.has_succeeded = state.failures.has_succeeded or self.failures.has_succeeded
                     return state
             except (RuntimeError, MemoryError, E.Closed) as fault:
@@ -156,6 +117,20 @@ class TableState(Background):
         """Returns False early if the table is suspended."""
         return await self.wait_until(lambda: self.is_suspended or not self.is_stale(), timeout) and not self.is_suspended
 
+    async def sync(self, timeout: Optional[Duration]) -> bool:
+        """Waits for a confirming reply to a request with `wait` 0 that is sent after this call. Like wait_synced, it returns
+        False early if the table is suspended."""
+        if self.runtime.caller() is self.worker:
+            raise RuntimeError("sync would wait forever in one of the table's callbacks; call it from another thread or task")
+        self.check_open()
+        call = object()
+        needed = self.syncs[call] = self.requests + 1
+        try:
+            self.watch.hurry()
+            return await self.wait_until(lambda: self.is_suspended or self.synced >= needed, timeout) and not self.is_suspended
+        finally:
+            del self.syncs[call]
+
     def close(self) -> None:
         was_running, self.closed, self.resume_at = not self.is_closed(), True, []
         if was_running:
@@ -165,10 +140,13 @@ class TableState(Background):
 
     def _new_watch(self) -> WatchState:
         watch = WatchState(self.runtime, self.plans.name, CODECS["bytes"], None, self.prefix, True, None)
-        watch.background = True
+        watch.background = watch.options["commits"] = True
+        if self.contents.has_rows:
+            watch.options["rows"] = True
         return watch
 
     async def _run(self) -> None:
+        self.worker = self.runtime.caller()
         try:
             while not (self.is_closed() or self.failures.final):
                 try:
@@ -200,50 +178,88 @@ class TableState(Background):
         if not (self.is_closed() or self.failures.final):
             await self.runtime.wait(changed, pause)
 
-    async def _fetch(self, wait: float) -> float:
-        """Gets the next reply, even through failures, and returns when its request was sent."""
+    async def _fetch(self, wait: float) -> Tuple[float, float]:
+        """Gets the next reply, even through failures. Returns when its request was sent, and how long that could wait."""
+        watch = self.watch
         while True:
             self.check_open()
+            watch.is_hurried = False
+            self.requests += 1
+            if max(self.syncs.copy().values(), default=0) > self.synced:
+                wait = 0.0
             sent_at = monotonic()
             try:
-                await (self.watch.fetch(wait) if self.watch.opened else self.watch.open())
-                return sent_at
+                await (watch.fetch(wait) if watch.opened else watch.open())
+                break
             except E.CursorExpired:
                 raise
             except E.Error as error:
                 wait = 0.0
-                await self._failed(error)
+                if error.status == E.BADOP and self.contents.has_rows:
+                    raise _rows_unsupported() from error
+                if not (watch.request and watch.request.cancelled):
+                    await self._failed(error)
+        if watch.ends is None and self.contents.has_rows:
+            raise _rows_unsupported()
+        return sent_at, wait
 
     async def _load_snapshot(self) -> None:
         """Readers see the old contents until the new ones are complete."""
-        old = self.contents
-        new = Contents(old.codec, old.max_entries, old.max_bytes)
+        draft = CommitDraft(self.contents, True)
         while not self.watch.opened or self.watch.in_snapshot:
             await self._fetch(WAIT)
-            while self.watch.pending:
-                new.apply(self.watch.take())
-        self.check_open()
-        self.contents = new
-        for key in [*(key for key in old.stored if key not in new.stored), *new.stored]:
-            await self._report(key, old.stored.get(key), key in old.values, 0)
+            await self._add(draft, self.watch.take_all(), Pacer(self.runtime))
+        await self._commit(draft, Pacer(self.runtime))
 
     async def _follow(self) -> None:
-        contents, watch = self.contents, self.watch
+        draft, watch = CommitDraft(self.contents, False), self.watch
         while True:
-            sent_at = await self._fetch(0.0 if self.is_stale() else WAIT)
-            is_proof, received_at = watch.reachable or not watch.pending, monotonic()
-            while watch.pending:
-                self.check_open()
-                change = watch.take()
-                old, was_visible = contents.stored.get(change.key), change.key in contents.values
-                contents.apply(change)
-                await self._report(change.key, old, was_visible, change.version)
+            sent_at, wait = await self._fetch(0.0 if self.is_stale() else WAIT)
+            records, received_at = watch.take_all(), monotonic()
+            start, pacer = 0, Pacer(self.runtime)
+            for end in [len(records)] if watch.ends is None else watch.ends:  # Before release 0.7, a reply counts as a commit.
+                await self._add(draft, records[start:end], pacer)
+                await self._commit(draft, pacer)
+                draft, start = CommitDraft(self.contents, False), end
+            await self._add(draft, records[start:], pacer)
+            draft.check_backlog()
+            is_proof = watch.reachable or not records
             if is_proof:  # A router notices a silent partition only after some time, so even a quick reply may be this old.
                 sent_at = min(sent_at, received_at - WAIT)
             if not watch.more and (is_proof or await self._all_partitions_answer()):
                 self.confirmed_at = sent_at
                 self.failures.clear()
+                if is_proof and not wait:
+                    self.synced = self.requests
                 self.wake_waiters()
+
+    async def _add(self, draft: CommitDraft, records: List[List[Any]], pacer: Pacer) -> None:
+        for record in records:
+            draft.add(record)
+            if pacer.is_due():
+                await pacer.pause()
+
+    async def _commit(self, draft: CommitDraft, pacer: Pacer) -> None:
+        """Shows the whole commit to readers, and then runs the callbacks."""
+        changes, errors = [], list(draft.new_errors())
+        has_on_change, has_on_commit = (self.callbacks[name] is not None for name in ("on_change", "on_commit"))
+        for change in draft.differences() if has_on_change or has_on_commit else ():
+            if change:
+                changes.append(change)
+            if pacer.is_due():
+                await pacer.pause()
+        self.check_open()
+        self.contents.publish(draft.publish)
+        await self._notify_each("on_change", changes if has_on_change else [], pacer)
+        await self._notify_each("on_commit", [changes] if changes else [], pacer)
+        await self._notify_each("on_error", errors, pacer)
+
+    async def _notify_each(self, name: str, arguments: List[Any], pacer: Pacer) -> None:
+        for argument in arguments:
+            self.check_open()
+            await self.notify(name, argument)
+            if pacer.is_due():
+                await pacer.pause()
 
     async def _all_partitions_answer(self) -> bool:
         """Servers before release 0.6 never send `reachable`, and a busy table may never get an empty reply."""
@@ -256,21 +272,9 @@ class TableState(Background):
             return False
         return True
 
-    async def _report(self, key: str, old: Optional[Change], was_visible: bool, version: int) -> None:
-        """Reports how the key's present entry differs from the old one. The version is that of a removal."""
-        self.check_open()
-        contents = self.contents
-        new = contents.stored.get(key)
-        if _is_same(old, new):
-            return
-        if new and key in contents.values:
-            await self.notify("on_change", new._replace(value=contents.values[key]))
-        elif was_visible:
-            await self.notify("on_change", Change("delete", key, None, new.version if new else version, None))
-        if key in contents.errors:
-            error = E.CodecError(contents.errors[key])
-            error.key = key
-            await self.notify("on_error", error)
+
+def _rows_unsupported() -> E.ServerTooOld:
+    return E.ServerTooOld("following rows needs release 0.7; upgrade all members and run `zgrid upgrade finish`", E.BADOP)
 
 
 _tables: "weakref.WeakSet[TableState]" = weakref.WeakSet()
@@ -279,6 +283,7 @@ _tables: "weakref.WeakSet[TableState]" = weakref.WeakSet()
 def _after_fork() -> None:
     for table in list(_tables):
         table.watch.closed = True  # The child must not release its parent's cursor.
+        table.contents.forked()
         table.suspend("it has not resumed since the fork; an asyncio table resumes when a task uses it")
 
 
@@ -291,6 +296,7 @@ class TableBase(Mapping[str, Any]):
 
     def __init__(self, state: TableState) -> None:
         self._state = state
+        state.contents.resume = self._contents
 
     def _current(self) -> TableState:
         state = self._state
@@ -306,7 +312,7 @@ class TableBase(Mapping[str, Any]):
             complete(state.runtime.sleep(RESUME_POLL))
         return self._state
 
-    def _values(self) -> Dict[str, Any]:
+    def _contents(self) -> Contents:
         state = self._state
         if state.is_suspended or state.reads_wait_until:
             state = self._resumed()
@@ -314,15 +320,16 @@ class TableBase(Mapping[str, Any]):
                 with suppress(E.Error):
                     complete(state.wait_synced(max(0.0, state.reads_wait_until - monotonic())))
                 state.reads_wait_until = 0.0
-        return state.contents.values
+        return state.contents
 
-    async def _wait_synced(self, timeout: Optional[Duration]) -> bool:
+    async def _wait(self, wait: Callable[[TableState, float], Awaitable[bool]], timeout: Optional[Duration]) -> bool:
+        """Runs one of the state's waits, and repeats it with the successor if the table is suspended."""
         end = time_after(timeout)
         while True:
             state, left = self._current(), max(0.0, end - monotonic())
             if state.is_suspended and not (self._state.closed or state.runtime.closing):
                 await state.runtime.sleep(min(RETRY_PAUSE, left))
-            elif await state.wait_synced(left):
+            elif await wait(state, left):
                 return True
             if monotonic() >= end:
                 return False
@@ -338,26 +345,27 @@ class TableBase(Mapping[str, Any]):
         return self._current().error()
 
     def __getitem__(self, key: P.Key) -> Any:
-        return self._values()[P.text_of(key) if isinstance(key, bytes) else key]
+        return self._contents().value(key)
 
     def __len__(self) -> int:
-        return len(self._values())
+        return self._contents().count()
 
     def __iter__(self) -> Iterator[str]:
         return iter(self.keys())
 
     def copy(self) -> Dict[str, Any]:
-        """The present contents as a dict. Unlike dict(table), it cannot fail because a key is removed meanwhile."""
-        return self._values().copy()
+        """The current contents as a dict, all from the same state. It copies the rows of hashes too, while `items` and
+        `values` give live views of them. Unlike dict(table), it cannot fail because a key is removed meanwhile."""
+        return self._contents().deep_copy()
 
     def keys(self) -> KeysView[str]:
-        return self.copy().keys()
+        return self._contents().shallow_copy().keys()
 
     def items(self) -> ItemsView[str, Any]:
-        return self.copy().items()
+        return self._contents().shallow_copy().items()
 
     def values(self) -> ValuesView[Any]:
-        return self.copy().values()
+        return self._contents().shallow_copy().values()
 
     def __repr__(self) -> str:
         return "<table of the map %r: %d entries%s>" % (self._state.plans.name, len(self), ", stale" if self.stale else "")

@@ -5,7 +5,7 @@ SPDX-License-Identifier: MPL-2.0
 import math
 from collections import deque
 from time import monotonic
-from typing import Any, Deque, Dict, List, NamedTuple, Optional
+from typing import Any, Deque, Dict, List, NamedTuple, Optional, Sequence
 
 from . import _plans as P
 from . import errors as E
@@ -29,6 +29,34 @@ class Change(NamedTuple):
     version: int
     ttl: Optional[float]
 
+    @property
+    def field(self) -> Optional[str]:
+        """The field if one row of a followed hash has changed, and otherwise None."""
+        return None
+
+
+class _RowFields(NamedTuple):
+    kind: str
+    key: str
+    value: Any
+    version: int
+    ttl: Optional[float]
+    field: str
+
+
+class RowChange(_RowFields, Change):  # type: ignore[misc]
+    """The Change of one row. Only this subclass has a sixth element, because programs may unpack the five of a Change."""
+
+    __slots__ = ()
+
+
+def change_of(record: Sequence[Any]) -> Change:
+    """Converts a change from a reply, without decoding its value."""
+    kind, key, value, version, ttl = record[:5]
+    if kind == "collection":
+        value = P.text_of(P.bytes_of(value))
+    return Change(kind, P.text_of(key), value, version, ttl / 1000 if ttl > 0 else None)
+
 
 class WatchState:
     def __init__(self, runtime: Runtime, name: str, codec: Codec, key: Optional[Key], prefix: Optional[Key],
@@ -50,6 +78,9 @@ class WatchState:
         self.background = False                   # Whether it serves a table or an observer
         self.confirmed_at = monotonic()           # When the last successful request was sent
         self.request: Optional[Request] = None
+        self.options: Dict[str, Any] = {"checkpoints": True}  # They go with every request.
+        self.ends: Optional[List[int]] = None     # Where commits end in the last reply, if the server says so
+        self.is_hurried = False                   # Set by `hurry`, and cleared by the table
 
     async def open(self) -> None:
         if not self.opened:
@@ -61,13 +92,21 @@ class WatchState:
         await self._fetch(None, {"wait": math.ceil(wait * 1000)}, timeout)
 
     async def _fetch(self, key: Optional[bytes], options: Dict[str, Any], timeout: float) -> None:
-        options["checkpoints"] = True
-        request = self.request = Request(("CHANGES", self.name, key, self.cursor, options), POLL_SLOT, POLLS)
+        request = self.request = Request(("CHANGES", self.name, key, self.cursor, {**options, **self.options}), POLL_SLOT, POLLS)
         request.timeout, request.background = timeout, self.background
-        self._check_open()  # Only now can `close` find the request.
+        self._check_open()  # Only now can `close` and `hurry` find the request.
+        if self.is_hurried:
+            self.hurry()
         sent_at = monotonic()
         self.receive(await self.runtime.run(([request], P.first)))
         self.confirmed_at = sent_at
+
+    def hurry(self) -> None:
+        """Makes `fetch` fail if it is waiting for changes, or about to. The cursor stays valid. Any thread may call it."""
+        self.is_hurried = True
+        request = self.request
+        if request and request.record[4]["wait"] and request.status < 0:
+            self.runtime.cancel(request)
 
     def _check_open(self) -> None:
         if self.closed:
@@ -78,19 +117,26 @@ class WatchState:
         self.final = cursor, bool(state.get("snapshot"))
         self.more, self.reachable = bool(state.get("more")), bool(state.get("reachable"))
         self.in_snapshot = self.in_snapshot or self.final[1] or bool(state.get("completes"))
+        self.ends = state.get("ends")
         self.pending.extend(changes)
         if not changes:
             self.cursor, self.in_snapshot = self.final
 
     def take(self) -> Change:
         """The cursor moves first, so that the program can continue after a value that cannot be decoded."""
-        kind, key, value, version, ttl, mark, checkpoint = (*self.pending.popleft(), None)[:7]
+        record = self.pending.popleft()
+        mark, checkpoint = (*record, None)[5:7]
         self.cursor, self.in_snapshot = (checkpoint or self.cursor + mark, self.in_snapshot) if self.pending else self.final
-        if kind == "collection":
-            value = P.text_of(P.bytes_of(value))
-        else:
-            value = decode_entry(self.codec, P.text_of(key), value) if kind == "put" else None
-        return Change(kind, P.text_of(key), value, version, ttl / 1000 if ttl > 0 else None)
+        kind, key, value, version, ttl = change_of(record)
+        if kind != "collection":
+            value = decode_entry(self.codec, key, value) if kind == "put" else None
+        return Change(kind, key, value, version, ttl)
+
+    def take_all(self) -> List[List[Any]]:
+        """Returns the changes of the last reply as the server has sent them."""
+        records, self.pending = list(self.pending), deque()
+        self.cursor, self.in_snapshot = self.final
+        return records
 
     async def poll(self, timeout: Optional[Duration]) -> Optional[Change]:
         end = time_after(timeout)

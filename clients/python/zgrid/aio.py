@@ -15,7 +15,7 @@ from typing import (Any, AsyncIterator, Awaitable, Callable, Dict, Generator, It
 
 from . import _plans as P
 from . import errors as E
-from ._async import Job, KeptEntry, Observer, Queue, Table, Watch
+from ._async import Job, KeptEntry, Observer, OwnedTable, Queue, Table, Watch
 from ._async_collections import Hash, List as List, Set as Set, SortedSet
 from ._async_transactions import (Transaction, TransactionHash, TransactionList, TransactionMap, TransactionQueue,
                                   TransactionSet, TransactionSortedSet)
@@ -28,15 +28,16 @@ from ._elections import Candidate, Leader, ObserverState, leader
 from ._fenced_calls import FencedCalls
 from ._fences import AnyFence, Fence
 from ._identity import Identity, Probe
-from ._kept import KeptState
+from ._kept import ClaimState, KeptState
 from ._loading import load, load_deadline
 from ._locks import LockState
 from ._near import Near
+from ._owned import OwnedState
 from ._plans import MISSING, Entry, Key, Plan, Reply
 from ._queues import QueueState
 from ._runtime import NO_FENCE, StateCallback
 from ._settings import File, settings_of
-from ._tables import MAX_BYTES, MAX_ENTRIES, ChangeCallback, TableState
+from ._tables import MAX_BYTES, MAX_ENTRIES, ChangeCallback, CommitCallback, TableState, new_contents
 from ._tasks import TaskRuntime
 from ._topics import AGAIN, Attempts, Failure, Topics
 from ._transactions import transact
@@ -399,19 +400,39 @@ class Map:
         entries come first. With the cursor of an earlier watch, it resumes that watch instead."""
         return Watch(WatchState(self._grid._runtime, self.name, self._plans.codec, key, prefix, snapshot, cursor))
 
-    def keep(self, key: Key, value: Any, ttl: Duration = 10.0, *, on_state: StateCallback = None,
+    def keep(self, key: Key, value: Any, ttl: Duration = 10.0, *, if_free: bool = False, on_state: StateCallback = None,
              on_error: ErrorCallback = None) -> KeptEntry:
         """Keeps an entry for as long as this process renews it. It returns immediately, even if the cluster is down.
-        If the process dies, the entry disappears after `ttl` seconds (0.1 to 3600). on_state gets each new state, and
-        on_error gets each reason for a failure other than an outage once. Without them, the reasons are logged."""
-        return KeptEntry(KeptState(self._grid._runtime, self._plans, key, value, ttl, on_state, on_error))
+        If the process dies, the entry disappears after `ttl` seconds (0.1 to 3600). With if_free, it never displaces another
+        entry, and wait_up raises NameTaken if the key is in use. on_state gets each new state, and on_error gets each reason
+        for a failure other than an outage once. Without them, the reasons are logged."""
+        return KeptEntry(KeptState(self._grid._runtime, self._plans, key, value, ttl, if_free, on_state, on_error))
 
-    def follow(self, prefix: Optional[Key] = None, on_change: ChangeCallback = None, *, on_error: ErrorCallback = None,
-               max_entries: int = MAX_ENTRIES, max_bytes: int = MAX_BYTES) -> Table:
-        """A local copy of the keys with a prefix, or of the whole map. It returns immediately, even if the cluster is down.
-        on_change gets a Change of the kind "put" or "delete" for each difference. on_error gets a CodecError for each entry
-        that is left out, and each reason for a failure other than an outage once. Without it, these are logged."""
-        return Table(TableState(self._grid._runtime, self._plans, prefix, on_change, on_error, max_entries, max_bytes))
+    async def claim(self, names: Iterable[Key], value: Any, ttl: Duration = 10.0, *, timeout: Optional[Duration] = None,
+                    on_state: StateCallback = None, on_error: ErrorCallback = None) -> KeptEntry:
+        """Keeps an entry with if_free under the first name that is free, and returns it once it is up. Its `key` says which
+        name that is. Raises NameTaken if all are in use. It waits through outages, or raises Timeout after `timeout` seconds."""
+        state = ClaimState(self._grid._runtime, self._plans, names, value, ttl, on_state, on_error)
+        await state.hold(timeout)
+        return KeptEntry(state)
+
+    def own(self, key: Key, ttl: Duration = 10.0, *, if_free: bool = False, on_state: StateCallback = None,
+            on_error: ErrorCallback = None) -> OwnedTable:
+        """Like keep, but for a table of rows, which starts empty. One renewal covers all rows, and they vanish together."""
+        return OwnedTable(OwnedState(self._grid._runtime, self._plans, key, ttl, if_free, on_state, on_error))
+
+    def follow(self, prefix: Optional[Key] = None, on_change: ChangeCallback = None, *, rows: bool = False,
+               on_commit: CommitCallback = None, on_error: ErrorCallback = None, max_entries: int = MAX_ENTRIES,
+               max_bytes: int = MAX_BYTES) -> Table:
+        """A local copy of the keys with a prefix, or of the whole map, which never shows part of a transaction. It returns
+        immediately, even if the cluster is down. With rows=True, the value of a hash or an owned table is its Rows.
+
+        Once a commit is visible, on_change gets a Change of the kind "put" or "delete" for each difference, and on_commit gets
+        the list of them. on_error gets a CodecError for each entry or row that is left out, and each reason for a failure
+        other than an outage once. Without it, these are logged."""
+        contents = new_contents(self._plans.codec, rows, max_entries, max_bytes)
+        return Table(TableState(self._grid._runtime, self._plans, prefix, contents, on_change=on_change, on_commit=on_commit,
+                                on_error=on_error))
 
     def queue(self, key: Key, *, lease: Duration = 30.0, max_attempts: Optional[int] = None, renew: bool = False) -> Queue:
         """A reliable queue under one key of this map; see Grid.queue. The map's `ttl` does not apply to it."""
@@ -702,6 +723,6 @@ class Subscription:
         await self.close()
 
 
-__all__ = ["Election", "Grid", "Hash", "Job", "KeptEntry", "Lock", "Map", "Observer", "Queue", "SortedSet", "Subscription",
-           "Table", "Transaction", "TransactionHash", "TransactionList", "TransactionMap", "TransactionQueue", "TransactionSet",
-           "TransactionSortedSet", "Watch", "connect"]
+__all__ = ["Election", "Grid", "Hash", "Job", "KeptEntry", "Lock", "Map", "Observer", "OwnedTable", "Queue", "SortedSet",
+           "Subscription", "Table", "Transaction", "TransactionHash", "TransactionList", "TransactionMap", "TransactionQueue",
+           "TransactionSet", "TransactionSortedSet", "Watch", "connect"]

@@ -38,11 +38,15 @@ class Conflict(Error):
 
 
 class Fenced(Conflict):
-    """The lock of a Fence is no longer held, or a later holder has already used the key with its token."""
+    """The lock or kept entry of a Fence is no longer held, or a later holder has already used the key with its token."""
 
 
 class Replaced(Conflict):
     """A newer owner or another write has changed or removed a kept entry. Nothing was changed."""
+
+
+class NameTaken(Conflict):
+    """The key of a kept entry or owned table with if_free, or every name of a claim, is in use. Nothing was changed."""
 
 
 class Locked(Error):
@@ -77,6 +81,10 @@ class ServerTooOld(Refused):
     """The call needs a newer release of the server, or an upgrade has not been finished. Nothing was changed."""
 
 
+class UpdateTooLarge(Refused):
+    """An update of an owned table does not fit into one commit. Nothing was changed."""
+
+
 class InvalidCursor(Refused):
     """The cursor of a watch is garbled, or belongs to another cluster, map or filter."""
 
@@ -93,6 +101,7 @@ class CodecError(Error, ValueError):
     """The codec of the map cannot store this value, or cannot read what is stored."""
 
     key: Optional[str] = None  # The entry's key, if the error comes from a watch or a followed table
+    field: Optional[str] = None  # The row's field, if it comes from a table with rows
 
 
 class Closed(Error):
@@ -117,7 +126,8 @@ _TEXTS = {MAYBE: "no reply; the request may have been executed", TIMEOUT: "timed
           PARTIAL: "some partitions did not reply",
           UNAVAILABLE: "no member can serve the request", BUSY: "the cluster is busy",
           MISMATCH: "the entry has changed", EXISTS: "the key exists", LOCKED: "the lock is already held",
-          NOSUCHLOCK: "the lock is no longer held", FENCED: "the lock of this fence has ended or passed to another holder",
+          NOSUCHLOCK: "the lock is no longer held",
+          FENCED: "the lock or kept entry of this fence has ended or passed to another holder",
           WRONGTYPE: "the value has the wrong type for this operation", OVERFLOW: "the result is out of range",
           REPLACED: "a newer owner or another write has replaced the kept entry",
           CURSOR_EXPIRED: "the changes after this cursor are no longer kept; open a new watch with a snapshot"}
