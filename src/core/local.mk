@@ -62,6 +62,8 @@ libzgrid_core_la_SOURCES += \
     src/core/data/partition/session_table.c \
     src/core/data/tree/garbage.c src/core/data/tree/pages.c src/core/data/tree/tree_edit.c src/core/data/tree/tree_seek.c \
     src/core/data/watches/history_chunk.c src/core/data/watches/map_history.c src/core/data/watches/recent_changes.c \
+    src/core/data/watches/commit_gate.c src/core/data/watches/held_commits.c src/core/data/watches/row_change.c \
+    src/core/data/watches/watch_round.c \
     src/core/data/watches/watch_cursor.c src/core/data/watches/watch_lag.c src/core/data/watches/watch_poll.c \
     src/core/monitoring/checkup/checkup.c src/core/monitoring/checkup/stuck_threads.c \
     src/core/monitoring/http/history.c src/core/monitoring/http/http.c src/core/monitoring/http/http_parser.c \
@@ -135,7 +137,7 @@ libzgrid_core_la_SOURCES += \
     src/core/router/forward_send.c src/core/router/forward_step.c src/core/router/forward_watch.c src/core/router/handoff.c \
     src/core/router/history_sweep.c src/core/router/member_request.c src/core/router/mode_guard.c src/core/router/split.c \
     src/core/router/transact.c src/core/router/transact_check.c src/core/router/watch_feed.c \
-    src/core/router/watch_monitor.c src/core/router/watch_reader.c \
+    src/core/router/watch_commits.c src/core/router/watch_monitor.c src/core/router/watch_reader.c \
     src/core/router/clients/backpressure.c src/core/router/clients/invalidation.c src/core/router/clients/push.c \
     src/core/router/pubsub/audience.c src/core/router/pubsub/backlog.c src/core/router/pubsub/pubsub.c \
     src/core/router/pubsub/pubsub_announcement.c \
@@ -186,6 +188,7 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/operations/op_keep.c src/core/storage/operations/op_key.c src/core/storage/operations/op_lock.c \
     src/core/storage/operations/op_own.c \
     src/core/storage/operations/op_number.c src/core/storage/operations/op_outcome.c src/core/storage/operations/op_poll.c \
+    src/core/storage/operations/poll_round.c src/core/storage/operations/poll_rows.c \
     src/core/storage/operations/op_scan.c src/core/storage/operations/op_sequence.c src/core/storage/replication/op_verify.c \
     src/core/storage/operations/scan_page.c src/core/storage/operations/script_clock.c \
     src/core/storage/queues/consumer_attempts.c \

@@ -35,6 +35,7 @@ typedef struct {
     uint64_t at;
 } got_t;
 
+static buf_t s_last_value; // Of the last reply that was OK
 static got_t s_all[S_CLIENTS];
 static unsigned s_client; // The one that asks next
 #define s_got (s_all[s_client])
@@ -102,6 +103,8 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
     got->status = reply.status;
     if (reply.status != ZGRID_OK || bytes_is (reply.value.bytes, "\x90")) // The watch was closed
         return;
+    buf_reset (&s_last_value);
+    buf_add (&s_last_value, reply.value.bytes.data, reply.value.bytes.size);
     reader = mp_of (reply.value.bytes);
     ck_assert (mp_array (&reader, &count) && mp_bytes (&reader, &cursor) && mp_array (&reader, &count));
     for (uint32_t at = 0; at < count; at++)
@@ -227,6 +230,7 @@ s_teardown (void)
     s_stop ();
     view_destroy (&s_view);
     buf_clear (&s_journal);
+    buf_clear (&s_last_value);
     buf_clear (&s_requests);
     buf_clear (&s_replies);
 }

@@ -304,7 +304,7 @@ s_poll (sim_t *sim, watch_span_t *cursor)
     size_t count = 0;
     watch_poll_begin (&request, &(watch_filter_t) { WATCH_KEY, bytes_str (STEP_KEY) }, WATCH_REPLY_BYTES, 0,
                       false);
-    buf_add (&request, cursor, sizeof *cursor);
+    watch_poll_add_span (&request, cursor, 0);
     const value_t value = value_bytes (buf_bytes (&request));
     wire_begin (&body);
     wire_request (&body, 1, OP_POLL, bytes_str ("map"), NULL, &value, &options);

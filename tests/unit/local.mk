@@ -128,6 +128,7 @@ CORE_TESTS += tests/unit/data/locks/check_lock
 CORE_TESTS += tests/unit/data/locks/check_holder
 CORE_TESTS += tests/unit/data/locks/check_lock_reader
 
+CORE_TESTS += tests/unit/data/watches/check_commit_gate
 CORE_TESTS += tests/unit/data/watches/check_map_history
 CORE_TESTS += tests/unit/data/watches/check_watch_cursor
 
@@ -290,6 +291,7 @@ CORE_TESTS += tests/unit/router/check_mode_guard
 CORE_TESTS += tests/unit/router/check_shared_commits
 EXTRA_DIST += tests/lib/transact_rig.h
 CORE_TESTS += tests/unit/router/check_transact
+CORE_TESTS += tests/unit/router/check_watch_commits
 CORE_TESTS += tests/unit/router/check_watch_feed
 EXTRA_DIST += tests/lib/watch_rig.h
 

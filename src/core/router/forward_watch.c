@@ -9,7 +9,7 @@
 #include "base/text/utf8.h"
 #include "protocol/feature.h"
 #include "protocol/slot.h"
-#include "watch_feed.h"
+#include "watch_commits.h"
 #include "watch_monitor.h"
 
 #define S_WATCHERS_MAX 16384
@@ -24,10 +24,11 @@
 #define S_MARKS_SHARE 4 // They must also exceed this share of the rest, or long cursors would flood the reply
 
 struct watcher {
-    hash_link_t link; // While it is idle: by the hash of `text`
+    hash_link_t link; // While it is idle: by the hash of `text`. With `is_listed`: by that of the request's
     TAILQ_ENTRY (watcher) idle;
     size_t size;
-    watch_source_t source; // Its reader's timer says when s_advance is due, or when an idle watcher ends
+    watch_source_t source;   // Its reader's timer says when s_advance is due, or when an idle watcher ends
+    watch_commits_t commits; // It has a gate if the watch delivers whole commits
     uint64_t cluster;
     monitored_watch_t *monitored; // May be NULL
     buf_t text;                   // The client's cursor without marks, until its request arrives
@@ -38,6 +39,7 @@ struct watcher {
     uint64_t confirm_by; // The request fails unless all primaries have answered by then; UINT64_MAX: no limit
     buf_t ignored;       // meta.ignored
     bool wants_checkpoints;
+    bool is_listed;               // In watchers_t.waiting
     size_t base_size, marks_size; // The two parts of the cursor that the client has built so far
 };
 
@@ -96,6 +98,7 @@ static void
 s_free_watcher (forward_t *self, watcher_t *watcher, uint64_t now)
 {
     watch_source_close (self, &watcher->source, now);
+    watch_commits_close (self, &watcher->commits);
     timer_heap_unset (&self->watchers.timers, &watcher->source.reader.timer);
     watch_monitor_release (self, watcher->monitored, now);
     self->watchers.bytes -= watcher->size;
@@ -138,6 +141,9 @@ s_end_request (forward_t *self, watcher_t *watcher, bool keeps, uint64_t now)
 {
     group_t *group = watcher->group;
     watcher->group = NULL;
+    if (watcher->is_listed)
+        hash_table_remove (&self->watchers.waiting, &watcher->link);
+    watcher->is_listed = false;
     watcher->source.reader.is_awaited = false;
     buf_clear (&watcher->ignored);
     self->count--;
@@ -182,6 +188,8 @@ s_encode (forward_t *self, const watcher_t *watcher, const watch_span_t *mark)
     buf_reset (text);
     if (mark)
         watch_cursor_encode_mark (watcher->source.reader.cursor, mark, text);
+    else if (watcher->commits.gate)
+        watch_commits_encode_cursor (&watcher->commits, &watcher->source, text);
     else
         watch_cursor_encode_with (watch_source_positions (&watcher->source), &watcher->source.filter, text);
     return text;
@@ -213,12 +221,15 @@ s_write_change (forward_t *self, watcher_t *watcher, const watch_item_t *item, u
                                          [HISTORY_EXPIRE] = "expire",
                                          [HISTORY_EVICT] = "evict",
                                          [HISTORY_COLLECTION] = "collection" };
-    bool has_checkpoint = watcher->wants_checkpoints && watcher->marks_size > S_MARKS_BYTES
+    bool has_checkpoint = watcher->wants_checkpoints && !watcher->commits.gate
+                          && watcher->marks_size > S_MARKS_BYTES
                           && watcher->marks_size > watcher->base_size / S_MARKS_SHARE;
     wire_add_array (out, has_checkpoint ? 7 : 6);
-    bytes_t type, note = item->kind == HISTORY_COLLECTION ? history_split_note (item->value, &type)
-                                                          : bytes_of (NULL, 0);
-    wire_add_text (out, !note.size ? kinds[item->kind] : type.size ? "elements" : "lease");
+    bool is_rows = item->flags & WATCH_IS_ROWS;
+    bytes_t type = { 0 }, note = is_rows                            ? item->value
+                                 : item->kind == HISTORY_COLLECTION ? history_split_note (item->value, &type)
+                                                                    : bytes_of (NULL, 0);
+    wire_add_text (out, is_rows ? "rows" : !note.size ? kinds[item->kind] : type.size ? "elements" : "lease");
     wire_add_bytes (out, item->key);
     if (note.size)
         buf_add (out, note.data, note.size);
@@ -232,7 +243,10 @@ s_write_change (forward_t *self, watcher_t *watcher, const watch_item_t *item, u
         wire_add_uint (out, ttl < WIRE_TTL_MAX ? ttl : WIRE_TTL_MAX);
     else
         s_add_code (out, S_MINUS_ONE);
-    watcher->marks_size += s_write_text (s_encode (self, watcher, &item->span), out);
+    if (watcher->commits.gate)
+        wire_add_text (out, "");
+    else
+        watcher->marks_size += s_write_text (s_encode (self, watcher, &item->span), out);
     if (has_checkpoint) {
         watcher->base_size = s_write_text (s_encode (self, watcher, NULL), out);
         watcher->marks_size = 0;
@@ -260,6 +274,83 @@ s_take_changes (forward_t *self, watcher_t *watcher, uint64_t now, buf_t *out)
     return count;
 }
 
+//  What a reply says besides its cursor and its changes.
+typedef struct {
+    uint32_t count; // Of the changes
+    bool is_incomplete, completes, more, is_reachable;
+    uint32_t ends_count;
+    buf_t ends;
+} s_report_t;
+
+static bool
+s_is_immediate (const watcher_t *watcher)
+{
+    return watcher->until == watcher->since;
+}
+
+static watch_summary_t
+s_report_changes (forward_t *self, watcher_t *watcher, uint64_t now, buf_t *out, s_report_t *report)
+{
+    const watch_source_t *source = &watcher->source;
+    report->count = s_take_changes (self, watcher, now, out);
+    watch_summary_t summary = watch_source_summary (source);
+    report->is_incomplete = summary.in_snapshot || summary.omits_keys;
+    report->completes = (source->reader.phase == WATCH_IN_SNAPSHOT || watcher->omits_keys)
+                        && !report->is_incomplete;
+    report->is_reachable = report->count && summary.checked;
+    //  Partitions that finished their snapshots early have not been polled since, which R90 would require.
+    report->more = report->is_incomplete || summary.behind || watch_source_has_changes (source)
+                   || (report->completes && report->count == 0 && s_is_immediate (watcher)
+                       && !summary.checked);
+    return summary;
+}
+
+//  Moves parts from the gate to `out`. The reply stops at the end of a snapshot, and once it confirms a sync.
+static void
+s_take_commits (forward_t *self, watcher_t *watcher, uint64_t now, buf_t *out, s_report_t *report)
+{
+    commit_gate_t *gate = watcher->commits.gate;
+    bool in_snapshot = commit_gate_state (gate).in_snapshot;
+    for (const watch_part_t *part; (part = commit_gate_peek (gate)) && !commit_gate_state (gate).is_synced;) {
+        if (report->count && part->count
+            && (report->count + part->count > watcher->source.reader.most
+                || out->size + part->items.size > WATCH_REPLY_BYTES))
+            return;
+        watch_item_t item;
+        for (bytes_t rest = part->items; watch_item_next (&rest, &item); report->count++)
+            s_write_change (self, watcher, &item, now - part->received_at, out);
+        bool ends = part->ends;
+        commit_gate_pop (gate);
+        if (!ends)
+            continue;
+        wire_add_uint (&report->ends, report->count);
+        report->ends_count++;
+        report->completes = in_snapshot;
+        if (in_snapshot)
+            return;
+    }
+}
+
+static watch_summary_t
+s_report_commits (forward_t *self, watcher_t *watcher, uint64_t now, buf_t *out, s_report_t *report)
+{
+    const watch_source_t *source = &watcher->source;
+    const commit_gate_t *gate = watcher->commits.gate;
+    s_take_commits (self, watcher, now, out, report);
+    watch_summary_t summary = watch_source_summary (source);
+    commit_gate_state_t state = commit_gate_state (gate);
+    report->is_incomplete = state.in_snapshot;
+    report->is_reachable = report->count && (summary.checked || state.is_synced);
+    if (s_is_immediate (watcher) && source->reader.phase != WATCH_OPENING)
+        report->more = !state.is_synced;
+    else
+        report->more = state.is_open || state.is_waiting || commit_gate_peek (gate)
+                       || commit_gate_is_overdue (gate, now) || summary.behind
+                       || watch_source_has_changes (source) || (report->count == 0 && !summary.checked);
+    watch_commits_end_reply (self, &watcher->commits);
+    return summary;
+}
+
 static void
 s_add_flag (buf_t *out, const char *name, bool value)
 {
@@ -267,12 +358,45 @@ s_add_flag (buf_t *out, const char *name, bool value)
     s_add_code (out, value ? S_TRUE : S_FALSE);
 }
 
-//  A request without a wait needs new polls, and so does a member that may be cut off.
+//  The record is written in place, because the changes may be large.
+static void
+s_write_reply (const watcher_t *watcher, const buf_t *changes, const s_report_t *report)
+{
+    buf_t *out = &watcher->group->replies;
+    size_t from = out->size;
+    wire_add_array (out, 5);
+    wire_add_uint (out, watcher->id);
+    wire_add_uint (out, ZGRID_OK);
+    wire_add_array (out, 3);
+    wire_add_str (out, buf_bytes (&watcher->text));
+    wire_add_array (out, report->count);
+    buf_add (out, changes->data, changes->size);
+    wire_add_map (out, 2u + report->completes + report->is_reachable + (watcher->commits.gate != NULL));
+    s_add_flag (out, "snapshot", report->is_incomplete);
+    s_add_flag (out, "more", report->more);
+    if (report->completes)
+        s_add_flag (out, "completes", true);
+    if (report->is_reachable)
+        s_add_flag (out, "reachable", true);
+    if (watcher->commits.gate) {
+        wire_add_text (out, "ends");
+        wire_add_array (out, report->ends_count);
+        buf_add (out, report->ends.data, report->ends.size);
+    }
+    wire_add_uint (out, 0);
+    s_add_code (out, S_NIL);
+    wire_add_ignored (out, from, watcher->id, buf_bytes (&watcher->ignored));
+}
+
+//  A request without a wait needs new polls, and so does a member that may be cut off. A barrier must not
+//  wait for the transactions of a feed's other prefixes.
 static void
 s_share (forward_t *self, watcher_t *watcher, bool is_immediate, uint64_t now)
 {
-    if (watcher->source.reader.phase == WATCH_FOLLOWING && !watcher->omits_keys && !is_immediate
-        && !self->watchers.is_isolated)
+    if (watcher->commits.gate && commit_gate_state (watcher->commits.gate).is_waiting)
+        watch_source_unshare (self, &watcher->source, now);
+    else if (watcher->source.reader.phase == WATCH_FOLLOWING && !watcher->omits_keys && !is_immediate
+             && !self->watchers.is_isolated)
         watch_source_share (self, &watcher->source, now);
 }
 
@@ -281,60 +405,75 @@ s_reply (forward_t *self, watcher_t *watcher, uint64_t now)
 {
     watch_source_t *source = &watcher->source;
     watch_phase_t phase = source->reader.phase;
-    buf_t *changes = &self->watchers.scratch, *out = &watcher->group->replies;
-    bool is_immediate = watcher->until == watcher->since;
+    buf_t *changes = &self->watchers.scratch;
+    s_report_t report = { .count = 0 };
     if (!watch_source_begin_reply (source)) {
         s_reply_error (self, watcher, ZGRID_NOMEM, "out of memory", now);
         return;
     }
     buf_reset (changes);
-    uint32_t count = s_take_changes (self, watcher, now, changes);
-    watch_summary_t summary = watch_source_summary (source);
-    bool is_incomplete = summary.in_snapshot || summary.omits_keys;
-    bool completes = (phase == WATCH_IN_SNAPSHOT || watcher->omits_keys) && !is_incomplete;
-    bool is_reachable = count && summary.checked;
-    //  Partitions that finished their snapshots early have not been polled since, which R90 would require.
-    bool more = is_incomplete || summary.behind || watch_source_has_changes (source)
-                || (completes && count == 0 && is_immediate && !summary.checked);
+    watch_summary_t summary = watcher->commits.gate ? s_report_commits (self, watcher, now, changes, &report)
+                                                    : s_report_changes (self, watcher, now, changes, &report);
     s_keep_text (self, watcher);
     watch_source_end_reply (source);
-    if (changes->failed || watcher->text.failed) {
+    bool has_failed = changes->failed || watcher->text.failed || report.ends.failed;
+    if (!has_failed)
+        s_write_reply (watcher, changes, &report);
+    buf_clear (&report.ends);
+    buf_trim (changes, 2 * WATCH_REPLY_BYTES);
+    if (has_failed) {
         s_reply_error (self, watcher, ZGRID_NOMEM, "out of memory", now);
         return;
     }
-    size_t from = out->size;
-    wire_add_array (out, 5); // The record is written in place, because the changes may be large
-    wire_add_uint (out, watcher->id);
-    wire_add_uint (out, ZGRID_OK);
-    wire_add_array (out, 3);
-    wire_add_str (out, buf_bytes (&watcher->text));
-    wire_add_array (out, count);
-    buf_add (out, changes->data, changes->size);
-    wire_add_map (out, 2u + completes + is_reachable);
-    s_add_flag (out, "snapshot", is_incomplete);
-    s_add_flag (out, "more", more);
-    if (completes)
-        s_add_flag (out, "completes", true);
-    if (is_reachable)
-        s_add_flag (out, "reachable", true);
-    wire_add_uint (out, 0);
-    s_add_code (out, S_NIL);
-    wire_add_ignored (out, from, watcher->id, buf_bytes (&watcher->ignored));
-    buf_trim (changes, 2 * WATCH_REPLY_BYTES);
-    self->stats.changes += count;
-    source->gather_at = more || phase == WATCH_IN_SNAPSHOT ? 0 : now + watch_gather_ms (count);
+    self->stats.changes += report.count;
+    source->gather_at = report.more || phase == WATCH_IN_SNAPSHOT ? 0 : now + watch_gather_ms (report.count);
     source->reader.phase = summary.in_snapshot ? WATCH_IN_SNAPSHOT : WATCH_FOLLOWING;
     watcher->omits_keys = summary.omits_keys;
-    s_share (self, watcher, is_immediate && phase != WATCH_OPENING, now);
+    s_share (self, watcher, s_is_immediate (watcher) && phase != WATCH_OPENING, now);
     watch_monitor_note_reply (watcher->monitored, buf_bytes (&watcher->text),
-                              source->feed && summary.checked && !more, now);
+                              source->feed && summary.checked && !report.more, now);
     s_end_request (self, watcher, true, now);
+}
+
+//  A snapshot that finds no keys still reports its progress.
+static bool
+s_has_progress (const watcher_t *watcher, uint64_t now)
+{
+    const watch_reader_t *reader = &watcher->source.reader;
+    return reader->has_progress && !reader->failure && now >= watcher->since + S_PROGRESS_MS;
+}
+
+//  The cursor that the client has saved could expire before the wait ends.
+static bool
+s_refreshes (const watcher_t *watcher)
+{
+    return watcher->wants_checkpoints && watcher->source.reader.has_skipped;
+}
+
+//  Changes are of no use to the client before their commit ends, so it gets them in few replies.
+static bool
+s_can_reply_with_commits (const watcher_t *watcher, uint64_t now)
+{
+    const commit_gate_t *gate = watcher->commits.gate;
+    commit_gate_state_t state = commit_gate_state (gate);
+    if (state.is_synced)
+        return true;
+    if (commit_gate_peek (gate))
+        return !state.is_waiting || watch_commits_are_enough (&watcher->commits, &watcher->source)
+               || now >= sooner (watcher->since + S_PROGRESS_MS, watcher->deadline);
+    if (watcher->source.reader.phase == WATCH_IN_SNAPSHOT)
+        return s_has_progress (watcher, now);
+    return !state.is_waiting && !commit_gate_is_overdue (gate, now)
+           && (now >= watcher->until || s_refreshes (watcher))
+           && watch_source_summary (&watcher->source).checked;
 }
 
 static bool
 s_can_reply (const watcher_t *watcher, uint64_t now)
 {
     const watch_reader_t *reader = &watcher->source.reader;
+    if (watcher->commits.gate && reader->phase != WATCH_OPENING)
+        return s_can_reply_with_commits (watcher, now);
     //  A request without a wait hears all primaries first, so that it finds out if its cursor has expired
     if (watch_source_has_changes (&watcher->source))
         return watcher->until > watcher->since || TAILQ_EMPTY (&reader->sent) || now >= watcher->deadline;
@@ -342,12 +481,37 @@ s_can_reply (const watcher_t *watcher, uint64_t now)
     if (reader->phase == WATCH_OPENING)
         return summary.opened;
     if (reader->phase == WATCH_IN_SNAPSHOT)
-        return !summary.in_snapshot
-               || (reader->has_progress && !reader->failure && now >= watcher->since + S_PROGRESS_MS);
-    //  The cursor that the client has saved could expire before the wait ends.
-    bool refreshes = watcher->wants_checkpoints && reader->has_skipped;
+        return !summary.in_snapshot || s_has_progress (watcher, now);
     bool completes_snapshot = watcher->omits_keys && !summary.omits_keys;
-    return summary.checked && (now >= watcher->until || refreshes || completes_snapshot);
+    return summary.checked && (now >= watcher->until || s_refreshes (watcher) || completes_snapshot);
+}
+
+//  Passes the changes that have arrived through the gate. Returns false if out of memory.
+static bool
+s_fill_gate (forward_t *self, watcher_t *watcher, uint64_t now)
+{
+    watch_source_t *source = &watcher->source;
+    if (!watcher->commits.gate || source->reader.phase == WATCH_OPENING)
+        return true;
+    if (!watch_commits_fill (self, &watcher->commits, source, now))
+        return false;
+    watch_summary_t summary = watch_source_summary (source);
+    source->reader.phase = summary.in_snapshot ? WATCH_IN_SNAPSHOT : WATCH_FOLLOWING;
+    watcher->omits_keys = summary.omits_keys;
+    return true;
+}
+
+static void
+s_reply_timeout (forward_t *self, watcher_t *watcher, uint64_t now)
+{
+    const watch_reader_t *polling = watch_source_reader (&watcher->source);
+    if (polling->failure)
+        s_reply_error (self, watcher, polling->failure, polling->why, now);
+    else if (watcher->commits.gate && polling->round.last.unfinished.size)
+        s_reply_error (self, watcher, ZGRID_TIMEOUT,
+                       "timed out waiting for a transaction on the watched keys to finish", now);
+    else
+        s_reply_error (self, watcher, ZGRID_TIMEOUT, "timed out waiting for the map's primaries", now);
 }
 
 //  This is reported before the deadline, because a client with the same timeout would never get the reason.
@@ -366,7 +530,7 @@ s_advance (forward_t *self, watcher_t *watcher, uint64_t now)
 {
     watch_source_t *source = &watcher->source;
     watch_reader_t *reader = &source->reader;
-    bool is_immediate = watcher->until == watcher->since;
+    bool is_immediate = s_is_immediate (watcher);
     s_share (self, watcher, is_immediate, now);
     if (reader->is_fatal) {
         s_reply_error (self, watcher, reader->failure, reader->why, now);
@@ -378,22 +542,27 @@ s_advance (forward_t *self, watcher_t *watcher, uint64_t now)
         s_set_timer (watcher, source->gather_at);
         return;
     }
+    if (!s_fill_gate (self, watcher, now)) {
+        s_reply_error (self, watcher, ZGRID_NOMEM, "out of memory", now);
+        return;
+    }
     bool replies = s_can_reply (watcher, now);
     //  Polls that are sent with a reply run while the client reads it
-    if (!source->feed && !(replies && is_immediate))
+    if (!source->feed && !(replies && is_immediate && !watcher->commits.gate))
         watch_reader_poll (self, reader, watcher->until > now, now);
     const watch_reader_t *polling = watch_source_reader (source);
     uint64_t next = sooner (now < watcher->until ? watcher->until : watcher->deadline,
                             sooner (watcher->confirm_by, source->verify_at));
+    if (watcher->commits.gate && commit_gate_peek (watcher->commits.gate))
+        next = sooner (next, watcher->since + S_PROGRESS_MS);
     if (replies)
         s_reply (self, watcher, now);
     else if (now >= watcher->confirm_by)
         s_reply_error (self, watcher, ZGRID_UNAVAILABLE, STATUS_NO_QUORUM, now);
     else if (now >= watcher->deadline || s_lacks_disk_to_open (polling))
-        s_reply_error (self, watcher, polling->failure ? polling->failure : ZGRID_TIMEOUT,
-                       polling->failure ? polling->why : "timed out waiting for the map's primaries", now);
+        s_reply_timeout (self, watcher, now);
     else
-        s_set_timer (watcher, reader->poll_at > now ? sooner (reader->poll_at, next) : next);
+        s_set_timer (watcher, sooner (watch_reader_due_at (reader, now), next));
 }
 
 void
@@ -486,6 +655,7 @@ forward_watch_clear (forward_t *self)
     watch_monitor_clear (self);
     history_sweep_clear (self);
     hash_table_clear (&self->watchers.by_cursor, NULL);
+    hash_table_clear (&self->watchers.waiting, NULL);
     hash_table_clear (&self->watchers.feeds, NULL);
     mem_free (self->watchers.timers.timers);
     mem_free (self->watchers.feed_timers.timers);
@@ -521,6 +691,12 @@ s_check_request (const forward_t *self, const request_t *request, const options_
         return s_refuse (why, ZGRID_MALFORMED, "wait must be at most 60,000 ms");
     if ((options->given & OPT_count) && (options->count == 0 || options->count > WATCH_COUNT_MAX))
         return s_refuse (why, ZGRID_MALFORMED, "count must be between 1 and 10,000");
+    if ((options->given & OPT_rows) && self->view->level < FEATURE_WHOLE_COMMITS)
+        return s_refuse (
+            why, ZGRID_BADOP,
+            "the option rows needs release 0.7; upgrade all members and run `zgrid upgrade finish`");
+    if ((options->given & OPT_rows) && (options->given & OPT_elements))
+        return s_refuse (why, ZGRID_MALFORMED, "the options rows and elements exclude each other");
     return ZGRID_OK;
 }
 
@@ -568,12 +744,13 @@ s_check_cursor (const forward_t *self, const request_t *request, const options_t
     return ZGRID_OK;
 }
 
+//  The caller frees the cursor and the buffer in `resume`, even after a failure.
 static unsigned
 s_make_cursor (const forward_t *self, const request_t *request, const options_t *options,
-               watch_cursor_t **cursor_p, const char **why)
+               watch_cursor_t **cursor_p, watch_resume_t *resume, const char **why)
 {
     if (request->value.kind == VALUE_BYTES) {
-        unsigned status = watch_cursor_decode (request->value.bytes, cursor_p);
+        unsigned status = watch_cursor_decode_resume (request->value.bytes, cursor_p, resume);
         if (status == ZGRID_MALFORMED)
             return s_refuse (why, status, "the cursor is garbled or truncated");
         return status ? status : s_check_cursor (self, request, options, *cursor_p, why);
@@ -587,16 +764,41 @@ s_make_cursor (const forward_t *self, const request_t *request, const options_t 
     return *cursor_p ? ZGRID_OK : ZGRID_NOMEM;
 }
 
+//  The options that the polls depend on. Those that the cluster's level lacks are ignored.
+static option_set_t
+s_poll_options (const forward_t *self, const options_t *options)
+{
+    unsigned level = self->view->level;
+    option_set_t given = options->given | (options->given & OPT_rows ? OPT_commits : 0);
+    return given
+           & ((level >= FEATURE_ELEMENT_CHANGES ? OPT_elements : 0)
+              | (level >= FEATURE_KEPT_ENTRIES ? OPT_skipkept : 0)
+              | (level >= FEATURE_WHOLE_COMMITS ? OPT_commits | OPT_rows : 0));
+}
+
+static unsigned
+s_check_resume (const forward_t *self, const watch_resume_t *resume, option_set_t options, const char **why)
+{
+    if (resume->flags && self->view->level < FEATURE_WHOLE_COMMITS)
+        return s_refuse (why, ZGRID_UNAVAILABLE,
+                         "this member has not learned yet that the upgrade is finished");
+    if (resume->flags && !(options & OPT_commits))
+        return s_refuse (why, ZGRID_MALFORMED,
+                         "the cursor belongs to a watch with the option commits or rows");
+    if (!(resume->flags & WATCH_RESUME_ROWS) != !(options & OPT_rows))
+        return s_refuse (why, ZGRID_MALFORMED,
+                         "give the option rows with all requests of a watch, or with none");
+    return ZGRID_OK;
+}
+
 static unsigned
 s_open_watcher (forward_t *self, const request_t *request, const options_t *options, uint64_t now,
                 watcher_t **watcher_p, const char **why)
 {
     bool opens = request->value.kind == VALUE_NIL;
     watch_cursor_t *cursor = NULL;
-    unsigned level = self->view->level;
-    option_set_t poll_options = options->given
-                                & ((level >= FEATURE_ELEMENT_CHANGES ? OPT_elements : 0)
-                                   | (level >= FEATURE_KEPT_ENTRIES ? OPT_skipkept : 0));
+    watch_resume_t resume = { .flags = 0 };
+    option_set_t poll_options = s_poll_options (self, options);
     *watcher_p = opens ? NULL : s_find_idle (self, request->map, request->value.bytes, poll_options);
     if (*watcher_p) {
         unsigned status = s_check_filter (request, options, &(*watcher_p)->source.filter, why);
@@ -606,14 +808,24 @@ s_open_watcher (forward_t *self, const request_t *request, const options_t *opti
     }
     if (!s_make_room (self, now))
         return s_refuse (why, ZGRID_BUSY, "too many watches are open at this member");
-    unsigned status = s_make_cursor (self, request, options, &cursor, why);
+    unsigned status = s_make_cursor (self, request, options, &cursor, &resume, why);
+    if (status == ZGRID_OK && !opens)
+        status = s_check_resume (self, &resume, poll_options, why);
+    watch_commits_t commits = { .gate = NULL };
+    if (status == ZGRID_OK && (poll_options & OPT_commits)
+        && !watch_commits_open (self, &commits, cursor, &resume, poll_options))
+        status = ZGRID_NOMEM;
+    buf_clear (&resume.overtaken);
     if (status != ZGRID_OK) {
         mem_free (cursor);
         return status;
     }
     watcher_t *watcher = *watcher_p = s_new_watcher (self, request->map, cursor, poll_options, now);
-    if (!watcher)
+    if (!watcher) {
+        watch_commits_close (self, &commits);
         return ZGRID_NOMEM;
+    }
+    watcher->commits = commits;
     watch_summary_t summary = watch_source_summary (&watcher->source);
     watcher->source.reader.phase = opens                 ? WATCH_OPENING
                                    : summary.in_snapshot ? WATCH_IN_SNAPSHOT
@@ -633,7 +845,9 @@ s_close (forward_t *self, group_t *group, const request_t *request, const option
     watch_cursor_t *cursor = NULL;
     if (request->value.kind != VALUE_BYTES)
         return s_refuse (why, ZGRID_MALFORMED, "release needs the watch's cursor");
-    unsigned status = s_make_cursor (self, request, options, &cursor, why);
+    watch_resume_t resume = { .flags = 0 };
+    unsigned status = s_make_cursor (self, request, options, &cursor, &resume, why);
+    buf_clear (&resume.overtaken);
     if (status == ZGRID_OK) {
         watch_monitor_note_close (self, bytes_of (group->client->route, group->client->route_size),
                                   request->map, &cursor->filter, now);
@@ -653,6 +867,29 @@ s_end_of_wait (const forward_t *self, const options_t *options, uint64_t wait, u
     bool may_end_early = (options->given & OPT_checkpoints) && wait >= 4 * S_WAIT_STEP_MS
                          && self->watchers.timers.count >= S_CROWD;
     return now + wait - (may_end_early ? (now + wait) % S_WAIT_STEP_MS : 0);
+}
+
+//  To sync, a client abandons its waiting request, and sends one without a wait and with the same cursor. The
+//  abandoned ones would fill its window if they ran their course.
+static void
+s_replace_waiting (forward_t *self, watcher_t *watcher, bytes_t cursor, uint64_t now)
+{
+    hash_table_t *waiting = &self->watchers.waiting;
+    uint64_t hash = hash_key (&self->secret, cursor) ^ watcher->commits.client;
+    if (!s_is_immediate (watcher)) {
+        watcher->link.hash = hash;
+        watcher->is_listed = hash_table_reserve (waiting);
+        if (watcher->is_listed)
+            hash_table_add (waiting, &watcher->link);
+        return;
+    }
+    for (hash_link_t *link = hash_table_find (waiting, hash); link; link = hash_table_next (link)) {
+        watcher_t *other = (watcher_t *) link;
+        uint64_t until = sooner (other->until, now > other->since ? now : other->since + 1);
+        other->deadline -= other->until - until;
+        other->until = until;
+        watch_reader_wake (&other->source.reader, now);
+    }
 }
 
 void
@@ -700,8 +937,12 @@ forward_watch_request (forward_t *self, group_t *group, const request_t *request
     self->count++;
     self->waiting++;
     watcher->confirm_by = UINT64_MAX;
-    if (wait == 0
-        || self->watchers.is_isolated) // Only new polls show that every earlier write has been delivered
+    if (options->given & (OPT_commits | OPT_rows) && reader->phase != WATCH_OPENING) {
+        watch_commits_begin_request (self, &watcher->commits, progress.route, options, wait == 0);
+        s_replace_waiting (self, watcher, sent, now);
+    }
+    //  Only new polls show that every earlier write has been delivered. A gate asks for them itself.
+    if ((wait == 0 && !watcher->commits.gate) || self->watchers.is_isolated)
         s_poll_again (self, watcher, now);
     s_set_timer (watcher, now);
 }

@@ -75,7 +75,7 @@ s_send (forward_t *self, history_sweep_t *sweep, uint32_t target, uint64_t now)
         if (self->owned[partition].target >= TARGET_PENDING)
             return false;
         if (self->owned[partition].target == target)
-            buf_add (value, &(watch_span_t) { .partition = (uint16_t) partition }, sizeof (watch_span_t));
+            watch_poll_add_span (value, &(watch_span_t) { .partition = (uint16_t) partition }, 0);
     }
     const poll_request_t request = { .map = bytes_str (WIRE_INTENT_MAP),
                                      .value = buf_bytes (value),

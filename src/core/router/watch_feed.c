@@ -33,6 +33,7 @@ struct watch_feed {
     uint64_t review_at;   // See s_review
     uint64_t unwanted;    // Changes since then that no subscriber has taken, weighted by size
     uint64_t noisy_until; // Prefixes do not use this feed before then
+    uint64_t round_end;   // The number of the first change after its last round
     uint8_t names[];      // The map and the filter's key
 };
 
@@ -372,8 +373,36 @@ void
 watch_source_end_reply (watch_source_t *source)
 {
     source->reader.has_skipped = source->is_passed_over = false;
+    watch_source_end_taking (source);
+}
+
+void
+watch_source_end_taking (watch_source_t *source)
+{
     if (source->borrows_cursor)
         s_drop_cursor (&source->reader);
+    source->borrows_cursor = false;
+}
+
+const watch_round_result_t *
+watch_source_round (watch_source_t *source, uint64_t now)
+{
+    const watch_feed_t *feed = source->feed;
+    if (feed)
+        return !source->has_changes || source->next >= feed->round_end ? &feed->reader.round.last : NULL;
+    (void) watch_round_try_end (&source->reader.round, source->reader.cursor, now);
+    return &source->reader.round.last;
+}
+
+void
+watch_source_want_round (watch_source_t *source, uint64_t after, uint64_t now)
+{
+    watch_reader_t *reader = source->feed ? &source->feed->reader : &source->reader;
+    source->awaits_round = source->feed && after;
+    watch_round_want (&reader->round, after);
+    uint64_t due_at = watch_round_due_at (&reader->round);
+    if (source->awaits_round && due_at != UINT64_MAX)
+        watch_reader_wake (reader, due_at > now ? due_at : now);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -490,7 +519,18 @@ s_review (watch_feed_t *feed, bool was_checked, uint64_t now)
     }
 }
 
-//  After a fatal error, each subscriber asks alone, because the error may not apply to its cursor.
+static void
+s_announce_round (watch_feed_t *feed, uint64_t now)
+{
+    watch_source_t *source;
+    feed->round_end = feed->recent.end;
+    TAILQ_FOREACH (source, &feed->subscribers, link)
+        if (source->awaits_round)
+            watch_reader_wake (&source->reader, now);
+}
+
+//  After a fatal error, each subscriber asks alone, because the error may not apply to its cursor. Each also
+//  rereads a hash alone, at its own pace.
 static void
 s_advance (forward_t *self, watch_feed_t *feed, uint64_t now)
 {
@@ -498,7 +538,7 @@ s_advance (forward_t *self, watch_feed_t *feed, uint64_t now)
     const recent_changes_t *recent = &feed->recent;
     uint64_t from = recent->end;
     bool was_checked = feed->summary.checked;
-    bool has_failed = !s_collect (self, feed, now) || reader->is_fatal;
+    bool has_failed = !s_collect (self, feed, now) || reader->is_fatal || reader->has_paused;
     feed->summary = watch_reader_summary (reader);
     if (recent->end > from) {
         s_announce (feed, from, now);
@@ -510,13 +550,15 @@ s_advance (forward_t *self, watch_feed_t *feed, uint64_t now)
         s_stop (self, feed, now);
         return;
     }
+    if (watch_round_try_end (&reader->round, reader->cursor, now))
+        s_announce_round (feed, now);
     reader->stops_at_large = s_admits_prefixes (self, feed, now);
     watch_reader_poll (self, reader, true, now);
     feed->summary = watch_reader_summary (reader);
     reader->failure = feed->summary.checked ? ZGRID_OK : reader->failure;
     s_review (feed, was_checked, now);
     timer_heap_set (reader->timers, &reader->timer,
-                    reader->poll_at > now ? sooner (reader->poll_at, feed->review_at) : feed->review_at);
+                    sooner (watch_reader_due_at (reader, now), feed->review_at));
 }
 
 void

@@ -28,6 +28,7 @@ typedef struct watch_source {
     uint64_t gather_at;   // A request that may wait gets no reply before this time
     uint64_t verify_at;   // When it leaves a feed that has still not reached its cursor; UINT64_MAX: never
     bool is_passed_over;  // The feed has read changes of other keys since its last reply
+    bool awaits_round;    // It is due when the feed's next round ends
     bool borrows_cursor;  // The reader's cursor was made for the present reply
 } watch_source_t;
 
@@ -67,6 +68,17 @@ void
 watch_source_pop (watch_source_t *source, const watch_change_t *change);
 void
 watch_source_end_reply (watch_source_t *source);
+
+//  Ends the taking of changes, like the end of a reply, for a watcher that keeps them for a later one.
+void
+watch_source_end_taking (watch_source_t *source);
+
+//  The last round whose changes have all been taken, or NULL.
+const watch_round_result_t *
+watch_source_round (watch_source_t *source, uint64_t now);
+//  Asks for a round that begins after that reading of the router's clock. Does nothing for 0.
+void
+watch_source_want_round (watch_source_t *source, uint64_t after, uint64_t now);
 
 //  Runs the feeds that are due, which may make watchers due.
 void

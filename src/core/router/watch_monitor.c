@@ -277,7 +277,7 @@ s_send_probe (forward_t *self, monitored_watch_t *watch, const watch_cursor_t *c
     watch_poll_begin_measuring (value, &cursor->filter);
     for (uint32_t at = first; at < cursor->count; at++)
         if (owned[at].target == owned[first].target) {
-            buf_add (value, &cursor->spans[at], sizeof (watch_span_t));
+            watch_poll_add_span (value, &cursor->spans[at], 0);
             is_sent[at] = true;
         }
     s_probe_t *probe = owned[first].target < TARGET_PENDING && !value->failed ? mem_alloc (sizeof *probe)

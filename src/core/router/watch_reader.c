@@ -8,6 +8,8 @@
 #define S_ALERT_WAIT_MS 2500 // Up to this wait, a request is alert
 #define S_ALERT_PARK_MS 1000
 #define S_ALERT_SLACK_MS 800
+#define S_BRISK_MS 1000     // For this long after a round, polls are parked only briefly,
+#define S_BRISK_PARK_MS 100 // because a cancelled one stays at its primary until its wait ends
 #define S_POLL_BYTES_MIN (32u << 10)
 #define S_RETRY_MOST_MS 64
 #define S_GATHER_FROM 3 // After a batch with this many changes, the next ones are gathered
@@ -19,7 +21,8 @@
 enum {
     S_POLLED = 1,  // A poll is in flight, or its changes have not been delivered
     S_CHECKED = 2, // Its primary has answered, and had nothing further
-    S_BEHIND = 4   // Its primary has further changes
+    S_BEHIND = 4,  // Its primary has further changes
+    S_PAUSED = 8   // The next one is a reread of a hash, for which the partitions take turns
 };
 
 typedef struct watch_read {
@@ -29,6 +32,8 @@ typedef struct watch_read {
     buf_t items;
     bytes_t unread;
     uint64_t answered_at;
+    uint64_t arrival; // The same by the router's clock
+    uint64_t round;   // When the round began that it belongs to, or 0
     bool parks;
     uint32_t count;
     uint16_t spans[]; // Indexes in the cursor
@@ -97,7 +102,10 @@ s_note_statuses (watch_reader_t *reader, bytes_t items, uint64_t now)
         uint8_t *state = &reader->states[item.span.partition - reader->cursor->first];
         has_changes = has_changes || item.kind < WATCH_ITEM_END;
         retries = retries || item.kind == WATCH_ITEM_RETRY;
-        if (item.kind > WATCH_ITEM_END)
+        reader->has_paused |= item.kind == WATCH_ITEM_PAUSED;
+        if (item.kind == WATCH_ITEM_PAUSED)
+            *state = S_POLLED | S_BEHIND | S_PAUSED;
+        else if (item.kind > WATCH_ITEM_END && item.kind < WATCH_ITEM_PAUSED)
             *state = item.kind == WATCH_ITEM_MORE ? S_POLLED | S_BEHIND : S_POLLED;
         if (item.kind == WATCH_ITEM_EXPIRED)
             watch_reader_fail (
@@ -135,6 +143,8 @@ s_accept_items (forward_t *self, poll_t *poll, bytes_t items, uint64_t now)
     reader->has_progress = true;
     for (uint32_t at = 0; at < poll->count; at++)
         reader->states[poll->spans[at]] = S_POLLED | S_CHECKED;
+    if (reader->options & OPT_commits)
+        watch_round_note_reply (&reader->round, reader->cursor, poll->round, poll->spans, poll->count, items);
     if (!s_note_statuses (reader, items, now)) {
         while (watch_item_next (&items, &item)) {
             *watch_cursor_span (reader->cursor, item.span.partition) = item.span;
@@ -153,6 +163,7 @@ s_accept_items (forward_t *self, poll_t *poll, bytes_t items, uint64_t now)
     self->watchers.bytes += items.size;
     poll->unread = buf_bytes (&poll->items);
     poll->answered_at = now;
+    poll->arrival = ++self->watchers.clock;
     TAILQ_REMOVE (&reader->sent, poll, link);
     TAILQ_INSERT_TAIL (&reader->answered, poll, link);
     return true;
@@ -186,19 +197,24 @@ s_send_poll (forward_t *self, watch_reader_t *reader, const uint16_t *spans, uin
     uint32_t share = WATCH_REPLY_BYTES / (cursor->count > 1 ? self->targets_count : 1);
     bool parks = may_wait && reader->phase == WATCH_FOLLOWING;
     buf_t *value = &self->watchers.scratch;
+    bool is_round = false;
+    for (uint32_t at = 0; at < count && reader->round.began; at++)
+        is_round = is_round || watch_round_awaits (&reader->round, spans[at]);
     buf_reset (value);
     watch_poll_begin (value, &cursor->filter, share > S_POLL_BYTES_MIN ? share : S_POLL_BYTES_MIN,
-                      reader->options, reader->stops_at_large);
+                      reader->options | (is_round ? OPT_sync : 0), reader->stops_at_large);
     for (uint32_t at = 0; at < count; at++) {
-        buf_add (value, &cursor->spans[spans[at]], sizeof (watch_span_t));
-        parks = parks && reader->states[spans[at]] & S_CHECKED;
+        watch_poll_add_span (value, &cursor->spans[spans[at]], reader->options);
+        parks = parks && !is_round && reader->states[spans[at]] & S_CHECKED;
     }
     poll_t *poll = value->failed ? NULL : mem_alloc (sizeof *poll + count * sizeof *spans);
     if (!poll)
         return false;
-    *poll = (poll_t) { .reader = reader, .parks = parks, .count = count };
+    *poll = (poll_t) {
+        .reader = reader, .round = is_round ? reader->round.began : 0, .parks = parks, .count = count
+    };
     bool is_alert = now < reader->alert_until;
-    uint64_t wait = is_alert ? S_ALERT_PARK_MS : WATCH_PARK_MS;
+    uint64_t wait = now < reader->brisk_until ? S_BRISK_PARK_MS : is_alert ? S_ALERT_PARK_MS : WATCH_PARK_MS;
     uint64_t timeout = wait + (is_alert ? S_ALERT_SLACK_MS : S_PARK_SLACK_MS);
     poll_request_t request = { .map = reader->map,
                                .value = buf_bytes (value),
@@ -231,7 +247,8 @@ s_needs_poll (const watch_reader_t *reader, uint32_t at, bool may_wait)
         return reader->cursor->spans[at].seq == 0;
     if (reader->phase == WATCH_IN_SNAPSHOT)
         return reader->cursor->spans[at].in_snapshot;
-    return !(state & S_CHECKED) || may_wait;
+    return watch_round_awaits (&reader->round, at)
+           || (!(state & S_PAUSED) && (!(state & S_CHECKED) || may_wait));
 }
 
 //  Groups the partitions that need a poll by their primaries. The first partition varies, because a poll
@@ -268,11 +285,62 @@ s_send_polls (forward_t *self, watch_reader_t *reader, bool may_wait, uint64_t n
     return complete;
 }
 
+//  A parked poll would not answer the round.
+static bool
+s_begin_round (forward_t *self, watch_reader_t *reader, uint64_t now)
+{
+    if (!watch_round_begin (&reader->round, reader->cursor, ++self->watchers.clock))
+        return false;
+    reader->brisk_until = now + S_BRISK_MS;
+    for (poll_t *poll = TAILQ_FIRST (&reader->sent), *next; poll; poll = next) {
+        next = TAILQ_NEXT (poll, link);
+        if (poll->parks)
+            s_free_poll (self, &reader->sent, poll, now);
+    }
+    return true;
+}
+
+//  Lets the next paused partition reread its hash, unless one is doing so.
+static void
+s_give_turn (watch_reader_t *reader)
+{
+    watch_cursor_t *cursor = reader->cursor;
+    uint32_t chosen = UINT32_MAX, paused = 0;
+    for (uint32_t step = 1; step <= cursor->count; step++) {
+        uint32_t at = (reader->last_turn + step) % cursor->count;
+        if (cursor->spans[at].row)
+            return;
+        paused += (reader->states[at] & S_PAUSED) != 0;
+        if (chosen == UINT32_MAX && (reader->states[at] & (S_PAUSED | S_POLLED)) == S_PAUSED)
+            chosen = at;
+    }
+    reader->has_paused = paused != 0;
+    if (chosen == UINT32_MAX)
+        return;
+    reader->states[chosen] = S_BEHIND;
+    cursor->spans[chosen].row = WATCH_ROW_FIRST;
+    reader->last_turn = chosen;
+}
+
 void
 watch_reader_poll (forward_t *self, watch_reader_t *reader, bool may_wait, uint64_t now)
 {
-    if (now >= reader->poll_at && !s_send_polls (self, reader, may_wait, now))
+    if (now < reader->poll_at)
+        return;
+    if (reader->has_paused)
+        s_give_turn (reader);
+    bool needs_round = reader->phase == WATCH_FOLLOWING && now >= watch_round_due_at (&reader->round);
+    if ((needs_round && !s_begin_round (self, reader, now)) || !s_send_polls (self, reader, may_wait, now))
         s_retry_later (reader, now);
+}
+
+uint64_t
+watch_reader_due_at (const watch_reader_t *reader, uint64_t now)
+{
+    if (reader->poll_at > now)
+        return reader->poll_at;
+    uint64_t round_at = watch_round_due_at (&reader->round);
+    return round_at > now ? round_at : UINT64_MAX;
 }
 
 void
@@ -319,6 +387,8 @@ watch_reader_stop (forward_t *self, watch_reader_t *reader, uint64_t now)
     mem_free (reader->states);
     reader->states = NULL;
     reader->poll_at = 0;
+    reader->has_paused = false;
+    watch_round_clear (&reader->round);
 }
 
 bool
@@ -328,6 +398,7 @@ watch_reader_peek (forward_t *self, watch_reader_t *reader, watch_change_t *chan
         watch_item_t *item = &change->item;
         next = TAILQ_NEXT (poll, link);
         change->received_at = poll->answered_at;
+        change->arrival = poll->arrival;
         for (bytes_t rest = poll->unread; watch_item_next (&rest, item); poll->unread = rest) {
             if (item->kind < WATCH_ITEM_END)
                 return true;
@@ -354,7 +425,7 @@ watch_reader_summary (const watch_reader_t *reader)
         uint8_t state = reader->states ? reader->states[at] : 0;
         summary.opened &= span->seq != 0;
         summary.in_snapshot |= span->in_snapshot != 0;
-        summary.omits_keys |= span->seen != 0;
+        summary.omits_keys |= span->seen != 0 || span->row != 0;
         summary.checked &= (state & S_CHECKED) != 0;
         summary.behind |= (state & S_BEHIND) != 0;
     }

@@ -8,6 +8,7 @@
 
 #include "forward_impl.h"
 #include "data/watches/recent_changes.h"
+#include "data/watches/watch_round.h"
 
 #define WATCH_BYTES_MAX (256u << 20) // For all watchers and feeds of a router
 #define WATCH_PARK_MS 4000           // Less than a client's usual wait, so that its next cursor is fresh
@@ -21,7 +22,7 @@ typedef struct {
     timer_heap_t *timers; // Where that timer is
     bool is_awaited;      // Its owner is due whenever a poll is answered
     bytes_t map;
-    option_set_t options; // OPT_elements and OPT_skipkept. They are fixed, because the polls depend on them
+    option_set_t options; // As for watch_poll_begin. They are fixed, because the polls depend on them
     uint32_t most;        // Changes in one poll
     bool stops_at_large;  // It falls behind instead of reading a large value
     watch_phase_t phase;
@@ -30,6 +31,10 @@ typedef struct {
     watch_reads_t sent, answered;
     uint64_t poll_at; // No poll is sent before this time
     uint64_t alert_until; // See watch_reader_note_wait
+    watch_round_t round;  // Its owner asks for rounds
+    uint64_t brisk_until; // Until then another round is likely, which would cancel the parked polls
+    bool has_paused;      // Some partition waits for its turn to reread a hash
+    uint32_t last_turn;   // The span that has had the last one
     uint8_t retries;
     bool has_progress; // A poll has been answered
     bool has_skipped;  // The cursor has moved past changes of other keys while the client was waiting
@@ -54,6 +59,9 @@ watch_reader_stop (forward_t *self, watch_reader_t *reader, uint64_t now);
 //  Sends the polls that are missing, unless it is too early. They wait for changes only if `may_wait`.
 void
 watch_reader_poll (forward_t *self, watch_reader_t *reader, bool may_wait, uint64_t now);
+//  When watch_reader_poll has to be called even if no poll is answered, or UINT64_MAX.
+uint64_t
+watch_reader_due_at (const watch_reader_t *reader, uint64_t now);
 //  A client with a short wait takes each reply as a sign that the primaries are alive. For some time after
 //  its request, polls therefore wait only briefly, so that a silent primary is noticed within two seconds.
 void

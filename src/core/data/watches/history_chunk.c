@@ -18,13 +18,14 @@ typedef struct __attribute__ ((packed)) {
 
 //  Appends the last of the first `count` records.
 static void
-s_write_record (const map_history_t *history, uint32_t count, uint64_t now, buf_t *out)
+s_write_record (const map_history_t *history, uint32_t count, bool names_transactions, uint64_t now,
+                buf_t *out)
 {
     const history_record_t *record = history_record (history, count - 1);
     history_position_t previous = history_position (history, count - 1);
     s_record_t head = { .seq = previous.seq,
                         .index = previous.index,
-                        .kind = record->kind,
+                        .kind = names_transactions ? record->kind : record->kind & ~HISTORY_IN_TRANSACTION,
                         .key_size = record->key_size,
                         .value_size = record->value_size,
                         .left = !record->deadline        ? 0
@@ -32,13 +33,15 @@ s_write_record (const map_history_t *history, uint32_t count, uint64_t now, buf_
                                                          : 1,
                         .age = (int64_t) (now - record->time) > 0 ? now - record->time : 0 };
     buf_add (out, &head, sizeof head);
-    buf_add (out, record->data, (size_t) record->key_size + record->value_size);
+    buf_add (out, record->data,
+             (size_t) record->key_size + record->value_size
+                 + (head.kind & HISTORY_IN_TRANSACTION ? sizeof (uint64_t) : 0));
 }
 
 //  Appends the first `count` records, backward, until `out` has `full` bytes. Returns how many are left.
 static uint32_t
 s_write_section (const map_history_t *history, history_position_t position, uint32_t count, size_t full,
-                 uint64_t now, buf_t *out)
+                 bool names_transactions, uint64_t now, buf_t *out)
 {
     bytes_t name = history_map_name (history);
     s_section_t section = { position.seq, position.index, 0, (uint8_t) name.size };
@@ -46,7 +49,7 @@ s_write_section (const map_history_t *history, history_position_t position, uint
     buf_add (out, &section, sizeof section);
     buf_add (out, name.data, name.size);
     for (; count && (section.count == 0 || out->size < full); count--, section.count++)
-        s_write_record (history, count, now, out);
+        s_write_record (history, count, names_transactions, now, out);
     if (!out->failed)
         memcpy (out->data + section_at, &section, sizeof section);
     return count;
@@ -72,10 +75,9 @@ history_chunk_write (const histories_t *self, uint32_t local, uint64_t base, his
         //  If nothing up to the base is left, the history starts at a position that no cursor can have
         if (position.seq > base)
             position = (history_position_t) { base, UINT32_MAX };
-        count = s_write_section (history, position, count, full, now, out);
-        reached = (history_chunk_place_t) { .serial = history->serial, .upto = place->upto };
-        if (count)
-            reached.next = history_position (history, count);
+        count = s_write_section (history, position, count, full, place->names_transactions, now, out);
+        reached.serial = history->serial;
+        reached.next = count ? history_position (history, count) : (history_position_t) { 0, 0 };
     }
     if (!out->failed)
         *place = reached;
@@ -100,12 +102,16 @@ s_read_record (bytes_t *rest, uint64_t now, history_change_t *change, history_po
         return false;
     memcpy (&head, encoded.data, sizeof head);
     int64_t deadline = (int64_t) (now + head.left); // While the disk is read, `now` may be negative
+    bool has_transaction = head.kind & HISTORY_IN_TRANSACTION;
+    head.kind &= (uint8_t) ~HISTORY_IN_TRANSACTION;
     change->kind = (history_kind_t) head.kind;
+    change->transaction = 0;
     change->deadline = !head.left ? 0 : deadline > 0 ? (uint64_t) deadline : 1;
     change->time = now - head.age;
     *previous = (history_position_t) { head.seq, head.index };
     return ((head.kind >= HISTORY_PUT && head.kind <= HISTORY_COLLECTION) || head.kind == HISTORY_KEEP)
-           && s_take (rest, head.key_size, &change->key) && s_take (rest, head.value_size, &change->value);
+           && s_take (rest, head.key_size, &change->key) && s_take (rest, head.value_size, &change->value)
+           && (!has_transaction || bytes_take (rest, &change->transaction, sizeof change->transaction));
 }
 
 static history_chunk_result_t

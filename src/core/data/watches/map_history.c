@@ -200,6 +200,7 @@ s_new_record (map_history_t *history, bool appends, history_position_t position,
             || !s_resize_ring (history, history->room ? 2 * history->room : S_RING_MIN)))
         return NULL;
     size_t size = sizeof (history_record_t) + change->key.size + change->value.size;
+    size += change->transaction ? sizeof change->transaction : 0;
     history_record_t *record = appends ? s_allocate (&history->map->block, size, history->map->bytes)
                                        : s_allocate (&history->prepend_block, size, history->count * size);
     if (!record)
@@ -211,11 +212,15 @@ s_new_record (map_history_t *history, bool appends, history_position_t position,
                                    .time = change->time,
                                    .key_size = (uint32_t) change->key.size,
                                    .value_size = (uint32_t) change->value.size,
-                                   .kind = (uint8_t) change->kind };
+                                   .kind = (uint8_t) (change->kind
+                                                      | (change->transaction ? HISTORY_IN_TRANSACTION : 0)) };
     if (change->key.size)
         memcpy (record->data, change->key.data, change->key.size);
     if (change->value.size)
         memcpy (record->data + change->key.size, change->value.data, change->value.size);
+    if (change->transaction)
+        memcpy (record->data + change->key.size + change->value.size, &change->transaction,
+                sizeof change->transaction);
     return record;
 }
 

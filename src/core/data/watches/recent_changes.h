@@ -12,6 +12,7 @@
 typedef struct {
     watch_item_t item;
     uint64_t received_at;
+    uint64_t arrival; // The same by the router's clock (watch_round.h)
 } watch_change_t;
 
 typedef struct {

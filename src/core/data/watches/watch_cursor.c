@@ -7,12 +7,14 @@
 #include "protocol/status.h"
 
 #define S_SIGNATURE "w1"
+#define S_COMMITS_SIGNATURE "w2"
 #define S_MARK '.'
 #define S_NUMBER_MAX 13               // Characters of a 64-bit number
-#define S_SPAN_MAX (4 * S_NUMBER_MAX) // Characters of a span
+#define S_SPAN_MAX (5 * S_NUMBER_MAX) // Characters of a span
 #define S_MORE 32u
 #define S_CHECKSUM_BITS 30
 #define S_PARTITIONS_MAX 16384
+#define S_OVERTAKEN_MAX 65536 // Far more than a commit_gate holds
 
 static const char s_digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
@@ -73,14 +75,33 @@ s_put (uint8_t *to, uint64_t number)
 }
 
 static inline uint8_t *
-s_put_span (uint8_t *to, const watch_span_t *span, uint64_t base)
+s_put_span (uint8_t *to, const watch_span_t *span, uint64_t base, bool for_commits)
 {
+    bool has_row = for_commits && span->row && span->row != WATCH_ROW_FIRST;
     uint64_t difference = span->seq - base;
     to = s_put (to, (difference << 1) ^ (0 - (difference >> 63))); // Small negative numbers stay short
-    to = s_put (to, (uint64_t) span->index << 2 | (span->in_snapshot ? 2 : 0) | (span->seen != 0));
+    to = s_put (to, (uint64_t) span->index << (2 + for_commits) | (has_row ? 4 : 0)
+                        | (span->in_snapshot ? 2 : 0) | (span->seen != 0));
     if (span->in_snapshot)
         to = s_put (to, span->scan);
-    return span->seen ? s_put (to, span->seen - span->seq) : to;
+    if (span->seen)
+        to = s_put (to, span->seen - span->seq);
+    return has_row ? s_put (to, span->row) : to;
+}
+
+static uint8_t *
+s_put_resume (uint8_t *to, const watch_cursor_t *self, const watch_resume_t *resume)
+{
+    const watch_overtaken_t *entries = (const watch_overtaken_t *) (const void *) resume->overtaken.data;
+    size_t count = resume->overtaken.size / sizeof *entries;
+    to = s_put (s_put (to, resume->flags), count);
+    for (size_t at = 0; at < count; at++) {
+        uint32_t step = entries[at].partition - (at ? entries[at - 1].partition : self->first);
+        uint64_t base = at && step == 0 ? entries[at - 1].seq
+                                        : self->spans[entries[at].partition - self->first].seq;
+        to = s_put (s_put (to, step), entries[at].seq - base);
+    }
+    return to;
 }
 
 void
@@ -92,11 +113,19 @@ watch_cursor_encode (const watch_cursor_t *self, buf_t *out)
 void
 watch_cursor_encode_with (const watch_cursor_t *self, const watch_filter_t *filter, buf_t *out)
 {
+    watch_cursor_encode_resume (self, filter, NULL, out);
+}
+
+void
+watch_cursor_encode_resume (const watch_cursor_t *self, const watch_filter_t *filter,
+                            const watch_resume_t *resume, buf_t *out)
+{
     bytes_t key = filter->key;
-    if (!buf_reserve (out, 8 * S_NUMBER_MAX + 2 * key.size + self->count * S_SPAN_MAX))
+    size_t numbers = 8 + (resume ? 2 + 2 * resume->overtaken.size / sizeof (watch_overtaken_t) : 0);
+    if (!buf_reserve (out, numbers * S_NUMBER_MAX + 2 * key.size + self->count * S_SPAN_MAX))
         return;
     uint8_t *begin = out->data + out->size;
-    buf_add_text (out, S_SIGNATURE);
+    buf_add_text (out, resume ? S_COMMITS_SIGNATURE : S_SIGNATURE);
     uint8_t *to = out->data + out->size;
     const uint64_t head[] = { self->cluster, self->map, filter->scope, key.size, self->first, self->count };
     for (size_t at = 0; at < sizeof head / sizeof head[0]; at++)
@@ -104,7 +133,9 @@ watch_cursor_encode_with (const watch_cursor_t *self, const watch_filter_t *filt
     for (size_t at = 0; at < key.size; at++)
         to = s_put (to, key.data[at]);
     for (uint32_t at = 0; at < self->count; at++)
-        to = s_put_span (to, &self->spans[at], at ? self->spans[at - 1].seq : 0);
+        to = s_put_span (to, &self->spans[at], at ? self->spans[at - 1].seq : 0, resume != NULL);
+    if (resume)
+        to = s_put_resume (to, self, resume);
     to = s_put (to, s_checksum (self, begin, to));
     out->size = (size_t) (to - out->data);
 }
@@ -129,7 +160,7 @@ void
 watch_cursor_encode_mark (const watch_cursor_t *self, const watch_span_t *span, buf_t *out)
 {
     uint8_t text[1 + 2 * S_NUMBER_MAX + S_SPAN_MAX] = { S_MARK };
-    uint8_t *to = s_put_span (s_put (text + 1, span->partition), span, 0);
+    uint8_t *to = s_put_span (s_put (text + 1, span->partition), span, 0, false);
     to = s_put (to, s_checksum (self, text, to));
     buf_add (out, text, (size_t) (to - text));
 }
@@ -140,6 +171,7 @@ watch_cursor_encode_mark (const watch_cursor_t *self, const watch_span_t *span, 
 typedef struct {
     const uint8_t *at, *end;
     bool failed;
+    bool for_commits;
 } s_reader_t;
 
 //  -1: not a digit.
@@ -175,13 +207,34 @@ s_get (s_reader_t *reader, uint64_t most)
 static void
 s_get_span (s_reader_t *reader, watch_span_t *span, uint64_t base)
 {
-    uint64_t zigzag = s_get (reader, UINT64_MAX), flags = s_get (reader, (UINT64_C (1) << 34) - 1);
+    unsigned flag_bits = 2 + reader->for_commits;
+    uint64_t zigzag = s_get (reader, UINT64_MAX),
+             flags = s_get (reader, (UINT64_C (1) << (32 + flag_bits)) - 1);
     span->seq = base + ((zigzag >> 1) ^ (0 - (zigzag & 1)));
-    span->index = (uint32_t) (flags >> 2);
+    span->index = (uint32_t) (flags >> flag_bits);
     span->in_snapshot = (flags & 2) != 0;
     span->scan = span->in_snapshot ? s_get (reader, UINT64_MAX) : 0;
     span->seen = flags & 1 ? span->seq + s_get (reader, UINT64_MAX - span->seq) : 0;
+    span->row = reader->for_commits && flags & 4 ? s_get (reader, UINT64_MAX) : 0;
     reader->failed |= span->seq == 0;
+}
+
+static void
+s_get_resume (s_reader_t *reader, const watch_cursor_t *self, watch_resume_t *resume)
+{
+    resume->flags = (unsigned) s_get (reader, 2 * WATCH_RESUME_SNAPSHOT - 1);
+    reader->failed |= !(resume->flags & WATCH_RESUME_COMMITS);
+    uint64_t count = s_get (reader, S_OVERTAKEN_MAX), seq = self->spans[0].seq;
+    for (uint32_t at = 0; count && !reader->failed; count--) {
+        uint32_t step = (uint32_t) s_get (reader, self->count - 1 - at);
+        at += step;
+        seq = step ? self->spans[at].seq : seq;
+        seq += s_get (reader, UINT64_MAX - seq);
+        buf_add (&resume->overtaken, &(watch_overtaken_t) { seq, self->first + at },
+                 sizeof (watch_overtaken_t));
+    }
+    for (uint32_t at = 0; at < self->count && !(resume->flags & WATCH_RESUME_ROWS); at++)
+        reader->failed |= self->spans[at].row != 0;
 }
 
 static void
@@ -215,11 +268,22 @@ watch_cursor_base_size (bytes_t text)
 unsigned
 watch_cursor_decode (bytes_t text, watch_cursor_t **cursor_p)
 {
-    const size_t signature = sizeof S_SIGNATURE - 1;
+    watch_resume_t resume;
+    unsigned status = watch_cursor_decode_resume (text, cursor_p, &resume);
+    buf_clear (&resume.overtaken);
+    return status;
+}
+
+unsigned
+watch_cursor_decode_resume (bytes_t text, watch_cursor_t **cursor_p, watch_resume_t *resume)
+{
+    bytes_t rest = text;
     *cursor_p = NULL;
-    if (text.size < signature || memcmp (text.data, S_SIGNATURE, signature) != 0)
+    *resume = (watch_resume_t) { .flags = 0 };
+    bool for_commits = bytes_strip_prefix (&rest, S_COMMITS_SIGNATURE);
+    if (!for_commits && !bytes_strip_prefix (&rest, S_SIGNATURE))
         return ZGRID_MALFORMED;
-    s_reader_t reader = { text.data + signature, text.data + text.size, false };
+    s_reader_t reader = { rest.data, rest.data + rest.size, false, for_commits };
     uint64_t cluster = s_get (&reader, UINT64_MAX);
     uint32_t map = (uint32_t) s_get (&reader, UINT32_MAX);
     watch_filter_t filter = { .scope = (watch_scope_t) s_get (&reader, WATCH_KEY) };
@@ -236,12 +300,15 @@ watch_cursor_decode (bytes_t text, watch_cursor_t **cursor_p)
         key[at] = (uint8_t) s_get (&reader, UINT8_MAX);
     for (uint32_t at = 0; at < count && !reader.failed; at++)
         s_get_span (&reader, &self->spans[at], at ? self->spans[at - 1].seq : 0);
+    if (for_commits && !reader.failed)
+        s_get_resume (&reader, self, resume);
     s_check_sum (&reader, self, text.data);
+    reader.failed |= for_commits && reader.at < reader.end;
     while (reader.at < reader.end && !reader.failed)
         s_apply_mark (&reader, self);
-    if (reader.failed) {
+    if (reader.failed || resume->overtaken.failed) {
         mem_free (self);
-        return ZGRID_MALFORMED;
+        return reader.failed ? ZGRID_MALFORMED : ZGRID_NOMEM;
     }
     *cursor_p = self;
     return ZGRID_OK;

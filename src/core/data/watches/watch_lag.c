@@ -28,7 +28,7 @@ watch_lag_measure (const histories_t *histories, const watch_poll_t *poll, watch
     const map_history_t *history, *oldest = NULL;
     uint32_t skipped = 0, next, oldest_next = 0;
     for (uint32_t at = 0; at < poll->count; at++) {
-        watch_span_t span = poll->spans[at];
+        watch_span_t span = watch_poll_span (poll, at);
         if (span.seq == 0 || !find (arg, span.partition, &history))
             continue;
         if (!history || !history_seek (history, watch_span_position (&span), &next)) {

@@ -13,6 +13,10 @@
 //  `bytes` limits the size of the reply. Each item has its partition's span as it is after that item.
 //  Partitions without an item have no changes.
 //
+//  From level 7, adding 2 asks for whole commits. A byte of further flags then precedes the key: 1 for the
+//  option `rows`, and 2 for a round (watch_round.h). With `rows`, each span of the request ends with row u64.
+//  If 128 is added to an item's kind, row u64, transaction u64, age u32 and flags u8 precede its key.
+//
 //  From level 5, adding 16 times a watch_sweep_t makes it a step of a sweep. Its key and its reply are then
 //  lists of map names, each preceded by its size (u8), and only the partitions of its spans matter.
 //  SPDX-License-Identifier: MPL-2.0
@@ -54,13 +58,22 @@ watch_filter_equal (const watch_filter_t *one, const watch_filter_t *other)
 typedef struct __attribute__ ((packed)) {
     uint64_t seq; // With `index`, the position of the last change that it has passed; 0: it is being opened
     uint32_t index;
-    uint64_t scan; // In a snapshot: keys with smaller hashes have been read
+    union __attribute__ ((packed)) {
+        uint64_t scan; // In a snapshot: keys with smaller hashes have been read
+        //  After it, with `rows`: of a table's loads up to this log entry, only the last is read. Cursors
+        //  omit it.
+        uint64_t batch_end;
+    };
     //  If not 0, the snapshot has omitted keys because of changes up to this log entry. The watch is only
     //  valid as long as that entry has not been lost.
     uint64_t seen;
     uint16_t partition;
     uint8_t in_snapshot;
+    //  If not 0, the sort key at which a hash continues: the one at `scan`, or else that of the next change.
+    uint64_t row;
 } watch_span_t;
+
+#define WATCH_ROW_FIRST UINT64_MAX // As a span's `row`: it is this partition's turn to reread a hash
 
 static inline history_position_t
 watch_span_position (const watch_span_t *self)
@@ -94,13 +107,15 @@ typedef enum {
 typedef struct {
     watch_filter_t filter;
     uint32_t bytes;
-    const watch_span_t *spans;
+    const uint8_t *spans; // See watch_poll_span
     uint32_t count;
     bool wants_notes, skips_kept, stops_at_large, measures;
+    bool wants_commits, wants_rows, is_round;
     watch_sweep_t sweep;
 } watch_poll_t;
 
-//  Appends a request without its spans, which the caller appends. `options`: OPT_elements, OPT_skipkept.
+//  Appends a request without its spans. `options` may have OPT_elements, OPT_skipkept, OPT_commits and
+//  OPT_rows, and OPT_sync for a round.
 void
 watch_poll_begin (buf_t *out, const watch_filter_t *filter, uint32_t bytes, option_set_t options,
                   bool stops_at_large);
@@ -108,9 +123,13 @@ void
 watch_poll_begin_measuring (buf_t *out, const watch_filter_t *filter);
 void
 watch_poll_begin_sweep (buf_t *out, watch_sweep_t step, bytes_t names);
+void
+watch_poll_add_span (buf_t *out, const watch_span_t *span, option_set_t options);
 //  The result points into `encoded`. False: malformed.
 bool
 watch_poll_decode (bytes_t encoded, watch_poll_t *poll);
+watch_span_t
+watch_poll_span (const watch_poll_t *self, uint32_t at);
 
 //  Kinds of items besides the changes (history_kind_t).
 typedef enum {
@@ -118,8 +137,20 @@ typedef enum {
     WATCH_ITEM_MORE,                         // The reply is full, so the partition must be polled again
     WATCH_ITEM_RETRY,                        // This storage actor cannot serve the partition now
     WATCH_ITEM_EXPIRED,                      // The history does not reach back to the span
-    WATCH_ITEM_TOO_MANY                      // No further map can be watched
+    WATCH_ITEM_TOO_MANY,                     // No further map can be watched
+    WATCH_ITEM_PAUSED,                       // A hash has to be reread, which needs WATCH_ROW_FIRST
+    //  These follow a partition's other items in a round, and have their number in `version`.
+    WATCH_ITEM_UNFINISHED, // A transaction that may still add changes
+    WATCH_ITEM_FRONTIER    // The last committed log entry in the history
 } watch_item_kind_t;
+
+//  Flags of a change.
+enum {
+    WATCH_IS_ROWS = 1,     // Its value is a row_change.h
+    WATCH_IS_LIVE = 2,     // It may show a part of a transaction, because it comes with data from the table
+    WATCH_IS_PIECE = 4,    // It is a piece of a loaded table. More follow unless the span's `row` is 0
+    WATCH_IS_POSTPONED = 8 // It ends a load whose rows come with a later one, up to the span's `batch_end`
+};
 
 typedef struct {
     watch_span_t span;
@@ -127,6 +158,10 @@ typedef struct {
     bytes_t key, value;
     uint64_t version;
     uint64_t ttl; // Milliseconds left; 0: no TTL
+    //  Only for polls that want commits
+    uint64_t transaction;
+    uint32_t age; // Milliseconds since the change, if it has a transaction
+    uint8_t flags;
 } watch_item_t;
 
 void

@@ -50,6 +50,7 @@ s_run_script (s_run_t *self, const batch_command_t *command, buf_t *out, buf_t *
     if (status == ZGRID_NOTFOUND)
         script_texts_add (self->texts, step.source, step.id);
     step.reads = step.reads || reads;
+    in_place_note_transaction (executor_in_place (self->executor));
     return executor_script (self->executor, &step, out, messages);
 }
 
@@ -74,6 +75,7 @@ static bool
 s_run_transaction (s_run_t *self, batch_command_t *command)
 {
     buf_t *out = &self->buffers->replies, *queued = &self->buffers->queued;
+    in_place_note_transaction (executor_in_place (self->executor));
     buf_reset (queued);
     buf_add_text (out, "+OK\r\n");
     for (uint32_t count = 0; s_read (self, command); count++) {

@@ -97,7 +97,8 @@ poll_wait_begin (op_context_t *call, const watch_poll_t *request)
     }
     waiting_poll_t *poll = (void *) parked->state;
     *poll = (waiting_poll_t) { length, request->count };
-    memcpy (poll->spans, request->spans, spans);
+    for (uint32_t at = 0; at < request->count; at++)
+        poll->spans[at] = watch_poll_span (request, at);
     use->polls++;
 }
 

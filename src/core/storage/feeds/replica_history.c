@@ -2,8 +2,11 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "replica_history.h"
 
+#include "base/fault_rules.h"
 #include "base/string_patch.h"
 #include "data/collections/collection.h"
+#include "data/partition/intent.h"
+#include "data/watches/row_change.h"
 #include "history_budget.h"
 #include "log_tail.h"
 #include "poll_wait.h"
@@ -74,12 +77,16 @@ s_append_destroyed (storage_t *self, map_history_t *history, bytes_t keys, uint6
 static void
 s_record (storage_t *self, map_history_t *history, const change_t *change, uint64_t seq, uint64_t now)
 {
-    history_change_t record = { .key = change->key, .time = now - self->logs.replay_lag };
+    history_change_t record = { .key = change->key,
+                                .time = now - self->logs.replay_lag,
+                                .transaction = self->histories.transaction };
     if (change->kind == CHANGE_PUT || change->kind == CHANGE_PATCH) {
         record.kind = change->type                      ? HISTORY_COLLECTION
                       : change->cause == LOG_CAUSE_KEEP ? HISTORY_KEEP
                                                         : HISTORY_PUT;
         record.value = change->type ? bytes_str (collection_type_name (change->type)) : change->value;
+        if (change->type && change->cause == LOG_CAUSE_KEEP) // Watches with `skipkept` have to recognize it
+            record.value = hash_note_of_owned_table ();
         record.deadline = replica_deadline (now, change->left);
         s_append (self, history, seq, &record);
     } else if (change->kind == CHANGE_NOTE) {
@@ -199,7 +206,11 @@ history_recorder_add (history_recorder_t *self, const change_t *change)
         result.value = LEFT_OUT (history_edit) ? change->value : entry_value (entry);
         storage->histories.expanded += result.value.size;
     }
+    storage->histories.transaction = LEFT_OUT (follow_named) || !self->intent.size
+                                         ? 0
+                                         : intent_transaction (self->intent);
     s_record_watched (storage, self->part, &result, self->seq, self->now);
+    storage->histories.transaction = 0;
     partition_histories_t *all = &storage->histories.partitions[s_local (storage, self->part)];
     assert (self->seq >= all->applied); // I11: changes are recorded once, and in the order of the log
     all->applied = self->seq;

@@ -40,6 +40,7 @@ typedef struct {
     partition_t *part;
     uint64_t seq, now;
     //  The remaining fields start as zeros
+    bytes_t intent; // Its key, if the entry executes a part of a transaction
     uint32_t changes;
     uint64_t patched_bytes;
     bool is_new;     // The current change is not in the history yet

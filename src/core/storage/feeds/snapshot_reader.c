@@ -384,6 +384,8 @@ s_load_history (snapshot_reader_t *self, const storage_t *storage, const partiti
         if (!self->history.upto && self->newest > self->base && !LEFT_OUT (history_checkpoint)
             && storage_level (storage) >= FEATURE_STRING_EDITS)
             self->history.upto = recorded > s_applied (part) ? recorded : s_applied (part);
+        self->history.names_transactions = storage_level (storage) >= FEATURE_WHOLE_COMMITS
+                                           && !LEFT_OUT (follow_named_moves);
         history_chunk_write (&storage->histories, local, self->base, &self->history,
                              S_HISTORY_PIECES * self->most, now, &self->large);
         if (self->large.size || self->large.failed)

@@ -137,7 +137,7 @@ s_is_abandoned (storage_t *self, const watch_poll_t *request, bytes_t map, uint6
 {
     bool has_history = false;
     for (uint32_t at = 0; at < request->count; at++) {
-        const partition_t *part = replica_find (self, request->spans[at].partition);
+        const partition_t *part = replica_find (self, watch_poll_span (request, at).partition);
         if (!part || !replica_serves (self, part))
             return false;
         const map_history_t *history = replica_history (self, part, map);
@@ -154,7 +154,7 @@ s_end_all (storage_t *self, const watch_poll_t *request, bytes_t map, uint64_t n
 {
     bool has_ended = false;
     for (uint32_t at = 0; at < request->count; at++) {
-        partition_t *part = replica_find (self, request->spans[at].partition);
+        partition_t *part = replica_find (self, watch_poll_span (request, at).partition);
         const map_history_t *history = replica_history (self, part, map);
         has_ended |= history && s_end (self, part, history, now);
     }

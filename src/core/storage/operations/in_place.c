@@ -111,13 +111,35 @@ s_reserve_reply (in_place_t *self, size_t size, buf_t *out)
     }
 }
 
+void
+in_place_note_transaction (in_place_t *self)
+{
+    self->has_transaction = true;
+}
+
+//  Watches must not deliver the changes in several partitions one by one, unless the commands are
+//  independent. A partition and a version in it make a unique name.
+static uint64_t
+s_name_transaction (const in_place_t *self)
+{
+    const in_place_partition_t *last = self->written;
+    if (!self->has_transaction || !last || !last->next)
+        return 0;
+    while (last->next && last->part->sequence == last->sequence)
+        last = last->next;
+    return hash_mix (hash_mix (last->part->sequence) + last->part->id) | 1;
+}
+
 static void
 s_end_write_sets (in_place_t *self, bool publishes)
 {
+    uint64_t transaction = s_name_transaction (self);
     for (uint32_t at = 0; at < self->joined_count; at++) {
         const in_place_actor_t *actor = self->joined[at];
         op_context_t *call = actor->call;
+        call->storage->histories.transaction = transaction;
         write_set_close (call, publishes);
+        call->storage->histories.transaction = 0;
         call->storage->sandbox.budget = NULL;
         if (publishes && actor->expired + actor->idled) {
             call->storage->stats->expired += actor->expired;
@@ -145,6 +167,7 @@ s_attempt (in_place_t *self, buf_t *out, value_t *answer_p)
     buf_reset (&self->unsequenced_keys);
     self->operations = self->changes = self->awaited_count = 0;
     self->has_taken_job = false;
+    self->has_transaction = !self->job->is_pipeline;
     for (uint32_t at = 0; at < self->joined_count; at++)
         in_place_begin_write_set (self, self->joined[at]);
     *answer_p = self->job->body (self->job->arg);

@@ -84,6 +84,9 @@ in_place_is_running (const in_place_t *self);
 //  Marks the start of a command or script. In a pipeline, blocked clients come first at this point.
 void
 in_place_next_command (in_place_t *self);
+//  Marks the start of a script or MULTI in a pipeline, whose changes watches must not deliver one by one.
+void
+in_place_note_transaction (in_place_t *self);
 //  Increases with each operation that changes something.
 uint32_t
 in_place_changes (const in_place_t *self);

@@ -44,6 +44,7 @@ struct in_place {
     partition_t *home;  // The partition of the RUN's key
     uint32_t slot;      // And its slot
     bool only_reads, may_span;
+    bool has_transaction; // See in_place_note_transaction
     bool has_taken_job; // See collection_takes_job
 
     in_place_outcome_t outcome; // IN_PLACE_DONE until the run is given up

@@ -576,7 +576,10 @@ s_apply (s_exec_t *self, uint64_t result)
     call->logs_values = !self->needs_room;
     if (s_run (self, &replies))
         s_reply (self, &replies, result);
+    if (self->ends && call->storage->histories.count)
+        call->storage->histories.transaction = intent_transaction (self->items[self->conditions].request.key);
     write_set_end (call);
+    call->storage->histories.transaction = 0;
     buf_clear (&replies);
 }
 

@@ -14,10 +14,13 @@
 #include "monitoring/statistics/stats.h"
 #include "data/watches/watch_lag.h"
 #include "history_end.h"
+#include "poll_round.h"
+#include "poll_rows.h"
 
 #define S_STEPS 16384  // Records or buckets that one poll examines, so that other requests wait little
 #define S_HOLD_MS 2000 // A history outlives each poll by this long, since a router may be about to repeat it
 #define S_LOOK_BACK 1024    // Recent changes of a partition that a snapshot searches for watched keys
+#define S_ROWS_PER_STEP 2   // Rows of a hash that count as one step
 #define S_KEEP (256u << 10) // Buffer size that is kept between polls
 
 typedef struct {
@@ -28,6 +31,8 @@ typedef struct {
     uint64_t wait; // How long it may be parked
     buf_t *out;
     uint32_t changes, steps; // How many are left
+    uint32_t round_steps;
+    uint8_t flags;           // For the changes that are being added
     bool answers;            // There is something to report, so the poll must not wait
     bool lacks_disk;         // The start of a history cannot be committed
     partition_t *depends_on; // The snapshot has seen uncommitted writes of this partition
@@ -53,11 +58,48 @@ s_add_change (s_poll_t *self, const watch_span_t *span, const history_change_t *
     watch_item_t item = {
         .span = *span, .kind = change->kind, .key = change->key, .value = change->value, .version = version
     };
+    if (self->request->wants_commits) {
+        int64_t age = change->transaction ? (int64_t) (self->now - change->time) : 0;
+        item.transaction = change->transaction;
+        item.age = age > 0 ? (uint32_t) sooner ((uint64_t) age, UINT32_MAX) : 0;
+        item.flags = self->flags;
+    }
+    self->flags &= (uint8_t) ~WATCH_IS_ROWS;
     if (change->deadline)
         item.ttl = change->deadline > self->now ? change->deadline - self->now : 1;
     watch_item_write (self->out, &item);
     self->changes -= self->changes > 0;
     self->answers = true;
+}
+
+//  Adds the pieces of a hash from the span's row on, but leaves the last one in `change`, because that needs
+//  the span after the hash. Returns false if the reply is full before that.
+static bool
+s_add_pieces (s_poll_t *self, const poll_rows_t *rows, watch_span_t *span, entry_t *entry, row_flags_t flags,
+              history_change_t *change, uint64_t version)
+{
+    buf_t *piece = &self->storage->commands->note_text;
+    for (uint64_t row = span->row == WATCH_ROW_FIRST ? 0 : span->row;; flags.reset = false) {
+        flags.reset = flags.reset && row == 0;
+        uint32_t count = poll_rows_read_piece (rows, entry, flags, &row, piece);
+        self->steps -= (uint32_t) sooner (self->steps, count / S_ROWS_PER_STEP);
+        self->out->failed |= piece->failed;
+        self->flags |= WATCH_IS_ROWS;
+        change->value = buf_bytes (piece);
+        span->row = row;
+        if (row == 0)
+            return true;
+        s_add_change (self, span, change, version);
+        if (s_is_full (self))
+            return false;
+    }
+}
+
+static row_flags_t
+s_flags_of_hash (const entry_t *entry)
+{
+    bytes_t head = entry_value (entry);
+    return (row_flags_t) { .reset = true, .owned = head_is_owned (head), .loading = head_is_loading (head) };
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -115,7 +157,7 @@ s_open (s_poll_t *self, partition_t *part, watch_span_t *span)
 
 typedef struct {
     uint64_t hash; // Must be first, for sorting
-    const entry_t *entry;
+    entry_t *entry;
     bool is_lease;
 } s_found_t;
 
@@ -123,21 +165,24 @@ typedef struct {
     const s_poll_t *poll;
     const watch_span_t *span;
     buf_t found;
-    const partition_t *part;
+    poll_rows_t rows;
     store_t *leases; // The map's companion, if they are wanted
 } s_scan_t;
 
-//  Entries that have changed since the watch was opened are delivered from the history instead.
+//  Entries that have changed since the watch was opened are delivered from the history instead. That has
+//  only the changed rows of a hash, so it is applied on top of the hash as it is now.
 static void
 s_collect (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
 {
     s_scan_t *scan = arg;
     const s_poll_t *poll = scan->poll;
     (void) slot;
-    if (hash >= scan->span->scan && (entry_version (entry) <= scan->span->seq || LEFT_OUT (watch_snapshot))
+    if (hash >= scan->span->scan
+        && (entry_version (entry) <= scan->span->seq || LEFT_OUT (watch_snapshot)
+            || (poll->request->wants_rows && poll_rows_is_hash (entry) && !LEFT_OUT (follow_rows)))
         && watch_filter_matches (&poll->request->filter, entry_key (entry))
         && !entry_expired (entry, poll->now)
-        && !(poll->request->skips_kept && entry_is_kept (scan->part, poll->map, entry)))
+        && !(poll->request->skips_kept && entry_is_kept (scan->rows.part, poll->map, entry)))
         buf_add (&scan->found, &(s_found_t) { hash, entry, false }, sizeof (s_found_t));
 }
 
@@ -155,8 +200,9 @@ s_collect_lease (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
         buf_add (&scan->found, &(s_found_t) { hash, entry, true }, sizeof (s_found_t));
 }
 
-static void
-s_add_entry (s_poll_t *self, const watch_span_t *span, const s_found_t *found)
+//  Returns false if the reply is full in the middle of a hash.
+static bool
+s_add_entry (s_poll_t *self, const poll_rows_t *rows, watch_span_t *span, const s_found_t *found)
 {
     history_change_t change = { .kind = HISTORY_PUT, .deadline = entry_deadline (found->entry) };
     uint64_t version = entry_version (found->entry);
@@ -175,26 +221,33 @@ s_add_entry (s_poll_t *self, const watch_span_t *span, const s_found_t *found)
         change.kind = HISTORY_COLLECTION;
         change.value = bytes_str (collection_type_name (collection_type_of (change.value, true)));
     }
+    bool has_rows = self->request->wants_rows && poll_rows_is_hash (found->entry);
+    span->row = has_rows && span->scan == found->hash ? span->row : 0;
+    span->scan = found->hash;
+    if (has_rows
+        && !s_add_pieces (self, rows, span, found->entry, s_flags_of_hash (found->entry), &change, version))
+        return false;
+    span->scan = found->hash + 1;
+    span->in_snapshot = span->scan != 0;
     s_add_change (self, span, &change, version);
+    return true;
 }
 
 //  Adds the collected entries below an index position, in the order of their hashes. False: the reply is
 //  full, and some are left.
 static bool
-s_add_found (s_poll_t *self, buf_t *list, watch_span_t *span, uint64_t end)
+s_add_found (s_poll_t *self, s_scan_t *scan, watch_span_t *span, uint64_t end)
 {
+    buf_t *list = &scan->found;
     s_found_t *found = (s_found_t *) (void *) list->data;
     size_t count = list->size / sizeof *found;
     self->out->failed = self->out->failed || list->failed;
     if (count > 1)
         qsort (found, count, sizeof *found, bytes_compare8);
-    for (size_t at = 0; at < count && index_position (found[at].hash) < end; at++) {
-        if (s_is_full (self))
+    for (size_t at = 0; at < count && index_position (found[at].hash) < end; at++)
+        if (s_is_full (self) || !s_add_entry (self, &scan->rows, span, &found[at]))
             return false;
-        span->scan = found[at].hash + 1;
-        span->in_snapshot = span->scan != 0;
-        s_add_entry (self, span, &found[at]);
-    }
+    span->row = 0; // The hash that was being read may be gone
     buf_reset (list);
     return true;
 }
@@ -208,9 +261,10 @@ s_scan_stores (s_poll_t *self, store_t *store, s_scan_t *scan, watch_span_t *spa
         lookup_t place = store_find (store, hash_key (&self->storage->secret, filter->key), filter->key);
         if (place.entry)
             s_collect (scan, place.slot, place.entry, place.hash);
-        if (scan->found.size) // The only key is unchanged, so nothing is omitted
+        if (scan->found.size
+            && entry_version (place.entry) <= span->seq) // The only key is unchanged, so nothing is omitted
             span->seen = 0;
-        span->in_snapshot = !s_add_found (self, &scan->found, span, INDEX_END);
+        span->in_snapshot = !s_add_found (self, scan, span, INDEX_END);
         return;
     }
     while (span->in_snapshot && !s_is_full (self)) {
@@ -218,11 +272,11 @@ s_scan_stores (s_poll_t *self, store_t *store, s_scan_t *scan, watch_span_t *spa
         uint64_t next = store ? index_visit (&store->index, at, s_collect, scan) : INDEX_END;
         if (scan->leases)
             next = sooner (next, index_visit (&scan->leases->index, at, s_collect_lease, scan));
-        if (!s_add_found (self, &scan->found, span, next))
+        if (!s_add_found (self, scan, span, next))
             return;
         span->in_snapshot = next < INDEX_END;
         span->scan = next << 32;
-        self->steps--;
+        self->steps -= self->steps > 0;
     }
 }
 
@@ -249,15 +303,19 @@ s_read_snapshot (s_poll_t *self, partition_t *part, const map_history_t *history
     }
     store_t *store = map_find_store (storage, part, self->map);
     uint64_t last = history_position (history, history->count).seq;
-    s_scan_t scan = { .poll = self, .span = span };
+    s_scan_t scan = { .poll = self,
+                      .span = span,
+                      .rows = { storage, part, history, &self->request->filter } };
     span->seen = s_last_watched_change (self, history, next);
-    scan.part = part;
+    self->flags = WATCH_IS_LIVE;
     scan.leases = self->request->wants_notes ? companion_store (storage, part, self->map) : NULL;
     if (store || scan.leases)
         s_scan_stores (self, store, &scan, span);
     else
         span->in_snapshot = false;
     buf_clear (&scan.found);
+    if (!span->in_snapshot && self->request->wants_rows)
+        span->batch_end = span->row = 0;
     //  If such a write were lost in a failover, the key that it hides would never be delivered
     if (last > replica_visible (storage, part))
         self->depends_on = part;
@@ -268,50 +326,155 @@ s_read_snapshot (s_poll_t *self, partition_t *part, const map_history_t *history
 //  ------------------------------------------------------------------------------------------------
 //  Changes
 
-//  Removes a note that the watcher has not asked for. Returns false if the change does not concern it.
+//  Removes a note that the watcher has not asked for, and hides kept entries if it wants that. Returns false
+//  if the change does not concern it.
 static bool
 s_select (const s_poll_t *self, history_change_t *change)
 {
+    const watch_poll_t *request = self->request;
     bytes_t type;
-    if (change->kind == HISTORY_KEEP && self->request->skips_kept) // It may have replaced an ordinary value
-        *change = (history_change_t) { .kind = HISTORY_DELETE, .key = change->key, .time = change->time };
+    hash_note_t note;
+    if (!watch_filter_matches (&request->filter, change->key))
+        return false;
+    bool is_hash = (request->skips_kept || request->wants_notes || request->wants_rows)
+                   && hash_note_read (change, &note);
+    if (request->skips_kept && (change->kind == HISTORY_KEEP || (is_hash && note.flags.owned)))
+        *change = (history_change_t) { .kind = HISTORY_DELETE, // It may have replaced an ordinary value
+                                       .key = change->key,
+                                       .time = change->time,
+                                       .transaction = change->transaction };
     else if (change->kind == HISTORY_KEEP)
         change->kind = HISTORY_PUT;
-    if (change->kind == HISTORY_COLLECTION && !self->request->wants_notes) {
-        (void) history_split_note (change->value, &type);
-        change->value = type;
-        if (type.size == 0)
-            return false;
+    //  A note that lacks only the result of an increment is still good for the option `elements`.
+    bool keeps_note = is_hash ? request->wants_rows || (request->wants_notes && note.has_commands)
+                              : request->wants_notes;
+    if (change->kind != HISTORY_COLLECTION || keeps_note)
+        return true;
+    (void) history_split_note (change->value, &type);
+    change->value = type;
+    return type.size != 0;
+}
+
+//  Reads a hash from the table in place of a change that does not describe it. Later changes may be in it, so
+//  the span depends on them as a snapshot does. Returns false if the reply is full before its last piece.
+static bool
+s_reread (s_poll_t *self, const poll_rows_t *rows, uint32_t number, watch_span_t *span,
+          history_change_t *change)
+{
+    uint64_t seq = history_record (rows->history, number)->seq;
+    entry_t *entry = (entry_t *) map_find_entry (self->storage, rows->part, self->map, change->key);
+    bool is_load = self->flags & WATCH_IS_PIECE;
+    if (!poll_rows_is_hash (entry) || (is_load && !head_is_owned (entry_value (entry))))
+        entry = NULL;
+    row_flags_t flags = entry ? s_flags_of_hash (entry)
+                              : (row_flags_t) { .reset = !is_load, .owned = is_load };
+    if (!entry || entry_version (entry) != seq) {
+        uint64_t seen = s_last_watched_change (self, rows->history, number);
+        span->seen = seen > span->seen ? seen : span->seen;
+        flags.loading = flags.owned; // The last of those changes clears it
+        if (seen > replica_visible (self->storage, rows->part))
+            self->depends_on = rows->part;
     }
-    return watch_filter_matches (&self->request->filter, change->key);
+    return s_add_pieces (self, rows, span, entry, flags, change, seq);
+}
+
+//  Turns a change of a hash into rows. Returns false if the reply is full before they end.
+static bool
+s_convert (s_poll_t *self, const poll_rows_t *rows, uint32_t number, watch_span_t *span,
+           history_change_t *change)
+{
+    buf_t *value = &self->storage->commands->note_text;
+    hash_note_t note;
+    if (!hash_note_read (change, &note))
+        return true;
+    if (hash_note_needs_reread (&note) && !(self->flags & WATCH_IS_POSTPONED))
+        return s_reread (self, rows, number, span, change);
+    //  A table that was read later than this change is a mixture until the history has caught up with it.
+    note.flags.loading |= note.is_partial
+                          || (note.flags.owned && poll_rows_changes_again (rows, number, span->seen, false));
+    row_change_of_note (value, &note);
+    self->out->failed |= value->failed;
+    self->flags |= WATCH_IS_ROWS;
+    change->value = buf_bytes (value);
+    return true;
+}
+
+//  Chooses the flags for the changes of a log entry. Returns false if it has to wait for the partition's
+//  turn: the commit of a reread stays open, so it would never end if the partitions' rereads could overlap.
+static bool
+s_plan_entry (s_poll_t *self, const poll_rows_t *rows, uint32_t number, watch_span_t *span)
+{
+    const map_history_t *history = rows->history;
+    uint64_t seq = history_record (history, number)->seq;
+    reread_t reread = poll_rows_classify (rows, number);
+    self->flags = reread == REREAD_LOAD ? WATCH_IS_PIECE : reread == REREAD_OTHER ? WATCH_IS_LIVE : 0;
+    if (reread == REREAD_LOAD && self->request->skips_kept)
+        self->flags = 0;
+    if (self->flags == 0)
+        span->row = 0;
+    if (self->flags == 0 || span->row || seq == span->seq)
+        return true;
+    //  An owner can finish loads faster than they are read, so each batch reads a table only once.
+    if (seq > span->batch_end)
+        span->batch_end = history_position (
+                              history,
+                              history_count_upto (history, replica_visible (self->storage, rows->part)))
+                              .seq;
+    if (reread != REREAD_LOAD || !poll_rows_changes_again (rows, number, span->batch_end, true))
+        return false;
+    self->flags = WATCH_IS_POSTPONED;
+    return true;
+}
+
+//  One log entry can change several keys, and a snapshot that has seen it needs all of them.
+static void
+s_pass_record (const map_history_t *history, uint32_t number, watch_span_t *span)
+{
+    uint64_t seen = span->seen;
+    watch_span_advance (span, history_position (history, number + 1));
+    if (number + 1 < history->count && history_record (history, number + 1)->seq == seen)
+        span->seen = seen;
 }
 
 //  `moved` is true if the span advanced while the poll was parked, so it is reported even without changes.
 static void
-s_read_changes (s_poll_t *self, const partition_t *part, const map_history_t *history, uint32_t next,
+s_read_changes (s_poll_t *self, partition_t *part, const map_history_t *history, uint32_t next,
                 watch_span_t *span, bool moved)
 {
+    const watch_poll_t *request = self->request;
+    const poll_rows_t rows = { self->storage, part, history, &request->filter };
     uint64_t visible = LEFT_OUT (watch_committed) ? part->sequence : replica_visible (self->storage, part);
-    for (; next < history->count && history_record (history, next)->seq <= visible; next++) {
+    self->flags = 0;
+    for (uint32_t first = next; next < history->count && history_record (history, next)->seq <= visible;
+         next++) {
         //  I11: a watcher gets only committed changes.
         assert_costly (history_record (history, next)->seq <= replica_visible (self->storage, part));
-        bool is_same_entry = self->request->wants_notes && history_record (history, next)->seq == span->seq;
+        uint64_t seq = history_record (history, next)->seq;
+        bool is_same_entry = (request->wants_notes || request->wants_commits) && seq == span->seq
+                             && !span->row;
         history_change_t change = history_record_change (history_record (history, next));
-        bool is_too_large = self->request->stops_at_large && change.value.size > self->request->bytes;
+        bool is_too_large = request->stops_at_large && change.value.size > request->bytes;
         if ((s_is_full (self) || is_too_large) && !is_same_entry) {
             s_add_status (self, span, WATCH_ITEM_MORE);
             return;
         }
-        uint64_t seen = span->seen;
-        watch_span_advance (span, history_position (history, next + 1));
-        //  One log entry can change several keys, and the snapshot needs all of them.
-        if (next + 1 < history->count && history_record (history, next + 1)->seq == seen)
-            span->seen = seen;
+        if (request->wants_rows && (next == first || seq != span->seq)
+            && !s_plan_entry (self, &rows, next, span)) {
+            s_add_status (self, span, WATCH_ITEM_PAUSED);
+            return;
+        }
         moved = !s_select (self, &change);
+        if (!moved && request->wants_rows && !s_convert (self, &rows, next, span, &change)) {
+            s_add_status (self, span, WATCH_ITEM_MORE);
+            return;
+        }
+        s_pass_record (history, next, span);
+        if (next + 1 == history->count || history_record (history, next + 1)->seq != seq)
+            span->row = 0;
         if (moved)
             self->steps -= self->steps > 0;
         else
-            s_add_change (self, span, &change, span->seq);
+            s_add_change (self, span, &change, seq);
     }
     if (moved)
         s_add_status (self, span, WATCH_ITEM_END);
@@ -351,6 +514,9 @@ s_read_partition (s_poll_t *self, watch_span_t *span, bool moved)
         s_read_snapshot (self, part, history, next, span);
     else
         s_read_changes (self, part, history, next, span, moved);
+    if (self->request->is_round)
+        poll_round_report (storage, part, history, &self->request->filter, span, &self->round_steps,
+                           self->out);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -413,7 +579,8 @@ op_poll (op_context_t *call)
                       .wait = call->options.given & OPT_wait && !resumed ? call->options.wait : 0,
                       .out = &storage->scratch,
                       .changes = (uint32_t) call->options.count,
-                      .steps = S_STEPS };
+                      .steps = S_STEPS,
+                      .round_steps = POLL_ROUND_STEPS };
     buf_reset (poll.out);
     if (request.measures) {
         watch_lag_t lag = watch_lag_measure (&storage->histories, &request, s_find_history, &poll, poll.now);
@@ -423,13 +590,13 @@ op_poll (op_context_t *call)
         history_end_sweep (storage, &request, poll.now, poll.out);
         poll.answers = true;
     } else {
-        const watch_span_t *spans = resumed ? poll_wait_spans (resumed) : request.spans;
         for (uint32_t at = 0; at < request.count; at++) {
-            watch_span_t span = spans[at];
-            s_read_partition (&poll, &span,
-                              resumed
-                                  && !history_position_equal (watch_span_position (&span),
-                                                              watch_span_position (&request.spans[at])));
+            const watch_span_t asked = watch_poll_span (&request, at);
+            watch_span_t span = resumed ? poll_wait_spans (resumed)[at] : asked;
+            s_read_partition (
+                &poll, &span,
+                resumed
+                    && !history_position_equal (watch_span_position (&span), watch_span_position (&asked)));
         }
     }
     if (poll.out->failed)

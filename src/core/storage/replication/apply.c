@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/string_patch.h"
 #include "data/backup_files/snapshot_chunk.h"
+#include "data/partition/intent.h"
 #include "protocol/companion_name.h"
 #include "data/tree/pages.h"
 #include "storage/limits/storage_maps.h"
@@ -280,6 +281,14 @@ replica_restore (storage_t *self, partition_t *part, bytes_t chunk, uint64_t pas
 
 //  ------------------------------------------------------------------------------------------------
 
+//  The log entry that executes a part of a transaction first changes the part's intent.
+static bytes_t
+s_first_intent (log_entry_t decoded)
+{
+    change_t change;
+    return log_entry_next (&decoded, &change) ? change.key : bytes_of (NULL, 0);
+}
+
 bool
 replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t seq, uint64_t now)
 {
@@ -288,6 +297,8 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
     if (!log_entry_reopen (entry, &decoded))
         return true; // Was validated on arrival
     history_recorder_t recorder = { .storage = self, .part = part, .seq = seq, .now = now };
+    if (log_entry_begins_with_map (entry, intent_map ()))
+        recorder.intent = s_first_intent (decoded);
     while (log_entry_next (&decoded, &change)) {
         bool done = true;
         lock_change_t lock;

@@ -59,6 +59,13 @@ s_attach (op_context_t *call, bytes_t map, bytes_t key)
     call->note = &storage->commands->note;
 }
 
+static bool
+s_is_increment (const collection_command_t *command)
+{
+    return command == &collection_commands[COLLECTION_HINCRBY]
+           || command == &collection_commands[COLLECTION_HINCRBYFLOAT];
+}
+
 void
 watch_note_collection (op_context_t *call, const collection_op_t *op)
 {
@@ -70,7 +77,12 @@ watch_note_collection (op_context_t *call, const collection_op_t *op)
         return;
     bytes_t head = op ? bytes_of (pages_head (op->pages), op->pages->root) : entry_value (entry);
     const char *type = collection_type_name (collection_type_of (head, true));
-    s_begin (out, type, head_is_owned (head) ? 6 : 4);
+    //  A load would push everything else out of the history, so followers read the table when it has ended.
+    bool is_load = head_is_loading (head)
+                   || (entry && entry_is_collection (entry) && head_is_loading (entry_value (entry)));
+    bool has_result = effects && s_is_increment (op->command)
+                      && storage_level (call->storage) >= FEATURE_WHOLE_COMMITS;
+    s_begin (out, type, 3 + 2 * head_is_owned (head) + !is_load + has_result);
     wire_add_text (out, "type");
     wire_add_text (out, type);
     wire_add_named_uint (out, "previous", entry ? entry_version (entry) : 0);
@@ -79,10 +91,16 @@ watch_note_collection (op_context_t *call, const collection_op_t *op)
         s_add_flag (out, "owned", true);
         s_add_flag (out, "loading", head_is_loading (head));
     }
-    wire_add_text (out, "commands");
-    wire_add_array (out, effects ? effects->count : 0);
-    if (effects)
-        buf_add (out, effects->commands.data, effects->commands.size);
+    if (!is_load) {
+        wire_add_text (out, "commands");
+        wire_add_array (out, effects ? effects->count : 0);
+        if (effects)
+            buf_add (out, effects->commands.data, effects->commands.size);
+    }
+    if (has_result) {
+        wire_add_text (out, "result");
+        buf_add (out, op->reply->data, op->reply->size);
+    }
     buf_trim (&call->storage->commands->effects.commands, S_KEEP);
     s_attach (call, call->request->map, call->request->key);
 }

@@ -41,7 +41,7 @@ s_follow (const char *map)
     for (uint16_t partition = 0; partition < ACTORS; partition++) {
         buf_t poll = BUF_INIT;
         watch_poll_begin (&poll, &(watch_filter_t) { .scope = WATCH_PREFIX }, WATCH_REPLY_BYTES, 0, false);
-        buf_add (&poll, &(watch_span_t) { .partition = partition }, sizeof (watch_span_t));
+        watch_poll_add_span (&poll, &(watch_span_t) { .partition = partition }, 0);
         rig_request_t request = { .op = OP_POLL,
                                   .map = bytes_str (map),
                                   .value = value_bytes (buf_bytes (&poll)) };
