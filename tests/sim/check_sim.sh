@@ -78,6 +78,9 @@ for copies in 2 3; do
     simulate $few --copies $copies --watches --calls
     simulate $few --copies $copies --watches --disks
     simulate $few --copies $copies --watches --mishaps
+    simulate $few --copies $copies --need --followers
+    simulate $few --copies $copies --followers --disks --calls
+    simulate $few --copies $copies --followers --rollbacks
     simulate $few --copies $copies --collections --disks
     simulate $few --copies $copies --need --kept
     simulate $few --copies $copies --kept --disks

@@ -14,6 +14,7 @@ for rule in $($sim --list); do
         exec* | write_set*) side=--exec ;;
         history_checkpoint) side=--replays ;;
         watch_* | history_*) side=--watches ;;
+        follow_*) side=--followers ;;
         outcome_shared | intent_trial) side=--shared ;;
         call*) side=--calls ;;
         intent*synced | read_validation) side='--commits --disks' ;;

@@ -34,6 +34,7 @@
 #define SIM_COLLECTION_CLIENT 170 // The clients that use collections, from there on
 #define SIM_LOCK_CLIENT 200 // Who asks for locks, from there on
 #define SIM_COMMIT_CLIENT 300 // Who changes keys of several partitions together, from there on
+#define SIM_FOLLOW_CLIENT 900 // The followers of whole commits and their writers, from there on
 #define SIM_WATCH_CLIENT 1000 // The watchers and their writer, from there on
 
 typedef struct sim sim_t;
@@ -623,6 +624,7 @@ const view_t *
     TOTAL (barriers) TOTAL (kept_renewals) TOTAL (kept_lapses) TOTAL (kept_replaced) \
     TOTAL (saved_partitions) TOTAL (restored_entries) TOTAL (restored_locks) TOTAL (restored_ap) \
     TOTAL (watch_changes) TOTAL (watch_resumed) TOTAL (watch_expired) \
+    TOTAL (followed_commits) TOTAL (followed_syncs) \
     TOTAL (histories_outrun) TOTAL (histories_swept) \
     TOTAL (deltas_sent) TOTAL (deltas_applied) TOTAL (asked_for_whole) TOTAL (delta_bytes_saved)
 
@@ -667,6 +669,7 @@ struct plan {
     bool locks;     // Locks are used, too
     bool exec;      // Clients change keys together
     bool watches;   // A map is watched, too
+    bool followers; // Some clients follow a bank and owned tables
     uint64_t history_bytes; // 0: enough for all its changes
     bool commits;   // Some change keys of several partitions together
     bool levels;    // Members of two releases: every other one of the first processes is old
@@ -742,6 +745,7 @@ struct sim {
     commit_side_t *commits; // NULL: no transactions over several partitions
     backup_side_t *backup;  // NULL: no backups
     watch_side_t *watches;  // NULL: no watches
+    struct follow_side *followers; // NULL: nobody follows whole commits
     struct mishaps *mishaps; // NULL: none
     totals_t totals;
     bool faults_on;
@@ -778,6 +782,7 @@ struct sim {
 #define SIDE_PARTIAL 4096u // One member is sick in some way, and then dies
 #define SIDE_ZONES 65536u // Members are in zones of unequal size
 #define SIDE_WATCHES 131072u // Watchers rebuild a map
+#define SIDE_FOLLOWERS (1u << 24) // Clients follow a bank and owned tables
 #define SIDE_FULL 2097152u // A cache keeps the members at their memory limits
 #define SIDE_SETTINGS (1u << 27) // Members are configured with different leases
 #define SIDE_LIMITS 16384u // Members start with random limits, and clients write up to the highest

@@ -35,6 +35,7 @@
 //    sim --full                 with a cache that keeps the members at their memory limits
 //    sim --zones                and members are in zones, which the voters must follow
 //    sim --watches              and watchers rebuild a map
+//    sim --followers            and followers of a bank must see only whole transactions
 //    sim --replays              the same with disks
 //    sim --collections          and clients use collections and queues
 //    sim --need                 fails if no failover, join… happened in any of them
@@ -120,6 +121,7 @@ static const struct {
     { "limits", SIDE_LIMITS },
     { "allocations", SIDE_ALLOCATIONS },
     { "watches", SIDE_WATCHES },
+    { "followers", SIDE_FOLLOWERS },
     { "replays", SIDE_WATCHES | SIDE_DISKS },
     { "collections", SIDE_COLLECTIONS },
     { "zones", SIDE_ZONES },
@@ -414,6 +416,9 @@ s_missing (const s_options_t *options, const totals_t *sum)
     if (options->sides & SIDE_WATCHES) {
         S_NEED (watch_changes)
         S_NEED (watch_resumed)
+    }
+    if (options->sides & SIDE_FOLLOWERS) {
+        S_NEED (followed_commits) S_NEED (followed_syncs) S_NEED (watch_expired)
     }
     if (options->sides & SIDE_ALLOCATIONS)
         S_NEED (failed_allocations)

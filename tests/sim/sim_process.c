@@ -296,7 +296,7 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
         .self = self->self,
         .level = (plan->levels ? !old : plan->disks) || plan->later || plan->partial || plan->full
                          || plan->transacts || plan->joined || plan->watches || plan->collections
-                         || plan->gateways || plan->settings
+                         || plan->gateways || plan->settings || plan->followers
                          || (plan->ap && !plan->levels && sim->seed % 2 == 0)
                          || ((plan->zones || plan->pipelines || parks) && !plan->levels)
                      ? VIEW_LEVEL

@@ -11,6 +11,7 @@
 #include "protocol/status.h"
 #include "sim_kept.h"
 #include "sim_pipeline.h"
+#include "sim_follow.h"
 #include "sim_intents.h"
 
 //  ------------------------------------------------------------------------------------------------
@@ -143,6 +144,7 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
         return;
     }
     event_t *event = event_new (client >= SIM_WATCH_CLIENT        ? watch_side_on_reply
+                                : client >= SIM_FOLLOW_CLIENT     ? follow_side_on_reply
                                 : client >= SIM_COMMIT_CLIENT     ? commit_side_on_reply
                                 : client >= SIM_LOCK_CLIENT       ? lock_side_on_reply
                                 : client >= SIM_COLLECTION_CLIENT ? collection_side_on_reply

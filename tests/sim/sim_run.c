@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "sim_clocks.h"
+#include "sim_follow.h"
 #include "sim_health.h"
 #include "sim_joined.h"
 #include "sim_kept.h"
@@ -137,6 +138,7 @@ s_on_look (sim_t *sim, event_t *event)
                      && intents_side_settled (sim, run->missing, sizeof run->missing)
                      && redis_side_settled (sim, run->missing, sizeof run->missing)
                      && watch_side_settled (sim, run->missing, sizeof run->missing)
+                     && follow_side_settled (sim, run->missing, sizeof run->missing)
                      && collection_side_settled (sim, run->missing, sizeof run->missing)
                      && kept_side_settled (sim, run->missing, sizeof run->missing)
                      && backup_side_settled (sim, run->missing, sizeof run->missing)) {
@@ -214,6 +216,7 @@ s_set_up (sim_t *sim)
     redis_side_start (sim);
     commit_side_start (sim);
     watch_side_start (sim);
+    follow_side_start (sim);
     sim->faults_on = !sim->plan.partial;
     if (sim->plan.partial)
         partial_start (sim);
@@ -247,6 +250,7 @@ s_tear_down (sim_t *sim)
     redis_side_destroy (sim);
     commit_side_destroy (sim);
     watch_side_destroy (sim);
+    follow_side_destroy (sim);
     collection_side_destroy (sim);
     check_destroy (sim);
     free (sim->network);
@@ -322,6 +326,9 @@ s_plan (sim_t *sim, uint32_t copies, unsigned sides)
     sim->plan.watches = (sides & SIDE_WATCHES) && !sim->plan.memory_limit;
     if (sim->plan.watches && chance_of (&sim->chance, 0.2))
         sim->plan.history_bytes = chance_between (&sim->chance, 500, 5000);
+    sim->plan.followers = (sides & SIDE_FOLLOWERS) && !sim->plan.memory_limit;
+    if (sim->plan.followers && chance_of (&sim->chance, 0.2))
+        sim->plan.history_bytes = chance_between (&sim->chance, 3000, 20000);
     sim->plan.locks = (sides & SIDE_LOCKS) && !sim->plan.memory_limit;
 }
 

@@ -233,7 +233,7 @@ STORAGE_TESTS = tests/system/check_storage.py tests/system/check_storage_ap.py t
     tests/system/check_holders.py tests/system/check_kept_entries.py tests/system/check_storage_restored.py \
     tests/system/check_storage_power.py tests/system/check_storage_recover.py tests/system/check_transact.py \
     tests/system/check_starting.py tests/system/check_tokens.py tests/system/check_verify.py tests/system/check_zones.py \
-    tests/system/check_contention_hint.py tests/system/check_owned_tables.py \
+    tests/system/check_contention_hint.py tests/system/check_owned_tables.py tests/system/check_whole_commits.py \
     tests/system/check_load_tickets.py tests/system/check_pure_actors.py tests/system/check_quiet_watch.py \
     tests/system/check_watch_cost.py tests/system/check_registry.py \
     tests/system/check_storage_formats.py tests/system/check_storage_cluster.py \
