@@ -99,7 +99,7 @@ class Fake:
         self.topics = fake_topics.Topics(self.context, wrong)
         self.tracking = fake_tracking.Tracking(wrong, PARTITIONS)
         self.queues = fake_queue.Queues(self.store)
-        self.watches = fake_watch.Watches(self.store, self.queues)
+        self.watches = fake_watch.Watches(self.store, self.queues, self.owners)
         parts = [op for op in KEY_OPS if op not in ("EXEC", "TAKE", "ACK", "WAIT", "JOBS")]
         self.exec = fake_exec.Exec(self.store, self.queues, self.locks, parts, options_of)
         self.epoch = 1

@@ -4,6 +4,7 @@ SPDX-License-Identifier: MPL-2.0
 """
 import re
 import time
+from functools import partial
 
 from fake_store import Refused
 from zgp import MALFORMED, OK, SIGNATURE, pack
@@ -24,8 +25,9 @@ def describe(before, elements):
 class Watches:
     """A cursor is "WATCH-POSITION_", and a mark ".POSITION_". Positions count the watch's snapshot, then its changes."""
 
-    def __init__(self, store, queues):
-        self.store, self.queues, self.wrong = store, queues, store.wrong
+    def __init__(self, store, queues, owners):
+        self.store, self.queues, self.owners, self.wrong = store, queues, owners, store.wrong
+        self.commit_ends = {}  # By map: the length of its history after each request
         self.known, self.history, self.leases = {}, {}, {}  # By map
         self.notes = {}  # By map, key and version
         self.watches, self.waiting = [], []
@@ -44,6 +46,7 @@ class Watches:
                     self.notes[name, key, version] = describe(known.get(key), value)
             self.known[name] = present
             self.record_leases(name)
+            self.commit_ends.setdefault(name, set()).add(len(self.history[name]))
 
     def record_leases(self, name):
         known = self.leases.get(name, {})
@@ -60,6 +63,7 @@ class Watches:
         if options.get("wait", 0) > 60000:
             raise Refused(MALFORMED, "wait")
         scope = (key or b"", key is None or "prefix" in options)
+        wants_commits = "commits" in options or "rows" in options
         if cursor is None:
             self.known.setdefault(name, {})
             self.history.setdefault(name, [])
@@ -67,7 +71,8 @@ class Watches:
             existing = [("put", key, *entry) for key, entry in self.known[name].items()] if "snapshot" in options else []
             existing += [self.lease(*item) for item in self.leases[name].items() if "snapshot" in options]
             self.watches.append((name, scope, existing, len(self.history[name])))
-            return OK, ["%d-0_" % (len(self.watches) - 1), [], {"snapshot": "snapshot" in options, "more": False}], 0, None
+            state = {"snapshot": "snapshot" in options, "more": False, **({"ends": []} if wants_commits else {})}
+            return OK, ["%d-0_" % (len(self.watches) - 1), [], state], 0, None
         match = re.fullmatch(rb"(\d+)-(?:\d+_\.)*(\d+)_", cursor)
         watch = self.watches[int(match[1])] if match else None
         if not watch or watch[0] != name or (key is not None and scope != watch[1]):
@@ -78,9 +83,29 @@ class Watches:
         checkpoints = "checkpoints" in options and 103 not in self.wrong
         request = (int(match[1]), int(match[2]), options.get("count", 4096), time.monotonic() + wait / 1000, checkpoints,
                    "elements" in options and 104 not in self.wrong)
-        answer = self.read(*request)
+        read = partial(self.read_commits, "rows" in options, *request) if wants_commits else partial(self.read, *request)
+        answer = read()
         if not answer:
-            self.waiting.append((number, arrival, request))
+            self.waiting.append((number, arrival, read))
+        return answer
+
+    def read_commits(self, wants_rows, index, position, *request):
+        """Adds the ends of commits to a plain reply, whose marks are positions, and turns owned tables into rows."""
+        answer = self.read(index, position, *request)
+        if not answer:
+            return None
+        name, _, existing, start = self.watches[index]
+        _, found, state = answer[1]
+        after = [int(change[5][1:-1]) - len(existing) for change in found]
+        state["ends"] = [number + 1 for number, place in enumerate(after)
+                         if place >= 0 and (start + place in self.commit_ends[name] or 114 in self.wrong)]
+        state.update(reachable=True, more=state["more"] and not (115 in self.wrong and state["ends"]))
+        for change in found:
+            table = self.owners.table(name, change[1]) if wants_rows and 116 not in self.wrong else None
+            if table:
+                words = [word for row in table[3].items() for word in row]
+                change[0], change[2] = "rows", {"reset": True, "owned": True, "loading": False, "rows": words}
+            change[5:] = [""]
         return answer
 
     def read(self, index, position, count, until, checkpoints, elements):
@@ -109,8 +134,8 @@ class Watches:
 
     def turn(self):
         for waiter in list(self.waiting):
-            number, (socket, route, envelope), request = waiter
-            answer = self.read(*request)
+            number, (socket, route, envelope), read = waiter
+            answer = read()
             if answer:
                 self.waiting.remove(waiter)
                 socket.send_multipart([route, *envelope, SIGNATURE + pack([number, *answer])])

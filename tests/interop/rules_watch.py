@@ -1,4 +1,4 @@
-"""rules_watch: checks of CHANGES (R87 to R90, R103, R104), and of reading past versions (R105).
+"""rules_watch: checks of CHANGES (R87 to R90, R103, R104, R114 to R116), and of reading past versions (R105).
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -130,3 +130,48 @@ def past_version(server):
     peer.ask("DEL", server.map, b"k")
     check(peer.ask("QUERY", server.map, b"k", ["LRANGE", "0", "-1"], {"asof": kept}).value == [b"a", b"b"], "the kept version")
     status(peer.ask("QUERY", server.map, b"k", ["LLEN"], {"asof": first}), CURSOR_EXPIRED, "a version that was not kept")
+
+
+def read_commits(peer, name, cursor, **options):
+    """The commits after a cursor, until a reply confirms that there are no more."""
+    commits, pending = [], []
+    while True:
+        cursor, found, state = changes(peer, name, None, cursor, **options)
+        check("ends" in state and not (state["snapshot"] and state["ends"]), "the state is %r" % (state,))
+        for start, end in zip([0] + state["ends"], state["ends"]):
+            commits, pending = commits + [pending + found[start:end]], []
+        pending += found[max(state["ends"], default=0):]
+        if not state["more"] and (not found or state.get("reachable")):
+            return [commit for commit in commits if commit]
+
+
+@rule(114, "a watch delivers whole commits")
+def whole_commits(server):
+    peer, keys = server.peer(), [b"k%d" % number for number in range(8)]
+    cursor = changes(peer, server.map, commits=True)[0]
+    records = [[number + 1, "PUT", server.map, key, b"v"] for number, key in enumerate(keys)]
+    status(peer.ask("TRANSACT", None, None, [[], records]), OK, "TRANSACT")
+    for start in cursor, changes(peer, server.map, commits=True, snapshot=True)[0]:
+        commits = read_commits(peer, server.map, start, commits=True, count=1)
+        check([sorted(change[1] for change in commit) for commit in commits] == [keys], "the commits are %r" % (commits,))
+
+
+@rule(115, "a request without a wait catches up")
+def catching_up(server):
+    peer, keys = server.peer(), [b"k%d" % number for number in range(8)]
+    cursor = changes(peer, server.map, commits=True)[0]
+    peer.batch([("PUT", server.map, key, b"v") for key in keys])
+    commits = read_commits(peer, server.map, cursor, commits=True, count=3, sync=12345)
+    check(sorted(change[1] for commit in commits for change in commit) == keys, "the commits are %r" % (commits,))
+
+
+@rule(116, "a watch reports the rows of hashes")
+def rows(server):
+    peer = server.peer()
+    cursor = changes(peer, server.map, rows=True)[0]
+    options = {"px": 600000, "instance": 1, "step": 1, "reset": True}
+    status(peer.ask("OWN", server.map, b"k", [b"field", b"value"], options), OK, "OWN")
+    expected = ["rows", b"k", {"reset": True, "owned": True, "loading": False, "rows": [b"field", b"value"]}]
+    for start in cursor, changes(peer, server.map, rows=True, snapshot=True)[0]:
+        commits = read_commits(peer, server.map, start, rows=True)
+        check([[change[:3] for change in commit] for commit in commits] == [[expected]], "the commits are %r" % (commits,))
