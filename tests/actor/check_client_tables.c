@@ -245,3 +245,88 @@ TEST (the_options_of_release_0_6_end_before_on_commit)
     ck_assert_uint_eq (zgrid_table_size (table), 1);
     zgrid_table_destroy (&table);
 }
+
+static int
+s_write_all (zgrid_transaction_t *transaction, void *round)
+{
+    for (int at = 0; at < 8; at++)
+        (void) zgrid_transaction_put_int (transaction, "m", s_fields[at], *(int *) round);
+    return ZGRID_OK;
+}
+
+static void
+s_expect_all_equal (void *table_p, int event, zgrid_bytes_t key, zgrid_bytes_t value)
+{
+    for (int at = 0; event == ZGRID_TABLE_SET && at < 8; at++) {
+        ck_assert (zgrid_table_get (*(zgrid_table_t **) table_p, zgrid_str (s_fields[at]), &key));
+        one_node_expect_bytes (key, value.data);
+    }
+}
+
+TEST (a_callback_never_sees_part_of_a_transaction)
+{
+    zgrid_table_options_t options = ZGRID_TABLE_OPTIONS_INIT;
+    zgrid_table_t *table;
+    zgrid_bytes_t value;
+    options.on_change = s_expect_all_equal;
+    options.arg = &table;
+    ck_assert_int_eq (zgrid_table_new (&table, one_node_clients[1], "m", &options), ZGRID_OK);
+    ck_assert_int_eq (zgrid_table_wait_synced (table, -1), ZGRID_OK);
+    for (int round = 0; round < 100; round++)
+        ck_assert_int_eq (zgrid_client_transact (one_node_clients[1], s_write_all, &round, 0), ZGRID_OK);
+    ck_assert_int_eq (zgrid_table_sync (table, -1), ZGRID_OK);
+    ck_assert (zgrid_table_get (table, zgrid_str ("7"), &value));
+    one_node_expect_bytes (value, "99");
+    zgrid_table_destroy (&table);
+}
+
+static void
+s_count_event (void *count, int event, zgrid_bytes_t key, zgrid_bytes_t value)
+{
+    if (event == ZGRID_TABLE_ROW_SET)
+        s_count_row (count, key, value);
+}
+
+TEST_LOOP (a_follower_sees_rows_and_loses_an_owner_in_one_change, 0, 2)
+{
+    zgrid_table_hash_t hash;
+    zgrid_bytes_t key = zgrid_str ("w"), value;
+    size_t count = 0;
+    zgrid_table_t *table = s_follow (one_node_clients[_i], true);
+    zgrid_presence_t *owned = s_own (one_node_clients[1], LONG_TTL_MS);
+    s_expect_commits (table, "#w;");
+    s_store (owned, zgrid_presence_update (owned, s_rows, 1));
+    s_expect_commits (table, "+w.0=0;");
+    s_store (owned, zgrid_presence_clear (owned));
+    s_expect_commits (table, "-w.0;");
+    s_store (owned, zgrid_presence_load (owned, s_rows, 2500));
+    ck_assert_int_eq (zgrid_table_sync (table, -1), ZGRID_OK);
+    ck_assert (zgrid_table_hash (table, key, &hash) && hash.count == 2500 && hash.owned && !hash.loading);
+    ck_assert (zgrid_table_row (table, key, zgrid_str ("2499"), &value));
+    one_node_expect_bytes (value, "2499");
+    zgrid_table_each_row (table, key, s_count_event, &count);
+    ck_assert (count == 2500 && zgrid_table_size (table) == 1 && !zgrid_table_get (table, key, NULL));
+    s_log[0] = 0;
+    zgrid_presence_destroy (&owned);
+    s_expect_commits (table, "-w;");
+    zgrid_table_destroy (&table);
+}
+
+TEST (rows_count_only_toward_the_limit_of_bytes)
+{
+    zgrid_table_options_t options = ZGRID_TABLE_OPTIONS_INIT;
+    options.rows = true;
+    options.max_entries = 1;
+    options.max_bytes = 100;
+    zgrid_table_t *table;
+    zgrid_table_hash_t hash;
+    zgrid_presence_t *owned = s_own (one_node_clients[1], LONG_TTL_MS);
+    s_store (owned, zgrid_presence_update (owned, s_rows, 10));
+    ck_assert_int_eq (zgrid_table_new (&table, one_node_clients[1], "m", &options), ZGRID_OK);
+    ck_assert_int_eq (zgrid_table_sync (table, -1), ZGRID_OK);
+    s_store (owned, zgrid_presence_update (owned, s_rows + 10, 24));
+    ck_assert_int_eq (zgrid_table_sync (table, -1), ZGRID_TOOBIG);
+    ck_assert (zgrid_table_hash (table, zgrid_str ("w"), &hash) && hash.count == 10);
+    zgrid_table_destroy (&table);
+    zgrid_presence_destroy (&owned);
+}

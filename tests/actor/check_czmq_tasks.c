@@ -83,6 +83,53 @@ TEST_LOOP (one_actor_runs_every_kind_of_task_and_gives_all_back, 0, 2)
     ck_assert_int_eq (s_exists ("elections", "boss"), ZGRID_NOTFOUND);
 }
 
+TEST (a_follower_gets_rows_and_the_ends_of_commits)
+{
+    zactor_t *owner = s_actor (1), *follower = s_actor (1);
+    SEND (follower, "FOLLOW", "f", "m", "", "commits", "rows", "max_entries", "1");
+    EXPECT (follower, "f|SYNCED");
+    SEND (owner, "OWN", "o", "m", "w", "if_free", "ex", HOUR);
+    EXPECT (owner, "o|UP|w|*");
+    EXPECT (follower, "f|HASH|w|1|0");
+    EXPECT (follower, "f|COMMIT");
+    SEND (owner, "ROWS", "o", "SET", "a", "1", "SET", "b", "2", "DEL", "b");
+    SEND (owner, "SYNC", "o");
+    EXPECT (owner, "o|SYNC|OK|");
+    SEND (follower, "SYNC", "f");
+    EXPECT (follower, "f|ROW|w|a|1");
+    EXPECT (follower, "f|COMMIT");
+    EXPECT (follower, "f|SYNC|OK|");
+    SEND (owner, "CLEAR", "o");
+    EXPECT (follower, "f|DELROW|w|a");
+    EXPECT (follower, "f|COMMIT");
+    SEND (owner, "LOAD", "o", "SET", "c", "");
+    EXPECT (follower, "f|ROW|w|c|");
+    EXPECT (follower, "f|COMMIT");
+    zactor_destroy (&owner);
+    EXPECT (follower, "f|DEL|w");
+    EXPECT (follower, "f|COMMIT");
+    zactor_destroy (&follower);
+}
+
+TEST (the_table_actor_marks_commits_on_request)
+{
+    zactor_t *table = zgrid_czmq_table_actor (one_node_connect (), "m", NULL), *writer = s_actor (1);
+    EXPECT (table, "SYNCED");
+    SEND (table, "COMMITS");
+    EXPECT (table, "COMMIT");
+    SEND (writer, "TRANSACT", "t", "PUT", "m", "host", "1", "PUT", "m", "port", "1");
+    EXPECT (writer, "t|OK|*");
+    SEND (table, "SYNC");
+    SEND (table, "SYNC");
+    EXPECT (table, "SET|*|1");
+    EXPECT (table, "SET|*|1");
+    EXPECT (table, "COMMIT");
+    EXPECT (table, "SYNC|OK|");
+    EXPECT (table, "SYNC|OK|");
+    zactor_destroy (&writer);
+    zactor_destroy (&table);
+}
+
 TEST (a_claim_names_its_key_and_its_token_is_a_fence)
 {
     zactor_t *actor = s_actor (1);
