@@ -4,6 +4,7 @@ Usage: check_tables.py ZGRIDD [ZGRIDD_OF_RELEASE_0_6]. tests/system/check_client
 
 SPDX-License-Identifier: MPL-2.0
 """
+import asyncio
 import pickle
 import sys
 import threading
@@ -12,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Dict, List, Tuple
 from unittest import mock
 
-from check_background import succeeds_in_child
+from check_background import run, succeeds_in_child, until
 from check_service import PATIENCE, ServerCase, wait, zgrid
 from zgrid._contents import Contents
 from zgrid._drafts import CommitDraft
@@ -239,6 +240,25 @@ class Claims(ServerCase):
 
 
 class OwnedTables(ServerCase):
+    def test_an_owner_and_a_follower(self) -> None:
+        index, commits = self.grid.map("index"), []
+        with index.follow("worker/", rows=True, on_commit=lambda changes: commits.append(summary(changes))) as workers:
+            with index.own("worker/7", ttl=60) as mine:
+                self.assertTrue(mine.update({"a": 1, b"\xff": [2]}, c=3) and workers.sync(PATIENCE))
+                rows, copy = workers["worker/7"], workers.copy()
+                self.assertEqual((rows[b"\xff"], rows.owned, rows.loading, rows), ([2], True, False, mine))
+                commits.clear()
+                del mine["a"]
+                self.assertTrue(workers.sync(PATIENCE) and mine.commit(put={"d": 4}, delete=["c", "missing"]))
+                self.assertRaises(KeyError, mine.__delitem__, "a")
+                self.assertRaises(zgrid.Refused, index.hash("worker/7").set, "a", 5)
+                self.assertEqual((workers.sync(PATIENCE), len(rows), len(copy["worker/7"])), (True, 2, 3))
+            self.assertEqual((workers.sync(PATIENCE), len(workers), len(rows)), (True, 0, 0))
+        self.assertEqual(commits, [[("delete", "worker/7", "a", None)],
+                                   [("delete", "worker/7", "c", None), ("put", "worker/7", "d", 4)],
+                                   [("delete", "worker/7", None, None)]])
+        self.assertRaises(zgrid.Closed, mine.update, a=1)
+
     def test_the_rest_of_a_mutable_mapping(self) -> None:
         index = self.grid.map("index")
         with index.own("w") as mine:
@@ -259,6 +279,30 @@ class OwnedTables(ServerCase):
             self.assertEqual(len(mine), 0)
             self.assertTrue(mine.update(dict.fromkeys(numbers(COMMIT_ROWS), b"")) and mine.update(a=bytes((8 << 20) - 1)))
 
+    def test_rows_return_after_a_restart(self) -> None:
+        index, rows, states = self.grid.map("index"), numbers(5000), []
+        with index.own("w", ttl=3, on_state=states.append) as mine, index.follow(rows=True, max_entries=1) as table:
+            self.assertTrue(mine.wait_up(PATIENCE))
+            mine.load(rows)
+            self.kill()
+            wait("the outage", lambda: mine.state == "down", PATIENCE)
+            self.assertFalse(mine.commit(put={"new": 1}, delete=["7"]))
+            self.start()
+            self.assertTrue(mine.wait_up(PATIENCE))
+            wait("the rows", lambda: table.sync(PATIENCE) and table.get("w") == mine and not table["w"].loading, PATIENCE)
+            self.assertEqual((len(mine), mine["new"], states[:2]), (5000, 1, ["up", "down"]))
+
+    def test_concurrent_updates_stay_whole(self) -> None:
+        def write(name: str) -> None:
+            for number in range(30):
+                self.assertTrue(mine.update({name + "a": number, name + "b": -number}))
+        index, totals = self.grid.map("index"), set()
+        with index.own("w", ttl=60) as mine:
+            table = index.follow(rows=True, on_commit=lambda _: totals.update(sum(rows.values()) for rows in table.values()))
+            with ThreadPoolExecutor(4) as pool:
+                list(pool.map(write, "wxyz"))
+            self.assertEqual((table.sync(PATIENCE), table["w"], totals), (True, mine, {0}))
+
     def test_a_dismissed_owner_cannot_write(self) -> None:
         index = self.grid.map("index")
         with index.own("w", on_error=id) as mine:
@@ -266,6 +310,19 @@ class OwnedTables(ServerCase):
             del index["w"]
             self.assertRaises(zgrid.Replaced, mine.update, b=2)
             self.assertEqual((mine.state, len(index)), ("replaced", 0))
+
+    def test_rows_resume_their_table_in_a_forked_child(self) -> None:
+        def child() -> None:
+            self.assertRaises(zgrid.Closed, mine.update, a=2)
+            index.hash("settings").set("a", 2)
+            with mock.patch("zgrid._tables.RESUME_TIME", PATIENCE):
+                self.assertEqual(settings["a"], 2)
+        index = self.grid.map("index")
+        index.hash("settings").set("a", 1)
+        with index.own("w") as mine, index.follow(rows=True) as table:
+            table.sync(PATIENCE)
+            settings = table["settings"]
+            self.assertTrue(succeeds_in_child(child) and not settings.owned)
 
 
 class SmallValues(ServerCase):
@@ -294,6 +351,48 @@ class SmallMemory(ServerCase):
             mine.commit(delete=[field for field in mine if field != last])
             self.assertTrue(mine.wait_up(PATIENCE))
             self.assertEqual((list(index.hash("w").keys()), mine.error), ([last], None))
+
+
+class Asyncio(ServerCase):
+    def test_an_owner_a_follower_and_a_claim(self) -> None:
+        async def main() -> None:
+            commits: "asyncio.Queue[List[zgrid.Change]]" = asyncio.Queue()
+            async with zgrid.aio.Grid(self.url, codec="json", timeout=PATIENCE) as grid:
+                index = grid.map("index")
+                async with index.own("worker/7", ttl=60) as mine:
+                    self.assertTrue(await mine.update(a=1, b=2))
+                    async with index.follow("worker/", rows=True, on_commit=commits.put) as workers:
+                        self.assertEqual(len(await commits.get()), 3)
+                        del mine["a"]
+                        mine["c"] = 3
+                        self.assertTrue(await mine.wait_up() and await workers.sync())
+                        self.assertEqual((workers["worker/7"], len(await commits.get())), ({"b": 2, "c": 3}, 2))
+                        self.assertTrue(await mine.clear() and await workers.sync() and not workers["worker/7"])
+                    async with await index.claim(["worker/7", "worker/8"], 1) as me:
+                        await index.set("x", me.key, fence=me.fence)
+            self.assertEqual(dict(self.grid.map("index")), {"x": "worker/8"})
+        run(main())
+
+    def test_other_tasks_run_during_a_load_and_its_callbacks(self) -> None:
+        async def main() -> None:
+            def rows() -> Any:
+                for row in numbers(3000).items():
+                    encoded_at.add(ticks[0])
+                    yield row
+
+            async def tick() -> None:
+                while True:
+                    await asyncio.sleep(0)
+                    ticks[0] += 1
+            ticks, encoded_at, called_at, ticker = [0], set(), set(), asyncio.create_task(tick())
+            async with zgrid.aio.Grid(self.url, codec="json", timeout=PATIENCE) as grid, grid.map("index").own("w") as mine:
+                self.assertTrue(await mine.load(rows()))
+                table = grid.map("index").follow(rows=True, on_change=lambda _: called_at.add(ticks[0]))
+                await until(lambda: not table.stale)
+            ticker.cancel()
+            self.assertGreater(min(len(encoded_at), len(called_at)), 1)
+        with mock.patch("zgrid._bulk.TURN", 0.0001):
+            run(main())
 
 
 @unittest.skipUnless(len(sys.argv) > 2, "needs a server of release 0.6")
