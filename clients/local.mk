@@ -6,7 +6,7 @@ CLIENT_TESTS = tests/system/check_client_python.py tests/system/check_client_nod
     tests/system/check_client_features.py tests/system/check_client_sources.sh tests/system/check_client_outage.py \
     tests/system/check_native_waits.py tests/system/check_exactly_once.py tests/system/check_client_close.py
 CLIENT_TESTS += tests/system/check_client_service.py tests/system/check_client_service_all.py
-CLIENT_TESTS += tests/system/check_hot_transactions.py
+CLIENT_TESTS += tests/system/check_hot_transactions.py tests/system/check_client_tables.py
 CLIENT_TESTS += tests/system/check_client_c_cases.py tests/system/check_client_registry.py
 CLIENT_TESTS += tests/system/check_client_cut_off.py tests/system/check_client_background.py tests/system/check_c_background.py
 EXTRA_DIST += tests/system/registrants.py tests/system/scripted_server.py clients/python/tests/registrant.py

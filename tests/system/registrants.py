@@ -13,7 +13,7 @@ numbers, with 0 for none.
         renew that lease; only these two wait for the server. CALLBACKS is `none`; `print`, for an error callback that prints
         one line with the key and the reason on standard error; or `throw`, for callbacks that all throw. It is ignored where
         the client has no such callback.
-    wait entry|table MILLISECONDS
+    wait entry|owned|table MILLISECONDS
         Waits until it is up or synced, and answers with a status, which is TIMEOUT if the time ran out.
     show KIND
         Answers `up|down STATUS VALUE REASON...` without waiting. Up also means synced or held, and for an observer that it
@@ -22,6 +22,38 @@ numbers, with 0 for none.
     upload MAP KEY COUNT BYTES
         Starts to write that many values of that size under KEY0, KEY1 and so on, with the same client and in one bulk call.
         Answers 0 without waiting, and ignores the result.
+
+These commands use owned tables, rows and claims. Fields and values are text without spaces.
+
+    own MAP KEY MILLISECONDS FREE
+        Starts to own a table with that TTL, and answers 0. FREE is 1 for if_free, and otherwise 0. `wait owned` and `show owned`
+        work as for an entry.
+    update WORD...
+        Makes one update, in which FIELD=VALUE sets a row and -FIELD removes one. A client that needs a call for each kind sets
+        the rows first. Answers 0 if it was stored, TIMEOUT if it is pending, or the error's status.
+    load COUNT BYTES
+        Loads the rows row0, row1 and so on, with values of that many x. Answers like `update` when the call returns.
+    disown
+        Closes the owned table, and answers 0.
+    follow MAP PREFIX
+        Closes the table of an earlier `follow`, follows the prefix with rows, and answers 0. Each on_commit adds up the integer
+        values of the table's keys that contain "account", if there are any, and remembers the total.
+    sync MILLISECONDS
+        Calls sync on that table, and answers with a status, which is TIMEOUT if the time ran out.
+    value KEY
+        Answers with that table's plain value, or "-".
+    rows KEY
+        Answers `COUNT LOADING`, where LOADING is 0 or 1, or "-" if the table has no such hash.
+    row KEY FIELD
+        Answers with the row's value, or "-".
+    counts
+        Answers `COMMITS CHANGES TOTAL...`: the calls of on_commit, the changes that they got, and the distinct totals. They may
+        include those of earlier tables.
+    claim MAP MILLISECONDS NAME...
+        Closes an earlier claim, and claims the first free name with the value "here" and that TTL. Answers `0 NAME TOKEN`, or
+        `STATUS - 0`.
+    fenced MAP KEY VALUE
+        Writes the value in a transaction whose fence is that claim, and answers with a status.
 
 SPDX-License-Identifier: MPL-2.0
 """
