@@ -84,6 +84,8 @@ for copies in 2 3; do
     simulate $few --copies $copies --collections --disks
     simulate $few --copies $copies --need --kept
     simulate $few --copies $copies --kept --disks
+    simulate $few --copies $copies --need --owned
+    simulate $few --copies $copies --owned --disks
 done
 #  These schedules have found rare faults in the order of replies, messages, cancellations and reads.
 for seed in 7 778 1794 2774 3224; do

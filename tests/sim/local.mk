@@ -11,8 +11,8 @@ SIM_SOURCES = tests/sim/sim.h tests/sim/sim_actor.c tests/sim/sim_ap.c tests/sim
     tests/sim/sim_client.c tests/sim/sim_commit.c tests/sim/sim_disk.c tests/sim/sim_exec.c tests/sim/sim_exec.h \
     tests/sim/sim_settings.c tests/sim/sim_settings.h tests/sim/sim_limits.c tests/sim/sim_limits.h \
     tests/sim/sim_fences.c tests/sim/sim_fences.h \
-    tests/sim/sim_kept.c tests/sim/sim_kept.h \
     tests/sim/sim_follow.c tests/sim/sim_follow.h \
+    tests/sim/sim_kept.c tests/sim/sim_kept.h tests/sim/sim_owned.c tests/sim/sim_owned.h \
     tests/sim/sim_idle.c tests/sim/sim_idle.h \
     tests/sim/sim_mixed.c tests/sim/sim_mixed.h tests/lib/serial.c tests/lib/serial.h $(INSPECT) \
     tests/sim/sim_health.c tests/sim/sim_health.h tests/sim/sim_sides.h \

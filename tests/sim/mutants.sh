@@ -10,6 +10,7 @@ jobs=$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
 for rule in $($sim --list); do
     case $rule in
         lock* | fence_*) side=--locks ;;
+        own_* | keep_instance | keep_pinned) side=--owned ;;
         keep_*) side=--kept ;;
         exec* | write_set*) side=--exec ;;
         history_checkpoint) side=--replays ;;

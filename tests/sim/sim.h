@@ -622,6 +622,7 @@ const view_t *
     TOTAL (evictions) \
     TOTAL (failed_allocations) \
     TOTAL (barriers) TOTAL (kept_renewals) TOTAL (kept_lapses) TOTAL (kept_replaced) \
+    TOTAL (owned_commits) TOTAL (owned_reloads) TOTAL (fenced_writes) \
     TOTAL (saved_partitions) TOTAL (restored_entries) TOTAL (restored_locks) TOTAL (restored_ap) \
     TOTAL (watch_changes) TOTAL (watch_resumed) TOTAL (watch_expired) \
     TOTAL (followed_commits) TOTAL (followed_syncs) \
@@ -675,6 +676,7 @@ struct plan {
     bool levels;    // Members of two releases: every other one of the first processes is old
     bool pipelines; // A client pipelines requests for one key
     bool kept;      // Some clients keep entries
+    bool owned;     // Some clients own tables
     bool gateways;  // Members serve Redis clients
     bool strict_order;
     uint64_t gateway_deadline; // Milliseconds
@@ -738,6 +740,7 @@ struct sim {
     lock_side_t *locks; // NULL: no locks
     struct pipeline_side *pipelines;
     struct kept_side *kept; // NULL: no kept entries
+    struct owned_side *owned; // NULL: no owned tables
     struct redis_side *redis;
     struct joined_side *joined; // NULL: no transactions are joined
     transact_side_t *transacts; // NULL: no client sends TRANSACT
@@ -769,6 +772,7 @@ struct sim {
 #define SIDE_FAULTLESS 128u // Nothing goes wrong
 #define SIDE_LASTING 256u // The usual faults are followed by some that last
 #define SIDE_KEPT 512u // Some clients keep entries
+#define SIDE_OWNED (1u << 26) // Some clients own tables
 #define SIDE_MISHAPS 1024u // And their disks are lost, damaged and copied
 #define SIDE_ROLLBACKS 268435456u // Or they are shortened or restored from snapshots
 #define SIDE_WRAPS 8192u // Epochs have tiny ranges of log numbers

@@ -15,6 +15,7 @@
 //    sim --commits              and keys of several partitions that are changed together
 //    sim --pipelines            and a client that pipelines requests for one key
 //    sim --kept                 and owners of kept entries
+//    sim --owned                and owners of tables, whose requests may arrive late
 //    sim --gateway              and Redis clients, which use the real gateway
 //    sim --joined               and gateways that join waiting transactions into one commit
 //    sim --transact             and clients that send each TRANSACT to several members
@@ -108,6 +109,7 @@ static const struct {
     { "joined", SIDE_JOINED },
     { "pipelines", SIDE_PIPELINES },
     { "kept", SIDE_KEPT },
+    { "owned", SIDE_OWNED },
     { "gateway", SIDE_GATEWAY },
     { "disks", SIDE_DISKS },
     { "mishaps", SIDE_MISHAPS },
@@ -438,6 +440,9 @@ s_missing (const s_options_t *options, const totals_t *sum)
     }
     if (options->sides & SIDE_KEPT) {
         S_NEED (kept_renewals) S_NEED (kept_lapses) S_NEED (kept_replaced)
+    }
+    if (options->sides & SIDE_OWNED) {
+        S_NEED (owned_commits) S_NEED (owned_reloads) S_NEED (fenced_writes)
     }
     if (options->sides & SIDE_PIPELINES) {
         S_NEED (pipelined)

@@ -10,6 +10,7 @@
 #include "sim_joined.h"
 #include "protocol/status.h"
 #include "sim_kept.h"
+#include "sim_owned.h"
 #include "sim_pipeline.h"
 #include "sim_follow.h"
 #include "sim_intents.h"
@@ -150,6 +151,7 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
                                 : client >= SIM_COLLECTION_CLIENT ? collection_side_on_reply
                                 : client >= SIM_TRANSACT_CLIENT   ? transact_side_on_reply
                                 : client == SIM_KEPT_CLIENT       ? kept_side_on_reply
+                                : client == SIM_OWNED_CLIENT      ? owned_side_on_reply
                                                                   : client_on_reply,
                                 body);
     event->number = client;

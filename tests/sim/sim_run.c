@@ -10,6 +10,7 @@
 #include "sim_health.h"
 #include "sim_joined.h"
 #include "sim_kept.h"
+#include "sim_owned.h"
 #include "sim_pipeline.h"
 #include "sim_intents.h"
 #include "sim_redis.h"
@@ -141,6 +142,7 @@ s_on_look (sim_t *sim, event_t *event)
                      && follow_side_settled (sim, run->missing, sizeof run->missing)
                      && collection_side_settled (sim, run->missing, sizeof run->missing)
                      && kept_side_settled (sim, run->missing, sizeof run->missing)
+                     && owned_side_settled (sim, run->missing, sizeof run->missing)
                      && backup_side_settled (sim, run->missing, sizeof run->missing)) {
                 if (run->phase == PHASE_HEAL)
                     clients_judge (sim);
@@ -213,6 +215,7 @@ s_set_up (sim_t *sim)
     joined_side_start (sim);
     pipeline_side_start (sim);
     kept_side_start (sim);
+    owned_side_start (sim);
     redis_side_start (sim);
     commit_side_start (sim);
     watch_side_start (sim);
@@ -247,6 +250,7 @@ s_tear_down (sim_t *sim)
     joined_side_destroy (sim);
     free (sim->pipelines);
     free (sim->kept);
+    free (sim->owned);
     redis_side_destroy (sim);
     commit_side_destroy (sim);
     watch_side_destroy (sim);
@@ -285,6 +289,8 @@ s_plan (sim_t *sim, uint32_t copies, unsigned sides)
     sim->plan.settings = sides & SIDE_SETTINGS;
     if (sides & SIDE_KEPT)
         kept_side_plan (&sim->plan);
+    if (sides & SIDE_OWNED)
+        owned_side_plan (&sim->plan);
     limits_side_plan (&sim->plan, sides);
     if (sim->plan.backup || sim->plan.full)
         sim->plan.memory_limit = 0;
