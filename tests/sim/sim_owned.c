@@ -240,7 +240,7 @@ s_has_rows (const s_table_t *self, value_t result)
     return true;
 }
 
-//  Nobody competes for the keys, so only a lapse can explain a reply that shows another state than the owner's.
+//  Nobody competes for the keys, so only a lapse can explain a state that the owner does not expect.
 static bool
 s_is_allowed (const sim_t *sim, const s_table_t *self, const reply_t *reply)
 {

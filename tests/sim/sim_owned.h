@@ -1,4 +1,4 @@
-//  sim_owned: owners without sessions change their tables while replies are lost and old requests arrive late,
+//  sim_owned: owners without sessions change tables while replies are lost and old requests arrive late,
 //  and check the rules R111 to R113 of the protocol. Successive leaders fence transactions with their tokens.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SIM_OWNED_H_INCLUDED

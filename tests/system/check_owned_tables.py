@@ -255,10 +255,23 @@ def check_memory_limit(policy: str) -> None:
                 pieces += 1
                 check(pieces < 120, "the table has exceeded the limit")
             check(len(read(peer, owner.key) or ()) == 1000 + 200 * pieces, "rows were evicted")
-            wait("no rows count as evictable", lambda: peer.ask("STATS").value["evictable_bytes"] < 2000000, 10)
+            rest = (8 << 20) - 400 * 200 * pieces
+            wait("no rows count as evictable", lambda: peer.ask("STATS").value["evictable_bytes"] < rest, 10)
             expect(owner.send(dict.fromkeys(numbered(1000))), zgp.OK, "removing rows on a full node")
             expect(owner.send({}, reset=True), zgp.OK, "removing all rows")
             wait("there is room again", lambda: owner.send(numbered(1000, 400)).status == zgp.OK, 30)
+
+
+def check_cache_timeouts() -> None:
+    with Disk(sync="no") as disk:
+        disk.begin()
+        disk.admin("map", MAP, "ttl", "300")
+        disk.admin("map", MAP, "idle", "1000")
+        with zgp.Peer(disk.context, disk.node.endpoint, 30) as peer:
+            owner = Owner(peer, b"index").load(numbered(1500))
+            peer.ask("PUT", MAP, b"cached", b"x", {"px": HOUR})
+            wait("the other entry is idle", lambda: peer.ask("SIZE", MAP, None, None, {"skipkept": True}).value == 0, 30)
+            check(owner.renew() == zgp.OK and read(peer, owner.key) == numbered(1500), "the table has timed out")
 
 
 def size_of(directory: str) -> int:
@@ -290,8 +303,9 @@ def check_copies() -> None:
                 tool(target.node, *words)
                 check(read(new, b"config") == plain and read(new, b"busy") is None, "%s has copied other rows" % (words,))
                 check(replaced.renew() == zgp.REPLACED, "%s has not dismissed the owner" % (words,))
-                check(other.renew() == (zgp.NOTFOUND if words == ("restore", backup) else zgp.OK), "%s and other tables" % (words,))
-                if words == ("restore", backup):
+                is_whole = words == ("restore", backup)
+                check(other.renew() == (zgp.NOTFOUND if is_whole else zgp.OK), "%s has the wrong effect on a table" % (words,))
+                if is_whole:
                     check(new.ask("STATS").value["used_bytes"] < 100000, "the restore has brought nodes without a head")
     say("dumps and backups passed")
 
@@ -314,6 +328,10 @@ class Writer(threading.Thread):
                 self.commit(owner, peers, pending[owner.key])
         for peer in peers:
             peer.close()
+
+    def await_commits(self, count: int) -> None:
+        wanted = self.commits + count
+        wait("the owners write again", lambda: self.fault or self.commits >= wanted, 60)
 
     def commit(self, owner: Owner, peers: list[zgp.Peer], pending: Rows) -> None:
         owner.peer = peers[0]
@@ -339,8 +357,9 @@ def check_cluster() -> None:
             owners = [Owner(peer, b"worker%d" % number).load(numbered(3000)) for number in range(6)]
             claim = Owner(peer, b"claim", nx=True)
             token = peer.ask(*claim.request({}, reset=True)).value
-        for owner in owners:
-            owner.options["px"] = 10000
+            for owner in owners:
+                expect(owner.send({}, px=10000), zgp.OK, "a shorter TTL")
+                owner.options["px"] = 10000
         writer = Writer(site, owners, numbered(3000))
         writer.start()
         try:
@@ -350,10 +369,11 @@ def check_cluster() -> None:
                     wait("the failover", lambda: all(row[2] not in names for row in site.newest()["table"]), 60)
                 site.begin_all()
                 site.wait_settled(3)
+                writer.await_commits(2 * len(owners))
         finally:
             writer.ends.set()
             writer.join()
-        check(not writer.fault and writer.commits > 50, "%s, after %d commits" % (writer.fault, writer.commits))
+        check(not writer.fault, writer.fault)
         with zgp.Peer(site.context, site.nodes["n1"].endpoint, 30) as peer:
             for key, rows in writer.rows.items():
                 check(read(peer, key) == {field: value for field, value in rows.items() if value}, "%r has other rows" % key)
@@ -367,6 +387,7 @@ def scenario() -> None:
     check_standalone()
     for policy in "lru", "none":
         check_memory_limit(policy)
+    check_cache_timeouts()
     check_copies()
     check_cluster()
 

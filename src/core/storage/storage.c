@@ -64,7 +64,7 @@ s_lay_out (storage_t *self, uint8_t *block)
     return used;
 }
 
-//  The memory of owned tables is counted exactly, so their rows must not be part of the estimate for the rest.
+//  The memory of owned tables is counted exactly, so the estimate for the rest leaves out their rows.
 static size_t
 s_evictable_node_elements (bytes_t head)
 {

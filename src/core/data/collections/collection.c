@@ -205,7 +205,7 @@ s_open_small_hash (collection_op_t *op)
     return true;
 }
 
-//  Every route to a collection passes here, including the sandboxes of scripts, which have a copy of the head.
+//  Every route to a collection passes here, even that of a script's sandbox, which has a copy of the head.
 //  Commands for other types fail by themselves.
 static bool
 s_would_change_owned_table (const collection_op_t *op)

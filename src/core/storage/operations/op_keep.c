@@ -213,14 +213,6 @@ keep_choose_token (op_context_t *call, keeper_t *keeper)
     return keeper->has_entry || s_await_transactions (call, record);
 }
 
-bool
-keep_has_token (op_context_t *call, uint64_t token)
-{
-    const lock_t *record = s_find_record (call);
-    call->saw = call->partition->sequence; // The record, or its removal, may be uncommitted
-    return record && record->token == token && kept_find_entry (call->storage, call->partition, record);
-}
-
 //  Remembers the former owner for one TTL. It could otherwise take the key for lapsed, and restore it, if the
 //  new owner is gone before its next renewal. Returns false after replying.
 static bool

@@ -1,5 +1,4 @@
-//  op_keep: the steps that KEEP shares with OWN, and the check of a kept entry's token for HELD. Functions
-//  that return bool return false after replying.
+//  op_keep: the steps that KEEP shares with OWN. Those that return bool return false after replying.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef OP_KEEP_H_INCLUDED
 #define OP_KEEP_H_INCLUDED
@@ -39,9 +38,5 @@ keep_store_record (op_context_t *call, const keeper_t *keeper, uint64_t version)
 //  Replies with the token and the TTL.
 void
 keep_answer (op_context_t *call, const keeper_t *keeper, uint64_t version);
-
-//  True if the call's key is a kept entry with this token. It does not reply.
-bool
-keep_has_token (op_context_t *call, uint64_t token);
 
 #endif

@@ -100,7 +100,7 @@ s_has_wanted_type (const op_context_t *call)
     return bytes_is (call->options.type, is_collection ? collection_type_name (call_type (call)) : "string");
 }
 
-//  These would turn the rows of an owned table into ordinary data. UPDATE is refused by the collection itself.
+//  These would turn the rows of an owned table into ordinary data. The collection itself refuses UPDATE.
 static bool
 s_would_detach_rows (const op_context_t *call)
 {

@@ -10,7 +10,8 @@
 #include "storage/commit/intents.h"
 #include "storage/maps/parking.h"
 #include "storage/maps/lapse_log.h"
-#include "op_keep.h"
+#include "data/locks/keep_record.h"
+#include "storage/maps/kept_count.h"
 #include "operations.h"
 
 #define S_PINNED_RETRY_MS 10
@@ -426,6 +427,14 @@ lock_operation (op_context_t *call, op_fn *handler)
 //  ------------------------------------------------------------------------------------------------
 //  Fences
 
+static bool
+s_is_kept_with (op_context_t *call, uint64_t token)
+{
+    const lock_t *record = keep_record_find (&call->partition->locks, call->request->map, call->request->key);
+    call->saw = call->partition->sequence; // The record, or its removal, may be uncommitted
+    return record && record->token == token && kept_find_entry (call->storage, call->partition, record);
+}
+
 bool
 call_check_holder (op_context_t *call)
 {
@@ -435,7 +444,7 @@ call_check_holder (op_context_t *call)
         return false;
     if (lock && lock->token == token)
         return true;
-    if (keep_has_token (call, token))
+    if (s_is_kept_with (call, token))
         return storage_level (call->storage) >= FEATURE_KEPT_FENCES
                || call_refuse (call, ZGRID_BADOP,
                                "fencing with a kept entry needs release 0.7 and format level 7; run `zgrid "

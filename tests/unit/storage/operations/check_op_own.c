@@ -3,11 +3,11 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "storage/maps/call.h"
+#include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "protocol/feature.h"
-#include "storage/maps/storage_state.h"
+#include "storage/maps/call.h"
 
 static rig_t s_rig;
 static buf_t s_words;
@@ -184,6 +184,29 @@ TEST (rows_that_are_refused_still_renew_the_table)
         ck_assert_uint_eq (s_own (step, "", WIRE_OWN_ROWS_MAX + 1, NULL), ZGRID_TOOBIG);
     }
     ck_assert_int_eq (s_rows (), 1);
+}
+
+TEST (a_full_disk_takes_only_removals)
+{
+    static copies_t copies;
+    storage_config_t config = rig_config (1, 1);
+    copies_open_settled (&copies, 2, 2, &config);
+    rig_t primary = {
+        .storage = { copies.storage[0] }, .actors = 1, .partitions = 1, .moment.now = copies.now
+    };
+    rig_request_t request = s_request (1, "reset", 500, "value");
+    s_token = (uint64_t) rig_ask (&primary, &request).value.integer;
+    storage_halt (copies.storage[0], HALT_FULL, copies.now);
+    request = s_request (2, "", 600, "value");
+    request.options.given &= ~OPT_stored;
+    ck_assert_uint_eq (rig_ask (&primary, &request).status, ZGRID_UNAVAILABLE);
+    request = s_request (3, "", 100, NULL);
+    request.options.given &= ~OPT_stored;
+    ck_assert_uint_eq (rig_ask (&primary, &request).status, ZGRID_OK);
+    buf_clear (&primary.body);
+    buf_clear (&primary.out);
+    buf_clear (&primary.attached);
+    copies_close (&copies);
 }
 
 TEST (below_level_7_the_error_names_the_release)
