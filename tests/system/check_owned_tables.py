@@ -307,7 +307,27 @@ def check_copies() -> None:
                 check(other.renew() == (zgp.NOTFOUND if is_whole else zgp.OK), "%s has the wrong effect on a table" % (words,))
                 if is_whole:
                     check(new.ask("STATS").value["used_bytes"] < 100000, "the restore has brought nodes without a head")
-    say("dumps and backups passed")
+            check_mirror(source.node, target.node, busy, new)
+    say("dumps, backups and mirrors passed")
+
+
+def check_mirror(source: Node, target: Node, busy: Owner, new: zgp.Peer) -> None:
+    def catch_up(key: bytes) -> None:
+        busy.peer.ask("PUT", MAP, key, b"x")
+        wait("the mirror catches up", lambda: new.ask("GET", MAP, key).status == zgp.OK, 60)
+        check(read(new, busy.key) is None, "the mirror has copied a table")
+
+    command = [os.path.join(BUILD, "zgrid"), "--server", source.endpoint, "--map", MAP, "mirror", target.endpoint, "--replace"]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL) as mirror:
+        try:
+            catch_up(b"{busy}1")
+            expect(busy.load(numbered(1500)).send({b"a": b"1"}), zgp.OK, "an update")
+            catch_up(b"{busy}2")
+            check(read(new, b"other") == numbered(1500), "the mirror has removed a table of its target")
+            Owner(busy.peer, b"config").load({b"a": b"1"})
+            wait("the mirror removes the hash that a table has replaced", lambda: read(new, b"config") is None, 60)
+        finally:
+            mirror.terminate()
 
 
 class Writer(threading.Thread):
