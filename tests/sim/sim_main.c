@@ -395,6 +395,19 @@ s_disks_missing (const s_options_t *options, const totals_t *sum)
     return missing;
 }
 
+static bool
+s_owners_missing (const s_options_t *options, const totals_t *sum)
+{
+    bool missing = false;
+    if (options->sides & SIDE_KEPT) {
+        S_NEED (kept_renewals) S_NEED (kept_lapses) S_NEED (kept_replaced)
+    }
+    if (options->sides & SIDE_OWNED) {
+        S_NEED (owned_commits) S_NEED (owned_reloads) S_NEED (fenced_writes)
+    }
+    return missing;
+}
+
 //  Nothing that has not happened has been tested.
 static bool
 s_missing (const s_options_t *options, const totals_t *sum)
@@ -438,12 +451,6 @@ s_missing (const s_options_t *options, const totals_t *sum)
     if (options->sides & SIDE_GATEWAY) {
         S_NEED (redis_runs) S_NEED (redis_timeouts) S_NEED (redis_messages)
     }
-    if (options->sides & SIDE_KEPT) {
-        S_NEED (kept_renewals) S_NEED (kept_lapses) S_NEED (kept_replaced)
-    }
-    if (options->sides & SIDE_OWNED) {
-        S_NEED (owned_commits) S_NEED (owned_reloads) S_NEED (fenced_writes)
-    }
     if (options->sides & SIDE_PIPELINES) {
         S_NEED (pipelined)
     }
@@ -460,6 +467,7 @@ s_missing (const s_options_t *options, const totals_t *sum)
         S_NEED (called)
         S_NEED (called_late)
     }
+    missing = s_owners_missing (options, sum) || missing;
     missing = s_disks_missing (options, sum) || missing;
     if (options->sides & SIDE_LOCKS)
         missing = s_locks_missing (sum) || missing;
