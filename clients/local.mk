@@ -47,10 +47,13 @@ JAVA_CLIENT = AsyncMap Call Callbacks Change Claim ClusterName Codec CommitBatch
     Parking Renewal Request Resolver Runs Safety Scan Scored Sealed Search Session Settings Sockets StateFeed Status Step \
     Subscriber Subscription Take Transaction TransactionCollection TransactionHash TransactionList TransactionMap \
     TransactionOptions TransactionQueue TransactionSet TransactionSortedSet Url Versioned Views Watch WatchBuilder \
-    Wire Workers WriteBuffer ZgridException FollowOptions FollowedTable Follower KeptEntry TableRows \
+    Wire Workers WriteBuffer ZgridException FollowOptions FollowedTable Follower KeptEntry \
+    Decoded FollowBuilder FollowedRows KeepOptions Keeper LocalViews OwnedTable RowBacklog RowKeeper TableChange \
+    TableCommit TableCopy Trie TrieMap ValueKeeper \
     Background Credentials Notifier Retries Scheduler Threads
 JAVA_CLIENT_TESTS = Bank CasesTest Closer ConnectionChecks FeatureCases Features History JobChecks KeyOrderTest Kill \
-    BackgroundChecks Lifecycle Registrant RegistryChecks Server Service TransactionChecks Worker
+    BackgroundChecks Lifecycle Registrant RegistryChecks Server Service TransactionChecks Worker \
+    TableChecks TableCommands TableLogicChecks
 EXTRA_DIST += clients/java/README.md clients/java/checkstyle.xml clients/java/pom.xml \
     $(JAVA_CLIENT:%=clients/java/src/main/java/zgrid/%.java) \
     $(JAVA_CLIENT_TESTS:%=clients/java/src/test/java/zgrid/%.java)

@@ -1,6 +1,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 package zgrid;
 
+import java.util.Arrays;
 import java.util.Map;
 import zgrid.Request.Kind;
 
@@ -15,6 +16,7 @@ final class Feed {
     private boolean behind; // The server knows of changes that have not been fetched
     private boolean reachable;
     private Object[] changes = {};
+    private Object[] ends; // null unless the server marks the ends of commits
     private int delivered;
     private String nextCursor; // The cursor and the snapshot state that apply once all changes are delivered
     private boolean nextInSnapshot;
@@ -25,11 +27,13 @@ final class Feed {
     }
 
     Request request(String map) {
-        return request(map, WAIT);
+        return request(map, WAIT, Map.of());
     }
 
-    synchronized Request request(String map, long wait) {
-        return new Request(Kind.READ, -1, "CHANGES", map, null, cursor(), Map.of("wait", wait, "checkpoints", true));
+    synchronized Request request(String map, long wait, Map<String, Object> flags) {
+        Map<String, Object> options = Pack.options("wait", wait, "checkpoints", true);
+        options.putAll(flags);
+        return new Request(Kind.READ, -1, "CHANGES", map, null, cursor(), options);
     }
 
     /** Closes the watch, which the server would otherwise report as hung. Release 0.3 returns a change instead. */
@@ -43,6 +47,7 @@ final class Feed {
         Map<?, ?> flags = (Map<?, ?>) parts[2];
         nextCursor = (String) parts[0];
         changes = (Object[]) parts[1];
+        ends = (Object[]) flags.get("ends");
         delivered = 0;
         nextInSnapshot = Boolean.TRUE.equals(flags.get("snapshot"));
         behind = Boolean.TRUE.equals(flags.get("more"));
@@ -67,6 +72,20 @@ final class Feed {
         if (delivered < changes.length) return;
         cursor.replace(0, cursor.length(), nextCursor);
         inSnapshot = nextInSnapshot;
+    }
+
+    /** Whether the last reply has marked the ends of commits, which servers do from format level 7. */
+    synchronized boolean marksCommits() {
+        return ends != null;
+    }
+
+    /**
+     * For each commit that ends in the last reply, how many of the reply's changes come before that end. With an older
+     * server, the snapshot is one commit, and so is each later reply.
+     */
+    synchronized int[] commitEnds() {
+        if (ends != null) return Arrays.stream(ends).mapToInt(end -> Math.toIntExact((Long) end)).toArray();
+        return nextInSnapshot ? new int[0] : new int[] {changes.length};
     }
 
     synchronized String cursor() {

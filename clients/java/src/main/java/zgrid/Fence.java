@@ -6,8 +6,9 @@ import java.util.Arrays;
 import java.util.Objects;
 
 /**
- * The condition that one acquisition of a lock still lasts, for {@link TransactionOptions#fence(Fence)}. It comes from
- * {@link GridLock#fence} or {@link Leadership#fence}, and another process can rebuild it from its three parts.
+ * The condition that one acquisition of a lock or a kept entry still lasts, for
+ * {@link TransactionOptions#fence(Fence)}. It comes from {@link GridLock#fence}, {@link Leadership#fence},
+ * {@link KeptEntry#fence} or {@link OwnedTable#fence}, and another process can rebuild it from its three parts.
  *
  * @param map the lock's map
  * @param key the lock's encoded key

@@ -1,24 +1,22 @@
 //  SPDX-License-Identifier: MPL-2.0
 package zgrid;
 
-import java.nio.ByteBuffer;
 import java.time.Duration;
-import java.util.AbstractCollection;
 import java.util.AbstractMap;
-import java.util.AbstractSet;
 import java.util.Collection;
 import java.util.Collections;
-import java.util.Iterator;
 import java.util.Map;
 import java.util.Set;
-import java.util.Spliterator;
-import java.util.Spliterators;
 import java.util.function.Consumer;
 
 /**
  * A read-only local copy of part of a map; see {@link GridMap#follow}. Any thread may read it, without a round trip.
- * Reads are not linearizable, and iterators are weakly consistent. All readers share the keys and values, so do not
- * modify them. The contents stay readable during an outage and after the table has ended.
+ * Reads are not linearizable. All readers share the keys and values, so do not modify them. The contents stay readable
+ * during an outage and after the table has ended.
+ *
+ * <p>The table changes by whole commits, so it never shows part of a transaction. An iterator sees the state in which
+ * it began, and {@link #copy} gives one state for any number of reads. Separate writes to different hash tags have no
+ * order. As a Map, the table has only the plain values; {@link #rows} and {@link #hashes} have the hashes.
  *
  * @param <K> the keys
  * @param <V> the values
@@ -36,11 +34,9 @@ public final class FollowedTable<K, V> extends AbstractMap<K, V> implements Auto
         CLOSED
     }
 
-    private final Operations<K, V> operations;
     private final Follower<K, V> follower;
 
-    FollowedTable(Operations<K, V> operations, Follower<K, V> follower) {
-        this.operations = operations;
+    FollowedTable(Follower<K, V> follower) {
         this.follower = follower;
     }
 
@@ -68,110 +64,77 @@ public final class FollowedTable<K, V> extends AbstractMap<K, V> implements Auto
 
     /** Waits until it is SYNCED, and returns false if the time runs out. It throws like {@link KeptEntry#awaitUp}. */
     public boolean awaitSynced(Duration wait) throws InterruptedException {
+        return follower.states.await(() -> usableState() == State.SYNCED, wait);
+    }
+
+    /**
+     * Waits until the table has every write that was acknowledged, to any client, before this call. It returns false if
+     * the time runs out, and throws like {@link #awaitSynced}. The table's own callbacks must not call it.
+     */
+    public boolean sync(Duration wait) throws InterruptedException {
+        long ticket = follower.requestSync();
         return follower.states.await(() -> {
-            State state = state();
-            if (state == State.CLOSED) throw new ZgridException.Closed("the followed table or its client is closed");
-            ZgridException fault = state == State.FAILED ? error() : follower.retries.firstRejection();
-            if (fault != null) throw fault;
-            return state == State.SYNCED;
+            usableState();
+            return follower.hasSynced(ticket);
         }, wait);
     }
 
-    @SuppressWarnings("unchecked") // The codec rejects a key of another type
-    private TableRows.Row<K, V> find(Object key) {
-        if (key == null) return null;
-        try {
-            return follower.rows.byKey.get(ByteBuffer.wrap(operations.key((K) key)));
-        } catch (ZgridException.CodecError invalid) {
-            return null;
-        }
+    private State usableState() {
+        State state = state();
+        if (state == State.CLOSED) throw new ZgridException.Closed("the followed table or its client is closed");
+        ZgridException fault = state == State.FAILED ? error() : follower.retries.firstRejection();
+        if (fault != null) throw fault;
+        return state;
+    }
+
+    /** The present contents, which later commits do not change. It takes constant time, whatever their size. */
+    public TableCopy<K, V> copy() {
+        return follower.contents;
+    }
+
+    /** The present rows of the hash with this key, or null if there is none. It needs {@link FollowBuilder#rows}. */
+    public FollowedRows<K, V> rows(K key) {
+        return copy().rows(key);
+    }
+
+    /** The present hashes by key, which later commits do not change. It needs {@link FollowBuilder#rows}. */
+    public Map<K, FollowedRows<K, V>> hashes() {
+        return copy().hashes();
+    }
+
+    @Override
+    public int size() {
+        return copy().size();
     }
 
     @Override
     public V get(Object key) {
-        return getOrDefault(key, null);
+        return copy().get(key);
     }
 
     @Override
     public V getOrDefault(Object key, V fallback) {
-        TableRows.Row<K, V> row = find(key);
-        return row == null ? fallback : row.change().value();
+        return copy().getOrDefault(key, fallback);
     }
 
     @Override
     public boolean containsKey(Object key) {
-        return find(key) != null;
+        return copy().containsKey(key);
     }
 
     @Override
     public Set<Map.Entry<K, V>> entrySet() {
-        return Collections.unmodifiableSet(new AbstractSet<>() {
-            @Override
-            public int size() {
-                return follower.rows.byKey.size();
-            }
-
-            @Override
-            public Iterator<Map.Entry<K, V>> iterator() {
-                return follower.rows.byKey.values().stream().map(TableRows.Row::change)
-                    .<Map.Entry<K, V>>map(put -> new SimpleImmutableEntry<>(put.key(), put.value())).iterator();
-            }
-
-            @Override
-            public Spliterator<Map.Entry<K, V>> spliterator() {
-                return concurrent(iterator());
-            }
-        });
+        return Collections.unmodifiableSet(LocalViews.entries(this, () -> copy().entrySet().iterator()));
     }
 
     @Override
     public Set<K> keySet() {
-        return Collections.unmodifiableSet(new AbstractSet<>() {
-            @Override
-            public int size() {
-                return FollowedTable.this.size();
-            }
-
-            @Override
-            public boolean contains(Object key) {
-                return containsKey(key);
-            }
-
-            @Override
-            public Iterator<K> iterator() {
-                return entrySet().stream().map(Map.Entry::getKey).iterator();
-            }
-
-            @Override
-            public Spliterator<K> spliterator() {
-                return concurrent(iterator());
-            }
-        });
+        return Collections.unmodifiableSet(LocalViews.keys(this));
     }
 
     @Override
     public Collection<V> values() {
-        return Collections.unmodifiableCollection(new AbstractCollection<>() {
-            @Override
-            public int size() {
-                return FollowedTable.this.size();
-            }
-
-            @Override
-            public Iterator<V> iterator() {
-                return entrySet().stream().map(Map.Entry::getValue).iterator();
-            }
-
-            @Override
-            public Spliterator<V> spliterator() {
-                return concurrent(iterator());
-            }
-        });
-    }
-
-    /** The default spliterator promises an exact size, so a stream would fail if the table changed under it. */
-    private static <T> Spliterator<T> concurrent(Iterator<T> iterator) {
-        return Spliterators.spliteratorUnknownSize(iterator, Spliterator.CONCURRENT);
+        return Collections.unmodifiableCollection(LocalViews.values(this));
     }
 
     /** Stops following. It does not wait for a callback that is in progress. */

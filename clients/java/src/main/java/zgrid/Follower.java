@@ -1,10 +1,12 @@
 //  SPDX-License-Identifier: MPL-2.0
 package zgrid;
 
-import java.nio.ByteBuffer;
-import java.util.Objects;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import zgrid.FollowedTable.State;
@@ -16,36 +18,46 @@ final class Follower<K, V> {
     private static final long PROBE_AFTER = 2500;
     private static final long PROOF_AGE = 1800; // A router notices a silent partition only after some time
     private static final long STALE_AFTER = 4800;
+    private static final int UNDECODABLE_MAX = 1000; // Beyond this, such errors do not wait for the end of their commit
 
     final StateFeed<State> states;
-    volatile TableRows<K, V> rows;
+    volatile TableCopy<K, V> contents;
     final Retries retries;
     private final Operations<K, V> operations;
     private final Grid grid;
     private final WatchBuilder<K, V> source;
-    private final Consumer<? super Change<K, V>> onChange;
+    private final Map<String, Object> flags;
+    private final FollowOptions limits;
+    private final Consumer<? super TableChange<K, V>> onChange; // It may be null, like onCommit
+    private final Consumer<? super List<TableChange<K, V>>> onCommit;
     private final Consumer<? super ZgridException> onError;
     private final Queue<ZgridException> reasons = new ConcurrentLinkedQueue<>(); // For onError; Retries limits them
     private final Scheduler.Task task; // It reports staleness even while the thread is blocked in a callback
+    private final List<ZgridException> undecodable = new ArrayList<>(); // For onError, once their commit is visible
+    private final AtomicLong syncsRequested = new AtomicLong();
+    private volatile long syncsDone;
     private Feed feed; // null until a watch is open
-    private TableRows<K, V> snapshot; // null unless a snapshot is being loaded
+    private TableCommit<K, V> commit; // null unless a commit has begun and not ended
     private volatile Thread thread; // null until it has started
     private long reachedAt = -Machine.NEVER; // When the last request that every partition answered was sent
     private long overdueAt = Sockets.now() + Retries.START_WAIT; // When being stale has to be explained
     private long caughtUpAt; // When the last request that left no changes behind was sent
     private Request probe;
 
-    Follower(Operations<K, V> operations, WatchBuilder<K, V> source, Consumer<? super Change<K, V>> onChange,
-             FollowOptions options) {
-        this.operations = operations;
-        this.source = source;
-        this.onChange = Objects.requireNonNull(onChange, "the callback must not be null");
+    Follower(FollowBuilder<K, V> chosen) {
+        operations = chosen.operations;
+        source = new WatchBuilder<>(operations).snapshot();
+        if (chosen.prefix != null) source.prefix(chosen.prefix);
+        flags = Pack.options("commits", true, "rows", chosen.rows ? true : null);
+        limits = chosen.options.copy();
+        onChange = chosen.onChange;
+        onCommit = chosen.onCommit;
         grid = operations.grid();
-        onError = options.onError != null ? options.onError : fault -> Notifier.log(fault.getMessage());
-        rows = new TableRows<>(options.maxEntries, options.maxBytes);
+        onError = limits.onError != null ? limits.onError : fault -> Notifier.log(fault.getMessage());
+        contents = new TableCopy<>(operations.keys());
         states = new StateFeed<>(State.STALE, grid.background.notifier);
         retries = grid.background.retries("the followed table of the map " + Call.quote(operations.name()),
-            options.onError == null ? null : this::report);
+            limits.onError == null ? null : this::report);
         task = grid.background.scheduler.new Task(this::step, fault -> retries.failed(Retries.reasonOf(fault), 0));
     }
 
@@ -85,6 +97,20 @@ final class Follower<K, V> {
         return states.current();
     }
 
+    /** Asks for proof that the table has everything that was written until now. Pass the result to hasSynced. */
+    long requestSync() {
+        if (Thread.currentThread() == thread)
+            throw new IllegalStateException("sync cannot be called from the table's own callback, because the table "
+                + "is not updated until that returns");
+        long ticket = syncsRequested.incrementAndGet();
+        LockSupport.unpark(thread);
+        return ticket;
+    }
+
+    boolean hasSynced(long ticket) {
+        return syncsDone >= ticket;
+    }
+
     private boolean isOver() {
         return states.current() == State.CLOSED || states.current() == State.FAILED;
     }
@@ -120,7 +146,8 @@ final class Follower<K, V> {
 
     /** Drops the watch, so that the next poll loads a new snapshot. */
     private void release() {
-        snapshot = null;
+        commit = null;
+        undecodable.clear();
         Feed old = feed;
         feed = null;
         if (old != null && !grid.sockets.isClosed()) grid.sockets.run(old.release(operations.name()));
@@ -133,7 +160,7 @@ final class Follower<K, V> {
         if (isOver()) return;
         boolean expired = fault instanceof ZgridException.SnapshotRequired && feed != null;
         //  Additions can arrive before earlier removals in other partitions, so only a snapshot proves an excess.
-        boolean reload = expired || fault instanceof ZgridException.TableTooLarge && snapshot == null;
+        boolean reload = expired || fault instanceof ZgridException.TableTooLarge && !commit.isSnapshot();
         if (expired) feed = null;
         if (reload) release();
         long retryAt = Sockets.now() + record(fault, reload);
@@ -160,70 +187,76 @@ final class Follower<K, V> {
     private void poll() {
         if (isOver()) return;
         long sent = Sockets.now();
-        Request request = feed == null ? source.firstRequest()
-            : feed.request(operations.name(), state() == State.SYNCED ? WAIT : 0);
+        long syncs = syncsRequested.get();
+        boolean waits = feed != null && syncs == syncsDone && state() == State.SYNCED;
+        Request request = feed == null ? source.firstRequest(flags)
+            : feed.request(operations.name(), waits ? WAIT : 0, flags);
         request.timeout = grid.background.timeout;
         grid.sockets.run(request);
-        for (deliverReasons(); !request.isTold() && !isOver(); deliverReasons()) request.park(WAIT * 2_000_000);
-        if (!request.isTold()) {
-            grid.sockets.abandon(request);
-            return;
+        for (deliverReasons(); !request.isTold(); deliverReasons()) {
+            //  A request that was sent before a call of sync proves nothing to it, so there is no use in waiting.
+            if (isOver() || waits && syncsRequested.get() != syncs) {
+                grid.sockets.abandon(request);
+                return;
+            }
+            request.park(WAIT * 2_000_000);
         }
         if (request.status != Status.OK) throw Retries.reasonOf(request);
-        retries.progressed();
         boolean opening = feed == null;
         if (opening) {
             feed = new Feed("", true);
-            snapshot = rows.emptyCopy();
+            commit = newCommit(true);
         }
         feed.accept(request.value);
-        for (Object[] fields = feed.take(); fields != null && !isOver(); fields = feed.take()) apply(fields);
-        if (opening || isOver()) return;
-        if (snapshot != null && !feed.inSnapshot()) swap();
-        if (feed.isCurrent()) caughtUp(feed.isReachable(), sent);
+        if (flags.containsKey("rows") && !feed.marksCommits()) { // Older releases ignore the option.
+            release();
+            throw Release.tooOld(Call.describe(request), Release.WITH_TABLES, Status.BADOP);
+        }
+        retries.progressed();
+        if (opening) return;
+        applyReply();
+        if (isOver() || commit != null || !feed.isCurrent()) return;
+        caughtUp(feed.isReachable(), sent);
+        if (!feed.isReachable() || syncs == syncsDone) return;
+        syncsDone = syncs;
+        states.signal();
+    }
+
+    private TableCommit<K, V> newCommit(boolean snapshot) {
+        return new TableCommit<>(operations, limits, contents, snapshot, fault -> {
+            undecodable.add(fault);
+            if (snapshot || undecodable.size() >= UNDECODABLE_MAX) reportUndecodable();
+        });
+    }
+
+    private void applyReply() {
+        int applied = 0;
+        for (int end : feed.commitEnds()) {
+            for (; applied < end; applied++) apply(feed.take());
+            if (isOver()) return;
+            if (commit != null) publish();
+        }
+        for (Object[] fields = feed.take(); fields != null; fields = feed.take()) apply(fields);
     }
 
     private void apply(Object[] fields) {
-        TableRows<K, V> target = snapshot == null ? rows : snapshot;
-        ByteBuffer key = ByteBuffer.wrap((byte[]) fields[1]);
-        Change<K, V> change = null;
-        ZgridException problem = null;
-        try {
-            change = Watch.decode(operations, fields);
-            if (change.kind() == Change.Kind.COLLECTION)
-                problem = new ZgridException.CodecError("the key " + Call.quote(fields[1]) + " holds a "
-                    + change.type() + ", which a followed table cannot contain", null, change.key());
-        } catch (ZgridException.CodecError fault) {
-            problem = fault;
-        } catch (StackOverflowError | AssertionError | LinkageError fault) { // Loading the value again would not help
-            problem = new ZgridException.CodecError("the codec cannot decode the entry " + Call.quote(fields[1]) + ": "
-                + fault, fault, fields[1]);
-        }
-        if (problem == null && change.kind() == Change.Kind.PUT) {
-            if (target.put(key, new TableRows.Row<>(change, (byte[]) fields[2])) && snapshot == null)
-                call(onChange, change);
-            return;
-        }
-        TableRows.Row<K, V> old = target.remove(key);
-        if (old != null && snapshot == null)
-            call(onChange, problem == null ? change : removal(old, Pack.version(fields[3])));
-        if (problem != null) call(onError, problem);
+        if (commit == null) commit = newCommit(false);
+        commit.apply(fields);
     }
 
-    private Change<K, V> removal(TableRows.Row<K, V> row, long version) {
-        return new Change<>(Change.Kind.DELETE, row.change().key(), null, version, GridMap.FOREVER, null);
+    private void publish() {
+        //  The differences come first, so that a full heap cannot make the callbacks miss a visible commit.
+        List<TableChange<K, V>> changes = onChange == null && onCommit == null ? List.of() : commit.differences();
+        contents = commit.result();
+        commit = null;
+        if (onChange != null) for (TableChange<K, V> change : changes) call(onChange, change);
+        if (onCommit != null && !changes.isEmpty()) call(onCommit, changes);
+        reportUndecodable();
     }
 
-    private void swap() {
-        TableRows<K, V> old = rows;
-        rows = snapshot;
-        snapshot = null;
-        old.byKey.forEach((key, row) -> {
-            if (!rows.byKey.containsKey(key)) call(onChange, removal(row, 0));
-        });
-        rows.byKey.forEach((key, row) -> {
-            if (!row.hasSameValue(old.byKey.get(key))) call(onChange, row.change());
-        });
+    private void reportUndecodable() {
+        for (ZgridException fault : undecodable) call(onError, fault);
+        undecodable.clear();
     }
 
     private <T> void call(Consumer<? super T> callback, T argument) {

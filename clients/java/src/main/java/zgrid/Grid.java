@@ -33,7 +33,7 @@ public final class Grid implements AutoCloseable {
     private Grid(Settings settings) {
         this.settings = settings;
         codec = settings.codec();
-        background = new Background(settings, near, () -> holdings.kept.forEach(KeptEntry::renewNow));
+        background = new Background(settings, near, () -> holdings.kept.forEach(Keeper::renewNow));
         sockets = background.main;
     }
 

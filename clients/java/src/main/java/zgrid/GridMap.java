@@ -330,7 +330,7 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
 
     /** Like {@link #keep(Object, Object, Duration)}, with a TTL of 10 seconds. */
     public KeptEntry<V> keep(K key, V value) {
-        return keep(key, value, KeptEntry.DEFAULT_TTL);
+        return keep(key, value, new KeepOptions());
     }
 
     /**
@@ -338,17 +338,66 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
      * The TTL must be between 100 ms and one hour. The map's TTL and timeout do not apply, and it must have no fence.
      */
     public KeptEntry<V> keep(K key, V value, Duration ttl) {
-        return new KeptEntry<>(operations, operations.key(key).clone(), value, ttl).start();
+        return keep(key, value, new KeepOptions().ttl(ttl));
+    }
+
+    /** Like {@link #keep(Object, Object, Duration)}, with options such as {@link KeepOptions#ifFree}. */
+    public KeptEntry<V> keep(K key, V value, KeepOptions options) {
+        return new KeptEntry<>(operations, key, value, options).start();
+    }
+
+    /**
+     * Keeps the value under the first free name of the list, as with {@link KeepOptions#ifFree}, and waits until it is
+     * stored, even through an outage. {@link KeptEntry#key} says which name that is. It throws
+     * {@link ZgridException.NameTaken} if all are taken, and any rejection, such as a missing permission.
+     */
+    public KeptEntry<V> claim(List<? extends K> names, V value, Duration ttl) throws InterruptedException {
+        return claim(names, value, ttl, FOREVER);
+    }
+
+    /** Like {@link #claim(List, Object, Duration)}. After this timeout, it throws {@link ZgridException.Timeout}. */
+    public KeptEntry<V> claim(List<? extends K> names, V value, Duration ttl, Duration timeout)
+        throws InterruptedException {
+        return KeptEntry.claim(operations, names, value, ttl, timeout);
+    }
+
+    /** Like {@link #own(Object, Duration)}, with a TTL of 10 seconds. */
+    public OwnedTable<K, V> own(K key) {
+        return own(key, new KeepOptions());
+    }
+
+    /**
+     * Creates a table whose rows live as long as this program renews it, and which replaces whatever the key held. To
+     * others it is a read-only hash. The rules of {@link #keep(Object, Object, Duration)} apply, and the servers need
+     * release 0.7.
+     */
+    public OwnedTable<K, V> own(K key, Duration ttl) {
+        return own(key, new KeepOptions().ttl(ttl));
+    }
+
+    /** Like {@link #own(Object, Duration)}, with options such as {@link KeepOptions#ifFree}. */
+    public OwnedTable<K, V> own(K key, KeepOptions options) {
+        return own(key, Map.of(), options);
+    }
+
+    /** Like {@link #own(Object, KeepOptions)}, with any number of first rows. Followers see it loading until then. */
+    public OwnedTable<K, V> own(K key, Map<? extends K, ? extends V> rows, KeepOptions options) {
+        return new OwnedTable<>(operations, key, rows, options);
+    }
+
+    /** Prepares a followed table with rows or commits: {@code index.follow().prefix("worker/").rows().open()}. */
+    public FollowBuilder<K, V> follow() {
+        return new FollowBuilder<>(operations);
     }
 
     /** Like {@link #follow(Object, Consumer)}, without a callback. */
     public FollowedTable<K, V> follow(K prefix) {
-        return follow(prefix, change -> { });
+        return follow().prefix(prefix).open();
     }
 
     /**
      * Maintains a local copy of the entries whose keys start with the prefix, or of the whole map if it is null. It
-     * returns at once. The callback gets each difference on the table's thread, after the table has been updated.
+     * returns at once. The callback gets each difference on the table's thread, once its whole commit is visible.
      */
     public FollowedTable<K, V> follow(K prefix, Consumer<? super Change<K, V>> onChange) {
         return follow(prefix, onChange, new FollowOptions());
@@ -356,10 +405,8 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
 
     /** Like {@link #follow(Object, Consumer)}, with other size limits or an error callback. */
     public FollowedTable<K, V> follow(K prefix, Consumer<? super Change<K, V>> onChange, FollowOptions options) {
-        WatchBuilder<K, V> source = prefix == null ? watch() : watch().prefix(prefix);
-        Follower<K, V> follower = new Follower<>(operations, source.snapshot(), onChange, options);
-        follower.start();
-        return new FollowedTable<>(operations, follower);
+        Objects.requireNonNull(onChange, "the callback must not be null");
+        return follow().prefix(prefix).options(options).onChange(change -> onChange.accept(change.toChange())).open();
     }
 
     /** The queue with this key. It uses the map's codec and timeout, but not its TTL or near cache. */

@@ -16,7 +16,7 @@ final class Holdings {
     final Set<Renewal> renewals = ConcurrentHashMap.newKeySet();
     final Set<JobLease> jobs = ConcurrentHashMap.newKeySet();
     final Set<Follower<?, ?>> tables = ConcurrentHashMap.newKeySet();
-    final Set<KeptEntry<?>> kept = ConcurrentHashMap.newKeySet();
+    final Set<Keeper> kept = ConcurrentHashMap.newKeySet();
     final AtomicInteger acquiring = new AtomicInteger(); // Renewing locks that have no renewal yet
     final Set<Take<?>> takes = ConcurrentHashMap.newKeySet(); // Their TAKE may still bring a job
     final Set<Job<?>> unseen = ConcurrentHashMap.newKeySet(); // Iterators have fetched them, but not returned them
@@ -25,7 +25,7 @@ final class Holdings {
     void giveBack(Sockets sockets) {
         long deadline = Sockets.now() + sockets.machine.timeout;
         tables.forEach(Follower::close);
-        kept.forEach(KeptEntry::beginClose);
+        kept.forEach(Keeper::beginClose);
         for (Job<?> job : unseen) if (unseen.remove(job)) job.releaseUnseen();
         await(deadline, () -> acquiring.get() == 0 && takes.stream().allMatch(Take::isDelivered)
             && kept.isEmpty() && sockets.isDrained());

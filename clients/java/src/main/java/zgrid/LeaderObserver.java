@@ -3,6 +3,7 @@ package zgrid;
 
 import java.time.Duration;
 import java.util.Iterator;
+import java.util.Map;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 
@@ -34,7 +35,7 @@ public final class LeaderObserver implements Iterable<Leader>, AutoCloseable {
         sockets = operations.grid().sockets;
         source = records.watch().key(name).snapshot();
         retries = operations.grid().background.retries("the observer of the election " + Call.quote(name), null);
-        accept(Call.check(sockets.ask(source.firstRequest())));
+        accept(Call.check(sockets.ask(source.firstRequest(Map.of()))));
     }
 
     /** Why the leader from the last poll may be out of date, or null. The next successful request clears it. */
@@ -70,8 +71,8 @@ public final class LeaderObserver implements Iterable<Leader>, AutoCloseable {
         else if (pending == null && now >= retryAt) {
             boolean canWait = error() == null && now - confirmedAt < STALE_AFTER / 2;
             sentAt = now;
-            pending = feed == null ? source.firstRequest()
-                : canWait ? feed.request(operations.name()) : feed.request(operations.name(), 0);
+            pending = feed == null ? source.firstRequest(Map.of())
+                : canWait ? feed.request(operations.name()) : feed.request(operations.name(), 0, Map.of());
             overdueAt = Math.min(overdueAt, now + pending.patience() + Retries.START_WAIT);
             sockets.run(pending);
         } else if (now >= overdueAt) {

@@ -113,8 +113,8 @@ final class Request {
     boolean isRenewal() {
         Object op = record[0];
         Map<?, ?> options = record.length > 4 && record[4] instanceof Map<?, ?> given ? given : Map.of();
-        return "RENEW".equals(op) || "LEASE".equals(op) || "KEEP".equals(op) && options.containsKey("owner")
-            || "ACK".equals(op) && options.containsKey("px");
+        return "RENEW".equals(op) || "LEASE".equals(op) || "ACK".equals(op) && options.containsKey("px")
+            || ("KEEP".equals(op) || "OWN".equals(op)) && options.containsKey("owner");
     }
 
     /** Whether the server may hold it. Such a request travels alone, and is outside the window. */

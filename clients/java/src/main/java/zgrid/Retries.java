@@ -38,8 +38,8 @@ final class Retries {
     static Failure classify(ZgridException fault) {
         if (fault instanceof ZgridException.Closed || fault instanceof ZgridException.TableTooLarge
             || fault instanceof ZgridException.LockLost || fault instanceof ZgridException.LeaseLost
-            || fault instanceof ZgridException.Fenced || fault.status == Status.REPLACED
-            || fault.status == Status.MALFORMED) return Failure.FINAL;
+            || fault instanceof ZgridException.Fenced || fault instanceof ZgridException.NameTaken
+            || fault.status == Status.REPLACED || fault.status == Status.MALFORMED) return Failure.FINAL;
         if (fault.status == Status.NOMEM || fault.status == Status.CLUSTER_MISMATCH || fault.getCause() != null)
             return Failure.OBSTACLE;
         if (!fault.isTransient()) return Failure.REJECTION;

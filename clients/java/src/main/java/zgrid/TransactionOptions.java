@@ -18,8 +18,8 @@ public final class TransactionOptions {
     }
 
     /**
-     * Commits only while the lock or leadership is still held. Otherwise nothing is changed and the call throws
-     * {@link ZgridException.Fenced}, even if the transaction only reads. It needs the lock permission.
+     * Commits only while the lock, leadership or kept entry is still held. Otherwise nothing is changed and the
+     * call throws {@link ZgridException.Fenced}, even if the transaction only reads. It needs the lock permission.
      */
     public TransactionOptions fence(Fence held) {
         fence = Objects.requireNonNull(held, "the fence must not be null");

@@ -1,6 +1,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 package zgrid;
 
+import java.util.Map;
 import zgrid.Request.Kind;
 
 /**
@@ -52,13 +53,15 @@ public final class WatchBuilder<K, V> {
     /** Opens the watch. Every change that commits after this call has returned is delivered. */
     public Watch<K, V> open() {
         Feed feed = new Feed(cursor == null ? "" : cursor, false);
-        feed.accept(new Call<>(firstRequest(), Call::check).get(operations.grid().sockets).value);
+        feed.accept(new Call<>(firstRequest(Map.of()), Call::check).get(operations.grid().sockets).value);
         return new Watch<>(operations, feed);
     }
 
-    Request firstRequest() {
-        return operations.request(Kind.READ, -1, "CHANGES", operations.name(), filter, cursor,
-            Pack.options("prefix", prefix ? true : null, "snapshot", snapshot && cursor == null ? true : null,
-                "wait", 0L, "checkpoints", true));
+    /** The flags are further options, which the watch's later requests must repeat. */
+    Request firstRequest(Map<String, Object> flags) {
+        Map<String, Object> options = Pack.options("prefix", prefix ? true : null,
+            "snapshot", snapshot && cursor == null ? true : null, "wait", 0L, "checkpoints", true);
+        options.putAll(flags);
+        return operations.request(Kind.READ, -1, "CHANGES", operations.name(), filter, cursor, options);
     }
 }

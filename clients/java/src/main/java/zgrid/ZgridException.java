@@ -67,6 +67,15 @@ public class ZgridException extends RuntimeException {
         }
     }
 
+    /** A key that was wanted only if it is free is taken, or all names of a claim are. Nothing was changed. */
+    public static class NameTaken extends Conflict {
+        private static final long serialVersionUID = 1;
+
+        NameTaken(String text) {
+            super(text, Status.EXISTS);
+        }
+    }
+
     /** A newer owner or another write has replaced a kept entry. Nothing was changed. */
     public static class Replaced extends Refused {
         private static final long serialVersionUID = 1;
@@ -232,7 +241,7 @@ public class ZgridException extends RuntimeException {
             case Status.EXISTS -> "the key exists";
             case Status.MISMATCH -> "the entry has changed";
             case Status.NOSUCHLOCK -> "the lock is no longer held";
-            case Status.FENCED -> "the lock has expired, was released, or has passed on to a later holder";
+            case Status.FENCED -> "the lock or kept entry has expired, was released, or has a later holder";
             case Status.MAYBE -> "no reply; the request may have been executed";
             case Status.BUSY -> "the cluster is busy";
             case Status.UNAVAILABLE -> "no member can serve the request";

@@ -51,6 +51,7 @@ final class Lifecycle {
             else checks.add(JobChecks::undecodableOnOldServer);
             checks.add(TransactionChecks::oldServer);
             checks.add(RegistryChecks::oldServer);
+            checks.add(TableChecks::oldServer);
         } else {
             checks.addAll(List.of(Lifecycle::example, Lifecycle::retries, Lifecycle::acknowledging,
                 Lifecycle::unseenJobs, Lifecycle::collectionOptions, Lifecycle::deleteDuringLoad, Lifecycle::cursors,
@@ -59,6 +60,8 @@ final class Lifecycle {
             checks.addAll(JobChecks.ALL);
             checks.addAll(ConnectionChecks.ALL);
             checks.addAll(RegistryChecks.ALL);
+            checks.addAll(TableLogicChecks.ALL);
+            checks.addAll(TableChecks.ALL);
             checks.addAll(BackgroundChecks.ALL);
         }
         int failed = 0;

@@ -3,6 +3,7 @@ package zgrid;
 
 import java.time.Duration;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Scanner;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -11,6 +12,7 @@ import java.util.function.Consumer;
 /** The Java client's registrant. tests/system/registrants.py describes its commands. */
 final class Registrant {
     private final Grid grid;
+    private final TableCommands tables;
     private final AtomicInteger changes = new AtomicInteger();
     private KeptEntry<String> kept;
     private FollowedTable<String, String> table;
@@ -22,6 +24,7 @@ final class Registrant {
 
     private Registrant(Grid grid) {
         this.grid = grid;
+        tables = new TableCommands(grid);
     }
 
     public static void main(String[] arguments) throws InterruptedException {
@@ -40,14 +43,17 @@ final class Registrant {
                 case "wait" -> await(words[1], time(words[2])) ? Status.OK : Status.TIMEOUT;
                 case "show" -> show(words[1]);
                 case "upload" -> upload(words[1], words[2], Integer.parseInt(words[3]), Integer.parseInt(words[4]));
-                default -> report();
+                default -> {
+                    Object answer = tables.answer(List.of(words));
+                    yield answer != null ? answer : report();
+                }
             };
         } catch (ZgridException fault) {
             return fault.status;
         }
     }
 
-    private static Duration time(String milliseconds) {
+    static Duration time(String milliseconds) {
         return Duration.ofMillis(Long.parseLong(milliseconds));
     }
 
@@ -111,12 +117,14 @@ final class Registrant {
     }
 
     private boolean await(String kind, Duration wait) throws InterruptedException {
+        if (kind.equals("owned")) return tables.owned.awaitUp(wait);
         return kind.equals("entry") ? kept.awaitUp(wait) : table.awaitSynced(wait);
     }
 
     private String show(String kind) {
         return switch (kind) {
             case "entry" -> line(kept.state() == KeptEntry.State.UP, kept.error(), "");
+            case "owned" -> line(tables.owned.state() == KeptEntry.State.UP, tables.owned.error(), "");
             case "table" -> line(!table.isStale(), table.error(), table.getOrDefault(prefix, ""));
             case "observer" -> line(leader != Leader.NONE && observer.error() == null, observer.error(),
                 leader.identity());
