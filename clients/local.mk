@@ -26,6 +26,13 @@ EXTRA_DIST += clients/cases.json clients/packages.sh clients/python/README.md cl
     clients/python/tests/bank.py clients/python/tests/worker.py clients/python/tests/counting_worker.py \
     clients/python/tests/closer.py clients/python/tests/service.py \
     $(PYTHON_CLIENT:%=clients/python/zgrid/%) $(PYTHON_CLIENT_TESTS:%=clients/python/tests/check_%.py)
+#  The modules for other systems. Their tests need those systems, so only the step `applications` runs them.
+INTEGRATION_TESTS = tests/system/check_integration_salt.py tests/system/check_integration_tooz.py
+dist_check_SCRIPTS += $(INTEGRATION_TESTS)
+TESTS += $(INTEGRATION_TESTS)
+EXTRA_DIST += clients/python/zgrid/salt/__init__.py clients/python/zgrid/salt/cache/__init__.py \
+    clients/python/zgrid/salt/cache/zgrid_cache.py clients/python/zgrid/tooz.py tests/system/integration_site.py \
+    tests/system/integrations/install.sh tests/system/integrations/salt_cases.py
 NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.js keyv.cjs keyv.d.cts keyv.d.ts keyv.js \
     package.json lib/codecs.js lib/core.js lib/dial.js lib/errors.js lib/grid.js lib/keyv.js lib/msgpack.js lib/near.js \
     lib/package.json lib/resolver.js lib/safety.js lib/search.js lib/settings.js lib/sockets.js lib/topics.js lib/url.js \

@@ -86,6 +86,9 @@ UPGRADE_TESTS = \
 CLIENT_RELEASE_TESTS = $(patsubst %,tests/system/check_client_%.py,close go java python)
 GROUP_UPGRADES = $(UPGRADE_TESTS) $(CLIENT_RELEASE_TESTS)
 
+#  The step `applications` has the Redis applications, and the tests that need tooz or Salt.
+APPLICATION_TESTS += $(INTEGRATION_TESTS)
+
 GROUP_MUTANTS = tests/sim/check_mutants.sh
 
 #  -------------------------------------------------------------------------------------------------------------
