@@ -79,5 +79,8 @@ EXTRA_DIST += examples/python/client.py examples/python/subscriber.py examples/p
 
 include examples/registry/local.mk
 
+#  The programs of doc/owned-tables.md, which tests/system/check_index.py runs
+EXTRA_DIST += examples/index/client.py examples/index/router.py examples/index/worker.py
+
 #  The main job of ./quickstart
 include examples/quickstart/local.mk

@@ -235,7 +235,7 @@ STORAGE_TESTS = tests/system/check_storage.py tests/system/check_storage_ap.py t
     tests/system/check_starting.py tests/system/check_tokens.py tests/system/check_verify.py tests/system/check_zones.py \
     tests/system/check_contention_hint.py tests/system/check_owned_tables.py tests/system/check_whole_commits.py \
     tests/system/check_load_tickets.py tests/system/check_pure_actors.py tests/system/check_quiet_watch.py \
-    tests/system/check_watch_cost.py tests/system/check_registry.py \
+    tests/system/check_watch_cost.py tests/system/check_registry.py tests/system/check_index.py \
     tests/system/check_storage_formats.py tests/system/check_storage_cluster.py \
     tests/system/check_storage_numbers.py \
     tests/system/check_storage_disks.py tests/system/check_storage_power_cluster.py \
