@@ -88,6 +88,9 @@ export type KeptState = 'down' | 'up' | 'replaced' | 'closed';
 export interface KeepOptions {
   /** Seconds that the entry outlives this program, from 0.1 to 3600. The default is 10. */
   ttl?: number;
+  /** Never displaces another value. If the key exists, the entry stays down with `NameTaken`. After a lapse, it gets a new
+   *  token, or is replaced if the key was taken meanwhile. */
+  ifFree?: boolean;
   /** Called whenever the state changes. */
   onState?: (state: KeptState) => unknown;
   /** Receives each failure once, except for outages. Most are retried.
@@ -95,17 +98,37 @@ export interface KeepOptions {
   onError?: (error: ZgridError) => unknown;
 }
 
+export type ClaimOptions = Omit<KeepOptions, 'ifFree'> & WaitOptions;
+
+/** Fields and their values. */
+export type Rows<V = any> = Iterable<readonly [Key, V]> | Record<string, V>;
+
 export type TableState = 'stale' | 'synced' | 'closed';
 
 /** A difference in a followed table. Every kind of removal is a `delete`. */
 export type TableChange<V = any> = { kind: 'put'; key: Key; value: V; previous: V | undefined }
   | { kind: 'delete'; key: Key; value: undefined; previous: V };
 
+/** A difference in a table that follows rows. Without `field`, it concerns a whole key: a plain value has changed, or a hash has
+ *  appeared, has left, or has changed `loading` or `owned`. A hash that leaves is one change, and `previous` has its last rows. */
+export type RowChange<V = any> = (TableChange<V> & { field: Key }) | (TableChange<V | FollowedRows<V>> & { field?: undefined });
+
+export interface FollowRowsOptions<V = any> extends Omit<FollowOptions<V>, 'onChange' | 'onCommit'> {
+  /** Includes hashes, whose rows count only toward `maxBytes`. */
+  rows: true;
+  onChange?: (change: RowChange<V>) => unknown;
+  onCommit?: (changes: RowChange<V>[]) => unknown;
+}
+
 export interface FollowOptions<V = any> {
   /** Follows only the keys that start with this. The default is the whole map. */
   prefix?: Key;
-  /** Called after each difference is applied, starting with the existing entries. A promise that it returns is awaited. */
+  /** Called for each difference once its whole commit is visible, starting with the existing entries. A promise that it returns
+   *  is awaited. */
   onChange?: (change: TableChange<V>) => unknown;
+  /** Called after `onChange` with all differences of one commit, if it has any. A commit is one or more whole transactions or
+   *  writes, or a snapshot. */
+  onCommit?: (changes: TableChange<V>[]) => unknown;
   /** Called whenever the state changes. */
   onState?: (state: TableState) => unknown;
   /** Receives each failure once, except for outages, and an error with `key` for each entry that is left out. Without it,
@@ -204,7 +227,7 @@ export type TransactionList<V = any> = InTransaction<GridList<V>, 'push' | 'unsh
 export type TransactionSet<V = any> = InTransaction<Omit<GridSet<V>, 'pop'>, 'add' | 'delete'>;
 export type TransactionSortedSet<V = any> = InTransaction<GridSortedSet<V>, 'add' | 'addMany' | 'increment' | 'delete' | 'deleteByScore'>;
 
-/** The condition that a lock is still held with this token. Another process can rebuild it from its three properties. */
+/** The condition that a lock or kept entry is still held with this token. Another process can rebuild it from its three properties. */
 export class Fence {
   constructor(map: string, key: Key, token: number | bigint);
   private readonly brand; // A plain object with the same properties is not accepted.
@@ -294,6 +317,13 @@ export class GridMap<V = any> {
   watch(options?: WatchOptions): Promise<Watch<V>>;
   /** Stores an entry that lives as long as this client renews it. It returns immediately, even while the cluster is down. */
   keep(key: Key, value: V, options?: KeepOptions): KeptEntry<V>;
+  /** Keeps the first name that is free, as with `ifFree`, and resolves when it holds one. Rejects with `NameTaken` if there is none. */
+  claim(names: Iterable<Key>, value: V, options?: ClaimOptions): Promise<KeptEntry<V>>;
+  /** Stores a hash that only this client changes, and that lives as long as it is renewed. It returns immediately, even while the
+   *  cluster is down. */
+  own<R = V>(key: Key, options?: KeepOptions): OwnedTable<R>;
+  /** Maintains a local copy in which each hash is a read-only map of its rows. */
+  follow(options: FollowRowsOptions<V>): FollowedTable<V | FollowedRows<V>>;
   /** Maintains a read-only local copy of a prefix or the whole map. It returns immediately, even while the cluster is down. */
   follow(options?: FollowOptions<V>): FollowedTable<V>;
   /** false: the condition does not hold, and nothing has changed. */
@@ -552,11 +582,16 @@ export class Watch<V = any> implements AsyncIterableIterator<Change<V>> {
 /** An entry that the client renews in the background, and restores if it has lapsed. */
 export class KeptEntry<V = any> {
   private constructor();
+  readonly key: Key;
+  /** It is undefined until the entry is first stored. With `ifFree`, it grows from owner to owner, and after each lapse. */
+  readonly token: number | undefined;
+  /** The condition that the entry still exists with its present token. Reading it throws `Fenced` until the entry is first stored. */
+  readonly fence: Fence;
   /** It is `down` at first, after a lapse or a final error, and when no renewal has succeeded for a TTL. `replaced` is final. */
   readonly state: KeptState;
   /** The latest problem, until it is over. */
   readonly error: ZgridError | undefined;
-  /** Resolves when the entry is up. Rejects with `Replaced` or `Closed`, and with `Refused` if it has never been up. */
+  /** Resolves when the entry is up. Rejects with `NameTaken`, `Replaced` or `Closed`, and with `Refused` if it has never been up. */
   waitUp(options?: WaitOptions): Promise<void>;
   /** Changes the value, and resolves with true once it is stored. Resolves with false if the client will keep trying in the
    *  background, or if a later `set` came first. If it rejects because the value is too large, the old one is still kept. */
@@ -565,7 +600,56 @@ export class KeptEntry<V = any> {
   close(): Promise<void>;
 }
 
-/** A local copy that is read like a `Map`. It is not linearizable. Its values are shared between reads, so do not modify them. */
+/** The rows of one owner. Reads are local, and see each change immediately. Writes resolve with true once they are stored, and with
+ *  false if the client will keep trying in the background. The other members are those of a `KeptEntry`. */
+export class OwnedTable<V = any> implements Iterable<[Key, V]> {
+  private constructor();
+  readonly key: Key;
+  readonly token: number | undefined;
+  readonly fence: Fence;
+  readonly state: KeptState;
+  readonly error: ZgridError | undefined;
+  readonly size: number;
+  /** Resolves when the table is up, and the servers have all changes that were made before this call. */
+  waitUp(options?: WaitOptions): Promise<void>;
+  get(field: Key): V | undefined;
+  has(field: Key): boolean;
+  entries(): IterableIterator<[Key, V]>;
+  keys(): IterableIterator<Key>;
+  values(): IterableIterator<V>;
+  forEach(callback: (value: V, field: Key, table: this) => void, thisArg?: unknown): void;
+  [Symbol.iterator](): IterableIterator<[Key, V]>;
+  set(field: Key, value: V): Promise<boolean>;
+  delete(field: Key): Promise<boolean>;
+  /** Sets rows and then deletes fields, in one commit. Above 10,000 rows or 8 MiB, it rejects with `Refused` and changes nothing. */
+  update(rows: Rows<V>, options?: { delete?: Iterable<Key> }): Promise<boolean>;
+  /** Adds any number of rows in pieces. It reads them over several turns of the event loop, so do not change them meanwhile. */
+  load(rows: Rows<V>): Promise<boolean>;
+  /** Removes all rows in one small commit. The table stays up. */
+  clear(): Promise<boolean>;
+  /** Deletes the table unless it was replaced. Changes that are still pending are dropped. */
+  close(): Promise<void>;
+}
+
+/** The rows of a hash in a followed table. It changes with the table, and keeps its last rows when the hash leaves. */
+export class FollowedRows<V = any> implements Iterable<[Key, V]> {
+  private constructor();
+  /** Whether it is an owned table. */
+  readonly owned: boolean;
+  /** Whether its owner is storing rows in pieces. They all appear when that has finished. */
+  readonly loading: boolean;
+  readonly size: number;
+  get(field: Key): V | undefined;
+  has(field: Key): boolean;
+  entries(): IterableIterator<[Key, V]>;
+  keys(): IterableIterator<Key>;
+  values(): IterableIterator<V>;
+  forEach(callback: (value: V, field: Key, rows: this) => void, thisArg?: unknown): void;
+  [Symbol.iterator](): IterableIterator<[Key, V]>;
+}
+
+/** A local copy that is read like a `Map`. It is not linearizable, but it never shows part of a transaction, and it does not change
+ *  between two reads unless the program awaits something. Its values are shared between reads, so do not modify them. */
 export class FollowedTable<V = any> implements Iterable<[Key, V]> {
   private constructor();
   readonly state: TableState;
@@ -576,6 +660,8 @@ export class FollowedTable<V = any> implements Iterable<[Key, V]> {
   readonly size: number;
   /** Resolves when the table has caught up. Rejects with `Closed` or `TableTooLarge`, and with `Refused` if it has never caught up. */
   waitSynced(options?: WaitOptions): Promise<void>;
+  /** Resolves when the table has every write that was acknowledged before this call. Its callbacks may run later. */
+  sync(options?: WaitOptions): Promise<void>;
   get(key: Key): V | undefined;
   has(key: Key): boolean;
   entries(): IterableIterator<[Key, V]>;
@@ -603,6 +689,8 @@ export class ZgridError extends Error {
   status?: number;
   /** The entry that a watch or a followed table could not decode. */
   key?: Key;
+  /** The row that the error concerns. */
+  field?: Key;
 }
 /** A write that may have been executed: its answer was lost. */
 export class Maybe extends ZgridError {}
@@ -618,6 +706,8 @@ export class Conflict extends ZgridError {}
 export class Fenced extends Conflict {}
 /** Another owner or write has replaced a kept entry. */
 export class Replaced extends Conflict {}
+/** `claim`, or `keep` or `own` with `ifFree`, has found no free name. */
+export class NameTaken extends Conflict {}
 /** Somebody else holds the lock. */
 export class Locked extends ZgridError {}
 /** The lock is not held any more. */

@@ -9,9 +9,11 @@ export { Grid, GridMap, connect } from './lib/grid.js';
 export { Job } from './lib/jobs.js';
 export { KeptEntry } from './lib/kept.js';
 export { Lock } from './lib/locks.js';
+export { OwnedTable } from './lib/owned.js';
 export { Queue } from './lib/queues.js';
 export { FollowedTable } from './lib/table.js';
 export { Subscription } from './lib/topics.js';
+export { FollowedRows } from './lib/views.js';
 export { Watch } from './lib/watch.js';
 export { Closed, ClusterMismatch, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor, LeaseLost, LockLost, Locked,
-  Maybe, Refused, Replaced, ServerTooOld, TableTooLarge, Timeout, Unavailable, ZgridError } from './lib/errors.js';
+  Maybe, NameTaken, Refused, Replaced, ServerTooOld, TableTooLarge, Timeout, Unavailable, ZgridError } from './lib/errors.js';

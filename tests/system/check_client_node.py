@@ -25,7 +25,8 @@ def scenario():
     run([NODE, os.path.join(TESTS, "settings.js")])
     run([NODE, os.path.join(TESTS, "ordering.js")])
     run([NODE, os.path.join(TESTS, "uploads.js")])
-    for name in "lifecycle.js", "transactions.js", "jobs.js", "identity.js", "presence.js", "background.js":
+    for name in ("lifecycle.js", "transactions.js", "jobs.js", "identity.js", "presence.js", "background.js",
+                 "scripted.js", "tables.js"):
         run([NODE, "--expose-gc", os.path.join(TESTS, name), os.path.join(BUILD, "zgridd")])
     with sealed() as server:
         run([NODE, os.path.join(TESTS, "quiet-watch.js"), server.url])

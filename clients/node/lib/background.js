@@ -52,6 +52,11 @@ class Background {
     grid.background.add(this);
   }
 
+  /** @param {string} subject What messages call the work from now on. */
+  set subject(subject) {
+    this.#retry.subject = subject;
+  }
+
   get state() {
     this.#checkClock();
     return this.#state;
@@ -107,9 +112,15 @@ class Background {
     if (left < Infinity) this.#timer = setTimeout(() => this.#expire(), Math.ceil(left));
     if (this.#state === this.#good) return;
     this.#enter(this.#good);
-    this.callbacks.afterChanges(() => {
-      if (this.state === this.#good) for (const waiter of this.#waiters) waiter.resolve();
-    });
+    this.callbacks.afterChanges(() => this.notify(this.#good));
+  }
+
+  /**
+   * Ends the waits for this goal that have reached it.
+   * @param {string} goal
+   */
+  notify(goal) {
+    for (const waiter of this.#waiters) if (waiter.goal === goal && waiter.isReached()) waiter.resolve();
   }
 
   clearError() {
@@ -177,9 +188,9 @@ class Background {
     while (!this.stoppedBy && await fulfilledBy(this.#woken(), end));
   }
 
-  /** Waits for slow callbacks, but not while a call waits for the good state, because one of them may have made that call. */
+  /** Waits for slow callbacks, but not while a call waits for the work, because one of them may have made that call. */
   async waitForRoom() {
-    while (this.callbacks.isFull && !this.stoppedBy && (this.state === this.#good || !this.#waiters.size))
+    while (this.callbacks.isFull && !this.stoppedBy && [...this.#waiters].every((waiter) => waiter.isReached()))
       await fulfilledBy(this.#woken(), this.#state === this.#good ? this.validUntil : Infinity);
   }
 
@@ -189,30 +200,44 @@ class Background {
     });
   }
 
-  async waitUntilGood(options) {
+  /**
+   * @param {object} [options]
+   * @param {() => boolean} [isComplete] An additional condition. The owner calls `notify` when it may have become true.
+   */
+  waitUntilGood(options, isComplete = () => true) {
+    return this.waitUntil(this.#good, () => this.state === this.#good && isComplete(), options);
+  }
+
+  /**
+   * @param {string} goal What `notify` and messages call the condition.
+   * @param {() => boolean} isReached
+   * @param {object} [options]
+   */
+  async waitUntil(goal, isReached, options) {
     const { timeout = Infinity, signal } = only(options, 'timeout', 'signal');
     if (!(timeout >= 0)) throw new RangeError(`timeout must be a number of seconds, not ${timeout}`);
     //  A program that repeats its wait in a loop must not starve the attempts that it is waiting for.
     if (this.rejection) await sleep(Math.min(RETRY_PAUSE, timeout * 1000));
     signal?.throwIfAborted();
-    if (this.state === this.#good) return;
+    if (isReached()) return;
     if (this.stoppedBy ?? this.rejection) throw this.stoppedBy ?? this.rejection;
-    const waiter = {};
+    const waiter = { goal, isReached };
     const reached = new Promise((resolve, reject) => {
       this.#waiters.add(Object.assign(waiter, { resolve, reject }));
     });
     this.#wake?.();
     try {
-      if (await fulfilledBy(unlessAborted(reached, signal), performance.now() + timeout * 1000) || this.state === this.#good) return;
+      if (await fulfilledBy(unlessAborted(reached, signal), performance.now() + timeout * 1000) || isReached()) return;
     } finally {
       this.#waiters.delete(waiter);
     }
-    throw new Timeout(`not ${this.#good} after ${timeout} seconds: ${this.#retry.overdue().message}`, S.TIMEOUT);
+    const reason = this.state === this.#good ? this.error : this.#retry.overdue();
+    throw new Timeout(`not ${goal} after ${timeout} seconds: ${reason?.message ?? 'changes are still being transferred'}`, S.TIMEOUT);
   }
 
   close() {
     if (!this.#closing) {
-      this.stoppedBy = new Closed('this kept entry or followed table was closed');
+      this.stoppedBy = new Closed('this kept entry or table was closed');
       this.#closing = this.#close().finally(() => this.#grid.background.delete(this));
       this.callbacks.close();
       this.#rejectWaiters(this.stoppedBy);

@@ -3,6 +3,7 @@
 'use strict';
 
 const { Buffer, isUtf8 } = require('./builtins.js').buffer;
+const { randomBytes } = require('./builtins.js').crypto;
 const { utf8 } = require('./codecs.js');
 const { ClusterMismatch, InvalidCursor, LeaseLost, Maybe, S, ServerTooOld, errorOf } = require('./errors.js');
 const { writeAscii } = require('./msgpack.js');
@@ -10,6 +11,7 @@ const { writeAscii } = require('./msgpack.js');
 //  With this option, an older server rejects a request instead of ignoring the parts that it does not know.
 const NEEDS_0_4 = Object.freeze({ must: ['delay'] });
 const LEVEL_0_5 = 5; // The format level of a cluster that has the features of release 0.5
+const LEVEL_0_7 = 7;
 const KEPT_OPERATIONS = ['KEEP', 'RENEW', 'UNKEEP'];
 
 function distinct(keys) {
@@ -36,6 +38,9 @@ function milliseconds(seconds, what) {
 
 const pxOf = (ttl) => (ttl === undefined || ttl === Infinity ? undefined : milliseconds(ttl, 'ttl'));
 
+//  A number from 1 to 2^53 - 1, by which a server recognizes requests that belong together.
+const randomId = () => Number(randomBytes(8).readBigUInt64BE() >> 11n) || 1;
+
 function isTooOld([op, , , , options], status, meta) {
   const isNew = op === 'JOBS' || options?.must?.includes('delay');
   return isNew && (status === S.BADOP || (status === S.MALFORMED && /required option/.test(meta?.error)));
@@ -49,6 +54,23 @@ function requestNeeds05([op, , , value]) {
   return op === 'PREVIEW' || op === 'REQUEUE' || (op === 'ACK' && Array.isArray(value));
 }
 
+//  Names the feature of release 0.7 because of which an older server or format level has rejected a request.
+function missingFeature([op, , , value, options], status, meta, level) {
+  if (op === 'KEEP' && options?.nx && (status === S.BADOP || (status === S.MALFORMED && /option nx/.test(meta?.error))))
+    return 'claiming a free name';
+  if (status !== S.BADOP) return undefined;
+  if (op === 'OWN') return 'owning a table';
+  if (op === 'CHANGES' && options?.rows) return 'following rows';
+  const isFenced = op === 'TRANSACT' && value?.[1].some((record) => record[1] === 'HELD');
+  return isFenced && level < LEVEL_0_7 ? 'a kept entry as a fence' : undefined;
+}
+
+//  The status is always BADOP, so that background work keeps trying until the upgrade is finished.
+function needsRelease07(feature, cause) {
+  const needs = 'zgrid release 0.7 or later on all members, followed by `zgrid upgrade finish`';
+  return new ServerTooOld(`${feature} needs ${needs}; ${cause}`, S.BADOP);
+}
+
 function failure({ record, status, meta, writes, level, wrongCluster }) {
   const names = record.slice(1, 3).filter((one) => one !== null && one !== undefined);
   const fault = errorOf(status, [record[0], ...names.map((one) => JSON.stringify(one.toString()))].join(' '), meta);
@@ -57,6 +79,8 @@ function failure({ record, status, meta, writes, level, wrongCluster }) {
     const needs = 'zgrid release 0.5 or later on all members, followed by `zgrid upgrade finish`';
     return new ServerTooOld(`this call needs ${needs}; ${fault.message}`, status);
   }
+  const feature = missingFeature(record, status, meta, level);
+  if (feature) return needsRelease07(feature, fault.message);
   if (status === S.BADOP && KEPT_OPERATIONS.includes(record[0])) {
     const needs = 'zgrid release 0.6 or later on all members, followed by `zgrid upgrade finish`';
     return new ServerTooOld(`kept entries need ${needs}; ${fault.message}`, status);
@@ -77,4 +101,5 @@ function check(request, ...allowed) {
   throw failure(request);
 }
 
-module.exports = { LEVEL_0_5, NEEDS_0_4, bytesOf, check, distinct, failure, milliseconds, pxOf, recordNeeds05, textOf };
+module.exports = { LEVEL_0_5, NEEDS_0_4, bytesOf, check, distinct, failure, milliseconds, needsRelease07, pxOf, randomId, recordNeeds05,
+  textOf };

@@ -1,48 +1,179 @@
-//  contents: the entries of a followed table, within its size limits.
+//  contents: applies one commit to the entries of a followed table, within its size limits, and finds the differences.
+//
+//  The methods that may take long are generators, so that the caller can give the event loop its turn between their steps.
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
 const { createHash } = require('./builtins.js').crypto;
-const { TableTooLarge } = require('./errors.js');
+const { textOf } = require('./calls.js');
+const { Refused, S, TableTooLarge } = require('./errors.js');
+const { StagedMap } = require('./staged.js');
+const { FollowedRows } = require('./views.js');
+const { decodeChange } = require('./watch.js');
 
-/** @typedef {{ key: string | Buffer, value: any, digest: string, bytes: number }} Entry */
+/**
+ * An entry or a row. A hash has `rows` instead of a digest, and its value is a view of them.
+ * @typedef {{ key: string | Buffer, value: any, digest?: string, rows?: StagedMap, bytes: number, generation: number }} Entry
+ */
 
-//  Values are compared by a digest of their bytes, so that the table does not hold each of them twice.
-const digestOf = (data) => createHash('sha256').update(data).digest('latin1');
+const DIGEST_BYTES = 32;
 
-//  Keys may be any bytes, and a Map compares only strings by their contents.
-const idOf = (key) => key.toString('latin1');
+//  Values are compared by a digest of their bytes, so that the table does not hold large ones twice.
+const digestOf = (data) => (data.length < DIGEST_BYTES ? data.toString('latin1') : createHash('sha256').update(data).digest('latin1'));
 
-class Contents {
-  /** @type {Map<string, Entry>} */
-  entries = new Map();
-  #bytes = 0;
+function changeOf(before, after) {
+  return { kind: after ? 'put' : 'delete', key: (after ?? before).key, value: after?.value, previous: before?.value };
+}
 
-  /** @param {{ maxEntries: number, maxBytes: number }} limits */
-  constructor(limits) {
-    this.limits = limits;
-  }
+class TableCommit {
+  isVisible = false;
+  #entries;
+  #table;
+  #received = 0; // The bytes of all keys, fields and values, even those that later changes have overwritten
+  /** @type {Set<StagedMap>} The rows of the hashes that this commit changes. */
+  #hashes = new Set();
+  /** @type {[Entry | undefined, Entry | undefined][]} Plain values report every change, whereas rows report only the outcome. */
+  #log = [];
+  /** @type {Map<string, Entry | undefined>} Where the log has left each of its keys. */
+  #logged = new Map();
 
   /**
-   * Stores or removes an entry, and returns the previous one.
-   * @param {string} id
-   * @param {Entry | undefined} entry
+   * @param {StagedMap} entries
+   * @param {boolean} isSnapshot Whether the commit replaces all entries.
+   * @param {object} table
+   * @param {object} table.map
+   * @param {{ maxEntries: number, maxBytes: number }} table.limits
+   * @param {(fault: Error) => void} table.onProblem Called for each entry or row that is left out.
    */
-  replace(id, entry) {
-    const previous = this.entries.get(id);
-    const bytes = this.#bytes + (entry?.bytes ?? 0) - (previous?.bytes ?? 0);
-    if (entry && !previous && this.entries.size >= this.limits.maxEntries) throw this.#tooLarge('maxEntries');
-    if (bytes > this.limits.maxBytes) throw this.#tooLarge('maxBytes');
-    this.#bytes = bytes;
-    if (entry) this.entries.set(id, entry);
-    else this.entries.delete(id);
-    return previous;
+  constructor(entries, isSnapshot, table) {
+    this.isSnapshot = isSnapshot;
+    this.#entries = entries;
+    this.#table = table;
+    entries.begin(this);
+    if (isSnapshot) entries.clear();
+  }
+
+  /** @param {[string, Buffer, any][]} changes A part of a reply to CHANGES. */
+  * stage(changes) {
+    for (const [kind, key, data] of changes) {
+      const id = key.toString('latin1');
+      this.#received += key.length;
+      if (kind === 'rows') yield* this.#stageRows(id, key, data);
+      else this.#stageValue(id, kind, key, data);
+      const { size, bytes } = this.#entries.summaryAfter;
+      if (size > this.#table.limits.maxEntries) throw this.#tooLarge('maxEntries');
+      if (bytes > this.#table.limits.maxBytes) throw this.#tooLarge('maxBytes');
+      yield;
+    }
+  }
+
+  /** Throws if the commit has grown so long that a new snapshot needs less memory than waiting for its end. */
+  checkBacklog() {
+    if (!this.isSnapshot && this.#received > this.#table.limits.maxBytes) throw this.#tooLarge('maxBytes');
   }
 
   #tooLarge(limit) {
-    return new TableTooLarge(`the followed table has stopped, because it would exceed ${limit} (${this.limits[limit]}); `
+    return new TableTooLarge(`the followed table has stopped, because it would exceed ${limit} (${this.#table.limits[limit]}); `
       + 'raise that option or follow a longer prefix');
+  }
+
+  //  Returns the visible entry or row if it has the same bytes, and undefined if they cannot be decoded.
+  #decode(visible, data, key, field = undefined) {
+    const [name, digest] = [field ?? key, digestOf(data)];
+    this.#received += data.length;
+    if (visible?.digest === digest) return visible;
+    try {
+      const value = decodeChange(this.#table.map, key, data, field);
+      return { key: textOf(name), value, digest, bytes: name.length + data.length, generation: 0 };
+    } catch (fault) {
+      this.#table.onProblem(fault);
+      return undefined;
+    }
+  }
+
+  #stageValue(id, kind, key, data) {
+    const visible = this.#entries.get(id);
+    const entry = kind === 'put' ? this.#decode(visible, data, key) : undefined;
+    if (kind === 'collection') {
+      const text = `key ${JSON.stringify(key.toString())} is left out of the table, because it holds a ${data}`;
+      this.#table.onProblem(Object.assign(new Refused(text, S.WRONGTYPE), { key: textOf(key) }));
+    }
+    //  A removed hash keeps the rows that were last reported, which lets a callback undo what it has derived from them.
+    const { rows } = this.#entries.getStaged(id) ?? {};
+    rows?.withdraw();
+    if (rows !== visible?.rows) this.#hashes.delete(rows);
+    this.#entries.stage(id, entry);
+    if (this.isSnapshot || visible?.rows) return;
+    this.#log.push([this.#lastLogged(id, visible), entry]);
+    this.#logged.set(id, entry);
+  }
+
+  #lastLogged(id, before) {
+    return this.#logged.has(id) ? this.#logged.get(id) : before;
+  }
+
+  //  A hash that is removed and created again in one commit keeps its view, and reports only the rows that differ.
+  * #stageRows(id, key, { reset, owned, loading, rows: words }) {
+    const staged = this.#entries.getStaged(id);
+    const known = staged?.rows ? staged : this.#entries.get(id);
+    const rows = known?.rows ?? new StagedMap();
+    this.#hashes.add(rows);
+    rows.begin(this);
+    if (reset || !staged?.rows) rows.clear();
+    Object.assign(rows.summaryAfter, { owned: Boolean(owned), loading: Boolean(loading) });
+    for (let at = 0; at < words.length; at += 2) {
+      const [field, data] = [words[at], words[at + 1]];
+      const fieldId = field.toString('latin1');
+      this.#received += field.length;
+      rows.stage(fieldId, data === null ? undefined : this.#decode(rows.get(fieldId), data, key, field));
+      yield;
+    }
+    const value = known?.rows ? known.value : new FollowedRows(rows);
+    this.#entries.stage(id, { key: textOf(key), value, rows, bytes: key.length + rows.summaryAfter.bytes, generation: 0 });
+  }
+
+  /**
+   * Makes the whole commit visible in the first step, and then reports its differences.
+   * @param {(change: object, bytes: number) => void} report
+   */
+  * publish(report) {
+    const compare = (before, after) => {
+      if (before?.rows || before?.digest !== after?.digest) report(changeOf(before, after), (after ?? before).bytes);
+    };
+    this.isVisible = true;
+    for (const [before, after] of this.#log) yield compare(before, after);
+    for (const [id, before, after] of this.#entries.settle()) {
+      if (after?.rows) yield* this.#publishHash(this.#lastLogged(id, before), after, report);
+      else compare(this.#lastLogged(id, before), after);
+      yield;
+    }
+    yield* this.settle();
+  }
+
+  //  A new hash is reported before its rows, and the end of a load after them.
+  * #publishHash(previous, hash, report) {
+    const { key, rows } = hash;
+    const [old, now] = [rows.summaryBefore, rows.summary];
+    const isNew = previous?.rows !== rows;
+    if (isNew) report(changeOf(previous, hash), previous?.bytes ?? 0);
+    for (const [, before, after] of rows.settle()) {
+      if (before?.digest !== after?.digest) {
+        const { key: field, bytes } = after ?? before;
+        report({ kind: after ? 'put' : 'delete', key, field, value: after?.value, previous: before?.value }, bytes);
+      }
+      yield;
+    }
+    if (!isNew && (old.loading !== now.loading || old.owned !== now.owned)) report(changeOf(previous, hash), 0);
+  }
+
+  /** Frees whatever readers do not see. For a commit that was not published, that is all of it. */
+  * settle() {
+    yield* this.#entries.settle();
+    for (const rows of this.#hashes) {
+      yield* rows.settle();
+      yield;
+    }
   }
 }
 
-module.exports = { Contents, digestOf, idOf };
+module.exports = { TableCommit };

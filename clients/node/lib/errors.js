@@ -18,6 +18,7 @@ class ClusterMismatch extends Unavailable {} // Only a cluster with another name
 class Conflict extends ZgridError {} // The condition of a write does not hold. Nothing was changed
 class Fenced extends Conflict {} // The lock of a Fence is no longer held, or a later token has been used on the key
 class Replaced extends Conflict {} // Another owner or write has replaced a kept entry
+class NameTaken extends Conflict {} // A claim has found no free name
 class Locked extends ZgridError {} // Somebody else holds the lock
 class LockLost extends ZgridError {} // The lock is not held any more: its lease had ended
 class Full extends ZgridError {} // The servers have no memory left for it. The old value stays
@@ -68,7 +69,8 @@ function errorOf(status, what, meta) {
 }
 
 module.exports = { Closed, ClusterMismatch, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor, LeaseLost,
-  LockLost, Locked, Maybe, NAMES, Refused, Replaced, S, ServerTooOld, TableTooLarge, Timeout, Unavailable, ZgridError, errorOf };
+  LockLost, Locked, Maybe, NAMES, NameTaken, Refused, Replaced, S, ServerTooOld, TableTooLarge, Timeout, Unavailable, ZgridError,
+  errorOf };
 
 //  Bundlers and minifiers rename classes, but programs compare the names of errors.
 for (const [name, Kind] of Object.entries(module.exports))

@@ -12,13 +12,14 @@ const { Election, Observer, leadersOf } = require('./elections.js');
 const { Conflict, LockLost, S } = require('./errors.js');
 const { Fence, rejectFence } = require('./fence.js');
 const { fencedRead, fencedWrite } = require('./fenced.js');
-const { KeptEntry } = require('./kept.js');
+const { KeptEntry, claim } = require('./kept.js');
 const { Loops } = require('./leases.js');
 const { getOrLoad } = require('./loading.js');
 const { Lock } = require('./locks.js');
 const { Near } = require('./near.js');
 const { UNUSED_BY_READ, UNUSED_BY_REMOVE, UNUSED_BY_STORE, checkOptions, only, unlessCallback,
   unlessIndex } = require('./options.js');
+const { OwnedTable } = require('./owned.js');
 const { QUEUE_WAIT, Queue } = require('./queues.js');
 const { POLLS, POLL_SLOT, READ, Request, UNGUARDED, WAITS, WRITE } = require('./request.js');
 const { Safety } = require('./safety.js');
@@ -67,11 +68,11 @@ class Grid {
     this.near = new Near();
     this.subscriptions = new Set();
     this.renewals = new Set();
-    this.background = new Set(); // Kept entries, followed tables and observers
+    this.background = new Set(); // Kept entries, owned and followed tables, and observers
     this.leases = new Map();
     this.loops = new Loops();
     this.loads = new Map(); // The keys that getOrLoad is loading in this process
-    this.gaveEmptyToken = false; // The program has read the token of a lock that it no longer held.
+    this.gaveEmptyToken = false; // The program has read the token of a lock or kept entry that it did not hold.
     this.safety = new Safety(options);
     this.configured = endpoints;
     this.sockets = new Sockets(endpoints, this.timeout, this.safety, cluster ?? options.cluster);
@@ -339,7 +340,15 @@ class GridMap {
   }
 
   keep(key, value, options) {
-    return new KeptEntry(this, key, value, options);
+    return new KeptEntry(this, [key], value, options);
+  }
+
+  claim(names, value, options) {
+    return claim(this, names, value, options);
+  }
+
+  own(key, options) {
+    return new OwnedTable(this, key, options);
   }
 
   follow(options) {

@@ -87,6 +87,7 @@ class Request {
   //  Whether it extends the life of a kept entry, a lock or a job.
   get isRenewal() {
     const [op, , , , options] = this.record;
+    if (op === 'OWN') return Boolean(options?.owner && options.reset);
     return op === 'RENEW' || op === 'LEASE' || Boolean(op === 'KEEP' ? options?.owner : op === 'ACK' && options?.px);
   }
 

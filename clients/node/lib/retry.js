@@ -9,7 +9,7 @@ const { REFUSED } = require('./wire.js');
 
 const [OUTAGE, OBSTACLE, REJECTION, FINAL] = [0, 1, 2, 3];
 const SLOW_PAUSE = 1000; // Milliseconds after an obstacle, and after the first rejection
-const FINAL_STATUSES = [S.REPLACED, S.MALFORMED, S.NOSUCHLOCK, S.FENCED];
+const FINAL_STATUSES = [S.REPLACED, S.EXISTS, S.MALFORMED, S.NOSUCHLOCK, S.FENCED];
 
 /** @type {WeakSet<Error>} The errors of failed handshakes and local shortages, which programs see as Unavailable. */
 const obstacles = new WeakSet();
@@ -29,7 +29,6 @@ class Retry {
   /** @type {Error | undefined} The latest failure, until the next success. */
   error;
   #grid;
-  #subject;
   #reported = [];
   #rejections = 0;
 
@@ -39,7 +38,7 @@ class Retry {
    */
   constructor(grid, subject) {
     this.#grid = grid;
-    this.#subject = subject;
+    this.subject = subject;
   }
 
   succeeded() {
@@ -86,7 +85,7 @@ class Retry {
 
   /** @param {Error} fault */
   log(fault = this.error) {
-    warn(`${this.#subject}: ${fault.name}: ${fault.message}`);
+    warn(`${this.subject}: ${fault.name}: ${fault.message}`);
   }
 
   /**

@@ -3,41 +3,60 @@
 'use strict';
 
 const { Background } = require('./background.js');
-const { bytesOf, check, textOf } = require('./calls.js');
+const { bytesOf, check, needsRelease07, randomId } = require('./calls.js');
 const { copyOf } = require('./codecs.js');
-const { Contents, digestOf, idOf } = require('./contents.js');
-const { CursorExpired, Refused, S, TableTooLarge, Unavailable, ZgridError } = require('./errors.js');
+const { TableCommit } = require('./contents.js');
+const { CursorExpired, S, TableTooLarge, Unavailable, ZgridError } = require('./errors.js');
 const { only } = require('./options.js');
 const { Request } = require('./request.js');
 const { FINAL, classOf } = require('./retry.js');
+const { StagedMap } = require('./staged.js');
 const { RETRY_PAUSE, TimeSlice, sleep } = require('./timing.js');
-const { changesRequest, decodeChange, releaseCursor } = require('./watch.js');
+const { StagedView } = require('./views.js');
+const { changesRequest, releaseCursor } = require('./watch.js');
 
 const CONFIRM_EVERY = 1500; // Milliseconds after which the table asks for proof that it is still current
 const STALE_AFTER = 4900; // Milliseconds for which that proof counts
 const PROOF_AGE = 1900; // A router notices a silent partition only after this long, unless the request has no wait.
 const BUSY_REPLIES = 3; // After this many replies with changes, the table stops hoping for an empty one.
+const CHANGE_BYTES = 64; // The approximate size of a change that waits for onCommit, without its key and value
+const CAUGHT_UP = 'caught up'; // What `sync` waits for
 
-class FollowedTable {
+class FollowedTable extends StagedView {
   #map;
   #prefix;
+  #hasRows;
+  #limits;
+  #wantsCommits;
   #background;
-  #contents;
-  #snapshot; // The contents that are being built, until the snapshot is complete
+  #entries;
+  /** @type {TableCommit | undefined} The commit or snapshot that has not ended yet. Readers see nothing of it. */
+  #commit;
   #cursor;
   #request;
+  #requests = 0; // How many have been sent
+  #syncedRequest = 0; // The table has all writes from before this one was sent.
+  /** @type {Set<{ after: number }>} The calls of `sync` that are waiting, oldest first, with the last request before each. */
+  #syncs = new Set();
+  /** @type {{ id: number, first: number, sentAt: number } | undefined} The requests that together serve some of those calls. */
+  #round;
+  #interrupted; // The last request that `sync` has abandoned
   #busyReplies = 0;
   #probe;
 
   constructor(map, options) {
-    const { prefix, maxEntries = 1e6, maxBytes = 2 ** 30, ...callbacks } = only(options,
-      'prefix', 'maxEntries', 'maxBytes', 'onChange', 'onState', 'onError');
-    const limits = { maxEntries, maxBytes };
+    const { prefix, rows, maxEntries = 1e6, maxBytes = 2 ** 30, ...callbacks } = only(options,
+      'prefix', 'rows', 'maxEntries', 'maxBytes', 'onChange', 'onCommit', 'onState', 'onError');
+    const [limits, entries] = [{ maxEntries, maxBytes }, new StagedMap()];
     for (const [name, limit] of Object.entries(limits))
       if (!Number.isSafeInteger(limit) || limit < 1) throw new RangeError(`${name} must be a positive integer, not ${limit}`);
+    super(entries);
     this.#map = map;
     this.#prefix = prefix === undefined || prefix === '' ? null : copyOf(bytesOf(prefix));
-    this.#contents = new Contents(limits);
+    this.#hasRows = Boolean(rows);
+    this.#limits = limits;
+    this.#wantsCommits = Boolean(callbacks.onCommit);
+    this.#entries = entries;
     this.#background = new Background(map.grid, { subject: `the followed table of the map "${map.name}"`,
       states: ['synced', 'stale'], callbacks, close: async () => this.#release() });
     this.#follow();
@@ -59,51 +78,48 @@ class FollowedTable {
     return this.#background.waitUntilGood(options);
   }
 
+  //  Only a request without a wait proves anything about the writes before it, so a waiting one is abandoned.
+  async sync(options) {
+    const call = { after: this.#requests };
+    this.#syncs.add(call);
+    if (this.#request?.silence) {
+      this.#interrupted = this.#request;
+      this.#map.grid.sockets.abandon(this.#request);
+    }
+    try {
+      await this.#background.waitUntil(CAUGHT_UP, () => this.#syncedRequest > call.after, options);
+    } finally {
+      this.#syncs.delete(call);
+    }
+  }
+
+  //  A backlog may take several requests. If they carry one ID, the server ignores the writes since the first, so that they end.
+  #roundFor(number, sentAt) {
+    const oldest = [...this.#syncs].find(({ after }) => after >= this.#syncedRequest);
+    if (!oldest) this.#round = undefined;
+    else if (!this.#round || oldest.after >= this.#round.first) this.#round = { id: randomId(), first: number, sentAt };
+    return this.#round;
+  }
+
   close() {
     return this.#background.close();
-  }
-
-  get size() {
-    return this.#contents.entries.size;
-  }
-
-  get(key) {
-    return this.#contents.entries.get(idOf(bytesOf(key)))?.value;
-  }
-
-  has(key) {
-    return this.#contents.entries.has(idOf(bytesOf(key)));
-  }
-
-  * entries() {
-    for (const { key, value } of this.#contents.entries.values()) yield [key, value];
-  }
-
-  * keys() {
-    for (const [key] of this) yield key;
-  }
-
-  * values() {
-    for (const [, value] of this) yield value;
-  }
-
-  forEach(callback, thisArg) {
-    for (const [key, value] of this) callback.call(thisArg, value, key, this);
-  }
-
-  [Symbol.iterator]() {
-    return this.entries();
   }
 
   async #follow() {
     const background = this.#background;
     while (!background.stoppedBy) {
+      let pause = 0;
       try {
         await this.#fetch();
         await background.waitForRoom();
       } catch (fault) {
-        if (!background.stoppedBy) await background.pause(this.#handle(fault));
+        if (!background.stoppedBy) pause = this.#handle(fault);
       }
+      if (this.#commit && (this.#cursor === undefined || background.stoppedBy)) {
+        await new TimeSlice().run(this.#commit.settle());
+        this.#commit = undefined;
+      }
+      if (pause) await background.pause(pause);
     }
   }
 
@@ -111,7 +127,7 @@ class FollowedTable {
   #handle(fault) {
     this.#cancelProbe();
     //  Additions can arrive before earlier removals in other partitions, so only a snapshot proves an excess.
-    if (fault instanceof TableTooLarge && !this.#snapshot) {
+    if (fault instanceof TableTooLarge && !this.#commit.isSnapshot) {
       this.#release();
       return this.#background.failed(new Unavailable('reading a new snapshot to check the size of the table', S.TRYAGAIN), true);
     }
@@ -127,28 +143,32 @@ class FollowedTable {
   }
 
   async #fetch() {
-    const opening = this.#cursor === undefined;
-    const sentAt = performance.now();
-    const wait = Math.min(CONFIRM_EVERY, Math.max(0, Math.ceil(this.#background.validUntil - CONFIRM_EVERY - sentAt)));
-    const options = { prefix: this.#prefix ? true : undefined, snapshot: opening || undefined, wait, checkpoints: true };
-    this.#request = changesRequest(this.#map, this.#prefix, this.#cursor, options);
-    const [cursor, changes, { snapshot, more, reachable }] = check(await this.#map.grid.run(this.#request)).value;
-    if (this.#background.stoppedBy) return;
-    const provenAt = wait ? Math.min(sentAt, performance.now() - PROOF_AGE) : sentAt;
-    const slice = new TimeSlice();
+    const background = this.#background;
+    const [opening, sentAt, number] = [this.#cursor === undefined, performance.now(), ++this.#requests];
+    const round = this.#roundFor(number, sentAt);
+    const wait = round ? 0 : Math.min(CONFIRM_EVERY, Math.max(0, Math.ceil(background.validUntil - CONFIRM_EVERY - sentAt)));
+    const options = { prefix: this.#prefix ? true : undefined, snapshot: opening || undefined, wait, checkpoints: true,
+      commits: true, rows: this.#hasRows || undefined, sync: round?.id };
+    const request = this.#request = changesRequest(this.#map, this.#prefix, this.#cursor, options);
+    await this.#map.grid.run(request);
+    if (background.stoppedBy || (request === this.#interrupted && request.status !== S.OK)) return;
+    const [cursor, changes, { snapshot, more, reachable, ends }] = check(request).value;
+    const provenAt = wait ? Math.min(sentAt, performance.now() - PROOF_AGE) : round?.sentAt ?? sentAt;
     this.#cursor = cursor;
-    if (opening) this.#snapshot = new Contents(this.#contents.limits);
-    for (const change of changes) {
-      this.#apply(change);
-      if (slice.isOver) await slice.next();
-      if (this.#background.stoppedBy) return;
+    if (this.#hasRows && !ends) {
+      this.#release();
+      throw needsRelease07('following rows', 'the server has ignored that option');
     }
-    if (snapshot) return;
-    if (this.#snapshot) await this.#swap(slice);
-    if (more || opening || this.#background.stoppedBy) return;
+    if (opening) this.#begin(true);
+    //  An older server does not say where commits end, so each of its replies counts as one.
+    await new TimeSlice().run(this.#apply(changes, ends ?? (snapshot ? [] : [changes.length])));
+    if (snapshot || more || opening || background.stoppedBy) return;
     //  Either proves that all partitions have answered.
-    if (reachable || !changes.length) this.#confirm(provenAt);
-    else if (!wait && ++this.#busyReplies >= BUSY_REPLIES && !this.#probe) this.#probePartitions(sentAt);
+    if (reachable || !changes.length) {
+      if (round) this.#syncedRequest = round.first;
+      this.#confirm(provenAt);
+      background.notify(CAUGHT_UP);
+    } else if (!wait && ++this.#busyReplies >= BUSY_REPLIES && !this.#probe) this.#probePartitions(sentAt);
   }
 
   //  Servers before release 0.6 never send `reachable`, and a busy map may never give an empty reply. SIZE also succeeds only
@@ -173,54 +193,48 @@ class FollowedTable {
     this.#background.confirm(provenAt + STALE_AFTER);
   }
 
-  #apply([kind, key, data]) {
-    const contents = this.#snapshot ?? this.#contents;
-    const id = idOf(key);
-    let entry;
-    let problem;
-    if (kind === 'put') {
-      const digest = digestOf(data);
-      entry = this.#contents.entries.get(id);
-      try {
-        if (entry?.digest !== digest)
-          entry = { key: textOf(key), value: decodeChange(this.#map, key, data), digest, bytes: key.length + data.length };
-      } catch (fault) {
-        [entry, problem] = [undefined, fault];
-      }
-    } else if (kind === 'collection') {
-      problem = new Refused(`key ${JSON.stringify(key.toString())} is left out of the table, because it holds a ${data}`, S.WRONGTYPE);
-      problem.key = textOf(key);
-    }
-    const previous = contents.replace(id, entry);
-    if (contents === this.#contents) this.#reportDifference(previous, entry);
-    if (problem && !this.#background.stoppedBy) this.#background.report(problem);
+  #begin(isSnapshot) {
+    const onProblem = (fault) => this.#background.stoppedBy || this.#background.report(fault);
+    this.#commit = new TableCommit(this.#entries, isSnapshot, { map: this.#map, limits: this.#limits, onProblem });
   }
 
-  async #swap(slice) {
-    const [before, after] = [this.#contents.entries, this.#snapshot.entries];
-    [this.#contents, this.#snapshot] = [this.#snapshot, undefined];
-    for (const [id, entry] of before) {
-      if (!after.has(id)) this.#reportDifference(entry, undefined);
-      if (slice.isOver) await slice.next();
+  * #apply(changes, ends) {
+    let start = 0;
+    for (const end of ends) {
+      yield* this.#stage(changes.slice(start, end));
+      if (this.#background.stoppedBy) return;
+      if (this.#commit) yield* this.#publish();
+      start = end;
     }
-    for (const [id, entry] of after) {
-      this.#reportDifference(before.get(id), entry);
-      if (slice.isOver) await slice.next();
-    }
+    yield* this.#stage(changes.slice(start));
+    this.#commit?.checkBacklog();
   }
 
-  #reportDifference(previous, entry) {
-    if (previous?.digest === entry?.digest || this.#background.stoppedBy) return;
-    const { key, bytes } = entry ?? previous;
-    const change = { kind: entry ? 'put' : 'delete', key, value: entry?.value, previous: previous?.value };
-    this.#background.callbacks.call('onChange', change, bytes);
+  * #stage(changes) {
+    if (!changes.length) return;
+    if (!this.#commit) this.#begin(false);
+    yield* this.#commit.stage(changes);
+  }
+
+  * #publish() {
+    const { callbacks } = this.#background;
+    const changes = [];
+    let size = 0;
+    yield* this.#commit.publish((change, bytes) => {
+      if (this.#background.stoppedBy) return;
+      callbacks.call('onChange', change, bytes);
+      if (this.#wantsCommits) changes.push(change);
+      size += bytes + CHANGE_BYTES;
+    });
+    this.#commit = undefined;
+    if (changes.length && !this.#background.stoppedBy) callbacks.call('onCommit', changes, size);
   }
 
   #release() {
     this.#cancelProbe();
     this.#map.grid.sockets.abandon(this.#request);
     if (this.#cursor !== undefined) releaseCursor(this.#map, this.#cursor);
-    this.#cursor = this.#snapshot = undefined;
+    this.#cursor = undefined;
   }
 }
 

@@ -60,6 +60,11 @@ class TimeSlice {
     await nextTurn();
     this.startedAt = performance.now();
   }
+
+  /** @param {Iterator<unknown>} steps Work that may be interrupted after each step. */
+  async run(steps) {
+    while (!steps.next().done) if (this.isOver) await this.next();
+  }
 }
 
 module.exports = { RETRY_PAUSE, TIMER_MAX, TimeSlice, fulfilledBy, isTransient, sleep, startTimer, unlessAborted };

@@ -21,11 +21,13 @@ function releaseCursor(map, cursor) {
 }
 
 //  The program has not named the key of a change, so the error has to.
-function decodeChange(map, key, data) {
+function decodeChange(map, key, data, field = undefined) {
   try {
     return map.decode(data);
   } catch (fault) {
-    throw Object.assign(new CodecError(`${fault.message} (key ${JSON.stringify(key.toString())})`), { key: textOf(key) });
+    const row = field ? `, field ${JSON.stringify(field.toString())}` : '';
+    const error = new CodecError(`${fault.message} (key ${JSON.stringify(key.toString())}${row})`);
+    throw Object.assign(error, { key: textOf(key) }, field && { field: textOf(field) });
   }
 }
 

@@ -1,12 +1,14 @@
 //  registrant: the Node.js client's part in tests/system/registrants.py, which describes its commands.
 //  SPDX-License-Identifier: MPL-2.0
 import { createInterface } from 'node:readline';
-import { Grid } from '../index.js';
+import { FollowedRows, Grid } from '../index.js';
 
 const grid = new Grid(process.argv[2], { codec: 'text' });
 const statusOf = (promise) => promise.then(() => 0, (fault) => fault.status ?? fault.name);
+const TIMEOUT = 14;
+const storedStatusOf = (promise) => promise.then((stored) => (stored ? 0 : TIMEOUT), (fault) => fault.status ?? fault.name);
 const work = {};
-let [changes, tableKey, leader] = [];
+let [changes, tableKey, leader, counts] = [];
 
 function fail() {
   throw new Error('this test expects it');
@@ -30,6 +32,18 @@ async function start(kind, name, key, milliseconds, mode) {
   if (kind === 'observer') observe();
 }
 
+function rowsOf(key) {
+  const value = work.followed.get(key);
+  return value instanceof FollowedRows ? value : undefined;
+}
+
+function countCommit(commit) {
+  const accounts = [...work.followed].filter(([key, value]) => key.includes('account') && typeof value === 'string');
+  counts.commits++;
+  counts.changes += commit.length;
+  if (accounts.length) counts.totals.add(accounts.reduce((total, [, value]) => total + Number(value), 0));
+}
+
 const commands = {
   async open(name, key) {
     await Promise.all([work.entry?.close(), work.table?.close()]);
@@ -46,7 +60,7 @@ const commands = {
   },
 
   start: (...words) => statusOf(start(...words)),
-  wait: (kind, milliseconds) => statusOf(work[kind][kind === 'entry' ? 'waitUp' : 'waitSynced']({ timeout: milliseconds / 1000 })),
+  wait: (kind, milliseconds) => statusOf(work[kind][kind === 'table' ? 'waitSynced' : 'waitUp']({ timeout: milliseconds / 1000 })),
 
   show(kind) {
     const { state, lost, error = lost?.reason } = work[kind];
@@ -60,6 +74,51 @@ const commands = {
     grid.map(name).setMany(Array.from({ length: count }, (_, at) => [key + at, value])).catch(() => {});
     return 0;
   },
+
+  async own(name, key, milliseconds, free) {
+    await work.owned?.close();
+    work.owned = grid.map(name).own(key, { ttl: milliseconds / 1000, ifFree: free === '1' });
+    return 0;
+  },
+
+  update(...words) {
+    const rows = words.filter((word) => !word.startsWith('-')).map((word) => word.split(/=(.*)/, 2));
+    return storedStatusOf(work.owned.update(rows, { delete: words.filter((word) => word.startsWith('-')).map((word) => word.slice(1)) }));
+  },
+
+  load(count, size) {
+    function* rows() {
+      for (let at = 0; at < count; at++) yield [`row${at}`, 'x'.repeat(size)];
+    }
+    return storedStatusOf(work.owned.load(rows()));
+  },
+
+  disown: () => statusOf(work.owned.close()),
+
+  async follow(name, prefix) {
+    await work.followed?.close();
+    counts = { commits: 0, changes: 0, totals: new Set() };
+    work.followed = grid.map(name).follow({ prefix, rows: true, onCommit: countCommit });
+    return 0;
+  },
+
+  sync: (milliseconds) => statusOf(work.followed.sync({ timeout: milliseconds / 1000 })),
+  value: (key) => (rowsOf(key) ? '-' : work.followed.get(key) ?? '-'),
+  rows: (key) => (rowsOf(key) ? `${rowsOf(key).size} ${Number(rowsOf(key).loading)}` : '-'),
+  row: (key, field) => rowsOf(key)?.get(field) ?? '-',
+  counts: () => [counts.commits, counts.changes, ...counts.totals].join(' '),
+
+  async claim(name, milliseconds, ...names) {
+    await work.claim?.close();
+    try {
+      work.claim = await grid.map(name).claim(names, 'here', { ttl: milliseconds / 1000 });
+      return `0 ${work.claim.key} ${work.claim.token}`;
+    } catch (fault) {
+      return `${fault.status ?? fault.name} - 0`;
+    }
+  },
+
+  fenced: (name, key, value) => statusOf(grid.transact((tx) => tx.map(name).set(key, value), { fence: work.claim.fence })),
 };
 
 for await (const line of createInterface({ input: process.stdin })) {

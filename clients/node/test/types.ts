@@ -1,6 +1,6 @@
 //  types: a program that index.d.ts must allow, and mistakes that it must find. It is compiled, not run.
 //  SPDX-License-Identifier: MPL-2.0
-import { Codec, Conflict, Fence, Grid, connect } from '../index.js';
+import { Codec, Conflict, Fence, FollowedRows, Grid, connect } from '../index.js';
 import { KeyvZgrid } from '../keyv.js';
 
 interface User { age: number }
@@ -77,6 +77,18 @@ export async function program(): Promise<number> {
   const table = users.follow({ prefix: 'a', onChange: (change) => (change.kind === 'put' ? change.value : change.previous).age });
   await Promise.all([me.waitUp({ timeout: 1 }), table.waitSynced()]);
   console.log(table.get('ann')?.age, new Map(table), table.error?.key);
+  const rank = await users.claim(['rank/0', 'rank/1'], { age: 1 }, { ttl: 3, timeout: 5 });
+  await grid.transact((tx) => tx.map(users).delete(rank.key), { fence: rank.fence });
+  const mine = users.own('team/7', { ifFree: true });
+  await Promise.all([mine.update({ ann: { age: 1 } }, { delete: ['bob'] }), mine.load(found), table.sync({ timeout: 1 })]);
+  //  @ts-expect-error: a user has an age
+  await mine.set('bob', {});
+  const teams = users.follow({ rows: true, onChange: (change) => change.field !== undefined && change.value?.age,
+    onCommit: (all) => all.length });
+  const team = teams.get('team/7');
+  if (team instanceof FollowedRows) console.log(team.loading, team.get('ann')?.age, new Map(mine));
+  //  @ts-expect-error: the value may be a hash
+  console.log(teams.get('team/7')?.age);
   await new KeyvZgrid(grid, { map: 'cache' }).disconnect();
   await grid.close();
   return held;
