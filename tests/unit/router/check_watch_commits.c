@@ -391,6 +391,20 @@ TEST (a_table_that_changes_before_it_is_read_stays_loading_until_the_changes_hav
     s_expect ("w:reset:owned:loading| w:reset:owned:loading| w:owned:loading| w:owned|");
 }
 
+TEST_LOOP (a_table_stays_loading_between_a_skipped_load_and_the_one_that_is_read, 0, 2)
+{
+    s_flags = OPT_rows;
+    s_open ("w", 0);
+    for (unsigned load = 0; load < 2; load++) {
+        s_own (0, 50, OPT_loading);
+        s_own (50, 50, 0);
+        s_own (0, 10, 0);
+    }
+    s_sync (1, _i);
+    ck_assert_uint_eq (s_count_in_text (":loading|"), 5);
+    ck_assert_uint_eq (s_count_in_text ("w:owned|"), 1);
+}
+
 TEST_LOOP (other_watches_see_a_table_as_a_collection_or_not_at_all, 0, 2)
 {
     s_flags = OPT_elements | (_i ? OPT_skipkept : 0);

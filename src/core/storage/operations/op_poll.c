@@ -422,6 +422,9 @@ s_plan_entry (s_poll_t *self, const poll_rows_t *rows, uint32_t number, watch_sp
                               .seq;
     if (reread != REREAD_LOAD || !poll_rows_changes_again (rows, number, span->batch_end, true))
         return false;
+    //  The table lacks rows until the later load is read, so the changes before that must not clear
+    //  `loading`.
+    span->seen = span->batch_end > span->seen ? span->batch_end : span->seen;
     self->flags = WATCH_IS_POSTPONED;
     return true;
 }
