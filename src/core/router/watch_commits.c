@@ -4,6 +4,11 @@
 
 #include "base/mem.h"
 
+//  A large transaction reaches all followers at once, so each holds less of it once they use this much
+//  together.
+#define S_CROWDED_BYTES (WATCH_BYTES_MAX / 2)
+#define S_CROWDED_EACH (64u << 10)
+
 static void
 s_count_memory (forward_t *self, watch_commits_t *commits)
 {
@@ -96,8 +101,11 @@ watch_commits_fill (forward_t *self, watch_commits_t *commits, watch_source_t *s
     watch_change_t change;
     bool has_memory = watch_source_begin_reply (source);
     while (has_memory && !watch_commits_are_enough (commits, source)
-           && watch_source_peek (self, source, &change, now))
+           && watch_source_peek (self, source, &change, now)) {
         has_memory = s_add_part (self, commits->gate, source, &change, now);
+        if (has_memory && self->watchers.bytes >= S_CROWDED_BYTES)
+            commit_gate_shrink (commits->gate, S_CROWDED_EACH);
+    }
     watch_source_end_taking (source);
     buf_trim (&self->watchers.scratch, 2 * WATCH_REPLY_BYTES);
     has_memory = has_memory && commit_gate_settle (commits->gate, watch_source_round (source, now));

@@ -134,6 +134,13 @@ s_open_commit (commit_gate_t *self)
     s_make_all_ready (self, &parts);
 }
 
+void
+commit_gate_shrink (commit_gate_t *self, size_t bytes)
+{
+    if (self->held.bytes > bytes)
+        s_open_commit (self);
+}
+
 static void
 s_release (commit_gate_t *self)
 {

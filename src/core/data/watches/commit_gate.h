@@ -30,6 +30,10 @@ commit_gate_destroy (commit_gate_t **self_p);
 bool
 commit_gate_add (commit_gate_t *self, const watch_part_t *part);
 
+//  Passes on the held changes in an open commit if they take more than this much memory.
+void
+commit_gate_shrink (commit_gate_t *self, size_t bytes);
+
 //  Releases what need not wait any longer. `round` may be NULL, and is otherwise the last one whose changes
 //  have all been added. Returns false if out of memory.
 bool

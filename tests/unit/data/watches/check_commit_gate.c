@@ -201,6 +201,18 @@ TEST (a_full_gate_passes_its_changes_on_in_an_open_commit)
     s_expect ("b |");
 }
 
+TEST (a_gate_holds_less_when_memory_is_short)
+{
+    s_add (0, "a", 7);
+    commit_gate_shrink (s_gate, COMMIT_GATE_BYTES_MAX);
+    s_expect ("");
+    commit_gate_shrink (s_gate, 1);
+    s_expect ("a ");
+    s_add (1, "b", 7);
+    s_round (0);
+    s_expect ("b |");
+}
+
 TEST (a_sync_waits_for_held_changes)
 {
     s_add (0, "a", 7);
