@@ -81,6 +81,7 @@ for copies in 2 3; do
     simulate $few --copies $copies --need --followers
     simulate $few --copies $copies --followers --disks --calls
     simulate $few --copies $copies --followers --rollbacks
+    simulate $few --copies $copies --followers --backup
     simulate $few --copies $copies --collections --disks
     simulate $few --copies $copies --need --kept
     simulate $few --copies $copies --kept --disks
@@ -112,6 +113,8 @@ simulate $((count / 50 + 40)) --need --collections --mishaps --backup
 "$sim" --first 30169 --count 1 --copies 2 --disks --collections || exit 1
 #  The tail of a former primary takes the place of unsynced entries
 "$sim" --first 30041 --count 1 --copies 2 --disks --watches || exit 1
+#  An update lies between a load that a follower skips and the one that it reads
+"$sim" --first 109 --count 1 --copies 2 --followers --allocations || exit 1
 #  A late repetition of the first request of a backup
 "$sim" --first 10727 --count 1 --copies 2 --mishaps --backup || exit 1
 simulate $((count / 20 + 20)) --mishaps --exec --commits

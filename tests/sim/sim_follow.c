@@ -210,6 +210,11 @@ s_accept_own (sim_t *sim, uint32_t index, const reply_t *reply)
     s_owner_t *owner = &sim->followers->owners[index];
     if (reply->id != owner->id)
         return;
+    TRACE (sim,
+           "owner %" PRIu32 " stores %" PRIu32 " rows from %" PRIu32 " of generation %" PRIu32
+           ": %s, version %" PRIu64,
+           index, owner->piece, owner->sent, owner->generation, status_name ((int) reply->status),
+           reply->version);
     if (reply->status == ZGRID_OK) {
         owner->token = (uint64_t) reply->value.integer;
         owner->version = reply->version;
@@ -338,6 +343,9 @@ s_apply (sim_t *sim, s_follower_t *follower, mp_reader_t *reader)
     else if (!bytes_is (kind, "collection"))
         *entry = (s_entry_t) { .version = 0 };
     entry->version = version;
+    TRACE (sim, "follower %d gets %.*s of %s, version %" PRIu64 "%s",
+           (int) (follower - sim->followers->followers), (int) kind.size, kind.data,
+           sim->followers->keys[key], version, entry->is_loading ? ", loading" : "");
 }
 
 static int64_t
@@ -446,7 +454,7 @@ follow_side_on_reply (sim_t *sim, event_t *event)
 //  ------------------------------------------------------------------------------------------------
 
 void
-follow_side_start (sim_t *sim)
+follow_side_start (sim_t *sim, bool has_writers)
 {
     if (!sim->plan.followers)
         return;
@@ -461,6 +469,8 @@ follow_side_start (sim_t *sim)
         self->followers[index] = (s_follower_t) { .prefix = index ? "b" : "", .wants_rows = index < 3 };
         s_later (sim, s_on_ask, index, 0, SIM_SECOND / 2 + s_below (sim, 2 * SIM_SECOND));
     }
+    if (!has_writers)
+        return;
     for (uint32_t index = 0; index < S_TABLES; index++) {
         self->owners[index].generation = 1;
         s_later (sim, s_on_own, index, 0, SIM_SECOND / 2);

@@ -7,8 +7,9 @@
 
 typedef struct follow_side follow_side_t;
 
+//  Without writers, the followers only see a backup being restored.
 void
-follow_side_start (sim_t *sim);
+follow_side_start (sim_t *sim, bool has_writers);
 void
 follow_side_destroy (sim_t *sim);
 event_fn follow_side_on_reply;

@@ -219,7 +219,7 @@ s_set_up (sim_t *sim)
     redis_side_start (sim);
     commit_side_start (sim);
     watch_side_start (sim);
-    follow_side_start (sim);
+    follow_side_start (sim, !restores);
     sim->faults_on = !sim->plan.partial;
     if (sim->plan.partial)
         partial_start (sim);
@@ -397,7 +397,7 @@ sim_run (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_
 {
     backup_side_t *backup = NULL;
     verdict_t verdict = s_live (seed, copies, sides, trace, totals, why, &backup);
-    sides &= SIDE_BACKUP | SIDE_MISHAPS | SIDE_LOCKS | SIDE_AP | SIDE_COLLECTIONS;
+    sides &= SIDE_BACKUP | SIDE_MISHAPS | SIDE_LOCKS | SIDE_AP | SIDE_FOLLOWERS | SIDE_COLLECTIONS;
     if (backup && verdict == VERDICT_RIGHT)
         verdict = s_live (seed, copies, sides, trace, totals, why, &backup);
     backup_side_destroy (&backup);
