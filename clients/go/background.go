@@ -37,7 +37,7 @@ func classify(err error) (failureClass, Status) {
 		return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 	}
 	switch {
-	case is(ErrClosed, ErrReplaced, ErrLockLost, ErrFenced, ErrTableFull) || failure.Status == StatusMalformed:
+	case is(ErrClosed, ErrReplaced, ErrNameTaken, ErrLockLost, ErrFenced, ErrTableFull) || failure.Status == StatusMalformed:
 		return final, failure.Status
 	case is(ErrFull, ErrClusterMismatch) || failure.obstructed:
 		return obstacle, failure.Status
@@ -74,6 +74,13 @@ func (r *retrier) succeeded() {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
 	r.err, r.reported, r.outages, r.rejections = nil, nil, 0, 0
+}
+
+// rename changes the subject. Only the work's own goroutine may call it, and only before its first success.
+func (r *retrier) rename(subject string) {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	r.subject = subject
 }
 
 func (r *retrier) lastError() error {

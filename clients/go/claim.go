@@ -20,6 +20,9 @@ const (
 	claimWaitMax   = 10 * time.Second
 )
 
+// randomID returns a positive number that the integers of every client language can hold.
+func randomID() uint64 { return 1 + rand.Uint64N(1<<53-1) }
+
 // claimant holds the claims of one call of Transact.
 type claimant struct {
 	grid     *Grid
@@ -37,7 +40,7 @@ func (c *claimant) isDue(conflicts int) bool {
 // claim waits until the keys are reserved for an attempt of the given duration, and reports whether they are.
 func (c *claimant) claim(ctx context.Context, keys []nearKey, attempt time.Duration) bool {
 	if c.ticket == 0 {
-		c.ticket = 1 + rand.Uint64N(1<<53-1)
+		c.ticket = randomID()
 	}
 	c.keys = slices.Clone(keys[:min(len(keys), claimKeysMax)])
 	r := c.request(time.Since(c.begin).Milliseconds(), pair{"px", (2*attempt + claimMargin).Milliseconds()})

@@ -111,6 +111,7 @@ type request struct {
 	urgent      bool      // It never waits for the client's other requests, because those may be waiting for a claim
 	chained     bool      // It is in the chains of its keys
 	mayPark     bool      // Its primary has offered to keep it until a locked key is free
+	wantsRaw    bool      // The value of its reply is a rawValue
 	parked      bool      // It is in flight with the option park
 	blockedKeys int       // The number of chains in which it still has to wait
 }
@@ -125,6 +126,11 @@ func newRequest(kind kind, slot int, elements ...any) (*request, error) {
 			size += len(one)
 		case string:
 			size += len(one)
+		case []row:
+			for _, row := range one {
+				size += row.size() + 8
+			}
+			size += 96 // For the options
 		}
 	}
 	made := &request{kind: kind, slot: slot, count: len(elements), body: make([]byte, 0, size)}
@@ -161,7 +167,7 @@ func isRenewal(op string, elements []any) bool {
 	if len(elements) > 4 {
 		options, _ = elements[4].([]pair)
 	}
-	return op == "RENEW" || op == "LEASE" || op == "KEEP" && optionOf(options, "owner") != nil ||
+	return op == "RENEW" || op == "LEASE" || (op == "KEEP" || op == "OWN") && optionOf(options, "owner") != nil ||
 		op == "ACK" && optionOf(options, "px") != nil
 }
 

@@ -47,6 +47,12 @@ var ErrClusterMismatch = errors.New("the server belongs to another cluster")
 // ErrReplaced means that a newer owner or another write has replaced a kept entry. It is also an ErrConflict.
 var ErrReplaced = errors.New("another owner or write has replaced the kept entry")
 
+// ErrNameTaken means that the key of an entry with IfFree, or every name of a claim, is in use. It is also an ErrConflict.
+var ErrNameTaken = errors.New("the name is taken")
+
+// ErrTooBig means that a value, or an update of an owned table, exceeds a size limit. It is also an ErrRefused.
+var ErrTooBig = errors.New("the request is too large")
+
 // ErrTableFull means that a followed table has stopped, because it would exceed MaxEntries or MaxBytes.
 var ErrTableFull = errors.New("the followed table is too large")
 
@@ -139,7 +145,7 @@ func (e *Error) Error() string {
 // Unwrap is for errors.Is.
 func (e *Error) Unwrap() []error {
 	kinds := []error{e.kind}
-	if e.kind == ErrFenced || e.kind == ErrReplaced {
+	if e.kind == ErrFenced || e.kind == ErrReplaced || e.kind == ErrNameTaken {
 		kinds = append(kinds, ErrConflict)
 	}
 	if e.kind == ErrClusterMismatch {
@@ -150,6 +156,9 @@ func (e *Error) Unwrap() []error {
 	}
 	if e.kind == ErrInvalidCursor && e.Status == StatusClusterMismatch {
 		kinds = append(kinds, ErrCursorExpired)
+	}
+	if e.Status == StatusTooBig {
+		kinds = append(kinds, ErrTooBig)
 	}
 	if e.ended != nil {
 		kinds = append(kinds, e.ended)

@@ -19,7 +19,6 @@ type feed struct {
 	cursor     string // Empty until the watch has opened
 	inSnapshot bool
 	behind     bool // The server knows of changes that have not been fetched
-	reachable  bool // The last reply says that every partition has answered
 	changes    []fetchedChange
 }
 
@@ -50,8 +49,8 @@ func (f *feed) request() *request {
 }
 
 // requestWithWait is like request, with the number of milliseconds for which the server may wait for a change.
-func (f *feed) requestWithWait(wait int64) *request {
-	key, cursor, options := any(nil), any(f.end()), []pair{{"checkpoints", true}}
+func (f *feed) requestWithWait(wait int64, flags ...pair) *request {
+	key, cursor, options := any(nil), any(f.end()), append([]pair{{"checkpoints", true}}, flags...)
 	if f.cursor == "" {
 		key, cursor, wait = f.options.key, nil, 0
 		if f.options.prefix {
@@ -92,7 +91,6 @@ func (f *feed) accept(r *request) error {
 	}
 	cursor, inSnapshot := textOf(parts[0]), flags["snapshot"] == true
 	f.inSnapshot, f.behind = f.inSnapshot || inSnapshot || flags["completes"] == true, flags["more"] == true
-	f.reachable = flags["reachable"] == true
 	var marked strings.Builder // The cursors share its memory
 	marked.WriteString(f.end())
 	for _, change := range changes {

@@ -3,10 +3,10 @@
 package zgrid
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"log"
 	"time"
 )
 
@@ -21,13 +21,24 @@ type follower[V any] struct {
 	table    *Table[V]
 	prefix   string
 	limits   tableLimits
-	onChange func(TableChange[V])
+	withRows bool
+	reporter tableReporter[V]
 	life     context.Context
 
-	feed      feed
+	feed      feed           // Only its cursor is used, because the changes go straight into commit
+	commit    tableCommit[V] // The changes since the last end of a commit
 	snapshot  *tableContents // Not nil while a snapshot is being read
+	round     syncRound
 	probe     chan time.Time // Receives the start time of the running probe, or zero if it fails
 	reachedAt time.Time      // When all partitions were found reachable during the current check, or zero
+}
+
+// syncRound is a series of requests that serves the calls of Sync which were waiting when it began. The server needs its
+// ID to ignore later writes, or else a busy table might never catch up.
+type syncRound struct {
+	id     uint64 // 0 if there is no round
+	covers uint64 // The value of syncsWanted when it began
+	begun  time.Time
 }
 
 func (f *follower[V]) run() {
@@ -46,16 +57,20 @@ func (f *follower[V]) run() {
 				failure.Detail = "some changes are no longer available, so the table is reading a new snapshot"
 			}
 			f.restart()
+		case errors.Is(err, ErrServerTooOld):
+			f.release(&f.feed)
+			f.restart()
 		case errors.Is(err, ErrTableFull) && f.snapshot == nil:
 			// Additions can arrive before earlier removals in other partitions, so only a snapshot proves an excess.
 			f.release(&f.feed)
 			f.restart()
-			err = &Error{Op: "Follow", Status: StatusTryAgain, kind: ErrUnavailable, Detail: "reading a new snapshot to check the table's size"}
+			err = &Error{Op: "Follow", Status: StatusTryAgain, kind: ErrUnavailable,
+				Detail: "reading a new snapshot to check the table's size"}
 		case classOf(err) == final:
 			f.table.health.finish(TableStale, err)
 			return
 		}
-		f.reachedAt = time.Time{}
+		f.reachedAt, f.round = time.Time{}, syncRound{}
 		pause(f.life, f.table.health.fail(err, 0))
 	}
 }
@@ -65,15 +80,50 @@ func (f *follower[V]) newFeed(snapshot bool) feed {
 }
 
 func (f *follower[V]) restart() {
-	f.feed, f.snapshot = f.newFeed(true), newTableContents()
+	f.feed, f.snapshot = f.newFeed(true), &tableContents{}
+	f.commit.reset()
 }
 
-func (f *follower[V]) fetch(from *feed, wait int64) error {
-	r := from.requestWithWait(wait)
-	if err := f.table.source.run(f.life, r); err != nil {
-		return err
+// poll sends the next CHANGES and waits for its result. It returns nil if Sync has interrupted a request that may wait.
+func (f *follower[V]) poll(wait int64) *request {
+	flags, interrupt := append(make([]pair, 0, 3), pair{"commits", true}), f.table.wake
+	if f.withRows {
+		flags = append(flags, pair{"rows", true})
 	}
-	return from.accept(r)
+	if f.round.id != 0 {
+		flags = append(flags, pair{"sync", f.round.id})
+	}
+	if wait == 0 {
+		interrupt = nil
+	}
+	r, sockets := f.feed.requestWithWait(wait, flags...), f.table.source.grid.sockets
+	r.wantsRaw = true
+	sockets.start(r)
+	select {
+	case <-r.done:
+		return r
+	case <-interrupt:
+	case <-f.life.Done():
+	}
+	sockets.abandon(f.life, r)
+	return nil
+}
+
+// accept takes the result of a CHANGES, and moves the cursor past its changes.
+func (f *follower[V]) accept(r *request) (reply tableReply, err error) {
+	if r.status == statusClosed {
+		return reply, ErrClosed
+	}
+	if err = check(r, "CHANGES", f.feed.table, ""); err == nil {
+		value, _ := r.value.(rawValue)
+		if reply, err = parseTableReply(value); err == nil {
+			f.feed.cursor = reply.cursor
+		}
+	}
+	if f.withRows && (r.status == StatusBadOp || err == nil && !reply.hasCommits) {
+		return reply, tooOld(Error{Op: "Follow with Rows", Map: f.feed.table, Key: f.prefix, Status: StatusBadOp}, "0.7")
+	}
+	return reply, err
 }
 
 func (f *follower[V]) release(open *feed) {
@@ -82,35 +132,55 @@ func (f *follower[V]) release(open *feed) {
 	}
 }
 
-// step fetches and applies one reply. When a check is due, the request has no wait, because only then does the server
-// ask every partition again.
+// step fetches and applies one reply. When a check is due or Sync waits, the request has no wait, because only then does
+// the server ask every partition again.
 func (f *follower[V]) step() error {
-	sent, wait := time.Now(), min(max(0, f.table.health.timeLeft()-followQuietWait), followQuietWait).Milliseconds()
-	if err := f.fetch(&f.feed, wait); err != nil {
-		return err
+	t := f.table
+	f.planSync()
+	sent, wait := time.Now(), min(max(0, t.health.timeLeft()-followQuietWait), followQuietWait).Milliseconds()
+	if f.round.id != 0 {
+		sent, wait = f.round.begun, 0
 	}
-	isEmpty, received := len(f.feed.changes) == 0, time.Now()
-	for fields := f.feed.take(); fields != nil && f.life.Err() == nil; fields = f.feed.take() {
-		if err := f.apply(ChangeKind(textOf(fields[0])), textOf(fields[1]), fields[2]); err != nil {
-			return fmt.Errorf("zgrid: cannot follow %.100q in %s: %w", f.prefix, f.table.source, err)
-		}
-	}
-	if f.snapshot != nil {
-		if !f.feed.inSnapshot && f.life.Err() == nil {
-			f.swap()
-		}
+	r := f.poll(wait)
+	if r == nil {
 		return nil
 	}
+	reply, err := f.accept(r)
+	if err != nil {
+		return err
+	}
+	received, wasInSnapshot := time.Now(), f.snapshot != nil
+	if err := f.apply(&reply); err != nil {
+		return fmt.Errorf("zgrid: cannot follow %.100q in %s: %w", f.prefix, t.source, err)
+	}
 	switch {
-	case f.feed.behind:
-	case (f.feed.reachable || isEmpty) && wait > 0 && received.Sub(sent) < followProofAge:
+	case wasInSnapshot || reply.behind || f.life.Err() != nil:
+	case reply.confirms() && wait > 0 && received.Sub(sent) < followProofAge:
 		f.confirm(received.Add(-followProofAge))
-	case f.feed.reachable || isEmpty:
+	case reply.confirms():
 		f.confirm(sent) // The reply may have waited in the socket while the program was paused
+		if f.round.id != 0 {
+			t.syncsDone.Store(f.round.covers)
+			f.round = syncRound{}
+			t.health.wake()
+		}
 	case wait == 0:
 		f.checkByProbe()
 	}
 	return nil
+}
+
+// planSync begins a round if a call of Sync needs one, and drops a round that no call waits for.
+func (f *follower[V]) planSync() {
+	t := f.table
+	if len(t.wake) > 0 {
+		<-t.wake // The counters below include that call
+	}
+	if wanted := t.syncsWanted.Load(); t.syncsActive.Load() == 0 {
+		f.round = syncRound{}
+	} else if f.round.id == 0 && wanted > t.syncsDone.Load() {
+		f.round = syncRound{randomID(), wanted, time.Now()}
+	}
 }
 
 // confirm marks the table as synced, given the time at which all partitions were asked.
@@ -137,80 +207,65 @@ func (f *follower[V]) checkByProbe() {
 func (f *follower[V]) runProbe(result chan<- time.Time) {
 	sent, probe := time.Now(), f.newFeed(false)
 	defer f.release(&probe)
-	if f.fetch(&probe, 0) != nil {
+	if r := probe.requestWithWait(0); f.table.source.run(f.life, r) != nil || probe.accept(r) != nil {
 		sent = time.Time{}
 		pause(f.life, retryPause)
 	}
 	result <- sent
 }
 
-// apply makes one change to the snapshot that is being read, or else to the table.
-func (f *follower[V]) apply(kind ChangeKind, key string, data any) (err error) {
-	t, target := f.table, f.snapshot
-	t.source.grid.near.forget(t.source.name, key) // A read that follows must not return an older value
-	if target == nil {
-		target = t.contents
-	}
-	_, wasReadable := target.values[key]
-	change, exists := TableChange[V]{Key: key}, kind == ChangePut || kind == ChangeCollection
-	value := tableValue{string(dataOf(data)), kind == ChangeCollection}
-	if exists {
-		if old, found := target.find(key); found && old == value {
-			return nil
+// apply makes each commit that ends in the reply visible, and keeps the remaining changes for the next reply.
+func (f *follower[V]) apply(reply *tableReply) error {
+	start := 0
+	for _, end := range reply.ends {
+		if err := f.collect(reply, end-start); err != nil || f.life.Err() != nil {
+			return err
 		}
-		change.Value, change.Err = t.decode(key, value)
+		if err := f.endCommit(); err != nil {
+			return err
+		}
+		start = end
 	}
+	if err := f.collect(reply, reply.count-start); err != nil {
+		return err
+	}
+	return f.limits.checkBytes(f.commit.bytes)
+}
+
+// collect adds changes to the open commit. Those of a snapshot are applied immediately, because its contents are hidden.
+func (f *follower[V]) collect(reply *tableReply, count int) error {
+	source, contents := f.table.source, cmp.Or(f.snapshot, f.table.contents)
+	for range count {
+		change, err := reply.nextChange()
+		if err != nil {
+			return err
+		}
+		source.grid.near.forget(source.name, change.key) // A read that follows must not return an older value
+		f.commit.add(contents, change)
+	}
+	if f.snapshot == nil {
+		return nil
+	}
+	defer f.commit.reset()
+	return f.commit.apply(f.snapshot, f.limits)
+}
+
+// endCommit shows the open commit or the complete snapshot in the table, and then reports the differences.
+func (f *follower[V]) endCommit() error {
+	t := f.table
+	if old := t.contents; f.snapshot != nil {
+		t.mutex.Lock()
+		t.contents, f.snapshot = f.snapshot, nil
+		t.mutex.Unlock()
+		f.reporter.reportSnapshot(old, t.contents)
+		return nil
+	}
+	defer f.commit.reset()
 	t.mutex.Lock()
-	if exists {
-		err = target.put(key, value, change.Err == nil, f.limits)
-	} else {
-		target.remove(key)
-	}
+	err := f.commit.apply(t.contents, f.limits)
 	t.mutex.Unlock()
-	change.Deleted = wasReadable && (!exists || change.Err != nil)
-	if err == nil && f.snapshot == nil && (exists || wasReadable) {
-		f.report(change)
+	if err == nil {
+		f.reporter.reportCommit(f.commit.edits)
 	}
 	return err
-}
-
-// swap replaces the table's contents with the complete snapshot, and reports the differences.
-func (f *follower[V]) swap() {
-	t, old, current := f.table, f.table.contents, f.snapshot
-	t.mutex.Lock()
-	t.contents, f.snapshot = current, nil
-	t.mutex.Unlock()
-	for key := range old.values {
-		if _, found := current.find(key); !found {
-			f.report(TableChange[V]{Key: key, Deleted: true})
-		}
-	}
-	reportIfChanged := func(key string, value tableValue) {
-		if before, found := old.find(key); !found || before != value {
-			_, wasReadable := old.values[key]
-			decoded, err := t.decode(key, value)
-			f.report(TableChange[V]{Key: key, Value: decoded, Deleted: wasReadable && err != nil, Err: err})
-		}
-	}
-	for key, value := range current.unreadable {
-		reportIfChanged(key, value)
-	}
-	if f.onChange != nil {
-		for key, data := range current.values {
-			reportIfChanged(key, tableValue{data: data})
-		}
-	}
-}
-
-func (f *follower[V]) report(change TableChange[V]) {
-	if f.life.Err() != nil {
-		return
-	}
-	if f.onChange != nil {
-		if cause := runCallback(func() { f.onChange(change) }); cause != nil {
-			log.Printf("zgrid: the Follow callback panicked for the key %.100q: %v", change.Key, cause)
-		}
-	} else if change.Err != nil {
-		log.Print(change.Err)
-	}
 }

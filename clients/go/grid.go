@@ -81,6 +81,14 @@ func (g *Grid) Close() error {
 	return nil
 }
 
+// withTimeout gives a context the client's timeout, unless it has a deadline.
+func (g *Grid) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, limited := ctx.Deadline(); limited {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, g.timeout)
+}
+
 // call executes an operation without a key.
 func (g *Grid) call(ctx context.Context, kind kind, elements ...any) (*request, error) {
 	r, err := newRequest(kind, -1, elements...)

@@ -135,6 +135,12 @@ func (h *health[S]) finish(state S, err error) {
 	close(h.done)
 }
 
+func (h *health[S]) isFinished() bool {
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	return h.finished
+}
+
 // waitError returns the error that ends a wait: why the work has ended, or a rejection before its first success.
 func (h *health[S]) waitError() error {
 	h.mutex.Lock()
@@ -147,9 +153,21 @@ func (h *health[S]) waitError() error {
 
 // waitUp returns nil once the state is up. If the context ends first, the error includes the last failure.
 func (h *health[S]) waitUp(ctx context.Context) error {
+	return h.waitUntil(ctx, func(state S) bool { return state == h.up })
+}
+
+// wake makes the callers of waitUntil check their conditions again.
+func (h *health[S]) wake() {
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	h.wakeLocked()
+}
+
+// waitUntil is like waitUp, for any condition.
+func (h *health[S]) waitUntil(ctx context.Context, condition func(S) bool) error {
 	for {
 		state, changed, failure := h.current()
-		if state == h.up {
+		if condition(state) {
 			return nil
 		} else if err := h.waitError(); err != nil {
 			return err

@@ -94,6 +94,16 @@ func appendAny(out []byte, value any) ([]byte, error) {
 		return appendUint(out, value), nil
 	case float64:
 		return big.AppendUint64(append(out, 0xcb), math.Float64bits(value)), nil
+	case []row:
+		out = appendHead(out, 2*len(value), 0x90, 15, 0, 0xdc, 0xdd)
+		for _, one := range value {
+			if out = appendBytes(out, bin(one.field)); one.isRemoval {
+				out = append(out, 0xc0)
+			} else {
+				out = appendBytes(out, bin(one.data))
+			}
+		}
+		return out, nil
 	case []pair:
 		out = appendHead(out, len(value), 0x80, 15, 0, 0xde, 0xdf)
 		for _, one := range value {

@@ -36,6 +36,7 @@ type registrant struct {
 	lock     *Lock
 	job      *Job[string]
 	changes  atomic.Int64
+	tables   tableCommands
 }
 
 func (r *registrant) open(name, key string) {
@@ -98,8 +99,14 @@ func (r *registrant) wait(kind string, limit time.Duration) int {
 	wait := r.table.WaitSynced
 	if kind == "entry" {
 		wait = r.kept.WaitUp
+	} else if kind == "owned" {
+		wait = r.tables.owned.WaitUp
 	}
-	if err := wait(ctx); !errors.Is(err, context.DeadlineExceeded) {
+	return waitStatus(wait(ctx))
+}
+
+func waitStatus(err error) int {
+	if !errors.Is(err, context.DeadlineExceeded) {
 		return statusNumber(err)
 	}
 	return int(StatusTimeout)
@@ -112,6 +119,8 @@ func (r *registrant) show(kind string) {
 	switch kind {
 	case "entry":
 		isUp, err = r.kept.State() == KeptUp, r.kept.Err()
+	case "owned":
+		isUp, err = r.tables.owned.State() == KeptUp, r.tables.owned.Err()
 	case "table":
 		isUp, err = !r.table.Stale(), r.table.Err()
 		value, _ = r.table.Get(r.tableKey)
@@ -145,7 +154,8 @@ func TestRegistrant(t *testing.T) {
 	}
 	r := &registrant{grid: must(ConnectWith(context.Background(), flag.Arg(0), ConnectOptions{Lazy: true}))}
 	defer r.grid.Close()
-	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
+	input := bufio.NewScanner(os.Stdin)
+	for input.Buffer(nil, 64<<20); input.Scan(); {
 		switch words := strings.Fields(input.Text()); words[0] {
 		case "start":
 			fmt.Println(statusNumber(r.start(words[1], words[2], words[3], must(time.ParseDuration(words[4]+"ms")), words[5] == "throw")))
@@ -160,7 +170,11 @@ func TestRegistrant(t *testing.T) {
 			r.open(words[1], words[2])
 			r.report()
 		default:
-			r.report()
+			if answer, known := r.tables.execute(r.grid, words); known {
+				fmt.Println(answer...)
+			} else {
+				r.report()
+			}
 		}
 	}
 }

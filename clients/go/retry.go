@@ -20,7 +20,11 @@ func (m *machine) replies(link *link, body []byte) error {
 		number, what := d.next(0), d.next(0)
 		var value, version, meta any // Others may leave out the last ones
 		for at, place := range []*any{&value, &version, &meta} {
-			if count > 2+at {
+			if count <= 2+at {
+				break
+			} else if at == 0 && m.wantsRaw(number) {
+				value = d.raw()
+			} else {
 				*place = d.next(0)
 			}
 		}
@@ -34,6 +38,11 @@ func (m *machine) replies(link *link, body []byte) error {
 		m.reply(link, uint64(numberOf(number)), what, value, versionOf(version), details)
 	}
 	return nil
+}
+
+func (m *machine) wantsRaw(number any) bool {
+	r := m.polls.byID[uint64(numberOf(number))]
+	return r != nil && r.wantsRaw
 }
 
 func (m *machine) reply(link *link, number uint64, what, value any, version uint64, meta map[string]any) {

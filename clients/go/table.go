@@ -6,26 +6,42 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"maps"
 	"sync"
+	"sync/atomic"
 )
 
-// FollowOption is MaxEntries or MaxBytes.
-type FollowOption interface{ followOption(*tableLimits) }
+// FollowOption is Rows, OnCommit, MaxEntries or MaxBytes.
+type FollowOption interface{ followOption(*followOptions) }
 
-// MaxEntries limits the number of keys in a followed table. The default is 1,000,000.
+// MaxEntries limits the number of keys in a followed table. A hash is one key. The default is 1,000,000.
 type MaxEntries int
 
-// MaxBytes limits the size of the keys and encoded values in a followed table. The default is 1 GiB.
+// MaxBytes limits the size of the keys, fields and encoded values in a followed table. The default is 1 GiB.
 type MaxBytes int64
 
-type tableLimits struct {
-	entries int
-	bytes   int64
+type rowsOption int
+
+// Rows makes a followed table hold the rows of hashes, including owned tables. Read them with Table.Rows.
+const Rows rowsOption = 0
+
+type commitCallback struct{ callback any }
+
+// OnCommit sets a function that gets all differences of a commit together, after the calls of onChange and under the same
+// rules. A snapshot is one commit, and a commit without differences is not reported. The function may keep the slice.
+func OnCommit[V any](callback func(changes []TableChange[V])) FollowOption {
+	return commitCallback{callback}
 }
 
-func (o MaxEntries) followOption(l *tableLimits) { l.entries = int(o) }
-func (o MaxBytes) followOption(l *tableLimits)   { l.bytes = int64(o) }
+type followOptions struct {
+	limits   tableLimits
+	rows     bool
+	onCommit any
+}
+
+func (o MaxEntries) followOption(f *followOptions)     { f.limits.entries = int(o) }
+func (o MaxBytes) followOption(f *followOptions)       { f.limits.bytes = int64(o) }
+func (rowsOption) followOption(f *followOptions)       { f.rows = true }
+func (o commitCallback) followOption(f *followOptions) { f.onCommit = o.callback }
 
 // TableState says whether a followed table is up to date.
 type TableState string
@@ -37,154 +53,109 @@ const (
 	TableClosed TableState = "closed"
 )
 
-// TableChange is a difference in a followed table: a new value, a removal or an error.
+// TableChange is a difference in a followed table: a new value, a removal or an error. With the option Rows, it can also
+// be about one row of a hash (IsRow), or about a hash as a whole (Rows).
 type TableChange[V any] struct {
 	Key     string
-	Value   V     // The zero value if Deleted or Err is set
-	Deleted bool  // The key was in the table, and no longer is
-	Err     error // An ErrCodec if the key holds a collection or an undecodable value. Such a key is left out of the table
+	Value   V     // The zero value if Deleted, Err or Rows is set
+	Deleted bool  // The key or row was in the table, and no longer is
+	Err     error // An ErrCodec for a collection or an undecodable value. Such a key or row is left out of the table
+	IsRow   bool  // The change is about the row Field of the hash Key
+	Field   string
+
+	// Rows is set if a hash is new, or has started or finished loading. With Deleted, it has the last rows of the hash.
+	Rows *TableRows[V]
 }
 
-// Table is a read-only local copy of the entries with a prefix. Reads need no round trip, and are not linearizable.
-// Each read decodes its own copy of the value, so the caller may change it. Goroutines may share a Table.
+// Table is a read-only local copy of the entries with a prefix. It never shows a part of a transaction, but separate writes
+// to keys with different hash tags can arrive in any order. Reads need no round trip, and are not linearizable unless
+// they follow Sync. Each read decodes its own copy of the value, so the caller may change it. Goroutines may share a Table.
 type Table[V any] struct {
 	source   *Map[V]
+	codec    localCodec[V]
 	health   *health[TableState]
 	end      context.CancelFunc
+	live     TableView[V]
 	mutex    sync.RWMutex // Guards contents, which only the follower changes
 	contents *tableContents
-}
 
-// tableContents holds encoded values, because only those can be compared and measured for every type.
-type tableContents struct {
-	values     map[string]string
-	unreadable map[string]tableValue // Remembered so that a new snapshot does not report them again
-	bytes      int64
-}
-
-// tableValue is an encoded value, or the type of a collection.
-type tableValue struct {
-	data         string
-	isCollection bool
-}
-
-func newTableContents() *tableContents {
-	return &tableContents{values: map[string]string{}, unreadable: map[string]tableValue{}}
-}
-
-func (c *tableContents) find(key string) (value tableValue, found bool) {
-	if data, found := c.values[key]; found {
-		return tableValue{data: data}, true
-	}
-	value, found = c.unreadable[key]
-	return value, found
-}
-
-func (c *tableContents) remove(key string) {
-	if old, found := c.find(key); found {
-		c.bytes -= int64(len(key) + len(old.data))
-		delete(c.values, key)
-		delete(c.unreadable, key)
-	}
-}
-
-// put changes nothing if the value would exceed a limit.
-func (c *tableContents) put(key string, value tableValue, readable bool, limits tableLimits) error {
-	size := c.bytes + int64(len(key)+len(value.data))
-	if old, found := c.find(key); found {
-		size -= int64(len(key) + len(old.data))
-	} else if len(c.values)+len(c.unreadable) >= limits.entries {
-		return fmt.Errorf("%w: it has more than %d entries; raise MaxEntries or use a longer prefix", ErrTableFull, limits.entries)
-	}
-	if size > limits.bytes {
-		return fmt.Errorf("%w: it has more than %d bytes; raise MaxBytes or use a longer prefix", ErrTableFull, limits.bytes)
-	}
-	c.remove(key)
-	if c.bytes = size; readable {
-		c.values[key] = value.data
-	} else {
-		c.unreadable[key] = value
-	}
-	return nil
+	syncsActive atomic.Int64  // The calls of Sync that are waiting
+	syncsWanted atomic.Uint64 // All calls of Sync so far
+	syncsDone   atomic.Uint64 // How many of those the table has caught up with
+	wake        chan struct{}
 }
 
 // Follow keeps a local copy of the entries whose keys start with the prefix. It returns immediately, even if the cluster
 // is down, and fails only for invalid arguments or a closed client. The table keeps its contents during an outage, and
 // recovers automatically from an expired cursor or a restore.
 //
-// onChange may be nil. It is called for each difference, starting with the existing entries, after the table has
-// changed. The calls are made one at a time on the goroutine that updates the table, so a slow function makes the table
-// stale, and it must not call WaitSynced. A panic in it is logged.
+// onChange may be nil. It is called for each difference, starting with the existing entries, once the whole commit is
+// visible in the table. The calls are made one at a time, and the table is not updated meanwhile. So a slow function makes
+// the table stale, and it must not call Sync or WaitSynced. A panic in it is logged.
 func (m *Map[V]) Follow(prefix string, onChange func(TableChange[V]), options ...FollowOption) (*Table[V], error) {
-	limits := tableLimits{entries: 1_000_000, bytes: 1 << 30}
+	chosen := followOptions{limits: tableLimits{entries: 1_000_000, bytes: 1 << 30}}
 	for _, option := range options {
-		option.followOption(&limits)
+		option.followOption(&chosen)
 	}
+	onCommit, matches := chosen.onCommit.(func([]TableChange[V]))
 	switch {
 	case m.err != nil:
 		return nil, m.err
-	case limits.entries <= 0 || limits.bytes <= 0:
+	case chosen.limits.entries <= 0 || chosen.limits.bytes <= 0:
 		return nil, invalid("Follow", m.name, prefix, "MaxEntries and MaxBytes must be positive")
+	case chosen.onCommit != nil && !matches:
+		return nil, invalid("Follow", m.name, prefix,
+			fmt.Sprintf("OnCommit needs a %T for this map, not a %T", onCommit, chosen.onCommit))
 	case m.grid.sockets.renewals.Err() != nil:
 		return nil, ErrClosed
 	}
 	failures := &retrier{sockets: m.grid.sockets, subject: fmt.Sprintf("the followed table %.100q in the map %q", prefix, m.name)}
-	t := &Table[V]{source: m, health: newHealth(TableSynced, TableStale, failures), contents: newTableContents()}
-	f := &follower[V]{table: t, prefix: prefix, limits: limits, onChange: onChange}
+	t := &Table[V]{source: m, codec: localCodecOf(m), health: newHealth(TableSynced, TableStale, failures),
+		contents: &tableContents{}, wake: make(chan struct{}, 1)}
+	t.live.table = t
+	f := &follower[V]{table: t, prefix: prefix, limits: chosen.limits, withRows: chosen.rows, commit: tableCommit[V]{codec: t.codec}}
 	f.life, t.end = context.WithCancel(m.grid.sockets.renewals)
+	f.reporter = tableReporter[V]{table: t, life: f.life, onChange: onChange, onCommit: onCommit}
 	context.AfterFunc(f.life, func() { t.Close() }) // The follower may be in onChange when the client closes
 	go f.run()
 	return t, nil
 }
 
-// Get returns the value of a key, and whether the table has it.
+// Get returns the value of a key, and whether the table has it. For a hash, use Rows.
 func (t *Table[V]) Get(key string) (value V, found bool) {
-	t.mutex.RLock()
-	data, found := t.contents.values[key]
-	t.mutex.RUnlock()
-	if !found {
-		return value, false
-	}
-	value, err := t.decode(key, tableValue{data: data})
-	return value, err == nil
+	return t.live.Get(key)
 }
 
-// Len returns the number of entries.
+// Len returns the number of entries, without hashes.
 func (t *Table[V]) Len() int {
-	t.mutex.RLock()
-	defer t.mutex.RUnlock()
-	return len(t.contents.values)
+	return t.live.Len()
 }
 
-// All yields the entries that the table has when the loop starts, in no particular order.
+// All yields the entries that the table has when the loop starts, without hashes and in no particular order.
 func (t *Table[V]) All() iter.Seq2[string, V] {
-	return func(yield func(string, V) bool) {
-		t.mutex.RLock()
-		values := maps.Clone(t.contents.values)
-		t.mutex.RUnlock()
-		for key, data := range values {
-			if value, err := t.decode(key, tableValue{data: data}); err == nil && !yield(key, value) {
-				return
-			}
-		}
-	}
+	return t.live.All()
 }
 
-// decode turns a codec's panic into an error, because the program cannot recover from one on the follower's goroutine.
-func (t *Table[V]) decode(key string, stored tableValue) (value V, err error) {
-	defer func() {
-		if cause := recover(); cause != nil {
-			err = fmt.Errorf("zgrid: %w: the codec panicked: %v (key %.100q in %s)", ErrCodec, cause, key, t.source)
-		}
-	}()
-	if stored.isCollection {
-		return value, fmt.Errorf("zgrid: %w: it is a %s (key %.100q in %s)", ErrCodec, stored.data, key, t.source)
-	}
-	decoded, err := t.source.decodeChanged(key, []byte(stored.data))
-	if err != nil {
-		return value, err
-	}
-	return decoded, nil
+// Rows returns the rows under a key, and whether the key holds a hash. The table needs the option Rows.
+func (t *Table[V]) Rows(key string) (rows TableRows[V], found bool) {
+	return t.live.Rows(key)
+}
+
+// Hashes yields the hashes that the table has when the loop starts, in no particular order. The table needs the option Rows.
+func (t *Table[V]) Hashes() iter.Seq2[string, TableRows[V]] {
+	return t.live.Hashes()
+}
+
+// Sync waits until the table has every write that any client had acknowledged before this call. It fails like WaitSynced,
+// and also after the client's timeout if the context has no deadline.
+func (t *Table[V]) Sync(ctx context.Context) error {
+	ctx, cancel := t.source.grid.withTimeout(ctx)
+	defer cancel()
+	t.syncsActive.Add(1)
+	defer t.syncsActive.Add(-1)
+	ticket := t.syncsWanted.Add(1)
+	tell(t.wake)
+	return t.health.waitUntil(ctx, func(TableState) bool { return t.syncsDone.Load() >= ticket })
 }
 
 // Stale reports whether the table may be out of date. It is true at first, within 5 seconds of an outage, and once Done

@@ -116,7 +116,7 @@ func TestTableLimits(t *testing.T) {
 	want(t, ErrTableFull, nil, must(m.Follow("", nil, MaxEntries(1))).WaitSynced(ctx))
 	table := must(m.Follow("", nil, MaxEntries(2), MaxBytes(4)))
 	want(t, nil, nil, table.WaitSynced(ctx))
-	want(t, nil, nil, errors.Join(m.Set(ctx, "a", "3"), m.Set(ctx, "a", "too long")))
+	want(t, nil, nil, errors.Join(m.Set(ctx, "a", "3"), table.Sync(ctx), m.Set(ctx, "a", "too long")))
 	receive(t, table.Done())
 	want(t, ErrTableFull, nil, table.Err())
 	want(t, map[string]string{"a": "3", "b": "2"}, maps.Collect(table.All()), m.Clear(ctx))
