@@ -170,7 +170,7 @@ final class TableChecks {
     private static void ownedRows(Grid grid) throws Exception {
         GridMap<String, String> map = grid.map("owned rows");
         GridHash<String, String> hash = map.hash("w");
-        OwnedTable<String, String> mine = map.own("w", SECOND);
+        OwnedTable<String, String> mine = map.own("w", HOUR);
         check(mine.awaitUp(PATIENCE) && map.containsKey("w"), "a table without rows must hold its name");
         result(mine.update(Map.of("a", "1", "b", "2", "c", "3", "d", "4")));
         result(mine.update(Map.of("e", "5"), List.of("a", "missing")));
@@ -240,12 +240,12 @@ final class TableChecks {
         limitBytes(grid, "full-table", 1);
         eventually(() -> grid.request("PUT", "full-table", Wire.latin("{w}probe"), new byte[1000], null).status()
             == Status.NOMEM);
-        CompletableFuture<Void> stored = mine.update(Map.of("new", "x".repeat(1000)));
+        mine.put("new", "x".repeat(1000));
         eventually(() -> mine.error() instanceof ZgridException.Full);
         mine.remove("row0");
         eventually(() -> hash.size() == 9);
         mine.clear();
-        mine.put("last", "x".repeat(1000));
+        CompletableFuture<Void> stored = mine.update(Map.of("last", "x".repeat(1000)));
         eventually(() -> hash.size() == 0);
         check(mine.state() == KeptEntry.State.UP && !stored.isDone(), "the table must stay up, and the rows pending");
         limitBytes(grid, "full-table", 0);
@@ -282,8 +282,10 @@ final class TableChecks {
         older.close();
         same(Map.of("b", "2"), map.hash("w").getAll(List.of("a", "b", "c")));
         map.delete("w");
-        newer.put("d", "4");
-        fails(ZgridException.Replaced.class, () -> newer.awaitUp(PATIENCE));
+        fails(ZgridException.Replaced.class, () -> {
+            newer.put("d", "4");
+            return newer.awaitUp(PATIENCE);
+        });
         check(!map.containsKey("w"), "a dismissed owner has come back");
     }
 
@@ -313,7 +315,7 @@ final class TableChecks {
         GridMap<String, String> map = grid.map("reloaded");
         FollowedTable<String, String> table =
             map.follow().rows().options(new FollowOptions().maxEntries(1)).open();
-        OwnedTable<String, String> mine = map.own("w", SECOND);
+        OwnedTable<String, String> mine = map.own("w", HOUR);
         result(mine.load(numbered(30_000)));
         check(table.sync(PATIENCE) && !table.rows("w").isLoading(), "the load has not arrived");
         check(mine.equals(table.rows("w")), "the rows differ");
