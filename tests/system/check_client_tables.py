@@ -274,5 +274,4 @@ def scenario() -> str:
 
 
 if __name__ == "__main__":
-    os.environ.setdefault("CLIENTS", "C Python")  # The clients whose registrants have these commands
-    main("owned tables, whole commits and claims", scenario, 240)
+    main("owned tables, whole commits and claims", scenario, 360)
