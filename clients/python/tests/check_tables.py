@@ -182,6 +182,16 @@ class Commits(ServerCase):
                 self.assertFalse(table.sync(0.05))
         self.assertRaises(zgrid.Closed, table.sync)
 
+    def test_sync_returns_although_the_backlog_never_fits_into_one_reply(self) -> None:
+        def rewrite(changes: List[zgrid.Change]) -> None:
+            self.grid.commit(put=[(config, change.key, "%01000d" % change.version) for change in changes])
+        config = self.grid.map("config")
+        with config.follow(on_commit=rewrite) as table:
+            self.assertTrue(table.sync(PATIENCE))
+            for tag in "abcdefgh":
+                self.grid.commit(put=[(config, "{%s}%d" % (tag, number), "x" * 1000) for number in range(500)])
+            self.assertEqual((table.sync(PATIENCE), len(table)), (True, 4000))
+
     def test_sync_in_a_callback_raises(self) -> None:
         config = self.grid.map("config")
         with self.assertLogs("zgrid") as logs, config.follow(on_commit=lambda _: table.sync()) as table:

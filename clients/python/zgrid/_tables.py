@@ -3,10 +3,12 @@
 SPDX-License-Identifier: MPL-2.0
 """
 import os
+import secrets
 import weakref
 from contextlib import suppress
 from time import monotonic
-from typing import Any, Awaitable, Callable, Dict, ItemsView, Iterator, KeysView, List, Mapping, Optional, Tuple, ValuesView
+from typing import (Any, Awaitable, Callable, Dict, ItemsView, Iterator, KeysView, List, Mapping, NamedTuple, Optional, Tuple,
+                    ValuesView)
 
 from . import _plans as P
 from . import errors as E
@@ -38,6 +40,13 @@ def new_contents(codec: Codec, rows: bool, max_entries: int, max_bytes: int) -> 
     return Contents(codec, bool(rows), max_entries, max_bytes)
 
 
+class SyncRound(NamedTuple):
+    """Requests that share an ID catch up to the moment of the first one, so a constant backlog cannot postpone `sync`."""
+    id: int
+    first: int      # The number of the first request
+    sent_at: float
+
+
 class TableState(Background):
     def __init__(self, runtime: Runtime, plans: P.Plans, prefix: Optional[P.Key], contents: Contents, is_resumed: bool = False, *,
                  on_change: ChangeCallback = None, on_commit: CommitCallback = None, on_error: ErrorCallback = None) -> None:
@@ -49,6 +58,7 @@ class TableState(Background):
         self.requests = 0              # The number of the latest request
         self.synced = 0                # The table had every write that was acknowledged before this request was sent.
         self.syncs: Dict[object, int] = {}  # The request that each waiting `sync` needs
+        self.round: Optional[SyncRound] = None
         self.confirmed_at = -NEVER  # The table had every change that was made before this time.
         self.probe_at = 0.0
         self.watch = self._new_watch()
@@ -170,7 +180,7 @@ class TableState(Background):
         if self.is_closed():
             return
         pause = self.failures.add(error)
-        self.confirmed_at = -NEVER
+        self.confirmed_at, self.round = -NEVER, None
         self.wake_waiters()
         changed = self.changed
         if self.failures.take_report(False):
@@ -185,9 +195,8 @@ class TableState(Background):
             self.check_open()
             watch.is_hurried = False
             self.requests += 1
-            if max(self.syncs.copy().values(), default=0) > self.synced:
-                wait = 0.0
-            sent_at = monotonic()
+            self._plan_sync()
+            sent_at, wait = (self.round.sent_at, 0.0) if self.round else (monotonic(), wait)
             try:
                 await (watch.fetch(wait) if watch.opened else watch.open())
                 break
@@ -202,6 +211,17 @@ class TableState(Background):
         if watch.ends is None and self.contents.has_rows:
             raise _rows_unsupported()
         return sent_at, wait
+
+    def _plan_sync(self) -> None:
+        """Makes the next request part of a round that serves the oldest waiting `sync`, if there is one."""
+        oldest = min((needed for needed in self.syncs.copy().values() if needed > self.synced), default=None)
+        if oldest is None or self.watch.in_snapshot or not self.watch.opened:
+            self.round = None
+            self.watch.options.pop("sync", None)
+            return
+        if self.round is None or oldest > self.round.first:
+            self.round = SyncRound(secrets.randbits(53) or 1, self.requests, monotonic())
+        self.watch.options["sync"] = self.round.id
 
     async def _load_snapshot(self) -> None:
         """Readers see the old contents until the new ones are complete."""
@@ -230,7 +250,7 @@ class TableState(Background):
                 self.confirmed_at = sent_at
                 self.failures.clear()
                 if is_proof and not wait:
-                    self.synced = self.requests
+                    self.synced = self.round.first if self.round else self.requests
                 self.wake_waiters()
 
     async def _add(self, draft: CommitDraft, records: List[List[Any]], pacer: Pacer) -> None:

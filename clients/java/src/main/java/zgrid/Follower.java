@@ -2,10 +2,12 @@
 package zgrid;
 
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
@@ -19,6 +21,10 @@ final class Follower<K, V> {
     private static final long PROOF_AGE = 1800; // A router notices a silent partition only after some time
     private static final long STALE_AFTER = 4800;
     private static final int UNDECODABLE_MAX = 1000; // Beyond this, such errors do not wait for the end of their commit
+
+    /** Requests that share an ID catch up to the moment of the first one, so a constant backlog cannot delay sync. */
+    private record SyncRound(long id, long covers, long sent) {
+    }
 
     final StateFeed<State> states;
     volatile TableCopy<K, V> contents;
@@ -36,6 +42,7 @@ final class Follower<K, V> {
     private final List<ZgridException> undecodable = new ArrayList<>(); // For onError, once their commit is visible
     private final AtomicLong syncsRequested = new AtomicLong();
     private volatile long syncsDone;
+    private SyncRound round; // null unless a call of sync is being served
     private Feed feed; // null until a watch is open
     private TableCommit<K, V> commit; // null unless a commit has begun and not ended
     private volatile Thread thread; // null until it has started
@@ -154,6 +161,7 @@ final class Follower<K, V> {
     }
 
     private void recover(Throwable thrown) {
+        round = null;
         if (!(thrown instanceof ZgridException)) release(); // A change may have been taken but not applied
         ZgridException fault = Retries.reasonOf(thrown);
         if (fault instanceof ZgridException.Closed) close();
@@ -186,11 +194,15 @@ final class Follower<K, V> {
 
     private void poll() {
         if (isOver()) return;
-        long sent = Sockets.now();
         long syncs = syncsRequested.get();
+        if (round == null && syncs != syncsDone && feed != null && (commit == null || !commit.isSnapshot()))
+            round = new SyncRound(ThreadLocalRandom.current().nextLong(1, 1L << 53), syncs, Sockets.now());
+        long sent = round == null ? Sockets.now() : round.sent;
+        Map<String, Object> options = new LinkedHashMap<>(flags);
+        if (round != null) options.put("sync", round.id);
         boolean waits = feed != null && syncs == syncsDone && state() == State.SYNCED;
         Request request = feed == null ? source.firstRequest(flags)
-            : feed.request(operations.name(), waits ? WAIT : 0, flags);
+            : feed.request(operations.name(), waits ? WAIT : 0, options);
         request.timeout = grid.background.timeout;
         grid.sockets.run(request);
         for (deliverReasons(); !request.isTold(); deliverReasons()) {
@@ -217,8 +229,9 @@ final class Follower<K, V> {
         applyReply();
         if (isOver() || commit != null || !feed.isCurrent()) return;
         caughtUp(feed.isReachable(), sent);
-        if (!feed.isReachable() || syncs == syncsDone) return;
-        syncsDone = syncs;
+        if (!feed.isReachable() || round == null) return;
+        syncsDone = round.covers;
+        round = null;
         states.signal();
     }
 

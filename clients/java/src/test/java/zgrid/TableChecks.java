@@ -30,10 +30,10 @@ import java.util.stream.IntStream;
 
 /** The checks of whole commits, claims, owned tables and followed rows that {@link Lifecycle} runs. */
 final class TableChecks {
-    static final List<Lifecycle.Check> ALL = List.of(TableChecks::sync, TableChecks::wholeCommits, TableChecks::claims,
-        TableChecks::claimAfterLapse, TableChecks::ownedRows, TableChecks::sizes, TableChecks::lostReplies,
-        TableChecks::dismissal, TableChecks::followedRows, TableChecks::loadAndRestart, TableChecks::fullServer,
-        TableChecks::lowValueLimit);
+    static final List<Lifecycle.Check> ALL = List.of(TableChecks::sync, TableChecks::syncWithBacklog,
+        TableChecks::wholeCommits, TableChecks::claims, TableChecks::claimAfterLapse, TableChecks::ownedRows,
+        TableChecks::sizes, TableChecks::lostReplies, TableChecks::dismissal, TableChecks::followedRows,
+        TableChecks::loadAndRestart, TableChecks::fullServer, TableChecks::lowValueLimit);
     private static final Duration SECOND = Duration.ofSeconds(1);
 
     private TableChecks() {
@@ -82,6 +82,21 @@ final class TableChecks {
         result(inCallback);
         table.close();
         fails(ZgridException.Closed.class, () -> table.sync(PATIENCE));
+    }
+
+    /** The callback rewrites whatever it gets, so the table's backlog never fits into one reply. */
+    private static void syncWithBacklog(Grid grid) throws Exception {
+        GridMap<String, String> map = grid.map("backlog");
+        String padding = "x".repeat(1000);
+        try (FollowedTable<String, String> table = map.follow().onCommit(changes -> grid.commit(changes.stream()
+            .map(change -> map.thenSet(change.key(), padding + change.version())).toArray(Step[]::new))).open()) {
+            check(table.sync(PATIENCE), "sync timed out");
+            for (char tag : "abcdefgh".toCharArray())
+                grid.commit(IntStream.range(0, 500).mapToObj(number -> map.thenSet("{" + tag + "}" + number, padding))
+                    .toArray(Step[]::new));
+            check(table.sync(PATIENCE), "sync did not return with a constant backlog");
+            same(4000, table.size());
+        }
     }
 
     private static long total(Map<String, Object> accounts) {
