@@ -809,7 +809,7 @@ static bool
 s_write_files (backup_t *self, json_t *tree)
 {
     int status;
-    json_t *latest = cluster_fetch (self->tool->client, self->tool->map, NULL, &status);
+    json_t *latest = cluster_fetch_current (self->tool->client, self->tool->map, &status);
     json_t *maps = s_covered (self, json_object_get (latest ? latest : tree, "maps"));
     bool good = true;
     s_add_orders (&self->manifest, maps);
@@ -872,7 +872,8 @@ COMMAND (backup, HELP_MAPS + 9, 1, 1, "DIR [--map MAP] [--verify] [--fast]",
         self->manifest.map = bytes_str (tool->map);
     int code = EXIT_USAGE;
     if (archive_out_begin (&self->out, tool, folder)) {
-        json_t *tree = cluster_read (tool, &code), *maps = s_covered (self, json_object_get (tree, "maps"));
+        json_t *tree = cluster_read_current (tool, &code),
+               *maps = s_covered (self, json_object_get (tree, "maps"));
         archive_follow_clock (tree);
         self->manifest.head.wall = archive_now ();
         self->only_ap = tool->map_explicit

@@ -393,7 +393,7 @@ static bool
 s_count_ap (restore_t *self, uint64_t *entries)
 {
     int code = EXIT_DONE;
-    json_auto_t *tree = cluster_read (self->tool, &code);
+    json_auto_t *tree = cluster_read_current (self->tool, &code);
     bool good = tree != NULL;
     JSON_EACH (map, json_object_get (tree, "maps")) {
         uint64_t more = 0;
@@ -501,7 +501,7 @@ s_clear (restore_t *self)
 static bool
 s_look (restore_t *self, int *code)
 {
-    json_auto_t *tree = cluster_read (self->tool, code);
+    json_auto_t *tree = cluster_read_current (self->tool, code);
     if (!tree)
         return false;
     self->partitions = (uint32_t) cluster_number (tree, "partitions");
@@ -527,7 +527,7 @@ s_abort (restore_t *self)
         return code;
     if (entry.value.size == 0)
         return EXIT_DONE;
-    json_auto_t *tree = cluster_read (self->tool, &code);
+    json_auto_t *tree = cluster_read_current (self->tool, &code);
     if (!tree)
         return code;
     bool complete;

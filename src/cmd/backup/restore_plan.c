@@ -498,7 +498,7 @@ restore_check (tool_t *tool, restore_plan_t *plan)
 {
     int code = tool->map_explicit ? EXIT_DONE : s_check_permission (tool);
     uint64_t entries = 0;
-    plan->cluster = code == EXIT_DONE ? cluster_read (tool, &code) : NULL;
+    plan->cluster = code == EXIT_DONE ? cluster_read_current (tool, &code) : NULL;
     archive_follow_clock (plan->cluster);
     if (plan->cluster)
         code = s_check_empty (tool, plan, &entries);

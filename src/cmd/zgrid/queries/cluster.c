@@ -55,6 +55,31 @@ cluster_fetch (zgrid_client_t *client, const char *map, const char *part, int *s
     return NULL;
 }
 
+static bool
+s_has_left (json_t *tree)
+{
+    return strcmp (cluster_text (tree, "state"), "LEFT") == 0;
+}
+
+json_t *
+cluster_fetch_current (zgrid_client_t *client, const char *map, int *status)
+{
+    json_auto_t *tree = cluster_fetch (client, map, NULL, status);
+    if (!tree || !s_has_left (tree))
+        return json_incref (tree);
+    *status = ZGRID_UNAVAILABLE;
+    JSON_EACH (member, json_object_get (tree, "members")) {
+        char address[VIEW_NAME_MAX + 2];
+        snprintf (address, sizeof address, "@%s", cluster_text (member, "name"));
+        json_auto_t *current = s_request (client, map, address, status);
+        if (current && s_describes_cluster (current, NULL) && !s_has_left (current))
+            return json_incref (current);
+        if (current)
+            *status = ZGRID_UNAVAILABLE;
+    }
+    return NULL;
+}
+
 static int
 s_fail (const tool_t *self, int status)
 {
@@ -68,6 +93,16 @@ cluster_read (tool_t *self, int *code)
 {
     int status;
     json_t *tree = cluster_fetch (self->client, self->map, NULL, &status);
+    if (!tree)
+        *code = s_fail (self, status);
+    return tree;
+}
+
+json_t *
+cluster_read_current (tool_t *self, int *code)
+{
+    int status;
+    json_t *tree = cluster_fetch_current (self->client, self->map, &status);
     if (!tree)
         *code = s_fail (self, status);
     return tree;

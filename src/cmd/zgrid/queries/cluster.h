@@ -24,6 +24,13 @@ json_t *
 json_t *
     cluster_fetch (zgrid_client_t *client, const char *map, const char *part, int *status);
 
+//  Like cluster_read and cluster_fetch, but a node that has left the cluster passes the request on to a
+//  member. Its own reply is out of date and has format level 1, so it also lacks some settings of maps.
+json_t *
+    cluster_read_current (tool_t *self, int *code);
+json_t *
+    cluster_fetch_current (zgrid_client_t *client, const char *map, int *status);
+
 //  Returns a key for each partition, to select it in requests, or NULL if out of memory. The caller frees it.
 typedef char partition_key_t[12];
 partition_key_t *
