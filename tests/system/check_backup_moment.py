@@ -143,6 +143,10 @@ def in_cluster(scratch):
             wait("the drained member has left", lambda: (site.nodes["n3"].state(10) or {}).get("state") == "LEFT", 60)
             departed = types.SimpleNamespace(endpoints=site.nodes["n3"].endpoint)
             backups.append(back_up(departed, writers, os.path.join(scratch, "departed")))
+            site.admin("map", "settings", "min_sync", "2")
+            check(not result(zgrid(departed, "upgrade"))["can_finish"], "a drained node asks to finish an upgrade")
+            wait("a drained node shows the settings of maps",
+                 lambda: result(zgrid(departed, "map", "show", "settings"))[0]["min_sync"] == 2, 30)
             say("%d transfers with MULTI and %d with TRANSACT" % (writers.transfers, writers.native))
     return backups
 

@@ -85,7 +85,7 @@ static bool
 s_discover_maps (mirror_t *self, bool needs_answer)
 {
     int status;
-    json_auto_t *tree = cluster_fetch (self->tool->client, self->tool->map, NULL, &status);
+    json_auto_t *tree = cluster_fetch_current (self->tool->client, self->tool->map, &status);
     if (!tree)
         return !needs_answer
                || copy_fail (

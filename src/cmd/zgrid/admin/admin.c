@@ -97,7 +97,7 @@ COMMAND (set, HELP_ADMIN + 2, 2, 2, "copies N | set name NAME | set on_lost refu
             return tool_complain (tool, "on_lost must be refuse or wipe, not %s", value);
     }
     int status;
-    json_auto_t *before = cluster_fetch (tool->client, tool->map, NULL, &status);
+    json_auto_t *before = cluster_fetch_current (tool->client, tool->map, &status);
     int code = cluster_carry_out (tool, (const char *[]) { "set", name, value }, 3);
     if (code == EXIT_DONE && strcmp (name, "copies") == 0)
         durability_warn_copies (tool, before, number);

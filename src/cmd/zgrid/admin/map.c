@@ -103,7 +103,7 @@ static int
 s_show (tool_t *self, const char *name)
 {
     int code = EXIT_DONE;
-    json_t *tree = cluster_read (self, &code), *map;
+    json_t *tree = cluster_read_current (self, &code), *map;
     if (!tree)
         return code;
     bool complete = true;
@@ -190,7 +190,7 @@ s_apply (tool_t *self, const char *const *words, size_t count)
 {
     int status;
     map_settings_t before, after;
-    json_auto_t *cluster = cluster_fetch (self->client, self->map, NULL, &status);
+    json_auto_t *cluster = cluster_fetch_current (self->client, self->map, &status);
     bool is_valid = s_predict (cluster, words, count, &before, &after);
     //  A map with entries cannot change its mode.
     if (is_valid && before.mode == after.mode
@@ -237,7 +237,7 @@ static int
 s_reset (tool_t *self, const char *name)
 {
     int status;
-    json_auto_t *cluster = cluster_fetch (self->client, self->map, NULL, &status);
+    json_auto_t *cluster = cluster_fetch_current (self->client, self->map, &status);
     json_auto_t *map = s_declared (cluster, name);
     map_settings_t before = map_settings_of (map), after = before;
     map_settings_reset (&after);

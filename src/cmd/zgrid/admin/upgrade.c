@@ -18,7 +18,7 @@
 static json_t *
 s_read (tool_t *self, int *code)
 {
-    json_t *tree = cluster_read (self, code);
+    json_t *tree = cluster_read_current (self, code);
     member_clients_t clients = { .tool = self };
     member_clients_follow (&clients, tree);
     for (size_t at = 0; at < clients.count; at++) {

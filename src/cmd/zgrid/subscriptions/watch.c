@@ -149,7 +149,7 @@ s_fall_back (tool_t *self)
     if (self->operand_count)
         return s_watch_key (self);
     int code = EXIT_DONE;
-    json_t *tree = cluster_read (self, &code);
+    json_t *tree = cluster_read_current (self, &code);
     if (!tree)
         return code;
     if (s_publishes_events (self, tree))
@@ -374,7 +374,7 @@ s_watch (s_watcher_t *self)
     //  may not read the cluster's state gets a watch.
     int status = ZGRID_OK;
     if (self->plain && !tool->operand_count
-        && s_publishes_events (tool, cluster_fetch (tool->client, tool->map, NULL, &status)))
+        && s_publishes_events (tool, cluster_fetch_current (tool->client, tool->map, &status)))
         return tool_follow_key_events (tool, s_options.count, s_options.wait_ms);
     if (tool_exit_code (status) == EXIT_UNREACHABLE)
         return tool_fail_client (tool, status);
