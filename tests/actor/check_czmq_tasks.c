@@ -237,6 +237,19 @@ TEST (the_lock_actor_stands_again_while_its_client_lives)
     zactor_destroy (&actor);
 }
 
+TEST (stopping_a_task_answers_its_open_syncs)
+{
+    s_stop_node ();
+    zactor_t *actor = zgrid_czmq_client_actor (s_lazy_client ());
+    SEND (actor, "FOLLOW", "f", "m", "");
+    SEND (actor, "SYNC", "f");
+    SEND (actor, "STOP", "f");
+    EXPECT (actor, "f|SYNC|UNAVAILABLE|the task was stopped");
+    EXPECT (actor, "f|STOPPED");
+    zactor_destroy (&actor);
+    one_node_start (s_endpoint, NULL, NULL);
+}
+
 TEST (observers_and_candidates_start_while_the_cluster_is_down)
 {
     zgrid_observer_t *handle;

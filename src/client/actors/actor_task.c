@@ -42,6 +42,15 @@ s_answer_syncs (actor_task_t *self)
     }
 }
 
+void
+actor_task_cancel_syncs (actor_task_t *self)
+{
+    self->running_syncs += self->later_syncs;
+    self->later_syncs = 0;
+    for (; self->running_syncs; self->running_syncs--)
+        ACTOR_TASK_SEND (self, "sss", "SYNC", zgrid_status_name (ZGRID_UNAVAILABLE), "the task was stopped");
+}
+
 int
 actor_task_advance (actor_task_t *self)
 {

@@ -63,6 +63,10 @@ actor_task_execute (actor_task_t *self, zframe_t *command, zmsg_t *message);
 int
 actor_task_advance (actor_task_t *self);
 
+//  Answers every open SYNC with UNAVAILABLE.
+void
+actor_task_cancel_syncs (actor_task_t *self);
+
 //  Runs a task in an actor of its own, which owns the task and its client even after a failure.
 zactor_t *
 actor_task_spawn (actor_task_t *self);

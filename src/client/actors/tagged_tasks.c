@@ -173,9 +173,10 @@ s_execute (tagged_tasks_t *self, const task_command_t *command, zframe_t *name, 
     else if (!task || (task->is_stopping && !stops))
         s_send_error (self, tag, ZGRID_NOTFOUND, "no running task has this tag");
     else {
-        if (stops)
+        if (stops) {
+            actor_task_cancel_syncs (task);
             s_stop (task);
-        else
+        } else
             actor_task_execute (task, name, message);
         s_advance (self, task);
     }
