@@ -78,7 +78,7 @@ public final class OwnedTable<K, V> extends AbstractMap<K, V> implements AutoClo
     }
 
     /**
-     * Removes some rows and then sets others, in one commit. The future completes once that is stored, and fails
+     * Sets some rows and then removes others, in one commit. The future completes once that is stored, and fails
      * whenever {@link #awaitUp} would throw. Beyond 10,000 rows or 8 MiB, the call changes nothing and throws
      * {@link ZgridException.Refused} with the status TOOBIG.
      */
@@ -157,14 +157,14 @@ public final class OwnedTable<K, V> extends AbstractMap<K, V> implements AutoClo
 
     private List<byte[]> encode(Map<? extends K, ? extends V> rows, Collection<? extends K> removals) {
         List<byte[]> pairs = new ArrayList<>();
-        for (K field : removals) {
-            pairs.add(encodeField(field));
-            pairs.add(null);
-        }
         rows.forEach((field, value) -> {
             pairs.add(encodeField(field));
             pairs.add(encodeValue(value));
         });
+        for (K field : removals) {
+            pairs.add(encodeField(field));
+            pairs.add(null);
+        }
         return pairs;
     }
 

@@ -188,7 +188,7 @@ final class TableChecks {
         OwnedTable<String, String> mine = map.own("w", HOUR);
         check(mine.awaitUp(PATIENCE) && map.containsKey("w"), "a table without rows must hold its name");
         result(mine.update(Map.of("a", "1", "b", "2", "c", "3", "d", "4")));
-        result(mine.update(Map.of("e", "5"), List.of("a", "missing")));
+        result(mine.update(Map.of("e", "5", "a", "0"), List.of("a", "missing")));
         same(List.of("2", "3"), List.of(mine.put("b", "6"), mine.remove("c")));
         mine.values().removeIf("4"::equals);
         mine.replaceAll((field, value) -> value + "!");
