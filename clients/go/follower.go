@@ -14,6 +14,7 @@ const (
 	followStaleAfter = 4900 * time.Millisecond // Counted from the start of the last successful check
 	followProofAge   = 1900 * time.Millisecond // A router notices a silent partition only after some time
 	followQuietWait  = 1500 * time.Millisecond // How long the server holds a request while nothing changes
+	followOverdue    = 750 * time.Millisecond  // How long after its wait a request is replaced
 )
 
 // follower applies the changes of a watch to a table. Its fields belong to the goroutine in run.
@@ -84,7 +85,8 @@ func (f *follower[V]) restart() {
 	f.commit.reset()
 }
 
-// poll sends the next CHANGES and waits for its result. It returns nil if Sync has interrupted a request that may wait.
+// poll sends the next CHANGES and waits for its result. It returns nil if a request that may wait is overdue, or Sync has
+// interrupted it.
 func (f *follower[V]) poll(wait int64) *request {
 	flags, interrupt := append(make([]pair, 0, 3), pair{"commits", true}), f.table.wake
 	if f.withRows {
@@ -99,9 +101,15 @@ func (f *follower[V]) poll(wait int64) *request {
 	r, sockets := f.feed.requestWithWait(wait, flags...), f.table.source.grid.sockets
 	r.wantsRaw = true
 	sockets.start(r)
+	// The wait starts again whenever the client moves to another member, so the request could outlast the table's freshness.
+	var overdue <-chan time.Time
+	if wait > 0 {
+		overdue = time.After(time.Duration(wait)*time.Millisecond + followOverdue)
+	}
 	select {
 	case <-r.done:
 		return r
+	case <-overdue:
 	case <-interrupt:
 	case <-f.life.Done():
 	}

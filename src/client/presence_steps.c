@@ -373,6 +373,13 @@ s_choose_writer (presence_steps_t *self, zgrid_client_t *client, uint64_t now)
     return self->writer != NULL;
 }
 
+//  Requests for one key keep their order on a client, so a renewal would wait for such a write.
+static bool
+s_is_writing_on (const presence_steps_t *self, const zgrid_client_t *client)
+{
+    return self->write.future && (!self->writer || self->writer == client);
+}
+
 static void
 s_start_request (presence_steps_t *self, zgrid_client_t *client, op_t op, value_t value, options_t options,
                  uint64_t now)
@@ -386,6 +393,8 @@ s_start_request (presence_steps_t *self, zgrid_client_t *client, op_t op, value_
     //  A large value that has timed out may still be on its way, and later writes must not overtake it.
     if (op != OP_RENEW && self->writer)
         client = self->writer;
+    else if (op == OP_RENEW && s_is_writing_on (self, client))
+        client = side_client_of (client);
     options.given |= OPT_deadline | (self->version && op != OP_UNKEEP ? OPT_stored : 0);
     options.stored = self->version;
     options.deadline = MIN (timeout_ms, CLIENT_TIMEOUT_MS);
@@ -487,6 +496,9 @@ s_next_turn (const presence_request_t *request, uint64_t now)
 static uint64_t
 s_advance_renewal (presence_steps_t *self, zgrid_client_t *client, uint64_t now)
 {
+    //  A write that succeeds renews the entry too, so only a slow one is worth other connections.
+    if (s_is_writing_on (self, client))
+        self->renewal.due_at = MAX (self->renewal.due_at, self->write.sent_at + self->ttl_ms / 10);
     if (!self->renewal.future && now >= self->renewal.due_at)
         s_send_token (self, client, OP_RENEW, now);
     return s_next_turn (&self->renewal, now);

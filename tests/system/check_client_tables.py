@@ -10,6 +10,7 @@ import random
 import sys
 import tempfile
 import threading
+import time
 from typing import Dict, Iterator, List, Tuple
 
 from client_builds import CLIENTS
@@ -254,6 +255,29 @@ def check_claims(clients: Clients, ranks: zgrid.Map) -> None:
     say("each client claims another name, which fences its transactions")
 
 
+def check_blocked_write(site: SecuredSite, clients: Clients) -> None:
+    """Below min_sync, a write is retried for as long as it takes. That must not disturb renewals or tables."""
+    site.admin("map", "blocked", "min_sync", "2")
+    clients.demand("own blocked {tag}NAME %d 0" % SHORT_TTL_MS)
+    clients.demand("wait owned %d" % WAIT_MS)
+    clients.demand("start table blocked quiet/ 0 none")
+    victim = site.primary(b"{tag}")
+    victim.kill()
+    wait("the failover", lambda: all(row[2] != victim.name for row in site.newest()["table"]), 60)
+    for kind in "owned", "table":
+        clients.wait_for("wait %s 1000" % kind, 0)
+    clients.demand("update row=1", zgp.TIMEOUT)
+    end = time.monotonic() + 12
+    while time.monotonic() < end:
+        for kind in "owned", "table":
+            down = {name: words for name, words in clients.run("show " + kind).items() if words[0] != "up"}
+            check(not down, "`show %s` answers %s while a write is blocked" % (kind, down))
+        time.sleep(0.1)
+    site.begin_all()
+    clients.demand("wait owned %d" % WAIT_MS)
+    say("owners and tables stay up while a write is blocked")
+
+
 def scenario() -> str:
     with contextlib.ExitStack() as stack:
         installed = dict(commands(stack.enter_context(tempfile.TemporaryDirectory())))
@@ -270,6 +294,9 @@ def scenario() -> str:
             check_flush(clients, grid.map("index"), admin)
         check_dismissal(clients, grid.map("index"))
         check_claims(clients, grid.map("ranks"))
+        impatient = Clients()
+        impatient.start(stack, installed, site.url(options="&timeout=%d" % (3 * PATIENCE)))
+        check_blocked_write(site, impatient)
     return ", ".join(installed)
 
 

@@ -17,6 +17,7 @@ import zgrid.Request.Kind;
 /** Updates a followed table from a watch, on a thread of its own. Times are in milliseconds. */
 final class Follower<K, V> {
     private static final long WAIT = 1500; // How long the server holds a poll when nothing changes
+    private static final long POLL_LIMIT = WAIT + 750; // The wait starts again whenever the client changes members
     private static final long PROBE_AFTER = 2500;
     private static final long PROOF_AGE = 1800; // A router notices a silent partition only after some time
     private static final long STALE_AFTER = 4800;
@@ -50,6 +51,7 @@ final class Follower<K, V> {
     private long overdueAt = Sockets.now() + Retries.START_WAIT; // When being stale has to be explained
     private long caughtUpAt; // When the last request that left no changes behind was sent
     private Request probe;
+    private boolean pollWasLate; // The next one must not wait
 
     Follower(FollowBuilder<K, V> chosen) {
         operations = chosen.operations;
@@ -200,18 +202,20 @@ final class Follower<K, V> {
         long sent = round == null ? Sockets.now() : round.sent;
         Map<String, Object> options = new LinkedHashMap<>(flags);
         if (round != null) options.put("sync", round.id);
-        boolean waits = feed != null && syncs == syncsDone && state() == State.SYNCED;
+        boolean waits = feed != null && syncs == syncsDone && state() == State.SYNCED && !pollWasLate;
+        pollWasLate = false;
         Request request = feed == null ? source.firstRequest(flags)
             : feed.request(operations.name(), waits ? WAIT : 0, options);
         request.timeout = grid.background.timeout;
         grid.sockets.run(request);
         for (deliverReasons(); !request.isTold(); deliverReasons()) {
+            pollWasLate = waits && Sockets.now() - sent >= POLL_LIMIT;
             //  A request that was sent before a call of sync proves nothing to it, so there is no use in waiting.
-            if (isOver() || waits && syncsRequested.get() != syncs) {
+            if (isOver() || pollWasLate || waits && syncsRequested.get() != syncs) {
                 grid.sockets.abandon(request);
                 return;
             }
-            request.park(WAIT * 2_000_000);
+            request.park((waits ? sent + POLL_LIMIT - Sockets.now() : WAIT * 2) * 1_000_000);
         }
         if (request.status != Status.OK) throw Retries.reasonOf(request);
         boolean opening = feed == null;
