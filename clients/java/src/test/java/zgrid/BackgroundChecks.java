@@ -108,7 +108,9 @@ final class BackgroundChecks {
     private static void blockedProgram(Grid grid) throws Exception {
         KeptEntry<String> entry = grid.map("blocked", Codec.TEXT).keep("a", "1", LEASE);
         Leadership leader = grid.election("blocked", new ElectionOptions().lease(LEASE));
-        eventually(() -> entry.state() == KeptEntry.State.UP && grid.background.open().isConnected());
+        //  Until their own connections are open, renewals use the program's. None of those may be left to freeze.
+        eventually(() -> grid.background.open().isConnected() && entry.state() == KeptEntry.State.UP
+            && grid.sockets.isIdle());
         CompletableFuture<Void> updated;
         Lock frozen = Features.freeze(grid);
         try (Grid other = Lifecycle.connect()) {
