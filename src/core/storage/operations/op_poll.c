@@ -424,7 +424,8 @@ s_plan_entry (s_poll_t *self, const poll_rows_t *rows, uint32_t number, watch_sp
         return false;
     //  The table lacks rows until the later load is read, so the changes before that must not clear
     //  `loading`.
-    span->seen = span->batch_end > span->seen ? span->batch_end : span->seen;
+    if (span->batch_end > span->seen && !LEFT_OUT (follow_skipped))
+        span->seen = span->batch_end;
     self->flags = WATCH_IS_POSTPONED;
     return true;
 }
