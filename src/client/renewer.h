@@ -41,7 +41,7 @@ renewer_wake (renewer_t *self);
 int
 renewer_fd (renewer_t *self);
 
-//  Wakes whoever waits for a change. The caller holds the mutex.
+//  Wakes the threads that wait for a change. The caller holds the mutex.
 void
 renewer_announce (renewer_t *self);
 

@@ -209,7 +209,7 @@ TEST (a_complete_request_leaves_the_server_right_whatever_came_before)
             ck_assert (memcmp (stored, wanted, FIELDS) == 0);
             complete++;
         }
-        //  The program and the renewals go on while the request is in flight.
+        //  The program and the renewals continue while the request is in flight.
         if (s_random (20) == 0) {
             table_rows_t old = kept_rows_detach_all (rows);
             table_rows_clear (&old);

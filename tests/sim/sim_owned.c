@@ -19,7 +19,7 @@
 #define S_ROWS 32
 #define S_ALL_ROWS UINT32_MAX
 #define S_PIECE 12      // The most rows in one request
-#define S_VALUE_MAX 600 // Some values get a node of their own
+#define S_VALUE_MAX 600 // Some values get a separate node
 #define S_LATE 6        // Earlier requests that may arrive again
 
 typedef enum { S_OWN, S_RENEW, S_READ, S_FOREIGN_DELETE, S_FOREIGN_EXPIRE } s_action_t;

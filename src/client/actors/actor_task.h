@@ -1,5 +1,5 @@
 //  actor_task: background work that reports on a CZMQ pipe and takes commands from it. A task runs either in
-//  an actor of its own, or under a tag in the client actor. zgrid_czmq.h describes the frames.
+//  a dedicated actor, or under a tag in the client actor. zgrid_czmq.h describes the frames.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ACTOR_TASK_H_INCLUDED
 #define ACTOR_TASK_H_INCLUDED
@@ -10,7 +10,7 @@
 typedef struct actor_task actor_task_t;
 
 typedef struct {
-    const char *name; // For the thread of its own actor
+    const char *name; // For a dedicated actor's thread
     bool is_renewed;  // Under a tag, the renewer's thread does its work and announces each change
     bool must_not_block; // In its own actor, it sends renewals, which a full pipe would delay
 
@@ -67,7 +67,7 @@ actor_task_advance (actor_task_t *self);
 void
 actor_task_cancel_syncs (actor_task_t *self);
 
-//  Runs a task in an actor of its own, which owns the task and its client even after a failure.
+//  Runs a task in a dedicated actor, which owns the task and its client even after a failure.
 zactor_t *
 actor_task_spawn (actor_task_t *self);
 

@@ -9,7 +9,7 @@
 
 typedef enum {
     ROW_VALUE,
-    ROW_HASH,       // An entry that has rows of its own
+    ROW_HASH,       // An entry that contains rows
     ROW_COLLECTION, // Hidden from the program. The value names its type
     ROW_REMOVED     // Hidden too. It stands for a removal that has not been applied or acknowledged yet
 } row_kind_t;

@@ -206,7 +206,7 @@ s_open_small_hash (collection_op_t *op)
 }
 
 //  Every route to a collection passes here, even that of a script's sandbox, which has a copy of the head.
-//  Commands for other types fail by themselves.
+//  Commands for other types fail anyway.
 static bool
 s_would_change_owned_table (const collection_op_t *op)
 {

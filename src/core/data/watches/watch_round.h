@@ -19,7 +19,7 @@ typedef struct {
 
 //  Initialize with zeros.
 typedef struct {
-    uint64_t wanted_after; // Somebody needs a round that begins later than this; 0: nobody does
+    uint64_t wanted_after; // A watcher needs a round that begins later than this; 0: none does
     uint64_t retry_at;     // No round begins before this time
     uint64_t pause;
     uint64_t began;    // Of the round that is under way, or 0

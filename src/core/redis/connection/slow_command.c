@@ -150,7 +150,7 @@ s_may_hold_secrets (const command_t *command)
            || command->group == COMMAND_GROUP_CLUSTER;
 }
 
-//  A lock's token follows its key. Whoever knows it can release the lock, so not even a reader may see it.
+//  A lock's token follows its key. Any client with it can release the lock, so even readers must not see it.
 static bool
 s_is_lock_token (const command_t *command, uint32_t index)
 {

@@ -286,7 +286,7 @@ keep_prepare_record (op_context_t *call, const keeper_t *keeper)
                                  || s_dismiss (call, record)
                            : call_admit_lock_name (call, keep_record_name (call->request->map, &room),
                                                    call->request->key);
-    call->before = call->partition->sequence; // Evictions and the dismissal have log entries of their own
+    call->before = call->partition->sequence; // Evictions and the dismissal have separate log entries
     return is_ready;
 }
 

@@ -101,7 +101,7 @@ s_make_room (op_context_t *call, const keeper_t *keeper, const owned_rows_t *row
     return call->frees || keep_make_room (call, draft->pages.head->view.size + draft_growth (draft));
 }
 
-//  The old collection is removed instead of being emptied, because a table's nodes need an ID of their own.
+//  The old collection is removed instead of being emptied, because a table's nodes need a separate ID.
 static bool
 s_remove_old_entry (op_context_t *call)
 {

@@ -45,7 +45,7 @@ def _banks() -> Iterator[Map]:
 
 
 def _path(bank: str) -> str:
-    """The key of a bank. It ends with a slash, so that it is a prefix only of its own sub-banks."""
+    """The key of a bank. It ends with a slash, so that only its sub-banks have it as a prefix."""
     return "/" + "".join(name + "/" for name in bank.split("/") if name not in ("", "."))
 
 
