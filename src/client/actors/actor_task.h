@@ -10,8 +10,8 @@
 typedef struct actor_task actor_task_t;
 
 typedef struct {
-    const char *name; // For a dedicated actor's thread
-    bool is_renewed;  // Under a tag, the renewer's thread does its work and announces each change
+    const char *name;    // For a dedicated actor's thread
+    bool is_renewed;     // Under a tag, the renewer's thread does its work and announces each change
     bool must_not_block; // In its own actor, it sends renewals, which a full pipe would delay
 
     //  Sends the messages that are due. In its own actor, returns the time until the next call, or -1.

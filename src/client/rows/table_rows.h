@@ -34,8 +34,8 @@ typedef struct row_list {
 } row_list_t;
 
 typedef struct {
-    hash_link_t link; // Must be first
-    row_list_t place; // Only the row_list functions use this
+    hash_link_t link;   // Must be first
+    row_list_t place;   // Only the row_list functions use this
     table_hash_t *hash; // NULL unless the kind is ROW_HASH
     uint32_t key_size, value_size;
     uint8_t kind;
