@@ -75,6 +75,9 @@ def prepare(machines, heading):
     if heading == "Replacing a machine":
         crash(machines[2:3])
         machines[2].run("rm -r /var/lib/zgrid/*")
+    elif heading == "Replacing the first machine":
+        crash(machines[:1])
+        machines[0].run("rm -r /var/lib/zgrid/* /etc/zgrid/* .config/zgrid")
     elif heading == "Restore":
         machines[0].run("zgrid --map orders put 1 mistake")
     elif heading == "Recovering from a power failure":
@@ -103,7 +106,8 @@ def play(machines, _):
         if page == "doc/deploying.md":
             check_names(machines[2])
             first.run("zgrid --map orders put 1 apple\nzgrid --map orders put 2 pear --ttl 1h\n")
-    check({"Replacing a machine", "Restore", "Recovering from a power failure"} <= prepared, "a section was renamed")
+    check({"Replacing a machine", "Replacing the first machine", "Restore", "Recovering from a power failure"} <= prepared,
+          "a section was renamed")
     check_orders(first)
     check_ports(machines[1])
     check_key_modes(machines[1])

@@ -24,20 +24,20 @@ Step = tuple[str, str, Procedure | None]  # The page, the section, and a functio
 
 ROUTINE: list[Step] = [
     ("upgrading", "Steps", procedures.upgrade),
-    ("security", "Adding a certificate authority", None),
+    ("reference/security", "Adding a certificate authority", None),
     ("security", "Renewing TLS certificates", procedures.renew_for_the_first_time),
     ("security", "Renewing TLS certificates", None),
     ("security", "Renewing TLS certificates", procedures.renew_without_authority_key),
     ("security", "Renewing TLS certificates", procedures.use_own_authority),
-    ("security", "Replacing the certificate authority", procedures.replace_authority),
+    ("reference/security", "Replacing the certificate authority", procedures.replace_authority),
     ("security", "Authentication and encryption", procedures.require_new_client_certificate),
     ("security", "Authentication and encryption", procedures.drop_client_certificates),
     ("security", "Users and permissions", None),
     ("security", "Users and permissions", procedures.replace_user_key),
     ("security", "Redis clients without TLS", procedures.allow_plaintext),
     ("security", "Rotating the member key", None),
-    ("security", "Rotating the server key", procedures.rotate_server_key),
-    ("security", "Copies of replaced secrets", procedures.undo_replacements),
+    ("reference/security", "Rotating the server key", procedures.rotate_server_key),
+    ("reference/security", "Copies of replaced secrets", procedures.undo_replacements),
     ("monitoring", "Create a monitoring user", None),
     ("deploying", "systemd", None),
     ("operations", "Adding a member", None),
@@ -45,8 +45,9 @@ ROUTINE: list[Step] = [
     ("operations", "Replacing a machine", procedures.replace_machine),
     ("deploying", "Zones", procedures.set_zones),
     ("operations", "Changing the replication factor", None),
-    ("operations", "Running commands from provisioning scripts", procedures.provision_twice),
+    ("reference/operations", "Repeating commands", procedures.provision_twice),
     ("operations", "Changing settings", procedures.change_settings),
+    ("operations", "Locks and registries", None),
     ("operations", "Verifying replicas", procedures.verify),
     ("operations", "Import and export", procedures.dump_and_load),
     ("operations", "Mirroring to a second cluster", procedures.mirror),
@@ -58,6 +59,7 @@ ROUTINE: list[Step] = [
     ("storage", "Copying a data directory", procedures.adopt_copy),
     ("storage", "Copying a data directory", procedures.join_from_copy),
     ("storage", "When a disk misbehaves", procedures.replace_disk),
+    ("operations", "Replacing the first machine", procedures.replace_first_machine),
 ]
 
 #  These discard data, so the workers may lose their locks and jobs.
@@ -70,9 +72,9 @@ DESTRUCTIVE: list[Step] = [
 IN_SCENARIOS = {"Before you start", "Setting up three machines", "Restarting", "Enabling persistence",
                 "Enabling authentication on a running cluster"}
 NOT_PROCEDURES = {"Audit log", "Threat model", "Ports", "Sizing", "What is saved", "Requirements", "Checking disk status",
-                  "Format levels", "Native clients"}
+                  "Native clients"}
 #  These need Kubernetes, or a release from before kept entries. See check_kubernetes_life_cycle.py and tests/release.
-TESTED_ELSEWHERE = {"Containers and Kubernetes", "Notes for each release", "Recovering hidden entries"}
+TESTED_ELSEWHERE = {"Containers and Kubernetes", "Notes for each release"}
 
 
 def check_coverage() -> None:

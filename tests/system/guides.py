@@ -36,8 +36,8 @@ LOCAL_PAGES = ("README.md", "doc/getting-started.md", "doc/install.md", "doc/con
                "doc/c-api.md", "doc/czmq.md", "doc/embedding.md", "doc/recipes.md", "doc/queues.md",
                "doc/cache.md", "doc/migrating.md", "doc/sentinel.md", "doc/storage.md", "doc/discovery.md",
                "doc/supervising.md", "doc/owned-tables.md", "doc/integrations.md")
-CLUSTER_PAGES = ("doc/deploying.md", "doc/security.md", "doc/monitoring.md", "doc/troubleshooting.md",
-                 "doc/operations.md", "doc/upgrading.md")
+CLUSTER_PAGES = ("doc/deploying.md", "doc/security.md", "doc/reference/security.md", "doc/monitoring.md",
+                 "doc/troubleshooting.md", "doc/operations.md", "doc/upgrading.md")
 OBJECT_STORAGE_PAGE = "doc/object-storage.md"  # check_object_storage.py runs it
 MARK = r"<!-- (file|output varies|on|setup|not run)(?:: (.*))? -->"
 TIMEOUT = 90

@@ -108,9 +108,9 @@ def use_own_authority(operator: Operator) -> None:
 
 
 def replace_authority(operator: Operator) -> None:
-    operator.follow("security", "Replacing the certificate authority", slice(1))
+    operator.follow("reference/security", "Replacing the certificate authority", slice(1))
     operator.give_to_workers(KEYS + "/tls.crt", "tls.crt")
-    operator.follow("security", "Replacing the certificate authority", slice(1, None))
+    operator.follow("reference/security", "Replacing the certificate authority", slice(1, None))
 
 
 def require_new_client_certificate(operator: Operator) -> None:
@@ -137,9 +137,9 @@ def allow_plaintext(operator: Operator) -> None:
 
 
 def rotate_server_key(operator: Operator) -> None:
-    operator.follow("security", "Rotating the server key", slice(2))
+    operator.follow("reference/security", "Rotating the server key", slice(2))
     operator.run(f"zgrid keys server update workers/worker.key --dir {KEYS}")
-    operator.follow("security", "Rotating the server key", slice(2, None))
+    operator.follow("reference/security", "Rotating the server key", slice(2, None))
 
 
 def undo_replacements(operator: Operator) -> None:
@@ -158,6 +158,11 @@ def set_zones(operator: Operator) -> None:
 def replace_machine(operator: Operator) -> None:
     prepare(operator.machines, "Replacing a machine")
     operator.follow("operations", "Replacing a machine")
+
+
+def replace_first_machine(operator: Operator) -> None:
+    prepare(operator.machines, "Replacing the first machine")
+    operator.follow("operations", "Replacing the first machine")
 
 
 def provision_twice(operator: Operator) -> None:

@@ -1,6 +1,6 @@
 //  metrics: writes a node's statistics as text for Prometheus: OpenMetrics 1.0, or the older text format
 //  0.0.4. Names follow from the tables of the statistics (stat.def, stats_table.def): see
-//  doc/monitoring.md.
+//  doc/reference/monitoring.md.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef METRICS_H_INCLUDED
 #define METRICS_H_INCLUDED
