@@ -288,6 +288,9 @@ def foreground_commands() -> Iterator[tuple[str, str]]:
     yield "env --ignore-signal=INT,QUIT bash", "COUNTER log < /dev/null"
     if shutil.which("busybox"):
         yield "busybox sh", "COUNTER log"
+    if shutil.which("zsh"):
+        yield "zsh", "COUNTER log"
+        yield "zsh", "trap 'exit 8' INT; COUNTER log"
 
 
 def check_group_signal_is_not_repeated_for_orphans(node: Node) -> None:
@@ -335,7 +338,7 @@ def scenario():
         tests += [(check_once, send, prefix) for send in (os.killpg, to_unit, to_tool_and_children) for prefix in ("", "setsid")]
         tests += [(check_children_are_left_to_their_parent, script) for script in (
             "exec SERVER", "SERVER; :", "SERVER & wait", "trap : TERM; bash -c 'trap : TERM; : | SERVER; :'")]
-        tests += [(check_background_is_left_to_trap, shell) for shell in ("sh", "bash")]
+        tests += [(check_background_is_left_to_trap, shell) for shell in ("sh", "bash", "zsh") if shutil.which(shell)]
         tests += [(check_foreground_command_is_reached, *example) for example in foreground_commands()]
         tests += [(check_trap_does_not_repeat_request,)]
         tests += [(check_group_signal_is_not_repeated_for_orphans,), (check_sigint_statuses,)]

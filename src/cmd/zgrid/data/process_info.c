@@ -73,13 +73,18 @@ process_info_read (process_info_t *self, pid_t id)
     return true;
 }
 
-uint64_t
-process_info_pending_signals (pid_t id)
+static uint64_t
+s_read_signals (pid_t id, const char *label)
 {
-    static const char label[] = "\nShdPnd:";
     char text[16384]; // The user's groups come first, and there can be many
     const char *line = strstr (s_read_file (id, "status", text, sizeof text), label);
     return line ? strtoull (line + strlen (label), NULL, 16) : 0;
+}
+
+uint64_t
+process_info_pending_signals (pid_t id)
+{
+    return s_read_signals (id, "\nShdPnd:");
 }
 
 bool
@@ -123,13 +128,18 @@ s_compare_inputs (pid_t child, pid_t shell)
     return syscall (SYS_kcmp, child, shell, S_KCMP_FILE, 0L, 0L);
 }
 
-//  These shells sleep in sigsuspend only during `wait`. Others look the same whatever they wait for.
+//  Dash and BusyBox sleep in sigsuspend only during `wait`. Zsh also does so for a foreground command, but
+//  then blocks SIGINT unless the script traps it. Other shells look the same whatever they wait for.
 static bool
-s_is_in_wait_builtin (pid_t shell)
+s_is_in_wait_builtin (const process_info_t *shell)
 {
-    char text[512];
-    return s_has_name (s_read_link (shell, "exe", text, sizeof text), "dash|busybox")
-           && strstr (s_read_file (shell, "wchan", text, sizeof text), "sigsuspend");
+    char program[512], text[64];
+    s_read_link (shell->id, "exe", program, sizeof program);
+    bool is_zsh = s_has_name (program, "zsh");
+    if ((!is_zsh && !s_has_name (program, "dash|busybox"))
+        || !strstr (s_read_file (shell->id, "wchan", text, sizeof text), "sigsuspend"))
+        return false;
+    return !is_zsh || !((shell->caught | s_read_signals (shell->id, "\nSigBlk:")) & SIGNAL_BIT (SIGINT));
 }
 
 //  Recognizes `exec > >(tee log)`, which has to stay for the output of the cleanup.
@@ -169,7 +179,7 @@ process_info_is_foreground_command (const process_info_t *child, const process_i
     if (!s_is_shell (parent->id))
         return false;
     s_read_link (child->id, "fd/0", input, sizeof input);
-    return !s_is_in_wait_builtin (parent->id) && !s_is_output_pipe (parent->id, input)
+    return !s_is_in_wait_builtin (parent) && !s_is_output_pipe (parent->id, input)
            && !s_is_background (child, parent, input, is_newest);
 }
 
@@ -177,7 +187,7 @@ bool
 process_info_may_get_trap_signal (const process_info_t *child, const process_info_t *parent)
 {
     char text[512];
-    //  With job control, each command has its own group, and the shell does notice a suspension.
+    //  Zsh notices a suspension, and so does bash with job control, where each command has its own group.
     return parent->caught & SIGNAL_BIT (SIGTERM) && child->group == parent->group
            && s_has_name (s_read_link (parent->id, "exe", text, sizeof text), "bash")
            && strcmp (s_read_link (child->id, "fd/0", text, sizeof text), "/dev/null") == 0
