@@ -32,8 +32,10 @@ type ownedRows struct {
 
 	changed    map[string]string // The rows that have to be sent
 	removed    map[string]string // The fields whose removal has to be sent. It is empty while needsReset is true
+	ahead      map[string]string // Unstored removals from updates that set no rows, which can go ahead of the rest
 	needsReset bool
 	isLoading  bool // Rows are sent in pieces until none is pending
+	isSplit    bool // The cluster may have only some pieces of a load
 	loads      int  // The calls of Load that are still adding rows
 	isFull     bool // The server has no memory for new rows, so whatever frees memory is sent first
 	pieceRows  int  // It is below pieceLimit.rows after the server has found a request too large
@@ -43,6 +45,7 @@ type ownedRows struct {
 	revision  uint64 // Counts the program's writes and the reloads
 	stored    uint64 // The cluster has had the whole table at this revision
 	reloaded  uint64 // The revision at which the last reload began
+	heldBack  uint64 // The removals up to this revision must wait for the other rows
 	waiters   []*rowWaiter
 	refusedBy error // Why a row was dropped, until the program writes again
 }
@@ -52,7 +55,9 @@ type sentRows struct {
 	rows           []row
 	revision       uint64
 	reset, loading bool
+	isComplete     bool // It leaves nothing to send
 	hasAllRemovals bool
+	hasAllAhead    bool
 }
 
 // rowWaiter is a call that waits until its rows have been stored.
@@ -75,7 +80,12 @@ func (o *ownedRows) update(rows []row) *rowWaiter {
 	o.mutex.Lock()
 	defer o.mutex.Unlock()
 	o.apply(rows)
-	if len(o.removed) > len(o.rows)+removalsMax {
+	if !o.needsReset && !slices.ContainsFunc(rows, isSet) {
+		for _, one := range rows {
+			put(&o.ahead, one.field, "")
+		}
+	}
+	if max(len(o.removed), len(o.ahead)) > len(o.rows)+removalsMax {
 		o.reload()
 	}
 	return o.endWrite(o.addWaiter(rows))
@@ -122,6 +132,7 @@ func (o *ownedRows) clear() *rowWaiter {
 	o.mutex.Lock()
 	defer o.mutex.Unlock()
 	o.rows, o.changed, o.removed, o.needsReset, o.isLoading = nil, nil, nil, true, false
+	o.ahead, o.isSplit = nil, false
 	return o.endWrite(o.addWaiter(nil))
 }
 
@@ -131,6 +142,9 @@ func (o *ownedRows) apply(rows []row) {
 			put(&o.rows, one.field, one.data)
 			put(&o.changed, one.field, one.data)
 			delete(o.removed, one.field)
+			if _, found := o.ahead[one.field]; found { // The remaining removals may be only a part of an update
+				o.ahead, o.heldBack = nil, o.revision
+			}
 		} else if _, found := o.rows[one.field]; found {
 			delete(o.rows, one.field)
 			o.markPending(one.field)
@@ -182,6 +196,7 @@ func (o *ownedRows) answer(err error, selects func(*rowWaiter) bool) {
 func (o *ownedRows) reload() {
 	o.revision++
 	o.changed, o.removed, o.needsReset, o.isLoading, o.reloaded = maps.Clone(o.rows), nil, true, true, o.revision
+	o.ahead = nil
 }
 
 func (o *ownedRows) lapse() {
@@ -208,7 +223,15 @@ func (o *ownedRows) refusal() error {
 
 func (o *ownedRows) pending() int { return len(o.changed) + len(o.removed) }
 
-func (o *ownedRows) canFreeMemory() bool { return o.needsReset || len(o.removed) > 0 }
+// firstRemovals returns the removals that a full cluster gets first. During a load, followers wait for its end anyway.
+func (o *ownedRows) firstRemovals() map[string]string {
+	if o.isLoading || o.isSplit {
+		return o.removed
+	}
+	return o.ahead
+}
+
+func (o *ownedRows) canFreeMemory() bool { return o.needsReset || len(o.firstRemovals()) > 0 }
 
 func (o *ownedRows) isDue() bool {
 	o.mutex.RLock()
@@ -220,18 +243,11 @@ func (o *ownedRows) isDue() bool {
 func (o *ownedRows) next() keptStore {
 	o.mutex.Lock()
 	defer o.mutex.Unlock()
-	limit := commitLimit
-	if o.isLoading = o.isLoading || !o.fitsOneCommit(); o.isLoading {
-		limit = rowLimit{o.pieceRows, pieceLimit.bytes}
-	}
 	o.sent = sentRows{rows: recycle(o.sent.rows), revision: o.revision, reset: o.needsReset}
-	onlyFrees := o.isFull && o.canFreeMemory()
-	size := o.take(&o.removed, true, limit, 0)
-	if !onlyFrees {
-		size = o.take(&o.changed, false, limit, size)
-	}
-	o.sent.loading, o.sent.hasAllRemovals = o.pending() > 0 || o.loads > 0, len(o.removed) == 0
-	o.needsReset, o.isLoading = false, o.isLoading && o.sent.loading
+	size := o.takeRows(o.isFull && o.canFreeMemory())
+	o.sent.isComplete, o.sent.hasAllRemovals = o.pending() == 0 && o.loads == 0, len(o.removed) == 0
+	o.sent.loading = !o.sent.isComplete && (o.isLoading || o.isSplit || o.loads > 0)
+	o.needsReset, o.isLoading, o.isSplit = false, o.isLoading && o.sent.loading, o.isSplit || o.sent.loading
 	o.step++
 	options := []pair{{"step", o.step}}
 	if o.sent.reset {
@@ -243,12 +259,32 @@ func (o *ownedRows) next() keptStore {
 	return keptStore{value: o.sent.rows, size: size, options: options, creates: o.sent.reset}
 }
 
-func (o *ownedRows) fitsOneCommit() bool {
-	if o.pending() > commitLimit.rows {
+// takeRows fills the request, and returns its size in bytes.
+func (o *ownedRows) takeRows(onlyFrees bool) (size int) {
+	if onlyFrees && !o.isLoading && !o.isSplit && fitsOneCommit(o.ahead, nil) {
+		for field := range o.ahead {
+			o.sent.rows, size = append(o.sent.rows, row{field: field, isRemoval: true}), size+len(field)
+			delete(o.removed, field)
+		}
+		o.sent.hasAllAhead = true
+		return size
+	}
+	limit := commitLimit
+	if o.isLoading = o.isLoading || onlyFrees || !fitsOneCommit(o.removed, o.changed); o.isLoading {
+		limit = rowLimit{o.pieceRows, pieceLimit.bytes}
+	}
+	if size = o.take(&o.removed, true, limit, 0); !onlyFrees {
+		size = o.take(&o.changed, false, limit, size)
+	}
+	return size
+}
+
+func fitsOneCommit(removed, changed map[string]string) bool {
+	if len(removed)+len(changed) > commitLimit.rows {
 		return false
 	}
 	size := 0
-	for _, fields := range []map[string]string{o.removed, o.changed} {
+	for _, fields := range []map[string]string{removed, changed} {
 		for field, data := range fields {
 			size += len(field) + len(data)
 		}
@@ -270,20 +306,38 @@ func (o *ownedRows) take(fields *map[string]string, isRemoval bool, limit rowLim
 	return size
 }
 
+func (o *ownedRows) canGoAhead(waiter *rowWaiter) bool {
+	return !waiter.setsRows && waiter.revision > o.heldBack
+}
+
+func (o *ownedRows) acknowledge() {
+	sent := &o.sent
+	if o.isFull, o.pieceRows = false, min(max(1, 2*o.pieceRows), pieceLimit.rows); sent.isComplete {
+		o.stored, o.isSplit = sent.revision, false
+	}
+	if sent.hasAllRemovals || sent.hasAllAhead {
+		maps.DeleteFunc(o.ahead, func(field, _ string) bool { _, isPending := o.removed[field]; return !isPending })
+	}
+	if len(o.ahead) == 0 {
+		o.ahead = nil // As in take
+	}
+	o.answer(nil, func(waiter *rowWaiter) bool {
+		return sent.isComplete || sent.hasAllRemovals && !waiter.setsRows || sent.hasAllAhead && o.canGoAhead(waiter)
+	})
+}
+
 // finish reports whether the next request can follow a failed one immediately, because it will be different.
 func (o *ownedRows) finish(err error) bool {
 	o.mutex.Lock()
 	defer o.mutex.Unlock()
 	sent := &o.sent
 	if err == nil {
-		if o.isFull, o.pieceRows = false, min(max(1, 2*o.pieceRows), pieceLimit.rows); !sent.loading {
-			o.stored = sent.revision
-		}
-		o.answer(nil, func(waiter *rowWaiter) bool { return !sent.loading || sent.hasAllRemovals && !waiter.setsRows })
+		o.acknowledge()
 		return true
 	}
 	if sent.reset {
-		o.needsReset, o.removed = true, nil
+		o.needsReset, o.removed, o.ahead = true, nil, nil
+		o.isSplit = o.isSplit || !errors.Is(err, ErrFull) // It may have been stored with rows, which an empty reset would undo
 	}
 	for _, one := range sent.rows {
 		o.markPending(one.field)
@@ -292,7 +346,7 @@ func (o *ownedRows) finish(err error) bool {
 	switch setsRows := slices.ContainsFunc(sent.rows, isSet); {
 	case errors.Is(err, ErrFull):
 		o.isFull = true
-		o.answer(err, func(waiter *rowWaiter) bool { return waiter.setsRows })
+		o.answer(err, func(waiter *rowWaiter) bool { return !o.canGoAhead(waiter) })
 		return setsRows && o.canFreeMemory()
 	case status != StatusTooBig:
 		return false

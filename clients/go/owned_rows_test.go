@@ -129,23 +129,23 @@ func TestRenewalDuringResetIsIgnored(t *testing.T) {
 	want(t, false, owned.content.isDue(), owned.Err())
 }
 
-func TestFullClusterGetsRemovalsFirst(t *testing.T) {
+func TestFullClusterGetsWholeRemovalsFirst(t *testing.T) {
 	s, owned := ownScripted(t)
-	stored := startUpdate(t, owned, map[string]string{"old": "1"})
+	stored := startUpdate(t, owned, map[string]string{"old": "1", "swapped": "1"})
 	s.expect("OWN").grant(1)
 	must(stored())
-	refused := startUpdate(t, owned, map[string]string{"new": "2"})
+	refused := startUpdate(t, owned, map[string]string{"new": "2"}, "swapped")
 	s.expect("OWN").fail(StatusNoMem)
 	want(t, ErrFull, nil, errorOf(refused()))
 	retry := s.expect("OWN")
 	deleted := startUpdate(t, owned, nil, "old")
 	retry.fail(StatusNoMem)
 	removal := s.expect("OWN")
-	want(t, []any{map[string]string{"old": "-"}, true}, []any{removal.rows(), removal.options["loading"]}, nil)
+	want(t, []any{map[string]string{"old": "-"}, nil}, []any{removal.rows(), removal.options["loading"]}, nil)
 	removal.grant(1)
 	want(t, true, must(deleted()), nil)
 	rows, _ := s.acceptLoad()
-	want(t, map[string]string{"new": "2"}, rows, owned.WaitUp(patiently(t)))
+	want(t, map[string]string{"new": "2", "swapped": "-"}, rows, owned.WaitUp(patiently(t)))
 }
 
 func TestOnlyTheRefusedRowIsDropped(t *testing.T) {

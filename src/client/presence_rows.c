@@ -42,11 +42,9 @@ s_add (zgrid_presence_t *self, const zgrid_row_t *rows, size_t count, bool is_lo
     presence_steps_t *steps;
     int status = kept_rows_copy (&list, rows, count) ? s_enter_to_write (self, &steps) : ZGRID_NOMEM;
     if (status == ZGRID_OK) {
-        status = kept_rows_add (steps->rows, &list) ? ZGRID_OK : ZGRID_NOMEM;
-        if (status == ZGRID_OK && count) {
-            steps->rows->is_splitting = steps->rows->is_splitting || is_load;
+        status = kept_rows_add (steps->rows, &list, is_load) ? ZGRID_OK : ZGRID_NOMEM;
+        if (status == ZGRID_OK && count)
             presence_steps_note_change (steps);
-        }
         presence_leave (self, true);
     }
     kept_rows_discard (&list);

@@ -267,7 +267,7 @@ s_handle_stored (presence_steps_t *self, const zgrid_entry_t *entry)
         s_move (&self->value, &self->offered);
     //  A renewal may have found a table lapsed after this write, and only a reset brings it back.
     self->is_stored = self->is_stored || !rows || self->may_have_reset;
-    if (!rows || !rows->request.is_loading)
+    if (!rows || rows->request.is_complete)
         self->stored_change = self->sent_change;
     if (rows)
         kept_rows_acknowledge (rows);
@@ -277,7 +277,10 @@ s_handle_stored (presence_steps_t *self, const zgrid_entry_t *entry)
     self->revision++;
     zgrid_future_destroy (&self->renewal.future); // Its reply may describe the time before this write
     s_extend_lease (self, self->write.sent_at);
-    background_succeed (&self->work);
+    //  After a request that has only freed memory, the other rows are still waiting for the same reason.
+    self->has_failed = rows && rows->request.only_frees && !rows->request.is_complete;
+    if (!self->has_failed)
+        background_succeed (&self->work);
 }
 
 static void

@@ -163,15 +163,58 @@ TEST_LOOP (invalid_rows_are_rejected, 0, 4)
 
 //  ------------------------------------------------------------------------------------------------
 
+#define ROUNDS 20000
+
+//  The owner's rows after each of its calls, since the server last had all of them.
+static struct {
+    uint8_t rows[FIELDS];
+    unsigned removed; // The fields of an update that sets no rows, as bits
+} s_calls[4 * ROUNDS];
+static size_t s_last_call;
+
 static void
-s_change_row (kept_rows_t *rows, uint8_t *wanted)
+s_add (kept_rows_t *rows, const zgrid_row_t *changes, size_t count, bool is_load)
 {
-    unsigned field = s_random (FIELDS), value = s_random (3);
-    zgrid_row_t row = { s_digit (field), s_digit (value), value == 0 };
     row_list_t list;
-    ck_assert (kept_rows_copy (&list, &row, 1) && kept_rows_add (rows, &list));
+    ck_assert (kept_rows_copy (&list, changes, count) && kept_rows_add (rows, &list, is_load));
     kept_rows_discard (&list);
-    wanted[field] = (uint8_t) value;
+}
+
+static void
+s_change_rows (kept_rows_t *rows)
+{
+    zgrid_row_t changes[3];
+    unsigned count = 1 + s_random (3), removed = 0;
+    bool sets_rows = false;
+    s_calls[s_last_call + 1] = s_calls[s_last_call];
+    s_last_call++;
+    for (unsigned at = 0; at < count; at++) {
+        unsigned field = s_random (FIELDS), value = s_random (2) ? 0 : 1 + s_random (9);
+        changes[at] = (zgrid_row_t) { s_digit (field), s_digit (value), value == 0 };
+        s_calls[s_last_call].rows[field] = (uint8_t) value;
+        removed |= 1u << field;
+        sets_rows = sets_rows || value;
+    }
+    s_calls[s_last_call].removed = sets_rows ? 0 : removed;
+    s_add (rows, changes, count, s_random (30) == 0);
+}
+
+//  A whole state is that after some call, plus any of the later updates that only remove rows.
+static bool
+s_is_whole (const uint8_t *stored)
+{
+    unsigned missing = 0, removed = 0;
+    for (unsigned field = 0; field < FIELDS; field++)
+        missing |= stored[field] ? 0 : 1u << field;
+    for (size_t call = s_last_call + 1; call--;) {
+        unsigned field = 0;
+        while (field < FIELDS && (stored[field] == s_calls[call].rows[field] || removed & 1u << field))
+            field++;
+        if (field == FIELDS)
+            return true;
+        removed |= s_calls[call].removed & ~missing ? 0 : s_calls[call].removed;
+    }
+    return false;
 }
 
 static void
@@ -194,29 +237,34 @@ s_execute_request (const kept_rows_t *rows, uint8_t *stored)
     buf_clear (&encoded);
 }
 
-TEST (a_complete_request_leaves_the_server_right_whatever_came_before)
+TEST (the_server_is_loading_or_has_whole_updates_whatever_came_before)
 {
     kept_rows_t *rows = kept_rows_new ();
-    uint8_t wanted[FIELDS] = { 0 }, stored[FIELDS] = { 0 };
-    int complete = 0;
-    for (int round = 0; round < 5000; round++) {
+    uint8_t stored[FIELDS] = { 0 };
+    int complete = 0, ahead = 0;
+    for (int round = 0; round < ROUNDS; round++) {
         rows->piece_rows = 2;
         kept_rows_begin_request (rows);
-        bool is_executed = s_random (4) != 0;
+        bool is_executed = s_random (rows->request.only_frees ? 8 : 2) != 0;
         if (is_executed)
             s_execute_request (rows, stored);
-        if (is_executed && !rows->request.is_loading) {
-            ck_assert (memcmp (stored, wanted, FIELDS) == 0);
+        if (is_executed && rows->request.is_complete) {
+            ck_assert (!rows->request.is_loading && memcmp (stored, s_calls[s_last_call].rows, FIELDS) == 0);
+            s_calls[0] = s_calls[s_last_call];
+            s_last_call = 0;
             complete++;
+        } else if (is_executed && !rows->request.is_loading) {
+            ck_assert_msg (s_is_whole (stored), "round %d stores a part of an update", round);
+            ahead++;
         }
         //  The program and the renewals continue while the request is in flight.
         if (s_random (20) == 0) {
             table_rows_t old = kept_rows_detach_all (rows);
             table_rows_clear (&old);
-            memset (wanted, 0, FIELDS);
+            memset (&s_calls[++s_last_call], 0, sizeof *s_calls);
         }
         for (unsigned count = s_random (3); count; count--)
-            s_change_row (rows, wanted);
+            s_change_rows (rows);
         if (s_random (20) == 0) {
             memset (stored, 0, FIELDS);
             kept_rows_restart (rows);
@@ -227,26 +275,28 @@ TEST (a_complete_request_leaves_the_server_right_whatever_came_before)
             kept_rows_take_back (rows, is_executed ? ZGRID_MAYBE : ZGRID_NOMEM);
     }
     ck_assert_int_gt (complete, 1000);
+    ck_assert_int_gt (ahead, 500);
     kept_rows_destroy (&rows);
 }
 
-TEST (a_full_server_gets_the_removals_alone)
+TEST (on_a_full_server_only_whole_removals_go_ahead)
 {
-    zgrid_row_t first = { .field = zgrid_str ("old") };
-    zgrid_row_t second[] = { { .field = zgrid_str ("new") }, { .field = zgrid_str ("old"), .remove = true } };
+    zgrid_row_t first[] = { { .field = zgrid_str ("a") }, { .field = zgrid_str ("b") } };
+    zgrid_row_t swap[] = { { .field = zgrid_str ("new") }, { .field = zgrid_str ("a"), .remove = true } };
+    zgrid_row_t removal = { .field = zgrid_str ("b"), .remove = true };
     kept_rows_t *rows = kept_rows_new ();
-    row_list_t list;
-    ck_assert (kept_rows_copy (&list, &first, 1) && kept_rows_add (rows, &list));
+    s_add (rows, first, 2, false);
     kept_rows_begin_request (rows);
     kept_rows_acknowledge (rows);
-    ck_assert (kept_rows_copy (&list, second, 2) && kept_rows_add (rows, &list));
+    s_add (rows, swap, 2, false);
     kept_rows_begin_request (rows);
     ck_assert (rows->request.count == 2 && !rows->request.is_loading);
     kept_rows_take_back (rows, ZGRID_NOMEM);
+    ck_assert (!kept_rows_can_free (rows));
+    s_add (rows, &removal, 1, false);
     ck_assert (kept_rows_can_free (rows));
     kept_rows_begin_request (rows);
-    ck_assert (rows->request.count == 1 && rows->request.is_loading
-               && row_list_is_empty (&rows->sent_writes));
+    ck_assert (rows->request.count == 1 && !rows->request.is_loading && !rows->request.is_complete);
     kept_rows_take_back (rows, ZGRID_NOMEM);
     ck_assert (!kept_rows_can_free (rows));
     kept_rows_destroy (&rows);

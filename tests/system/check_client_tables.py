@@ -255,6 +255,44 @@ def check_claims(clients: Clients, ranks: zgrid.Map) -> None:
     say("each client claims another name, which fences its transactions")
 
 
+def check_full_map(site: SecuredSite, clients: Clients, grid: zgrid.Grid) -> None:
+    def expect(**rows: str) -> None:
+        """A new follower and a running one must both show exactly these rows, and no load."""
+        clients.sync()
+        for name in clients.programs:
+            check(grid.map("full").hash("{full}" + name).get_all() == rows, "the %s client has not stored %s" % (name, rows))
+            clients.demand("rows {full}" + name, "%d 0" % len(rows))
+
+    def is_full() -> bool:
+        with contextlib.suppress(zgrid.Full):
+            grid.map("full")["{full}probe"] = large
+            del grid.map("full")["{full}probe"]
+            return False
+        return True
+
+    def send(update: str) -> None:
+        """The clients differ in how they report rows that are pending."""
+        statuses = {int(words[0]) for words in clients.run("update " + update).values()}
+        check(statuses <= {zgp.OK, zgp.TIMEOUT, zgp.NOMEM}, "an update of a full map has failed with %s" % statuses)
+
+    large = "x" * 900
+    clients.demand("own full {full}NAME %d 0" % TTL_MS)
+    clients.demand("update swapped=1 removed=1 kept=1")
+    clients.follow("full", "{full}")
+    site.admin("map", "full", "max_bytes", "1")
+    wait("the limit applies", is_full, 30)
+    send("new=%s -swapped" % large)
+    expect(swapped="1", removed="1", kept="1")
+    send("-removed")
+    clients.wait_for("rows {full}NAME", "2 0")
+    expect(swapped="1", kept="1")
+    site.admin("map", "full", "max_bytes", "0")
+    clients.wait_for("wait owned 1000", 0)
+    expect(new=large, kept="1")
+    clients.demand("disown")
+    say("on a full map an update waits as a whole, and a removal passes it")
+
+
 def check_blocked_write(site: SecuredSite, clients: Clients) -> None:
     """Below min_sync, a write is retried for as long as it takes. That must not disturb renewals or tables."""
     site.admin("map", "blocked", "min_sync", "2")
@@ -268,11 +306,13 @@ def check_blocked_write(site: SecuredSite, clients: Clients) -> None:
         clients.wait_for("wait %s 1000" % kind, 0)
     clients.demand("update row=1", zgp.TIMEOUT)
     end = time.monotonic() + 12
-    while time.monotonic() < end:
+
+    def has_stayed_up() -> bool:
         for kind in "owned", "table":
             down = {name: words for name, words in clients.run("show " + kind).items() if words[0] != "up"}
             check(not down, "`show %s` answers %s while a write is blocked" % (kind, down))
-        time.sleep(0.1)
+        return time.monotonic() >= end
+    wait("two TTLs with a blocked write", has_stayed_up, 60)
     site.begin_all()
     clients.demand("wait owned %d" % WAIT_MS)
     say("owners and tables stay up while a write is blocked")
@@ -296,6 +336,7 @@ def scenario() -> str:
         check_claims(clients, grid.map("ranks"))
         impatient = Clients()
         impatient.start(stack, installed, site.url(options="&timeout=%d" % (3 * PATIENCE)))
+        check_full_map(site, impatient, grid)
         check_blocked_write(site, impatient)
     return ", ".join(installed)
 

@@ -83,7 +83,7 @@ class OwnedTable extends Kept {
     for (const [field, value] of pairsOf(entries)) add(this.#encode(field, value));
     const setsNothing = !rows.length;
     for (const field of distinct(removed)) add([idOf(field), undefined]);
-    for (const row of rows) this.#owner.change(row);
+    for (const row of rows) this.#owner.change(row, { canGoAhead: setsNothing });
     return this.#owner.commit(rows, setsNothing && rows.length > 0);
   }
 
@@ -98,7 +98,7 @@ class OwnedTable extends Kept {
         if (slice.isOver) await nextSlice();
       }
       for (const row of rows) {
-        this.#owner.change(row, load);
+        this.#owner.change(row, { source: load });
         if (slice.isOver) await nextSlice();
       }
     } finally {

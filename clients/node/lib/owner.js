@@ -36,6 +36,7 @@ class Owner {
   #sentEdit = 0; // The last one before a request that has succeeded
   #storedEdit = 0; // The same for a request that has left the table complete
   #isLoading = false; // Rows are sent in pieces until none is pending.
+  #isSplit = false; // The server may have only some pieces of a load.
   #pieceRows = PIECE_LIMIT.rows;
   #isFull = false; // The server has no memory for more rows.
   /** @type {Set<{ newer: Set<string>, isCleared: boolean }>} The loads that are still reading their rows, oldest first. */
@@ -76,15 +77,20 @@ class Owner {
   /**
    * Changes a row locally. A load that was called earlier must no longer overwrite it.
    * @param {Row} row
-   * @param {object} [source] The load that the row comes from.
+   * @param {{ source?: object, canGoAhead?: boolean }} origin The load that it comes from, or whether its update sets no rows.
    */
-  change(row, source = undefined) {
+  change(row, { source, canGoAhead }) {
     if (source?.isCleared || source?.newer.has(row[0])) return;
     for (const load of this.#loads) {
       if (load === source) break;
       load.newer.add(row[0]);
     }
-    this.#pending.change(row);
+    const hadRemovalsAhead = this.#pending.removalsAhead > 0;
+    this.#pending.change(row, canGoAhead);
+    if (hadRemovalsAhead && !this.#pending.removalsAhead) { // Those removals now wait for the other rows.
+      this.#removalOutcome?.resolve((this.#nextOutcome ??= new Outcome()).stored);
+      this.#removalOutcome = undefined;
+    }
     if (source) this.#isLoading = true;
     if (this.#pending.removals > this.rows.size + REMOVALS_MAX) this.#startOver();
   }
@@ -98,7 +104,7 @@ class Owner {
   #startOver() {
     this.#pending.startOver();
     this.#resetEdit = ++this.#edits;
-    this.#isLoading = this.rows.size > 0;
+    [this.#isLoading, this.#isSplit] = [this.rows.size > 0, false];
   }
 
   beginLoad() {
@@ -138,22 +144,37 @@ class Owner {
 
   //  A server without free memory still accepts a request that only removes rows or empties the table.
   get #canFreeMemory() {
-    return this.#isFull && (this.#needsReset || this.#pending.removals > 0);
+    const { removals, removalsAhead } = this.#pending;
+    return this.#isFull && (this.#needsReset || (this.#isInLoad ? removals : removalsAhead) > 0);
+  }
+
+  //  During a load, followers wait for its end anyway, so every removal can go first.
+  get #isInLoad() {
+    return this.#isLoading || this.#isSplit;
+  }
+
+  /** @param {boolean} onlyFrees */
+  #takeRows(onlyFrees) {
+    const pending = this.#pending;
+    const limit = this.#isLoading ? { ...PIECE_LIMIT, rows: this.#pieceRows } : COMMIT_LIMIT;
+    if (!onlyFrees) return pending.take(limit);
+    return this.#isInLoad ? pending.take({ ...limit, rows: Math.min(limit.rows, pending.removals) }) : pending.takeAhead();
   }
 
   nextWrite(exists) {
     const [pending, reset] = [this.#pending, this.#needsReset];
     if (reset) pending.dropRemovals();
-    this.#isLoading ||= this.#loads.size > 0 || !pending.fitsOneCommit;
-    const limit = this.#isLoading ? { ...PIECE_LIMIT, rows: this.#pieceRows } : COMMIT_LIMIT;
     const onlyFrees = exists && this.#canFreeMemory;
-    const { rows, bytes } = pending.take(onlyFrees ? { ...limit, rows: Math.min(limit.rows, pending.removals) } : limit);
-    const loading = pending.count > 0 || this.#loads.size > 0;
+    this.#isLoading ||= this.#loads.size > 0 || !pending.fitsOneCommit(onlyFrees);
+    const { rows, bytes } = this.#takeRows(onlyFrees);
+    const isComplete = !pending.count && !this.#loads.size;
+    const loading = !isComplete && this.#isInLoad;
     this.#isLoading &&= loading;
+    this.#isSplit ||= loading;
     const value = [];
     for (const [id, data] of rows) value.push(bufferOf(id), data === undefined ? null : bufferOf(data));
-    const removalOutcome = pending.removals ? undefined : this.#removalOutcome;
-    if (!loading) {
+    const removalOutcome = loading && pending.removals ? undefined : this.#removalOutcome;
+    if (isComplete) {
       if (this.#nextOutcome) this.#sentOutcomes.push(this.#nextOutcome);
       this.#nextOutcome = undefined;
     }
@@ -162,19 +183,20 @@ class Owner {
       this.#removalOutcome = undefined;
     }
     const options = { step: ++this.#step, reset: reset || undefined, loading: loading || undefined };
-    return { op: 'OWN', value, options, bytes, creates: reset, rows, loading, onlyFrees, removalOutcome, edits: this.#edits };
+    return { op: 'OWN', value, options, bytes, creates: reset, rows, isComplete, onlyFrees, removalOutcome, edits: this.#edits };
   }
 
-  stored({ edits, loading, onlyFrees, removalOutcome }) {
+  stored({ rows, edits, isComplete, onlyFrees, removalOutcome }) {
+    this.#pending.acknowledge(rows);
     this.#sentEdit = edits;
     this.#pieceRows = Math.min(2 * this.#pieceRows || 1, PIECE_LIMIT.rows);
-    if (!onlyFrees || !loading) this.#isFull = this.isFailing = false;
+    if (!onlyFrees || isComplete) this.#isFull = this.isFailing = false;
     removalOutcome?.resolve(true);
-    if (loading) {
+    if (!isComplete) {
       this.#sentOutcomes = this.#sentOutcomes.filter((outcome) => outcome !== removalOutcome);
       return;
     }
-    this.#storedEdit = edits;
+    [this.#storedEdit, this.#isSplit] = [edits, false];
     for (const outcome of this.#sentOutcomes.splice(0)) outcome.resolve(true);
   }
 
@@ -208,6 +230,7 @@ class Owner {
     const { rejection, state } = this.keeper.background;
     this.isFailing = true;
     this.#isFull ||= fault.status === S.NOMEM;
+    this.#isSplit ||= creates && fault.status !== S.NOMEM; // It may have been stored with rows, which an empty reset would undo.
     const freesNext = fault.status === S.NOMEM && !onlyFrees && this.#canFreeMemory && (!creates || state === 'up');
     this.#settleAll(rejection, freesNext);
     return freesNext;

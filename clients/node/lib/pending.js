@@ -35,6 +35,8 @@ class PendingRows {
   rows = new Map();
   #changed = new FieldQueue();
   #removed = new FieldQueue();
+  /** @type {Set<string>} Unstored removals from updates that set no rows, which can go ahead of the rest. */
+  #ahead = new Set();
   //  After a lapse, the first `#unvisited` fields from this iterator are pending too. Copying them would block the event loop.
   #reload;
   #unvisited = 0;
@@ -47,11 +49,29 @@ class PendingRows {
     return this.#removed.size;
   }
 
-  /** @param {Row} row */
-  change([id, data]) {
+  get removalsAhead() {
+    return this.#ahead.size;
+  }
+
+  /**
+   * @param {Row} row
+   * @param {boolean} [canGoAhead] The row is a removal from an update that sets no rows.
+   */
+  change([id, data], canGoAhead = false) {
     if (data === undefined) this.rows.delete(id);
     else this.rows.set(id, data);
     this.markPending(id);
+    if (canGoAhead) this.#ahead.add(id);
+    //  If a removed row is set again, the remaining removals may be only a part of an update.
+    else if (data !== undefined && this.#ahead.has(id)) this.#ahead.clear();
+  }
+
+  /** @param {Row[]} rows Those of a request that was stored. */
+  acknowledge(rows) {
+    if (!this.#ahead.size) return;
+    for (const [id] of rows) {
+      if (!this.#removed.has(id)) this.#ahead.delete(id);
+    }
   }
 
   /** @param {string} id */
@@ -63,7 +83,8 @@ class PendingRows {
 
   /** Makes exactly the present rows pending, for a server that starts from an empty table. */
   startOver() {
-    [this.#changed, this.#removed] = [new FieldQueue(), new FieldQueue()];
+    this.#changed = new FieldQueue();
+    this.dropRemovals();
     this.#unvisited = this.rows.size;
     this.#reload = this.rows.size ? this.rows.keys() : undefined;
   }
@@ -71,13 +92,25 @@ class PendingRows {
   /** Forgets the pending removals, which a request that empties the table makes unnecessary. */
   dropRemovals() {
     this.#removed = new FieldQueue();
+    this.#ahead.clear();
   }
 
-  /** Whether everything that is pending fits into one commit. */
-  get fitsOneCommit() {
-    if (this.#unvisited || this.count > COMMIT_LIMIT.rows) return false;
-    const bytes = [...this.#removed, ...this.#changed].reduce((sum, id) => sum + sizeOf([id, this.rows.get(id)]), 0);
-    return bytes <= COMMIT_LIMIT.bytes;
+  /**
+   * Tells whether everything that is pending fits into one commit, or just the removals that can go ahead.
+   * @param {boolean} onlyAhead
+   */
+  fitsOneCommit(onlyAhead) {
+    if (this.#unvisited || (onlyAhead ? this.#ahead.size : this.count) > COMMIT_LIMIT.rows) return false;
+    const ids = onlyAhead ? [...this.#ahead] : [...this.#removed, ...this.#changed];
+    return ids.reduce((sum, id) => sum + sizeOf([id, this.rows.get(id)]), 0) <= COMMIT_LIMIT.bytes;
+  }
+
+  /** @returns {{ rows: Row[], bytes: number }} */
+  takeAhead() {
+    /** @type {Row[]} */
+    const rows = [...this.#ahead].map((id) => [id, undefined]);
+    for (const [id] of rows) this.#removed.delete(id);
+    return { rows, bytes: rows.reduce((sum, row) => sum + sizeOf(row), 0) };
   }
 
   #shift() {

@@ -115,7 +115,7 @@ class Outboxes(unittest.TestCase):
         self.outbox.update({"c": b"2"}, ["a"])
         self.outbox.put_back(lost)
         batch = self.outbox.take(False)
-        self.assertEqual((batch.rows, batch.loading, self.outbox.is_stored(first, True)),
+        self.assertEqual((batch.rows, batch.loading, self.outbox.is_stored(first, True, True)),
                          ({"a": None, "b": b"1", "c": b"2"}, False, False))
 
     def test_an_update_passes_a_load_in_one_piece(self) -> None:
@@ -124,7 +124,7 @@ class Outboxes(unittest.TestCase):
         batch = self.outbox.take(False)
         self.outbox.acknowledge(batch)
         self.assertEqual((len(batch.rows), batch.loading), (3 * PIECE_ROWS, True))
-        self.assertEqual((self.outbox.is_stored(update, True), self.outbox.is_stored(load, False)), (True, False))
+        self.assertEqual((self.outbox.is_stored(update, True, True), self.outbox.is_stored(load, False, True)), (True, False))
 
     def test_too_many_updates_are_marked_as_loading(self) -> None:
         self.outbox.update(dict.fromkeys(numbers(COMMIT_ROWS), b""), [])
@@ -135,6 +135,18 @@ class Outboxes(unittest.TestCase):
         self.outbox.update({}, ["a", "b"])
         self.outbox.load({"a": b"1"})
         self.assertEqual([self.outbox.take(is_full).rows for is_full in (True, False)], [{"b": None}, {"a": b"1"}])
+
+    def test_only_whole_removals_go_ahead(self) -> None:
+        swap = self.outbox.update({"new": b"1"}, ["swapped"])
+        self.assertFalse(self.outbox.can_free_memory())
+        removal = self.outbox.update({}, ["a", "b"])
+        batch = self.outbox.take(True)
+        self.outbox.acknowledge(batch)
+        self.assertEqual((batch.rows, batch.loading), ({"a": None, "b": None}, False))
+        self.assertEqual((self.outbox.is_stored(removal, True, False), self.outbox.is_stored(swap, True, True)), (True, False))
+        self.outbox.update({}, ["c", "d"])
+        self.outbox.update({"c": b"2"}, [])
+        self.assertFalse(self.outbox.can_free_memory())
 
     def test_pending_removals_are_limited(self) -> None:
         self.outbox.update({"kept": b"1"}, numbers(SLACK + 2))

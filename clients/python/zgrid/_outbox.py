@@ -4,7 +4,7 @@ Setting and removing rows is idempotent, so the rows of a request that has faile
 
 SPDX-License-Identifier: MPL-2.0
 """
-from typing import Any, Dict, Iterable, List, Optional
+from typing import Any, Dict, Iterable, List, Optional, Set
 
 from ._plans import bytes_of
 
@@ -26,7 +26,7 @@ class Batch:
         self.size = 0
         self.updated: List[str] = []  # The fields that came from updates
         self.loaded: List[str] = []   # Those that came from the backlog
-        self.has_all_updates = self.loading = False
+        self.has_all_updates = self.has_all_ahead = self.is_complete = self.loading = False
 
     def adds_rows(self) -> bool:
         return any(data is not None for data in self.rows.values())
@@ -44,31 +44,44 @@ class Outbox:
         self.changed: Dict[str, None] = {}  # Fields that updates have set
         self.removed: Dict[str, None] = {}  # Fields that updates have removed, none of which is in `rows`
         self.backlog: List[str] = []        # Fields that a load or a reload has yet to send
+        self.ahead: Set[str] = set()        # Unstored removals from updates that set no rows, which can go ahead of the rest
+        self.is_split = False               # The server may have only some pieces of a load.
         self.needs_reset = True
         self.rows_max = COMMIT_ROWS  # It is lower for a while after the server has found a request too large.
         self.written = 1         # The number of the latest write
         self.restarted = 1       # The number of the latest restart, which counts as a write
         self.updates_stored = 0  # The updates after `restarted` are stored up to this number.
+        self.held_back = 0       # The number of the latest write that has emptied `ahead`
+        self.ahead_stored = 0    # The updates after `held_back` that set no rows are stored up to this number.
         self.stored = 0          # All writes are stored up to this number.
 
     def update(self, rows: Dict[str, bytes], removed: Iterable[str]) -> int:
         """The fields are marked first, so that an exception from a signal handler cannot leave a change that is never sent."""
         self.written += 1
+        self._hold_back_removals(rows)
         for field in rows:
             self.changed[field] = None
             self.removed.pop(field, None)
         self.rows.update(rows)
         for field in removed:
             self.removed[field] = None
+            if not rows:
+                self.ahead.add(field)
             self.changed.pop(field, None)
             self.rows.pop(field, None)
         if len(self.removed) > len(self.rows) + SLACK:
             self.restart()
         return self.written
 
+    def _hold_back_removals(self, rows: Dict[str, bytes]) -> None:
+        """If a removed row is set again, the remaining removals may be only a part of an update."""
+        if self.ahead and not self.ahead.isdisjoint(rows):
+            self.ahead, self.held_back = set(), self.written
+
     def load(self, rows: Dict[str, bytes]) -> int:
         """It takes the dict over."""
         self.written += 1
+        self._hold_back_removals(rows)
         self.backlog.extend(rows)
         for field in self.removed.keys() & rows.keys():
             self.changed[field] = self.removed.pop(field)
@@ -87,15 +100,22 @@ class Outbox:
     def restart(self) -> int:
         """Makes the next request replace the server's table."""
         self.needs_reset, self.changed, self.removed, self.backlog = True, {}, {}, list(self.rows)
-        self.restarted = self.written = self.written + 1
+        self.ahead, self.is_split = set(), False
+        self.restarted = self.held_back = self.written = self.written + 1
         return self.written
 
-    def is_stored(self, number: int, is_update: bool) -> bool:
-        """An update does not have to wait for a load that is under way."""
+    def is_stored(self, number: int, is_update: bool, sets_rows: bool) -> bool:
+        """An update does not have to wait for a load that is under way, nor a removal for rows that do not fit."""
+        if is_update and not sets_rows and self.held_back < number <= self.ahead_stored:
+            return True
         return number <= self.stored or (is_update and self.restarted < number <= self.updates_stored)
 
+    def _is_loading(self) -> bool:
+        return self.is_split or bool(self.backlog)
+
     def can_free_memory(self) -> bool:
-        return bool(self.needs_reset or self.removed)
+        """During a load, followers wait for its end anyway, so every removal can go first."""
+        return bool(self.needs_reset or (self.removed if self._is_loading() else self.ahead))
 
     def is_empty(self) -> bool:
         return not (self.needs_reset or self.changed or self.removed or self.backlog)
@@ -103,7 +123,8 @@ class Outbox:
     def take(self, only_removals: bool) -> Batch:
         """Takes all updates if they fit into one commit, and otherwise a piece of them. A piece of the backlog follows."""
         batch, self.needs_reset = Batch(self.written, self.needs_reset), False
-        sources = [self.removed] if only_removals else [self.removed, self.changed]
+        goes_ahead = only_removals and not self._is_loading()
+        sources = [dict.fromkeys(self.ahead)] if goes_ahead else [self.removed] if only_removals else [self.removed, self.changed]
         fits = sum(map(len, sources)) <= COMMIT_ROWS \
             and sum(size_of(field, self.rows.get(field)) for fields in sources for field in fields) <= COMMIT_BYTES
         rows_max, bytes_max = (COMMIT_ROWS, COMMIT_BYTES) if fits else (PIECE_ROWS, PIECE_BYTES)
@@ -114,7 +135,13 @@ class Outbox:
             rows_max, bytes_max = len(batch.rows) + PIECE_ROWS, min(batch.size + PIECE_BYTES, COMMIT_BYTES)
             while self.backlog and self._add(batch, self.backlog[-1], rows_max, bytes_max if batch.loaded else COMMIT_BYTES):
                 batch.loaded.append(self.backlog.pop())
-        batch.has_all_updates, batch.loading = not (self.changed or self.removed), not self.is_empty()
+        if goes_ahead:
+            for field in batch.updated:
+                self.removed.pop(field, None)
+        batch.has_all_ahead, batch.has_all_updates = not sources[0], not (self.changed or self.removed)
+        batch.is_complete = self.is_empty()
+        batch.loading = not (batch.has_all_ahead if goes_ahead else batch.is_complete)
+        self.is_split |= batch.loading
         return batch
 
     def _add(self, batch: Batch, field: str, rows_max: int, bytes_max: int) -> bool:
@@ -132,8 +159,12 @@ class Outbox:
         self.rows_max = min(max(1, 2 * self.rows_max), COMMIT_ROWS)
         if batch.has_all_updates:
             self.updates_stored = batch.number
-        if not batch.loading:
-            self.stored, self.rows_max = batch.number, COMMIT_ROWS
+        if batch.has_all_ahead:
+            self.ahead_stored = batch.number
+        if batch.is_complete:
+            self.stored, self.rows_max, self.is_split = batch.number, COMMIT_ROWS, False
+        if self.ahead:
+            self.ahead.difference_update(field for field in batch.rows if field not in self.removed)
 
     def put_back(self, batch: Batch) -> None:
         if batch.number < self.restarted:

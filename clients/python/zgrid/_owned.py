@@ -135,7 +135,7 @@ class OwnedState(Keeper):
 
     async def wait_stored(self, write: Write) -> bool:
         def is_stored() -> bool:
-            return self.outbox.is_stored(write.number, write.is_update)
+            return self.outbox.is_stored(write.number, write.is_update, bool(write.rows))
         await self.wait_until(lambda: is_stored() or write.error is not None or self._is_held_up(write), self.runtime.timeout)
         if write.error:
             raise write.error
@@ -199,7 +199,7 @@ class OwnedState(Keeper):
         batch, self.batch = self.batch, Batch(0, False)
         if flight.request.status == E.OK:
             self.offer_at = 0.0  # If this request has only removed rows, there may be room for the others now.
-            if batch.adds_rows() or not batch.loading:
+            if batch.adds_rows() or batch.is_complete:
                 self.full = None
             self.acknowledged += 1
             self._accept(flight, now)
@@ -207,6 +207,8 @@ class OwnedState(Keeper):
             return
         self.outbox.put_back(batch)
         error = self._error_of(flight)
+        if batch.reset and error.status != E.NOMEM:  # It may have been stored with rows, which an empty reset would undo.
+            self.outbox.is_split = True
         if error.status == E.NOTFOUND:
             self.keep_error = None
             self._lapsed()

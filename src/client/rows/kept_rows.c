@@ -11,13 +11,19 @@ _Static_assert(ZGRID_UPDATE_ROWS_MAX == WIRE_OWN_ROWS_MAX && ZGRID_UPDATE_BYTES_
                "the public limits are those of the protocol");
 
 static void
+s_init_unstored (unstored_rows_t *lists)
+{
+    row_list_init (&lists->writes);
+    row_list_init (&lists->removals);
+    row_list_init (&lists->ahead);
+}
+
+static void
 s_init_lists (kept_rows_t *self)
 {
     row_list_init (&self->stored);
-    row_list_init (&self->writes);
-    row_list_init (&self->removals);
-    row_list_init (&self->sent_writes);
-    row_list_init (&self->sent_removals);
+    s_init_unstored (&self->unsent);
+    s_init_unstored (&self->sent);
 }
 
 kept_rows_t *
@@ -91,20 +97,53 @@ kept_rows_discard (row_list_t *list)
     row_list_init (list);
 }
 
+static bool
+s_only_removes (const row_list_t *list)
+{
+    const table_row_t *row = row_list_next (list, NULL);
+    while (row && row->kind == ROW_REMOVED)
+        row = row_list_next (list, row);
+    return !row;
+}
+
+//  A removed row has been set again, so the remaining removals may be only a part of an update.
+static void
+s_hold_back_removals (kept_rows_t *self)
+{
+    row_list_prepend_all (&self->unsent.removals, &self->unsent.ahead);
+    row_list_prepend_all (&self->sent.removals, &self->sent.ahead);
+}
+
+static void
+s_begin_load (kept_rows_t *self)
+{
+    self->is_splitting = true;
+    self->request.ends_load = false;
+}
+
 bool
-kept_rows_add (kept_rows_t *self, row_list_t *list)
+kept_rows_add (kept_rows_t *self, row_list_t *list, bool is_load)
 {
     if (!table_rows_reserve (&self->rows))
         return false;
+    if (is_load && !row_list_is_empty (list))
+        s_begin_load (self);
+    bool only_removes = s_only_removes (list);
+    row_list_t *removals = only_removes ? &self->unsent.ahead : &self->unsent.removals;
     for (table_row_t *row = row_list_next (list, NULL), *next; row; row = next) {
         next = row_list_next (list, row);
-        if (row->kind == ROW_REMOVED && !table_rows_find_same (&self->rows, row))
-            continue; // The servers do not have it either
+        if (row->kind == ROW_REMOVED) {
+            const table_row_t *same = table_rows_find_same (&self->rows, row);
+            if (!same || (same->kind == ROW_REMOVED && !only_removes))
+                continue; // The servers do not have it either, or its removal is already pending
+        }
         table_row_t *old = table_rows_put (&self->rows, row);
         if (old)
             row_list_remove (old);
+        if (old && old->kind == ROW_REMOVED && row->kind != ROW_REMOVED)
+            s_hold_back_removals (self);
         table_row_free (old);
-        row_list_append (row->kind == ROW_REMOVED ? &self->removals : &self->writes, row);
+        row_list_append (row->kind == ROW_REMOVED ? removals : &self->unsent.writes, row);
     }
     return true;
 }
@@ -113,6 +152,7 @@ static void
 s_require_reset (kept_rows_t *self)
 {
     self->needs_reset = true;
+    self->is_reset_in_doubt = false;
     self->request.resets = false; // A reset in flight is too early to count
 }
 
@@ -131,23 +171,35 @@ void
 kept_rows_restart (kept_rows_t *self)
 {
     kept_rows_take_back (self, ZGRID_NOTFOUND);
-    row_list_prepend_all (&self->writes, &self->stored);
+    row_list_prepend_all (&self->unsent.writes, &self->stored);
     s_require_reset (self);
-    self->is_splitting = true;
+    s_begin_load (self);
+}
+
+static bool
+s_has_removals (const unstored_rows_t *lists)
+{
+    return !row_list_is_empty (&lists->removals) || !row_list_is_empty (&lists->ahead);
 }
 
 bool
 kept_rows_has_unsent (const kept_rows_t *self)
 {
-    return !row_list_is_empty (&self->writes) || !row_list_is_empty (&self->removals);
+    return !row_list_is_empty (&self->unsent.writes) || s_has_removals (&self->unsent);
+}
+
+//  During a load, followers wait for its end anyway, so every removal can go first.
+static bool
+s_can_remove_first (const kept_rows_t *self)
+{
+    return self->is_splitting ? s_has_removals (&self->unsent) : !row_list_is_empty (&self->unsent.ahead);
 }
 
 bool
 kept_rows_can_free (const kept_rows_t *self)
 {
     //  A reset frees the old rows only once. After that, the request could only be repeated without end.
-    return self->is_full && !self->request.only_frees
-           && (self->needs_reset || !row_list_is_empty (&self->removals));
+    return self->is_full && !self->request.only_frees && (self->needs_reset || s_can_remove_first (self));
 }
 
 //  Moves rows into the request while they fit. The first row always does.
@@ -169,22 +221,38 @@ s_fill_request (kept_rows_t *self, bool only_frees)
     size_t count_max = self->is_splitting ? self->piece_rows : ZGRID_UPDATE_ROWS_MAX;
     size_t bytes_max = self->is_splitting ? S_PIECE_BYTES : ZGRID_UPDATE_BYTES_MAX;
     self->request = (owned_request_t) { .resets = self->needs_reset, .only_frees = only_frees };
-    s_fill (&self->request, &self->sent_removals, &self->removals, count_max, bytes_max);
+    s_fill (&self->request, &self->sent.ahead, &self->unsent.ahead, count_max, bytes_max);
+    if (!only_frees || self->is_splitting)
+        s_fill (&self->request, &self->sent.removals, &self->unsent.removals, count_max, bytes_max);
     if (!only_frees)
-        s_fill (&self->request, &self->sent_writes, &self->writes, count_max, bytes_max);
-    self->request.is_loading = self->open_loads || kept_rows_has_unsent (self);
+        s_fill (&self->request, &self->sent.writes, &self->unsent.writes, count_max, bytes_max);
+    self->request.is_complete = self->request.ends_load = !self->open_loads && !kept_rows_has_unsent (self);
+    self->request.is_loading = !self->request.is_complete && (self->open_loads || self->is_splitting);
 }
 
 void
 kept_rows_begin_request (kept_rows_t *self)
 {
     bool only_frees = kept_rows_can_free (self);
+    self->is_splitting = self->is_splitting || (only_frees && self->needs_reset && self->is_reset_in_doubt);
     s_fill_request (self, only_frees);
     //  A backlog that exceeds one request is sent in small pieces, which keep other clients waiting less.
-    if (!only_frees && !self->is_splitting && kept_rows_has_unsent (self)) {
+    if (!self->is_splitting && (only_frees ? s_can_remove_first (self) : kept_rows_has_unsent (self))) {
         kept_rows_take_back (self, ZGRID_OK);
         self->is_splitting = true;
-        s_fill_request (self, false);
+        s_fill_request (self, only_frees);
+    }
+}
+
+static void
+s_encode_list (const row_list_t *list, buf_t *out)
+{
+    for (const table_row_t *row = NULL; (row = row_list_next (list, row));) {
+        wire_add_bytes (out, bytes_of (row->data, row->key_size));
+        if (row->kind == ROW_REMOVED)
+            wire_add_nil (out);
+        else
+            wire_add_bytes (out, bytes_of (table_row_value (row).data, row->value_size));
     }
 }
 
@@ -192,26 +260,22 @@ void
 kept_rows_encode (const kept_rows_t *self, buf_t *out)
 {
     wire_add_array (out, (uint32_t) (2 * self->request.count));
-    for (const table_row_t *row = NULL; (row = row_list_next (&self->sent_removals, row));) {
-        wire_add_bytes (out, bytes_of (row->data, row->key_size));
-        wire_add_nil (out);
-    }
-    for (const table_row_t *row = NULL; (row = row_list_next (&self->sent_writes, row));) {
-        wire_add_bytes (out, bytes_of (row->data, row->key_size));
-        wire_add_bytes (out, bytes_of (table_row_value (row).data, row->value_size));
-    }
+    s_encode_list (&self->sent.ahead, out);
+    s_encode_list (&self->sent.removals, out);
+    s_encode_list (&self->sent.writes, out);
 }
 
 void
 kept_rows_acknowledge (kept_rows_t *self)
 {
-    for (table_row_t *row = NULL; (row = row_list_next (&self->sent_removals, row));)
+    row_list_prepend_all (&self->sent.removals, &self->sent.ahead);
+    for (table_row_t *row = NULL; (row = row_list_next (&self->sent.removals, row));)
         table_rows_detach (&self->rows, row);
-    kept_rows_discard (&self->sent_removals);
-    row_list_prepend_all (&self->stored, &self->sent_writes);
+    kept_rows_discard (&self->sent.removals);
+    row_list_prepend_all (&self->stored, &self->sent.writes);
     self->needs_reset = self->needs_reset && !self->request.resets;
     self->is_full = false;
-    if (!kept_rows_has_unsent (self) && !self->open_loads) {
+    if (self->request.ends_load) {
         self->is_splitting = false;
         self->piece_rows = OWNED_PIECE_ROWS;
     }
@@ -220,17 +284,18 @@ kept_rows_acknowledge (kept_rows_t *self)
 void
 kept_rows_take_back (kept_rows_t *self, int status)
 {
-    row_list_prepend_all (&self->writes, &self->sent_writes);
-    row_list_prepend_all (&self->removals, &self->sent_removals);
+    row_list_prepend_all (&self->unsent.writes, &self->sent.writes);
+    row_list_prepend_all (&self->unsent.removals, &self->sent.removals);
+    row_list_prepend_all (&self->unsent.ahead, &self->sent.ahead);
     self->is_full = status == ZGRID_NOMEM;
+    self->is_reset_in_doubt = self->is_reset_in_doubt || (self->request.resets && !self->is_full);
 }
 
 owned_shrink_t
 kept_rows_shrink (kept_rows_t *self)
 {
-    table_row_t *row = row_list_next (&self->sent_writes, NULL);
-    bool is_stuck = !self->request.count
-                    || (self->request.count == 1 && !row_list_is_empty (&self->sent_removals));
+    table_row_t *row = row_list_next (&self->sent.writes, NULL);
+    bool is_stuck = !self->request.count || (self->request.count == 1 && s_has_removals (&self->sent));
     kept_rows_take_back (self, ZGRID_TOOBIG);
     if (self->request.count > 1) {
         self->is_splitting = true;
@@ -244,6 +309,6 @@ kept_rows_shrink (kept_rows_t *self)
     row->kind = ROW_REMOVED;
     row->value_size = 0;
     (void) table_rows_put (&self->rows, row);
-    row_list_append (&self->removals, row);
+    row_list_append (&self->unsent.removals, row);
     return OWNED_DROPPED;
 }

@@ -1,5 +1,5 @@
 //  kept_rows: the rows of an owned table, and which of them the next OWN must carry. Every row is in one of
-//  five lists, so no function here takes longer than one request is large, except to grow the index.
+//  seven lists, so no function here takes longer than one request is large, except to grow the index.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef KEPT_ROWS_H_INCLUDED
 #define KEPT_ROWS_H_INCLUDED
@@ -14,18 +14,26 @@
 typedef struct {
     size_t count, bytes;
     bool resets;
-    bool is_loading; // The table is incomplete after it
-    bool only_frees; // It leaves out the rows that would need memory
+    bool is_loading;  // The table is not in a whole state after it
+    bool is_complete; // It leaves nothing to send
+    bool ends_load;   // It is complete, and no other load has begun since it was made
+    bool only_frees;  // It leaves out the updates that would need memory
 } owned_request_t;
+
+typedef struct {
+    row_list_t writes;
+    row_list_t removals; // They must be stored together with writes, unless the table is loading
+    row_list_t ahead;    // The removals of updates that only remove rows, which can go ahead of the rest
+} unstored_rows_t;
 
 typedef struct {
     table_rows_t rows; // Includes the removals that have not been acknowledged
     row_list_t stored;
-    row_list_t writes, removals;           // To be sent
-    row_list_t sent_writes, sent_removals; // In the request
-    owned_request_t request;               // The last one
+    unstored_rows_t unsent, sent; // The sent ones are in the request
+    owned_request_t request;      // The last one
     bool needs_reset;
-    bool is_splitting; // Requests are pieces until nothing is left to send
+    bool is_reset_in_doubt; // It may have been stored with rows, which an empty reset would undo
+    bool is_splitting; // Requests are pieces until one is complete
     bool is_full;      // The servers had no memory for the last request
     unsigned open_loads; // Calls that are still adding rows, so that the table is incomplete anyway
     size_t piece_rows;
@@ -52,7 +60,7 @@ kept_rows_discard (row_list_t *list);
 
 //  Takes over the rows of such a list. Returns false, and changes nothing, if out of memory.
 bool
-kept_rows_add (kept_rows_t *self, row_list_t *list);
+kept_rows_add (kept_rows_t *self, row_list_t *list, bool is_load);
 
 //  Empties the table. Returns its rows, so that the caller can clear them without holding a lock.
 table_rows_t

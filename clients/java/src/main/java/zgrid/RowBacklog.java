@@ -26,6 +26,7 @@ final class RowBacklog {
         final List<byte[]> pairs = new ArrayList<>();
         long bytes;
         boolean setsRows;
+        boolean isAhead; // It has all removals that can go ahead, so the table is whole after it.
 
         int size() {
             return pairs.size() / 2;
@@ -47,6 +48,9 @@ final class RowBacklog {
     private final Set<ByteBuffer> removed = new LinkedHashSet<>(); // No field is in both sets.
     private final Deque<Iterator<byte[]>> loads = new ArrayDeque<>(); // None of them is exhausted.
     private long loadFields; // How many fields those have left
+    /** Unstored removals from updates that set no rows, which can go ahead of the rest. */
+    private final Set<ByteBuffer> ahead = new LinkedHashSet<>();
+    boolean isSplit; // The server may have only some pieces of a load.
 
     static long sizeOf(byte[] field, byte[] value) {
         return (long) field.length + (value == null ? 0 : value.length);
@@ -56,13 +60,31 @@ final class RowBacklog {
         return changed.isEmpty() && removed.isEmpty() && loads.isEmpty();
     }
 
-    boolean hasRemovals() {
-        return !removed.isEmpty();
+    private boolean isLoading() {
+        return isSplit || !loads.isEmpty();
+    }
+
+    /** During a load, followers wait for its end anyway, so every removal can go first. */
+    boolean canFreeMemory() {
+        return !(isLoading() ? removed : ahead).isEmpty();
     }
 
     /** Whether so many removals wait, as in a long outage, that sending the whole table again is cheaper. */
     boolean hasOutgrown(Trie<byte[]> rows) {
         return removed.size() > (long) rows.size() + SLACK;
+    }
+
+    /** Adds the fields of one update, which the rows already include. */
+    void addUpdate(List<byte[]> pairs, Trie<byte[]> rows) {
+        add(pairs, rows);
+        boolean setsRows = false;
+        for (int at = 0; at < pairs.size(); at += 2) {
+            if (pairs.get(at + 1) == null) continue;
+            setsRows = true;
+            //  If a removed row is set again, the remaining removals may be only a part of an update.
+            if (ahead.contains(ByteBuffer.wrap(pairs.get(at)))) ahead.clear();
+        }
+        if (!setsRows) for (int at = 0; at < pairs.size(); at += 2) ahead.add(ByteBuffer.wrap(pairs.get(at)));
     }
 
     /** Adds the fields of these pairs, as sets or removals according to the present rows. */
@@ -78,6 +100,7 @@ final class RowBacklog {
 
     /** Adds any number of fields, which are sent in pieces. */
     void addLoad(List<byte[]> fields, Trie<byte[]> rows) {
+        if (!fields.isEmpty()) ahead.clear();
         if (loadFields + fields.size() > 2L * rows.size() + SLACK) loadAll(rows); // The loads repeat each other.
         else if (!fields.isEmpty()) {
             loads.add(fields.iterator());
@@ -122,15 +145,37 @@ final class RowBacklog {
     /** A request with removals only, which a full server still accepts. */
     Batch nextRemovals(Trie<byte[]> rows, int rowsMax) {
         Batch batch = new Batch();
-        fill(batch, removed, rows, rowsMax, BYTES_MAX);
+        boolean isLoading = isLoading();
+        batch.isAhead = fill(batch, isLoading ? removed : ahead, rows, rowsMax, BYTES_MAX) && !isLoading;
         return batch;
     }
 
-    /** Forgets the fields of a request that is being sent. If it fails, they must be added again. */
-    void remove(Batch batch) {
+    /** A request without rows, for a reset on a full server. */
+    Batch nextEmpty() {
+        Batch batch = new Batch();
+        batch.isAhead = !isLoading();
+        return batch;
+    }
+
+    /**
+     * Forgets the fields of a request that is being sent. If it fails, they must be added again. Returns whether the
+     * request must be marked as loading.
+     */
+    boolean remove(Batch batch) {
         for (int at = 0; at < batch.pairs.size(); at += 2) {
             ByteBuffer field = ByteBuffer.wrap(batch.pairs.get(at));
             if (!changed.remove(field)) removed.remove(field);
+        }
+        boolean loading = !isEmpty() && !batch.isAhead;
+        isSplit |= loading;
+        return loading;
+    }
+
+    void acknowledge(Batch batch, boolean wasComplete) {
+        isSplit &= !wasComplete;
+        for (int at = 0; at < batch.pairs.size() && !ahead.isEmpty(); at += 2) {
+            ByteBuffer field = ByteBuffer.wrap(batch.pairs.get(at));
+            if (!removed.contains(field)) ahead.remove(field);
         }
     }
 

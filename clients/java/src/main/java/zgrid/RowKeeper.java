@@ -8,11 +8,11 @@ import java.util.concurrent.CompletableFuture;
 
 /**
  * Writes the rows of an {@link OwnedTable}. Every request has a higher step than the last, and either contains all rows
- * that the server has not acknowledged, or is marked as loading. So it does not matter what became of earlier ones.
+ * that the server has not acknowledged, only whole removals, or is marked as loading. So it does not matter what became of earlier ones.
  */
 final class RowKeeper extends Keeper {
-    /** The OWN in flight. It covers the changes up to that number unless it is loading. */
-    private record Sent(RowBacklog.Batch batch, RowBacklog backlog, boolean reset, boolean loading, long changes) {
+    /** The OWN in flight. It covers the changes up to that number if it is complete. */
+    private record Sent(RowBacklog.Batch batch, RowBacklog backlog, boolean reset, boolean isComplete, long changes) {
     }
 
     volatile Trie<byte[]> rows; // The rows as the program wants them
@@ -51,7 +51,7 @@ final class RowKeeper extends Keeper {
                     checkOpen();
                     if (rows != base) continue; // A refused row was dropped meanwhile.
                     if (inPieces) backlog.addLoad(fields, next);
-                    else backlog.add(pairs, next);
+                    else backlog.addUpdate(pairs, next);
                     rows = next;
                     if (backlog.hasOutgrown(rows)) restart();
                     return changed();
@@ -135,23 +135,23 @@ final class RowKeeper extends Keeper {
     /** A full server accepts what frees memory: removals, or a reset without rows. */
     @Override
     boolean canSkipPause() {
-        return full && stored && (needsReset || backlog.hasRemovals());
+        return full && stored && (needsReset || backlog.canFreeMemory());
     }
 
     @Override
     void sendWrite() {
         RowBacklog.Batch batch = !canSkipPause() ? backlog.next(rows, rowsMax)
-            : needsReset ? new RowBacklog.Batch() : backlog.nextRemovals(rows, Math.max(1, rowsMax));
-        backlog.remove(batch);
-        sent = new Sent(batch, backlog, needsReset, !backlog.isEmpty(), changes);
+            : needsReset ? backlog.nextEmpty() : backlog.nextRemovals(rows, Math.max(1, rowsMax));
+        boolean loading = backlog.remove(batch);
+        sent = new Sent(batch, backlog, needsReset, backlog.isEmpty(), changes);
         try {
             write(batch.pairs.toArray(), batch.bytes,
-                Pack.options("step", ++step, "reset", sent.reset ? true : null, "loading", sent.loading ? true : null));
+                Pack.options("step", ++step, "reset", sent.reset ? true : null, "loading", loading ? true : null));
         } catch (OutOfMemoryError shortage) {
             restart(); // Otherwise these rows would never be sent.
             throw shortage;
         }
-        if (!sent.loading && earlier == null) {
+        if (sent.isComplete && earlier == null) {
             earlier = later;
             later = null;
         }
@@ -163,12 +163,13 @@ final class RowKeeper extends Keeper {
         sent = null;
         stored |= done.reset; // Any other write may have been executed just before a lapse.
         if (done.reset && done.backlog == backlog) needsReset = false;
-        if (done.batch.setsRows || !done.loading) {
+        done.backlog.acknowledge(done.batch, done.isComplete);
+        if (done.batch.setsRows || done.isComplete) {
             full = false;
             writeFailed = false;
         }
-        rowsMax = done.loading ? Math.min(RowBacklog.ROWS_MAX, rowsMax + rowsMax / 4 + 1) : RowBacklog.ROWS_MAX;
-        if (done.loading) return;
+        rowsMax = done.isComplete ? RowBacklog.ROWS_MAX : Math.min(RowBacklog.ROWS_MAX, rowsMax + rowsMax / 4 + 1);
+        if (!done.isComplete) return;
         acknowledged = done.changes;
         states.signal();
         settle(earlier, null);
@@ -183,6 +184,8 @@ final class RowKeeper extends Keeper {
         Sent failed = sent;
         sent = null;
         if (failed.backlog == backlog) backlog.add(failed.batch.pairs, rows);
+        //  The reset may have been stored with rows, which an empty one would undo.
+        if (failed.reset && fault.status != Status.NOMEM) failed.backlog.isSplit = true;
         full = fault.status == Status.NOMEM && failed.batch.setsRows;
         if (fault.status == Status.NOTFOUND && !failed.reset) {
             lapse(fault.status, describeWrite());

@@ -95,9 +95,12 @@ final class TableLogicChecks {
         List<Integer> pieces = drain(RowBacklog.ofAll(rows), rows);
         same(List.of(12, 1000, 500), List.of(pieces.size(), pieces.get(0), pieces.get(11)));
 
-        backlog.add(Arrays.asList(pairs.get(0), pairs.get(1), Wire.latin("gone"), null), rows);
+        backlog = new RowBacklog();
+        backlog.addUpdate(Arrays.asList(pairs.get(0), pairs.get(1), Wire.latin("swapped"), null), rows);
+        same(false, backlog.canFreeMemory());
+        backlog.addUpdate(Arrays.asList(Wire.latin("gone"), null), rows);
         RowBacklog.Batch removals = backlog.nextRemovals(rows, RowBacklog.ROWS_MAX);
-        same(List.of(1, false, "gone"), List.of(removals.size(), removals.setsRows, text(removals.pairs.get(0))));
+        same(List.of(1, "gone", false), List.of(removals.size(), text(removals.pairs.get(0)), backlog.remove(removals)));
     }
 
     /** Applies scripted commits, as a follower does. */
