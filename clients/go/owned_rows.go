@@ -35,7 +35,7 @@ type ownedRows struct {
 	ahead      map[string]string // Unstored removals from updates that set no rows, which can go ahead of the rest
 	needsReset bool
 	isLoading  bool // Rows are sent in pieces until none is pending
-	isSplit    bool // The cluster may have only some pieces of a load
+	isSplit    bool // A load has begun, and its last request has not been acknowledged
 	loads      int  // The calls of Load that are still adding rows
 	isFull     bool // The server has no memory for new rows, so whatever frees memory is sent first
 	pieceRows  int  // It is below pieceLimit.rows after the server has found a request too large
@@ -246,8 +246,9 @@ func (o *ownedRows) next() keptStore {
 	o.sent = sentRows{rows: recycle(o.sent.rows), revision: o.revision, reset: o.needsReset}
 	size := o.takeRows(o.isFull && o.canFreeMemory())
 	o.sent.isComplete, o.sent.hasAllRemovals = o.pending() == 0 && o.loads == 0, len(o.removed) == 0
-	o.sent.loading = !o.sent.isComplete && (o.isLoading || o.isSplit || o.loads > 0)
-	o.needsReset, o.isLoading, o.isSplit = false, o.isLoading && o.sent.loading, o.isSplit || o.sent.loading
+	o.isSplit = o.isSplit || o.isLoading || o.loads > 0
+	o.sent.loading = o.isSplit && !o.sent.isComplete
+	o.needsReset, o.isLoading = false, o.isLoading && o.sent.loading
 	o.step++
 	options := []pair{{"step", o.step}}
 	if o.sent.reset {

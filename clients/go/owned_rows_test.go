@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -146,6 +148,87 @@ func TestFullClusterGetsWholeRemovalsFirst(t *testing.T) {
 	want(t, true, must(deleted()), nil)
 	rows, _ := s.acceptLoad()
 	want(t, map[string]string{"new": "2", "swapped": "-"}, rows, owned.WaitUp(patiently(t)))
+}
+
+// wholeStates has the owner's rows after each of its calls, since the cluster last had all of them.
+type wholeStates []struct {
+	rows    map[string]string
+	removed []row // Those of an update that sets no rows
+}
+
+func (w *wholeStates) add(rows map[string]string, update []row) {
+	*w = append(*w, wholeStates{{rows: maps.Clone(rows)}}...)
+	if !slices.ContainsFunc(update, isSet) {
+		(*w)[len(*w)-1].removed = update
+	}
+}
+
+// contains reports whether these are the rows after some call, less any of the later updates that only remove rows.
+func (w *wholeStates) contains(stored map[string]string) bool {
+	removed := map[string]bool{}
+	for _, call := range slices.Backward(*w) {
+		rows := maps.Clone(call.rows)
+		maps.DeleteFunc(rows, func(field, _ string) bool { return removed[field] })
+		if maps.Equal(rows, stored) {
+			return true
+		}
+		if !slices.ContainsFunc(call.removed, func(one row) bool { return stored[one.field] != "" }) {
+			for _, one := range call.removed {
+				removed[one.field] = true
+			}
+		}
+	}
+	return false
+}
+
+func TestClusterIsLoadingOrHasWholeUpdates(t *testing.T) {
+	random, owned, stored, ahead := rand.New(rand.NewPCG(1, 1)), newOwnedRows(nil), map[string]string{}, 0
+	states := wholeStates{{}}
+	for round := range 20_000 {
+		owned.next()
+		sent, isExecuted := owned.sent, random.IntN(3) > 0
+		if isExecuted {
+			maps.DeleteFunc(stored, func(string, string) bool { return sent.reset })
+			for _, one := range sent.rows {
+				if stored[one.field] = one.data; one.isRemoval {
+					delete(stored, one.field)
+				}
+			}
+			if sent.isComplete {
+				states = wholeStates{{rows: maps.Clone(owned.rows)}}
+			} else if !sent.loading {
+				ahead++
+			}
+			if !sent.loading && !states.contains(stored) {
+				t.Fatalf("round %d stores a part of an update", round)
+			}
+		}
+		if random.IntN(20) == 0 {
+			owned.leave(owned.clear())
+			states.add(nil, nil)
+		}
+		for range random.IntN(3) {
+			var update []row
+			for _, field := range random.Perm(5)[:1+random.IntN(3)] {
+				update = append(update, row{fmt.Sprint(field), fmt.Sprint(round), random.IntN(2) == 0})
+			}
+			owned.leave(owned.update(update))
+			states.add(owned.rows, update)
+		}
+		if random.IntN(30) == 0 {
+			clear(stored)
+			owned.lapse()
+		}
+		switch {
+		case !isExecuted:
+			owned.finish(ErrFull)
+		case random.IntN(4) == 0:
+			owned.finish(ErrMaybe)
+		default:
+			owned.finish(nil)
+		}
+	}
+	want(t, true, ahead > 500, nil)
 }
 
 func TestOnlyTheRefusedRowIsDropped(t *testing.T) {

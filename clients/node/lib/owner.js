@@ -36,7 +36,7 @@ class Owner {
   #sentEdit = 0; // The last one before a request that has succeeded
   #storedEdit = 0; // The same for a request that has left the table complete
   #isLoading = false; // Rows are sent in pieces until none is pending.
-  #isSplit = false; // The server may have only some pieces of a load.
+  #isSplit = false; // A load has begun, and its last request has not been acknowledged.
   #pieceRows = PIECE_LIMIT.rows;
   #isFull = false; // The server has no memory for more rows.
   /** @type {Set<{ newer: Set<string>, isCleared: boolean }>} The loads that are still reading their rows, oldest first. */
@@ -169,8 +169,8 @@ class Owner {
     const { rows, bytes } = this.#takeRows(onlyFrees);
     const isComplete = !pending.count && !this.#loads.size;
     const loading = !isComplete && this.#isInLoad;
+    this.#isSplit ||= this.#isLoading;
     this.#isLoading &&= loading;
-    this.#isSplit ||= loading;
     const value = [];
     for (const [id, data] of rows) value.push(bufferOf(id), data === undefined ? null : bufferOf(data));
     const removalOutcome = loading && pending.removals ? undefined : this.#removalOutcome;

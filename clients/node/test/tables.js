@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import * as zgrid from '../index.js';
 import { S } from '../lib/errors.js';
+import { Owner } from '../lib/owner.js';
 import { Server, rejects, runChecks, same, server, times, waitFor } from './harness.js';
 
 function* numbered(count, value = 1) {
@@ -162,6 +163,33 @@ const checks = {
     await table.sync();
     same(changes[0], { kind: 'put', key: 'me', field: 'row7', value: 2, previous: 1 });
     same([changes.length, changes[1].kind, changes[1].previous.size], [2, 'delete', 20000]);
+  },
+
+  //  An empty reset frees memory, but followers must not take it for the whole table.
+  async emptyResetOnFullServer(grid) {
+    const owner = new Owner(grid.map('unsent'), 'me', quiet);
+    await owner.keeper.background.close();
+    const refuse = (status) => {
+      const write = owner.nextWrite(true);
+      owner.unsent(write);
+      owner.postpone(write, { status });
+    };
+    const expectEmptyReset = (loading) => {
+      const write = owner.nextWrite(true);
+      same([write.rows, write.options.reset, write.options.loading], [[], true, loading]);
+      owner.stored(write);
+      owner.stored(owner.nextWrite(true));
+    };
+    for (const [status, loading] of [[S.NOMEM, undefined], [S.MAYBE, true]]) {
+      owner.clear();
+      owner.change(['a', '1'], {});
+      refuse(status);
+      if (status !== S.NOMEM) refuse(S.NOMEM);
+      expectEmptyReset(loading);
+    }
+    owner.lapsed();
+    refuse(S.NOMEM);
+    expectEmptyReset(true);
   },
 
   async outageAndRestart(grid) {

@@ -50,7 +50,7 @@ final class RowBacklog {
     private long loadFields; // How many fields those have left
     /** Unstored removals from updates that set no rows, which can go ahead of the rest. */
     private final Set<ByteBuffer> ahead = new LinkedHashSet<>();
-    boolean isSplit; // The server may have only some pieces of a load.
+    boolean isSplit; // A load has begun, and its last request has not been acknowledged.
 
     static long sizeOf(byte[] field, byte[] value) {
         return (long) field.length + (value == null ? 0 : value.length);
@@ -118,6 +118,7 @@ final class RowBacklog {
     static RowBacklog ofAll(Trie<byte[]> rows) {
         RowBacklog backlog = new RowBacklog();
         backlog.loadAll(rows);
+        backlog.isSplit = rows.size() > 0;
         return backlog;
     }
 

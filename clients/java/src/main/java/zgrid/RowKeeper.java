@@ -8,7 +8,8 @@ import java.util.concurrent.CompletableFuture;
 
 /**
  * Writes the rows of an {@link OwnedTable}. Every request has a higher step than the last, and either contains all rows
- * that the server has not acknowledged, only whole removals, or is marked as loading. So it does not matter what became of earlier ones.
+ * that the server has not acknowledged, only whole removals, or is marked as loading. So it does not matter
+ * what became of earlier ones.
  */
 final class RowKeeper extends Keeper {
     /** The OWN in flight. It covers the changes up to that number if it is complete. */

@@ -101,6 +101,14 @@ final class TableLogicChecks {
         backlog.addUpdate(Arrays.asList(Wire.latin("gone"), null), rows);
         RowBacklog.Batch removals = backlog.nextRemovals(rows, RowBacklog.ROWS_MAX);
         same(List.of(1, "gone", false), List.of(removals.size(), text(removals.pairs.get(0)), backlog.remove(removals)));
+
+        //  A reload that fits into one request is refused, so the empty reset that follows is only its first piece.
+        Trie<byte[]> few = new Trie<byte[]>().put(pairs.get(0), pairs.get(1), edit);
+        backlog = RowBacklog.ofAll(few);
+        RowBacklog.Batch refused = backlog.next(few, RowBacklog.ROWS_MAX);
+        same(false, backlog.remove(refused));
+        backlog.add(refused.pairs, few);
+        same(true, backlog.remove(backlog.nextEmpty()));
     }
 
     /** Applies scripted commits, as a follower does. */
