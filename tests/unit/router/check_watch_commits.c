@@ -334,6 +334,20 @@ TEST_LOOP (a_large_hash_arrives_in_pieces_of_one_commit, 0, 4)
     ck_assert (s_count_in_text ("|") == 1 && s_text.data[s_text.size - 1] == '|');
 }
 
+//  A commit stays open during a reread, so rereads that kept overlapping would never let it end.
+TEST (partitions_take_turns_to_reread_large_hashes)
+{
+    s_flags = OPT_rows;
+    for (unsigned at = 0; at < 2 * 2500; at++)
+        rig_command (&s_rig, "HSET h{%c} f%u v", "ab"[at % 2], at);
+    s_open ("g", 0);
+    ck_assert_uint_eq (rig_do (&s_rig, OP_RENAME, "h{a}", "g{a}", "").status, ZGRID_OK);
+    ck_assert_uint_eq (rig_do (&s_rig, OP_RENAME, "h{b}", "g{b}", "").status, ZGRID_OK);
+    s_sync (1, false);
+    ck_assert_uint_eq (s_count_in_text ("g{a}:reset g{a} g{a}"), 1);
+    ck_assert_uint_eq (s_count_in_text ("g{b}:reset g{b} g{b}"), 1);
+}
+
 //  Writes rows of 100 bytes to the table "w".
 static void
 s_own (unsigned first, unsigned count, option_set_t flags)
