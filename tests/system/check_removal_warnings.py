@@ -55,6 +55,21 @@ def settings(node: Node) -> None:
         check(run(node, "map", "set", *words).stderr == "", "%r causes a warning" % (words,))
 
 
+def kept_entries(node: Node) -> None:
+    """Idle timeouts and eviction spare kept entries, so their warnings must not count them."""
+    for name, ordinary, pairs, expected in [
+        ("only-idle", 0, "idle 3600", "will delete about 0 of the 2 entries"),
+        ("mixed-idle", 200, "idle 3600", "will delete about 200 of the 202 entries"),
+        ("only-limit", 0, "max_entries 1 policy lru", "none will be evicted"),
+        ("mixed-limit", 200, "max_entries 1 policy lru", "will evict about 200 of the 202 entries"),
+    ]:
+        if ordinary:
+            fill(node, name, ordinary)
+        inner = command(node, "--map", name, "keep", "second", "here", "--", *command(node, "map", "set", name, *pairs.split()))
+        warning = run(node, "--map", name, "keep", "first", "here", "--", *inner).stderr
+        check(expected in warning, "map set %s says: %s" % (pairs, warning))
+
+
 def empty_variable(disk: Disk) -> None:
     environment = {**os.environ, "XDG_CONFIG_HOME": disk.disk, "ZGRID_SERVER": ""}
     subprocess.run([ZGRID, "--server", disk.node.endpoint, "context", "add", "live"], env=environment, check=True)
@@ -91,6 +106,7 @@ def scenario() -> None:
     with Disk(sync="no", sets={"cluster.name": "prod"}) as disk, Disk(sync="no") as source:
         node = start(disk)
         settings(node)
+        kept_entries(node)
         empty_variable(disk)
         replacements(node, start(source))
         countdown(node)

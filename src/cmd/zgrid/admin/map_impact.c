@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cluster/view/map_change.h"
 #include "data/entries/entry.h"
@@ -20,7 +21,24 @@ typedef struct {
     const char *map;
     const map_settings_t *before, *after;
     uint64_t entries;
+    uint64_t removable; // Kept entries never time out and are never evicted
+    bool can_skip_kept; // Otherwise they count as removable
 } s_impact_t;
+
+static int
+s_count_entries (s_impact_t *self)
+{
+    zgrid_client_t *client = self->tool->client;
+    int status = zgrid_client_size (client, self->map, &self->entries);
+    if (status != ZGRID_OK)
+        return status;
+    uint64_t ordinary = 0;
+    zgrid_client_skip_kept (client, true);
+    self->can_skip_kept = zgrid_client_size (client, self->map, &ordinary) == ZGRID_OK;
+    zgrid_client_skip_kept (client, false);
+    self->removable = self->can_skip_kept ? MIN (ordinary, self->entries) : self->entries;
+    return ZGRID_OK;
+}
 
 //  Keys are scanned in the order of their hashes, so the first ones are a fair sample. If it cannot be taken,
 //  every entry counts.
@@ -28,7 +46,8 @@ static uint64_t
 s_estimate_idle (const s_impact_t *self)
 {
     if (self->after->idle <= IDLE_HORIZON_MS)
-        return self->entries;
+        return self->removable;
+    zgrid_client_skip_kept (self->tool->client, self->can_skip_kept);
     zgrid_iterator_t *keys = zgrid_iterator_new (self->tool->client, self->map, NULL, false, SAMPLE_KEYS);
     zgrid_pipeline_t *pipeline = zgrid_pipeline_new (self->tool->client);
     zgrid_bytes_t key, value;
@@ -45,7 +64,8 @@ s_estimate_idle (const s_impact_t *self)
     }
     zgrid_pipeline_destroy (&pipeline);
     zgrid_iterator_destroy (&keys);
-    return answered ? self->entries * idle / answered : self->entries;
+    zgrid_client_skip_kept (self->tool->client, false);
+    return answered ? self->removable * idle / answered : self->removable;
 }
 
 //  The policy that will apply. MAP_POLICY_LRU stands for every node policy that can evict any entry.
@@ -84,14 +104,15 @@ s_announce_limit (const s_impact_t *self, unsigned number, const char *setting)
     if (number == MAP_SETTING_max_bytes && !s_read_bytes (self, &bytes)) {
         removal_announce (self->tool, "%s may evict some or all of the %" PRIu64 " entries of map %s",
                           setting, self->entries, self->map);
-        return self->entries;
+        return self->removable;
     }
     uint64_t entry_bytes = slab_block_size (entry_size_for (0, self->entries ? bytes / self->entries : 0));
     uint64_t excess = map_change_excess (self->after, number, self->entries, entry_bytes);
     if (excess == 0)
         return 0;
+    excess = MIN (excess, self->removable);
     map_policy_t policy = s_policy (self);
-    if (policy == MAP_POLICY_NONE) {
+    if (policy == MAP_POLICY_NONE || excess == 0) {
         removal_announce (self->tool,
                           "%s is too small for the %" PRIu64
                           " entries of map %s; none will be evicted, but new ones will be rejected",
@@ -153,7 +174,7 @@ map_impact_announce (const tool_t *tool, json_t *cluster, const char *map, const
         if (!s_matters (&self, number))
             continue;
         if (!is_counted)
-            status = zgrid_client_size (tool->client, map, &self.entries);
+            status = s_count_entries (&self);
         is_counted = true;
         map_setting_describe (after, number, setting);
         if (status != ZGRID_OK) {
