@@ -6,10 +6,13 @@ SPDX-License-Identifier: MPL-2.0
 """
 import concurrent.futures
 import contextlib
+import functools
+import multiprocessing
 import os
 import subprocess
 import sys
 import time
+import unittest.mock
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -75,7 +78,8 @@ def check_delete_races_with_join(site: IntegrationSite) -> None:
             group = b"race %d" % number
             ann.create_group(group).get()
             deletion = bob.delete_group(group)
-            time.sleep(number / 10000)  # This varies the order of the two calls' requests.
+            for _ in range(number % 10):  # These round trips vary the order of the two calls' requests.
+                ann.get_leader(group).get()
             errors = error_of(ann.join_group(group).get), error_of(deletion.get)
             check(errors in (("", "GroupNotEmpty"), ("GroupNotCreated", "")), f"joining and deleting end with {errors}")
 
@@ -85,7 +89,99 @@ def check_waiting_lock(site: IntegrationSite) -> None:
         lock = bob.get_lock(b"shared by threads")
         check(pool.submit(lock.acquire).result(), "the lock is not acquired")
         check(not lock.acquire(timeout=0.2) and not lock.acquire(0.2), "a wait does not time out")
+        check(lock.acquired and lock.heartbeat(), "the lock does not report that it is held")
         check(lock.is_still_owner() and lock.release() and not lock.is_still_owner(), "another thread cannot release it")
+        check(not lock.acquired and not lock.heartbeat(), "a released lock reports that it is held")
+
+
+def check_fork(site: IntegrationSite) -> None:
+    """A child can use and stop the coordinator, and its parent loses nothing."""
+    with coordinator(url_of(site), ANN) as ann, ann.get_lock(b"parent's") as lock:
+        ann.join_group_create(b"forked")
+
+        def child() -> None:
+            check(ann.get_members(b"forked").get() == {ANN}, "the child sees wrong members")
+            check(not lock.is_still_owner() and not ann.get_lock(lock.name).acquire(blocking=False), "the child has the lock")
+            for _ in range(2):
+                check(error_of(ann.leave_group(b"forked").get) == "MemberNotJoined", "the child leaves for its parent")
+            ann.stop()
+
+        for target in child, ann.stop:
+            process = multiprocessing.get_context("fork").Process(target=target, daemon=True)
+            process.start()
+            process.join(30 * PATIENCE)
+            check(process.exitcode == 0, f"the child hangs or has failed: {process.exitcode}")
+        check(ann.get_members(b"forked").get() == {ANN} and lock.is_still_owner(), "the parent has lost something")
+
+
+def check_group_outlasts_flush(site: IntegrationSite) -> None:
+    url = url_of(site).replace("/?", "/flushed?")
+    with coordinator(url, ANN) as ann, coordinator(url, BOB) as bob:
+        partitioner = ann.join_partitioned_group(GROUP)
+        site.tool("--map", "flushed", "destroy", "--yes")
+        wait("the group returns with its member", lambda: ann.get_groups().get() == [GROUP], 30)
+        check(error_of(bob.delete_group(GROUP).get) == "GroupNotEmpty", "a group with a member is deleted")
+        check(error_of(bob.create_group(GROUP).get) == "GroupAlreadyExist", "a group with a member is created again")
+        check(error_of(bob.get_member_capabilities(GROUP, BOB).get) == "MemberNotJoined", "the group does not exist")
+        ann.run_watchers()
+        check(partitioner.belongs_to_self("work"), "the hash ring is empty")
+        bob.join_group(GROUP).get()
+        check(bob.get_members(GROUP).get() == {ANN, BOB}, "wrong members")
+
+
+def check_large_group(site: IntegrationSite) -> None:
+    """A listing has several pages, and does not visit every partition. Plain entries stand in for the members."""
+    import zgrid
+    members = {b"%d" % number for number in range(2500)}
+    with coordinator(url_of(site), ANN) as ann, zgrid.connect(site.url(options="&timeout=20")) as grid:
+        grid.map("tooz").set_many({b"{group/large}/" + member: b"" for member in members})
+        with unittest.mock.patch.object(zgrid.Map, "scan", side_effect=AssertionError("the whole map is scanned")):
+            check(ann.get_members(b"large").get() == members, "wrong members")
+
+
+def check_ring_follows_listings(site: IntegrationSite) -> None:
+    """Bob joins right after Ann has listed the group to build her ring."""
+    with coordinator(url_of(site), ANN) as ann, coordinator(url_of(site), BOB) as bob:
+        def list_and_join(method: str, group: bytes) -> Any:
+            del ann.get_members, ann.get_members_with_capabilities
+            listing = getattr(ann, method)(group)
+            listing.get()
+            bob.join_group(group, {"weight": 3}).get()
+            return listing
+
+        for method in "get_members", "get_members_with_capabilities":
+            setattr(ann, method, functools.partial(list_and_join, method))
+        partitioner = ann.join_partitioned_group(b"ring")
+        for change, weights in ((lambda: None, {ANN: 1, BOB: 3}),
+                                (lambda: bob.update_capabilities(b"ring", {"weight": 2}).get(), {ANN: 1, BOB: 2}),
+                                (lambda: bob.leave_group(b"ring").get(), {ANN: 1})):
+            change()
+            ann.run_watchers()
+            check(partitioner.ring.nodes == weights, f"the ring has {partitioner.ring.nodes} instead of {weights}")
+        ann.leave_partitioned_group(partitioner)
+        ann.run_watchers()
+        check(partitioner.ring.nodes == {ANN: 1}, "a stopped ring changes")
+
+
+def check_failing_callback(site: IntegrationSite) -> None:
+    """Only the event whose callback has raised is reported again."""
+    with coordinator(url_of(site), ANN) as ann, coordinator(url_of(site), BOB) as bob:
+        calls = []
+
+        def on_join(event: Any) -> None:
+            calls.append(event.member_id)
+            if len(calls) == 2:
+                raise ZeroDivisionError
+
+        ann.create_group(b"callback").get()
+        ann.watch_join_group(b"callback", on_join)
+        for member in ann, bob:
+            member.join_group(b"callback").get()
+        with contextlib.suppress(ZeroDivisionError):
+            ann.run_watchers()
+        check(len(calls) == 2, "the exception does not end run_watchers")
+        ann.run_watchers()
+        check(calls in ([ANN, BOB, BOB], [BOB, ANN, ANN]), f"wrong events: {calls}")
 
 
 def check_failures(site: IntegrationSite) -> None:
@@ -99,13 +195,15 @@ def check_failures(site: IntegrationSite) -> None:
         bob.watch_leave_group(GROUP, events.append)
         bob.watch_elected_as_leader(GROUP, events.append)
         lock = bob.get_lock(b"job")
+
+        def has_kept_all_until(end: float) -> bool:
+            bob.run_watchers()
+            check(not events and not lock.acquire(blocking=False), f"a live process has lost something: {events}")
+            return time.monotonic() >= end
+
         for name in site.names:
             site.end(name)
-            end = time.monotonic() + LEASE + 2
-            while time.monotonic() < end:
-                bob.run_watchers()
-                check(not events and not lock.acquire(blocking=False), f"a live process has lost something: {events}")
-                time.sleep(0.2)
+            wait("a whole lease passes", functools.partial(has_kept_all_until, time.monotonic() + LEASE + 2), 2 * LEASE + 2)
             site.begin(name).ready()
             site.wait_safe(3)
         print(file=ann.stdin, flush=True)
@@ -125,9 +223,13 @@ def scenario(site: IntegrationSite) -> str:
     counts = site.pytest("--pyargs", "tooz.tests.test_coordination", "-k", "not bad_host",
                          TOOZ_TEST_URL=site.url(options="&timeout=20"))
     check(counts.startswith(UPSTREAM_COUNTS), f"expected {UPSTREAM_COUNTS}")
+    ring_counts = site.pytest("--pyargs", "tooz.tests.test_partitioner", "-k", "not IPCTest and not FileTest",
+                              TOOZ_TEST_URL=site.url(options="&timeout=20"))
+    check(ring_counts.startswith("5 passed"), "expected 5 passed")
     sys.path[:0] = site.python_path
     os.environ["XDG_CACHE_HOME"] = site.environment["XDG_CACHE_HOME"]  # tooz caches its entry points there.
-    for step in check_options, check_delete_races_with_join, check_waiting_lock, check_failures:
+    for step in (check_options, check_delete_races_with_join, check_waiting_lock, check_fork, check_group_outlasts_flush,
+                 check_large_group, check_ring_follows_listings, check_failing_callback, check_failures):
         step(site)
         say(step.__name__)
     return counts

@@ -5,25 +5,28 @@
 All keys are in one map. IDs are percent-encoded, so they contain no slashes or wildcards.
 
     group/GROUP            exists from create_group until delete_group
-    member/GROUP/MEMBER    a kept entry with the member's capabilities
+    {group/GROUP}/MEMBER   a kept entry with the member's capabilities; the hash tag puts a group into one partition
     leader/GROUP           an election
     lock/NAME              a lock
+
+A group also exists while it has members. They outlast a flush, an expiry and an eviction, which all remove the group's key.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
 import math
+import os
 import threading
 import time
 from typing import Any, Callable, Dict, Iterator, List, Optional, Set, TypeVar, Union
 from urllib.parse import SplitResult, quote, unquote, unquote_to_bytes
 
 import tooz
-from tooz import coordination, locking, utils
+from tooz import coordination, hashring, locking, partitioner, utils
 
 from . import errors as E
 from ._blocking import KeptEntry
-from ._caches import OPTIONS
+from ._caches import OPTIONS, scan_partition
 from ._grid import Election, Grid, Lock, Map, connect
 
 T = TypeVar("T")
@@ -51,6 +54,10 @@ def _tooz_errors() -> Iterator[None]:
 
 def _key(kind: str, *ids: Id) -> str:
     return "/".join([kind, *(quote(one, safe="") for one in ids)])
+
+
+def _member_key(group_id: Id, member_id: Id) -> str:
+    return _key("{%s}" % _key("group", group_id), member_id)
 
 
 def _last_id(key: str) -> bytes:
@@ -115,6 +122,42 @@ class ZgridLock(locking.Lock):
         lock = None if thread is None else self._held.get(thread)
         return lock is not None and lock.held and not lock.lost.is_set()
 
+    #  tooz's base class lacks the next two, but programs use them because the locks of its etcd and Redis drivers have them.
+
+    @property
+    def acquired(self) -> bool:
+        return self.is_still_owner()
+
+    def heartbeat(self) -> bool:
+        """Only reports whether the lock is held, because the client renews it."""
+        return self.is_still_owner()
+
+
+class ZgridPartitioner(partitioner.Partitioner):
+    """A hash ring that is compared with each listing of its group. tooz's own class applies events instead, so it stays wrong
+    if a member joins or leaves while it is being built."""
+
+    def __init__(self, coordinator: "ZgridDriver", group_id: Id, partitions: int) -> None:
+        self._coord, self.group_id, self.partitions = coordinator, group_id, partitions
+        self.ring = hashring.HashRing([], partitions=partitions)
+        self.is_stopped = False
+        self.update(coordinator.get_members_with_capabilities(group_id).get())
+
+    def update(self, members: Dict[bytes, Capabilities]) -> None:
+        weights = {member: capabilities.get("weight", 1) if isinstance(capabilities, dict) else 1
+                   for member, capabilities in members.items()}
+        for member, weight in list(self.ring.nodes.items()):
+            if weights.get(member) != weight:
+                self.ring.remove_node(member)
+        added: Dict[int, Set[bytes]] = {}  # By weight, because the ring is sorted again after each call.
+        for member in weights.keys() - self.ring.nodes.keys():
+            added.setdefault(weights[member], set()).add(member)
+        for weight, nodes in added.items():
+            self.ring.add_nodes(nodes, weight)
+
+    def stop(self) -> None:
+        self.is_stopped = True
+
 
 class ZgridDriver(coordination.CoordinationDriverCachedRunWatchers, coordination.CoordinationDriverWithExecutor):
     """The URL is that of zgrid.connect, and its path may name a map. The options membership_timeout, lock_timeout and
@@ -143,6 +186,8 @@ class ZgridDriver(coordination.CoordinationDriverCachedRunWatchers, coordination
         self._connection: Optional[Grid] = None
         self._memberships: Dict[str, KeptEntry] = {}  # By key
         self._leaderships: Dict[str, Election] = {}   # By key
+        self._partitioners: List[ZgridPartitioner] = []
+        self._process = os.getpid()
 
     def _start(self) -> None:
         try:
@@ -154,6 +199,7 @@ class ZgridDriver(coordination.CoordinationDriverCachedRunWatchers, coordination
 
     def _stop(self) -> None:
         """Closing the client releases its locks and leaderships."""
+        self._adopt_after_fork()
         self._grid.close()
         self._connection = None
         self._memberships.clear()
@@ -169,7 +215,18 @@ class ZgridDriver(coordination.CoordinationDriverCachedRunWatchers, coordination
     def _map(self) -> Map:
         return self._grid.map(self._map_name, codec="bytes")
 
+    def _adopt_after_fork(self) -> None:
+        """A forked child lacks the executor's thread, and would wait for it forever."""
+        if self._process != os.getpid():
+            executor = utils.ProxyExecutor.build(type(self).__name__, self._options)
+            if self._executor.started:
+                executor.start()
+            self._executor: utils.ProxyExecutor = executor
+            self._process = os.getpid()
+
     def _submit(self, function: Callable[[], T]) -> "coordination.CoordAsyncResult[T]":
+        self._adopt_after_fork()
+
         def run() -> T:
             with _tooz_errors():
                 return function()
@@ -178,17 +235,27 @@ class ZgridDriver(coordination.CoordinationDriverCachedRunWatchers, coordination
     # ---------------------------------------------------------------------------------------------
     # Groups
 
-    def _check_group(self, group_id: Id) -> None:
-        if not self._map.exists(_key("group", group_id)):
+    def _scan_members(self, group_id: Id, values: bool = False) -> Dict[bytes, Any]:
+        entries = scan_partition(self._map, _member_key(group_id, ""), values)
+        return {_last_id(key): value for key, value in entries.items()}
+
+    def _check_group(self, group_id: Id) -> bool:
+        """Raises GroupNotCreated, or returns whether the group still has its key."""
+        if self._map.exists(_key("group", group_id)):
+            return True
+        if not self._scan_members(group_id):
             raise coordination.GroupNotCreated(group_id)
+        return False
 
     def _members(self, group_id: Id, values: bool = False) -> Dict[bytes, Any]:
-        self._check_group(group_id)
-        return {_last_id(key): value for key, value in self._map.scan(_key("member", group_id) + "/*", values=values)}
+        members = self._scan_members(group_id, values)
+        if not members and not self._map.exists(_key("group", group_id)):
+            raise coordination.GroupNotCreated(group_id)
+        return members
 
     def create_group(self, group_id: Id) -> "coordination.CoordAsyncResult[None]":
         def create() -> None:
-            if not self._map.set(_key("group", group_id), b"", if_absent=True):
+            if self._scan_members(group_id) or not self._map.set(_key("group", group_id), b"", if_absent=True):
                 raise coordination.GroupAlreadyExist(group_id)
         return self._submit(create)
 
@@ -197,10 +264,10 @@ class ZgridDriver(coordination.CoordinationDriverCachedRunWatchers, coordination
             #  A member stores its entry, and then rewrites the group. So either the scan finds it, or the version changes.
             key = _key("group", group_id)
             version = self._map.entry(key).version
+            if self._scan_members(group_id):
+                raise coordination.GroupNotEmpty(group_id)
             if not version:
                 raise coordination.GroupNotCreated(group_id)
-            if self._members(group_id):
-                raise coordination.GroupNotEmpty(group_id)
             try:
                 if not self._map.delete(key, version=version):
                     raise coordination.GroupNotCreated(group_id)
@@ -209,15 +276,19 @@ class ZgridDriver(coordination.CoordinationDriverCachedRunWatchers, coordination
         return self._submit(delete)
 
     def get_groups(self) -> "coordination.CoordAsyncResult[List[bytes]]":
-        return self._submit(lambda: [_last_id(key) for key, _ in self._map.scan("group/*", values=False)])
+        def groups() -> List[bytes]:
+            keys = (key.lstrip("{").partition("}")[0] for key, _ in self._map.scan(values=False))
+            return sorted({_last_id(key) for key in keys if key.startswith("group/")})
+        return self._submit(groups)
 
     # ---------------------------------------------------------------------------------------------
     # Members
 
     def join_group(self, group_id: Id, capabilities: Capabilities = None) -> "coordination.CoordAsyncResult[None]":
         def join() -> None:
-            self._check_group(group_id)
-            key, now = _key("member", group_id, self._member_id), time.time()
+            if not self._check_group(group_id):
+                self._map.set(_key("group", group_id), b"")
+            key, now = _member_key(group_id, self._member_id), time.time()
             record = utils.dumps({"capabilities": capabilities, "created_at": now, "updated_at": now})
             entry = self._map.keep(key, record, self.membership_timeout, if_free=True)
             try:
@@ -242,9 +313,11 @@ class ZgridDriver(coordination.CoordinationDriverCachedRunWatchers, coordination
 
     def leave_group(self, group_id: Id) -> "coordination.CoordAsyncResult[None]":
         def leave() -> None:
-            key = _key("member", group_id, self._member_id)
-            entry = self._memberships.pop(key, None)
+            key = _member_key(group_id, self._member_id)
             self._joined_groups.discard(group_id)
+            if key in self._memberships and self._memberships[key].state == "closed":  # It belongs to the parent process.
+                raise coordination.MemberNotJoined(group_id, self._member_id)
+            entry = self._memberships.pop(key, None)
             if entry:  # Closing it never removes the entry of a successor with the same ID.
                 was_member = entry.state != "replaced"
                 entry.close()
@@ -262,7 +335,7 @@ class ZgridDriver(coordination.CoordinationDriverCachedRunWatchers, coordination
                                      for member, record in self._members(group_id, values=True).items()})
 
     def _record(self, group_id: Id, member_id: Id) -> Dict[str, Any]:
-        data = self._map.get(_key("member", group_id, member_id))
+        data = self._map.get(_member_key(group_id, member_id))
         if data is None:
             self._check_group(group_id)
             raise coordination.MemberNotJoined(group_id, member_id)
@@ -284,7 +357,7 @@ class ZgridDriver(coordination.CoordinationDriverCachedRunWatchers, coordination
     def update_capabilities(self, group_id: Id, capabilities: Capabilities) -> "coordination.CoordAsyncResult[None]":
         def update() -> None:
             record = dict(self._record(group_id, self._member_id), capabilities=capabilities, updated_at=time.time())
-            entry = self._memberships.get(_key("member", group_id, self._member_id))
+            entry = self._memberships.get(_member_key(group_id, self._member_id))
             if entry is None:
                 raise coordination.MemberNotJoined(group_id, self._member_id)
             try:
@@ -297,12 +370,49 @@ class ZgridDriver(coordination.CoordinationDriverCachedRunWatchers, coordination
         return self._submit(update)
 
     # ---------------------------------------------------------------------------------------------
-    # Leaders and locks
+    # Watchers and hash rings
+
+    def join_partitioned_group(self, group_id: Id, weight: int = 1,
+                               partitions: int = partitioner.Partitioner.DEFAULT_PARTITION_NUMBER) -> ZgridPartitioner:
+        self.join_group_create(group_id, capabilities={"weight": weight})
+        ring = ZgridPartitioner(self, group_id, partitions)
+        self._partitioners.append(ring)
+        return ring
 
     def run_watchers(self, timeout: Optional[float] = None) -> List[Any]:
-        results: List[Any] = super().run_watchers(timeout)
+        """Lists each watched group once, so that its callbacks find their event in the hash ring."""
+        end = None if timeout is None else time.monotonic() + timeout
+        self._partitioners = [ring for ring in self._partitioners if not ring.is_stopped]
+        results: List[Any] = []
+        for group_id in {*self._hooks_join_group, *self._hooks_leave_group, *(ring.group_id for ring in self._partitioners)}:
+            rings = [ring for ring in self._partitioners if ring.group_id == group_id]
+            listing = self.get_members_with_capabilities(group_id) if rings else self.get_members(group_id)
+            try:
+                members = listing.get(None if end is None else max(0.0, end - time.monotonic()))
+            except coordination.GroupNotCreated:
+                members = {}
+            if self._member_id not in members:
+                self._joined_groups.discard(group_id)
+            for ring in rings:
+                ring.update(members)
+            results += self._report_changes(group_id, set(members))
         self.run_elect_coordinator()
         return results
+
+    def _report_changes(self, group_id: Id, members: Set[bytes]) -> Iterator[Any]:
+        """If a callback raises, the next call begins again with its event, and does not repeat earlier ones."""
+        known = self._group_members.get(group_id, members)
+        for member in members - known:
+            for callback in list(self._hooks_join_group.get(group_id, ())):
+                yield callback(coordination.MemberJoinedGroup(group_id, member))
+            known.add(member)
+        for member in known - members:
+            for callback in list(self._hooks_leave_group.get(group_id, ())):
+                yield callback(coordination.MemberLeftGroup(group_id, member))
+            known.discard(member)
+
+    # ---------------------------------------------------------------------------------------------
+    # Leaders and locks
 
     def run_elect_coordinator(self) -> None:
         """Tries once to lead each watched group. The callbacks run once per term."""
