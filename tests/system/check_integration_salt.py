@@ -19,8 +19,8 @@ from cluster import PATIENCE, SOURCE, check, free_ports, say, wait, zgp
 from integration_site import IntegrationSite, run
 
 #  Salt skips two of its common tests for every cache module.
-EXPECTED_COUNTS = "6 passed, 2 skipped, 29 subtests passed"
-MINE_KEY = b"/mine/"
+EXPECTED_COUNTS = "11 passed, 2 skipped, 29 subtests passed"
+MINE_KEY = b"{mine}/"
 
 
 class Salt(contextlib.ExitStack):
@@ -79,7 +79,7 @@ class Salt(contextlib.ExitStack):
 
 def has_grains(site: IntegrationSite) -> bool:
     with zgp.Peer(site.context, site.living[0].endpoint, 20 * PATIENCE) as peer:
-        return bool(peer.ask("EXISTS", "salt", b"/grains/").status == zgp.OK)
+        return bool(peer.ask("EXISTS", "salt", b"{grains}/").status == zgp.OK)
 
 
 def check_master_and_minion(site: IntegrationSite) -> None:
@@ -109,6 +109,7 @@ def scenario(site: IntegrationSite) -> str:
     #  pytest puts the directory of the test file on the path, so that it finds Salt's package `tests` there.
     suite = shutil.copytree(site.packages / "upstream", site.path("suite"))
     counts = site.pytest(shutil.copy(os.path.join(SOURCE, "tests/system/integrations/salt_cases.py"), suite),
+                         PYTHONPATH=":".join([*site.python_path, os.path.join(SOURCE, "tests/system")]),
                          SALT_TEST_URL=site.url(options="&timeout=20"))
     check(counts.startswith(EXPECTED_COUNTS), f"expected {EXPECTED_COUNTS}")
     check_master_and_minion(site)

@@ -4,26 +4,36 @@
     cache.zgrid.url: zgrids://a,b,c/?key=/etc/salt/zgrid.key
     cache.zgrid.map: salt
 
-Each bank is one hash, such as "/jobs/loads/". A field's value is the time of the write, a space, and the data in Salt's
-own serialization. Sub-banks are found by scanning the map, which has only one key per bank. Salt implements `expires` itself.
+Each bank is one hash. A field's value is the time of the write, a space, and the data in Salt's own serialization. Salt
+implements `expires` itself.
+
+    {grains}/              the bank "grains"
+    {jobs}/loads/          the bank "jobs/loads"; the hash tag puts a bank and its sub-banks into one partition
+    {jobs/returns/JID}/    the results of one job, which have their own tag so that they spread over the cluster
+
+Sub-banks are found by scanning, usually one partition. There is no index of them, because it could be lost while they remain.
+Names are percent-encoded, so they contain no braces or wildcards.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
-import re
 import time
-from typing import Any, Dict, Iterator, List, Optional
+from typing import Any, Dict, Iterable, Iterator, List, Optional, Tuple
+from urllib.parse import quote, unquote
 
 import salt.payload
 from salt.exceptions import SaltCacheError
 
 #  Salt loads this file outside its package, so relative imports do not work.
 from zgrid import Error, Map
-from zgrid._caches import map_of
+from zgrid._caches import map_of, scan_partition
+from zgrid.errors import TOOBIG
 
 __virtualname__ = "zgrid"
 __func_alias__ = {"list_": "list"}
 __opts__: Dict[str, Any]  # Salt's loader sets it.
+
+RETURNS = ["jobs", "returns"]  # This bank has a sub-bank for every job.
 
 
 def __virtual__() -> str:
@@ -34,8 +44,10 @@ def __virtual__() -> str:
 def _banks() -> Iterator[Map]:
     """Provides the map of banks, and turns the client's errors into the one that Salt expects."""
     settings = __opts__  # noqa: F821
+    if not settings.get("cache.zgrid.url"):
+        raise SaltCacheError("the setting cache.zgrid.url is missing; add the cluster's URL to the master's configuration")
     try:
-        banks = map_of(settings.get("cache.zgrid.url"), settings.get("cache.zgrid.map", "salt"))
+        banks = map_of(settings["cache.zgrid.url"], settings.get("cache.zgrid.map", "salt"))
     except (Error, OSError, TypeError, ValueError) as error:
         raise SaltCacheError("cannot use the setting cache.zgrid.url: %s" % error) from error
     try:
@@ -44,15 +56,44 @@ def _banks() -> Iterator[Map]:
         raise SaltCacheError("the zgrid cache failed: %s" % error) from error
 
 
+def _names(bank: str) -> List[str]:
+    return [name for name in bank.split("/") if name not in ("", ".")]
+
+
 def _path(bank: str) -> str:
     """The key of a bank. It ends with a slash, so that only its sub-banks have it as a prefix."""
-    return "/" + "".join(name + "/" for name in bank.split("/") if name not in ("", "."))
+    names = [quote(name, errors="surrogateescape") for name in _names(bank)]
+    tagged = len(RETURNS) + 1 if names[:len(RETURNS)] == RETURNS and names != RETURNS else 1
+    return "{%s}/%s" % ("/".join(names[:tagged]), "".join(name + "/" for name in names[tagged:]))
 
 
-def _sub_banks(banks: Map, path: str) -> Iterator[str]:
-    """The keys of the banks at any depth below a path."""
-    pattern = re.sub(r"[\\*?\[\]]", r"\\\g<0>", path) + "?*"
-    return (key for key, _ in banks.scan(pattern, values=False))
+def _sub_banks(banks: Map, bank: str) -> Iterator[Tuple[str, str]]:
+    """The banks at any depth below a bank. Each comes as its key, and the name of the direct sub-bank that leads to it."""
+    parent = _names(bank)
+    if parent == RETURNS[:len(parent)]:  # Its sub-banks have different hash tags.
+        keys: Iterable[str] = (key for key, _ in banks.scan("{*}/*", values=False))
+    else:
+        keys = scan_partition(banks, _path(bank))
+    for key in keys:
+        names = _names(unquote(key[1:].replace("}", ""), errors="surrogateescape"))
+        if names[:len(parent)] == parent and names != parent:
+            yield key, names[len(parent)]
+
+
+def _keys(banks: Map, path: str) -> List[str]:
+    """Iterating over the hash would also transfer the values."""
+    return [field.decode("utf-8", "surrogateescape") for field in banks.hash(path).command("HKEYS")]
+
+
+def _records(banks: Map, path: str) -> Dict[str, Optional[bytes]]:
+    """A record is None if it was removed meanwhile."""
+    try:
+        return dict(banks.hash(path).items())
+    except Error as error:
+        if error.status != TOOBIG:
+            raise
+    #  A page with several very large values can exceed the limit of a reply.
+    return {key: banks.hash(path).get(key) for key in _keys(banks, path)}
 
 
 def _read(bank: str, key: str) -> Optional[bytes]:
@@ -89,23 +130,24 @@ def flush(bank: str, key: Optional[str] = None) -> bool:
     with _banks() as banks:
         if key is not None:
             return banks.hash(path).delete(str(key)) > 0
-        return banks.delete_many([path, *_sub_banks(banks, path)]) > 0
+        return banks.delete_many([path, *dict(_sub_banks(banks, bank))]) > 0
 
 
 def list_(bank: str) -> List[str]:
     """The names of a bank's keys and of its direct sub-banks."""
-    path = _path(bank)
     with _banks() as banks:
-        #  Iterating over the hash would also transfer the values.
-        names = {field.decode("utf-8", "surrogateescape") for field in banks.hash(path).command("HKEYS")}
-        names.update(key[len(path):].partition("/")[0] for key in _sub_banks(banks, path))
+        names = set(_keys(banks, _path(bank)))
+        names.update(name for _, name in _sub_banks(banks, bank))
     return sorted(names)
 
 
 def list_all(bank: str, include_data: bool = False) -> Dict[str, Any]:
     """A bank's keys, each with its data or an empty dict."""
+    path = _path(bank)
     with _banks() as banks:
-        return {key: _data_of(record) if include_data else {} for key, record in banks.hash(_path(bank)).items()}
+        if include_data:
+            return {key: _data_of(record) for key, record in _records(banks, path).items() if record is not None}
+        return {key: {} for key in _keys(banks, path)}
 
 
 def contains(bank: str, key: Optional[str] = None) -> bool:
@@ -114,4 +156,4 @@ def contains(bank: str, key: Optional[str] = None) -> bool:
     with _banks() as banks:
         if key is not None:
             return banks.hash(path).exists(str(key))
-        return banks.exists(path) or any(_sub_banks(banks, path))
+        return banks.exists(path) or any(_sub_banks(banks, bank))
