@@ -69,13 +69,17 @@ final class RowBacklog {
         return !(isLoading() ? removed : ahead).isEmpty();
     }
 
+    boolean hasRemovalsAhead() {
+        return !ahead.isEmpty();
+    }
+
     /** Whether so many removals wait, as in a long outage, that sending the whole table again is cheaper. */
     boolean hasOutgrown(Trie<byte[]> rows) {
         return removed.size() > (long) rows.size() + SLACK;
     }
 
-    /** Adds the fields of one update, which the rows already include. */
-    void addUpdate(List<byte[]> pairs, Trie<byte[]> rows) {
+    /** Adds the fields of one update, which the rows already include. Returns whether it only removes rows. */
+    boolean addUpdate(List<byte[]> pairs, Trie<byte[]> rows) {
         add(pairs, rows);
         boolean setsRows = false;
         for (int at = 0; at < pairs.size(); at += 2) {
@@ -85,6 +89,7 @@ final class RowBacklog {
             if (ahead.contains(ByteBuffer.wrap(pairs.get(at)))) ahead.clear();
         }
         if (!setsRows) for (int at = 0; at < pairs.size(); at += 2) ahead.add(ByteBuffer.wrap(pairs.get(at)));
+        return !setsRows;
     }
 
     /** Adds the fields of these pairs, as sets or removals according to the present rows. */

@@ -4,6 +4,9 @@ package zgrid;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -29,6 +32,8 @@ final class RowKeeper extends Keeper {
     private volatile long acknowledged; // The server has all changes up to this number.
     private CompletableFuture<Void> earlier; // For writes that a complete request has carried
     private CompletableFuture<Void> later; // For those since then
+    /** The futures of updates that only remove rows, by the step of the last request before them. */
+    private final NavigableMap<Long, CompletableFuture<Void>> removals = new TreeMap<>();
 
     /** The pairs are the first rows, with each field followed by its value. */
     RowKeeper(Operations<?, ?> operations, byte[] key, List<byte[]> pairs, KeepOptions options) {
@@ -51,14 +56,32 @@ final class RowKeeper extends Keeper {
                 synchronized (this) {
                     checkOpen();
                     if (rows != base) continue; // A refused row was dropped meanwhile.
+                    boolean onlyRemoves = false;
                     if (inPieces) backlog.addLoad(fields, next);
-                    else backlog.addUpdate(pairs, next);
+                    else onlyRemoves = backlog.addUpdate(pairs, next);
                     rows = next;
                     if (backlog.hasOutgrown(rows)) restart();
-                    return changed();
+                    long lastStep = step; // The next call may send a request at once.
+                    CompletableFuture<Void> allStored = changed();
+                    if (!backlog.hasRemovalsAhead()) removals.clear(); // They now complete with the other writes.
+                    else if (onlyRemoves) return futureOfRemoval(lastStep, allStored);
+                    return allStored;
                 }
             }
         }
+    }
+
+    /** On a full server, a removal is stored before earlier updates, and the program may wait for it to make room. */
+    private CompletableFuture<Void> futureOfRemoval(long lastStep, CompletableFuture<Void> allStored) {
+        CompletableFuture<Void> shared = removals.get(lastStep);
+        if (shared != null && !shared.isDone()) return shared;
+        CompletableFuture<Void> future = new CompletableFuture<>();
+        allStored.whenComplete((nothing, fault) -> {
+            if (fault == null) future.complete(null);
+            else future.completeExceptionally(fault);
+        });
+        removals.put(lastStep, future);
+        return future;
     }
 
     /** Changes one row, and returns its previous value or null. */
@@ -116,6 +139,7 @@ final class RowKeeper extends Keeper {
     /** Starts again from an empty table on the server, which then needs all rows. */
     private void restart() {
         backlog = RowBacklog.ofAll(rows);
+        removals.clear();
         needsReset = true;
         restartedAt = ++changes;
     }
@@ -170,6 +194,11 @@ final class RowKeeper extends Keeper {
             writeFailed = false;
         }
         rowsMax = done.isComplete ? RowBacklog.ROWS_MAX : Math.min(RowBacklog.ROWS_MAX, rowsMax + rowsMax / 4 + 1);
+        if (done.batch.isAhead || done.isComplete) {
+            Map<Long, CompletableFuture<Void>> carried = removals.headMap(step);
+            carried.values().forEach(future -> settle(future, null));
+            carried.clear();
+        }
         if (!done.isComplete) return;
         acknowledged = done.changes;
         states.signal();
@@ -227,6 +256,7 @@ final class RowKeeper extends Keeper {
     void failWaiters(ZgridException fault) {
         settle(earlier, fault);
         settle(later, fault);
+        removals.clear();
         earlier = null;
         later = null;
     }

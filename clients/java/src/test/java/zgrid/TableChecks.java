@@ -259,6 +259,9 @@ final class TableChecks {
         eventually(() -> mine.error() instanceof ZgridException.Full);
         mine.remove("row0");
         eventually(() -> hash.size() == 9);
+        CompletableFuture<Void> swapped = mine.update(Map.of("other", "1"), List.of("row1"));
+        result(mine.update(Map.of(), List.of("row2", "row3")));
+        same(List.of(7L, false), List.of(hash.size(), swapped.isDone()));
         mine.clear();
         CompletableFuture<Void> stored = mine.update(Map.of("last", "x".repeat(1000)));
         eventually(() -> hash.size() == 0);
