@@ -258,6 +258,28 @@ def check_loads(site: Site) -> None:
     say("%d loads, %d commits" % (sum(loader.loaded for loader in loaders), early.commits))
 
 
+def check_large_rows(site: Site) -> None:
+    """A hash with few rows is stored unsorted. It must still arrive in pieces, even if it becomes sorted meanwhile."""
+    node, options = site.nodes["n1"], {"snapshot": True, "rows": True}
+    client = redis.Redis(node.host, node.client_port, socket_timeout=60)
+    for key, added in (b"unsorted", 0), (b"growing", 500):
+        rows = {b"large%d" % number: b"%d" % number * 700_000 for number in range(8)} | {b"small": b"1"}
+        client.hset(key, mapping=rows)
+        cursor, state, copy = None, {}, {}
+        with zgp.Peer(site.context, node.endpoint, 60) as peer:
+            while not state.get("completes"):
+                reply = peer.ask("CHANGES", MAP, key, cursor, options)
+                check(reply.status == zgp.OK, "CHANGES: %r" % (reply,))
+                cursor, changes, state = reply.value
+                words = [word for change in changes for word in change[2]["rows"]]
+                check(sum(map(len, words)) < 3_000_000, "one reply has %d large rows" % (len(words) // 2))
+                if words and not copy and added:
+                    rows.update(more := {b"%d" % number: b"1" for number in range(added)})
+                    client.hset(key, mapping=more)
+                copy.update(zip(words[::2], words[1::2]))
+        check(copy == rows, "the snapshot of %r has %d of %d rows" % (key, len(copy), len(rows)))
+
+
 def check_standalone() -> None:
     """Without persistence, MULTI and scripts run in place, without intents."""
     with Site(members=1, sets={"storage.actors": 3}) as site:
@@ -265,6 +287,7 @@ def check_standalone() -> None:
         with bank(site) as goes_on:
             for _ in range(3):
                 goes_on("on a standalone node")
+        check_large_rows(site)
 
 
 def check_cluster() -> None:

@@ -340,6 +340,52 @@ hash_scan (collection_op_t *op)
     op_end_scan (op, &scan, next);
 }
 
+//  Raises *key_p to the lowest sort key at or above it in an unsorted hash. Returns false if there is none.
+static bool
+s_next_key (pages_t *pages, uint64_t *key_p)
+{
+    tree_cursor_t cursor;
+    uint64_t key, lowest = UINT64_MAX;
+    bool is_found = false;
+    if (!tree_seek_key (&cursor, pages, 0))
+        return false;
+    for (; tree_peek (&cursor, &key); tree_skip (&cursor))
+        if (key >= *key_p && key <= lowest) {
+            lowest = key;
+            is_found = true;
+        }
+    *key_p = lowest;
+    return is_found;
+}
+
+//  The few items of an unsorted hash can refer to values of megabytes each, so they need pieces too. Reading
+//  them by sort key keeps the cursor valid if the hash changes, or becomes sorted, between two pieces.
+static uint32_t
+s_read_unsorted_rows (pages_t *pages, uint64_t *cursor_p, size_t full, buf_t *out)
+{
+    tree_cursor_t cursor;
+    tree_item_t item;
+    s_pair_t pair;
+    uint64_t key = *cursor_p;
+    uint32_t count = 0;
+    *cursor_p = 0;
+    while (s_next_key (pages, &key) && tree_seek_key (&cursor, pages, 0)) {
+        if (out->size >= full) {
+            *cursor_p = key;
+            break;
+        }
+        for (; tree_peek (&cursor, &item.key); tree_skip (&cursor))
+            if (item.key == key && tree_read (&cursor, &item) && s_split (pages, item.payload, &pair)) {
+                wire_add_bytes (out, pair.field);
+                wire_add_bytes (out, pair.value);
+                count++;
+            }
+        if (key++ == UINT64_MAX)
+            break;
+    }
+    return count;
+}
+
 uint32_t
 hash_read_rows (pages_t *pages, uint64_t *cursor_p, uint32_t most, size_t most_bytes, buf_t *out)
 {
@@ -350,6 +396,8 @@ hash_read_rows (pages_t *pages, uint64_t *cursor_p, uint32_t most, size_t most_b
     uint32_t count = 0;
     size_t full = out->size + most_bytes;
     bool is_sorted = s_is_sorted (pages);
+    if (!is_sorted && head_may_have_nodes (bytes_of (pages_head (pages), HEAD_SIZE)))
+        return s_read_unsorted_rows (pages, cursor_p, full, out);
     bool has_place = tree_seek_key (&cursor, pages, is_sorted ? *cursor_p : 0);
     *cursor_p = 0;
     for (; has_place && tree_read (&cursor, &item) && s_split (pages, item.payload, &pair); count++) {
