@@ -1,5 +1,5 @@
 //  forward_batch: sends the simple requests for one storage actor together, with one allocation, one timer
-//  and one range of IDs for all of them (ADR 113).
+//  and one range of IDs for all of them (ADR 93).
 //
 //  A batch covers only the first attempt of requests that need not wait for each other. Everything else is
 //  left to records: as soon as a request is refused, is late, or is followed by one that depends on it, its

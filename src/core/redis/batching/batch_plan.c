@@ -184,7 +184,7 @@ s_scan_command (s_scan_t *self)
 }
 
 //  GET reads memory directly. Other plain commands hold the actors that other routers need. That is cheaper
-//  than waves for writes (ADR 94), but would leave most cores of a larger machine idle.
+//  than waves for writes (ADR 72), but would leave most cores of a larger machine idle.
 static bool
 s_is_better_alone (const s_scan_t *self)
 {

@@ -1,4 +1,4 @@
-//  waves: keeps a connection's requests in order across the storage actors of a standalone node (ADR 94).
+//  waves: keeps a connection's requests in order across the storage actors of a standalone node (ADR 72).
 //
 //  A *wave* is a connection's consecutive requests for one actor in one message, or those of one command. The
 //  next wave is sent once the previous one has been executed. It need not have been answered, so a pipeline

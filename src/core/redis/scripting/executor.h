@@ -1,4 +1,4 @@
-//  executor: runs Redis commands and scripts directly on the stores of a primary (ADR 92). Everything in one
+//  executor: runs Redis commands and scripts directly on the stores of a primary (ADR 32). Everything in one
 //  run shares a write set, so it is either committed as one log entry or leaves no trace.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef EXECUTOR_H_INCLUDED

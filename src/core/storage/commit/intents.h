@@ -59,7 +59,7 @@ intents_drain (partition_t *part, uint64_t now);
 room_t
 intents_promised (const storage_t *self);
 
-//  For a request that has met call->conflict: parks it if its sender has asked for that (ADR 70), and
+//  For a request that has met call->conflict: parks it if its sender has asked for that (ADR 103), and
 //  otherwise replies TRYAGAIN. Returns false.
 bool
 intents_wait (op_context_t *call);

@@ -1,4 +1,4 @@
-//  write_set: makes the changes of one request all or nothing (ADR 70). They share a version and a log entry,
+//  write_set: makes the changes of one request all or nothing (ADR 32). They share a version and a log entry,
 //  and are made in the stores right away, so each sees the ones before it. But nobody else learns of them
 //  until the set is published, and until then they can be rolled back without allocating.
 //  SPDX-License-Identifier: MPL-2.0

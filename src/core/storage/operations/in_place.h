@@ -1,5 +1,5 @@
 //  in_place: executes a series of operations for one RUN, directly on the stores and within a write set
-//  (ADR 92). Nothing is encoded, and the keys need not be known in advance. A run that cannot continue is
+//  (ADR 32). Nothing is encoded, and the keys need not be known in advance. A run that cannot continue is
 //  rolled back. On a standalone node without a disk it may use all partitions, by borrowing their actors.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef IN_PLACE_H_INCLUDED

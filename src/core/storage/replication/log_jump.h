@@ -1,5 +1,5 @@
 //  log_jump: keeps a partition from reusing log numbers after all of its replicas have started from disk
-//  (replication 22, ADR 105).
+//  (replication 22, ADR 90).
 //
 //  Their disks may all have been restored from snapshots. Clients then still know numbers beyond the end of
 //  the log, as versions and cursors. So the log skips ahead to a random position in the range of a new epoch.
