@@ -35,8 +35,20 @@ s_members (cluster_t *self, const view_t *before, const view_t *after)
                            before->members[index].name);
 }
 
+//  A new coordinator may have missed many views, in which all replicas can have moved. Only the record of a
+//  loss then shows that data was discarded.
+static bool
+s_records_loss (const part_t *before, const part_t *after)
+{
+    for (const part_fork_t *fork = after->forks; fork < after->forks + FORKS_MAX; fork++)
+        if (fork->epoch > before->epoch && fork->lost && !fork->has_tail && fork->last == 0)
+            return true;
+    return false;
+}
+
 static void
-s_primary (cluster_t *self, uint32_t partition, const part_t *before, const part_t *after)
+s_primary (cluster_t *self, uint32_t partition, const part_t *before, const part_t *after,
+           bool has_missed_views)
 {
     //  A former replica with more data has claimed it, unless the fork records a recovery or another loss.
     const part_fork_t *fork = &after->forks[0];
@@ -44,7 +56,7 @@ s_primary (cluster_t *self, uint32_t partition, const part_t *before, const part
     bool kept = claimed || (before->electable && before->standby == after->primary);
     for (unsigned index = 0; index < before->reps_count; index++)
         kept |= part_has (after, before->reps[index]);
-    if (!kept)
+    if (!kept && (!has_missed_views || s_records_loss (before, after)))
         cluster_event (self, EVENT_PARTITION_WIPED, partition, after->primary, NULL);
     else if (part_has (after, before->primary)) {
         self->stats.handovers++;
@@ -56,11 +68,11 @@ s_primary (cluster_t *self, uint32_t partition, const part_t *before, const part
 }
 
 static void
-s_part (cluster_t *self, const view_t *view, uint32_t partition, const part_t *before)
+s_part (cluster_t *self, const view_t *view, uint32_t partition, const view_t *former)
 {
-    const part_t *after = &view->parts[partition];
+    const part_t *before = &former->parts[partition], *after = &view->parts[partition];
     if (before->primary != after->primary) {
-        s_primary (self, partition, before, after);
+        s_primary (self, partition, before, after, view->version > former->version + 1);
         return;
     }
     for (unsigned index = 0; index < after->reps_count; index++)
@@ -106,7 +118,7 @@ coordinator_events (cluster_t *self, const view_t *before, const view_t *after)
     s_members (self, before, after);
     for (uint32_t index = 0; index < after->partitions; index++)
         if (before->parts[index].epoch != after->parts[index].epoch)
-            s_part (self, after, index, &before->parts[index]);
+            s_part (self, after, index, before);
     if (before->cfg != after->cfg) {
         if (before->voters_new_count == 0)
             self->stats.voter_swaps++;
