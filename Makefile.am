@@ -130,7 +130,7 @@ SMOKE_TESTS = tests/unit/protocol/check_wire tests/unit/data/entries/check_index
 smoke: all tests/sim/sim
 	$(AM_TESTS_ENVIRONMENT) srcdir='$(srcdir)' $(SHELL) $(srcdir)/tools/check-libraries.sh
 	$(MAKE) $(AM_MAKEFLAGS) check TESTS='$(SMOKE_TESTS)'
-	tests/sim/sim --first 1 --count 200 --copies 2 --jobs 2
+	tests/sim/sim --count 100 --jobs 2
 
 #  From the tarball all is built, and what takes a moment is run: `make distcheck` runs everything
 TARBALL_TESTS = $(CHECKS) $(SMOKE_TESTS) $(EXAMPLE_TESTS) tests/system/check_zgridd.sh tests/system/check_readme.sh

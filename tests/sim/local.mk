@@ -1,6 +1,10 @@
 #  SPDX-License-Identifier: MPL-2.0
 #  Whole clusters of the cores on one thread: see tests/sim/README.md
-SIM_SOURCES = tests/sim/sim.h tests/sim/sim_actor.c tests/sim/sim_ap.c tests/sim/sim_full.c tests/sim/sim_check.c \
+SIM_SOURCES = tests/sim/sim.h tests/sim/sim_chance.c tests/sim/sim_chance.h \
+    tests/sim/sim_config.c tests/sim/sim_config.h tests/sim/sim_config.def \
+    tests/sim/sim_recipe.c tests/sim/sim_recipe.h tests/sim/sim_ingredient.def \
+    tests/sim/sim_search.c tests/sim/sim_search.h \
+    tests/sim/sim_actor.c tests/sim/sim_ap.c tests/sim/sim_full.c tests/sim/sim_check.c \
     tests/sim/sim_clocks.c tests/sim/sim_clocks.h \
     tests/sim/sim_wraps.c tests/sim/sim_wraps.h \
     tests/sim/sim_rollback.c tests/sim/sim_rollback.h tests/sim/sim_scenario_rollback.c \
@@ -50,24 +54,17 @@ tests_sim_sim_mutants_LDADD = $(SODIUM_LIBS) -lm
 SIM_TESTS = tests/sim/check_sim.sh tests/sim/check_mutants.sh
 dist_check_SCRIPTS += $(SIM_TESTS)
 TESTS += $(SIM_TESTS)
-EXTRA_DIST += tests/sim/seeds.txt tests/sim/mutants.txt tests/sim/mutants.sh
+EXTRA_DIST += tests/sim/seeds.txt tests/sim/mutants.txt
 
-#  make soak-sim SECONDS=n: schedules that nobody has tried yet
+#  make soak-sim SECONDS=n: searches new seeds
 soak-sim: tests/sim/sim
-	seconds=$(or $(SECONDS),600); first=$$(date +%s)00000; for kind in 2 3 '2 --ap' '3 --ap' '2 --locks' '3 --locks' '2 --exec' '3 --exec' '2 --commits' '3 --commits' \
-	    '2 --watches --disks' '2 --mishaps' '3 --mishaps' '2 --backup --locks --ap' '2 --partial' '3 --partial' '2 --slow' \
-	    '2 --joined --disks' '2 --collections --mishaps' '3 --collections --backup'; do \
-	    tests/sim/sim --first $$first --copies $$kind --seconds $$((seconds / 20)) --jobs 2 || exit 1; done
+	tests/sim/sim --seconds $(or $(SECONDS),600) --jobs $$(getconf _NPROCESSORS_ONLN)
 
 #  make soak SECONDS=n: so, and with real processes
 soak: soak-sim soak-live
-
-#  make mutants COUNT=n: searches each of them anew
-mutants: tests/sim/sim-mutants
-	$(SHELL) $(srcdir)/tests/sim/mutants.sh $(or $(COUNT),5000)
 
 #  make check-sim: this folder alone
 check-sim: all
 	$(MAKE) $(AM_MAKEFLAGS) check TESTS='$(SIM_TESTS)'
 
-.PHONY: soak soak-sim mutants check-sim
+.PHONY: soak soak-sim check-sim

@@ -1,5 +1,5 @@
 //  sim: whole clusters of the production cores, with clients, a network and faults, on one thread, in
-//  virtual time, from one seed. What the files of tests/sim share; sim_main.c says how it is used.
+//  virtual time, from one seed. What the files of tests/sim share; `sim --help` says how it is used.
 //
 //  Times are microseconds of the simulation (`time_us`), unless they are called local: milliseconds of
 //  one node's own clock, which drifts.
@@ -13,6 +13,9 @@
 #include "cluster/migration/migration.h"
 #include "data/partition/session_id.h"
 #include "lib/inspect.h"
+#include "sim_chance.h"
+#include "sim_config.h"
+#include "sim_recipe.h"
 
 #define SIM_SLOTS_MAX 64 // Machines; each runs one process at a time
 #define SIM_ACTORS_MAX 3 // Storage actors of one process
@@ -20,6 +23,7 @@
 #define SIM_CLIENTS_MAX 8
 #define SIM_WINDOW_MAX 8 // Requests of one client that are open at the same time
 #define SIM_KEYS_MAX 16
+#define SIM_WHY_MAX 400 // Bytes of the description of a failure
 #define SIM_NOBODY UINT32_MAX
 #define SIM_SECOND UINT64_C (1000000)
 #define SIM_BEACON_PORT 7000
@@ -41,22 +45,6 @@ typedef struct sim sim_t;
 typedef struct process process_t;
 typedef struct disk disk_t;
 typedef struct plan plan_t;
-
-//  ------------------------------------------------------------------------------------------------
-//  Chance (sim_kernel.c)
-
-typedef struct {
-    uint64_t state;
-} chance_t;
-
-uint64_t
-    chance_next (chance_t *self);
-uint32_t
-    chance_below (chance_t *self, uint32_t limit); // 0 … limit - 1
-bool
-    chance_of (chance_t *self, double probability);
-uint64_t
-    chance_between (chance_t *self, uint64_t low, uint64_t high); // high not included
 
 //  For a new session: other bytes each time, and the same ones when the schedule runs again.
 void
@@ -507,7 +495,7 @@ void
 //  One sick member instead of the faults below (sim_partial.c), if the plan has one
 
 void
-    partial_plan (plan_t *plan, bool slow, chance_t *chance);
+    partial_plan (plan_t *plan, bool slow, uint64_t seed);
 void
     partial_start (sim_t *sim);
 //  Scenarios for the rules of standbys. False: there is none of that name.
@@ -525,7 +513,8 @@ bool
 void
     nemesis_black_out (sim_t *sim);
 
-event_fn nemesis_on_step;
+void
+    nemesis_start (sim_t *sim);
 void
     nemesis_stop (sim_t *sim);
 //  A move has taken a step: now and then its source, its target or the coordinator is struck.
@@ -569,6 +558,9 @@ const view_t *
     check_view (sim_t *sim, process_t *process, const view_t *view);
 void
     check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, bytes_t entry);
+//  A member has announced that the partition starts empty.
+void
+    check_wipe (sim_t *sim, uint32_t partition);
 //  After a turn of an actor.
 void
     check_actor (actor_t *actor);
@@ -635,6 +627,7 @@ typedef struct {
 #undef TOTAL
     //  Of moves, by their state: steps into it, ends in it that are no success, strikes at it
     uint64_t entered[MIGRATION_STATES], ended[MIGRATION_STATES], struck[MIGRATION_STATES];
+    uint64_t variations[CONFIGS]; // How often each setting had an unusual value
 } totals_t;
 
 void
@@ -642,6 +635,8 @@ void
 
 //  What a schedule is like; made from the seed.
 struct plan {
+    ingredients_t ingredients;
+    bool is_random; // The seed has made this plan, and not a scenario
     uint32_t slots, slots_max; // Machines at first; and those that may come later
     uint32_t copies;
     uint32_t partitions;
@@ -714,7 +709,7 @@ typedef enum { VERDICT_RIGHT, VERDICT_WRONG, VERDICT_OUTSIDE } verdict_t;
 struct sim {
     uint64_t seed;
     plan_t plan;
-    chance_t chance;
+    streams_t chance;
     uint64_t now;
     uint64_t wall; // Milliseconds that wall clocks are ahead: an earlier cluster has lived that long
     uint64_t serial;
@@ -756,47 +751,15 @@ struct sim {
     uint32_t claims[SIM_PARTITIONS_MAX]; // Actors that call themselves primary and are not sealed
     int contested;                       // Partitions with more than one such actor
     bool failed;
-    char why[400];
+    bool has_wiped; // cluster.on_lost has discarded a partition, which ends the schedule
+    char why[SIM_WHY_MAX];
     unsigned trace;
     void (*on_move) (struct sim *sim, process_t *source, const migration_info_t *move); // NULL: nobody asks
 };
 
-//  What a schedule may have beside the rest; without it nothing is any different for there being such.
-#define SIDE_AP 1u     // A map in ap mode
-#define SIDE_LOCKS 2u  // Locks
-#define SIDE_EXEC 4u   // Several records as one
-#define SIDE_LEVELS 8u // Members of two releases
-#define SIDE_CALLS 16u // Requests that routers execute themselves
-#define SIDE_COMMITS 32u // Transactions over several partitions
-#define SIDE_DISKS 64u // Members keep their data, and all of them may end at once
-#define SIDE_FAULTLESS 128u // Nothing goes wrong
-#define SIDE_LASTING 256u // The usual faults are followed by some that last
-#define SIDE_KEPT 512u // Some clients keep entries
-#define SIDE_OWNED (1u << 26) // Some clients own tables
-#define SIDE_MISHAPS 1024u // And their disks are lost, damaged and copied
-#define SIDE_ROLLBACKS 268435456u // Or they are shortened or restored from snapshots
-#define SIDE_WRAPS 8192u // Epochs have tiny ranges of log numbers
-#define SIDE_CLOCKS (1u << 25) // One machine has a wrong wall clock
-#define SIDE_BACKUP 2048u // Backups are made, and the last one is restored into another cluster with disks
-#define SIDE_TRANSACT 262144u // Clients send each TRANSACT to several members
-#define SIDE_SHARED (1u << 30) // With SIDE_TRANSACT: many of them increment the same keys, under fences
-#define SIDE_JOINED 4194304u // Gateways join waiting transactions into one commit
-#define SIDE_PIPELINES 8388608u // A client pipelines requests for one key
-#define SIDE_GATEWAY (1u << 29) // Members serve Redis clients
-#define SIDE_PARTIAL 4096u // One member is sick in some way, and then dies
-#define SIDE_ZONES 65536u // Members are in zones of unequal size
-#define SIDE_WATCHES 131072u // Watchers rebuild a map
-#define SIDE_FOLLOWERS (1u << 24) // Clients follow a bank and owned tables
-#define SIDE_FULL 2097152u // A cache keeps the members at their memory limits
-#define SIDE_SETTINGS (1u << 27) // Members are configured with different leases
-#define SIDE_LIMITS 16384u // Members start with random limits, and clients write up to the highest
-#define SIDE_ALLOCATIONS 32768u // Allocations fail while members handle each other's messages
-#define SIDE_SLOW 1048576u // With SIDE_PARTIAL: slow members are quarantined, and the sick one is mostly slow
-#define SIDE_COLLECTIONS 524288u // Clients use collections and queues
-
-//  Runs one schedule. why: at least 400 bytes.
+//  Runs one schedule, and adds its counters to `totals`.
 verdict_t
-    sim_run (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_t *totals, char *why);
+    sim_run (uint64_t seed, const recipe_t *recipe, unsigned trace, totals_t *totals, char why[SIM_WHY_MAX]);
 
 //  The simulation has found something. The first report counts.
 void
@@ -809,15 +772,12 @@ void
             sim_say ((sim), __VA_ARGS__); \
     } while (0)
 
-//  sim_plan.c
+//  sim_plan.c: makes the plan for the schedule's seed. With 0 copies, the seed chooses their number too.
 void
-    plan_make (plan_t *plan, chance_t *chance, uint32_t copies);
-void
-    plan_disks (plan_t *plan, chance_t *chance);
-void
-    plan_collections (plan_t *plan, chance_t *chance);
-void
-    plan_mishaps (plan_t *plan, chance_t *chance);
+    plan_make (sim_t *sim, ingredients_t with, uint32_t copies);
+//  The newest format level that the process with this index knows.
+uint8_t
+    plan_level (const plan_t *plan, uint32_t process);
 
 //  sim_scale.c: a cluster at rest: without faults, delays or drift.
 void

@@ -51,7 +51,7 @@ s_send (void *arg, node_id_t to, uint32_t number, bytes_t body)
 static void
 s_mangle (actor_t *self, node_id_t to, uint32_t number, bytes_t body)
 {
-    chance_t *chance = &self->process->sim->chance;
+    chance_t *chance = &self->process->sim->chance.threads;
     if (self->mangled.size && chance_of (chance, self->process->sim->plan.mangled))
         s_send_on (self, CHANNEL_MIGRATION, self->batch_to, self->batch_actor, buf_bytes (&self->mangled));
     buf_reset (&self->mangled);
@@ -91,8 +91,9 @@ s_stream_room (void *arg)
         event->actor = self->index;
         //  Once the faults are over, all has to be well again in time, however large the partitions are
         event->a = (sim->faults_on ? 1 : S_PACE_AFTER)
-                   * (1 + chance_below (&sim->chance, (uint32_t) sim->plan.pace));
-        sim_at (sim, sim->now + chance_between (&sim->chance, 100, sim->faults_on ? 60000 : 3000), event);
+                   * (1 + chance_below (&sim->chance.threads, (uint32_t) sim->plan.pace));
+        sim_at (sim, sim->now + chance_between (&sim->chance.threads, 100, sim->faults_on ? 60000 : 3000),
+                event);
         self->room_asked = true;
     }
     return 0;
@@ -162,7 +163,7 @@ s_ask (void *arg, peer_type_t what, const request_msg_t *request)
     event_t *event = event_new (s_on_ask, bytes_of (request, sizeof *request));
     event->process = self->process->index;
     event->kind = what;
-    sim_at (sim, sim->now + chance_between (&sim->chance, 20, sim->plan.inner_delay), event);
+    sim_at (sim, sim->now + chance_between (&sim->chance.threads, 20, sim->plan.inner_delay), event);
 }
 
 static void
@@ -366,7 +367,7 @@ s_end_turn (actor_t *self)
     verify_check (self);
     self->turning = self->first != NULL;
     if (self->turning)
-        s_turn_at (self, s_on_turn, sim->now + chance_between (&sim->chance, 10, 300));
+        s_turn_at (self, s_on_turn, sim->now + chance_between (&sim->chance.threads, 10, 300));
 }
 
 //  The process may be stopped where it hurts most: the clock was read, and what arrives meanwhile is
@@ -510,12 +511,12 @@ actor_receive (actor_t *self, event_t *item)
     self->last = item;
     if (self->turning)
         return;
-    if (self->stalled_until <= sim->now && chance_of (&sim->chance, 0.5)) {
+    if (self->stalled_until <= sim->now && chance_of (&sim->chance.threads, 0.5)) {
         s_turn (self);
         return;
     }
     self->turning = true;
-    s_turn_at (self, s_on_turn, sim->now + chance_between (&sim->chance, 10, 300));
+    s_turn_at (self, s_on_turn, sim->now + chance_between (&sim->chance.threads, 10, 300));
 }
 
 //  From this process (event->process), or from elsewhere, to an address.
@@ -553,29 +554,32 @@ actor_start (actor_t *self, process_t *process, uint32_t index, bool returns, co
     const plan_t *plan = &process->sim->plan;
     self->process = process;
     self->index = index;
-    storage_config_t config = { .index = index,
-                                .actors = process->actors_count,
-                                .partitions = plan->partitions,
-                                .maps_max = 64,
-                                .key_max = 1000,
-                                .value_max = 1000000,
-                                .memory_limit = plan->full ? full_side_limit (process) : plan->memory_limit,
-                                .batch_max = 1000,
-                                .log_records = plan->log_records,
-                                .log_bytes = plan->log_bytes,
-                                .resend = 40,
-                                .silence = plan->partial ? plan->timing.detection : 450,
-                                .slow_wait = plan->slow_wait,
-                                .move_bytes = plan->move_bytes,
-                                .history_bytes = plan->history_bytes,
-                                .ap_grace = 3600000,
-                                .ap_round = 300,
-                                .durable = !process->disk                                ? DURABLE_NOT
-                                           : disk_is_later (process->sim, process->slot) ? DURABLE_LATER
-                                                                                         : DURABLE_ALWAYS,
-                                .member = process->disk != NULL,
-                                .returns = returns,
-                                .sound_to = sound_to };
+    storage_config_t config = {
+        .index = index,
+        .actors = process->actors_count,
+        .partitions = plan->partitions,
+        .maps_max = 64,
+        .key_max = 1000,
+        .value_max = 1000000,
+        .memory_limit = plan->full ? full_side_limit (process) : plan->memory_limit,
+        .batch_max = 1000,
+        .log_records = plan->log_records,
+        .log_bytes = plan->log_bytes,
+        .resend = 40,
+        .silence = plan->is_random || plan->partial ? plan->timing.detection : 450,
+        .confirms_reads = config_value_at (process->sim, CONFIG_cluster_read, process->slot),
+        .slow_wait = plan->slow_wait,
+        .move_bytes = plan->move_bytes,
+        .history_bytes = plan->history_bytes,
+        .ap_grace = 3600000,
+        .ap_round = config_value_at (process->sim, CONFIG_storage_ap_round, process->slot),
+        .durable = !process->disk                                ? DURABLE_NOT
+                   : disk_is_later (process->sim, process->slot) ? DURABLE_LATER
+                                                                 : DURABLE_ALWAYS,
+        .member = process->disk != NULL,
+        .returns = returns,
+        .sound_to = sound_to
+    };
     config.jump_seed = hash_mix (hash_mix (process->sim->seed) + process->index) | 1;
     if (returns)
         memcpy (config.seed, disk_seed (process->disk), sizeof config.seed);

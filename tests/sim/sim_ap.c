@@ -178,7 +178,7 @@ ap_side_start (sim_t *sim)
         return;
     sim->ap = calloc (1, sizeof *sim->ap);
     assert (sim->ap);
-    sim->ap->chance.state = sim->seed * 0xd1342543de82ef95 + sim->plan.copies;
+    sim->ap->chance = chance_named (sim->seed, "stream ap");
     if (!backup_side_restores (sim)) // Else the entries stay as they are, to be compared
         sim_at (sim, 300000, event_new (s_on_step, bytes_of (NULL, 0)));
 }

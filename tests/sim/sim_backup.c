@@ -702,7 +702,7 @@ backup_side_on_reply (sim_t *sim, event_t *event)
             s_take_piece (sim, &reply);
         else if (reply.status == ZGRID_OK)
             s_stored (sim, event->from);
-        s_step_in (sim, chance_between (&sim->chance, 1000, 100000));
+        s_step_in (sim, chance_between (&sim->chance.backup, 1000, 100000));
     }
     event_free (event);
 }
@@ -737,10 +737,11 @@ backup_side_start (sim_t *sim)
         sim->backup->partitions = sim->plan.partitions;
         sim->backup->reader = 1;
         s_begin_reading (sim->backup);
-        if (sim->seed % 2 == 0) // The other half of the runs keeps its commits undisturbed
+        if (choose_if (sim->seed, "barriers",
+                       0.5)) // The other half of the runs keeps its commits undisturbed
             sim_at (sim, sim->now + SIM_SECOND, event_new (s_on_barrier_due, bytes_of (NULL, 0)));
     }
-    s_step_in (sim, chance_between (&sim->chance, 500000, 3000000));
+    s_step_in (sim, chance_between (&sim->chance.backup, 500000, 3000000));
 }
 
 bool

@@ -178,6 +178,15 @@ check_view (sim_t *sim, process_t *process, const view_t *view)
     return known;
 }
 
+void
+check_wipe (sim_t *sim, uint32_t partition)
+{
+    if (config_value (sim, CONFIG_cluster_on_lost))
+        sim->has_wiped = true;
+    else if (sim->plan.is_random && !sim->check.accepted[partition])
+        sim_fail (sim, "p%" PRIu32 " is reported as wiped, although nobody allowed that", partition);
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  What may be lost where members acknowledge what is not on disk
 

@@ -68,7 +68,7 @@ s_send_body (sim_t *sim, sim_client_t *self, uint32_t slot, uint32_t port, bytes
 static void
 s_learn_route (sim_t *sim, sim_client_t *self, uint32_t partition)
 {
-    const process_t *asked = process_at (sim, chance_below (&sim->chance, sim->plan.slots));
+    const process_t *asked = process_at (sim, chance_below (&sim->chance.clients, sim->plan.slots));
     if (!asked || !asked->view)
         return;
     const member_t *owner = view_member (asked->view, asked->view->parts[partition].primary);
@@ -82,13 +82,13 @@ s_learn_route (sim_t *sim, sim_client_t *self, uint32_t partition)
 static void
 s_choose (sim_t *sim, sim_client_t *self, uint32_t partition, uint32_t *slot, uint32_t *port)
 {
-    if (self->hint_slot[partition] == SIM_NOBODY && !self->plain && chance_of (&sim->chance, 0.5))
+    if (self->hint_slot[partition] == SIM_NOBODY && !self->plain && chance_of (&sim->chance.clients, 0.5))
         s_learn_route (sim, self, partition);
     *slot = self->hint_slot[partition];
     *port = self->hint_port[partition];
-    if (*slot != SIM_NOBODY && !self->plain && !chance_of (&sim->chance, 0.1))
+    if (*slot != SIM_NOBODY && !self->plain && !chance_of (&sim->chance.clients, 0.1))
         return;
-    *slot = chance_below (&sim->chance, sim->plan.slots);
+    *slot = chance_below (&sim->chance.clients, sim->plan.slots);
     *port = SIM_ROUTER_PORT;
 }
 
@@ -108,8 +108,8 @@ s_send (sim_t *sim, sim_client_t *self, uint32_t which)
             timer->actor = at;
             timer->a = ++pending->timer;
             uint64_t patience = self->plain     ? S_PLAIN
-                                : self->patient ? chance_between (&sim->chance, 1000000, 3500000)
-                                                : chance_between (&sim->chance, 150000, 350000);
+                                : self->patient ? chance_between (&sim->chance.clients, 1000000, 3500000)
+                                                : chance_between (&sim->chance.clients, 150000, 350000);
             sim_at (sim, sim->now + patience, timer);
         }
     while (which) {
@@ -143,7 +143,7 @@ s_on_timer (sim_t *sim, event_t *event)
         script_doubt (sim, self, pending);
         s_close (sim, self, pending);
     } else if (pending->open && pending->timer == event->a) {
-        if (chance_of (&sim->chance, 0.6))
+        if (chance_of (&sim->chance.clients, 0.6))
             self->hint_slot[pending->partition] = SIM_NOBODY;
         s_send (sim, self, 1u << event->actor);
     }
@@ -175,10 +175,10 @@ s_on_session_request (sim_t *sim, event_t *event)
         event_t *item = event_new (actor_on_item, bytes_of (NULL, 0));
         item->kind = ITEM_SESSION;
         item->process = process->index;
-        item->actor = chance_below (&sim->chance, process->actors_count);
+        item->actor = chance_below (&sim->chance.clients, process->actors_count);
         item->route.client = event->number;
         item->route.mark = event->a;
-        sim_at (sim, sim->now + chance_between (&sim->chance, 20, sim->plan.inner_delay), item);
+        sim_at (sim, sim->now + chance_between (&sim->chance.clients, 20, sim->plan.inner_delay), item);
     }
     event_free (event);
 }
@@ -190,14 +190,14 @@ s_ask_session (sim_t *sim, sim_client_t *self)
     event_t *event = event_new (s_on_session_request, bytes_of (NULL, 0));
     event->number = self->index;
     event->a = ++self->asked;
-    network_send (sim, SIM_NOBODY, chance_below (&sim->chance, sim->plan.slots), event);
-    s_step_in (sim, self, chance_between (&sim->chance, 100000, 300000));
+    network_send (sim, SIM_NOBODY, chance_below (&sim->chance.clients, sim->plan.slots), event);
+    s_step_in (sim, self, chance_between (&sim->chance.clients, 100000, 300000));
 }
 
 static void
 s_on_delayed (sim_t *sim, event_t *event)
 {
-    uint32_t slot = chance_below (&sim->chance, sim->plan.slots);
+    uint32_t slot = chance_below (&sim->chance.clients, sim->plan.slots);
     if (sim->faults_on)
         s_send_body (sim, &sim->clients[event->number], slot, SIM_ROUTER_PORT, event_body (event));
     event_free (event);
@@ -221,14 +221,14 @@ s_end_session (sim_t *sim, sim_client_t *self, const pending_t *last, bytes_t du
     self->expired = true;
     event_t *event = event_new (s_on_delayed, duplicate);
     event->number = self->index;
-    sim_at (sim, sim->now + chance_between (&sim->chance, 0, 5 * SIM_SECOND), event);
+    sim_at (sim, sim->now + chance_between (&sim->chance.clients, 0, 5 * SIM_SECOND), event);
 }
 
 static void
 s_maybe_end_session (sim_t *sim, sim_client_t *self, const pending_t *last)
 {
     if (!sim->plan.sessions_end || !sim->faults_on || self->open > 1 || last->session != self->session_number
-        || !chance_of (&sim->chance, 0.1))
+        || !chance_of (&sim->chance.clients, 0.1))
         return;
     buf_t duplicate = BUF_INIT;
     uint32_t session = SIM_NOBODY;
@@ -305,16 +305,18 @@ s_on_step (sim_t *sim, event_t *event)
         return;
     double renew = sim->plan.sessions_short ? 0.05 : 0.005;
     if (!self->plain
-        && (self->session_number == 0 || self->expired || self->asking || chance_of (&sim->chance, renew))) {
+        && (self->session_number == 0 || self->expired || self->asking
+            || chance_of (&sim->chance.clients, renew))) {
         s_ask_session (sim, self);
         return;
     }
-    uint32_t which = 0, burst = 1 + (chance_of (&sim->chance, 0.3) ? chance_below (&sim->chance, 3) : 0);
+    uint32_t which = 0,
+             burst = 1 + (chance_of (&sim->chance.clients, 0.3) ? chance_below (&sim->chance.clients, 3) : 0);
     while (burst-- && self->open < self->window && self->issued < self->wanted)
         which |= s_issue (sim, self);
     if (which)
         s_send (sim, self, which);
-    s_step_in (sim, self, chance_between (&sim->chance, 1000, sim->plan.think));
+    s_step_in (sim, self, chance_between (&sim->chance.clients, 1000, sim->plan.think));
 }
 
 static void
@@ -330,7 +332,7 @@ s_moved (sim_t *sim, sim_client_t *self, pending_t *pending, const meta_t *meta)
         return;
     }
     self->hint_slot[partition] = SIM_NOBODY;
-    s_again_in (sim, self, pending, chance_between (&sim->chance, 5000, 50000));
+    s_again_in (sim, self, pending, chance_between (&sim->chance.clients, 5000, 50000));
 }
 
 //  Without a session there is one answer.
@@ -369,7 +371,7 @@ s_answered (sim_t *sim, sim_client_t *self, pending_t *pending, const reply_t *r
         case ZGRID_MAYBE: {
             sim->totals.refused++;
             uint64_t retry = meta.given & META_retry && meta.retry < 30 ? meta.retry * 1000 : 30000;
-            s_again_in (sim, self, pending, chance_between (&sim->chance, retry / 2, retry * 2));
+            s_again_in (sim, self, pending, chance_between (&sim->chance.clients, retry / 2, retry * 2));
             return;
         }
         case ZGRID_SESSION_EXPIRED:
@@ -431,7 +433,7 @@ clients_start (sim_t *sim)
 {
     sim->clients_count = sim->plan.clients;
     for (uint32_t index = 0; index < sim->clients_count; index++)
-        s_begin (sim, index, chance_between (&sim->chance, 100000, 300000));
+        s_begin (sim, index, chance_between (&sim->chance.clients, 100000, 300000));
 }
 
 void

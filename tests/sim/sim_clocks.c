@@ -221,7 +221,7 @@ static int64_t
 s_random_error (sim_t *sim)
 {
     static const int64_t errors[] = { 2 * S_HOUR, -2 * S_HOUR, 5000, -5000, 0 };
-    return errors[chance_below (&sim->chance, sizeof errors / sizeof errors[0])];
+    return errors[chance_below (&sim->chance.clocks, sizeof errors / sizeof errors[0])];
 }
 
 static void
@@ -268,7 +268,7 @@ s_on_step (sim_t *sim, event_t *event)
     const view_t *view = check_newest (sim);
     machine_t *machine = &s_clocks.machines[s_clocks.wrong_slot];
     if (sim->faults_on && view && view->voters_count >= S_MEMBERS
-        && chance_of (&sim->chance, machine->error ? 0.05 : 0.5)) {
+        && chance_of (&sim->chance.clocks, machine->error ? 0.05 : 0.5)) {
         machine->error = s_random_error (sim);
         s_clocks.was_wrong = true;
         s_clocks.changed_at = s_true_time (sim);
@@ -291,9 +291,8 @@ clocks_side_start (sim_t *sim)
 {
     s_clocks.active = true;
     s_clocks.delay = S_DELAY_MS;
-    s_clocks.wrong_slot = chance_below (&sim->chance, sim->plan.slots);
+    s_clocks.wrong_slot = chance_below (&sim->chance.clocks, sim->plan.slots);
     sim->plan.voters_max = S_MEMBERS;
-    sim->plan.memory_limit = 0;
     sim_at (sim, SIM_SECOND / 4, event_new (s_on_step, bytes_of (NULL, 0)));
 }
 
@@ -304,14 +303,15 @@ clocks_side_start (sim_t *sim)
 static void
 s_random_restarts (sim_t *sim)
 {
-    machine_t *machine = &s_clocks.machines[chance_below (&sim->chance, S_MEMBERS)];
+    machine_t *machine = &s_clocks.machines[chance_below (&sim->chance.clocks, S_MEMBERS)];
     for (unsigned step = 0; step < S_STEPS && !sim->failed; step++) {
-        uint32_t victims = chance_below (&sim->chance, 1 << S_MEMBERS);
-        uint64_t downtime = chance_below (&sim->chance, 20);
+        uint32_t victims = chance_below (&sim->chance.clocks, 1 << S_MEMBERS);
+        uint64_t downtime = chance_below (&sim->chance.clocks, 20);
         for (uint32_t slot = 0; slot < S_MEMBERS; slot++)
             if (victims >> slot & 1)
                 process_kill (sim->at[slot],
-                              downtime * SIM_SECOND + chance_between (&sim->chance, 1000, 5 * SIM_SECOND));
+                              downtime * SIM_SECOND
+                                  + chance_between (&sim->chance.clocks, 1000, 5 * SIM_SECOND));
         machine->error = s_random_error (sim);
         s_check_after (sim, downtime + 7);
     }
@@ -452,10 +452,11 @@ s_random_steps (sim_t *sim)
 {
     static const uint64_t downtimes[] = { 1000, SIM_SECOND, 8 * SIM_SECOND };
     for (unsigned round = 0; round < S_STEPS / 2 && !sim->failed; round++) {
-        uint64_t downtime = downtimes[chance_below (&sim->chance, sizeof downtimes / sizeof *downtimes)];
-        process_kill (sim->at[chance_below (&sim->chance, S_MEMBERS)], downtime);
+        uint64_t downtime =
+            downtimes[chance_below (&sim->chance.clocks, sizeof downtimes / sizeof *downtimes)];
+        process_kill (sim->at[chance_below (&sim->chance.clocks, S_MEMBERS)], downtime);
         s_step_clocks (sim, s_random_error (sim));
-        for (unsigned left = chance_below (&sim->chance, 2) * 10 * S_KEYS; left; left--) {
+        for (unsigned left = chance_below (&sim->chance.clocks, 2) * 10 * S_KEYS; left; left--) {
             s_send_key (sim, check_newest (sim), S_KEYS + left);
             quiet_run (sim, sim->now + 5000);
         }
@@ -489,7 +490,7 @@ s_play (void (*run) (sim_t *sim), unsigned seed, char *why, size_t size)
     s_clocks.active = true;
     s_clocks.schedule = seed;
     quiet_plan (&sim, S_MEMBERS);
-    sim.chance.state += seed;
+    sim.chance = streams_of (seed);
     sim.plan.disks = true;
     sim.plan.return_wait = 60000;
     sim.plan.log_records = run == s_wrong_deadlines || run == s_random_steps ? 16 : 0;

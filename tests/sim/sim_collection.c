@@ -479,7 +479,7 @@ collection_side_start (sim_t *sim, collection_model_t *restored)
     if (restored)
         *self->model = *restored;
     self->restored = restored;
-    self->chance.state = sim->seed * 0xa0761d6478bd642f + sim->plan.copies + (restored ? 16 : 0);
+    self->chance = chance_named (sim->seed, "stream collections");
     self->next_element = restored ? 1000000 : 1;
     self->large_key = sim->plan.large_collections ? 1 + chance_below (&self->chance, 3) : MODEL_KEYS;
 }

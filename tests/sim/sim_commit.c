@@ -481,7 +481,8 @@ s_arrive (s_gateway_t *self)
     self->start = ++sim->commits->last_start;
     self->resolver = resolver_new (s_ask_for_resolver, s_is_gone, self);
     assert (self->resolver);
-    if (sim->seed % 2) // In the other schedules, only the primaries find what a gateway has left behind
+    if (choose_if (sim->seed, "resolver",
+                   0.5)) // In the other schedules, only the primaries find what a gateway has left behind
         resolver_scan (self->resolver, s_now (self));
 }
 
@@ -537,7 +538,7 @@ commit_side_start (sim_t *sim)
         return;
     commit_side_t *self = sim->commits = calloc (1, sizeof *self);
     assert (self);
-    self->chance.state = sim->seed * 0xa0761d6478bd642f + sim->plan.copies;
+    self->chance = chance_named (sim->seed, "stream commits");
     self->tags = intent_tags (sim->plan.partitions);
     for (uint32_t index = 0; index < S_GATEWAYS; index++) {
         self->gateways[index].sim = sim;

@@ -115,7 +115,7 @@ s_sync (process_t *process)
     sim_t *sim = process->sim;
     disk_t *self = process->disk;
     if (!self->halted && !self->syncing && sim->faults_on && sim->plan.full_disk > 0
-        && chance_of (&sim->chance, sim->plan.full_disk))
+        && chance_of (&sim->chance.disks, sim->plan.full_disk))
         s_set_full (process, true);
     if (self->full)
         return;
@@ -136,8 +136,8 @@ s_sync (process_t *process)
     memcpy (self->syncing_batch, self->written, sizeof self->written);
     event_t *event = event_new (s_on_synced, bytes_of (NULL, 0));
     event->process = process->index;
-    uint64_t most = sim->faults_on && chance_of (&sim->chance, 0.03) ? sim->plan.slow_sync : 3000;
-    sim_at (sim, sim->now + self->sync_time + chance_between (&sim->chance, 50, most), event);
+    uint64_t most = sim->faults_on && chance_of (&sim->chance.disks, 0.03) ? sim->plan.slow_sync : 3000;
+    sim_at (sim, sim->now + self->sync_time + chance_between (&sim->chance.disks, 50, most), event);
 }
 
 static void
@@ -148,7 +148,7 @@ s_tell (process_t *process, item_t kind, uint32_t actor, uint64_t number)
     item->process = process->index;
     item->actor = actor;
     item->a = number;
-    sim_at (process->sim, process->sim->now + chance_between (&process->sim->chance, 10, 500), item);
+    sim_at (process->sim, process->sim->now + chance_between (&process->sim->chance.disks, 10, 500), item);
 }
 
 static void
@@ -196,7 +196,7 @@ s_write_later (process_t *process)
     if (self->sync_at || self->synced == self->log.size)
         return;
     bool never = sim->plan.never >> process->slot & 1;
-    self->sync_at = sim->now + (never ? chance_between (&sim->chance, S_SECOND, S_NEVER) : S_SECOND);
+    self->sync_at = sim->now + (never ? chance_between (&sim->chance.disks, S_SECOND, S_NEVER) : S_SECOND);
     event_t *event = event_new (s_on_second, bytes_of (NULL, 0));
     event->process = process->index;
     event->a = self->sync_at;
@@ -218,7 +218,7 @@ s_set_full (process_t *process, bool full)
 {
     sim_t *sim = process->sim;
     process->disk->halted = full;
-    process->disk->full = full && !(sim->plan.mishaps && chance_of (&sim->chance, 0.5));
+    process->disk->full = full && !(sim->plan.mishaps && chance_of (&sim->chance.disks, 0.5));
     for (uint32_t actor = 0; actor < process->actors_count; actor++)
         s_tell (process, ITEM_HALT, actor, full ? HALT_FULL : HALT_NONE);
     if (!full)
@@ -226,7 +226,7 @@ s_set_full (process_t *process, bool full)
     sim->totals.full_disks++;
     event_t *event = event_new (s_on_room, bytes_of (NULL, 0));
     event->process = process->index;
-    sim_at (sim, sim->now + chance_between (&sim->chance, 100000, 8000000), event);
+    sim_at (sim, sim->now + chance_between (&sim->chance.disks, 100000, 8000000), event);
 }
 
 static void
@@ -258,7 +258,7 @@ s_on_synced (sim_t *sim, event_t *event)
     s_say_sound (self);
     s_tell_done (process, self->syncing_batch);
     uint32_t due = self->cutting ? UINT32_MAX : journal_table_due (&self->table, self->log.size, S_LOG_MAX);
-    if (due != UINT32_MAX && chance_of (&sim->chance, 0.3)) {
+    if (due != UINT32_MAX && chance_of (&sim->chance.disks, 0.3)) {
         self->cutting = true;
         s_tell (process, ITEM_CUT, due % sim->plan.partitions % process->actors_count, due);
     }
@@ -390,9 +390,9 @@ disk_keep (void *arg, const cluster_vote_t *vote)
     process_t *process = arg;
     disk_t *self = process->disk;
     if (self->hangs_since || s_is_writing_vote (process->sim, self, vote)
-        || (process->sim->faults_on && chance_of (&process->sim->chance, 0.01)))
+        || (process->sim->faults_on && chance_of (&process->sim->chance.disks, 0.01)))
         return false;
-    if (LEFT_OUT (vote_synced) && self->voted && chance_of (&process->sim->chance, 0.7))
+    if (LEFT_OUT (vote_synced) && self->voted && chance_of (&process->sim->chance.disks, 0.7))
         return true; // Lost with the process
     view_destroy (&self->view);
     self->view = view_copy (vote->view);
@@ -690,7 +690,7 @@ static bool
 s_stops_whole (process_t *process)
 {
     const disk_t *self = process->disk;
-    if (self->halted || self->waiting.size || !chance_of (&process->sim->chance, 0.2))
+    if (self->halted || self->waiting.size || !chance_of (&process->sim->chance.disks, 0.2))
         return false;
     for (uint32_t at = 0; at < process->actors_count; at++)
         if (!storage_is_kept (process->actors[at].storage))
@@ -721,11 +721,11 @@ disk_stop (process_t *process)
         self->later = false;
     }
     uint32_t rest = (uint32_t) (self->log.size - self->synced);
-    bool cached = sim->plan.mishaps && chance_of (&sim->chance, 0.4); // Only the process has ended
+    bool cached = sim->plan.mishaps && chance_of (&sim->chance.disks, 0.4); // Only the process has ended
     if (rest && !cached) {
-        uint32_t kept = chance_below (&sim->chance, rest + 1);
-        if (kept && chance_of (&sim->chance, 0.3))
-            self->log.data[self->synced + chance_below (&sim->chance, kept)] ^= 0x55;
+        uint32_t kept = chance_below (&sim->chance.disks, rest + 1);
+        if (kept && chance_of (&sim->chance.disks, 0.3))
+            self->log.data[self->synced + chance_below (&sim->chance.disks, kept)] ^= 0x55;
         self->log.size = self->synced + kept;
         sim->totals.torn += kept < rest;
     }
@@ -749,21 +749,21 @@ disk_damage (sim_t *sim, disk_t *self)
     uint64_t synced = 0;
     journal_reader_t reader = { .folder = self->id, .each = s_see_synced, .arg = &synced };
     self->synced = self->log.size = journal_reader_file (&reader, 0, buf_bytes (&self->log));
-    s_part_t *part = self->parts_count && chance_of (&sim->chance, 0.3)
-                         ? &self->parts[chance_below (&sim->chance, self->parts_count)]
+    s_part_t *part = self->parts_count && chance_of (&sim->chance.disks, 0.3)
+                         ? &self->parts[chance_below (&sim->chance.disks, self->parts_count)]
                          : NULL;
     if (part && part->pieces.size) {
-        size_t most = chance_below (&sim->chance, (uint32_t) part->pieces.size), sound = 0;
+        size_t most = chance_below (&sim->chance.disks, (uint32_t) part->pieces.size), sound = 0;
         for (size_t at = 0; at <= most;
              at += 2 * sizeof (uint64_t) + bytes_load8 (part->pieces.data + at + 8))
             sound = at;
         part->pieces.size = sound;
         part->damaged = true;
     } else if (synced > JOURNAL_HEAD) {
-        uint64_t from = synced > S_LOG_MAX && chance_of (&sim->chance, 0.5)
+        uint64_t from = synced > S_LOG_MAX && chance_of (&sim->chance.disks, 0.5)
                             ? synced - S_LOG_MAX + JOURNAL_HEAD
                             : JOURNAL_HEAD;
-        self->log.data[chance_between (&sim->chance, from, synced)]++;
+        self->log.data[chance_between (&sim->chance.disks, from, synced)]++;
     } else
         return false;
     self->harmed = true;

@@ -31,7 +31,7 @@ exec_next (sim_t *sim, sim_client_t *client, pending_t *pending)
     pending->exec = true;
     pending->wire = OP_EXEC;
     pending->key = 0;
-    pending->expected = chance_below (&sim->chance, S_KINDS);
+    pending->expected = chance_below (&sim->chance.clients, S_KINDS);
     if (pending->expected > S_READ)
         pending->expected = S_READ;
     pending->value = (int64_t) pending->id;

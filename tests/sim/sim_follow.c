@@ -460,7 +460,7 @@ follow_side_start (sim_t *sim, bool has_writers)
         return;
     follow_side_t *self = sim->followers = calloc (1, sizeof *self);
     assert (self);
-    self->chance.state = chance_next (&sim->chance);
+    self->chance = chance_named (sim->seed, "stream followers");
     //  Pairs of accounts share a hash tag, so some transfers stay within it.
     for (uint32_t key = 0; key < S_KEYS; key++)
         snprintf (self->keys[key], sizeof self->keys[key], "b{%" PRIu32 "}%" PRIu32,

@@ -32,7 +32,7 @@ s_is_declared (const view_t *view)
 static void
 s_declare (sim_t *sim)
 {
-    process_t *via = process_at (sim, chance_below (&sim->chance, sim->plan.slots));
+    process_t *via = process_at (sim, chance_below (&sim->chance.cache, sim->plan.slots));
     bytes_t words[] = { bytes_str ("map"), bytes_str (S_MAP), bytes_str ("policy"), bytes_str ("lru") };
     if (via && process_is_up (via))
         process_admin (via, words, 4);
@@ -43,9 +43,9 @@ s_write (sim_t *sim, const view_t *view)
 {
     static const char s_value[S_VALUE];
     char name[24];
-    (void) snprintf (name, sizeof name, "page%" PRIu32, chance_below (&sim->chance, 100000));
+    (void) snprintf (name, sizeof name, "page%" PRIu32, chance_below (&sim->chance.cache, 100000));
     const bytes_t key = bytes_str (name);
-    const value_t value = value_bytes (bytes_of (s_value, chance_below (&sim->chance, S_VALUE)));
+    const value_t value = value_bytes (bytes_of (s_value, chance_below (&sim->chance.cache, S_VALUE)));
     buf_t body = BUF_INIT;
     wire_begin (&body);
     wire_request (&body, 1, OP_PUT, bytes_str (S_MAP), &key, &value, NULL);
@@ -72,7 +72,7 @@ s_on_step (sim_t *sim, event_t *event)
         s_declare (sim);
     for (unsigned count = 0; count < S_WRITES && sim->faults_on && s_is_declared (view); count++)
         s_write (sim, view);
-    process_t *process = process_at (sim, chance_below (&sim->chance, sim->plan.slots_max));
+    process_t *process = process_at (sim, chance_below (&sim->chance.cache, sim->plan.slots_max));
     if (process && process_is_up (process))
         full_side_report_sizes (process);
     sim_at (sim, sim->now + S_STEP, event);

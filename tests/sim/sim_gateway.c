@@ -109,7 +109,7 @@ s_random (void *arg, uint8_t *bytes, size_t size)
 {
     router_t *self = arg;
     for (size_t at = 0; at < size; at++)
-        bytes[at] = (uint8_t) chance_below (&self->process->sim->chance, 256);
+        bytes[at] = (uint8_t) chance_below (&self->process->sim->chance.redis, 256);
 }
 
 static const char *
@@ -136,7 +136,7 @@ void
 gateways_connect (process_t *process, sim_socket_t *socket)
 {
     socket->process = process;
-    socket->router = chance_below (&process->sim->chance, process->gateways->count);
+    socket->router = chance_below (&process->sim->chance.redis, process->gateways->count);
     router_t *self = &process->gateways->routers[socket->router];
     socket->connection = redis_connection_new (self->gateway, "client:1", "member:6379", socket);
     assert (socket->connection);
@@ -337,11 +337,11 @@ s_config (const process_t *process)
         .password = "",
         .redirect = REDIRECT_NEVER,
         .connections_max = SIM_SOCKETS_MAX,
-        .requests_max = 4096,
+        .requests_max = (uint32_t) config_value_at (process->sim, CONFIG_gateway_pipeline, process->slot),
         .input_max = 1U << 20,
         .memory_max = 1U << 28,
-        .window_records = 1000,
-        .window_bytes = 4U << 20,
+        .window_records = config_value_at (process->sim, CONFIG_limits_window_records, process->slot),
+        .window_bytes = config_value_at (process->sim, CONFIG_limits_window_bytes, process->slot),
         .deadline = plan->gateway_deadline,
         .strict_order = plan->strict_order,
         .subscriptions_max = 16,
@@ -351,7 +351,7 @@ s_config (const process_t *process)
         .endpoint_host = "",
         .execute = commands_execute,
         //  Some schedules have no batches, so that whole pipelines take the path of declined ones.
-        .start_batch = process->sim->seed % 3 ? redis_batch_start : NULL,
+        .start_batch = choose_if (process->sim->seed, "Redis batches", 0.67) ? redis_batch_start : NULL,
         .interpreter = &sim_interpreter,
         .script_steps = 100000000,
         .script_bytes = 64U << 20,
@@ -377,9 +377,12 @@ s_start_router (process_t *process, uint32_t index)
                             .setting = s_setting,
                             .evaluate = s_evaluate };
     self->gateway = gateway_new (&config, &port);
-    forward_config_t forward = {
-        .self = process->id, .gateway_deadline = config.deadline, .silence = 200, .patience = 1500
-    };
+    forward_config_t forward = { .self = process->id,
+                                 .window_records = config.window_records,
+                                 .window_bytes = config.window_bytes,
+                                 .gateway_deadline = config.deadline,
+                                 .silence = 200,
+                                 .patience = 1500 };
     s_random (self, forward.seed, sizeof forward.seed);
     forward_port_t forward_port = { .arg = self, .send = s_send, .reply = s_reply, .session = s_session };
     self->forward = forward_new (&forward, &forward_port);
@@ -394,11 +397,11 @@ gateways_start (process_t *process)
     struct gateways *self = process->gateways = calloc (1, sizeof *self);
     assert (self);
     //  With a single router, a standalone node orders what clients see, but not the commits that are judged.
-    self->count = (uint32_t) chance_between (&process->sim->chance, process->sim->plan.slots == 1 ? 2 : 1,
-                                             S_ROUTERS_MAX + 1);
+    self->count = (uint32_t) chance_between (&process->sim->chance.redis,
+                                             process->sim->plan.slots == 1 ? 2 : 1, S_ROUTERS_MAX + 1);
     uint8_t seed[HASH_SEED_SIZE];
     for (size_t at = 0; at < sizeof seed; at++)
-        seed[at] = (uint8_t) chance_below (&process->sim->chance, 256);
+        seed[at] = (uint8_t) chance_below (&process->sim->chance.redis, 256);
     self->config = s_config (process);
     self->config.audience = audience_new (seed, NULL);
     assert (self->config.audience);

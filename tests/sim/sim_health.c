@@ -248,7 +248,7 @@ health_judge_prolong_faults (sim_t *sim)
 {
     uint64_t end = sim->now + S_LASTING;
     network_t *network = sim->network;
-    chance_t *chance = &sim->chance;
+    chance_t *chance = &sim->chance.faults;
     nemesis_stop (sim);
     for (uint32_t faults = 1 + chance_below (chance, 2); faults; faults--) {
         process_t *victim = process_at (sim, chance_below (chance, sim->plan.slots));

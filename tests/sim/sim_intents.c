@@ -16,10 +16,11 @@ intents_side_turn (actor_t *actor, uint64_t local)
     sim_t *sim = actor->process->sim;
     buf_t report = BUF_INIT;
     uint64_t next = intent_monitor_turn (actor->storage, local, &report);
-    if (report.size && !(sim->faults_on && chance_of (&sim->chance, 0.1))) { // A full queue loses the report
+    if (report.size
+        && !(sim->faults_on && chance_of (&sim->chance.threads, 0.1))) { // A full queue loses the report
         event_t *event = event_new (router_on_intents, buf_bytes (&report));
         event->process = actor->process->index;
-        sim_at (sim, sim->now + chance_between (&sim->chance, 20, sim->plan.inner_delay), event);
+        sim_at (sim, sim->now + chance_between (&sim->chance.threads, 20, sim->plan.inner_delay), event);
     }
     buf_clear (&report);
     return next;

@@ -379,7 +379,7 @@ joined_side_start (sim_t *sim)
         return;
     struct joined_side *side = sim->joined = calloc (1, sizeof *side);
     assert (side);
-    side->chance.state = sim->seed * 0x8ebc6af09c88c6e3 + sim->plan.copies;
+    side->chance = chance_named (sim->seed, "stream joined");
     for (uint32_t index = 0; index < S_GATEWAYS; index++) {
         event_t *event = event_new (s_on_step, bytes_of (NULL, 0));
         event->number = side->gateways[index].index = index;

@@ -90,8 +90,8 @@ s_send (sim_t *sim, s_key_t *self)
     event->process = SIM_NOBODY;
     event->port = SIM_ROUTER_PORT;
     event->route = (route_t) { .client = SIM_KEPT_CLIENT, .via = SIM_NOBODY };
-    network_send (sim, SIM_NOBODY, chance_below (&sim->chance, sim->plan.slots), event);
-    s_set_timer (sim, self, chance_between (&sim->chance, 100000, 300000));
+    network_send (sim, SIM_NOBODY, chance_below (&sim->chance.kept, sim->plan.slots), event);
+    s_set_timer (sim, self, chance_between (&sim->chance.kept, 100000, 300000));
 }
 
 //  The outcome of the last request on the old key may be unknown, so a new session also takes a new key.
@@ -109,7 +109,7 @@ s_start_session (sim_t *sim, s_key_t *self, const view_t *view)
 static s_action_t
 s_choose (sim_t *sim, const s_key_t *self)
 {
-    uint32_t choice = chance_below (&sim->chance, 100);
+    uint32_t choice = chance_below (&sim->chance.kept, 100);
     if (self->former && choice < 25)
         return choice < 15 ? S_FORMER_RENEW : S_FORMER_UNKEEP;
     if (!self->owner)
@@ -204,8 +204,9 @@ s_take_reply (sim_t *sim, s_key_t *self, const reply_t *reply)
     else
         sim_fail (sim, "kept key %" PRIu32 ": action %d gets %s, but the entry is held until %" PRIu64,
                   self->index, self->action, status_name ((int) status), self->held_until);
-    bool falls_silent = self->index >= S_KEYS / 2 && chance_of (&sim->chance, 0.05);
-    s_set_timer (sim, self, falls_silent ? self->ttl * 1500 : chance_between (&sim->chance, 1000, 400000));
+    bool falls_silent = self->index >= S_KEYS / 2 && chance_of (&sim->chance.kept, 0.05);
+    s_set_timer (sim, self,
+                 falls_silent ? self->ttl * 1500 : chance_between (&sim->chance.kept, 1000, 400000));
 }
 
 void
@@ -229,8 +230,6 @@ void
 kept_side_plan (plan_t *plan)
 {
     plan->kept = true;
-    plan->level = FEATURE_KEPT_ENTRIES;
-    plan->memory_limit = 0;
     plan->quiet = 12 * SIM_SECOND;
 }
 
@@ -244,7 +243,7 @@ kept_side_start (sim_t *sim)
     for (uint32_t index = 0; index < S_KEYS; index++) {
         s_key_t *self = &sim->kept->keys[index];
         self->id = self->index = index;
-        self->ttl = chance_between (&sim->chance, 500, S_TTL_MAX);
+        self->ttl = chance_between (&sim->chance.kept, 500, S_TTL_MAX);
         s_set_timer (sim, self, 100000);
     }
 }
@@ -262,7 +261,9 @@ s_count_remains (sim_t *sim)
             uint32_t local = partition / process->actors_count;
             const map_t *map = map_find (storage, bytes_str (S_MAP));
             const store_t *store = map ? map_store (map, local) : NULL;
-            count += storage->partitions[local].locks.lapses.count + (store ? store_entries (store) : 0);
+            count += store ? store_entries (store) : 0;
+            if (!sim->plan.owned && !sim->plan.followers) // Their records are in the same table
+                count += storage->partitions[local].locks.lapses.count;
         }
     return count;
 }

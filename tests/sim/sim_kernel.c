@@ -1,37 +1,9 @@
-//  sim_kernel: chance, events, and the order in which they happen.
+//  sim_kernel: events, and the order in which they happen.
 //  SPDX-License-Identifier: MPL-2.0
 #include <assert.h>
 #include <stdlib.h>
 
 #include "sim.h"
-
-//  SplitMix64 (Steele, Lea, Flood, "Fast splittable pseudorandom number generators", 2014)
-uint64_t
-chance_next (chance_t *self)
-{
-    uint64_t z = self->state += 0x9e3779b97f4a7c15;
-    z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9;
-    z = (z ^ (z >> 27)) * 0x94d049bb133111eb;
-    return z ^ (z >> 31);
-}
-
-uint32_t
-chance_below (chance_t *self, uint32_t limit)
-{
-    return limit ? (uint32_t) ((chance_next (self) >> 32) * limit >> 32) : 0;
-}
-
-bool
-chance_of (chance_t *self, double probability)
-{
-    return probability > 0 && (double) (chance_next (self) >> 11) < probability * 9007199254740992.0;
-}
-
-uint64_t
-chance_between (chance_t *self, uint64_t low, uint64_t high)
-{
-    return high > low ? low + chance_next (self) % (high - low) : low;
-}
 
 void
 sim_session_random (sim_t *sim, uint8_t random[SESSION_RANDOM])

@@ -122,7 +122,7 @@ s_send (void *arg, node_id_t to, const char *endpoint, bytes_t body)
     node->load.bytes += body.size;
     event_t *event = event_new (s_on_message, body);
     event->slot = (uint32_t) strtoul (endpoint + strlen (S_PREFIX), NULL, 10);
-    sim_at (sim, sim->now + chance_between (&sim->chance, 200, 2000), event);
+    sim_at (sim, sim->now + chance_between (&sim->chance.network, 200, 2000), event);
 }
 
 static void
@@ -152,7 +152,7 @@ large_start (large_t *self, uint32_t expect)
     uint32_t number = self->count++;
     node_t *node = &self->nodes[number];
     node->large = self;
-    node->id = chance_next (&self->sim.chance) / VIEW_MEMBERS_MAX * VIEW_MEMBERS_MAX + number;
+    node->id = chance_next (&self->sim.chance.network) / VIEW_MEMBERS_MAX * VIEW_MEMBERS_MAX + number;
     cluster_config_t config = {
         .self = { .id = node->id, .weight = 100, .router_port = 6000, .beacon_port = 7000, .actors = 4 },
         .partitions = self->partitions,
@@ -172,7 +172,7 @@ large_start (large_t *self, uint32_t expect)
         config.self.peer_ports[actor] = 7100 + actor;
     }
     for (size_t at = 0; at < sizeof config.random; at++)
-        config.random[at] = (uint8_t) chance_next (&self->sim.chance);
+        config.random[at] = (uint8_t) chance_next (&self->sim.chance.network);
     cluster_port_t port = { .arg = node, .send = s_send, .event = s_ignore_event, .hand_over = s_hand_over };
     node->cluster = cluster_new (&config, &port, &node->lease, large_now (self));
     assert (node->cluster);
@@ -371,7 +371,7 @@ large_new (uint32_t partitions, uint64_t seed)
     self->handovers = calloc (partitions, sizeof *self->handovers);
     assert (self->handovers);
     self->partitions = partitions;
-    self->sim.chance.state = seed;
+    self->sim.chance = streams_of (seed);
     self->sim.now = SIM_SECOND;
     self->timer_ns = UINT64_MAX;
     for (unsigned attempt = 0; attempt < 1000; attempt++) {

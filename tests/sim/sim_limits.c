@@ -19,18 +19,6 @@
 #define S_FAILURE_CHANCE 0.02
 
 void
-limits_side_plan (plan_t *plan, unsigned sides)
-{
-    plan->limits = sides & SIDE_LIMITS;
-    plan->allocations = sides & SIDE_ALLOCATIONS;
-    if (!plan->limits && !plan->allocations)
-        return;
-    //  Otherwise the large values would not fit, or take minutes to move.
-    plan->memory_limit = plan->pace = 0;
-    plan->move_bytes = 200000;
-}
-
-void
 limits_side_configure (const process_t *process, storage_config_t *config)
 {
     const sim_t *sim = process->sim;
@@ -62,9 +50,9 @@ s_on_step (sim_t *sim, event_t *event)
 {
     if (check_newest (sim) && sim->faults_on) {
         char key[S_KEY_HIGH];
-        memset (key, 'a' + (int) chance_below (&sim->chance, S_KEYS), sizeof key);
-        size_t size = chance_between (&sim->chance, S_VALUE_HIGH / 2, S_VALUE_HIGH);
-        s_write (sim, bytes_of (key, sizeof key), chance_of (&sim->chance, 0.2) ? 0 : size);
+        memset (key, 'a' + (int) chance_below (&sim->chance.limits, S_KEYS), sizeof key);
+        size_t size = chance_between (&sim->chance.limits, S_VALUE_HIGH / 2, S_VALUE_HIGH);
+        s_write (sim, bytes_of (key, sizeof key), chance_of (&sim->chance.limits, 0.2) ? 0 : size);
     }
     sim_at (sim, sim->now + S_STEP, event);
 }
@@ -97,8 +85,8 @@ limits_side_begin_shortage (const actor_t *actor)
     sim_t *sim = actor->process->sim;
     if (s_fails_once && s_has_many_parts (actor->storage))
         s_first_failure = 1;
-    else if (sim->plan.allocations && sim->faults_on && chance_of (&sim->chance, S_FAILURE_CHANCE))
-        s_first_failure = chance_between (&sim->chance, 1, 3);
+    else if (sim->plan.allocations && sim->faults_on && chance_of (&sim->chance.limits, S_FAILURE_CHANCE))
+        s_first_failure = chance_between (&sim->chance.limits, 1, 3);
     if (s_first_failure)
         mem_fail_at (s_first_failure);
 }

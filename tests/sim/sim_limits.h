@@ -5,11 +5,7 @@
 
 #include "sim.h"
 
-//  Adjusts the plan to SIDE_LIMITS and SIDE_ALLOCATIONS.
-void
-limits_side_plan (plan_t *plan, unsigned sides);
-
-//  With SIDE_LIMITS, gives a process either the low or the high limits.
+//  With the ingredient `limits`, gives a process either the low or the high limits.
 void
 limits_side_configure (const process_t *process, storage_config_t *config);
 

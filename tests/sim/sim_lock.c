@@ -318,7 +318,7 @@ lock_side_start (sim_t *sim)
         return;
     lock_side_t *self = sim->locks = calloc (1, sizeof *self);
     assert (self);
-    self->chance.state = sim->seed * 0x9fb21c651e98df25 + sim->plan.copies;
+    self->chance = chance_named (sim->seed, "stream locks");
 }
 
 void
@@ -363,7 +363,8 @@ s_settled (sim_t *sim, char *why, size_t size)
         const process_t *process = process_at (sim, slot);
         for (uint32_t at = 0; process && at < process->actors_count; at++) {
             const stats_t *stats = storage_stats (process->actors[at].storage);
-            if (!stats->locks && !stats->lock_waiters && !stats->parked)
+            //  The fenced transactions of `shared` leave their locks held.
+            if ((!stats->locks || sim->plan.shared) && !stats->lock_waiters && !stats->parked)
                 continue;
             snprintf (why, size,
                       "n%" PRIu32 " has %" PRIu64 " locks, %" PRIu64 " waiters, %" PRIu64 " parked", slot,

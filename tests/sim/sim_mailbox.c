@@ -44,7 +44,7 @@ s_on_turn (sim_t *sim, event_t *event)
         if (process_is_up (process))
             s_turn (self);
         else // A pause can be cut short, so its end is not known yet
-            s_schedule (self, sim->now + chance_between (&sim->chance, 1000, MAILBOX_DELAY_MAX));
+            s_schedule (self, sim->now + chance_between (&sim->chance.threads, 1000, MAILBOX_DELAY_MAX));
     }
     event_free (event);
 }
@@ -53,8 +53,8 @@ void
 mailbox_wake (mailbox_t *self)
 {
     sim_t *sim = self->process->sim;
-    uint64_t limit = chance_of (&sim->chance, 0.05) ? MAILBOX_DELAY_MAX : 300;
-    s_schedule (self, sim->now + chance_between (&sim->chance, 10, limit));
+    uint64_t limit = chance_of (&sim->chance.threads, 0.05) ? MAILBOX_DELAY_MAX : 300;
+    s_schedule (self, sim->now + chance_between (&sim->chance.threads, 10, limit));
 }
 
 event_t *

@@ -30,7 +30,7 @@ s_kill (process_t *victim, const char *what)
     sim_t *sim = victim->sim;
     TRACE (sim, "kill n%" PRIu32 ": %s", victim->slot, what);
     sim->totals.kills++;
-    process_kill (victim, chance_between (&sim->chance, 1000, 2000000));
+    process_kill (victim, chance_between (&sim->chance.mishaps, 1000, 2000000));
 }
 
 static void
@@ -58,7 +58,7 @@ s_lose (sim_t *sim, process_t *victim)
     TRACE (sim, "n%" PRIu32 " gets a copy of the disk of n%" PRIu32, victim->slot, sim->mishaps->slot);
     sim->disks[victim->slot] = sim->mishaps->older;
     sim->mishaps->older = NULL;
-    disk_renew (sim->disks[victim->slot], chance_next (&sim->chance) | 1);
+    disk_renew (sim->disks[victim->slot], chance_next (&sim->chance.mishaps) | 1);
     sim->totals.renewed_disks++;
 }
 
@@ -167,12 +167,12 @@ static void
 s_strike (sim_t *sim)
 {
     struct mishaps *self = sim->mishaps;
-    process_t *victim = process_at (sim, chance_below (&sim->chance, sim->plan.slots));
+    process_t *victim = process_at (sim, chance_below (&sim->chance.mishaps, sim->plan.slots));
     network_mark (sim);
     if (!victim || !disk_state (victim->disk).view || self->original || sim->network->loss > 0.05
         || self->unused_count + 2 > S_UNUSED_MAX)
         return;
-    uint32_t what = chance_below (&sim->chance, 10);
+    uint32_t what = chance_below (&sim->chance.mishaps, 10);
     if (what < 3)
         s_lose (sim, victim);
     else if (what < 7)
@@ -181,7 +181,7 @@ s_strike (sim_t *sim)
         s_move (sim, victim);
     else if (!self->older)
         s_keep_copy (sim, victim);
-    if (!victim->alive && chance_of (&sim->chance, 0.25))
+    if (!victim->alive && chance_of (&sim->chance.mishaps, 0.25))
         nemesis_black_out (sim);
 }
 
@@ -224,7 +224,7 @@ s_accept_losses (sim_t *sim)
         sim->totals.accepted_losses++;
         s_accept (sim, partition);
         TRACE (sim, "an operator accepts the loss of p%" PRIu32, partition);
-        if (damaged && chance_of (&sim->chance, 0.4)) {
+        if (damaged && chance_of (&sim->chance.mishaps, 0.4)) {
             for (uint32_t other = 0; other < sim->plan.partitions; other++)
                 if (disk_state (damaged->disk).sound_to[other] == SOUND_DAMAGED)
                     s_accept (sim, other);
@@ -248,7 +248,7 @@ s_on_step (sim_t *sim, event_t *event)
         s_kill (process_at (sim, self->slot), "its own disk is put back");
     if (sim->faults_on) {
         self->operator_at = sim->now + 2 * S_OPERATOR;
-        if (check_newest (sim) && chance_of (&sim->chance, 0.4) && s_voters_return (sim))
+        if (check_newest (sim) && chance_of (&sim->chance.mishaps, 0.4) && s_voters_return (sim))
             s_strike (sim);
         if (self->older && !self->original)
             s_use_copy (sim);
@@ -257,7 +257,7 @@ s_on_step (sim_t *sim, event_t *event)
         self->operator_at = sim->now + S_OPERATOR;
         s_accept_losses (sim);
     }
-    sim_at (sim, sim->now + chance_between (&sim->chance, 50000, 600000), event);
+    sim_at (sim, sim->now + chance_between (&sim->chance.mishaps, 50000, 600000), event);
 }
 
 void

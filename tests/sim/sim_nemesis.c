@@ -122,10 +122,19 @@ s_leaves_alone (sim_t *sim, const process_t *victim)
 //  ------------------------------------------------------------------------------------------------
 //  Faults at random places
 
+//  The length of a fault. In some schedules all faults are short, and in some they are long.
+static uint64_t
+s_length (sim_t *sim, uint64_t low, uint64_t high)
+{
+    static const uint64_t tenths[] = { 10, 10, 10, 3, 25 };
+    uint64_t scale = sim->plan.is_random ? tenths[choose_below (sim->seed, "length of faults", 5)] : 10;
+    return chance_between (&sim->chance.faults, low, high) * scale / 10;
+}
+
 static process_t *
 s_any (sim_t *sim)
 {
-    return process_at (sim, chance_below (&sim->chance, sim->plan.slots));
+    return process_at (sim, chance_below (&sim->chance.faults, sim->plan.slots));
 }
 
 static void
@@ -137,15 +146,16 @@ s_kill (sim_t *sim)
         return;
     sim->totals.kills++;
     TRACE (sim, "kill n%" PRIu32, victim->slot);
-    process_kill (victim, chance_of (&sim->chance, 0.3) ? chance_between (&sim->chance, 1000, 100000)
-                                                        : chance_between (&sim->chance, 50000, 2000000));
+    process_kill (victim, chance_of (&sim->chance.faults, 0.3)
+                              ? chance_between (&sim->chance.faults, 1000, 100000)
+                              : s_length (sim, 50000, 2000000));
 }
 
 //  All machines with disks lose power at once, and return in any order.
 void
 nemesis_black_out (sim_t *sim)
 {
-    uint64_t most = chance_of (&sim->chance, 0.5) ? 300000 : 4000000;
+    uint64_t most = chance_of (&sim->chance.faults, 0.5) ? 300000 : 4000000;
     if (!check_newest (sim) || !sim->plan.disks)
         return;
     sim->totals.blackouts++;
@@ -153,14 +163,14 @@ nemesis_black_out (sim_t *sim)
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {
         process_t *process = process_at (sim, slot);
         if (process && process->disk)
-            process_kill (process, chance_between (&sim->chance, 1000, most));
+            process_kill (process, chance_between (&sim->chance.faults, 1000, most));
     }
 }
 
 static void
 s_pause (sim_t *sim, process_t *victim, uint64_t low, uint64_t high)
 {
-    uint64_t until = sim->now + chance_between (&sim->chance, low, high);
+    uint64_t until = sim->now + s_length (sim, low, high);
     if (!victim || victim->paused_until >= until)
         return;
     victim->paused_until = until;
@@ -172,20 +182,20 @@ static void
 s_stop_in_turn (sim_t *sim)
 {
     const view_t *view = check_newest (sim);
-    uint32_t partition = chance_below (&sim->chance, sim->plan.partitions);
+    uint32_t partition = chance_below (&sim->chance.faults, sim->plan.partitions);
     process_t *victim = view ? process_of (sim, view->parts[partition].primary) : NULL;
     if (!victim || !victim->alive)
         return;
     victim->stop_in_turn = true;
-    victim->stop_early = chance_of (&sim->chance, 0.5);
-    victim->stop_actor = chance_of (&sim->chance, 0.2);
-    victim->stop_for = chance_between (&sim->chance, 100000, 2500000);
+    victim->stop_early = chance_of (&sim->chance.faults, 0.5);
+    victim->stop_actor = chance_of (&sim->chance.faults, 0.2);
+    victim->stop_for = s_length (sim, 100000, 2500000);
 }
 
 static void
 s_cut_halves (sim_t *sim)
 {
-    uint64_t side = chance_next (&sim->chance);
+    uint64_t side = chance_next (&sim->chance.faults);
     for (uint32_t a = 0; a < sim->plan.slots_max; a++)
         for (uint32_t b = 0; b < sim->plan.slots_max; b++)
             if ((side >> a & 1) != (side >> b & 1))
@@ -195,7 +205,7 @@ s_cut_halves (sim_t *sim)
 static void
 s_cut_one (sim_t *sim, uint32_t slot)
 {
-    bool clients = chance_of (&sim->chance, 0.3);
+    bool clients = chance_of (&sim->chance.faults, 0.3);
     for (uint32_t other = 0; other < sim->plan.slots_max; other++) {
         network_cut (sim, slot, other);
         network_cut (sim, other, slot);
@@ -209,10 +219,10 @@ s_cut_one (sim_t *sim, uint32_t slot)
 static void
 s_cut (sim_t *sim)
 {
-    uint32_t slot = chance_below (&sim->chance, sim->plan.slots);
+    uint32_t slot = chance_below (&sim->chance.faults, sim->plan.slots);
     network_heal (sim);
     sim->totals.cuts++;
-    switch (chance_below (&sim->chance, 3)) {
+    switch (chance_below (&sim->chance.faults, 3)) {
         case 0:
             s_cut_halves (sim);
             break;
@@ -220,11 +230,11 @@ s_cut (sim_t *sim)
             s_cut_one (sim, slot);
             break;
         default: { // Some directions
-            uint32_t other = chance_below (&sim->chance, sim->plan.slots);
+            uint32_t other = chance_below (&sim->chance.faults, sim->plan.slots);
             network_cut (sim, slot, other);
-            if (chance_of (&sim->chance, 0.5))
+            if (chance_of (&sim->chance.faults, 0.5))
                 network_cut (sim, other, slot);
-            network_cut (sim, chance_below (&sim->chance, sim->plan.slots), slot);
+            network_cut (sim, chance_below (&sim->chance.faults, sim->plan.slots), slot);
         }
     }
     TRACE (sim, "cut around n%" PRIu32, slot);
@@ -234,7 +244,7 @@ static void
 s_weather (sim_t *sim)
 {
     network_t *network = sim->network;
-    chance_t *chance = &sim->chance;
+    chance_t *chance = &sim->chance.faults;
     network->loss = chance_of (chance, 0.5) ? 0 : 0.15 * chance_below (chance, 100) / 100;
     network->duplication = chance_of (chance, 0.5) ? 0 : 0.3 * chance_below (chance, 100) / 100;
     network->latency_max = chance_of (chance, 0.7) ? 10000 : chance_between (chance, 10000, 150000);
@@ -266,9 +276,9 @@ s_cut_between (sim_t *sim, const process_t *a, const process_t *b, double both, 
         return;
     network_heal (sim);
     network_cut (sim, a->slot, b->slot);
-    if (chance_of (&sim->chance, both))
+    if (chance_of (&sim->chance.faults, both))
         network_cut (sim, b->slot, a->slot);
-    sim->cut_until = sim->now + chance_between (&sim->chance, low, high);
+    sim->cut_until = sim->now + s_length (sim, low, high);
     sim->totals.role_cuts++;
     TRACE (sim, "cut n%" PRIu32 " - n%" PRIu32 " until %.3f", a->slot, b->slot,
            (double) sim->cut_until / 1e6);
@@ -282,9 +292,9 @@ s_stall (sim_t *sim, process_t *victim, uint32_t partition)
         return;
     network_heal (sim);
     s_cut_one (sim, victim->slot);
-    sim->cut_until = sim->now + chance_between (&sim->chance, 1300000, 2200000);
+    sim->cut_until = sim->now + s_length (sim, 1300000, 2200000);
     victim->actors[partition % victim->actors_count].stalled_until = sim->cut_until
-                                                                     + chance_between (&sim->chance, 0,
+                                                                     + chance_between (&sim->chance.faults, 0,
                                                                                        1200000);
     sim->totals.stalls++;
     TRACE (sim, "n%" PRIu32 " stalls in p%" PRIu32 ", cut off until %.3f", victim->slot, partition,
@@ -318,8 +328,8 @@ s_isolate (sim_t *sim, const process_t *victim, const part_t *part)
     }
     event_t *event = event_new (s_on_isolate, bytes_of (NULL, 0));
     event->slot = victim->slot;
-    sim_at (sim, sim->now + chance_between (&sim->chance, 20000, 350000), event);
-    sim->cut_until = sim->now + chance_between (&sim->chance, 1700000, 3000000);
+    sim_at (sim, sim->now + chance_between (&sim->chance.faults, 20000, 350000), event);
+    sim->cut_until = sim->now + s_length (sim, 1700000, 3000000);
     sim->totals.isolations++;
     TRACE (sim, "n%" PRIu32 " is isolated until %.3f", victim->slot, (double) sim->cut_until / 1e6);
 }
@@ -330,13 +340,13 @@ s_role (sim_t *sim)
     const view_t *view = check_newest (sim);
     if (!view || sim->now < sim->cut_until)
         return;
-    uint32_t partition = chance_below (&sim->chance, sim->plan.partitions);
+    uint32_t partition = chance_below (&sim->chance.faults, sim->plan.partitions);
     const part_t *part = &view->parts[partition];
     if (!part->reps_count)
         return;
     process_t *primary = process_of (sim, part->primary), *coordinator = nemesis_coordinator (sim);
-    process_t *backup = process_of (sim, part->reps[chance_below (&sim->chance, part->reps_count)]);
-    switch (chance_below (&sim->chance, 6)) {
+    process_t *backup = process_of (sim, part->reps[chance_below (&sim->chance.faults, part->reps_count)]);
+    switch (chance_below (&sim->chance.faults, 6)) {
         case 4:
             s_stall (sim, primary, partition);
             break;
@@ -372,7 +382,7 @@ nemesis_strike (sim_t *sim, process_t *victim, strike_t strike, uint32_t partiti
                 return false;
             sim->totals.kills++;
             TRACE (sim, "kill n%" PRIu32, victim->slot);
-            process_kill (victim, chance_between (&sim->chance, 50000, 2000000));
+            process_kill (victim, s_length (sim, 50000, 2000000));
             return true;
         case STRIKE_PAUSE:
             s_pause (sim, victim, 1200000, 2500000);
@@ -382,15 +392,16 @@ nemesis_strike (sim_t *sim, process_t *victim, strike_t strike, uint32_t partiti
                 return false;
             network_heal (sim);
             s_cut_one (sim, victim->slot);
-            sim->cut_until = sim->now + chance_between (&sim->chance, 500000, 2500000);
+            sim->cut_until = sim->now + s_length (sim, 500000, 2500000);
             sim->totals.role_cuts++;
             TRACE (sim, "n%" PRIu32 " is cut off until %.3f", victim->slot, (double) sim->cut_until / 1e6);
             return true;
         default:
             if (!victim->actors_count)
                 return false;
-            victim->actors[partition % victim->actors_count].stalled_until =
-                sim->now + chance_between (&sim->chance, 300000, 1500000);
+            victim->actors[partition % victim->actors_count].stalled_until = sim->now
+                                                                             + s_length (sim, 300000,
+                                                                                         1500000);
             sim->totals.stalls++;
             TRACE (sim, "n%" PRIu32 " stalls in p%" PRIu32, victim->slot, partition);
             return true;
@@ -402,9 +413,10 @@ s_on_strike (sim_t *sim, event_t *event)
 {
     process_t *victims[STRIKE_ROLES] = { sim->processes[event->process], process_of (sim, event->to_id),
                                          nemesis_coordinator (sim) };
-    process_t *victim = victims[chance_below (&sim->chance, STRIKE_ROLES)];
+    process_t *victim = victims[chance_below (&sim->chance.faults, STRIKE_ROLES)];
     if (sim->faults_on
-        && nemesis_strike (sim, victim, (strike_t) chance_below (&sim->chance, STRIKES), event->number))
+        && nemesis_strike (sim, victim, (strike_t) chance_below (&sim->chance.faults, STRIKES),
+                           event->number))
         sim->totals.struck[event->kind]++;
     event_free (event);
 }
@@ -412,15 +424,18 @@ s_on_strike (sim_t *sim, event_t *event)
 void
 nemesis_on_move (sim_t *sim, const process_t *source, const migration_info_t *move)
 {
-    if (!sim->faults_on || !chance_of (&sim->chance, 0.08))
+    if (!sim->faults_on || !chance_of (&sim->chance.faults, 0.08))
         return;
     event_t *event = event_new (s_on_strike, bytes_of (NULL, 0));
     event->process = source->index;
     event->to_id = move->target;
     event->number = move->partition;
     event->kind = move->state;
-    sim_at (sim, sim->now + chance_between (&sim->chance, 0, chance_of (&sim->chance, 0.5) ? 1000 : 30000),
-            event);
+    sim_at (
+        sim,
+        sim->now
+            + chance_between (&sim->chance.faults, 0, chance_of (&sim->chance.faults, 0.5) ? 1000 : 30000),
+        event);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -432,7 +447,7 @@ s_leave (sim_t *sim)
 {
     uint32_t data = 0;
     process_t *victim = s_any (sim);
-    if (victim && victim->disk && victim->view && !victim->leaving && chance_of (&sim->chance, 0.7)) {
+    if (victim && victim->disk && victim->view && !victim->leaving && chance_of (&sim->chance.faults, 0.7)) {
         TRACE (sim, "n%" PRIu32 " begins a planned stop", victim->slot);
         process_stop (victim);
         return;
@@ -479,12 +494,12 @@ s_move (sim_t *sim)
     char partition[8], member[16];
     if (!via || !via->view)
         return;
-    bool handover = chance_of (&sim->chance, 0.6);
-    uint32_t which = chance_below (&sim->chance, sim->plan.partitions);
+    bool handover = chance_of (&sim->chance.faults, 0.6);
+    uint32_t which = chance_below (&sim->chance.faults, sim->plan.partitions);
     const part_t *part = &via->view->parts[which];
-    uint32_t slot = chance_below (&sim->chance, sim->plan.slots);
+    uint32_t slot = chance_below (&sim->chance.faults, sim->plan.slots);
     const process_t *backup = part->reps_count ? process_of (
-                                  sim, part->reps[chance_below (&sim->chance, part->reps_count)])
+                                  sim, part->reps[chance_below (&sim->chance.faults, part->reps_count)])
                                                : NULL;
     if (handover && backup)
         slot = backup->slot;
@@ -502,8 +517,44 @@ s_move (sim_t *sim)
 //  ------------------------------------------------------------------------------------------------
 //  Steps
 
-void
-nemesis_on_step (sim_t *sim, event_t *event)
+static void
+s_pause_any (sim_t *sim)
+{
+    s_pause (sim, s_any (sim), 100000, 3000000);
+}
+
+static void
+s_cut_or_heal (sim_t *sim)
+{
+    if (sim->now >= sim->cut_until && chance_of (&sim->chance.faults, 0.5))
+        s_cut (sim);
+    else if (sim->now >= sim->cut_until)
+        network_heal (sim);
+}
+
+static const struct {
+    const char *name;
+    uint32_t weight;
+    void (*inject) (sim_t *sim);
+} s_faults[] = {
+    { "kills", 3, s_kill },       { "blackouts", 1, nemesis_black_out },
+    { "pauses", 2, s_pause_any }, { "pauses in a turn", 2, s_stop_in_turn },
+    { "cuts", 4, s_cut_or_heal }, { "weather", 2, s_weather },
+    { "departures", 1, s_leave }, { "arrivals", 1, s_arrive },
+    { "migrations", 2, s_move },  { "faults at roles", 3, s_role },
+};
+#define S_FAULTS (sizeof s_faults / sizeof *s_faults)
+
+//  Most schedules leave some kinds of faults out. The others then come more often, and are not undone by
+//  those that are missing, which reaches states that a mix of all kinds does not.
+static bool
+s_has (const sim_t *sim, const char *kind)
+{
+    return choose_if (sim->seed, "all faults", 0.3) || choose_if (sim->seed, kind, 0.6);
+}
+
+static void
+s_on_step (sim_t *sim, event_t *event)
 {
     if (!sim->faults_on) {
         event_free (event);
@@ -511,50 +562,29 @@ nemesis_on_step (sim_t *sim, event_t *event)
     }
     if (sim->plan.levels)
         s_upgrade (sim);
-    if (sim->plan.disks && chance_of (&sim->chance, 0.05))
-        nemesis_black_out (sim);
-    switch (chance_below (&sim->chance, 20)) {
-        case 0:
-        case 1:
-        case 2:
-            s_kill (sim);
-            break;
-        case 3:
-        case 4:
-            s_pause (sim, s_any (sim), 100000, 3000000);
-            break;
-        case 5:
-        case 6:
-            s_stop_in_turn (sim);
-            break;
-        case 7:
-        case 8:
-            if (sim->now >= sim->cut_until)
-                s_cut (sim);
-            break;
-        case 9:
-        case 10:
-            if (sim->now >= sim->cut_until)
-                network_heal (sim);
-            break;
-        case 11:
-        case 12:
-            s_weather (sim);
-            break;
-        case 13:
-            s_leave (sim);
-            break;
-        case 14:
-            s_arrive (sim);
-            break;
-        case 15:
-        case 16:
-            s_move (sim);
-            break;
-        default:
-            s_role (sim);
-    }
-    sim_at (sim, sim->now + chance_between (&sim->chance, 50000, 600000), event);
+    uint32_t total = 0, chosen = S_FAULTS;
+    for (uint32_t at = 0; at < S_FAULTS; at++)
+        if (event->a >> at & 1) {
+            total += s_faults[at].weight;
+            chosen = chance_below (&sim->chance.faults, total) < s_faults[at].weight ? at : chosen;
+        }
+    if (chosen < S_FAULTS)
+        s_faults[chosen].inject (sim);
+    if (!s_has (sim, "cuts") && sim->now >= sim->cut_until) // Nothing else would end the cuts at roles
+        network_heal (sim);
+    sim_at (sim, sim->now + chance_between (&sim->chance.faults, 50000, event->b), event);
+}
+
+void
+nemesis_start (sim_t *sim)
+{
+    static const uint64_t intervals[] = { 300000, 600000, 600000, 1500000 };
+    event_t *event = event_new (s_on_step, bytes_of (NULL, 0));
+    for (uint32_t at = 0; at < S_FAULTS; at++)
+        event->a |= (uint64_t) s_has (sim, s_faults[at].name) << at;
+    event->b =
+        intervals[choose_below (sim->seed, "time between faults", sizeof intervals / sizeof *intervals)];
+    sim_at (sim, 1500000, event);
 }
 
 void

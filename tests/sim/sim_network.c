@@ -17,7 +17,7 @@ static uint64_t
 s_delay (sim_t *self)
 {
     network_t *network = self->network;
-    chance_t *chance = &self->chance;
+    chance_t *chance = &self->chance.network;
     if (!chance_of (chance, 0.02) || self->plan.on_time)
         return chance_between (chance, 200, network->latency_max);
     if (chance_of (chance, network->stragglers))
@@ -48,7 +48,7 @@ s_send_one (sim_t *self, uint32_t from, uint32_t to, event_t *event, uint64_t de
     }
     const impairment_t *impairment = s_impairment (network, from, to, event);
     if (impairment && impairment->delay)
-        arrival += chance_between (&self->chance, impairment->delay / 2, impairment->delay);
+        arrival += chance_between (&self->chance.network, impairment->delay / 2, impairment->delay);
     network->under_way[from][to]++;
     sim_at (self, arrival, event);
 }
@@ -94,20 +94,20 @@ network_send (sim_t *self, uint32_t from, uint32_t to, event_t *event)
     if (full)
         self->totals.full_queues++;
     const impairment_t *impairment = s_impairment (network, a, b, event);
-    if (full || network->cut[a][b] || (a != b && chance_of (&self->chance, network->loss))
-        || (impairment && chance_of (&self->chance, impairment->loss))) {
+    if (full || network->cut[a][b] || (a != b && chance_of (&self->chance.network, network->loss))
+        || (impairment && chance_of (&self->chance.network, impairment->loss))) {
         self->totals.lost_messages++;
         event_free (event);
         return;
     }
-    if (a != b && !event->once && chance_of (&self->chance, network->duplication)) {
+    if (a != b && !event->once && chance_of (&self->chance.network, network->duplication)) {
         event_t *copy = event_new (event->run, event_body (event));
         uint32_t room = copy->room;
         memcpy (copy, event, sizeof *copy);
         copy->room = room;
-        s_send_one (self, a, b, copy, chance_between (&self->chance, 500, 500000));
+        s_send_one (self, a, b, copy, chance_between (&self->chance.network, 500, 500000));
     }
-    s_send_one (self, a, b, event, a == b ? chance_between (&self->chance, 20, 200) : s_delay (self));
+    s_send_one (self, a, b, event, a == b ? chance_between (&self->chance.network, 20, 200) : s_delay (self));
 }
 
 void

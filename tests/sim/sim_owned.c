@@ -86,7 +86,7 @@ s_send (sim_t *sim, uint64_t id, op_t op, const char *map, const char *name, val
     event->process = SIM_NOBODY;
     event->port = SIM_ROUTER_PORT;
     event->route = (route_t) { .client = SIM_OWNED_CLIENT, .via = SIM_NOBODY };
-    network_send (sim, SIM_NOBODY, chance_below (&sim->chance, sim->plan.slots), event);
+    network_send (sim, SIM_NOBODY, chance_below (&sim->chance.owned, sim->plan.slots), event);
 }
 
 static value_t
@@ -158,7 +158,7 @@ s_write (sim_t *sim, s_table_t *self)
     write->options.given |= (self->token ? OPT_owner | OPT_stored : 0) | (self->index % 2 ? OPT_nx : 0)
                             | (self->needs_reset ? OPT_reset : 0) | (rest ? OPT_loading : 0);
     //  Resets are rare, so half of the places are reserved for them.
-    self->late[chance_below (&sim->chance, S_LATE / 2) + (self->needs_reset ? S_LATE / 2 : 0)] = *write;
+    self->late[chance_below (&sim->chance.owned, S_LATE / 2) + (self->needs_reset ? S_LATE / 2 : 0)] = *write;
     self->must_write = true;
     s_send_write (sim, self, self->id, write);
 }
@@ -166,14 +166,16 @@ s_write (sim_t *sim, s_table_t *self)
 static void
 s_change_rows (sim_t *sim, s_table_t *self)
 {
-    if (chance_of (&sim->chance, 0.1)) {
+    if (chance_of (&sim->chance.owned, 0.1)) {
         memset (self->values, 0, sizeof self->values);
         self->pending = S_ALL_ROWS;
         return;
     }
-    for (uint32_t count = 1 + chance_below (&sim->chance, S_PIECE); count; count--) {
-        uint32_t row = chance_below (&sim->chance, S_ROWS);
-        self->values[row] = chance_of (&sim->chance, 0.2) ? 0 : 1 + chance_below (&sim->chance, 1000000);
+    for (uint32_t count = 1 + chance_below (&sim->chance.owned, S_PIECE); count; count--) {
+        uint32_t row = chance_below (&sim->chance.owned, S_ROWS);
+        self->values[row] = chance_of (&sim->chance.owned, 0.2)
+                                ? 0
+                                : 1 + chance_below (&sim->chance.owned, 1000000);
         self->pending |= 1u << row;
     }
 }
@@ -193,12 +195,12 @@ s_send_command (sim_t *sim, const s_table_t *self, op_t op, const char *command)
 static void
 s_act (sim_t *sim, s_table_t *self)
 {
-    const s_write_t *late = &self->late[chance_below (&sim->chance, S_LATE)];
-    if (late->options.step && chance_of (&sim->chance, 0.3))
+    const s_write_t *late = &self->late[chance_below (&sim->chance.owned, S_LATE)];
+    if (late->options.step && chance_of (&sim->chance.owned, 0.3))
         s_send_write (sim, self, (self->id += S_CLIENTS), late);
-    if (chance_of (&sim->chance, 0.2))
+    if (chance_of (&sim->chance.owned, 0.2))
         s_change_rows (sim, self);
-    uint32_t choice = chance_below (&sim->chance, 100);
+    uint32_t choice = chance_below (&sim->chance.owned, 100);
     self->action = self->pending || self->must_write ? S_OWN
                    : choice < 55                     ? S_RENEW
                    : choice < 90                     ? S_READ
@@ -217,7 +219,7 @@ s_act (sim_t *sim, s_table_t *self)
         s_send_command (sim, self, OP_QUERY, "HGETALL");
     else
         s_send_command (sim, self, OP_UPDATE, "HDEL");
-    s_set_timer (sim, self->index, &self->timer, chance_between (&sim->chance, 100000, 300000));
+    s_set_timer (sim, self->index, &self->timer, chance_between (&sim->chance.owned, 100000, 300000));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -287,7 +289,7 @@ s_apply (sim_t *sim, s_table_t *self, const reply_t *reply)
 static void
 s_take_reply (sim_t *sim, s_table_t *self, const reply_t *reply)
 {
-    if (reply->id != self->id || s_is_temporary (reply->status) || chance_of (&sim->chance, 0.15))
+    if (reply->id != self->id || s_is_temporary (reply->status) || chance_of (&sim->chance.owned, 0.15))
         return;
     TRACE (sim, "table %" PRIu32 ": action %d gets %s", self->index, self->action,
            status_name ((int) reply->status));
@@ -300,9 +302,9 @@ s_take_reply (sim_t *sim, s_table_t *self, const reply_t *reply)
                   self->held_until);
     else if (self->action <= S_RENEW)
         s_apply (sim, self, reply);
-    bool falls_silent = self->index >= S_TABLES / 2 && chance_of (&sim->chance, 0.05);
+    bool falls_silent = self->index >= S_TABLES / 2 && chance_of (&sim->chance.owned, 0.05);
     s_set_timer (sim, self->index, &self->timer,
-                 falls_silent ? self->ttl * 1500 : chance_between (&sim->chance, 1000, 150000));
+                 falls_silent ? self->ttl * 1500 : chance_between (&sim->chance.owned, 1000, 150000));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -339,7 +341,7 @@ s_lead (sim_t *sim, s_leader_t *self)
         s_write_fenced (sim, self);
         self->id += S_CLIENTS;
         self->stage = S_TAKE_OVER;
-        delay = chance_between (&sim->chance, 100, 10000);
+        delay = chance_between (&sim->chance.owned, 100, 10000);
     }
     s_set_timer (sim, S_TABLES, &self->timer, delay);
 }
@@ -407,8 +409,6 @@ void
 owned_side_plan (plan_t *plan)
 {
     plan->owned = true;
-    plan->level = FEATURE_OWNED_TABLES;
-    plan->memory_limit = 0;
     plan->quiet = 12 * SIM_SECOND;
 }
 
@@ -422,13 +422,13 @@ owned_side_start (sim_t *sim)
     for (uint32_t index = 0; index < S_TABLES; index++) {
         s_table_t *table = &self->tables[index];
         table->id = table->index = index;
-        table->ttl = chance_between (&sim->chance, 500, 3000);
+        table->ttl = chance_between (&sim->chance.owned, 500, 3000);
         table->needs_reset = table->must_write = true;
         s_set_timer (sim, index, &table->timer, 100000);
     }
     self->leader.id = S_TABLES;
     (void) snprintf (self->leader.guarded, sizeof self->leader.guarded, "key%" PRIu32,
-                     chance_below (&sim->chance, 1000));
+                     chance_below (&sim->chance.owned, 1000));
     s_set_timer (sim, S_TABLES, &self->leader.timer, 100000);
 }
 
@@ -454,8 +454,9 @@ owned_side_settled (sim_t *sim, char *why, size_t size)
             const process_t *process = process_of (sim, view->parts[partition].reps[at]);
             storage_t *storage = process->actors[partition % process->actors_count].storage;
             uint32_t local = partition / process->actors_count;
-            remains += storage->partitions[local].locks.lapses.count
-                       + s_count_entries (storage, local, bytes_str (S_MAP))
+            if (!sim->plan.followers) // Their owners never stop, and have records in the same table
+                remains += storage->partitions[local].locks.lapses.count;
+            remains += s_count_entries (storage, local, bytes_str (S_MAP))
                        + s_count_entries (storage, local, companion_name (bytes_str (S_MAP), &companion));
         }
     if (remains)

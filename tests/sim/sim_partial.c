@@ -42,22 +42,24 @@ static struct {
 } s_state;
 
 void
-partial_plan (plan_t *plan, bool slow, chance_t *chance)
+partial_plan (plan_t *plan, bool slow, uint64_t seed)
 {
+    chance_t stream = chance_named (seed, "partial plan"), *chance = &stream;
     plan->partial = plan->expect = true;
     plan->slots = plan->slots_max = chance_of (chance, 0.6) ? 3 : 4 + chance_below (chance, 2);
     plan->witnesses = plan->slots > 3 && chance_of (chance, 0.2);
     for (uint32_t slot = 0; slot < plan->slots; slot++)
         plan->actors[slot] = 1 + chance_of (chance, 0.3);
     plan->partitions = 3 + chance_below (chance, 4);
-    plan->memory_limit = 0;
     plan->sessions_short = false;
     plan->think = 800000;
     plan->timing = (cluster_timing_t) {
         .lease = 1000, .detection = 1000, .forget = 8000, .era = 600000, .meet = 30000
     };
     plan->quiet = UINT64_MAX; // Until the sickness is over
-    plan->disks = chance_of (chance, 0.5);
+    plan->without_disk = plan->slow_sync = plan->never = 0;
+    plan->full_disk = 0;
+    plan->disks = chance_of (chance, 0.5) || plan->disks;
     plan->later = plan->disks && chance_of (chance, 0.3) ? UINT64_MAX : 0;
     plan->return_wait = plan->disks && chance_of (chance, 0.5) ? 8000 : 0;
     plan->slow_wait = slow ? 1000 : 0;
@@ -85,7 +87,7 @@ static void
 s_impair (sim_t *sim, uint64_t peers)
 {
     network_t *network = sim->network;
-    chance_t *chance = &sim->chance;
+    chance_t *chance = &sim->chance.faults;
     uint32_t channels = chance_of (chance, 0.4) ? 1u << chance_below (chance, CHANNELS)
                                                 : 1 + chance_below (chance, (1u << CHANNELS) - 1);
     bool uniform = chance_of (chance, 0.7);
@@ -114,7 +116,7 @@ s_impair (sim_t *sim, uint64_t peers)
 static void
 s_choose_slowness (sim_t *sim)
 {
-    chance_t *chance = &sim->chance;
+    chance_t *chance = &sim->chance.faults;
     uint32_t kind = chance_below (chance, 8);
     if (kind < 2 || !s_state.victim->actors_count)
         return;
@@ -157,8 +159,9 @@ s_slow_down_votes (sim_t *sim, process_t *coordinator)
     s_state.victim = coordinator;
     const view_t *view = check_newest (sim);
     while (!s_state.slow_voter || s_state.slow_voter == coordinator)
-        s_state.slow_voter = process_of (sim, view->voters[chance_below (&sim->chance, view->voters_count)]);
-    s_state.sync_time = chance_between (&sim->chance, 400000, 4000000);
+        s_state.slow_voter = process_of (
+            sim, view->voters[chance_below (&sim->chance.faults, view->voters_count)]);
+    s_state.sync_time = chance_between (&sim->chance.faults, 400000, 4000000);
     s_state.ends = sim->now + s_outage_max () + SIM_SECOND;
     disk_slow_down (s_state.slow_voter, s_state.sync_time);
     sim->totals.kills++;
@@ -170,16 +173,16 @@ static bool
 s_choose_stall (sim_t *sim, process_t *coordinator)
 {
     process_t *victim = s_state.victim;
-    uint32_t kind = chance_below (&sim->chance, 8);
+    uint32_t kind = chance_below (&sim->chance.faults, 8);
     if (kind > 2 || !victim->actors_count || !victim->disk)
         return false;
     s_state.written = UINT64_MAX;
-    s_state.ends = sim->now + chance_between (&sim->chance, 4 * SIM_SECOND, 45 * SIM_SECOND);
+    s_state.ends = sim->now + chance_between (&sim->chance.faults, 4 * SIM_SECOND, 45 * SIM_SECOND);
     if (kind == 0 && coordinator)
         s_slow_down_votes (sim, coordinator);
     else if (kind == 1) {
         s_state.sickness = SICK_STUCK_ACTOR;
-        victim->actors[chance_below (&sim->chance, victim->actors_count)].stalled_until = s_state.ends;
+        victim->actors[chance_below (&sim->chance.faults, victim->actors_count)].stalled_until = s_state.ends;
     } else {
         s_state.sickness = SICK_STUCK_JOURNAL;
         disk_stop_journal (victim);
@@ -190,7 +193,7 @@ s_choose_stall (sim_t *sim, process_t *coordinator)
 static void
 s_fall_sick (sim_t *sim)
 {
-    chance_t *chance = &sim->chance;
+    chance_t *chance = &sim->chance.faults;
     process_t *coordinator = nemesis_coordinator (sim);
     uint32_t slots = sim->plan.slots, kind = chance_below (chance, 10);
     process_t *victim = coordinator && chance_of (chance, 0.3) ? coordinator
@@ -224,11 +227,11 @@ static void
 s_slow_down (sim_t *sim)
 {
     process_t *victim = s_state.victim;
-    uint64_t until = sim->now + chance_between (&sim->chance, 50000, 2500000);
+    uint64_t until = sim->now + chance_between (&sim->chance.faults, 50000, 2500000);
     if (victim->paused_until > sim->now)
         return;
-    if (victim->actors_count && chance_of (&sim->chance, 0.3))
-        victim->actors[chance_below (&sim->chance, victim->actors_count)].stalled_until = until;
+    if (victim->actors_count && chance_of (&sim->chance.faults, 0.3))
+        victim->actors[chance_below (&sim->chance.faults, victim->actors_count)].stalled_until = until;
     else
         victim->paused_until = until;
 }
@@ -240,7 +243,7 @@ s_stay_sick (sim_t *sim)
     if (s_state.sickness == SICK_SLOW)
         s_slow_down (sim);
     else if (s_state.sickness == SICK_STARVED && victim->paused_until + S_STEP / 5 < sim->now)
-        victim->paused_until = sim->now + chance_between (&sim->chance, 600000, 2200000);
+        victim->paused_until = sim->now + chance_between (&sim->chance.faults, 600000, 2200000);
     else if (s_state.sickness == SICK_ALL_DISKS && sim->now - s_state.began == 2 * SIM_SECOND)
         s_slow_down_disks (sim, s_state.sync_time);
 }

@@ -27,7 +27,7 @@ s_on_send (sim_t *sim, event_t *event)
 {
     uint32_t number = event->number;
     event_free (event);
-    process_t *process = process_at (sim, chance_below (&sim->chance, sim->plan.slots));
+    process_t *process = process_at (sim, chance_below (&sim->chance.pipelines, sim->plan.slots));
     //  A lone member relies on the order of its inproc sockets, which the simulated network does not keep.
     if (!process || process->paused_until > sim->now || !process->view || process->view->members_count == 1)
         return;
@@ -38,11 +38,11 @@ s_on_send (sim_t *sim, event_t *event)
     buf_t body = BUF_INIT;
     wire_begin (&body);
     for (uint32_t index = 0; index < S_LENGTH; index++) {
-        bool increments = chance_of (&sim->chance, 0.75);
+        bool increments = chance_of (&sim->chance.pipelines, 0.75);
         sim->pipelines->commands[number][index].increments = increments;
         wire_request (&body, number * S_LENGTH + index + 1, increments ? OP_INCR : OP_GET,
                       bytes_str ("pipelines"), &key, increments ? &one : NULL, NULL);
-        if (index == S_LENGTH - 1 || chance_of (&sim->chance, 0.3)) {
+        if (index == S_LENGTH - 1 || chance_of (&sim->chance.pipelines, 0.3)) {
             router_submit (process, SIM_PIPELINE_CLIENT, buf_bytes (&body));
             buf_reset (&body);
             wire_begin (&body);
@@ -61,7 +61,7 @@ pipeline_side_start (sim_t *sim)
     for (uint32_t number = 0; number < S_PIPELINES; number++) {
         event_t *event = event_new (s_on_send, bytes_of (NULL, 0));
         event->number = number;
-        sim_at (sim, chance_between (&sim->chance, SIM_SECOND, sim->plan.quiet), event);
+        sim_at (sim, chance_between (&sim->chance.pipelines, SIM_SECOND, sim->plan.quiet), event);
     }
 }
 

@@ -64,7 +64,7 @@ process_defer (process_t *self, event_t *event)
     sim_t *sim = self->sim;
     if (self->paused_until <= sim->now)
         return false;
-    uint64_t late = sim->network->in_order ? 0 : chance_between (&sim->chance, 0, 2000);
+    uint64_t late = sim->network->in_order ? 0 : chance_between (&sim->chance.threads, 0, 2000);
     sim_at (sim, self->paused_until + late, event);
     return true;
 }
@@ -83,9 +83,9 @@ s_distribute (process_t *self, const view_t *view)
         item->process = self->index;
         item->actor = at;
         item->view = view;
-        uint64_t delay = chance_between (&sim->chance, 20, sim->plan.inner_delay);
-        if (chance_of (&sim->chance, 0.03) && !sim->plan.on_time)
-            delay += chance_between (&sim->chance, 0, 200000);
+        uint64_t delay = chance_between (&sim->chance.threads, 20, sim->plan.inner_delay);
+        if (chance_of (&sim->chance.threads, 0.03) && !sim->plan.on_time)
+            delay += chance_between (&sim->chance.threads, 0, 200000);
         sim_at (sim, sim->now + delay, item);
     }
 }
@@ -119,13 +119,13 @@ s_after (process_t *self)
                : state == CLUSTER_STUCK ? "stuck"
                                         : "refused",
                cluster_why (self->cluster));
-        process_kill (self, chance_between (&sim->chance, 50000, 1000000));
+        process_kill (self, chance_between (&sim->chance.threads, 50000, 1000000));
         return;
     }
     if (self->stopping && cluster_stop_work (self->cluster).is_done) {
         TRACE (sim, "n%" PRIu32 " has stopped", self->slot);
         sim->totals.planned_stops += cluster_stop_work (self->cluster).is_handed_over;
-        process_kill (self, chance_between (&sim->chance, 50000, 1000000));
+        process_kill (self, chance_between (&sim->chance.threads, 50000, 1000000));
         return;
     }
     health_judge_after_beacon (self);
@@ -213,7 +213,8 @@ s_pass_to_actor (process_t *self, item_t kind, uint32_t partition, uint64_t epoc
     item->number = partition;
     item->a = epoch;
     item->b = node;
-    sim_at (self->sim, self->sim->now + chance_between (&self->sim->chance, 20, self->sim->plan.inner_delay),
+    sim_at (self->sim,
+            self->sim->now + chance_between (&self->sim->chance.threads, 20, self->sim->plan.inner_delay),
             item);
 }
 
@@ -235,6 +236,8 @@ s_event (void *arg, cluster_event_t event, uint32_t partition, node_id_t node, c
     process_t *self = arg;
     self->sim->totals.upgrades += event == EVENT_LEVEL;
     self->sim->totals.quarantines += event == EVENT_MEMBER_QUARANTINED;
+    if (event == EVENT_PARTITION_WIPED)
+        check_wipe (self->sim, partition);
     if (!self->sim->trace)
         return;
     const process_t *whom = node ? process_of (self->sim, node) : NULL;
@@ -263,7 +266,7 @@ s_fill_member (process_t *self)
     snprintf (member->host, sizeof member->host, "n%" PRIu32, self->slot);
     if (plan->zones)
         member->zone[0] = "aaaaaaaabbbbcccd"[plan->zones >> 4 * (self->slot % 15) & 15];
-    member->weight = 100;
+    member->weight = (uint16_t) config_value_at (self->sim, CONFIG_node_weight, self->slot);
     member->witness = self->slot + plan->witnesses >= plan->slots && self->slot < plan->slots;
     member->router_port = SIM_ROUTER_PORT;
     member->beacon_port = SIM_BEACON_PORT;
@@ -287,20 +290,9 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
         snprintf (texts[slot], sizeof texts[slot], "tcp://n%" PRIu32 ":%u", slot, SIM_BEACON_PORT);
         seeds[slot] = texts[slot];
     }
-    //  The first one that starts again is older than it was; with a disk it would wait for its release for
-    //  ever
-    bool old = self->index == 1 || (self->index == plan->slots && !plan->disks);
-    //  Requests are parked only from level 4 on. The other schedules cover transactions at level 1.
-    bool parks = plan->commits && sim->seed % 4 != 0;
     cluster_config_t config = {
         .self = self->self,
-        .level = (plan->levels ? !old : plan->disks) || plan->later || plan->partial || plan->full
-                         || plan->transacts || plan->joined || plan->watches || plan->collections
-                         || plan->gateways || plan->settings || plan->followers
-                         || (plan->ap && !plan->levels && sim->seed % 2 == 0)
-                         || ((plan->zones || plan->pipelines || parks) && !plan->levels)
-                     ? VIEW_LEVEL
-                     : 1,
+        .level = plan_level (plan, self->index),
         .partitions = plan->partitions,
         .copies = (uint8_t) plan->copies,
         .voters_max = (uint8_t) plan->voters_max,
@@ -308,7 +300,9 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
         .expect = first && plan->expect ? plan->slots : 0,
         .seeds = seeds,
         .seeds_count = plan->slots,
-        .moves_max = 2,
+        .on_lost = config_value (sim, CONFIG_cluster_on_lost) ? ON_LOST_WIPE : ON_LOST_REFUSE,
+        .moves_max = (uint32_t) config_value_at (sim, CONFIG_cluster_moves, self->slot),
+        .move_rate = config_value (sim, CONFIG_cluster_move_rate),
         .restart_wait = plan->restart_wait,
         .return_wait = plan->return_wait,
         .slow_wait = plan->slow_wait,
@@ -318,9 +312,8 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
         .load_time = clocks_start (self, vote != NULL),
         .timing = settings_side_timing (sim)
     };
-    config.level = plan->level ? plan->level : config.level;
     for (size_t at = 0; at < sizeof config.random; at += 8) {
-        uint64_t word = chance_next (&sim->chance);
+        uint64_t word = chance_next (&sim->chance.starts);
         memcpy (config.random + at, &word, 8);
     }
     cluster_port_t port = { .arg = self,
@@ -348,7 +341,7 @@ s_use_disk (process_t *self, const uint64_t **sound_to)
     self->self.generation = starts << MEMBER_STARTS_SHIFT;
     sim->totals.restarts += vote != NULL;
     if (vote) // Their number may be another one
-        sim->plan.actors[self->slot] = 1 + chance_below (&sim->chance, SIM_ACTORS_MAX);
+        sim->plan.actors[self->slot] = 1 + chance_below (&sim->chance.starts, SIM_ACTORS_MAX);
     return vote;
 }
 
@@ -368,15 +361,16 @@ process_start (sim_t *sim, uint32_t slot)
     sim->processes[sim->processes_count++] = self;
     sim->at[slot] = self;
     self->slot = slot;
-    self->id = chance_next (&sim->chance) | 1;
+    self->id = chance_next (&sim->chance.starts) | 1;
     if (before && LEFT_OUT (fresh_id)) // A process that starts again: replication 1
         self->id = before->id;
     const uint64_t *sound_to = NULL;
     const cluster_vote_t *vote = s_use_disk (self, &sound_to);
     self->alive = true;
     self->started = sim->now;
-    self->rate = sim->plan.on_time ? 1 : 0.99 + 0.02 * (double) chance_below (&sim->chance, 1000) / 1000;
-    self->offset = chance_between (&sim->chance, 1000 * SIM_SECOND, 2000 * SIM_SECOND);
+    self->rate = sim->plan.on_time ? 1
+                                   : 0.99 + 0.02 * (double) chance_below (&sim->chance.starts, 1000) / 1000;
+    self->offset = chance_between (&sim->chance.starts, 1000 * SIM_SECOND, 2000 * SIM_SECOND);
     self->port = before && !sim->plan.same_port && before->port == 1000 ? 2000 : 1000;
     s_fill_member (self);
     TRACE (sim, "n%" PRIu32 " starts as %" PRIx64 "%s%s", slot, self->id,

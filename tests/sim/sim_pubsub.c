@@ -38,9 +38,10 @@ s_transmit (sim_pubsub_t *self, const process_t *to, unsigned kind, uint32_t num
     event->process = to->index;
     event->kind = kind;
     event->number = number;
-    bool is_slow = sim->faults_on && chance_of (&sim->chance, 0.03);
+    bool is_slow = sim->faults_on && chance_of (&sim->chance.redis, 0.03);
     uint64_t arrival = sim->now
-                       + chance_between (&sim->chance, 200, is_slow ? 300000 : sim->network->latency_max);
+                       + chance_between (&sim->chance.redis, 200,
+                                         is_slow ? 300000 : sim->network->latency_max);
     if (arrival > self->last_arrival[to->slot])
         self->last_arrival[to->slot] = arrival;
     sim_at (sim, self->last_arrival[to->slot], event);

@@ -247,7 +247,7 @@ s_connect (redis_client_t *self)
     sim_t *sim = self->side->history.sim;
     if (self->socket.process)
         return !s_is_left_alone (sim, self->socket.process);
-    process_t *process = process_at (sim, chance_below (&sim->chance, sim->plan.slots));
+    process_t *process = process_at (sim, chance_below (&sim->chance.redis, sim->plan.slots));
     if (!process || !process_is_up (process) || !process->view || !process->actors_count)
         return false;
     if (process->view->level < VIEW_LEVEL || s_is_left_alone (sim, process))
@@ -265,9 +265,10 @@ s_send_pipeline (redis_client_t *self)
     redis_history_t *history = &self->side->history;
     sim_t *sim = history->sim;
     bool is_long = sim->plan.faultless && history->calls_count == 0;
-    uint32_t length = is_long ? S_LONG_PIPELINE : 1 + chance_below (&sim->chance, S_PIPELINE_MAX);
-    uint32_t theme = is_long ? REDIS_THEME_LOGS : chance_below (&sim->chance, REDIS_THEMES);
-    if (!is_long && sim->seed % 7 < 2) // Messages rarely race unless all clients publish
+    uint32_t length = is_long ? S_LONG_PIPELINE : 1 + chance_below (&sim->chance.redis, S_PIPELINE_MAX);
+    uint32_t theme = is_long ? REDIS_THEME_LOGS : chance_below (&sim->chance.redis, REDIS_THEMES);
+    if (!is_long
+        && choose_if (sim->seed, "all publish", 0.3)) // Messages rarely race unless all clients publish
         theme = REDIS_THEME_TRANSACTIONS;
     if (history->calls_count + length > REDIS_CALLS_MAX)
         return;
@@ -314,14 +315,16 @@ s_on_step (sim_t *sim, event_t *event)
         event_free (event);
         return;
     }
-    sim_at (sim,
-            sim->now + chance_between (&sim->chance, 1000, chance_of (&sim->chance, 0.3) ? 10000 : 300000),
-            event);
+    sim_at (
+        sim,
+        sim->now
+            + chance_between (&sim->chance.redis, 1000, chance_of (&sim->chance.redis, 0.3) ? 10000 : 300000),
+        event);
     if (!s_connect (self) || self->socket.index < REDIS_SUBSCRIBERS || !s_is_ready (sim->redis))
         return;
-    if (process_is_up (self->socket.process) && chance_of (&sim->chance, 0.03))
+    if (process_is_up (self->socket.process) && chance_of (&sim->chance.redis, 0.03))
         gateways_disconnect (&self->socket);
-    else if (!self->pending || (self->pending < S_PIPELINE_MAX && chance_of (&sim->chance, 0.2)))
+    else if (!self->pending || (self->pending < S_PIPELINE_MAX && chance_of (&sim->chance.redis, 0.2)))
         s_send_pipeline (self);
 }
 
@@ -345,25 +348,21 @@ s_request_final_values (redis_client_t *self)
 void
 redis_side_plan (sim_t *sim)
 {
-    static const uint64_t deadlines[] = { 800, 800, 2000, 8000 };
     plan_t *plan = &sim->plan;
     plan->gateways = true;
-    plan->gateway_deadline = deadlines[chance_below (&sim->chance, 4)];
-    plan->memory_limit = 0;
-    plan->move_bytes = chance_between (&sim->chance, 4000, 16000);
-    plan->pace = 0;
-    plan->strict_order = sim->seed % 4 == 3;
-    if (sim->seed % 4 == 1)
+    plan->gateway_deadline = config_value (sim, CONFIG_gateway_deadline);
+    plan->strict_order = config_value (sim, CONFIG_gateway_order);
+    if (choose_if (sim->seed, "one partition", 0.25))
         plan->partitions = 1;
-    if (sim->seed % 5 == 0 && !plan->disks && !plan->partial) {
+    if (plan->ingredients == WITH (gateway) && choose_if (sim->seed, "calm gateway", 0.2)) {
         plan->faultless = plan->on_time = true;
         plan->sessions_short = false;
         plan->timing.era = 600000;
         plan->log_records = plan->log_bytes = 0;
-        if (sim->seed % 4 == 0) {
+        if (choose_if (sim->seed, "standalone", 0.25)) {
             plan->slots = plan->slots_max = plan->copies = 1;
             plan->witnesses = 0;
-            plan->actors[0] = 1 + chance_below (&sim->chance, SIM_ACTORS_MAX);
+            plan->actors[0] = 1 + choose_below (sim->seed, "standalone actors", SIM_ACTORS_MAX);
             plan->expect = false;
         }
     }

@@ -193,7 +193,7 @@ redis_workload_add (redis_history_t *history, uint32_t theme, buf_t *out)
                                                       "aarcp", "ssst",  "aarrccdgpst", "aarrccdgpst" };
     assert (history->calls_count < REDIS_CALLS_MAX);
     uint32_t number = history->calls_count++;
-    builder_t self = { history, &history->sim->chance, &history->calls[number], number, "" };
+    builder_t self = { history, &history->sim->chance.redis, &history->calls[number], number, "" };
     char letter = themes[theme][chance_below (self.chance, (uint32_t) strlen (themes[theme]))];
     uint32_t cell = s_choose_cell (&self);
     if (letter == 'A' || letter == 'R')

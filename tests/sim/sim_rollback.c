@@ -16,11 +16,10 @@ void
 rollback_plan (plan_t *plan)
 {
     plan->rollbacks = true;
-    plan->without_disk = plan->memory_limit = 0;
+    plan->without_disk = 0;
     plan->full_disk = 0;
     plan->quiet = 20 * SIM_SECOND;
     plan->think *= 3;
-    plan->restart_wait = plan->return_wait;
 }
 
 void
@@ -81,18 +80,19 @@ s_has_usable_snapshot (const disk_t *disk)
 static void
 s_strike (sim_t *sim, process_t *victim)
 {
-    bool everyone = chance_of (&sim->chance, 0.75);
+    bool everyone = chance_of (&sim->chance.rollbacks, 0.75);
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {
         process_t *process = process_at (sim, slot);
         if (process && (everyone || process == victim))
-            process_kill (process, chance_between (&sim->chance, 30000, 100000));
+            process_kill (process, chance_between (&sim->chance.rollbacks, 30000, 100000));
     }
-    bool restores = s_has_usable_snapshot (victim->disk) && chance_of (&sim->chance, 0.7);
+    bool restores = s_has_usable_snapshot (victim->disk) && chance_of (&sim->chance.rollbacks, 0.7);
     TRACE (sim, "the disk of n%" PRIu32 " is %s", victim->slot, restores ? "rolled back" : "shortened");
     if (restores)
         disk_roll_back (victim->disk);
     else
-        disk_shorten (victim->disk, chance_between (&sim->chance, 1, 64u << chance_below (&sim->chance, 10)));
+        disk_shorten (victim->disk, chance_between (&sim->chance.rollbacks, 1,
+                                                    64u << chance_below (&sim->chance.rollbacks, 10)));
     disk_take_snapshot (victim->disk);
     sim->totals.rollbacks++;
 }
@@ -104,15 +104,15 @@ s_on_step (sim_t *sim, event_t *event)
         event_free (event);
         return;
     }
-    process_t *victim = process_at (sim, chance_below (&sim->chance, sim->plan.slots));
+    process_t *victim = process_at (sim, chance_below (&sim->chance.rollbacks, sim->plan.slots));
     const view_t *view = check_newest (sim);
     if (sim->faults_on && sim->now >= S_FAULTS_END)
         nemesis_stop (sim);
     if (victim && view && sim->now > S_FAULTS_END + 2 * SIM_SECOND && s_can_spare_a_disk (sim, view))
         s_strike (sim, victim);
-    else if (victim && chance_of (&sim->chance, s_has_usable_snapshot (victim->disk) ? 0.05 : 0.5))
+    else if (victim && chance_of (&sim->chance.rollbacks, s_has_usable_snapshot (victim->disk) ? 0.05 : 0.5))
         disk_take_snapshot (victim->disk);
-    sim_at (sim, sim->now + chance_between (&sim->chance, 20000, 200000), event);
+    sim_at (sim, sim->now + chance_between (&sim->chance.rollbacks, 20000, 200000), event);
 }
 
 void

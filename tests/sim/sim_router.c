@@ -87,11 +87,11 @@ s_call (process_t *self, uint32_t actor, uint64_t mark, bytes_t body)
 {
     sim_t *sim = self->sim;
     buf_t out = BUF_INIT;
-    bool stops = sim->faults_on && chance_of (&sim->chance, 0.02);
+    bool stops = sim->faults_on && chance_of (&sim->chance.routers, 0.02);
     //  Some cannot wait for other members, as embedding programs
-    bool waits = chance_of (&sim->chance, 0.7);
+    bool waits = chance_of (&sim->chance.routers, 0.7);
     const route_t late = { .client = SIM_NOBODY, .via = self->index, .mark = mark };
-    if (!chance_of (&sim->chance, 0.9)
+    if (!chance_of (&sim->chance.routers, 0.9)
         || (!stops && !actor_call (&self->actors[actor], body, 0, waits ? &late : NULL, &out)))
         return false;
     if (!stops && out.size == 0) { // The replies follow
@@ -105,7 +105,7 @@ s_call (process_t *self, uint32_t actor, uint64_t mark, bytes_t body)
     event->a = mark;
     event->b = process_local (self);
     if (stops && self->paused_until <= sim->now)
-        self->paused_until = sim->now + chance_between (&sim->chance, 1000, 2000000);
+        self->paused_until = sim->now + chance_between (&sim->chance.routers, 1000, 2000000);
     sim_at (sim, stops ? self->paused_until : sim->now, event);
     buf_clear (&out);
     return true;
@@ -164,7 +164,7 @@ static bool
 s_is_reachable (void *arg, node_id_t node)
 {
     process_t *self = arg;
-    return node != self->id && !(self->sim->faults_on && chance_of (&self->sim->chance, 0.2));
+    return node != self->id && !(self->sim->faults_on && chance_of (&self->sim->chance.routers, 0.2));
 }
 
 static bool
@@ -378,9 +378,15 @@ route_reply (process_t *from, const route_t *route, bytes_t body)
 void
 router_start (process_t *self)
 {
-    forward_config_t config = { .self = self->id, .silence = 200, .patience = 1500 };
+    forward_config_t config = {
+        .self = self->id,
+        .window_records = config_value_at (self->sim, CONFIG_limits_window_records, self->slot),
+        .window_bytes = config_value_at (self->sim, CONFIG_limits_window_bytes, self->slot),
+        .silence = 200,
+        .patience = 1500
+    };
     for (size_t at = 0; at < HASH_SEED_SIZE; at++)
-        config.seed[at] = (uint8_t) chance_below (&self->sim->chance, 256);
+        config.seed[at] = (uint8_t) chance_below (&self->sim->chance.routers, 256);
     forward_port_t port = { .arg = self, .send = s_send, .reply = s_reply, .session = s_session };
     self->forward = forward_new (&config, &port);
     transact_config_t transact = { .committer = { .node = self->id,

@@ -17,7 +17,6 @@
 #include "sim_rollback.h"
 #include "sim_limits.h"
 #include "sim_settings.h"
-#include "sim_wraps.h"
 
 #define S_PATIENCE (60 * SIM_SECOND) // After the faults, until everything must be well
 #define S_BACKUP_AGE 3600000         // Milliseconds between the foundings of the two clusters
@@ -111,7 +110,8 @@ s_on_look (sim_t *sim, event_t *event)
     event_free (event);
     switch (run->phase) {
         case PHASE_WORK:
-            if (sim->now < sim->plan.quiet || (sim->faults_on && s_faults (&sim->totals) < 5)) {
+            if (sim->now < sim->plan.quiet
+                || (sim->faults_on && s_faults (&sim->totals) < 5 && sim->now < 2 * sim->plan.quiet)) {
                 s_look_in (sim, 500000);
                 return;
             }
@@ -183,7 +183,7 @@ s_lost (sim_t *sim)
 static void
 s_set_up (sim_t *sim)
 {
-    chance_t *chance = &sim->chance;
+    chance_t *chance = &sim->chance.network;
     network_t *network = sim->network = calloc (1, sizeof *network);
     network->latency_max = 10000;
     network->queue_max = UINT32_MAX;
@@ -224,7 +224,7 @@ s_set_up (sim_t *sim)
     if (sim->plan.partial)
         partial_start (sim);
     else
-        sim_at (sim, 1500000, event_new (nemesis_on_step, bytes_of (NULL, 0)));
+        nemesis_start (sim);
     if (sim->plan.faultless)
         nemesis_stop (sim);
     health_judge_start (sim);
@@ -261,86 +261,20 @@ s_tear_down (sim_t *sim)
 }
 
 static void
-s_plan_faultless (plan_t *plan)
+s_trace_plan (const sim_t *sim)
 {
-    plan->faultless = plan->on_time = true;
-    plan->quiet = 25 * SIM_SECOND;
-    plan->think *= 4;
-    plan->memory_limit = 0;
-    plan->full_disk = 0;
-    plan->slow_sync = 20000;
-    plan->slow_wait = 1000;
-}
-
-static void
-s_plan (sim_t *sim, uint32_t copies, unsigned sides)
-{
-    sim->chance.state = sim->seed * 0x9e3779b97f4a7c15 + copies + (sim->backup ? 16 : 0);
-    plan_make (&sim->plan, &sim->chance, copies);
-    if (sides & SIDE_ZONES) {
-        sim->plan.zones = chance_next (&sim->chance) | UINT64_C (1) << 63;
-        sim->plan.voters_max = chance_of (&sim->chance, 0.5) ? 3 : 5;
-    }
-    if (sides & SIDE_COLLECTIONS)
-        plan_collections (&sim->plan, &sim->chance);
-    sim->plan.lasting = sides & SIDE_LASTING;
-    sim->plan.backup = sides & SIDE_BACKUP;
-    sim->plan.full = sides & SIDE_FULL;
-    sim->plan.settings = sides & SIDE_SETTINGS;
-    if (sides & SIDE_KEPT)
-        kept_side_plan (&sim->plan);
-    if (sides & SIDE_OWNED)
-        owned_side_plan (&sim->plan);
-    limits_side_plan (&sim->plan, sides);
-    if (sim->plan.backup || sim->plan.full)
-        sim->plan.memory_limit = 0;
-    //  Batches must be much smaller than the limits, but not so small that a move takes minutes.
-    if (sim->plan.full) {
-        sim->plan.move_bytes = 8000;
-        sim->plan.pace = 0;
-    }
-    //  Copies without memory for it cannot become equal
-    sim->plan.ap = (sides & SIDE_AP) && !sim->plan.memory_limit;
-    sim->plan.exec = sides & SIDE_EXEC;
-    sim->plan.levels = sides & SIDE_LEVELS;
-    sim->plan.calls = sides & SIDE_CALLS;
-    sim->plan.commits = (sides & SIDE_COMMITS) && !sim->plan.memory_limit;
-    sim->plan.shared = sides & SIDE_SHARED;
-    sim->plan.transacts = (sides & SIDE_TRANSACT) && !sim->plan.memory_limit;
-    sim->plan.pipelines = (sides & SIDE_PIPELINES) && !sim->plan.memory_limit;
-    sim->plan.joined = (sides & SIDE_JOINED) && !sim->plan.memory_limit;
-    if (sides & (SIDE_DISKS | SIDE_MISHAPS | SIDE_BACKUP))
-        plan_disks (&sim->plan, &sim->chance);
-    if (sides & SIDE_ROLLBACKS)
-        rollback_plan (&sim->plan);
-    if (sides & SIDE_MISHAPS)
-        plan_mishaps (&sim->plan, &sim->chance);
-    if (sim->plan.mishaps && sim->plan.commits) // Also between the steps of a transaction
-        sim->plan.full_disk = 0.03;
-    bool outage = sides == (SIDE_COMMITS | SIDE_DISKS); // Transactions stay whole with any storage.sync
-    if (outage && chance_of (&sim->chance, 0.5)) {
-        sim->plan.later = sim->plan.never = UINT64_MAX;
-        sim->plan.without_disk = 0;
-    }
-    if (!outage
-        && (sides & ~(SIDE_DISKS | SIDE_MISHAPS | SIDE_WATCHES))) { // They judge nothing that may be lost
-        sim->plan.later = sim->plan.never = 0;
-        sim->plan.reckless = false;
-    }
-    if (sides & SIDE_PARTIAL)
-        partial_plan (&sim->plan, sides & SIDE_SLOW, &sim->chance);
-    sim->plan.watches = (sides & SIDE_WATCHES) && !sim->plan.memory_limit;
-    if (sim->plan.watches && chance_of (&sim->chance, 0.2))
-        sim->plan.history_bytes = chance_between (&sim->chance, 500, 5000);
-    sim->plan.followers = (sides & SIDE_FOLLOWERS) && !sim->plan.memory_limit;
-    if (sim->plan.followers && chance_of (&sim->chance, 0.2))
-        sim->plan.history_bytes = chance_between (&sim->chance, 3000, 20000);
-    sim->plan.locks = (sides & SIDE_LOCKS) && !sim->plan.memory_limit;
+    const plan_t *plan = &sim->plan;
+    buf_t names = BUF_INIT;
+    ingredients_print (plan->ingredients, " ", &names);
+    sim_say (sim, "%u machines, %u copies, %u partitions, level %u, late syncs %" PRIx64 ":%.*s", plan->slots,
+             plan->copies, plan->partitions, plan->level, plan->later, (int) names.size,
+             names.size ? (const char *) names.data : "");
+    buf_clear (&names);
 }
 
 //  One cluster, from its founding to its end. backup: what it restores, if anything; else what it has saved.
 static verdict_t
-s_live (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_t *totals, char *why,
+s_live (uint64_t seed, ingredients_t with, uint32_t copies, unsigned trace, totals_t *totals, char *why,
         backup_side_t **backup)
 {
     static s_run_t run;
@@ -350,18 +284,16 @@ s_live (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_t
     sim->trace = trace;
     sim->backup = *backup;
     sim->wall = *backup ? S_BACKUP_AGE : 0;
-    s_plan (sim, copies, sides & ~(SIDE_WRAPS | SIDE_CLOCKS));
-    if (sides & SIDE_CLOCKS)
+    sim->chance = streams_of (seed);
+    plan_make (sim, with, copies);
+    if (trace)
+        s_trace_plan (sim);
+    if (with & WITH (clocks))
         clocks_side_start (sim);
-    if (sides & SIDE_WRAPS)
-        wraps_plan (&sim->plan, &sim->chance);
-    if (sides & SIDE_GATEWAY)
-        redis_side_plan (sim);
-    if (sides & SIDE_FAULTLESS)
-        s_plan_faultless (&sim->plan);
     s_set_up (sim);
     event_t *event;
-    while (!sim->failed && run.phase != PHASE_OVER && (event = kernel_take (sim)) != NULL) {
+    while (!sim->failed && !sim->has_wiped && run.phase != PHASE_OVER
+           && (event = kernel_take (sim)) != NULL) {
         sim->now = event->time;
         event->run (sim, event);
         if (sim->contested)
@@ -369,16 +301,12 @@ s_live (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_t
         if (++sim->totals.events > S_EVENTS_MAX)
             sim_fail (sim, "I8: no end after %d events: %s", S_EVENTS_MAX, run.missing);
     }
-    if (!sim->failed)
-        check_history (sim);
-    if (!sim->failed)
-        ap_side_check (sim);
-    if (!sim->failed)
-        lock_side_check (sim);
-    if (!sim->failed)
-        commit_side_check (sim);
-    if (!sim->failed)
-        backup_side_check (sim);
+    void (*const judges[]) (sim_t *) = { check_history, ap_side_check, lock_side_check, commit_side_check,
+                                         backup_side_check };
+    for (size_t at = 0; at < sizeof judges / sizeof *judges && !sim->failed && !sim->has_wiped; at++)
+        judges[at](sim);
+    if (sim->has_wiped)
+        backup_side_destroy (&sim->backup);
     *backup = sim->backup;
     verdict_t verdict = sim->failed ? VERDICT_WRONG : VERDICT_RIGHT;
     if (sim->failed && !sim->plan.partial && memcmp (sim->why, "I8", 2) == 0 && s_lost (sim)) {
@@ -393,13 +321,16 @@ s_live (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_t
 }
 
 verdict_t
-sim_run (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_t *totals, char *why)
+sim_run (uint64_t seed, const recipe_t *recipe, unsigned trace, totals_t *totals, char why[SIM_WHY_MAX])
 {
     backup_side_t *backup = NULL;
-    verdict_t verdict = s_live (seed, copies, sides, trace, totals, why, &backup);
-    sides &= SIDE_BACKUP | SIDE_MISHAPS | SIDE_LOCKS | SIDE_AP | SIDE_FOLLOWERS | SIDE_COLLECTIONS;
+    ingredients_t with = recipe_choose (recipe, seed);
+    verdict_t verdict = s_live (seed, with, recipe->copies, trace, totals, why, &backup);
+    //  The cluster that restores the backup has another shape and other faults.
+    with &= WITH (backup) | WITH (disks) | WITH (mishaps) | WITH (locks) | WITH (ap) | WITH (followers)
+            | WITH (collections);
     if (backup && verdict == VERDICT_RIGHT)
-        verdict = s_live (seed, copies, sides, trace, totals, why, &backup);
+        verdict = s_live (~seed, with, recipe->copies, trace, totals, why, &backup);
     backup_side_destroy (&backup);
     return verdict;
 }

@@ -39,16 +39,21 @@ quiet_run (sim_t *sim, uint64_t time_us)
 void
 quiet_plan (sim_t *sim, uint32_t members)
 {
-    sim->chance.state = members;
-    plan_make (&sim->plan, &sim->chance, 2);
-    sim->plan.on_time = true;
-    sim->plan.slots = sim->plan.slots_max = members;
-    sim->plan.witnesses = 0;
-    sim->plan.voters_max = S_VOTERS;
-    sim->plan.partitions = SIM_PARTITIONS_MAX;
-    sim->plan.expect = true;
-    sim->plan.inner_delay = 2000;
-    sim->plan.memory_limit = sim->plan.log_bytes = sim->plan.log_records = 0;
+    sim->chance = streams_of (members);
+    sim->plan = (plan_t) { .copies = 2,
+                           .on_time = true,
+                           .slots = members,
+                           .slots_max = members,
+                           .voters_max = S_VOTERS,
+                           .partitions = SIM_PARTITIONS_MAX,
+                           .expect = true,
+                           .clients = 5,
+                           .operations = 30,
+                           .window = 1,
+                           .keys = 8,
+                           .think = 120000,
+                           .quiet = 7 * SIM_SECOND,
+                           .inner_delay = 2000 };
     sim->plan.timing = (cluster_timing_t) {
         .lease = 1000, .detection = 1000, .forget = 60000, .era = 600000, .meet = 30000
     };

@@ -24,7 +24,7 @@ void
 script_begin (sim_t *sim, sim_client_t *client)
 {
     own_keys_t *own = &client->own;
-    own->partition = chance_below (&sim->chance, sim->plan.partitions);
+    own->partition = chance_below (&sim->chance.clients, sim->plan.partitions);
     uint32_t at = 0;
     for (uint32_t number = 0; at < S_OWN_KEYS; number++) {
         char key[sizeof own->keys[0]];
@@ -44,7 +44,7 @@ s_next_shared (sim_t *sim, sim_client_t *client, pending_t *pending)
                                          LINEAR_PUT, LINEAR_PUT, LINEAR_INCR,   LINEAR_INCR,
                                          LINEAR_CAS, LINEAR_CAS, LINEAR_PUT_NX, LINEAR_DEL };
     static const op_t s_wire[] = { OP_GET, OP_PUT, OP_PUT, OP_DEL, OP_CAS, OP_INCR };
-    chance_t *chance = &sim->chance;
+    chance_t *chance = &sim->chance.clients;
     pending->key = chance_of (chance, 0.5) ? chance_below (chance, 3) : chance_below (chance, sim->plan.keys);
     pending->op = s_ops[chance_below (chance, 12)];
     if (pending->key == 0 && pending->op != LINEAR_GET) // The counter
@@ -71,15 +71,15 @@ s_next_ttl (sim_t *sim, sim_client_t *client, pending_t *pending)
 {
     static const op_t s_ops[] = { OP_PUT, OP_GET, OP_GET, OP_GET, OP_PEXPIRE };
     char key[24];
-    pending->wire = s_ops[chance_below (&sim->chance, 5)];
+    pending->wire = s_ops[chance_below (&sim->chance.clients, 5)];
     //  Often a short life is made longer before it ends
-    if (client->own.ttl_put && chance_of (&sim->chance, 0.6))
+    if (client->own.ttl_put && chance_of (&sim->chance.clients, 0.6))
         pending->wire = OP_PEXPIRE;
     client->own.ttl_put = pending->wire == OP_PUT;
     pending->key = S_OWN_KEYS;
     pending->ttl = pending->wire == OP_GET   ? 0
-                   : pending->wire == OP_PUT ? chance_between (&sim->chance, 30, 600)
-                                             : chance_between (&sim->chance, 50, 4000);
+                   : pending->wire == OP_PUT ? chance_between (&sim->chance.clients, 30, 600)
+                                             : chance_between (&sim->chance.clients, 50, 4000);
     pending->value = (int64_t) ++client->own.ttl_counter;
     snprintf (key, sizeof key, "ttl%" PRIu32, client->index);
     pending->partition = s_partition (sim, key);
@@ -91,22 +91,23 @@ s_next_own (sim_t *sim, sim_client_t *client, pending_t *pending)
     static const op_t s_ops[] = { OP_PUT, OP_PUT,  OP_PUT,  OP_PUT,  OP_DEL,
                                   OP_GET, OP_SCAN, OP_SIZE, OP_SIZE, OP_DESTROY };
     pending->own = true;
-    if (sim->plan.exec && chance_of (&sim->chance, 0.5)) {
+    if (sim->plan.exec && chance_of (&sim->chance.clients, 0.5)) {
         exec_next (sim, client, pending);
         return;
     }
-    if (client->own.ttl_put || chance_of (&sim->chance, 0.4)) {
+    if (client->own.ttl_put || chance_of (&sim->chance.clients, 0.4)) {
         s_next_ttl (sim, client, pending);
         return;
     }
-    pending->wire = s_ops[chance_below (&sim->chance, 10)];
-    pending->key = chance_below (&sim->chance, S_OWN_KEYS);
+    pending->wire = s_ops[chance_below (&sim->chance.clients, 10)];
+    pending->key = chance_below (&sim->chance.clients, S_OWN_KEYS);
     pending->value = (int64_t) pending->id;
     pending->partition = client->own.partition;
     //  Some values are large; now and then one is larger than a message may be
     if (pending->wire == OP_PUT && !sim->plan.full
-        && chance_of (&sim->chance, sim->plan.memory_limit ? 0.7 : 0.02))
-        pending->padding = chance_of (&sim->chance, 0.1) ? 300000 : chance_below (&sim->chance, 60000);
+        && chance_of (&sim->chance.clients, sim->plan.memory_limit ? 0.7 : 0.02))
+        pending->padding = chance_of (&sim->chance.clients, 0.1) ? 300000
+                                                                 : chance_below (&sim->chance.clients, 60000);
     //  Not so large that moves with tiny batches take a minute
     if (sim->plan.move_bytes && pending->padding > S_BATCHES * sim->plan.move_bytes)
         pending->padding = (uint32_t) (S_BATCHES * sim->plan.move_bytes);
@@ -115,7 +116,7 @@ s_next_own (sim_t *sim, sim_client_t *client, pending_t *pending)
 void
 script_next (sim_t *sim, sim_client_t *client, pending_t *pending)
 {
-    bool own = !client->judge && chance_of (&sim->chance, 0.25);
+    bool own = !client->judge && chance_of (&sim->chance.clients, 0.25);
     for (uint32_t at = 0; at < SIM_WINDOW_MAX; at++)
         own = own && !(client->pending[at].open && client->pending[at].own); // One after the other
     if (own)

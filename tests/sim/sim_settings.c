@@ -32,7 +32,7 @@ settings_side_timing (sim_t *sim)
 {
     cluster_timing_t timing = sim->plan.timing;
     if (sim->plan.settings) {
-        timing.lease = s_leases[chance_below (&sim->chance, 3)];
+        timing.lease = s_leases[chance_below (&sim->chance.leases, 3)];
         timing.detection = timing.lease / 2;
     }
     return timing;
@@ -44,7 +44,7 @@ s_on_step (sim_t *sim, event_t *event)
     uint64_t lease = sim->faults_on ? s_leases[hash_mix (sim->seed * 1000 + sim->now / S_ROLLOUT) % 3]
                                     : sim->plan.timing.lease;
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++)
-        if (process_at (sim, slot) && chance_of (&sim->chance, 0.25))
+        if (process_at (sim, slot) && chance_of (&sim->chance.leases, 0.25))
             s_request_lease (process_at (sim, slot), lease);
     sim_at (sim, sim->now + S_STEP, event);
 }

@@ -101,7 +101,8 @@ s_is_strict_everywhere (sim_t *sim)
 static void
 s_declare_min_sync (sim_t *sim)
 {
-    if (sim->seed % 3 || sim->plan.copies < 2 || sim->plan.partial || s_is_strict (check_newest (sim)))
+    if (!choose_if (sim->seed, "min_sync", 0.33) || sim->plan.copies < 2 || sim->plan.partial
+        || s_is_strict (check_newest (sim)))
         return;
     process_t *via = process_at (sim, chance_below (&sim->transacts->chance, sim->plan.slots));
     bytes_t words[] = { bytes_str ("map"), bytes_str (S_MAP), bytes_str ("min_sync"), bytes_str ("2") };
@@ -398,7 +399,7 @@ transact_side_start (sim_t *sim)
         return;
     transact_side_t *self = sim->transacts = calloc (1, sizeof *self);
     assert (self);
-    self->chance.state = sim->seed * 0xe7037ed1a0b428db + sim->plan.copies;
+    self->chance = chance_named (sim->seed, "stream transact");
     self->count = sim->plan.shared ? S_SHARED_CLIENTS : S_CLIENTS;
     for (uint32_t index = 0; index < self->count; index++) {
         self->clients[index].shares = sim->plan.shared;

@@ -53,7 +53,7 @@ verify_configure (const sim_t *sim, storage_config_t *config)
     if (sim == &s_sim ? s_scenario->is_copied || s_scenario->order : sim->plan.on_time)
         return;
     config->verify_interval = 700;
-    config->verify_step = sim->plan.full ? 64 : 4u << sim->seed % 4;
+    config->verify_step = sim->plan.full ? 64 : 4u << choose_below (sim->seed, "verify step", 4);
 }
 
 bool

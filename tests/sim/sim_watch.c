@@ -171,7 +171,7 @@ s_add_range (sim_t *sim, uint32_t key, uint32_t dice, buf_t *out)
 static void
 s_add_edit (sim_t *sim, uint32_t key, buf_t *out)
 {
-    uint32_t dice = chance_below (&sim->chance, 2000);
+    uint32_t dice = chance_below (&sim->chance.watches, 2000);
     if (dice < 500) {
         s_add_range (sim, key, dice, out);
         return;
@@ -194,12 +194,12 @@ s_add_write (sim_t *sim, uint32_t key, buf_t *out)
 {
     watch_side_t *self = sim->watches;
     char text[320];
-    uint32_t dice = chance_below (&sim->chance, 10);
+    uint32_t dice = chance_below (&sim->chance.watches, 10);
     if (dice >= 6) {
         s_add_edit (sim, key, out);
         return;
     }
-    int width = chance_of (&sim->chance, 0.1) ? 300 : 1; // Larger than some schedules' chunks
+    int width = chance_of (&sim->chance.watches, 0.1) ? 300 : 1; // Larger than some schedules' chunks
     snprintf (text, sizeof text, "%0*" PRIu64, width, ++self->last_id);
     bytes_t name = bytes_str (self->keys[key]);
     value_t value = dice == 0 ? value_nil () : dice == 1 ? value_int (500) : value_bytes (bytes_str (text));
@@ -212,26 +212,26 @@ static void
 s_on_write (sim_t *sim, event_t *event)
 {
     watch_side_t *self = sim->watches;
-    uint32_t key = chance_below (&sim->chance, S_KEYS);
+    uint32_t key = chance_below (&sim->chance.watches, S_KEYS);
     buf_t body = BUF_INIT, records = BUF_INIT;
     wire_begin (&body);
-    if (chance_of (&sim->chance, 0.005))
+    if (chance_of (&sim->chance.watches, 0.005))
         wire_request (&body, ++self->last_id, OP_DESTROY, bytes_str (S_MAP), NULL, NULL, NULL);
-    else if (chance_of (&sim->chance, 0.2)) {
+    else if (chance_of (&sim->chance.watches, 0.2)) {
         wire_add_array (&records, 2);
         wire_add_array (&records, 0);
         wire_add_array (&records, 3);
         for (int count = 0; count < 3; count++) // Two keys with the same tag, so that one occurs twice
-            s_add_write (sim, key ^ chance_below (&sim->chance, 2), &records);
+            s_add_write (sim, key ^ chance_below (&sim->chance.watches, 2), &records);
         bytes_t name = bytes_str (self->keys[key]);
         value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (&records) };
         wire_request (&body, ++self->last_id, OP_EXEC, bytes_str (S_MAP), &name, &value, NULL);
         buf_clear (&records);
     } else
         s_add_write (sim, key, &body);
-    s_send (sim, S_WRITER, chance_below (&sim->chance, sim->plan.slots), &body);
+    s_send (sim, S_WRITER, chance_below (&sim->chance.watches, sim->plan.slots), &body);
     if (sim->now < sim->plan.quiet)
-        sim_at (sim, sim->now + chance_between (&sim->chance, 1000, 60000), event);
+        sim_at (sim, sim->now + chance_between (&sim->chance.watches, 1000, 60000), event);
     else
         event_free (event);
 }
@@ -269,7 +269,7 @@ s_on_sweep (sim_t *sim, event_t *event)
         else
             wire_request (&body, ++self->last_id, OP_PUT, map, &map, &value, NULL);
         wire_request (&body, ++self->last_id, OP_CHANGES, bytes_str (S_EMPTY_MAP), NULL, NULL, NULL);
-        s_send (sim, S_WRITER, chance_below (&sim->chance, sim->plan.slots), &body);
+        s_send (sim, S_WRITER, chance_below (&sim->chance.watches, sim->plan.slots), &body);
     }
     if (sim->now < sim->plan.quiet)
         sim_at (sim, sim->now + SIM_SECOND / 4, event);
@@ -305,14 +305,14 @@ s_on_ask (sim_t *sim, event_t *event)
         s_ask_in (sim, index, S_BREAK_UNTIL - sim->now);
         return;
     }
-    if (chance_of (&sim->chance, 0.2) || !process_at (sim, watcher->slot))
-        watcher->slot = chance_below (&sim->chance, sim->plan.slots);
+    if (chance_of (&sim->chance.watches, 0.2) || !process_at (sim, watcher->slot))
+        watcher->slot = chance_below (&sim->chance.watches, sim->plan.slots);
     bytes_t key = bytes_str (watcher->key);
     value_t cursor = watcher->cursor.size ? value_bytes (buf_bytes (&watcher->cursor)) : value_nil ();
     options_t options = { .given = OPT_wait | OPT_count | (watcher->prefix ? OPT_prefix : 0)
                                    | (watcher->snapshot ? OPT_snapshot : 0),
-                          .wait = before_break || chance_of (&sim->chance, 0.1) ? 0 : 400,
-                          .count = 1 + chance_below (&sim->chance, watcher->in_snapshot ? 3 : 20) };
+                          .wait = before_break || chance_of (&sim->chance.watches, 0.1) ? 0 : 400,
+                          .count = 1 + chance_below (&sim->chance.watches, watcher->in_snapshot ? 3 : 20) };
     buf_t body = BUF_INIT;
     wire_begin (&body);
     wire_request (&body, ++watcher->id, OP_CHANGES, bytes_str (S_MAP), watcher->key ? &key : NULL, &cursor,
@@ -403,9 +403,9 @@ s_accept (sim_t *sim, s_watcher_t *watcher, bytes_t value)
         watcher->opened_at = sim->now;
     while (count--) {
         s_apply (sim, watcher, &reader);
-        if (chance_of (&sim->chance, 0.03)) { // It stops here, and later resumes from the marks
+        if (chance_of (&sim->chance.watches, 0.03)) { // It stops here, and later resumes from the marks
             sim->totals.watch_resumed++;
-            return chance_between (&sim->chance, 1000, SIM_SECOND);
+            return chance_between (&sim->chance.watches, 1000, SIM_SECOND);
         }
     }
     valid = mp_map (&reader, &count) && mp_bytes (&reader, &name) && mp_next (&reader, &snapshot);
@@ -413,9 +413,9 @@ s_accept (sim_t *sim, s_watcher_t *watcher, bytes_t value)
     watcher->in_snapshot = snapshot.integer && s_is_scanning (cursor);
     buf_reset (&watcher->cursor);
     buf_add (&watcher->cursor, cursor.data, cursor.size);
-    if (sim->now < sim->plan.quiet && chance_of (&sim->chance, 0.03))
+    if (sim->now < sim->plan.quiet && chance_of (&sim->chance.watches, 0.03))
         s_start_over (watcher);
-    return chance_between (&sim->chance, 100, watcher->in_snapshot ? 100000 : 20000);
+    return chance_between (&sim->chance.watches, 100, watcher->in_snapshot ? 100000 : 20000);
 }
 
 void
@@ -455,8 +455,8 @@ watch_side_start (sim_t *sim)
     watch_side_t *self = sim->watches = calloc (1, sizeof *self);
     assert (self);
     self->lossless = !sim->plan.later && !sim->plan.mishaps && sim->plan.copies > 1;
-    self->takes_break = chance_of (&sim->chance, sim->plan.history_bytes ? 0.7 : 0.3);
-    self->sweeps = chance_of (&sim->chance, 0.2);
+    self->takes_break = chance_of (&sim->chance.watches, sim->plan.history_bytes ? 0.7 : 0.3);
+    self->sweeps = chance_of (&sim->chance.watches, 0.2);
     if (self->sweeps)
         sim_at (sim, sim->now + 100000, event_new (s_on_sweep, bytes_of (NULL, 0)));
     for (uint32_t key = 0; key < S_KEYS; key++)
@@ -464,7 +464,7 @@ watch_side_start (sim_t *sim)
     self->watchers[0] = (s_watcher_t) { .snapshot = true };
     self->watchers[1] = (s_watcher_t) { .key = "a", .prefix = true, .snapshot = true };
     self->watchers[2] = (s_watcher_t) { .key = self->keys[1], .snapshot = true };
-    self->watchers_count = sim->seed % 4 ? S_WATCHERS : S_CROWD;
+    self->watchers_count = choose_if (sim->seed, "crowd", 0.25) ? S_CROWD : S_WATCHERS;
     for (uint32_t index = S_WATCHERS; index < self->watchers_count; index++) {
         static const char *const prefixes[] = { "a", "a{1", "a{2", "b", "b{1", "b{3" };
         self->watchers[index] = self->watchers[index % S_WATCHERS];
@@ -475,7 +475,7 @@ watch_side_start (sim_t *sim)
     }
     for (uint32_t index = 0; index < self->watchers_count; index++) {
         s_start_over (&self->watchers[index]);
-        s_ask_in (sim, index, chance_between (&sim->chance, SIM_SECOND / 2, 4 * SIM_SECOND));
+        s_ask_in (sim, index, chance_between (&sim->chance.watches, SIM_SECOND / 2, 4 * SIM_SECOND));
     }
     sim_at (sim, sim->now + 100000, event_new (s_on_write, bytes_of (NULL, 0)));
 }

@@ -9,14 +9,14 @@
 #define S_BITS 6
 
 void
-wraps_plan (plan_t *plan, chance_t *chance)
+wraps_plan (plan_t *plan, uint64_t seed)
 {
     static const uint64_t starts[] = { 0, 0, (UINT64_C (1) << 40) - (8 << S_BITS),
                                        (UINT64_C (1) << 48) - (8 << S_BITS) };
-    plan->numbering = (numbering_t) { starts[chance_below (chance, 4)], 1, S_BITS };
+    plan->numbering = (numbering_t) { starts[choose_below (seed, "first number", 4)], 1, S_BITS };
     plan->partitions = 2;
     plan->operations *= 3;
-    plan->think /= chance_of (chance, 0.5) ? 3 : 20;
+    plan->think /= choose_if (seed, "slow wraps", 0.5) ? 3 : 20;
     plan->log_records = 8; // As in a real cluster, the uncommitted entries are far fewer than a jump skips
 }
 
@@ -24,7 +24,8 @@ bool
 wraps_drops_request (const actor_t *actor, peer_type_t what)
 {
     const sim_t *sim = actor->process->sim;
-    return what == PEER_EXTEND && sim->seed % 3 == 0 && sim->now < sim->plan.quiet;
+    return what == PEER_EXTEND && sim->now < sim->plan.quiet
+           && choose_if (sim->seed, "lost extensions", 0.33);
 }
 
 uint64_t

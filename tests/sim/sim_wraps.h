@@ -7,7 +7,7 @@
 #include "sim.h"
 
 void
-wraps_plan (plan_t *plan, chance_t *chance);
+wraps_plan (plan_t *plan, uint64_t seed);
 
 //  A third of the schedules lose every EXTEND in their first seconds, so that logs reach the hard limit.
 bool
