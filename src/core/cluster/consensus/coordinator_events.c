@@ -56,7 +56,7 @@ s_primary (cluster_t *self, uint32_t partition, const part_t *before, const part
     bool kept = claimed || (before->electable && before->standby == after->primary);
     for (unsigned index = 0; index < before->reps_count; index++)
         kept |= part_has (after, before->reps[index]);
-    if (!kept && (!has_missed_views || s_records_loss (before, after)))
+    if (s_records_loss (before, after) || (!kept && !has_missed_views))
         cluster_event (self, EVENT_PARTITION_WIPED, partition, after->primary, NULL);
     else if (part_has (after, before->primary)) {
         self->stats.handovers++;

@@ -136,14 +136,24 @@ coordinator_promote_standby (draft_t *draft, uint32_t partition)
     s_replace_suspect (draft, partition, part->standby);
 }
 
-//  A standby gets some time to confirm that it has its data, before the partition counts as lost.
+//  A standby gets some time to confirm that it has its data, before the partition counts as lost. That time
+//  starts again whenever the standby cannot be asked, for example because the coordinator itself was paused.
 static bool
 s_awaits_standby (const draft_t *draft, uint32_t partition)
 {
-    const cluster_t *self = draft->cluster;
-    const peer_t *primary = peer_find (self, draft->view->parts[partition].primary);
-    return standby_may_lead (draft, partition) && primary
-           && self->now - primary->coord.suspect_at < 3 * self->config.timing.lease;
+    cluster_t *self = draft->cluster;
+    const part_t *part = &draft->view->parts[partition];
+    const member_t *member = part->electable ? view_member (draft->view, part->standby) : NULL;
+    const peer_t *primary = peer_find (self, part->primary);
+    if (!member || member->status == MEMBER_SUSPECT || !primary)
+        return false;
+    peer_t *standby = peer_find (self, member->id);
+    if (standby && !coordinator_is_responsive (self, member->id))
+        standby->coord.unheard_at = self->now;
+    uint64_t since = primary->coord.suspect_at;
+    if (standby && standby->coord.unheard_at > since)
+        since = standby->coord.unheard_at;
+    return self->now - since < 3 * self->config.timing.lease;
 }
 
 //  The primary is SUSPECT.
