@@ -29,6 +29,7 @@
 #define S_FIRST_OWNER (S_TELLER + 1)
 #define S_NO_KEY 63 // In the ID of a request whose reply is ignored
 #define S_RESEND_US 700000
+#define S_WORK_US (10 * SIM_SECOND)
 
 typedef struct {
     uint64_t version; // 0: the key is absent
@@ -78,6 +79,13 @@ s_send (sim_t *sim, uint32_t client, uint32_t slot, buf_t *body)
     event->route = (route_t) { .client = client, .via = SIM_NOBODY };
     network_send (sim, SIM_NOBODY, slot, event);
     buf_clear (body);
+}
+
+//  The writers are busy, so they stop early in a schedule whose fault lasts long.
+static bool
+s_has_work (const sim_t *sim)
+{
+    return sim->now < sim->plan.quiet && sim->now < S_WORK_US;
 }
 
 //  The event is ignored if `id` is no longer that of the client's request.
@@ -151,7 +159,7 @@ s_on_teller (sim_t *sim, event_t *event)
     else
         s_add_deposit (sim, id + key, key, key >= S_ACCOUNTS, &body);
     s_send (sim, S_TELLER, s_below (sim, sim->plan.slots), &body);
-    if (sim->now < sim->plan.quiet)
+    if (s_has_work (sim))
         sim_at (sim, sim->now + 1000 + s_below (sim, 40000), event);
     else
         event_free (event);
@@ -173,7 +181,7 @@ s_on_own (sim_t *sim, event_t *event)
 {
     uint32_t index = event->number;
     s_owner_t *owner = &sim->followers->owners[index];
-    bool is_due = event->a == owner->id && sim->now < sim->plan.quiet;
+    bool is_due = event->a == owner->id && s_has_work (sim);
     event_free (event);
     if (!is_due)
         return;

@@ -334,7 +334,7 @@ s_start (s_gateway_t *self)
         return;
     committer_config_t config = { .node = process->id,
                                   .partitions = sim->plan.partitions,
-                                  .index = 1 + self->index, // The router's committer has index 0
+                                  .index = COMMITTER_GATEWAYS_MAX + 1 + self->index, // After the router's
                                   .start = &process->commit_start };
     self->process = process;
     self->committer = committer_new (&config,

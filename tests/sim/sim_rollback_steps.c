@@ -63,6 +63,24 @@ step_put (sim_t *sim, const char *text, uint64_t milliseconds)
 }
 
 void
+step_put_until_committed (sim_t *sim, const char *text)
+{
+    const process_t *primary = sim->at[step_holder (sim, true)];
+    const uint32_t partition = step_partition (sim);
+    const partition_state_t *state = &primary->actors[partition % primary->actors_count].state[partition];
+    const uint64_t before = state->commit, deadline = sim->now + SIM_SECOND;
+    step_put (sim, text, 0);
+    while (state->commit == before && sim->now < deadline && !sim->failed)
+        quiet_run (sim, sim->now + 1);
+}
+
+int
+step_get (sim_t *sim)
+{
+    return s_call (sim, OP_GET, bytes_str (STEP_KEY), NULL);
+}
+
+void
 step_put_everywhere (sim_t *sim, const char *text)
 {
     const value_t value = value_bytes (bytes_str (text));
@@ -128,7 +146,7 @@ step_expect (sim_t *sim, int value, bool diverged)
     step_run_for (sim, 10000);
     if (!sim->failed && !check_settled (sim, why, sizeof why))
         sim_fail (sim, "%s", why);
-    int found = s_call (sim, OP_GET, bytes_str (STEP_KEY), NULL);
+    int found = step_get (sim);
     if (found != value)
         sim_fail (sim, "the key is %c instead of %c", found, value);
     if ((sim->totals.diverged > 0) != diverged)

@@ -31,6 +31,14 @@ step_run_for (sim_t *sim, uint64_t milliseconds);
 void
 step_put (sim_t *sim, const char *text, uint64_t milliseconds);
 
+//  Returns as soon as the primary has committed the write, so that its backups do not know that yet.
+void
+step_put_until_committed (sim_t *sim, const char *text);
+
+//  Returns the first byte of the key's value, or '-' if there is none.
+int
+step_get (sim_t *sim);
+
 //  Writes another key in each partition.
 void
 step_put_everywhere (sim_t *sim, const char *text);

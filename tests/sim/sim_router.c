@@ -391,6 +391,7 @@ router_start (process_t *self)
     self->forward = forward_new (&config, &port);
     transact_config_t transact = { .committer = { .node = self->id,
                                                   .partitions = self->sim->plan.partitions,
+                                                  .index = COMMITTER_GATEWAYS_MAX,
                                                   .start = &self->commit_start,
                                                   .random = (uint64_t) (self->index + 1) << 32 },
                                    .value_max = 1U << 20,

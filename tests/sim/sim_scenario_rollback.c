@@ -11,7 +11,7 @@ s_longest_log (sim_t *sim)
 {
     disk_t *disk = sim->disks[step_holder (sim, true)];
     disk_take_snapshot (disk);
-    step_put (sim, "b", 50);
+    step_put_until_committed (sim, "b");
     step_stop_all (sim);
     disk_roll_back (disk);
     step_expect (sim, 'b', false);
@@ -143,7 +143,7 @@ s_lose_last_write (sim_t *sim, uint64_t outlives)
 {
     uint32_t backup = step_holder (sim, false), primary = step_holder (sim, true);
     disk_take_snapshot (sim->disks[primary]);
-    step_put (sim, "b", 50);
+    step_put_until_committed (sim, "b");
     process_kill (sim->at[backup], STEP_NEVER);
     step_run_for (sim, outlives);
     step_stop_all (sim);
@@ -154,7 +154,13 @@ s_lose_last_write (sim_t *sim, uint64_t outlives)
 static void
 s_former_replica_has_a_tail (sim_t *sim)
 {
-    s_lose_last_write (sim, 6000);
+    uint32_t former = s_lose_last_write (sim, 6000);
+    //  The two stale disks must not elect each other, because they would forget the newest view.
+    for (uint32_t slot = 0; slot < STEP_MEMBERS; slot++)
+        if (slot != former)
+            process_start (sim, slot);
+    for (unsigned tries = 0; tries < 1000 && !nemesis_coordinator (sim); tries++)
+        step_run_for (sim, 10);
     step_expect (sim, 'b', false);
 }
 
@@ -174,7 +180,7 @@ s_repeated_start_proves_the_loss (sim_t *sim)
     step_stop_all (sim);
     disk_take_snapshot (sim->disks[restored]);
     step_start_all_but (sim, STEP_MEMBERS);
-    step_put (sim, "b", 50);
+    step_put_until_committed (sim, "b");
     step_stop_all (sim);
     disk_roll_back (sim->disks[restored]);
     step_allow_loss (sim);
@@ -279,7 +285,6 @@ s_intact_member_loads_slowly (sim_t *sim)
 static void
 s_intact_member_starts_slowly (sim_t *sim)
 {
-    step_run_for (sim, 600); // Serves as a seed, because only about every second schedule needs the rule
     uint32_t slow = s_lose_last_write (sim, 0);
     s_load_slowly (sim, slow, 5000);
     process_start (sim, slow);
@@ -512,6 +517,7 @@ static const rollback_scenario_t s_scenarios[] = {
     { "partial_restart", s_partial_restart_does_not_wait, 2, 0 },
     { "links_since_start", s_links_fail_before_start, 2, 0 },
 };
+#define S_SEEDS 4
 #define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])
 
 static const rollback_scenario_t *
@@ -520,28 +526,38 @@ s_scenario (size_t index)
     return index < S_SCENARIOS ? &s_scenarios[index] : &jump_scenarios[index - S_SCENARIOS];
 }
 
+static void
+s_run (const rollback_scenario_t *scenario, uint64_t seed, char *why, size_t size)
+{
+    static sim_t sim;
+    memset (&sim, 0, sizeof sim);
+    quiet_plan (&sim, STEP_MEMBERS);
+    sim.chance = streams_of (seed);
+    sim.plan.disks = sim.plan.rollbacks = true;
+    sim.plan.return_wait = 60000;
+    sim.plan.copies = scenario->copies;
+    sim.plan.level = scenario->level;
+    quiet_start (&sim);
+    if (quiet_settle (&sim, why, size)) {
+        step_put (&sim, "a", 2000);
+        scenario->run (&sim);
+        snprintf (why, size, "%.250s", sim.why);
+    }
+    quiet_tear_down (&sim);
+}
+
+//  Which member wins an election decides whether some scenarios need their rule, so each has several seeds.
 bool
 rollback_scenario_run (const char *rule, char *why, size_t size)
 {
-    static sim_t sim;
     size_t at = 0;
     while (s_scenario (at)->name && strcmp (s_scenario (at)->name, rule) != 0)
         at++;
     if (!s_scenario (at)->name)
         return false;
-    memset (&sim, 0, sizeof sim);
-    quiet_plan (&sim, STEP_MEMBERS);
-    sim.plan.disks = sim.plan.rollbacks = true;
-    sim.plan.return_wait = 60000;
-    sim.plan.copies = s_scenario (at)->copies;
-    sim.plan.level = s_scenario (at)->level;
-    quiet_start (&sim);
-    if (quiet_settle (&sim, why, size)) {
-        step_put (&sim, "a", 2000);
-        s_scenario (at)->run (&sim);
-        snprintf (why, size, "%.250s", sim.why);
-    }
-    quiet_tear_down (&sim);
+    why[0] = 0;
+    for (uint64_t seed = 1; seed <= S_SEEDS && !why[0]; seed++)
+        s_run (s_scenario (at), seed, why, size);
     return true;
 }
 
