@@ -592,8 +592,10 @@ order_note_timeout (redis_request_t *request)
     if (!request->connection || request->in_multi || LEFT_OUT (order_cancels))
         return;
     request->connection->order.cancel_end = request->connection->order.received;
+    request->connection->order.cached_count = 0;
     for (redis_request_t *later = request->next; later; later = later->next)
         later->order.is_cancelled = true;
+    upstream_note_cancellation (request->gateway->parts.upstream);
 }
 
 //  The commands of a batch that is refused run again one by one, and then get their own errors.
@@ -619,6 +621,7 @@ order_note_refusal (redis_request_t *request, const char *error)
             && s_shares_refusal (connection, &call))
             later->order.is_cancelled = later->order.is_refused = true;
     }
+    upstream_note_cancellation (request->gateway->parts.upstream);
 }
 
 const char *

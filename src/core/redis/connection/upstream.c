@@ -64,9 +64,10 @@ typedef struct {
     uint16_t key_wait;     // How long a WAIT may be parked, which does not extend its retries
     bool waits_for_lock;
     bool writes;
-    bool is_reserved; // Its record was given up, but the reply may still arrive
-    bool detached;    // A LOCK whose wait has been ended
-    bool denied;      // That was because its user has lost the permission
+    bool is_reserved;  // Its record was given up, but the reply may still arrive
+    bool is_withdrawn; // Only valid during upstream_withdraw_cancelled
+    bool detached;     // A LOCK whose wait has been ended
+    bool denied;       // That was because its user has lost the permission
 } s_slot_t;
 
 struct upstream {
@@ -80,7 +81,8 @@ struct upstream {
     uint32_t waiting, waiting_last; // Retry queue, in order
     uint32_t count;
     s_queue_t ordinary, priority;
-    s_queue_t deferred; // Stores the records of later waves, and is never sent
+    s_queue_t deferred;  // Stores the records of later waves, and is never sent
+    s_queue_t withdrawn; // Stores cancelled records until they have failed, and is never sent
     waves_t waves;
     uint32_t cancelled;     // List of slots for upstream_fail_cancelled
     LIST_HEAD (, body) all; // With unanswered records
@@ -88,6 +90,7 @@ struct upstream {
     uint32_t spares;
     uint64_t bytes;
     uint64_t last_check;
+    bool has_cancellations; // A record that has not been sent yet may belong to a cancelled command
     bool is_in_cluster;
     bool has_waits;    // A LOCK may be waiting
     bool must_recheck; // Its client may have disconnected or lost the permission since the last check
@@ -521,6 +524,7 @@ s_retry (upstream_t *self, s_slot_t *it, bytes_t record)
 {
     bool is_moved = s_move (self, it->body->queue, it, record);
     self->stats->again += is_moved;
+    self->has_cancellations |= it->request->order.is_cancelled;
     return is_moved;
 }
 
@@ -586,6 +590,69 @@ s_wait (upstream_t *self, uint32_t slot, uint64_t due)
         it->waves->refused++;
 }
 
+static void
+s_cancel (upstream_t *self, uint32_t slot)
+{
+    self->slots[slot].next = self->cancelled;
+    self->cancelled = slot;
+}
+
+//  A barrier may take several steps, which must all happen once it has begun.
+static bool
+s_may_withdraw (const upstream_t *self, const s_slot_t *it)
+{
+    const order_place_t *place = it->request ? &it->request->order : NULL;
+    return place && place->is_cancelled && place->kind != ORDER_BARRIER && place->kind != ORDER_NONE
+           && !it->body->is_sent && it->body->queue == &self->ordinary;
+}
+
+//  Moves the records of a batch back to the ordinary queue, except for those of cancelled commands.
+static void
+s_requeue (upstream_t *self, body_t *body)
+{
+    mp_reader_t reader;
+    request_t record;
+    body->refs++;                                        // Otherwise its last record would free it
+    self->bytes += body->records ? 0 : body->bytes.size; // Only a batch with records has been counted
+    for (bool is_open = wire_open (buf_bytes (&body->bytes), &reader);
+         is_open && wire_next_request (&reader, &record) == WIRE_RECORD;) {
+        uint32_t slot = (uint32_t) (record.id & (UPSTREAM_MAX - 1));
+        s_slot_t *it = &self->slots[slot];
+        if (it->request && it->body == body && body->bytes.data + it->offset + it->size == reader.at
+            && (it->is_withdrawn || !s_move (self, &self->ordinary, it, s_record_of (it))))
+            s_cancel (self, slot);
+    }
+    s_release (self, body);
+}
+
+void
+upstream_note_cancellation (upstream_t *self)
+{
+    self->has_cancellations = true;
+}
+
+//  The router cancels the records that it has. These are still waiting for room in its window.
+void
+upstream_withdraw_cancelled (upstream_t *self)
+{
+    bool any = false;
+    if (self->has_cancellations && upstream_has_unsent (self))
+        for (s_slot_t *it = self->slots + 1; it < self->slots + self->used; it++)
+            any |= it->is_withdrawn = s_may_withdraw (self, it);
+    self->has_cancellations = false;
+    if (!any)
+        return;
+    body_t *unsent = self->ordinary.first;
+    self->ordinary.first = self->ordinary.last = NULL;
+    for (body_t *body; (body = unsent);) {
+        unsent = body->next;
+        body->queue = &self->withdrawn;
+        body->next = self->withdrawn.first;
+        self->withdrawn.first = body;
+        s_requeue (self, body);
+    }
+}
+
 bool
 upstream_fail_cancelled (upstream_t *self, upstream_reply_fn *fn)
 {
@@ -610,8 +677,7 @@ upstream_send_deferred (upstream_t *self, uint32_t slot, uint64_t now)
 {
     s_slot_t *it = &self->slots[slot];
     if (it->request->order.is_cancelled) {
-        it->next = self->cancelled;
-        self->cancelled = slot;
+        s_cancel (self, slot);
         return true;
     }
     if (it->until < now + self->config->deadline)

@@ -62,7 +62,16 @@ typedef void (upstream_reply_fn) (redis_request_t *request, redis_reply_fn *then
 void
 upstream_receive (upstream_t *self, bytes_t body, upstream_reply_fn *reply, uint64_t now);
 
-//  Fails the records that upstream_send_deferred has found to be cancelled. Returns true if there were any.
+//  Notes that some commands have been cancelled.
+void
+upstream_note_cancellation (upstream_t *self);
+
+//  Takes the unsent records of cancelled commands out of their batches. Call upstream_fail_cancelled next.
+void
+upstream_withdraw_cancelled (upstream_t *self);
+
+//  Fails the records that have been withdrawn, or that upstream_send_deferred has found to be cancelled.
+//  Returns true if there were any.
 bool
 upstream_fail_cancelled (upstream_t *self, upstream_reply_fn *reply);
 

@@ -451,6 +451,9 @@ s_send_deferred (void *arg, uint32_t slot)
 bool
 gateway_body (gateway_t *self, gateway_body_t *body)
 {
+    do
+        upstream_withdraw_cancelled (self->parts.upstream);
+    while (upstream_fail_cancelled (self->parts.upstream, request_reply));
     if (upstream_body (self->parts.upstream, body))
         return true;
     waves_t *waves = upstream_waves (self->parts.upstream);
