@@ -149,6 +149,7 @@ s_clear_collections (storage_t *self)
     buf_clear (&self->companions->due.leases);
     buf_clear (&self->companions->due.garbage);
     write_set_clear (self);
+    dedup_spare_clear (&self->spare_result);
     claims_clear (self);
 }
 

@@ -198,34 +198,62 @@ dedup_has_room (const dedup_t *self, const request_key_t *request, size_t size)
     return s_is_within_limits (session ? session->results : 0, size);
 }
 
-static void
-s_keep_result (session_table_t *table, session_t *session, session_request_t *done, bytes_t result,
-               bool whole)
+bool
+dedup_spare_grow (dedup_spare_t *self, size_t size)
 {
-    done->size = 0;
-    if (!s_is_within_limits (session->results, result.size)
-        && !(whole && session->results + result.size <= SESSION_WHOLE_MAX))
-        return;
-    uint8_t *to = done->result.bytes;
-    if (result.size > SESSION_RESULT_INLINE) {
-        to = mem_alloc (result.size);
-        if (!to)
-            return;
-        done->result.block = to;
-        table->bytes += result.size;
+    uint8_t *block = mem_alloc (size);
+    if (!block)
+        return false;
+    mem_free (self->block);
+    *self = (dedup_spare_t) { block, size };
+    return true;
+}
+
+void
+dedup_spare_clear (dedup_spare_t *self)
+{
+    mem_free (self->block);
+    *self = (dedup_spare_t) { NULL, 0 };
+}
+
+//  Returns NULL if out of memory. `spare` may be NULL.
+static uint8_t *
+s_allocate_result (size_t size, dedup_spare_t *spare)
+{
+    uint8_t *block = mem_alloc (size);
+    if (!block && spare && spare->size >= size) {
+        block = spare->block;
+        *spare = (dedup_spare_t) { NULL, 0 };
     }
+    return block;
+}
+
+//  Copies a result into `done`. Returns false if out of memory.
+static bool
+s_keep_result (session_request_t *done, bytes_t result, dedup_spare_t *spare)
+{
+    uint8_t *to = done->result.bytes;
+    if (result.size > SESSION_RESULT_INLINE
+        && !(to = done->result.block = s_allocate_result (result.size, spare)))
+        return false;
     if (result.size)
         memcpy (to, result.data, result.size);
     done->size = (uint32_t) result.size;
-    session->results += done->size;
+    return true;
 }
 
 typedef enum { S_RESERVE, S_ACKNOWLEDGE, S_RECORD, S_RECORD_WHOLE } s_action_t;
 
+typedef struct {
+    uint64_t seq;
+    bytes_t result;
+    dedup_spare_t *spare; // With one, the request is recorded even if there is no memory for its result
+} s_outcome_t;
+
 //  Returns the session, which may have moved, or NULL if out of memory.
 static session_t *
 s_update_session (session_table_t *table, session_t *session, s_action_t action, const request_key_t *request,
-                  request_done_t done)
+                  s_outcome_t done)
 {
     if (session->ack == SESSION_ENDED)
         return session;
@@ -243,19 +271,24 @@ s_update_session (session_table_t *table, session_t *session, s_action_t action,
         return session;
     if (!(session = s_make_room (table, session, 1)))
         return NULL;
-    session_request_t *added = &session->done[session->first + at];
+    session_request_t added = { .id = request->id, .seq = done.seq };
+    bool fits = s_is_within_limits (session->results, done.result.size)
+                || (action == S_RECORD_WHOLE && session->results + done.result.size <= SESSION_WHOLE_MAX);
+    if (fits && !s_keep_result (&added, done.result, done.spare) && !done.spare)
+        return NULL;
+    session_request_t *place = &session->done[session->first + at];
     if (at < session->count)
-        memmove (added + 1, added, (session->count - at) * sizeof *added);
-    added->id = request->id;
-    added->seq = done.seq;
+        memmove (place + 1, place, (session->count - at) * sizeof *place);
+    *place = added;
     session->count++;
-    s_keep_result (table, session, added, done.result, action == S_RECORD_WHOLE);
+    session->results += added.size;
+    table->bytes += added.size > SESSION_RESULT_INLINE ? added.size : 0;
     return session;
 }
 
 //  Every change of a session goes through here, which creates it if necessary and keeps the totals.
 static bool
-s_update (dedup_t *self, s_action_t action, const request_key_t *request, request_done_t done)
+s_update (dedup_t *self, s_action_t action, const request_key_t *request, s_outcome_t done)
 {
     uint32_t era = dedup_era (request->session);
     if (era < self->floor)
@@ -277,7 +310,7 @@ s_update (dedup_t *self, s_action_t action, const request_key_t *request, reques
 bool
 dedup_reserve (dedup_t *self, const request_key_t *request)
 {
-    return s_update (self, S_RESERVE, request, (request_done_t) { 0 });
+    return s_update (self, S_RESERVE, request, (s_outcome_t) { 0 });
 }
 
 bool
@@ -311,13 +344,25 @@ dedup_record_commit (dedup_t *self, bytes_t outcome, uint64_t seq)
 bool
 dedup_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result)
 {
-    return s_update (self, S_RECORD, request, (request_done_t) { .seq = seq, .result = result });
+    return s_update (self, S_RECORD, request, (s_outcome_t) { .seq = seq, .result = result });
 }
 
 bool
 dedup_record_whole (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result)
 {
-    return s_update (self, S_RECORD_WHOLE, request, (request_done_t) { .seq = seq, .result = result });
+    return s_update (self, S_RECORD_WHOLE, request, (s_outcome_t) { .seq = seq, .result = result });
+}
+
+bool
+dedup_record_with_spare (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result,
+                         bool whole, dedup_spare_t *spare)
+{
+    bool is_recorded = s_update (self, whole ? S_RECORD_WHOLE : S_RECORD, request,
+                                 (s_outcome_t) { seq, result, spare });
+    if (spare->size
+        > SESSION_RESULT_MAX) // Few results are this large, so the memory is not kept for the next
+        dedup_spare_clear (spare);
+    return is_recorded;
 }
 
 bool
@@ -405,7 +450,7 @@ dedup_merge (dedup_t *self, bytes_t encoded)
             || !bytes_take (&encoded, &count, sizeof count))
             return false;
         request.ack = ack;
-        if (!s_update (self, S_ACKNOWLEDGE, &request, (request_done_t) { 0 }))
+        if (!s_update (self, S_ACKNOWLEDGE, &request, (s_outcome_t) { 0 }))
             return false;
         while (count--) {
             uint64_t seq;

@@ -78,7 +78,7 @@ typedef struct {
 request_verdict_t
 dedup_find (const dedup_t *self, const request_key_t *request, request_done_t *done);
 
-//  Reserves memory, so that dedup_record of this request can fail for its result only. False: out of memory.
+//  Reserves memory, so that recording this request needs more only for its result. False: out of memory.
 bool
 dedup_reserve (dedup_t *self, const request_key_t *request);
 
@@ -91,8 +91,8 @@ bool
 dedup_has_room (const dedup_t *self, const request_key_t *request, size_t size);
 
 //  Records that a request was executed as log entry seq, and drops requests below its ack. The result is not
-//  stored if it is too large or memory is short. No effect if the request is known or its session expired.
-//  False: out of memory for the request itself (never after dedup_reserve).
+//  stored if it is too large. No effect if the request is known or its session expired.
+//  False: out of memory, and the request is not recorded.
 bool
 dedup_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result);
 
@@ -100,6 +100,30 @@ dedup_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t
 //  it, but dedup_encode leaves out what exceeds the usual limits.
 bool
 dedup_record_whole (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result);
+
+//  A primary cannot undo a request whose result it fails to store. So it sets memory aside beforehand, which
+//  the result takes if its own allocation fails. Initialize with zeros.
+typedef struct {
+    uint8_t *block;
+    size_t size;
+} dedup_spare_t;
+
+bool
+dedup_spare_grow (dedup_spare_t *self, size_t size);
+void
+dedup_spare_clear (dedup_spare_t *self);
+
+//  Makes the spare large enough for a result of this size. False: out of memory.
+static inline bool
+dedup_spare_reserve (dedup_spare_t *self, size_t size)
+{
+    return size <= self->size || dedup_spare_grow (self, size);
+}
+
+//  Like dedup_record, or like dedup_record_whole if `whole` is set. It cannot fail after dedup_reserve.
+bool
+dedup_record_with_spare (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result, bool whole,
+                         dedup_spare_t *spare);
 
 //  Like dedup_record, for the value of a CHANGE_OUTCOME. The result is that of a committed transaction.
 bool

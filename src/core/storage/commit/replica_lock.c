@@ -96,13 +96,17 @@ s_record (storage_t *self, partition_t *part, const lock_change_t *change, uint6
     buf_t *result = &self->transactions->lock_result;
     buf_reset (result);
     s_reply (result, change, request.id);
-    return !result->failed && dedup_record (&part->sessions, &request, seq, buf_bytes (result));
+    return !result->failed
+           && dedup_record_with_spare (&part->sessions, &request, seq, buf_bytes (result), false,
+                                       &self->spare_result);
 }
 
 bool
 replica_lock_change (storage_t *self, partition_t *part, const lock_change_t *change, uint64_t seq,
                      uint64_t now)
 {
+    if (change->has_request && !dedup_spare_reserve (&self->spare_result, SESSION_RESULT_MAX))
+        return false;
     //  The tail comes first, because the change may free the lock that holds its names.
     if (part->tail && !keep_record_is_name (change->map))
         log_tail_add_lock (self, part, change, seq, now);

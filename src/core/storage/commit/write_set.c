@@ -145,7 +145,8 @@ s_close (storage_t *storage, bool publishes)
 void
 write_set_end (op_context_t *call)
 {
-    if (call->storage->write_set->notices.failed) {
+    if (call->storage->write_set->notices.failed
+        || (call->status == ZGRID_OK && !call_reserve_result (call, call->out->size - call->out_at))) {
         call->out->size = call->out_at;
         call_refuse_no_memory (call);
     }

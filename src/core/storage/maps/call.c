@@ -246,3 +246,13 @@ call_has_collections (op_context_t *call)
                              WIRE_MAP_NAME_MAX - 1);
     return !bytes_is (call->request->map, WIRE_INTENT_MAP) || call_malformed (call, "this map is internal");
 }
+
+bool
+call_reserve_result (op_context_t *call, size_t size)
+{
+    if (!call->has_session || call->forgets_result || (size > SESSION_RESULT_MAX && !call->keeps_result))
+        return true;
+    call->result_room = size;
+    return dedup_spare_reserve (&call->storage->spare_result, size)
+           && (!call->open || oplog_extend (&call->partition->log, LOG_ENTRY_SESSION_HEAD + size));
+}

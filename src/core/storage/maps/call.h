@@ -78,6 +78,11 @@ bool
 call_refuse (op_context_t *call, unsigned status, const char *text);
 bool
 call_refuse_no_memory (op_context_t *call);
+
+//  Reserves the memory that keeps a reply of this size for retries. To be called while the change can still
+//  be undone. Returns false if out of memory, without replying.
+bool
+call_reserve_result (op_context_t *call, size_t size);
 //  Counts a malformed request and refuses it.
 bool
 call_malformed (op_context_t *call, const char *why);

@@ -74,6 +74,7 @@ struct storage {
     struct {
         uint64_t id, until;
     } archive_follower; // The backup that reads the partitions' changes, and when another one may take over
+    dedup_spare_t spare_result; // Shared by the sessions of all partitions
     //  Each layer defines its state itself, so adding a field there concerns no other layer.
     struct parking *parking;
     struct capture *capture;

@@ -167,7 +167,8 @@ static bool
 s_make_room (op_context_t *call, collection_op_t *op)
 {
     const tree_draft_t *draft = &call->storage->companions->draft;
-    if (!buf_reserve (call->out, op->reply->size + 64)) {
+    size_t reply_size = op->reply->size + 64;
+    if (!buf_reserve (call->out, reply_size) || (!call->grouped && !call_reserve_result (call, reply_size))) {
         call->out->failed = false;
         return call_refuse_no_memory (call);
     }
@@ -260,11 +261,12 @@ op_update (op_context_t *call)
         return;
     }
     call->command = (uint8_t) (LOG_CAUSE_COLLECTION + (op.command - collection_commands));
-    if ((!options_delay (&call->options) || s_turn_to_schedule (call, &op, &schedule))
-        && call_run_command (call, &op) && s_make_room (call, &op)) {
+    bool has_run = (!options_delay (&call->options) || s_turn_to_schedule (call, &op, &schedule))
+                   && call_run_command (call, &op);
+    call->keeps_result = call->keeps_result || (has_run && op.command->access & ACCESS_REVEALS);
+    if (has_run && s_make_room (call, &op)) {
         if (op.created_consumer)
             call->command = LOG_CAUSE_COLLECTION + COLLECTION_XGROUP_CREATECONSUMER;
-        call->keeps_result = call->keeps_result || op.command->access & ACCESS_REVEALS;
         call->is_quiet = op.is_mere_attempt; // Otherwise each idle consumer would wake all the others
         if (s_store (call, &op, &version))
             s_answer (call, &op, version);

@@ -218,7 +218,8 @@ s_is_new (op_context_t *call)
             if (!sessions_admit (call) && !election_is_announcement (call))
                 return s_full (call,
                                "memory is too full for another session; reuse clients or raise memory.limit");
-            if (done.has_room || dedup_reserve (&part->sessions, &call->request_key))
+            if ((done.has_room || dedup_reserve (&part->sessions, &call->request_key))
+                && dedup_spare_reserve (&call->storage->spare_result, SESSION_RESULT_MAX))
                 return true;
             call->storage->stats->nomem++;
             return call_refuse (call, ZGRID_NOMEM, "out of memory");
@@ -382,11 +383,12 @@ call_admit (op_context_t *call)
 static size_t
 s_result_room (const op_context_t *call)
 {
-    if (!call->has_session || call->grouped) // Grouped: s_record reserves it
-        return 0;
+    if (!call->has_session || call->grouped) // A group reserves it at its end, with call_reserve_result
+        return call->result_room;
     size_t value = call->place.entry ? entry_value (call->place.entry).size : 0;
     value = value > SESSION_RESULT_MAX ? 0 : value;
-    return S_RESULT + value + (call->request->op == OP_INCRBYFLOAT ? S_RESULT_REAL : 0);
+    size_t room = S_RESULT + value + (call->request->op == OP_INCRBYFLOAT ? S_RESULT_REAL : 0);
+    return room > call->result_room ? room : call->result_room;
 }
 
 bool
@@ -648,7 +650,8 @@ s_record (op_context_t *call)
             log_entry_keep_result (log, call->entry_at);
         s_close (call);
     }
-    (whole ? dedup_record_whole : dedup_record) (&part->sessions, &call->request_key, part->sequence, result);
+    dedup_record_with_spare (&part->sessions, &call->request_key, part->sequence, result, whole,
+                             &call->storage->spare_result);
 }
 
 //  Replication 6, confirm: such a read writes a log entry and is answered when every copy has accepted it,

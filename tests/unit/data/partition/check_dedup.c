@@ -304,12 +304,18 @@ TEST (without_memory_nothing_changes)
     ck_assert (bytes_equal (oplog_entry (&log, 1), bytes_str ("first")));
     ck_assert (oplog_append (&log, bytes_of (large, sizeof large)));
     ck_assert (dedup_reserve (&sessions, &key));
-    mem_fail_at (1); // Reserved: only the result is lost
-    ck_assert (dedup_record (&sessions, &key, 5, bytes_of (large, 1000)));
-    mem_fail_at (0);
+    dedup_spare_t spare = { NULL, 0 };
     request_done_t done;
+    ck_assert (dedup_spare_reserve (&spare, 1000));
+    mem_fail_at (1);
+    ck_assert (!dedup_record (&sessions, &key, 5, bytes_of (large, 1000)));
+    ck_assert_int_eq (dedup_find (&sessions, &key, &done), REQUEST_NEW);
+    mem_fail_at (1);
+    ck_assert (dedup_record_with_spare (&sessions, &key, 5, bytes_of (large, 1000), false, &spare));
+    mem_fail_at (0);
     ck_assert_int_eq (dedup_find (&sessions, &key, &done), REQUEST_KNOWN);
-    ck_assert_uint_eq (done.result.size, 0);
+    ck_assert_uint_eq (done.result.size, 1000);
+    ck_assert_ptr_null (spare.block);
     oplog_clear (&log);
     dedup_clear (&sessions);
 }
