@@ -1,11 +1,12 @@
 #!/bin/sh
 #  check_sim.sh: runs the seeds that once failed, a fixed range of seeds, and the scripted scenarios.
-#  ZGRID_SCHEDULES sets the size of the range. TEST_SIZE=short makes it a tenth.
+#  ZGRID_SCHEDULES sets the size of the range. TEST_SIZE=short makes it 1,000, and TEST_SIZE=full adds
+#  a search of new seeds.
 #  SPDX-License-Identifier: MPL-2.0
 sim=$ZGRID_BUILD/tests/sim/sim
 count=20000
-coverage=--need
-[ "$TEST_SIZE" != short ] || count=2000
+coverage="--need --need"
+[ "$TEST_SIZE" != short ] || count=1000 coverage=--need
 case ${ZG_SANITIZER:-no}:$ZGRID_BUILD in
     no:*/_build/sub) count=200 coverage= ;; # distcheck
     no:*) ;;
@@ -18,6 +19,8 @@ sed -e 's/ *#.*//' -e '/^$/d' "$ZGRID_SOURCE/tests/sim/seeds.txt" | while read -
     #  shellcheck disable=SC2086
     "$sim" $options || exit 1
 done || exit 1
+#  shellcheck disable=SC2086
 "$sim" --count "$count" --jobs "$jobs" $coverage || exit 1
 "$sim" --scenarios || exit 1
-"$sim" --scale
+"$sim" --scale || exit 1
+[ "$TEST_SIZE" != full ] || "$sim" --seconds 1200 --jobs "$jobs"

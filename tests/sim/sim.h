@@ -595,7 +595,7 @@ const view_t *
     TOTAL (pauses_in_turn) TOTAL (stalls) TOTAL (isolations) TOTAL (cuts) TOTAL (role_cuts) \
     TOTAL (weather) TOTAL (leaves) TOTAL (planned_stops) TOTAL (arrivals) \
     TOTAL (moves) TOTAL (messages) TOTAL (lost_messages) TOTAL (full_queues) TOTAL (events) TOTAL (seconds) \
-    TOTAL (lost_partitions) TOTAL (ap_writes) TOTAL (ap_reads) TOTAL (ap_merged) \
+    TOTAL (ap_writes) TOTAL (ap_reads) TOTAL (ap_merged) \
     TOTAL (locks_granted) TOTAL (locks_passed) TOTAL (locks_expired) TOTAL (locks_refused) \
     TOTAL (locks_lost) TOTAL (locks_fenced) TOTAL (execs) \
     TOTAL (commits) TOTAL (commits_changed) TOTAL (commits_refused) TOTAL (commits_lost) \

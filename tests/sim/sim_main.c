@@ -24,7 +24,7 @@ static const char s_usage[] =
     "  --stop N            Stop after this many failures (default: 8)\n"
     "  --trace             Show what happens in the first seed. Twice adds commits, three times messages\n"
     "  --totals            Print how often each kind of event happened\n"
-    "  --need              Fail unless each kind happened, and each setting was varied\n"
+    "  --need              Fail unless each setting was varied. Twice: and each kind of event happened\n"
     "  --scenarios         Run the scripted scenarios instead\n"
     "  --scale             Check how the number of messages grows with the cluster instead\n"
     "  --mutant RULE       In sim-mutants: disable a rule of fault_rule.def, and succeed if a seed fails.\n"
@@ -93,7 +93,7 @@ s_set (command_line_t *self, int option)
     }
     search->trace += option == 't';
     search->prints_totals |= option == 'o';
-    search->needs_coverage |= option == 'N';
+    search->coverage += option == 'N';
     self->runs_scenarios |= option == 'C';
     self->runs_scale |= option == 'S';
     search->recipe.is_fixed |= option == 'b' || option >= S_FIRST_INGREDIENT;

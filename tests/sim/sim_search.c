@@ -191,9 +191,9 @@ s_has_happened (const char *name, uint64_t count)
 
 //  What has never happened has not been tested.
 static bool
-s_is_covered (const totals_t *sum)
+s_has_all_events (const totals_t *sum)
 {
-    bool is_covered = config_is_covered (sum->variations);
+    bool is_covered = true;
 #define TOTAL(name) is_covered &= s_has_happened (#name, sum->name);
     SIM_TOTALS
 #undef TOTAL
@@ -241,6 +241,7 @@ search_run (const search_t *self)
     //  The faults are chosen to leave a replica, which fails about once in a thousand schedules. If it
     //  happened more often, that excuse could hide a fault.
     bool rarely_outside = outside * 500 <= passed + 2500;
-    return (search_result_t) { failed,
-                               passed && rarely_outside && (!self->needs_coverage || s_is_covered (&sum)) };
+    bool is_covered = (self->coverage < 1 || config_is_covered (sum.variations))
+                      && (self->coverage < 2 || s_has_all_events (&sum));
+    return (search_result_t) { failed, passed && rarely_outside && is_covered };
 }

@@ -16,7 +16,7 @@ typedef struct {
     uint64_t failures_max; // Or after this many failures
     uint32_t jobs;
     unsigned trace;      // Not 0: only the first seed runs, in this process
-    bool needs_coverage; // Every counter and every setting must have been used
+    unsigned coverage; // With 1, each setting must be varied. With 2, each kind of event must also happen
     bool prints_totals;
 } search_t;
 

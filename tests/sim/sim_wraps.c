@@ -24,8 +24,7 @@ bool
 wraps_drops_request (const actor_t *actor, peer_type_t what)
 {
     const sim_t *sim = actor->process->sim;
-    return what == PEER_EXTEND && sim->now < sim->plan.quiet
-           && choose_if (sim->seed, "lost extensions", 0.33);
+    return what == PEER_EXTEND && sim->faults_on && choose_if (sim->seed, "lost extensions", 0.33);
 }
 
 uint64_t
