@@ -1,5 +1,5 @@
 #!/bin/sh
-#  check_mutants.sh [RULE...]: disables each rule of the protocol in turn, and expects the simulator to notice.
+#  check_mutants.sh [RULE...]: disables each protocol rule in turn, and expects the simulator to notice.
 #  SPDX-License-Identifier: MPL-2.0
 if [ "${ZG_SANITIZER:-no}" != no ]; then
     echo "left to builds without sanitizers"

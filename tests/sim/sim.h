@@ -120,6 +120,9 @@ typedef struct {
     double loss, duplication, stragglers; // Probabilities
     bool calm; // The faults are over: nothing is late by more than heartbeats stand
     uint64_t latency_max;
+    uint64_t carried[CHANNELS]; // Bytes that members have sent each other
+    //  By channel and machines: when the link will have sent what it has. Only with plan_t.bandwidth.
+    uint64_t busy_until[CHANNELS][SIM_SLOTS_MAX + 1][SIM_SLOTS_MAX + 1];
     bool in_order; // Links keep the order, as TCP does; else everything overtakes everything
     bool refuses;      // Messages to a dead process come back as "connection refused"
     uint32_t queue_max; // Messages under way from one machine to another; more are dropped
@@ -512,6 +515,9 @@ bool
     nemesis_may_lose (sim_t *sim, const process_t *victim, bool copies);
 void
     nemesis_black_out (sim_t *sim);
+//  Freezes the process for about as long as a lease lasts, unless it has only just thawed.
+void
+    nemesis_stutter (process_t *victim);
 
 void
     nemesis_start (sim_t *sim);
@@ -610,7 +616,7 @@ const view_t *
     TOTAL (lost_disks) TOTAL (damages) TOTAL (moved_disks) TOTAL (outdated_disks) TOTAL (accepted_losses) \
     TOTAL (rollbacks) TOTAL (diverged) TOTAL (unconfirmed) \
     TOTAL (renewed_disks) TOTAL (quarantines) TOTAL (bad_links) TOTAL (slow_members) TOTAL (hung_disks) \
-    TOTAL (slow_disks) \
+    TOTAL (slow_disks) TOTAL (stutters) TOTAL (repairs) TOTAL (permanent_faults) \
     TOTAL (evictions) \
     TOTAL (failed_allocations) \
     TOTAL (barriers) TOTAL (kept_renewals) TOTAL (kept_lapses) TOTAL (kept_replaced) \
@@ -652,6 +658,7 @@ struct plan {
     uint64_t inner_delay; // Between the actors of a process, at most
     uint64_t memory_limit, log_records, log_bytes;
     uint64_t move_bytes; // Of one batch of a move; 0: as much as may be
+    uint64_t bandwidth;  // Bytes per second of each connection; 0: unlimited
     uint64_t pace;       // Bytes that the channel for batches takes at a time; 0: it has no pace
     double mangled;      // Probability that a batch comes cut off, or once more much later
     bool sessions_short; // Eras follow each other quickly
@@ -747,6 +754,7 @@ struct sim {
     struct mishaps *mishaps; // NULL: none
     totals_t totals;
     bool faults_on;
+    bool is_working; // The workloads run, which they also do while a single member is sick
     uint64_t cut_until;
     uint32_t claims[SIM_PARTITIONS_MAX]; // Actors that call themselves primary and are not sealed
     int contested;                       // Partitions with more than one such actor

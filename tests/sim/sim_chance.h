@@ -52,6 +52,7 @@ uint64_t
     STREAM (rollbacks) \
     STREAM (routers) \
     STREAM (starts) \
+    STREAM (stutter) \
     STREAM (threads) \
     STREAM (watches)
 // clang-format on

@@ -155,7 +155,7 @@ s_choose (sim_t *sim, s_client_t *client, s_request_t *request)
         key = self->large_key < MODEL_KEYS ? self->large_key : 0;
     bool is_queue = key == 0 || model_key_type (key) == COLLECTION_ZSET;
     request->count = 1;
-    if (!sim->faults_on)
+    if (!sim->is_working)
         request->steps[0] = s_choose_step (sim, client->final_reads++, STEP_READ);
     else if (client->taken.kind == STEP_TAKE && chance_of (chance, 0.4)) {
         request->steps[0] = s_choose_step (sim, client->taken.key, STEP_ACK + chance_below (chance, 3));
@@ -254,7 +254,7 @@ s_on_step (sim_t *sim, event_t *event)
 {
     collection_side_t *self = sim->collections;
     s_client_t *client = &self->clients[event->number];
-    bool has_work = sim->faults_on ? self->last_id < S_REQUESTS : client->final_reads < MODEL_KEYS;
+    bool has_work = sim->is_working ? self->last_id < S_REQUESTS : client->final_reads < MODEL_KEYS;
     if (!client->id && has_work && s_renew_session (sim, client))
         s_begin (sim, client);
     if (client->id && sim->now >= client->resend_at)

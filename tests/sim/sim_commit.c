@@ -359,7 +359,7 @@ s_judge (s_gateway_t *self)
         sim->totals.commits++;
         if (sim->plan.later && self->kind != S_READ && chance_of (&sim->commits->chance, 0.7))
             s_event_in (sim, s_on_power_cut, self, NULL, chance_between (&sim->commits->chance, 1, 60000));
-        sim->commits->read = sim->commits->read || (self->known && !sim->faults_on);
+        sim->commits->read = sim->commits->read || (self->known && !sim->is_working);
     }
     self->open = false;
     buf_clear (&room);
@@ -494,14 +494,14 @@ s_next (s_gateway_t *self)
     if (self->index >= S_MIXED) {
         commit_side_t *side = sim->commits;
         bool final = side->calm_rounds == S_CALM_ROUNDS, counts = mixed_has_transactions (&self->mixed);
-        side->calm_rounds += !final && counts && !sim->faults_on;
+        side->calm_rounds += !final && counts && !sim->is_working;
         if (final ? counts && !side->read_mixed
-                  : (counts && !sim->faults_on) || self->rounds++ < S_MIXED_ROUNDS)
+                  : (counts && !sim->is_working) || self->rounds++ < S_MIXED_ROUNDS)
             s_begin_mixed (self, final);
         return;
     }
-    if (!sim->faults_on || self->rounds == S_ROUNDS) {
-        if (!sim->faults_on && !sim->commits->read)
+    if (!sim->is_working || self->rounds == S_ROUNDS) {
+        if (!sim->is_working && !sim->commits->read)
             s_begin (self, S_READ);
         return;
     }
@@ -518,7 +518,7 @@ s_on_step (sim_t *sim, event_t *event)
     event_free (event);
     //  The mixed workload takes quick steps, so that single commands arrive in the middle of transactions
     bool quick = self->index >= S_MIXED && !side->read_mixed;
-    double leaves = !sim->faults_on ? 0 : self->index >= S_MIXED ? 0.001 : 0.01;
+    double leaves = !sim->is_working ? 0 : self->index >= S_MIXED ? 0.001 : 0.01;
     if (self->process && (!self->process->alive || chance_of (&side->chance, leaves)))
         s_leave (self);
     if (!self->process)

@@ -366,9 +366,9 @@ s_on_step (sim_t *sim, event_t *event)
     uint64_t now = process_local (self->process);
     committer_set_view (self->committer, self->process->view);
     committer_turn (self->committer, now);
-    if (sim->faults_on && (committer_is_idle (self->committer) || chance_of (&side->chance, 0.1)))
+    if (sim->is_working && (committer_is_idle (self->committer) || chance_of (&side->chance, 0.1)))
         s_submit_burst (self);
-    else if (!sim->faults_on && side->checked < side->count && s_all_are_idle (side))
+    else if (!sim->is_working && side->checked < side->count && s_all_are_idle (side))
         s_submit (self, side->checked / S_PER_ROUND, S_FINAL_READ, &(s_transaction_t) { .keys = S_ALL_KEYS });
 }
 

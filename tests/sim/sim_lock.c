@@ -147,8 +147,8 @@ s_next_lock (sim_t *sim, locker_t *self)
     chance_t *chance = &sim->locks->chance;
     if (!self->has_session || chance_of (chance, 0.05))
         s_renew (sim, self);
-    if (!self->has_session || !sim->faults_on || self->rounds == S_ROUNDS) {
-        if (sim->faults_on && self->rounds < S_ROUNDS)
+    if (!self->has_session || !sim->is_working || self->rounds == S_ROUNDS) {
+        if (sim->is_working && self->rounds < S_ROUNDS)
             s_step_in (sim, self, 100000);
         return;
     }

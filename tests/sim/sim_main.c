@@ -13,6 +13,15 @@
 
 #ifdef MUTANTS
 int mutant_rule;
+
+#    define S_TEXT(word) #    word
+
+static void
+s_disable_if (const char *wanted, const char *name, int number)
+{
+    if (strcmp (wanted, name) == 0)
+        mutant_rule = number;
+}
 #endif
 
 static const char s_usage[] =
@@ -128,7 +137,7 @@ static bool
 s_disable_rule (const char *name)
 {
 #ifdef MUTANTS
-#    define RULE(rule, number, section, purpose) mutant_rule = strcmp (name, #    rule) ? mutant_rule : (number);
+#    define RULE(rule, number, section, purpose) s_disable_if (name, S_TEXT (rule), number);
 #    include "base/fault_rule.def"
 #    undef RULE
     if (mutant_rule)

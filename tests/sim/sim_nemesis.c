@@ -178,6 +178,31 @@ s_pause (sim_t *sim, process_t *victim, uint64_t low, uint64_t high)
     TRACE (sim, "pause n%" PRIu32 " until %.3f", victim->slot, (double) until / 1e6);
 }
 
+void
+nemesis_stutter (process_t *victim)
+{
+    sim_t *sim = victim->sim;
+    uint64_t lease = sim->plan.timing.lease * 1000;
+    if (victim->paused_until + chance_between (&sim->chance.stutter, lease / 2, 8 * lease) > sim->now)
+        return;
+    victim->paused_until = sim->now + chance_between (&sim->chance.stutter, lease / 2, lease * 3 / 2);
+    sim->totals.stutters++;
+    TRACE (sim, "n%" PRIu32 " freezes until %.3f", victim->slot, (double) victim->paused_until / 1e6);
+}
+
+static void
+s_on_stutter (sim_t *sim, event_t *event)
+{
+    process_t *victim = process_at (sim, choose_below (sim->seed, "stuttering machine", sim->plan.slots));
+    if (!sim->faults_on) {
+        event_free (event);
+        return;
+    }
+    if (victim)
+        nemesis_stutter (victim);
+    sim_at (sim, sim->now + SIM_SECOND / 4, event);
+}
+
 static void
 s_stop_in_turn (sim_t *sim)
 {
@@ -585,13 +610,15 @@ nemesis_start (sim_t *sim)
     event->b =
         intervals[choose_below (sim->seed, "time between faults", sizeof intervals / sizeof *intervals)];
     sim_at (sim, 1500000, event);
+    if (sim->plan.ingredients & WITH (stutter))
+        sim_at (sim, 1500000, event_new (s_on_stutter, bytes_of (NULL, 0)));
 }
 
 void
 nemesis_stop (sim_t *sim)
 {
     network_t *network = sim->network;
-    sim->faults_on = false;
+    sim->faults_on = sim->is_working = false;
     network_heal (sim);
     network->loss = network->duplication = network->stragglers = 0;
     network->calm = true;

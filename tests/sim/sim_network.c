@@ -6,6 +6,8 @@
 
 #include "sim.h"
 
+#define S_BACKLOG_MAX (5 * SIM_SECOND) // A sender whose queue takes longer than this drops messages
+
 //  Clients stand together on a machine of their own.
 static uint32_t
 s_place (uint32_t slot)
@@ -36,6 +38,17 @@ s_impairment (const network_t *network, uint32_t from, uint32_t to, const event_
                                  : NULL;
 }
 
+//  Returns when the last byte will have left. Each channel is a connection of its own, so a migration does
+//  not hold up heartbeats.
+static uint64_t
+s_transmit (sim_t *self, uint32_t from, uint32_t to, const event_t *event)
+{
+    uint64_t *busy_until = &self->network->busy_until[event->channel][from][to];
+    if (*busy_until < self->now)
+        *busy_until = self->now;
+    return *busy_until += event->size * SIM_SECOND / self->plan.bandwidth;
+}
+
 static void
 s_send_one (sim_t *self, uint32_t from, uint32_t to, event_t *event, uint64_t delay)
 {
@@ -46,6 +59,8 @@ s_send_one (sim_t *self, uint32_t from, uint32_t to, event_t *event, uint64_t de
         arrival = arrival > *last ? arrival : *last + 1;
         *last = arrival;
     }
+    uint64_t sent_at = self->plan.bandwidth && from != to ? s_transmit (self, from, to, event) : 0;
+    arrival = arrival > sent_at ? arrival : sent_at;
     const impairment_t *impairment = s_impairment (network, from, to, event);
     if (impairment && impairment->delay)
         arrival += chance_between (&self->chance.network, impairment->delay / 2, impairment->delay);
@@ -90,7 +105,11 @@ network_send (sim_t *self, uint32_t from, uint32_t to, event_t *event)
     event->slot = b;
     if (self->trace > 2)
         s_trace (self, event);
-    bool full = network->under_way[a][b] >= network->queue_max;
+    if (a != b && from != SIM_NOBODY && to != SIM_NOBODY)
+        network->carried[event->channel] += event->size;
+    bool full = network->under_way[a][b] >= network->queue_max
+                || (self->plan.bandwidth
+                    && network->busy_until[event->channel][a][b] > self->now + S_BACKLOG_MAX);
     if (full)
         self->totals.full_queues++;
     const impairment_t *impairment = s_impairment (network, a, b, event);

@@ -1,6 +1,6 @@
-//  sim_partial: one member is sick in some way, and then dies or recovers. Nothing else goes wrong, so the
-//  whole promise must hold: nothing is lost, no healthy member is blamed, and every partition takes writes
-//  again in time.
+//  sim_partial: one member is sick in some way, and then dies, recovers or stays sick. Nothing else goes wrong,
+//  so the whole promise must hold: nothing is lost, no healthy member is blamed, and every partition takes
+//  writes again in time, while the member is still sick.
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,12 +13,16 @@
 #define S_WRITABLE_HUNG (15 * SIM_SECOND)
 #define S_FAILOVER_SYNCS 16               // An election and the views of a failover, with two syncs each
 #define S_ROUTER_NOTICES (3 * SIM_SECOND) // As in actors/router/router_reach.c
+#define S_LASTING (40 * SIM_SECOND)       // Longer than any timer that could end a pause in writes
 #define S_AFTERMATH (4 * SIM_SECOND)      // How long writes go on after the end of the sickness
 
 typedef enum {
     SICK_NETWORK,
     SICK_ONE_LINK,
     SICK_SLOW,
+    SICK_DEAD,
+    SICK_FROZEN,
+    SICK_STUTTER,
     SICK_DISK,
     //  The following need plan_t.slow_wait
     SICK_SLOW_DISK,
@@ -190,6 +194,18 @@ s_choose_stall (sim_t *sim, process_t *coordinator)
     return true;
 }
 
+static bool
+s_is_permanent (const sim_t *sim)
+{
+    return sim->plan.ingredients & WITH (permanent);
+}
+
+static uint64_t
+s_end_of_fault (const sim_t *sim)
+{
+    return s_state.ends + (s_is_permanent (sim) ? 1000 * SIM_SECOND : 0);
+}
+
 static void
 s_fall_sick (sim_t *sim)
 {
@@ -203,6 +219,8 @@ s_fall_sick (sim_t *sim)
                        : kind == 3                ? SICK_SLOW
                        : kind < 6 && victim->disk ? SICK_DISK
                                                   : SICK_NETWORK;
+    if (choose_if (sim->seed, "simple sickness", 0.25))
+        s_state.sickness = (sickness_t) (SICK_DEAD + choose_below (sim->seed, "which simple sickness", 3));
     s_state.began = sim->now;
     s_state.ends = sim->now
                    + chance_between (chance, S_STEP, (chance_of (chance, 0.5) ? 6 : 18) * SIM_SECOND);
@@ -210,6 +228,10 @@ s_fall_sick (sim_t *sim)
     s_state.written = chance_of (chance, 0.6) ? UINT64_MAX : chance_next (chance);
     if (sim->plan.slow_wait && !s_choose_stall (sim, coordinator))
         s_choose_slowness (sim);
+    if (s_is_permanent (sim) || (choose_if (sim->seed, "long sickness", 0.2) && !s_state.slow_voter)) {
+        s_state.written = UINT64_MAX;
+        s_state.ends = s_state.slow_voter ? s_state.ends : sim->now + S_LASTING;
+    }
     TRACE (sim, "n%" PRIu32 " falls sick (%d) until %.3f", s_state.victim->slot, s_state.sickness,
            (double) s_state.ends / 1e6);
     if (s_state.sickness == SICK_NETWORK)
@@ -218,6 +240,10 @@ s_fall_sick (sim_t *sim)
         s_impair (sim, UINT64_C (1) << (victim->slot + 1 + chance_below (chance, slots - 1)) % slots);
     else if (s_state.sickness == SICK_DISK)
         disk_hang (victim, true);
+    else if (s_state.sickness == SICK_DEAD)
+        process_kill (victim, s_end_of_fault (sim) - sim->now);
+    else if (s_state.sickness == SICK_FROZEN)
+        victim->paused_until = s_end_of_fault (sim);
     sim->totals.slow_members += s_state.sickness == SICK_SLOW;
     sim->totals.hung_disks += s_state.sickness == SICK_DISK;
 }
@@ -242,6 +268,8 @@ s_stay_sick (sim_t *sim)
     process_t *victim = s_state.victim;
     if (s_state.sickness == SICK_SLOW)
         s_slow_down (sim);
+    else if (s_state.sickness == SICK_STUTTER)
+        nemesis_stutter (victim);
     else if (s_state.sickness == SICK_STARVED && victim->paused_until + S_STEP / 5 < sim->now)
         victim->paused_until = sim->now + chance_between (&sim->chance.faults, 600000, 2200000);
     else if (s_state.sickness == SICK_ALL_DISKS && sim->now - s_state.began == 2 * SIM_SECOND)
@@ -361,7 +389,13 @@ s_on_step (sim_t *sim, event_t *event)
         && view->voters_count >= 3 && !view->voters_new_count && check_settled (sim, why, sizeof why))
         s_fall_sick (sim);
     if (s_state.victim && view) {
-        if (!s_state.over && (sim->now >= s_state.ends || (!s_state.victim->alive && !s_state.slow_voter)))
+        bool is_dead_on_purpose = s_state.slow_voter || s_state.sickness == SICK_DEAD;
+        if (s_is_permanent (sim) && sim->now >= s_state.ends && sim->plan.quiet) {
+            sim->plan.quiet = 0;
+            sim->totals.permanent_faults++;
+        }
+        if (!s_state.over
+            && (sim->now >= s_end_of_fault (sim) || (!s_state.victim->alive && !is_dead_on_purpose)))
             s_end_sickness (sim);
         if (!s_state.over)
             s_stay_sick (sim);

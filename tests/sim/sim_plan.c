@@ -5,6 +5,7 @@
 #include "sim_limits.h"
 #include "sim_owned.h"
 #include "sim_redis.h"
+#include "sim_repair.h"
 #include "sim_rollback.h"
 #include "sim_wraps.h"
 
@@ -221,6 +222,12 @@ plan_make (sim_t *sim, ingredients_t with, uint32_t copies)
         redis_side_plan (sim);
     if (with & WITH (faultless))
         s_plan_faultless (plan);
+    if (with & WITH (bandwidth))
+        plan->bandwidth = (with & WITH (thin) ? choose_between (seed, "megabits", 10, 30)
+                                              : choose_between (seed, "megabits", 100, 1000))
+                          * 1000000 / 8;
     s_fit_migrations (plan, seed);
+    if (with & WITH (repair))
+        repair_plan (plan, seed);
     s_choose_level (plan, seed);
 }

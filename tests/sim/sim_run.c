@@ -14,6 +14,7 @@
 #include "sim_pipeline.h"
 #include "sim_intents.h"
 #include "sim_redis.h"
+#include "sim_repair.h"
 #include "sim_rollback.h"
 #include "sim_limits.h"
 #include "sim_settings.h"
@@ -102,11 +103,23 @@ s_give_up_lost_members (sim_t *sim)
     }
 }
 
+//  The cluster cannot settle while a fault lasts, but the clients must finish, and all keys are judged.
+static void
+s_look_during_fault (s_run_t *run)
+{
+    sim_t *sim = &run->sim;
+    if (sim->now > run->heal_until)
+        sim_fail (sim, "I10: clients still wait for answers, although only one member is sick");
+    if (clients_done (sim) && run->phase++ == PHASE_HEAL)
+        clients_judge (sim);
+}
+
 //  From time to time: has this phase come to its end?
 static void
 s_on_look (sim_t *sim, event_t *event)
 {
     s_run_t *run = (s_run_t *) sim; // It is its first member
+    const bool is_permanent = sim->plan.ingredients & WITH (permanent);
     event_free (event);
     switch (run->phase) {
         case PHASE_WORK:
@@ -119,13 +132,20 @@ s_on_look (sim_t *sim, event_t *event)
                 sim->plan.quiet = health_judge_prolong_faults (sim);
                 break;
             }
-            sim->network->impaired = false;
-            nemesis_stop (sim);
+            sim->is_working = false;
+            if (!is_permanent) {
+                sim->network->impaired = false;
+                nemesis_stop (sim);
+            }
             run->phase = PHASE_HEAL;
             run->heal_until = sim->now + S_PATIENCE;
             break;
         case PHASE_HEAL:
         case PHASE_JUDGE:
+            if (is_permanent) {
+                s_look_during_fault (run);
+                break;
+            }
             s_give_up_lost_members (sim);
             if (!clients_done (sim))
                 snprintf (run->missing, sizeof run->missing, "clients wait for answers");
@@ -220,9 +240,12 @@ s_set_up (sim_t *sim)
     commit_side_start (sim);
     watch_side_start (sim);
     follow_side_start (sim, !restores);
-    sim->faults_on = !sim->plan.partial;
+    sim->is_working = true;
+    sim->faults_on = !(sim->plan.ingredients & (WITH (partial) | WITH (repair)));
     if (sim->plan.partial)
         partial_start (sim);
+    else if (sim->plan.ingredients & WITH (repair))
+        repair_start (sim);
     else
         nemesis_start (sim);
     if (sim->plan.faultless)
@@ -303,7 +326,9 @@ s_live (uint64_t seed, ingredients_t with, uint32_t copies, unsigned trace, tota
     }
     void (*const judges[]) (sim_t *) = { check_history, ap_side_check, lock_side_check, commit_side_check,
                                          backup_side_check };
-    for (size_t at = 0; at < sizeof judges / sizeof *judges && !sim->failed && !sim->has_wiped; at++)
+    //  All but the first need a cluster that has settled.
+    const size_t judges_count = with & WITH (permanent) ? 1 : sizeof judges / sizeof *judges;
+    for (size_t at = 0; at < judges_count && !sim->failed && !sim->has_wiped; at++)
         judges[at](sim);
     if (sim->has_wiped)
         backup_side_destroy (&sim->backup);

@@ -40,8 +40,9 @@ s_now (void)
     return (double) time.tv_sec + (double) time.tv_nsec / 1e9;
 }
 
+//  The ingredients are named, so that the options still repeat the schedule after others have been added.
 static void
-s_add_options (const search_t *self, buf_t *out)
+s_add_options (const search_t *self, ingredients_t with, buf_t *out)
 {
     const recipe_t *recipe = &self->recipe;
     if (recipe->copies) {
@@ -49,11 +50,9 @@ s_add_options (const search_t *self, buf_t *out)
         buf_add_text (out, " --copies ");
         buf_add_text (out, copies);
     }
-    if (recipe->is_fixed && !recipe->fixed)
+    if (!with)
         buf_add_text (out, " --basic");
-    ingredients_print (recipe->fixed, " --", out);
-    ingredients_print (recipe->with, " --with ", out);
-    ingredients_print (recipe->without, " --without ", out);
+    ingredients_print (with, " --", out);
     if (self->mutant) {
         buf_add_text (out, " --mutant ");
         buf_add_text (out, self->mutant);
@@ -64,8 +63,9 @@ static void
 s_fail (const search_t *self, uint64_t seed, const char *why)
 {
     buf_t ingredients = BUF_INIT, options = BUF_INIT;
-    ingredients_print (recipe_choose (&self->recipe, seed), " ", &ingredients);
-    s_add_options (self, &options);
+    const ingredients_t with = recipe_choose (&self->recipe, seed);
+    ingredients_print (with, " ", &ingredients);
+    s_add_options (self, with, &options);
     buf_add (&ingredients, "", 1);
     buf_add (&options, "", 1);
     assert (!ingredients.failed && !options.failed);

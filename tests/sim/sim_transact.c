@@ -71,7 +71,7 @@ s_send (sim_t *sim, uint32_t client, bytes_t body)
 static void
 s_on_late (sim_t *sim, event_t *event)
 {
-    if (sim->faults_on)
+    if (sim->is_working)
         s_send (sim, event->number, event_body (event));
     event_free (event);
 }
@@ -253,7 +253,7 @@ s_begin (sim_t *sim, s_client_t *self)
     s_declare_min_sync (sim);
     self->is_strict = s_is_strict_everywhere (sim);
     self->id++;
-    self->reads = !sim->faults_on || self->in_doubt || chance_of (chance, self->shares ? 0.15 : 0.4);
+    self->reads = !sim->is_working || self->in_doubt || chance_of (chance, self->shares ? 0.15 : 0.4);
     self->locks = self->shares && !self->reads && self->id == 1;
     self->shares = self->shares && (self->locks || self->token);
     wire_add_array (&tree, 2);
@@ -275,7 +275,7 @@ s_begin (sim_t *sim, s_client_t *self)
     } else
         wire_request (&self->body, self->id, OP_TRANSACT, bytes_of (NULL, 0), NULL, &value, &options);
     buf_clear (&tree);
-    self->done = !sim->faults_on;
+    self->done = !sim->is_working;
     self->resend_at = sim->now;
     if (self->reads)
         return;
@@ -290,7 +290,7 @@ static void
 s_on_step (sim_t *sim, event_t *event)
 {
     s_client_t *self = &sim->transacts->clients[event->number];
-    bool rests = self->done || (sim->faults_on && self->id == S_IDS - 2);
+    bool rests = self->done || (sim->is_working && self->id == S_IDS - 2);
     if (!self->body.size && !rests && s_renew_session (sim, self))
         s_begin (sim, self);
     if (self->body.size && sim->now >= self->resend_at) {

@@ -122,8 +122,8 @@ dedup_spare_reserve (dedup_spare_t *self, size_t size)
 
 //  Like dedup_record, or like dedup_record_whole if `whole` is set. It cannot fail after dedup_reserve.
 bool
-dedup_record_with_spare (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result, bool whole,
-                         dedup_spare_t *spare);
+dedup_record_with_spare (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result,
+                         bool whole, dedup_spare_t *spare);
 
 //  Like dedup_record, for the value of a CHANGE_OUTCOME. The result is that of a committed transaction.
 bool

@@ -498,3 +498,33 @@ TEST (copies_apply_it_whole_and_once)
     ck_assert_int_eq (s_read (&copies, 1, 5, "b"), 1);
     copies_close (&copies);
 }
+
+//  The allocation fails at the primary in the first half of the loop, and at the backup in the second.
+TEST_LOOP (a_retry_gets_the_results_although_an_allocation_has_failed, 0, 60)
+{
+    copies_t copies;
+    storage_config_t config = rig_config (1, 1);
+    copies_open (&copies, 2, 2, &config);
+    copies_run (&copies, 100);
+    mem_fail_at (_i < 30 ? (uint64_t) _i + 1 : 0);
+    s_exec_on (&copies, 0, 1);
+    mem_fail_at (_i < 30 ? 0 : (uint64_t) _i - 29);
+    copies_run (&copies, 1);
+    mem_fail_at (0);
+    copies_run (&copies, 2000);
+    if (_i >= 30) {
+        part_t *part = copies_part (&copies);
+        part->primary = part->reps[0] = 2;
+        part->reps_count = 1;
+        part->epoch++;
+        copies_publish (&copies, -1);
+        copies_run (&copies, 200);
+    }
+    copies.reply_count = 0;
+    s_exec_on (&copies, _i >= 30, 1);
+    copies_run (&copies, 100);
+    const copies_reply_t *reply = copies_reply (&copies, 1);
+    ck_assert (reply && reply->status == ZGRID_OK && !reply->dropped);
+    ck_assert_int_eq (s_read (&copies, _i >= 30, 2, "a"), 1);
+    copies_close (&copies);
+}
