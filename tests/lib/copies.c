@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/mem.h"
 #include "data/partition/session_id.h"
 
 static void
@@ -304,12 +305,17 @@ copies_ask (copies_t *self, int index, const copies_ask_t *ask)
     bool open = wire_open (buf_bytes (&body), &batch.reader);
     assert (open);
     wire_begin (&out);
+    if (self->failing_allocation && buf_reserve (&out, 4096))
+        mem_fail_at (self->failing_allocation);
     bool rest = storage_batch (self->storage[index], &batch, &out, 1u << 30);
+    if (self->failing_allocation)
+        mem_fail_at (self->failing_allocation = 0);
     assert (!rest);
     self->now += self->settle_delay;
-    if (storage_settle (self->storage[index], &batch, &out, self->now) == STORAGE_SEND)
-        s_take_replies (self, buf_bytes (&out));
-    else {
+    if (storage_settle (self->storage[index], &batch, &out, self->now) == STORAGE_SEND) {
+        if (!out.failed) // Otherwise the reply was lost for lack of memory
+            s_take_replies (self, buf_bytes (&out));
+    } else {
         bool held = storage_hold (self->storage[index], &batch, 7, &route, 1, &out, self->now);
         assert (held);
     }

@@ -59,6 +59,7 @@ typedef struct copies {
     uint64_t batch[COPIES_MAX];        // Its last batch
     bool gathers;                      // Requests end with storage_flush_soon
     uint64_t settle_delay;             // Milliseconds that pass between lookup and settling
+    uint64_t failing_allocation;       // As for mem_fail_at, while the next request is executed
 } copies_t;
 
 //  Members 0 … reps - 1 are in sync, 0 is primary; all have a lease.
