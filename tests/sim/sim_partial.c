@@ -1,6 +1,6 @@
-//  sim_partial: one member is sick in some way, and then dies, recovers or stays sick. Nothing else goes wrong,
-//  so the whole promise must hold: nothing is lost, no healthy member is blamed, and every partition takes
-//  writes again in time, while the member is still sick.
+//  sim_partial: one member is sick in some way, and then dies, recovers or stays sick. Nothing else goes
+//  wrong, so the whole promise must hold: nothing is lost, no healthy member is blamed, and every partition
+//  takes writes again in time, while the member is still sick.
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
 #include <stdio.h>
