@@ -28,6 +28,7 @@ HANDSHAKE_SECONDS = 3
 USERS = 1000
 CLIENTS = 100  # Their handshakes need twice the memory that the test allows for unauthenticated clients
 OK = b"+OK\r\n"
+ZMTP_SIGNATURE = b"\xff" + bytes(8) + b"\x7f"
 SODIUM = ctypes.CDLL(ctypes.util.find_library("sodium"))
 
 
@@ -157,6 +158,40 @@ def check_tls_burst(server: Server) -> None:
     check(server.count("guests_refused") == 0, "clients were refused for lack of memory")
 
 
+def check_idle_clients(server: Server) -> None:
+    """A client that has not logged in holds memory only for the input that the server has yet to process.
+
+    These clients would exceed the limit if each kept a whole read buffer."""
+    for port, request in ("client", b"PING\r\n"), ("redis", b"PING\r\nAUTH app"):
+        with contextlib.ExitStack() as stack:
+            for number in range(2 * CLIENTS):
+                client = TlsClient()
+                client.begin(stack.enter_context(server.connect(port)))
+                reply = b""
+                with contextlib.suppress(ConnectionError):
+                    while not reply:
+                        reply = client.step(request)
+                check(reply.startswith(b"-NOAUTH"), f"client {number} at the {port} port got {reply!r}")
+        wait("the clients are gone", lambda: server.count("guest_bytes") < 10000, 30)
+    check(server.count("guests_refused") == 0, "idle clients have used up the memory")
+
+
+def check_hangups(server: Server) -> None:
+    """The server reads from a connection to learn that it has ended, but closes it only at the end of the turn.
+
+    If the read buffers were kept until then, clients that leave together would exceed the limit."""
+    for port, request in ("redis", b"PING\r\n"), ("client", ZMTP_SIGNATURE):
+        with contextlib.ExitStack() as stack:
+            for _ in range(6 * CLIENTS):
+                link = stack.enter_context(server.connect(port))
+                link.sendall(request)
+                check(link.recv(100), f"a client at the {port} port got no reply")
+            with server.suspended():
+                stack.close()
+        wait("the clients are gone", lambda: server.count("guest_bytes") < 10000, 30)
+        check(server.count("guests_refused") == 0, f"clients that hung up at the {port} port have used up the memory")
+
+
 def check_suspension(server: Server) -> None:
     """The time in which the server does not run is not the client's."""
     wait("earlier clients are gone", lambda: server.count("guest_bytes") < 10000, 30)
@@ -255,6 +290,8 @@ def main() -> None:
             return
         with contextlib.closing(Server(directory, "limits.guest_bytes=2MiB")) as server:
             check_tls_burst(server)
+            check_idle_clients(server)
+            check_hangups(server)
             check_suspension(server)
             check_abandoned(server)
             check_stalled(server)

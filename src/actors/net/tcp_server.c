@@ -374,15 +374,15 @@ s_read_socket (tcp_server_t *self, tcp_conn_t *conn)
         if (!at || room == 0)
             return false;
         ssize_t size = server_read (&self->base, &conn->base, at, room);
-        if (size == 0 || size == SERVER_FAILED)
-            return size == 0;
+        if (size == SERVER_FAILED)
+            return false;
+        s_received (self, conn, size == SERVER_EOF ? 0 : (size_t) size);
         if (size == SERVER_EOF) {
             conn->ended = true;
             self->protocol->finish (conn->connection);
             s_wait_for (self, conn, conn->base.watch.wanted & EPOLLOUT);
             return true;
         }
-        s_received (self, conn, (size_t) size);
         if ((size_t) size < room || self->protocol->end (conn->connection) != TCP_OPEN)
             return true;
     }

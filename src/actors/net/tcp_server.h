@@ -28,7 +28,8 @@ typedef struct {
     void (*close) (void *connection);
     //  Buffer for the next read from the socket; room 0: out of memory.
     uint8_t *(*room) (void *connection, size_t *room);
-    //  Processes `size` bytes read into that buffer.
+    //  Processes `size` bytes read into that buffer. It is also called with 0 if there was nothing to read,
+    //  so that the protocol can free the buffer.
     void (*read) (void *connection, size_t size);
     //  Requests so far.
     uint64_t (*requests) (const void *connection);

@@ -423,9 +423,10 @@ s_put_aside (zmtp_server_t *self, conn_t *conn)
         zmtp_slices_release (conn->slices);
         s_count_slices (self, conn);
     }
-    //  A large buffer is given up as soon as its message has been consumed.
+    //  A large buffer is given up as soon as its message has been consumed. Unauthenticated clients share a
+    //  memory limit, so they never keep a whole read buffer.
     bool shrinks = conn->zmtp.in.room > 2 * S_KEEP ? conn->zmtp.begin > 0
-                                                   : !conn->half && self->halves >= S_HALVES;
+                                                   : conn->guest || (!conn->half && self->halves >= S_HALVES);
     zmtp_conn_compact (&conn->zmtp);
     size_t left = conn->zmtp.in.size;
     buf_t small = BUF_INIT;
@@ -645,6 +646,8 @@ s_handle_events (zmtp_server_t *self, conn_t *conn, uint32_t events)
         return;
     if (s_read (self, conn))
         self->current = conn;
+    else if (conn->guest) // It must not keep a read buffer, even if it is closed at the end of this turn
+        s_put_aside (self, conn);
     if (conn->draining)
         zmtp_conn_skip (&conn->zmtp);
 }

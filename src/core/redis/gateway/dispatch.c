@@ -27,6 +27,7 @@
 
 #define S_SHOWN 128       // Bytes of an argument quoted in an error
 #define S_KEEP_ROOM 65536 // An empty buffer larger than this is freed
+#define S_SHRINK_MAX 4096 // Up to this size, input is copied to a smaller buffer
 
 static const command_t s_none = { .name = "", .state = COMMAND_ABSENT };
 
@@ -529,15 +530,35 @@ redis_connection_run (redis_connection_t *self)
     redis_connection_count (self);
 }
 
+//  Unauthenticated clients share a memory limit. They must therefore not keep a whole read buffer after an
+//  empty read, or for a few unprocessed bytes such as the commands that they have pipelined after AUTH.
+static void
+s_shrink_input (redis_connection_t *self)
+{
+    if (self->input.size > S_SHRINK_MAX)
+        return;
+    buf_t small = BUF_INIT;
+    buf_add (&small, self->input.data, self->input.size);
+    if (small.failed)
+        return;
+    buf_clear (&self->input);
+    self->input = small;
+    redis_connection_count (self);
+}
+
 void
 redis_connection_read (redis_connection_t *self, size_t size)
 {
     self->input.size += size;
     self->order.received += size;
     self->gateway->context.stats.bytes_in += size;
-    if (!TAILQ_EMPTY (&self->deliveries))
-        delivery_settle (self);
-    redis_connection_run (self);
+    if (size) {
+        if (!TAILQ_EMPTY (&self->deliveries))
+            delivery_settle (self);
+        redis_connection_run (self);
+    }
+    if (!self->authenticated)
+        s_shrink_input (self);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -17,7 +17,7 @@ redis_connection_bare (redis_connection_t *self);
 void
 redis_connection_destroy (redis_connection_t **self_p);
 
-//  Processes `size` bytes read into the buffer of redis_connection_room.
+//  Processes `size` bytes read into the buffer of redis_connection_room. The size may be 0.
 void
 redis_connection_read (redis_connection_t *self, size_t size);
 //  Executes buffered commands as far as possible.
