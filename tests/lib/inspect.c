@@ -6,6 +6,7 @@
 
 #include "storage/maps/ap.h"
 #include "storage/replication/replica.h"
+#include "storage/maps/cache_exemption.h"
 #include "storage/maps/map.h"
 #include "data/entries/index_impl.h"
 #include "storage/limits/storage_maps.h"
@@ -46,8 +47,8 @@ s_digest_lock (void *arg, lock_t *lock)
     uint64_t *sum = arg;
     uint64_t own = hash_mix (hash_bytes (lock_map (lock)) * 3 + hash_bytes (lock_key (lock)));
     own = hash_mix (own + lock->token) + hash_mix (own ^ lock->fence);
-    if (lock->ttl)
-        own = hash_mix (own + lock->instance);
+    if (lock->ttl) // The record of a kept entry, whose `seq` decides which value is kept
+        own = hash_mix (hash_mix (hash_mix (own + lock->instance) + lock->ttl) + lock->seq);
     const waiter_t *waiter;
     TAILQ_FOREACH (waiter, &lock->queue, place)
         own = hash_mix (own + waiter->number * 5 + waiter->request.id);
@@ -143,6 +144,37 @@ s_verify_limits (storage_t *self)
     assert (rest.entries == 0 && rest.used_bytes == 0 && rest.expiring == 0);
 }
 
+typedef struct {
+    const partition_t *part;
+    bytes_t map;
+} s_entry_place_t;
+
+static void
+s_verify_owner (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
+{
+    const s_entry_place_t *place = arg;
+    (void) slot;
+    (void) hash;
+    const lock_t *record = keep_record_find (&place->part->locks, place->map, entry_key (entry));
+    //  A record is written together with its entry, and only a later write can replace that entry.
+    assert (!record || entry_version (entry) >= record->seq);
+    //  Without a record, nothing would ever remove an owned table.
+    assert (!entry_is_owned_table (entry) || entry_is_kept (place->part, place->map, entry));
+}
+
+void
+storage_verify_owners (storage_t *self)
+{
+    map_t *map;
+    for (uint32_t number = 0; (map = map_numbered (self, number)); number++)
+        for (uint32_t local = 0; local < self->local_partitions; local++) {
+            s_entry_place_t place = { &self->partitions[local], map_name (map) };
+            store_t *store = map_store (map, local);
+            for (uint64_t at = 0; store && !store->hidden && at < INDEX_END;)
+                at = index_visit (&store->index, at, s_verify_owner, &place);
+        }
+}
+
 void
 storage_verify (storage_t *self)
 {
@@ -180,9 +212,26 @@ storage_verify (storage_t *self)
 }
 
 typedef struct {
+    const locks_t *locks;
     uint32_t count, held, waiters, floors, timers, records;
-    size_t bytes;
+    size_t bytes, reserved;
 } s_lock_sum_t;
+
+static bool
+s_heap_has (const timer_heap_t *heap, const heap_timer_t *timer)
+{
+    return timer->place && timer->place <= heap->count && heap->timers[timer->place - 1] == timer;
+}
+
+static void
+s_verify_heap (const timer_heap_t *heap)
+{
+    for (uint32_t place = 1; place <= heap->count; place++) {
+        const heap_timer_t *timer = heap->timers[place - 1];
+        assert (timer->place == place);
+        assert (place == 1 || heap->timers[place / 2 - 1]->at <= timer->at);
+    }
+}
 
 static void
 s_verify_lock (void *arg, lock_t *lock)
@@ -204,7 +253,10 @@ s_verify_lock (void *arg, lock_t *lock)
     sum->count++;
     bool is_record = keep_record_is_name (lock_map (lock)); // Its timer is in another heap
     assert (is_record == (lock->ttl != 0));
+    assert (!is_record || (lock->token && !waiters && !lock->fence));
+    assert (!is_record || s_heap_has (&sum->locks->lapses, &lock->lease));
     sum->records += is_record;
+    sum->reserved += lock->reserved;
     sum->held += lock->token && !is_record;
     sum->waiters += waiters;
     sum->floors += lock->fence != 0;
@@ -215,17 +267,15 @@ s_verify_lock (void *arg, lock_t *lock)
 void
 locks_verify (const locks_t *self)
 {
-    s_lock_sum_t sum = { 0 };
+    s_lock_sum_t sum = { .locks = self };
     locks_visit (self, s_verify_lock, &sum);
     assert (sum.count == self->names.count && sum.held == self->held);
     assert (sum.waiters == self->waiters && sum.floors == self->floors);
     assert (sum.timers == self->timers.count && sum.records == self->lapses.count);
     assert (sum.bytes == self->bytes && (self->fence_bytes > 0) == (self->floors > 0));
-    for (uint32_t place = 1; place <= self->timers.count; place++) {
-        const heap_timer_t *timer = self->timers.timers[place - 1];
-        assert (timer->place == place);
-        assert (place == 1 || self->timers.timers[place / 2 - 1]->at <= timer->at);
-    }
+    assert (sum.reserved == self->reserved);
+    s_verify_heap (&self->timers);
+    s_verify_heap (&self->lapses);
 }
 
 typedef struct {

@@ -44,6 +44,11 @@ storage_watch (storage_t *self, storage_commit_fn *committed, void *arg);
 void
 storage_verify (storage_t *self);
 
+//  Asserts that kept entries and owned tables match their owners' records. That need not hold while a replica
+//  is being copied, or after a fuzzer has forged log entries.
+void
+storage_verify_owners (storage_t *self);
+
 //  Asserts that the structure is consistent.
 void
 locks_verify (const locks_t *self);

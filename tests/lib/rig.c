@@ -299,8 +299,10 @@ rig_settle (rig_t *self)
 void
 rig_verify (rig_t *self)
 {
-    for (uint32_t at = 0; at < self->actors; at++)
+    for (uint32_t at = 0; at < self->actors; at++) {
         storage_verify (self->storage[at]);
+        storage_verify_owners (self->storage[at]);
+    }
 }
 
 stats_t

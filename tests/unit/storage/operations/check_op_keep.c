@@ -1,6 +1,7 @@
 //  check_op_keep: when kept entries lapse, what their records cost, and how they survive a lack of memory.
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -22,6 +23,7 @@ s_setup (void)
 static void
 s_teardown (void)
 {
+    rig_verify (&s_rig);
     rig_close (&s_rig);
 }
 
@@ -159,6 +161,7 @@ TEST (repeated_stalls_add_their_length_and_one_second)
         if (served % 2500 == 0)
             ck_assert_uint_eq (s_ask (OP_RENEW, "live", token), ZGRID_OK);
         s_rig.moment.now += 2000;
+        rig_verify (&s_rig);
     }
     ck_assert (!s_exists ("dead") && s_exists ("live"));
 }
@@ -223,8 +226,34 @@ TEST (another_replica_gets_the_owner_and_the_whole_ttl)
     ck_assert (keep_record_covers (&copy, bytes_str ("m"), bytes_str ("a"), version));
     ck_assert_uint_eq (keep_record_next (&copy)->token, token);
     ck_assert_uint_eq (keep_record_lapses_at (&copy, keep_record_next (&copy)), 3007);
+    locks_verify (&copy);
+    ck_assert_uint_eq (locks_digest (&copy), locks_digest (&s_partition ()->locks));
     locks_clear (&copy);
     buf_clear (&encoded);
+}
+
+TEST (the_digest_tells_records_apart_by_their_ttls_and_versions)
+{
+    (void) s_keep ("a");
+    lock_t *record = keep_record_next (&s_partition ()->locks);
+    uint64_t digest = locks_digest (&s_partition ()->locks);
+    record->ttl++;
+    ck_assert_uint_ne (locks_digest (&s_partition ()->locks), digest);
+    record->ttl--;
+    record->seq--;
+    ck_assert_uint_ne (locks_digest (&s_partition ()->locks), digest);
+}
+
+TEST_LOOP_SIGNAL (the_inspector_finds_a_damaged_record, SIGABRT, 0, 2)
+{
+    (void) s_keep ("a");
+    (void) s_keep ("b");
+    lock_t *first = keep_record_next (&s_partition ()->locks);
+    if (_i == 0)
+        first->lease.at += 1000; // The heap is now out of order
+    else
+        first->seq += 1000; // The record is now newer than its entry
+    rig_verify (&s_rig);
 }
 
 //  A value without its record would never lapse.
@@ -238,6 +267,7 @@ TEST (a_failed_allocation_leaves_no_entry_without_an_owner)
         (void) rig_do (&s_rig, OP_KEEP, "a", "here", "px=3000");
         mem_fail_at (0);
         ck_assert_uint_eq (s_exists ("a"), s_partition ()->locks.lapses.count);
+        rig_verify (&s_rig);
         rig_pass (&s_rig, 3500);
         ck_assert (!s_exists ("a"));
     }

@@ -1,8 +1,10 @@
 //  check_op_own: owned tables under repeated and late requests, invalid input, and a lack of memory.
 //  SPDX-License-Identifier: MPL-2.0
+#include <signal.h>
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/locks/keep_record.h"
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
@@ -117,6 +119,13 @@ TEST (a_lapse_removes_the_head_at_once_and_the_nodes_in_the_background)
     ck_assert_uint_eq (s_own (2, "", 1, "value"), ZGRID_NOTFOUND);
     rig_pass (&s_rig, 10000);
     ck_assert_uint_eq (s_rig.storage[0]->pool.used_bytes, 0);
+}
+
+TEST_LOOP_SIGNAL (the_inspector_finds_a_table_that_its_record_does_not_cover, SIGABRT, 0, 1)
+{
+    ck_assert_uint_eq (s_own (1, "reset", 5, "value"), ZGRID_OK);
+    keep_record_next (&s_rig.storage[0]->partitions[0].locks)->seq--;
+    rig_verify (&s_rig);
 }
 
 TEST (repeated_and_late_requests_change_nothing)
