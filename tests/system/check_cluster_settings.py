@@ -116,12 +116,17 @@ def lower_limit_with_safer_policy(site):
 
 
 def plausible_reloads(site):
+    """The members get a lower limit one after another, and each shrinks all of its replicas by the same factor.
+
+    The later reductions therefore leave the first member about half full, and the cluster with 1.1 times the limit."""
     limit = KEYS // 10
     for name in site.names:
         site.reload(name, policy="lru", entries=limit)
         wait(name + " evicts", lambda name=name: site.stat(name, "entries") <= limit, 60)
     entries = [site.stat(name, "entries") for name in site.names]
-    check(min(entries) > 0 and max(entries) > limit * 3 // 4, "too much was evicted: %s" % entries)
+    check(min(entries) > limit // 3 and max(entries) > limit * 3 // 4, "too much was evicted: %s" % entries)
+    keys = int(site.tool("n1", "size")[1])
+    check(keys > limit * 9 // 10, "only %d keys are left" % keys)
 
 
 def refill(site):
