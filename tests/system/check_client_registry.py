@@ -13,12 +13,12 @@ import tempfile
 import time
 
 from check_cluster_keys import tool
-from cluster import PATIENCE, check, main, say, wait, zgp
+from cluster import PATIENCE, STRICT, check, main, say, wait, zgp
 from registrants import Registrants, commands
 from secured import HOSTS, SecuredSite
 
 #  A table is stale within 5 s. The rest is for a loaded machine.
-STALE_SECONDS = 5 + 2
+STALE_SECONDS = 5 if STRICT else 5 + 2
 #  A frozen member stays in the view, and a few large values push a cursor out of the history.
 SETTINGS = {"cluster.detection": 60000, "memory.history": 1 << 20}
 MAPS = "loose", "full", "services", "large", "busy", "restored"

@@ -1,24 +1,22 @@
 #!/usr/bin/python3 -B
 """check_cluster_failover: a member is killed: how long until every partition serves again, for the profiles lan and
-fast, and for the coordinator and others. The figures are printed; here they must only be sane. bench/failover takes
-them on a quiet machine.
+fast, and for the coordinator and others. STRICT=1 applies the real limits, which needs a machine that does nothing else.
 
 SPDX-License-Identifier: MPL-2.0
 """
-import sys
 import time
 
-from cluster import LEASE_MS, SANITIZED, Cluster, check, main, rounds, say
+from cluster import LEASE_MS, SANITIZED, STRICT, Cluster, check, main, rounds, say
 
 LIMITS = {("lan", False): 2500, ("lan", True): 4000, ("fast", False): 1000, ("fast", True): 1600}
 SANE = 4  # Times the limit, on a machine that does other things
 
 
-def limit_of(profile, was, strict):
+def limit_of(profile, was):
     """Sanitized members have one lease, which is several times that of the profile lan."""
     if SANITIZED:
         return LIMITS["lan", was] * LEASE_MS // 1000 * 2
-    return LIMITS[profile, was] * (1 if strict else SANE)
+    return LIMITS[profile, was] * (1 if STRICT else SANE)
 
 
 def measure(profile, count, partitions):
@@ -48,15 +46,15 @@ def measure(profile, count, partitions):
 
 
 def scenario():
-    count, texts, strict = rounds(1), [], "--strict" in sys.argv
-    partitions = 271 if strict else 32
+    count, texts = rounds(1), []
+    partitions = 271 if STRICT else 32
     for profile in ("lan", "fast"):
         figures = measure(profile, count, partitions)
         for was, times in figures.items():
             limit = LIMITS[profile, was]
             texts.append("%s, %s: %s ms (target %d)" % (profile, "coordinator" if was else "member",
                                                         " ".join(map(str, times)), limit))
-            check(max(times) <= limit_of(profile, was, strict), "too slow: %s" % texts[-1])
+            check(max(times) <= limit_of(profile, was), "too slow: %s" % texts[-1])
     return "; ".join(texts)
 
 

@@ -24,11 +24,11 @@ import time  # noqa: E402
 import zmq  # noqa: E402
 from zmq.utils import z85  # noqa: E402
 
-from cluster import BUILD, PATIENCE, Cluster, check, main, rounds, say, wait, zgp  # noqa: E402
+from cluster import BUILD, PATIENCE, STRICT, Cluster, check, main, rounds, say, wait, zgp  # noqa: E402
 
 PARTITIONS = 24
 CONTROL, REPLICATION, REQUESTS, MIGRATION = "3321", "3400-3403", "3410-3413", "3420"
-WRITABLE_WITHIN = 10 if os.environ.get("STRICT") else 40 * PATIENCE
+WRITABLE_WITHIN = 10 if STRICT else 40 * PATIENCE
 
 #  Firewall rules on the sick member's machine, and the finding that `zgrid check` must have. {peer} is one of the other
 #  members, and {members} both.

@@ -8,11 +8,12 @@ import contextlib
 import subprocess
 import time
 
-from cluster import check, main, wait
+from cluster import STRICT, check, main, wait
 from operated import OperatedSite
 from storage import need_power
 
 KEYS = ["invoice:%d" % number for number in range(8)]
+QUARANTINED_WITHIN = 15 if STRICT else 40
 
 
 @contextlib.contextmanager
@@ -42,7 +43,7 @@ def scenario():
             began = time.monotonic()
             wait("check names the slow member",
                  lambda: "member %s is quarantined because it is slow; check its disk" % slow
-                 in site.tool(healthy, "check")[1], 40)
+                 in site.tool(healthy, "check")[1], QUARANTINED_WITHIN)
             took = time.monotonic() - began
             wait("no commit waits for it",
                  lambda: all(slow not in row["copies"] for row in site.query(healthy, "partitions")), 40)

@@ -13,11 +13,13 @@ import os
 import pathlib
 import subprocess
 import sys
+import time
 
-from cluster import BUILD, check, main, say, wait, zgp
+from cluster import BUILD, STRICT, check, main, say, wait, zgp
 from operated import OperatedSite
 from storage import Disk, need_power
 
+WRITABLE_WITHIN = 15  # Seconds, checked only with STRICT=1
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT, WAIT_ALL = 17, 0x4206, 0x4207, 0x40000000
 THREADS = {"storage.sync": "always", "storage.actors": 4, "node.routers": 3}
 
@@ -78,9 +80,13 @@ def stuck_member(site, thread):
         return all(words in text for words in expected)
 
     with stuck(site.nodes[sick], thread):
+        began = time.monotonic()
         if thread == "disk-votes":
             site.tool(healthy, "map", "create", "orders")  # A new view gives that thread work
         write_all(site, healthy, "first")
+        took = time.monotonic() - began
+        say("with a stuck %s, all partitions were written after %.1f s" % (thread, took))
+        check(not STRICT or took <= WRITABLE_WITHIN, "writes resumed after %.1f s" % took)
         wait("check names " + thread, is_reported, 60)
         write_all(site, healthy, thread)
     wait("the member returns", lambda: site.tool(healthy, "check")[0] == 0, 120)

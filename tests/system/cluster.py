@@ -33,6 +33,8 @@ import zgp  # noqa: E402
 SANITIZED = os.environ.get("ZG_SANITIZER", "no") not in ("", "no")
 #  Sanitized processes are slow, and there are many of them on few cores
 PATIENCE = 4 if SANITIZED else 1
+#  ./runtests sets this when a test has the machine to itself. The promised times then apply without an allowance for load.
+STRICT = bool(os.environ.get("STRICT"))
 LEASE_MS = 5000 if SANITIZED else 1000
 STORAGE_ACTORS = 4
 STORAGE_ACTORS_MAX = 64
