@@ -91,6 +91,12 @@ APPLICATION_TESTS += $(INTEGRATION_TESTS)
 
 GROUP_MUTANTS = tests/sim/check_mutants.sh
 
+#  The step `timing` adds the tests that take too long to run alone in the default run.
+GROUP_STRICT_ALL = $(GROUP_STRICT) \
+    tests/system/check_client_registry.py \
+    tests/system/check_slow_member.py \
+    tests/system/check_stuck_threads.py
+
 #  -------------------------------------------------------------------------------------------------------------
 #  The default run has each of the other tests in one build: single-threaded unit tests under ASan and UBSan,
 #  and the rest in the plain build. The next two lists are the exceptions.
@@ -135,6 +141,12 @@ SYSTEM_TESTS_IN_ASAN = \
     tests/system/check_one_port.py \
     tests/system/check_storage_cluster.py
 
+#  These measure how soon a cluster recovers. They run last, one at a time, and with STRICT=1.
+GROUP_STRICT = \
+    tests/system/check_cluster_failover.py \
+    tests/system/check_cluster_sick.py \
+    tests/system/check_storage_hang.py
+
 #  Batch tests only compute, and pass however long they wait for a processor.
 BATCH_TESTS = $(filter-out $(TIMED_UNITS),$(filter tests/unit/% tests/fuzz/% tests/regress/% tests/sim/%,$(TESTS)))
 THREADED_TESTS = $(filter $(THREADED_UNITS) tests/actor/%,$(TESTS))
@@ -149,9 +161,16 @@ DEFAULT_PLAIN = $(filter-out $(DEFAULT_ASAN),$(DEFAULT_TESTS))
 #  These run first, so that the most common failures show early.
 GROUP_SOURCE = $(filter-out tools/check-tidy.sh,$(CHECKS)) tests/system/check_client_sources.sh
 GROUP_BATCH = tools/check-tidy.sh $(filter $(BATCH_TESTS),$(DEFAULT_PLAIN))
-GROUP_SYSTEM = $(filter-out $(GROUP_SOURCE) $(CLIENT_RELEASE_TESTS),$(filter $(SERVER_TESTS),$(DEFAULT_PLAIN)))
+GROUP_SYSTEM = $(filter-out $(GROUP_SOURCE) $(GROUP_STRICT) $(CLIENT_RELEASE_TESTS), \
+    $(filter $(SERVER_TESTS),$(DEFAULT_PLAIN)))
 #  The rest also depends on timing, but needs more to be built first.
-GROUP_TIMED = $(filter-out $(GROUP_SOURCE) $(GROUP_BATCH) $(GROUP_SYSTEM),$(DEFAULT_PLAIN))
+GROUP_TIMED = $(filter-out $(GROUP_SOURCE) $(GROUP_BATCH) $(GROUP_SYSTEM) $(GROUP_STRICT),$(DEFAULT_PLAIN))
+
+#  -------------------------------------------------------------------------------------------------------------
+#  `./runtests quick` runs `make lint` and these tests. The checks among them are those that it leaves out.
+
+GROUP_PRECOMMIT = $(filter tests/unit/%,$(TESTS)) tests/sim/check_sim.sh tests/system/check_docs.sh \
+    tools/check-layers.sh tools/check-libraries.sh tools/check-promises.sh tools/check-situations.py
 
 #  -------------------------------------------------------------------------------------------------------------
 #  The steps that run the same tests in other builds
@@ -162,7 +181,7 @@ GROUP_ASAN_SYSTEM = $(filter-out $(DEFAULT_ASAN) $(GROUP_SOURCE) $(GROUP_LONG) $
 GROUP_ASAN_LONG = $(GROUP_LONG) $(APPLICATION_TESTS)
 #  The step `pure-actors` repeats the default run's Python system tests, whose fixture can switch the design.
 GROUP_PURE_ACTORS = $(filter-out $(CLIENT_RELEASE_TESTS),$(filter tests/system/%.py tests/redis/%.py,$(DEFAULT_TESTS)))
-GROUP_OPTIMIZED = $(sort $(SMOKE_TESTS) $(THREADED_TESTS) $(GROUP_SYSTEM))
+GROUP_OPTIMIZED = $(sort $(SMOKE_TESTS) $(THREADED_TESTS) $(GROUP_SYSTEM) $(GROUP_STRICT))
 GROUP_MINIMAL = $(SMOKE_TESTS) tests/system/check_zgridd.sh tests/system/check_cluster_start.py
 #  check_resident would measure the emulator's memory along with its own.
 GROUP_ARM64 = $(filter-out %/check_resident,$(filter tests/unit/%,$(TESTS)))
