@@ -105,7 +105,7 @@ typedef struct {
 typedef struct {
     uint64_t heard_at;            // The last heartbeat, or when the wait for one began
     bool heard;                   // True if `heard_at` is the time of a heartbeat
-    uint64_t gone_at;             // When SWIM or a refused connection reported it gone; 0 after a heartbeat
+    uint64_t gone_at;             // When SWIM or a refused connection reported it gone; 0 once it is back
     uint64_t deaf;                // How long it had been without a lease, by its last heartbeat
     uint64_t fresh_at;            // The latest reading of our clock that it has echoed
     uint64_t met_at;              // Its last MEET or answer to one, or 0

@@ -59,6 +59,8 @@ late_members_follow_view (cluster_t *self)
             continue;
         peer->liveness.starts = member_starts (member);
         peer->liveness.restarted_at = self->now;
+        //  Only voters receive the heartbeats that would otherwise show that the member is running again.
+        peer->liveness.gone_at = 0;
         if (!coord->restart_view) {
             coord->restart_view = edition_hold (self->known);
             coord->restart_at = self->now;

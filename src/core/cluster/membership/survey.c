@@ -109,7 +109,10 @@ void
 survey_answered (cluster_t *self, node_id_t from, uint64_t number)
 {
     peer_t *peer = peer_find (self, from);
-    if (peer && self->survey.open && number == self->survey.mark + self->survey.number)
+    if (!peer || !self->survey.number || number != self->survey.mark + self->survey.number)
+        return;
+    peer->liveness.gone_at = 0; // The next survey must wait for it, even if this one has not
+    if (self->survey.open)
         peer->survey.surveyed = self->survey.number;
 }
 
