@@ -196,11 +196,14 @@ s_stays_and_answers (const void *cluster, node_id_t id)
     return s_stays (cluster, id) && cluster_hears (cluster, id);
 }
 
+//  A quarantined member is SUSPECT, but it still votes.
 static bool
-s_stays_or_is_self (const void *cluster, node_id_t id)
+s_votes_or_is_self (const void *cluster, node_id_t id)
 {
     const cluster_t *self = cluster;
-    return id == self->id || s_stays (self, id);
+    const member_t *member = view_member (self->known->view, id);
+    return id == self->id || s_stays (self, id)
+           || (member && member->quarantined && s_is_meant_to_run (self, id) && cluster_hears (self, id));
 }
 
 bool
@@ -211,7 +214,7 @@ cluster_stop_breaks_quorum (const cluster_t *self)
         return false;
     const view_t *view = self->known->view;
     if (view->level < FEATURE_PLANNED_STOP || !s_is_needed_after_failure (self, view)
-        || !view_quorum (view, s_stays_or_is_self, self))
+        || !view_quorum (view, s_votes_or_is_self, self))
         return false;
     if (self->leased_until > self->now)
         return !s_quorum_stays (self);
