@@ -84,21 +84,35 @@ s_answer (storage_t *self, partition_t *part, parked_t *parked, const lock_chang
 //  ------------------------------------------------------------------------------------------------
 //  Changes
 
-//  Records the reply in the waiter's session, so that a retry of its request does not wait again.
+static bool
+s_answers_waiter (const lock_change_t *change)
+{
+    return change->has_request && change->number
+           && (change->kind == LOCK_GRANTED || (change->kind == LOCK_LEFT && change->over));
+}
+
+//  Encodes the waiter's reply. That can fail, so it must precede the change, which cannot be undone.
+static bool
+s_prepare_reply (storage_t *self, const lock_change_t *change)
+{
+    if (!s_answers_waiter (change))
+        return true;
+    buf_t *result = &self->transactions->lock_result;
+    buf_reset (result);
+    s_reply (result, change, change->request.id);
+    return !result->failed;
+}
+
+//  Records that reply in the waiter's session, so that a retry of its request does not wait again.
 static bool
 s_record (storage_t *self, partition_t *part, const lock_change_t *change, uint64_t seq)
 {
-    if (!change->has_request || !change->number
-        || !(change->kind == LOCK_GRANTED || (change->kind == LOCK_LEFT && change->over)))
+    if (!s_answers_waiter (change))
         return true;
     request_key_t request = { .id = change->request.id };
     memcpy (request.session, change->request.session, SESSION_SIZE);
-    buf_t *result = &self->transactions->lock_result;
-    buf_reset (result);
-    s_reply (result, change, request.id);
-    return !result->failed
-           && dedup_record_with_spare (&part->sessions, &request, seq, buf_bytes (result), false,
-                                       &self->spare_result);
+    return dedup_record_with_spare (&part->sessions, &request, seq,
+                                    buf_bytes (&self->transactions->lock_result), false, &self->spare_result);
 }
 
 bool
@@ -106,6 +120,8 @@ replica_lock_change (storage_t *self, partition_t *part, const lock_change_t *ch
                      uint64_t now)
 {
     if (change->has_request && !dedup_spare_reserve (&self->spare_result, SESSION_RESULT_MAX))
+        return false;
+    if (!s_prepare_reply (self, change))
         return false;
     //  The tail comes first, because the change may free the lock that holds its names.
     if (part->tail && !keep_record_is_name (change->map))
