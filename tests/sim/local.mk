@@ -20,6 +20,9 @@ SIM_SOURCES = tests/sim/sim.h tests/sim/sim_chance.c tests/sim/sim_chance.h \
     tests/sim/sim_idle.c tests/sim/sim_idle.h \
     tests/sim/sim_mixed.c tests/sim/sim_mixed.h tests/lib/serial.c tests/lib/serial.h $(INSPECT) \
     tests/sim/sim_health.c tests/sim/sim_health.h tests/sim/sim_sides.h \
+    tests/sim/sim_checks.c tests/sim/sim_checks.h tests/sim/sim_trouble.c tests/sim/sim_trouble.h \
+    tests/sim/sim_operator.c tests/sim/sim_operator.h tests/sim/sim_tool.c tests/sim/sim_tool.h \
+    tests/sim/sim_procedure.h tests/sim/sim_routine.c tests/sim/sim_emergency.c \
     tests/sim/sim_head_start.c tests/sim/sim_kernel.c tests/sim/sim_large.c tests/sim/sim_large.h \
     tests/sim/sim_lock.c tests/sim/sim_lock.h tests/sim/sim_lock_check.c tests/sim/sim_main.c tests/sim/sim_moves.c tests/sim/sim_nemesis.c \
     tests/sim/sim_network.c tests/sim/sim_partial.c tests/sim/sim_scenario_standby.c tests/sim/sim_plan.c tests/sim/sim_process.c \

@@ -237,6 +237,10 @@ struct process {
     uint64_t router_wake;
     const view_t *view; // The newest its beacon showed
     bool leaving, stopping;
+    bool stays_down;   // When it ends, no other process is started automatically
+    bool is_duplicate; // It was started from a copy of a running member's disk
+    bool was_refused;  // It has ended because the cluster rejected it
+    bool owns_disk;    // Its machine has lost the disk, which is freed with the process
     bool outdated; // It was started with an older copy of its machine's disk
     uint32_t actors_count;
     actor_t actors[SIM_ACTORS_MAX];
@@ -254,6 +258,12 @@ process_t *
 //  Ends it at once; later another one starts there.
 void
     process_kill (process_t *self, uint64_t again_after);
+//  Ends it at once, and destroys its disk. The machine stays down until process_start.
+void
+    process_lose_machine (process_t *self);
+//  Replaces the disk of a process that has ended with a copy, whose next start is one with --adopt.
+void
+    process_move_disk (process_t *self);
 void
     process_destroy (process_t *self);
 //  Executes a body as another thread of the process does (storage_answers). since: when that thread last
@@ -330,6 +340,9 @@ void
 //  Returns a copy, whose next start is one with --adopt. The caller owns it.
 disk_t *
     disk_copy (const disk_t *self);
+//  The same for a disk that a process is using.
+disk_t *
+    disk_copy_running (const disk_t *self);
 //  That copy's next start is one with --new-folder, which gives it this id.
 void
     disk_renew (disk_t *self, uint64_t member);
@@ -338,6 +351,7 @@ typedef struct {
     const view_t *view; // Of its vote; NULL: none
     uint64_t harmed_at; // When it was damaged last, or lost; 0: never
     bool lost, full, copied;
+    bool is_slow; // Or it hangs
     bool harmed;              // It has damage that no start has found, or a copy is in doubt for it
     const uint64_t *sound_to; // As of its last start
 } disk_state_t;
@@ -556,6 +570,7 @@ typedef struct {
     uint64_t epochs_room[SIM_PARTITIONS_MAX];
     buf_t jumps[SIM_PARTITIONS_MAX]; // Of part_jump_t; `tenure` is 0 for the jump of a lone primary
     bool ignores_logs; // A scenario has destroyed committed entries, so I3 and I4 are not checked
+    bool is_forked;    // See check_allow_fork
     bool saved[SIM_PARTITIONS_MAX]; // One of its replicas was saved as diverged
 } check_t;
 
@@ -567,6 +582,9 @@ void
 //  A member has announced that the partition starts empty.
 void
     check_wipe (sim_t *sim, uint32_t partition);
+//  The cluster is going to have two histories, of which an operator gives up one.
+void
+    check_allow_fork (sim_t *sim);
 //  After a turn of an actor.
 void
     check_actor (actor_t *actor);
@@ -596,6 +614,8 @@ const view_t *
     TOTAL (operations) TOTAL (retries) TOTAL (deduplicated) TOTAL (moved) TOTAL (refused) TOTAL (in_doubt) \
     TOTAL (sessions) TOTAL (expired_sessions) TOTAL (forwarded) TOTAL (called) TOTAL (called_late) \
     TOTAL (confirmed) TOTAL (destroyed) TOTAL (health_checks) \
+    TOTAL (probes) TOTAL (safe_kills) TOTAL (procedures) TOTAL (slips) TOTAL (repeated_commands) \
+    TOTAL (forced_quorums) \
     TOTAL (elections) TOTAL (views) TOTAL (failovers) TOTAL (joins) TOTAL (handovers) TOTAL (removals) \
     TOTAL (upgrades) TOTAL (voter_swaps) TOTAL (suspects) TOTAL (takeovers) TOTAL (kills) TOTAL (pauses) \
     TOTAL (pauses_in_turn) TOTAL (stalls) TOTAL (isolations) TOTAL (cuts) TOTAL (role_cuts) \
@@ -702,6 +722,7 @@ struct plan {
     numbering_t numbering; // All 0 selects the default
     bool backup;        // Backups are made, or one is restored
     uint64_t zones;     // Four bits for each slot, which choose its zone; 0: there are no zones
+    bool is_punctual; // Messages are late only in bad weather
     bool on_time;   // No faults, no drift: for figures
     bool settings;      // Members are configured with different leases
     bool limits;        // Members start with random limits

@@ -94,7 +94,7 @@ s_claim_epoch (sim_t *sim, uint32_t partition, uint64_t epoch, node_id_t primary
     check->primaries[partition] = s_grow (check->primaries[partition], &check->epochs_room[partition], epoch,
                                           sizeof (node_id_t));
     node_id_t *known = &check->primaries[partition][epoch];
-    if (*known && *known != primary)
+    if (*known && *known != primary && !check->is_forked)
         sim_fail (sim, "I2: two primaries of partition %" PRIu32 " in epoch %" PRIu64, partition, epoch);
     *known = primary;
 }
@@ -176,6 +176,14 @@ check_view (sim_t *sim, process_t *process, const view_t *view)
     for (uint32_t partition = 0; partition < view->partitions; partition++)
         wraps_note_jump (sim, partition, &view->parts[partition].jump);
     return known;
+}
+
+void
+check_allow_fork (sim_t *sim)
+{
+    sim->check.is_forked = sim->check.ignores_logs = true;
+    for (uint32_t partition = 0; partition < sim->plan.partitions; partition++)
+        sim->check.cut[partition] = true;
 }
 
 void

@@ -298,7 +298,8 @@ disk_hang (process_t *process, bool hangs)
     event_t *event = event_new (s_on_hang_noticed, bytes_of (NULL, 0));
     event->process = process->index;
     event->a = sim->now;
-    sim_at (sim, sim->now + 5 * SIM_SECOND, event);
+    //  The millisecond keeps this notice from racing with a recovery after exactly five seconds.
+    sim_at (sim, sim->now + 5 * SIM_SECOND + 1000, event);
 }
 
 void
@@ -659,7 +660,7 @@ disk_start (const sim_t *sim, uint32_t slot, uint64_t *id, uint64_t *starts, con
     if (returns)
         *id = self->member;
     self->member = *id;
-    self->starts = sim->plan.mishaps || sim->plan.rollbacks
+    self->starts = sim->plan.mishaps || sim->plan.rollbacks || sim->plan.ingredients & WITH (operator)
                        ? start_number_next (self->starts, self->copied, sim->now)
                        : self->starts + 1;
     *starts = self->starts;
@@ -810,16 +811,22 @@ disk_copy (const disk_t *self)
     return copy;
 }
 
+disk_t *
+disk_copy_running (const disk_t *self)
+{
+    disk_t *copy = disk_copy (self);
+    if (self->synced > JOURNAL_HEAD)
+        copy->log.size = self->synced;
+    s_forget_process (copy);
+    return copy;
+}
+
 void
 disk_take_snapshot (disk_t *self)
 {
     disk_destroy (&self->snapshot);
-    disk_t *snapshot = disk_copy (self);
-    snapshot->copied = self->copied;
-    if (self->synced > JOURNAL_HEAD)
-        snapshot->log.size = self->synced;
-    s_forget_process (snapshot);
-    self->snapshot = snapshot;
+    self->snapshot = disk_copy_running (self);
+    self->snapshot->copied = self->copied;
 }
 
 const disk_t *
@@ -862,6 +869,7 @@ disk_state (const disk_t *self)
                            .lost = self->lost,
                            .full = self->halted,
                            .copied = self->copied,
+                           .is_slow = self->hangs_since || self->sync_time,
                            .harmed = self->harmed,
                            .sound_to = self->sound_now };
     for (uint32_t at = 0; at < SIM_PARTITIONS_MAX; at++)

@@ -9,9 +9,11 @@
 #include "base/stall_timer.h"
 #include "monitoring/checkup/checkup.h"
 #include "monitoring/checkup/stuck_threads.h"
+#include "sim_checks.h"
 #include "sim_stalls.h"
+#include "sim_tool.h"
+#include "sim_trouble.h"
 #include "cluster/health/alarm.h"
-#include "protocol/slot.h"
 #include "protocol/status.h"
 
 #define S_STEP SIM_SECOND
@@ -29,7 +31,7 @@ static struct {
     bool formed;        // All members have joined, and the partitions are spread over them
     uint32_t turn;      // The machine that is asked next
     process_t *asked;   // The member whose survey is running, or NULL
-    uint64_t survey;
+    uint64_t survey, asked_at;
     struct {
         stall_timer_t timers[SIM_ACTORS_MAX];
         alarms_t alarms;
@@ -47,11 +49,8 @@ s_probe (sim_t *sim, const view_t *view, uint32_t partition)
     const process_t *primary = process_of (sim, view->parts[partition].primary);
     if (!primary || !primary->alive || !primary->actors_count)
         return;
-    char name[24];
-    unsigned number = 0;
-    do
-        (void) snprintf (name, sizeof name, "probe%u", number++);
-    while (slot_partition (slot_of_key (bytes_str (name)), view->partitions) != partition);
+    char name[TOOL_KEY_MAX];
+    tool_key (sim, "probe", partition, name);
     const bytes_t map = bytes_str ("probes"), key = bytes_str (name);
     const options_t confirm = { .given = OPT_read, .read = bytes_str ("confirm") };
     buf_t body = BUF_INIT;
@@ -132,34 +131,46 @@ s_pass_alarms (process_t *process)
             if (alarms->list[at].count)
                 alarm_add (&sum.list[at], &alarms->list[at]);
     }
+    char names[VIEW_MAP_MAX + 1];
+    uint64_t left = 0;
+    uint32_t delayed = cluster_late_members (process->cluster, names, sizeof names, &left);
+    if (delayed)
+        alarms_raise (&sum, FINDING_LATE_MEMBERS, delayed, left / 1000, bytes_str (names),
+                      process_local (process));
     buf_t report = BUF_INIT;
     alarms_encode (&sum, process_local (process), &report);
     cluster_set_report (process->cluster, buf_bytes (&report));
     buf_clear (&report);
 }
 
-static void
-s_begin_check (sim_t *sim)
+bool
+health_begin_check (sim_t *sim)
 {
+    if (s_state.asked && process_is_up (s_state.asked))
+        return false;
     assert (sim->plan.slots_max);
     process_t *asked = process_at (sim, s_state.turn++ % sim->plan.slots_max);
     if (!asked || !process_is_up (asked) || !asked->view)
-        return;
+        return false;
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++)
         if (process_at (sim, slot))
             s_pass_alarms (process_at (sim, slot));
     s_state.asked = asked;
     s_state.survey = cluster_survey (asked->cluster, process_local (asked));
+    s_state.asked_at = sim->now;
+    return true;
 }
 
 typedef struct {
-    const char *fault, *hint; // The name of one finding of each level, or NULL
+    process_t *asked;
+    health_report_t report;
 } s_result_t;
 
 static void
 s_note_finding (void *arg, const finding_t *finding)
 {
-    s_result_t *result = arg;
+    process_t *asked = ((s_result_t *) arg)->asked;
+    health_report_t *result = &((s_result_t *) arg)->report;
     const finding_info_t *info = finding_info (finding->kind);
     //  These hints describe how the schedule has set up its cluster.
     bool is_intended = finding->kind == FINDING_IN_MEMORY || finding->kind == FINDING_VOTERS_IN_MEMORY
@@ -168,13 +179,19 @@ s_note_finding (void *arg, const finding_t *finding)
         result->fault = info->name;
     else if (info->level == FINDING_HINT && !is_intended)
         result->hint = info->name;
+    if (info->unsafe)
+        result->unsafe = info->name;
+    if (asked->sim->plan.ingredients & WITH (checks) && trouble_is_false_blame (asked, finding)) {
+        result->false_blame = info->name;
+        result->blamed_slot = process_of (asked->sim, finding->node)->slot;
+    }
 }
 
-static s_result_t
+static health_report_t
 s_end_check (process_t *process)
 {
     uint64_t now = process_local (process);
-    s_result_t result = { NULL, NULL };
+    s_result_t result = { process, { .began = s_state.asked_at } };
     checkup_t *checkup = checkup_new (process->cluster, process->id, s_state.survey, now);
     assert (checkup && checkup->view);
     const member_t *own = view_member (checkup->view, process->id);
@@ -185,8 +202,12 @@ s_end_check (process_t *process)
                               .alarms = checkup->findings,
                               .alarms_count = checkup->count };
     health_find (&health, s_note_finding, &result);
+    if (health_is_safe (&health, HEALTH_STOP_ANY))
+        result.report.unsafe = NULL;
+    else if (!result.report.unsafe)
+        result.report.unsafe = "no finding";
     checkup_destroy (&checkup);
-    return result;
+    return result.report;
 }
 
 void
@@ -196,7 +217,9 @@ health_judge_after_beacon (process_t *process)
     if (process != s_state.asked || !cluster_surveyed (process->cluster, s_state.survey))
         return;
     s_state.asked = NULL;
-    s_result_t result = s_end_check (process);
+    if (sim->plan.ingredients & WITH (checks))
+        trouble_observe (sim);
+    health_report_t result = s_end_check (process);
     sim->totals.health_checks++;
     TRACE (sim, "check at n%" PRIu32 ": %s", process->slot, result.fault ? result.fault : "healthy");
     if (sim->plan.faultless && (result.fault || result.hint))
@@ -204,6 +227,8 @@ health_judge_after_beacon (process_t *process)
                   result.fault ? result.fault : result.hint);
     if (!result.fault && !s_state.denied_at && s_find_unavailable (sim) != SIM_NOBODY)
         s_state.denied_at = sim->now;
+    if (sim->plan.ingredients & WITH (checks))
+        checks_on_report (sim, &result);
 }
 
 static void
@@ -229,7 +254,7 @@ s_on_step (sim_t *sim, event_t *event)
         s_state.formed = view && !view->moves_total && sim->now > 5 * SIM_SECOND
                          && check_settled (sim, why, sizeof why);
     if (unavailable != SIM_NOBODY || s_state.formed)
-        s_begin_check (sim);
+        (void) health_begin_check (sim);
     sim_at (sim, sim->now + S_STEP, event);
 }
 

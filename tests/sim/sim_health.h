@@ -8,6 +8,20 @@
 
 #define SIM_HEALTH_CLIENT 139 // Probes each partition
 
+//  What one member has answered. The texts are names of findings, or NULL if there is none of that kind.
+typedef struct {
+    uint64_t began;
+    const char *fault, *hint;
+    const char *unsafe;      // Why `zgrid safe` says no
+    const char *false_blame; // It names a member that is not at fault
+    uint32_t blamed_slot;
+} health_report_t;
+
+//  Asks the next member, whose report goes to checks_on_report. Returns false if that member cannot answer,
+//  or if another check is still running.
+bool
+    health_begin_check (sim_t *sim);
+
 void
     health_judge_start (sim_t *sim);
 

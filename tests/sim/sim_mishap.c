@@ -71,18 +71,11 @@ s_damage (sim_t *sim, process_t *victim)
     sim->totals.damages += disk_damage (sim, victim->disk);
 }
 
-//  The original is gone for good. What has happened to the copy has happened to the member.
 static void
-s_move (sim_t *sim, process_t *victim)
+s_move (process_t *victim)
 {
-    disk_t *original = victim->disk;
     s_kill (victim, "its disk is copied, and the copy is used");
-    sim->disks[victim->slot] = disk_copy (original);
-    for (uint32_t at = 0; at < sim->processes_count; at++)
-        if (sim->processes[at]->disk == original)
-            sim->processes[at]->disk = sim->disks[victim->slot];
-    disk_destroy (&original);
-    sim->totals.moved_disks++;
+    process_move_disk (victim);
 }
 
 //  The others can tell that the copy is old: all of them have a later start on their disks.
@@ -178,7 +171,7 @@ s_strike (sim_t *sim)
     else if (what < 7)
         s_damage (sim, victim);
     else if (what < 8)
-        s_move (sim, victim);
+        s_move (victim);
     else if (!self->older)
         s_keep_copy (sim, victim);
     if (!victim->alive && chance_of (&sim->chance.mishaps, 0.25))

@@ -502,16 +502,6 @@ s_arrive (sim_t *sim)
         }
 }
 
-//  An operator tries to end an upgrade.
-static void
-s_upgrade (sim_t *sim)
-{
-    process_t *via = s_any (sim);
-    bytes_t words[] = { bytes_str ("upgrade"), bytes_str ("finish") };
-    if (via && via->view)
-        process_admin (via, words, 2);
-}
-
 static void
 s_move (sim_t *sim)
 {
@@ -585,8 +575,6 @@ s_on_step (sim_t *sim, event_t *event)
         event_free (event);
         return;
     }
-    if (sim->plan.levels)
-        s_upgrade (sim);
     uint32_t total = 0, chosen = S_FAULTS;
     for (uint32_t at = 0; at < S_FAULTS; at++)
         if (event->a >> at & 1) {

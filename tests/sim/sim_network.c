@@ -20,7 +20,7 @@ s_delay (sim_t *self)
 {
     network_t *network = self->network;
     chance_t *chance = &self->chance.network;
-    if (!chance_of (chance, 0.02) || self->plan.on_time)
+    if (!chance_of (chance, 0.02) || self->plan.on_time || (self->plan.is_punctual && !network->stragglers))
         return chance_between (chance, 200, network->latency_max);
     if (chance_of (chance, network->stragglers))
         return chance_between (chance, 200000, 3500000);

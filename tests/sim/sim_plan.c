@@ -3,6 +3,7 @@
 #include "sim.h"
 #include "sim_kept.h"
 #include "sim_limits.h"
+#include "sim_operator.h"
 #include "sim_owned.h"
 #include "sim_redis.h"
 #include "sim_repair.h"
@@ -226,6 +227,9 @@ plan_make (sim_t *sim, ingredients_t with, uint32_t copies)
         plan->bandwidth = (with & WITH (thin) ? choose_between (seed, "megabits", 10, 30)
                                               : choose_between (seed, "megabits", 100, 1000))
                           * 1000000 / 8;
+    plan->is_punctual = with & WITH (checks) && choose_if (seed, "punctual network", 0.7);
+    if (with & WITH (operator))
+        operator_plan (plan);
     s_fit_migrations (plan, seed);
     if (with & WITH (repair))
         repair_plan (plan, seed);

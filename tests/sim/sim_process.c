@@ -9,6 +9,7 @@
 #include "sim_gateway.h"
 #include "sim_health.h"
 #include "sim_clocks.h"
+#include "sim_operator.h"
 #include "sim_settings.h"
 
 //  ------------------------------------------------------------------------------------------------
@@ -47,7 +48,7 @@ process_t *
 process_of (sim_t *sim, node_id_t id)
 {
     for (uint32_t at = sim->processes_count; at-- > 0;)
-        if (sim->processes[at]->id == id)
+        if (sim->processes[at]->id == id && !sim->processes[at]->is_duplicate)
             return sim->processes[at];
     return NULL;
 }
@@ -119,10 +120,12 @@ s_after (process_t *self)
                : state == CLUSTER_STUCK ? "stuck"
                                         : "refused",
                cluster_why (self->cluster));
+        self->was_refused = state == CLUSTER_REFUSED;
         process_kill (self, chance_between (&sim->chance.threads, 50000, 1000000));
         return;
     }
-    if (self->stopping && cluster_stop_work (self->cluster).is_done) {
+    if (self->stopping && cluster_stop_work (self->cluster).is_done
+        && !cluster_stop_breaks_quorum (self->cluster)) {
         TRACE (sim, "n%" PRIu32 " has stopped", self->slot);
         sim->totals.planned_stops += cluster_stop_work (self->cluster).is_handed_over;
         process_kill (self, chance_between (&sim->chance.threads, 50000, 1000000));
@@ -379,6 +382,7 @@ process_start (sim_t *sim, uint32_t slot)
            : sound_to ? ", with its data, perhaps without the end"
                       : ", with its data");
     s_start_beacon (self, !before && slot < sim->plan.slots, vote, sound_to);
+    operator_configure (self);
     gateways_start (self);
     for (uint32_t at = 0; at < self->actors_count; at++)
         actor_start (&self->actors[at], self, at, vote != NULL, sound_to);
@@ -433,9 +437,38 @@ process_kill (process_t *self, uint64_t again_after)
     sim_t *sim = self->sim;
     process_destroy (self);
     mishap_on_end (self);
+    if (self->stays_down)
+        return;
     event_t *event = event_new (s_on_restart, bytes_of (NULL, 0));
     event->slot = self->slot;
     sim_at (sim, sim->now + again_after, event);
+}
+
+void
+process_lose_machine (process_t *self)
+{
+    TRACE (self->sim, "n%" PRIu32 " is lost with its disk", self->slot);
+    self->stays_down = true;
+    process_kill (self, 0);
+    if (!self->disk)
+        return;
+    disk_lose (self->sim, self->disk);
+    self->owns_disk = true;
+    self->sim->disks[self->slot] = NULL;
+}
+
+//  The original is never used again, so the member's earlier processes refer to the copy too.
+void
+process_move_disk (process_t *self)
+{
+    sim_t *sim = self->sim;
+    disk_t *original = self->disk;
+    sim->disks[self->slot] = disk_copy (original);
+    for (uint32_t at = 0; at < sim->processes_count; at++)
+        if (sim->processes[at]->disk == original)
+            sim->processes[at]->disk = sim->disks[self->slot];
+    disk_destroy (&original);
+    sim->totals.moved_disks++;
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -14,6 +14,7 @@
 #include "sim_pipeline.h"
 #include "sim_follow.h"
 #include "sim_intents.h"
+#include "sim_tool.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  What it asks for
@@ -136,6 +137,10 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
     uint32_t client;
     assert (route.size == sizeof client);
     memcpy (&client, route.data, sizeof client);
+    if (client >= SIM_TOOL_CLIENT && client < SIM_TOOL_CLIENT + TOOL_USERS) {
+        tool_on_reply ((tool_user_t) (client - SIM_TOOL_CLIENT), body);
+        return;
+    }
     if (client == SIM_PIPELINE_CLIENT) {
         pipeline_side_deliver (self->sim, body);
         return;

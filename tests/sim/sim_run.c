@@ -5,11 +5,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "sim_checks.h"
 #include "sim_clocks.h"
 #include "sim_follow.h"
 #include "sim_health.h"
 #include "sim_joined.h"
 #include "sim_kept.h"
+#include "sim_operator.h"
 #include "sim_owned.h"
 #include "sim_pipeline.h"
 #include "sim_intents.h"
@@ -147,9 +149,12 @@ s_on_look (sim_t *sim, event_t *event)
                 break;
             }
             s_give_up_lost_members (sim);
-            if (!clients_done (sim))
+            if (!operator_is_done (sim)) // The operator has a time limit for each step
+                run->heal_until = sim->now + S_PATIENCE;
+            else if (!clients_done (sim))
                 snprintf (run->missing, sizeof run->missing, "clients wait for answers");
             else if (check_settled (sim, run->missing, sizeof run->missing)
+                     && checks_settled (sim, run->missing, sizeof run->missing)
                      && full_side_settled (sim, run->missing, sizeof run->missing)
                      && ap_side_settled (sim, run->missing, sizeof run->missing)
                      && transact_side_settled (sim, run->missing, sizeof run->missing)
@@ -251,6 +256,8 @@ s_set_up (sim_t *sim)
     if (sim->plan.faultless)
         nemesis_stop (sim);
     health_judge_start (sim);
+    checks_start (sim);
+    operator_start (sim);
     s_look_in (sim, 1000000);
 }
 
@@ -259,6 +266,8 @@ s_tear_down (sim_t *sim)
 {
     for (uint32_t at = 0; at < sim->processes_count; at++) {
         process_destroy (sim->processes[at]);
+        if (sim->processes[at]->owns_disk)
+            disk_destroy (&sim->processes[at]->disk);
         free (sim->processes[at]);
     }
     free (sim->processes);
@@ -267,6 +276,7 @@ s_tear_down (sim_t *sim)
     kernel_clear (sim);
     clocks_reset ();
     mishap_destroy (sim);
+    operator_destroy ();
     ap_side_destroy (sim);
     lock_side_destroy (sim);
     transact_side_destroy (sim);
@@ -351,7 +361,7 @@ sim_run (uint64_t seed, const recipe_t *recipe, unsigned trace, totals_t *totals
     verdict_t verdict = s_live (seed, with, recipe->copies, trace, totals, why, &backup);
     //  The cluster that restores the backup has another shape and other faults.
     with &= WITH (backup) | WITH (disks) | WITH (mishaps) | WITH (locks) | WITH (ap) | WITH (followers)
-            | WITH (collections);
+            | WITH (collections) | WITH (checks);
     if (backup && verdict == VERDICT_RIGHT)
         verdict = s_live (~seed, with, recipe->copies, trace, totals, why, &backup);
     backup_side_destroy (&backup);
