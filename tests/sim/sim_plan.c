@@ -206,7 +206,9 @@ plan_make (sim_t *sim, ingredients_t with, uint32_t copies)
         plan->zones = choose_between (seed, "zones of machines", UINT64_C (1) << 63, UINT64_MAX);
         plan->voters_max = choose_if (seed, "three voters", 0.5) ? 3 : 5;
     }
-    plan->large_collections = plan->collections && choose_if (seed, "large collections", 0.2);
+    //  A low limits.value_max rightly rejects the reads of a whole large collection.
+    plan->large_collections = plan->collections && !plan->limits
+                              && choose_if (seed, "large collections", 0.2);
     if (with & WITH (kept))
         kept_side_plan (plan);
     if (with & WITH (owned))
