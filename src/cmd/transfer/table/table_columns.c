@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "table_columns.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/text/json.h"
@@ -69,12 +70,31 @@ s_resolve (const table_layout_t *layout, const char *name, size_t *column, buf_t
     return false;
 }
 
+//  In a row that is stored as JSON, a column without a name gets its number as its name.
+static bool
+s_is_number_taken (const table_layout_t *layout, size_t column)
+{
+    char number[24];
+    snprintf (number, sizeof number, "%zu", column + 1);
+    return s_find (layout, number) != TABLE_NONE;
+}
+
+//  The names become the keys of a JSON object, so each must be text, and no two may be equal.
 static bool
 s_check_json_names (const table_layout_t *layout, buf_t *error)
 {
-    for (size_t column = 0; layout->has_header && column < layout->width; column++)
+    for (size_t column = 0; layout->has_header && column < layout->width; column++) {
+        bytes_t name = text_trim (csv_cell (&layout->first, column));
+        if (!utf8_is_text (name))
+            return text_fail (error, "the name of column %zu is not text; the file may be corrupt",
+                              column + 1);
         if (s_is_repeated (layout, column))
             return s_refuse_repeated (layout, column, error);
+        if (name.size == 0 && s_is_number_taken (layout, column))
+            return text_fail (error,
+                              "column %zu has no name, and another column is named \"%zu\"; give it a name",
+                              column + 1, column + 1);
+    }
     return true;
 }
 
