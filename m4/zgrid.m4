@@ -39,8 +39,11 @@ AC_DEFUN([ZG_COMPILER], [
   ])
   AS_IF([test "$enable_coverage" = yes],
     [ZG_TRY_FLAG([--coverage], [AC_MSG_ERROR([--coverage does not work])])])
-  AS_IF([test "$enable_fuzzers" = yes],
-    [ZG_TRY_FLAG([-fsanitize=fuzzer-no-link], [AC_MSG_ERROR([--enable-fuzzers needs clang: CC=clang])])])
+  AS_IF([test "$enable_fuzzers" = yes], [
+    ZG_TRY_FLAG([-fsanitize=fuzzer-no-link], [AC_MSG_ERROR([--enable-fuzzers needs clang: CC=clang])])
+    #  An empty bytes_t may be NULL. Unlike GCC, Clang reports adding 0 to it, and has no narrower option.
+    ZG_TRY_FLAG([-fno-sanitize=pointer-overflow], [])
+  ])
   #  For tools/test-defaults.mk. Without optimization, GCC warns of truncation that cannot happen.
   AC_SUBST([ZG_TEST_CFLAGS], ["-O0 -U_FORTIFY_SOURCE"])
   ZG_TRY_FLAG([-Wno-format-truncation], [], [ZG_TEST_CFLAGS])

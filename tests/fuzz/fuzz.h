@@ -10,4 +10,8 @@
 int
     LLVMFuzzerTestOneInput (const uint8_t *data, size_t size);
 
+//  A target defines this if libFuzzer's own mutations do not suit its input. Returns the new size.
+size_t
+LLVMFuzzerCustomMutator (uint8_t *data, size_t size, size_t size_max, unsigned seed);
+
 #endif
