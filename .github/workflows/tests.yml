@@ -83,4 +83,5 @@ jobs:
             build/logs
             build/*/tests/**/*.log
             build/*/tools/*.log
+            build/fuzz/fuzz/*-*
           retention-days: 14
