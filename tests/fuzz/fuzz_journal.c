@@ -40,6 +40,8 @@ s_read_records (bytes_t records)
     storage_config_t config = {
         .actors = 1, .partitions = 1, .maps_max = 8, .key_max = 65536, .value_max = 1 << 20, .batch_max = 16
     };
+    //  Without a limit, a corrupt number of entries would reserve a table that takes seconds to verify.
+    config.memory_limit = 8u << 20;
     storage_t *storage = storage_new (&config, NULL);
     journal_table_t table;
     journal_record_t record;
