@@ -679,6 +679,7 @@ struct plan {
     uint64_t memory_limit, log_records, log_bytes;
     uint64_t move_bytes; // Of one batch of a move; 0: as much as may be
     uint64_t bandwidth;  // Bytes per second of each connection; 0: unlimited
+    uint64_t distance;   // Microseconds that every message between members takes in addition
     uint64_t pace;       // Bytes that the channel for batches takes at a time; 0: it has no pace
     double mangled;      // Probability that a batch comes cut off, or once more much later
     bool sessions_short; // Eras follow each other quickly

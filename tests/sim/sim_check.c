@@ -173,8 +173,13 @@ check_view (sim_t *sim, process_t *process, const view_t *view)
         s_trace_view (sim, known);
     if (view->version > check->newest)
         check->newest = view->version;
-    for (uint32_t partition = 0; partition < view->partitions; partition++)
+    for (uint32_t partition = 0; partition < view->partitions; partition++) {
+        //  Nobody reports a wipe if all members restart between its proposal and its commit.
+        const part_fork_t *fork = &view->parts[partition].forks[0];
+        if (view->on_lost == ON_LOST_WIPE && fork->lost && !fork->has_tail && fork->last == 0)
+            sim->has_wiped = true;
         wraps_note_jump (sim, partition, &view->parts[partition].jump);
+    }
     return known;
 }
 

@@ -36,6 +36,30 @@ s_find_open (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
         *(bytes_t *) arg = entry_key (entry);
 }
 
+static void
+s_find_oldest (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
+{
+    oldest_lock_t *oldest = arg;
+    intent_t intent;
+    (void) slot;
+    (void) hash;
+    if (intent_read (entry_value (entry), &intent) && intent.state == INTENT_PREPARED
+        && (!oldest->version || entry_version (entry) < oldest->version))
+        *oldest = (oldest_lock_t) { entry_version (entry), intent_name (entry_key (entry)).slice > 0 };
+}
+
+oldest_lock_t
+intents_side_oldest_lock (const process_t *process, uint32_t partition)
+{
+    storage_t *storage = process->actors[partition % process->actors_count].storage;
+    store_t *store = storage->intents ? map_store (storage->intents, partition / process->actors_count)
+                                      : NULL;
+    oldest_lock_t oldest = { .version = 0 };
+    for (uint64_t cursor = 0; store && cursor < INDEX_END;)
+        cursor = index_visit (&store->index, cursor, s_find_oldest, &oldest);
+    return oldest;
+}
+
 //  This reads the stores, because the index that the monitor uses might be wrong.
 static bytes_t
 s_open_intent (storage_t *storage)

@@ -20,4 +20,13 @@ event_fn router_on_intents;
 void
 transact_side_observe (const actor_t *actor);
 
+typedef struct {
+    uint64_t version; // 0: there is none
+    bool is_slice;
+} oldest_lock_t;
+
+//  Finds the oldest intent that locks keys of this replica.
+oldest_lock_t
+intents_side_oldest_lock (const process_t *process, uint32_t partition);
+
 #endif

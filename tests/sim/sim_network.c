@@ -53,7 +53,8 @@ static void
 s_send_one (sim_t *self, uint32_t from, uint32_t to, event_t *event, uint64_t delay)
 {
     network_t *network = self->network;
-    uint64_t arrival = self->now + delay;
+    bool is_between_members = from != to && from != SIM_SLOTS_MAX && to != SIM_SLOTS_MAX;
+    uint64_t arrival = self->now + delay + (is_between_members ? self->plan.distance : 0);
     if (network->in_order) {
         uint64_t *last = &network->last[from][to];
         arrival = arrival > *last ? arrival : *last + 1;

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "sim.h"
+#include "sim_intents.h"
 #include "protocol/slot.h"
 
 #define S_STEP (SIM_SECOND / 4)
@@ -43,6 +43,9 @@ static struct {
     uint64_t written;   // A bit for each partition that gets writes all the time
     process_t *slow_voter;
     bool is_out; // The victim has been quarantined as stuck
+    struct {
+        uint64_t version, since;
+    } locks[SIM_PARTITIONS_MAX]; // The oldest intent of each partition, and since when it has been that
 } s_state;
 
 void
@@ -342,6 +345,35 @@ s_check_writable (sim_t *sim, uint32_t partition)
                   (double) since / 1e6);
 }
 
+//  Real routers then take a detour, but s_report_requests imitates them only for links that fail completely.
+static bool
+s_has_poor_request_link (const sim_t *sim)
+{
+    for (uint32_t at = 0; at < 2 * sim->plan.slots; at++) {
+        const impairment_t *link = &sim->network->impairments[CHANNEL_REQUESTS][at % 2][at / 2];
+        if (link->delay || (link->loss > 0 && link->loss < 1))
+            return true;
+    }
+    return false;
+}
+
+//  A partition that commits is of no use to a client whose key is locked by an unfinished transaction.
+static void
+s_check_locked_keys (sim_t *sim, const view_t *view, uint32_t partition)
+{
+    const process_t *primary = process_of (sim, view->parts[partition].primary);
+    oldest_lock_t lock = primary->alive ? intents_side_oldest_lock (primary, partition)
+                                        : (oldest_lock_t) { 0 };
+    //  A resolver has to look twice to see that a sliced transaction makes no progress.
+    uint64_t limit = s_outage_max () + (lock.is_slice ? INTENT_PATIENCE_MS * 1000 : 0);
+    if (!lock.version || lock.version != s_state.locks[partition].version) {
+        s_state.locks[partition].version = lock.version;
+        s_state.locks[partition].since = sim->now;
+    } else if (sim->now - s_state.locks[partition].since > limit && !s_has_poor_request_link (sim))
+        sim_fail (sim, "I10: a transaction has locked keys of p%" PRIu32 " since %.3f", partition,
+                  (double) s_state.locks[partition].since / 1e6);
+}
+
 //  A member that holds up commits must be out after 15 seconds, and stay out for as long as it is slow.
 static void
 s_check_slow_member (sim_t *sim, const view_t *view)
@@ -406,6 +438,7 @@ s_on_step (sim_t *sim, event_t *event)
             if (s_state.written >> partition & 1) {
                 s_write (sim, view, partition);
                 s_check_writable (sim, partition);
+                s_check_locked_keys (sim, view, partition);
             }
     }
     if (s_state.over && sim->now > s_state.ends + S_AFTERMATH) {

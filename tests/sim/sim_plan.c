@@ -235,5 +235,8 @@ plan_make (sim_t *sim, ingredients_t with, uint32_t copies)
     s_fit_migrations (plan, seed);
     if (with & WITH (repair))
         repair_plan (plan, seed);
+    //  Only these ingredients have the default lease, which is long enough for members in different regions.
+    if (with & (WITH (repair) | WITH (partial)) && choose_if (seed, "distant members", 0.3))
+        plan->distance = choose_between (seed, "distance", 10000, 50000);
     s_choose_level (plan, seed);
 }

@@ -13,6 +13,8 @@
 #define S_VALUE 500
 #define S_WRITES_PER_STEP 100
 #define S_PATIENCE (60 * SIM_SECOND)
+#define S_TICK 2000     // Microseconds between the writes of a busy client
+#define S_TICK_BYTES 60 // About what a replica needs for one of them
 #define S_MULTIPLE 3
 #define S_OVERHEAD (S_KEYS * S_VALUE / 16) // For digests, the other clients, and keys that share a range
 
@@ -106,6 +108,36 @@ s_count_new_replicas (sim_t *sim, const view_t *view)
     }
 }
 
+static bool
+s_has_all_replicas (sim_t *sim, const view_t *view)
+{
+    const member_t *member = view_member (view, sim->at[s_state.slot]->id);
+    for (uint32_t partition = 0; partition < view->partitions; partition++)
+        if (view_live (view, &view->parts[partition]) < sim->plan.copies)
+            return false;
+    return member && member->status == MEMBER_UP && !view->moves_total;
+}
+
+//  A busy client keeps writing until the repair is over, so a learner never has everything at one instant.
+static void
+s_on_tick (sim_t *sim, event_t *event)
+{
+    const bytes_t key = bytes_str ("busy");
+    const value_t one = value_int (1);
+    const view_t *view = check_newest (sim);
+    if (s_has_all_replicas (sim, view)) {
+        event_free (event);
+        return;
+    }
+    buf_t body = BUF_INIT;
+    wire_begin (&body);
+    wire_request (&body, 1, OP_INCR, bytes_str ("bulk"), &key, &one, NULL);
+    network_send_quietly (sim, view, slot_partition (slot_of_key (key), view->partitions), buf_bytes (&body));
+    buf_clear (&body);
+    s_state.missing += (uint64_t) S_TICK_BYTES * sim->plan.copies;
+    sim_at (sim, sim->now + S_TICK, event);
+}
+
 static void
 s_take_member_away (sim_t *sim)
 {
@@ -143,6 +175,8 @@ s_on_return (sim_t *sim, event_t *event)
             s_state.holders[partition] &= ~(UINT64_C (1) << process->slot);
     }
     s_state.phase = S_REPAIRING;
+    if (choose_if (sim->seed, "busy repair", 0.5))
+        sim_at (sim, sim->now, event_new (s_on_tick, bytes_of (NULL, 0)));
     event_free (event);
 }
 

@@ -162,7 +162,9 @@ static bool
 s_check_large (void)
 {
     const uint32_t members = 261;
-    large_t *large = large_new (64, 1);
+    //  Only half of the members are expected. With this seed, as with most, the others are in time for the
+    //  first view, whose cost can then be measured alone.
+    large_t *large = large_new (64, 2);
     const char *wrong = s_lose_zone (large, members);
     printf ("%" PRIu32 " members: %s\n", members, wrong ? wrong : "bootstrapped, and survived a zone");
     large_destroy (&large);
