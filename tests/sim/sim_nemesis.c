@@ -611,6 +611,7 @@ nemesis_stop (sim_t *sim)
     network->loss = network->duplication = network->stragglers = 0;
     network->calm = true;
     network->in_order = true; // Else moves of many small batches take minutes
+    sim->plan.distance = 0;   // Else there is never a moment without a write in flight
     network->latency_max = 10000;
     network->queue_max = UINT32_MAX;
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {

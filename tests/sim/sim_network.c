@@ -33,6 +33,12 @@ s_impairment (const network_t *network, uint32_t from, uint32_t to, const event_
 {
     if (!network->impaired || from == to || from == SIM_SLOTS_MAX || to == SIM_SLOTS_MAX)
         return NULL;
+    //  A reply uses the connection of its request, which fails or works as a whole.
+    if (event->run == router_on_reply) {
+        uint32_t asked = from;
+        from = to;
+        to = asked;
+    }
     return from == network->sick ? &network->impairments[event->channel][0][to]
            : to == network->sick ? &network->impairments[event->channel][1][from]
                                  : NULL;

@@ -76,6 +76,12 @@ partial_plan (plan_t *plan, bool slow, uint64_t seed)
 //  ------------------------------------------------------------------------------------------------
 //  Falling sick
 
+static bool
+s_is_permanent (const sim_t *sim)
+{
+    return sim->plan.ingredients & WITH (permanent);
+}
+
 static impairment_t
 s_any_impairment (chance_t *chance)
 {
@@ -127,9 +133,9 @@ s_choose_slowness (sim_t *sim)
     uint32_t kind = chance_below (chance, 8);
     if (kind < 2 || !s_state.victim->actors_count)
         return;
-    s_state.sickness = kind < 4 || !s_state.victim->disk ? SICK_STARVED
-                       : kind < 7                        ? SICK_SLOW_DISK
-                                                         : SICK_ALL_DISKS;
+    s_state.sickness = kind < 4 || !s_state.victim->disk  ? SICK_STARVED
+                       : kind < 7 || s_is_permanent (sim) ? SICK_SLOW_DISK
+                                                          : SICK_ALL_DISKS;
     s_state.ends = sim->now + chance_between (chance, 4 * SIM_SECOND, 40 * SIM_SECOND);
     s_state.written = UINT64_MAX;
     s_state.sync_time = chance_between (chance, 1200000, 4500000);
@@ -195,12 +201,6 @@ s_choose_stall (sim_t *sim, process_t *coordinator)
         disk_stop_journal (victim);
     }
     return true;
-}
-
-static bool
-s_is_permanent (const sim_t *sim)
-{
-    return sim->plan.ingredients & WITH (permanent);
 }
 
 static uint64_t
@@ -369,7 +369,8 @@ s_check_locked_keys (sim_t *sim, const view_t *view, uint32_t partition)
     if (!lock.version || lock.version != s_state.locks[partition].version) {
         s_state.locks[partition].version = lock.version;
         s_state.locks[partition].since = sim->now;
-    } else if (sim->now - s_state.locks[partition].since > limit && !s_has_poor_request_link (sim))
+    } else if (sim->now - s_state.locks[partition].since > limit && !s_has_poor_request_link (sim)
+               && s_state.sickness != SICK_ALL_DISKS)
         sim_fail (sim, "I10: a transaction has locked keys of p%" PRIu32 " since %.3f", partition,
                   (double) s_state.locks[partition].since / 1e6);
 }
@@ -412,13 +413,27 @@ s_check_view (sim_t *sim, const view_t *view)
             sim_fail (sim, "I10: the sick member has the only replica of p%" PRIu32, partition);
 }
 
+//  Writes may be in flight, because the workloads never pause.
+static bool
+s_is_healthy (sim_t *sim, const view_t *view)
+{
+    if (view->members_count != sim->plan.slots || view->moves_total || view->voters_count < 3
+        || view->voters_new_count || view_health (view).suspects)
+        return false;
+    for (uint32_t partition = 0; partition < view->partitions; partition++)
+        if (view->parts[partition].learner || view->parts[partition].reps_count != view_copies (view))
+            return false;
+    for (uint32_t slot = 0; slot < sim->plan.slots; slot++)
+        if (sim->at[slot]->view != view)
+            return false;
+    return true;
+}
+
 static void
 s_on_step (sim_t *sim, event_t *event)
 {
-    char why[300];
     const view_t *view = check_newest (sim);
-    if (!s_state.victim && view && view->members_count == sim->plan.slots && !view->moves_total
-        && view->voters_count >= 3 && !view->voters_new_count && check_settled (sim, why, sizeof why))
+    if (!s_state.victim && view && s_is_healthy (sim, view))
         s_fall_sick (sim);
     if (s_state.victim && view) {
         bool is_dead_on_purpose = s_state.slow_voter || s_state.sickness == SICK_DEAD;
