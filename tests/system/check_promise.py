@@ -1,5 +1,6 @@
 #!/usr/bin/python3 -B
 """check_promise: the short form of ./check-promise, in which the primary is cut off, killed and paused once each.
+It passes the real server, and catches one whose leases never end.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -9,7 +10,7 @@ import re
 import tempfile
 
 from cluster import SANITIZED, check, main
-from promise_runs import LONG_CUT_FIRST, need_go, number_after, run
+from promise_runs import LONG_CUT_FIRST, catches, need_go, number_after, run
 
 
 def scenario():
@@ -29,6 +30,17 @@ def scenario():
     for kind in "native", "Redis":
         operations = {line["op"] for line in completed if kind in line["client"]}
         check(len(operations) == 6, "%s clients completed only %s" % (kind, sorted(operations)))
+    check("271 partitions and 2 replicas (the default configuration)" in output, "it did not test the default configuration")
+    readers = {line["client"] for line in completed if "pinned" in line["client"] and line["op"] == "get"}
+    check(len(readers) == 3, "the pinned readers are %s" % sorted(readers))
+    missing = {"lock", "unlock", "txn_get", "txn_incr", "txn_follow"} - {line["op"] for line in completed}
+    check(not missing, "no client completed %s" % sorted(missing))
+    check(any(line["client"].startswith("follower") and line["op"] == "get" for line in completed), "the registry was not read")
+    check(number_after("Coverage:", output) >= 3 * 32 and number_after("keys and", output) >= 32,
+          "too few keys or retried writes crossed a fault")
+    if not SANITIZED:
+        with tempfile.TemporaryDirectory() as directory:
+            check(catches(directory, "stale-reads", *LONG_CUT_FIRST, "--faults", "1"), "the stale reads were not found")
 
 
-main("./check-promise", scenario)
+main("./check-promise", scenario, 900)

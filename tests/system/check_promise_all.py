@@ -1,6 +1,6 @@
 #!/usr/bin/python3 -B
 """check_promise_all: ./check-promise finds the writes that Redis with Sentinel loses, leaves nothing behind when it is
-interrupted, and passes more than one round on a cluster with several partitions.
+interrupted, passes more than one round on a cluster with few partitions, and passes in sentinel mode.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -30,7 +30,7 @@ def interrupt(directory, number):
     """The signal goes only to the command, while a member is cut off, so it must stop every process itself."""
     with tempfile.TemporaryDirectory() as scratch:
         with subprocess.Popen([COMMAND, "--output", directory, *LONG_CUT_FIRST], env=dict(os.environ, TMPDIR=scratch),
-                              stdout=subprocess.PIPE) as process:
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
             try:
                 output = b""
                 while b"cut off" not in output:
@@ -41,6 +41,7 @@ def interrupt(directory, number):
                 process.send_signal(number)
             output += process.communicate()[0]
         check(process.returncode == 128 + number and b"PASSED" not in output, "exit status %d" % process.returncode)
+        check(output.endswith(b"stopping the servers\n\n"), "it did not stop quietly: %s" % output.decode())
         wait("all processes have exited", lambda: not processes_with("TMPDIR=" + scratch), 10)
         left = [name for name in os.listdir(scratch) if not name.startswith("zgrid-test-ports-")]
         check(not left, "it has left %s behind" % left)
@@ -61,6 +62,8 @@ def scenario():
             interrupt(directory, number)
         output = run(directory, "--faults", "13", "--partitions", "16", status=0)
         check("round 1 is linearizable" in output and number_after("Faults:", output) == 13, "there was no second round")
+        output = run(directory, *LONG_CUT_FIRST, "--faults", "3", "--sentinel", status=0)
+        check("1 partition and 3 replicas (sentinel mode)" in output, "it did not test sentinel mode")
 
 
 main("./check-promise in full", scenario, 1200)

@@ -6,6 +6,7 @@ SPDX-License-Identifier: MPL-2.0
 """
 import json
 import os
+import re
 import subprocess
 import tempfile
 
@@ -19,7 +20,13 @@ def operation(op, status, start, end=None, key="k", **numbers):
 
 PUT = operation("put", "ok", 0, value=1)
 LOST_WRITE = [PUT, operation("get", "notfound", 10)]
+LOCK = operation("lock", "ok", 0, result=5)
+INCREMENT = operation("txn_incr", "ok", 0, values=[0, 0])
 CORRECT = {
+    "a lock that is passed on": [LOCK, operation("lock", "ok", 5, 20, result=6), operation("unlock", "ok", 10, value=5)],
+    "a lease that ends": [LOCK, operation("unlock", "maybe", 10, value=5), operation("lock", "ok", 20, result=6)],
+    "a transaction in doubt": [INCREMENT, operation("txn_incr", "maybe", 10), operation("txn_get", "ok", 20, values=[2, 2])],
+    "a followed table that lags": [INCREMENT, operation("txn_follow", "ok", 10, values=[0, 0])],
     "a read that overlaps a write": [PUT, operation("put", "ok", 10, 20, value=2), operation("get", "ok", 15, result=1)],
     "a write in doubt that never happens": [PUT, operation("put", "maybe", 10, value=2), operation("get", "ok", 20, result=1)],
     "a write in doubt that happens late": [PUT, operation("incr", "maybe", 10, value=2), operation("get", "ok", 20, result=1),
@@ -27,6 +34,17 @@ CORRECT = {
     "a read without a reply": [PUT, operation("get", "maybe", 10)],
 }
 WRONG = {
+    "two lock holders": [LOCK, operation("lock", "ok", 10, result=6), operation("unlock", "ok", 20, value=5)],
+    "a token that repeats": [LOCK, operation("unlock", "ok", 10, value=5), operation("lock", "ok", 20, result=5)],
+    "a lock that is gone within its lease": [LOCK, operation("unlock", "notfound", 10, value=5)],
+    "a release of another holder's lock": [LOCK, operation("unlock", "maybe", 10, value=4),
+                                           operation("lock", "ok", 20, result=6)],
+    "part of a transaction": [operation("txn_incr", "maybe", 0), operation("txn_get", "ok", 10, values=[1, 0])],
+    "two transactions from one value": [INCREMENT, INCREMENT],
+    "a transaction that happens twice": [INCREMENT, operation("txn_get", "ok", 10, values=[2, 2])],
+    "a stale transaction": [INCREMENT, operation("txn_get", "ok", 10, values=[0, 0])],
+    "a followed table with part of a transaction": [INCREMENT, operation("txn_follow", "ok", 10, values=[1, 0])],
+    "a followed table that is ahead": [INCREMENT, operation("txn_follow", "ok", 10, values=[2, 2])],
     "a lost write": LOST_WRITE,
     "a stale read": [PUT, operation("put", "ok", 10, value=2), operation("get", "ok", 20, result=1)],
     "a rejected write that happens": [PUT, operation("put", "nothing", 10, value=2), operation("get", "ok", 20, result=2)],
@@ -43,6 +61,7 @@ TOO_HARD = [*(operation("incr", "maybe", 0, key="hard", value=2) for _ in range(
             operation("get", "ok", 10, key="hard", result=1)]
 UNREADABLE = {
     "no operations": [],
+    "a transaction without values": [operation("txn_get", "ok", 0)],
     "an unknown status": [operation("put", "fine", 0)],
     "an unknown operation": [operation("append", "ok", 0)],
     "an operation that ends before it starts": [operation("put", "ok", 10, 5)],
@@ -61,6 +80,11 @@ def check_source():
     output_of(go, "vet", ".")
 
 
+def rows_on(page):
+    with open(page, encoding="utf-8") as file:
+        return [int(row) for row in re.findall(r'"ClientId":(\d+),"Start"', file.read())]
+
+
 def scenario():
     need_go()
     with tempfile.TemporaryDirectory() as directory:
@@ -74,7 +98,10 @@ def scenario():
         for histories, illegal in (CORRECT, 0), (WRONG, 1):
             for name, history in histories.items():
                 verdict = program.decide(save(history), page)
-                check(verdict == judge.Verdict(keys=1, illegal=illegal, undecided=0), "%s: %s" % (name, verdict))
+                expected = judge.Verdict(keys=1, illegal=illegal, undecided=0, illegal_keys=["k"] * illegal)
+                check(verdict == expected, "%s: %s" % (name, verdict))
+        program.decide(save([PUT, operation("get", "ok", 10, 30, result=1), operation("get", "ok", 20, result=1)]), page)
+        check(rows_on(page) == [0, 0, 1], "the operations are on the rows %s" % rows_on(page))
         for name, history in UNREADABLE.items():
             try:
                 program.decide(save(history), page)

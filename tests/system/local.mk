@@ -150,10 +150,19 @@ TESTS += tests/system/check_remote_tool.py tests/system/check_cluster_create.py
 EXTRA_DIST += tests/system/forwarded.py tests/system/distant.py tests/system/many_cores.py
 
 #  ./check-promise
-PROMISE_TESTS = tests/system/check_promise.py tests/system/check_promise_judge.py tests/system/check_promise_all.py
+PROMISE_TESTS = tests/system/check_promise.py tests/system/check_promise_judge.py tests/system/check_promise_all.py \
+    tests/system/check_promise_bugs_all.py
 dist_check_SCRIPTS += $(PROMISE_TESTS)
 TESTS += $(PROMISE_TESTS)
 EXTRA_DIST += tests/system/promise_runs.py
+
+#  A zgridd with a planted bug. Only the core files that contain those bugs are compiled again, with -DMUTANTS, and the
+#  linker takes them in place of the library's.
+check_PROGRAMS += tests/system/planted/zgridd
+tests_system_planted_zgridd_SOURCES = tests/system/planted_bug.c $(zgridd_SOURCES) src/core/data/locks/lock.c \
+    src/core/storage/commit/replicated_log.c src/core/storage/writes/op_context.c
+tests_system_planted_zgridd_CPPFLAGS = $(NODE_CPPFLAGS) -DMUTANTS
+tests_system_planted_zgridd_LDADD = libzgrid-inner.la
 
 #  Earlier releases, from the repository's history
 RELEASE_TESTS = tests/release/check_release.py tests/release/check_release_0_2.py tests/release/check_release_0_3.py

@@ -18,10 +18,11 @@ BUILD_SECONDS = 600
 
 @dataclasses.dataclass
 class Verdict:
-    """The judge's counts of keys."""
+    """The judge's counts of keys, and the names of those that are not linearizable."""
     keys: int
     illegal: int
     undecided: int
+    illegal_keys: list[str]
 
 
 def find_go() -> str | None:

@@ -1,5 +1,5 @@
 """Kills, pauses and cuts off the members of a local three-member cluster while clients use it. Porcupine then checks that the
-clients' history is linearizable. See doc/checking-the-promise.md.
+clients' history of keys, locks, transactions and a followed registry is linearizable. See doc/checking-the-promise.md.
 
 Exit status: 0 if the promise held, 1 if it was violated, 2 if the check could not be completed, and 3 if Porcupine timed out.
 """
@@ -8,6 +8,7 @@ import argparse
 import collections
 import contextlib
 import itertools
+import logging
 import math
 import os
 import random
@@ -27,6 +28,7 @@ from workload import Clients, Workload
 
 PASSED, VIOLATED, INCOMPLETE, UNDECIDED = range(4)
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+NAMED_KEYS = 5
 VERBS = {"kill": "kill -9", "pause": "pause", "cut": "cut off"}
 
 
@@ -48,17 +50,20 @@ def parse_options() -> argparse.Namespace:
                         help="repeat the fault schedule of an earlier run (default: random)")
     length = parser.add_mutually_exclusive_group()
     length.add_argument("--faults", type=count, default=schedule.FAULTS_PER_ROUND, metavar="N",
-                        help="the number of faults (default: %(default)s, which take about two minutes)")
+                        help="the number of faults (default: %(default)s, which take about four minutes)")
     length.add_argument("--hours", type=positive, metavar="N", help="run for this long, or until a round does not pass")
     subject = parser.add_mutually_exclusive_group()
     subject.add_argument("--against", metavar="PROGRAM", help="test this redis-server or valkey-server with Sentinel instead")
-    subject.add_argument("--partitions", type=count, default=1, metavar="N",
-                         help="the number of zgrid partitions (default: 1, as with zgridd --sentinel)")
+    subject.add_argument("--partitions", type=count, metavar="N", help="the number of zgrid partitions (default: that of zgridd)")
     subject.add_argument("--history", metavar="FILE", help="start no servers, and check a saved history")
+    parser.add_argument("--sentinel", action="store_true", help="run zgrid in sentinel mode instead of its default configuration")
     parser.add_argument("--timeout", type=positive, default=20, metavar="SECONDS",
                         help="how long Porcupine may search in each round (default: %(default)s)")
     parser.add_argument("--output", metavar="DIR", help="where to write the results (default: a new directory in build/promise)")
-    return parser.parse_args()
+    options = parser.parse_args()
+    if options.sentinel and (options.against or options.history):
+        parser.error("--sentinel applies only to zgrid servers, so it cannot be combined with --against or --history")
+    return options
 
 
 def stop(number: int, frame: object) -> None:
@@ -90,6 +95,7 @@ class Check:
 
     def inflict(self, fault: schedule.Fault, servers: Servers, workload: Workload) -> None:
         """Returns when the fault is over, and both servers and clients have recovered."""
+        workload.keys.replace()
         time.sleep(fault.delay)
         primary = wait("a primary", servers.primary_name, RECOVERY_SECONDS)
         replicas = [name for name in servers.names if name != primary]
@@ -97,18 +103,18 @@ class Check:
         whom = "all three" if fault.target == "all" else f"{fault.target} {victims[0]}"
         description = f"{VERBS[fault.kind]} {whom} for {fault.seconds} s"
         self.progress(f"{description:30}", end="")
-        start = time.monotonic_ns()
         try:
-            for name in victims:
-                servers.inflict(fault.kind, name)
+            servers.inflict(fault.kind, victims, lambda: workload.before_fault(victims[0]))
+            start = time.monotonic_ns()
+            workload.during_fault(victims[0])
             time.sleep(fault.seconds)
-            successor = servers.primary_according_to(replicas[0]) if fault.target == "primary" else None
+            successor = servers.successor(primary, replicas[0]) if fault.target == "primary" else None
             for name in victims:
                 servers.repair(fault.kind, name)
-            workload.faults.append({"fault": description, "start": start, "end": time.monotonic_ns()})
+            workload.after_fault(description, start)
             servers.wait_until_healthy()
             workload.wait_for_progress()
-            print(f"{f'{successor} took over' if successor in replicas else '':14}"
+            print(f"{f'{successor} took over' if successor else '':14}"
                   f"{self.totals['operations'] + workload.completed():9,} operations", end="")
         finally:
             print(flush=True)
@@ -136,8 +142,7 @@ class Check:
                     acknowledged, lost = workload.read_back()
                 finally:
                     workload.save(self.history)
-            self.totals.update(operations=workload.completed(), in_doubt=workload.in_doubt(), acknowledged=acknowledged,
-                               lost=lost)
+            self.totals.update(workload.counts(), acknowledged=acknowledged, lost=lost)
             verdict = self.decide()
             if self.is_over() or self.status(verdict) != PASSED:
                 break
@@ -149,20 +154,30 @@ class Check:
 
     def run(self, servers: Servers) -> Verdict:
         clients = collections.Counter(kind for kind, _ in servers.client_commands())
-        print(f"Starting {servers.title}")
-        print("Clients: %s. Seed: %d" % (", ".join(f"{n * Clients.USERS} {kind}" for kind, n in clients.items()),
-                                         self.options.seed), flush=True)
+        #  The client library warns about outages, which are expected here.
+        logging.basicConfig(filename=os.path.join(self.output, "clients.log"), filemode="w", format="%(asctime)s %(message)s")
         try:
             servers.serve()
+            print(f"Starting {servers.title}")
+            print("Clients: %s. Seed: %d" % (", ".join(f"{n * Clients.USERS} {kind}" for kind, n in clients.items()),
+                                             self.options.seed), flush=True)
+            if isinstance(servers, ZgridServers):
+                print("Other clients stay with one member, compete for locks, run transactions and follow a registry", flush=True)
             verdict = self.run_rounds(servers)
         except Failed as failure:
             raise Failed(f"{failure}\nThe server logs and any history are in {short_path(self.output)}") from failure
         finally:
             for log in servers.logs():
                 shutil.copy(log, self.output)
-        print("\nOperations:   {operations:,} completed, {in_doubt:,} in doubt".format_map(self.totals))
+        print(f"\nServers:      {servers.title} ({servers.configuration})")
+        print("Operations:   {operations:,} completed, {in_doubt:,} in doubt".format_map(self.totals))
         print(f"Faults:       {self.faults} (" + ", ".join(f"{kind}: {self.totals[kind]}" for kind in schedule.KINDS) + ")")
         print("Lost writes:  {lost:,} of {acknowledged:,} acknowledged writes to write-once keys".format_map(self.totals))
+        print("Coverage:     {crossing_keys:,} keys and {retried_writes:,} retried writes crossed a fault"
+              .format_map(self.totals))
+        if isinstance(servers, ZgridServers):
+            print("Also judged:  {grants:,} lock grants, {transactions:,} transactions, {followed:,} reads of a followed registry"
+                  .format_map(self.totals))
         return verdict
 
     def decide(self) -> Verdict:
@@ -179,6 +194,7 @@ class Check:
         keys = f"{self.totals['keys']:,} keys"
         if verdict.illegal:
             print(f"Porcupine:    NOT linearizable on {verdict.illegal:,} of {keys}")
+            print("Wrong keys:   " + ", ".join(verdict.illegal_keys[:NAMED_KEYS]) + ", ..." * (verdict.illegal > NAMED_KEYS))
         if verdict.undecided:
             print(f"Porcupine:    timed out on {verdict.undecided:,} of {keys}; try a longer --timeout with --history")
         if not verdict.illegal and not verdict.undecided:
@@ -215,7 +231,8 @@ def main() -> int:
         if options.history:
             verdict = run.decide()
         else:
-            with SentinelServers(options.against) if options.against else ZgridServers(options.partitions) as servers:
+            servers = SentinelServers(options.against) if options.against else ZgridServers(options.sentinel, options.partitions)
+            with servers:
                 verdict = run.run(servers)
     run.report(verdict)
     return run.status(verdict)

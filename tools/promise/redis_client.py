@@ -3,7 +3,8 @@
     redis_client.py SENTINEL_PORT DATA_PORT HOST...
 
 It follows the protocol for Sentinel clients: ask a Sentinel for the primary, confirm that with ROLE, and start over after any
-error. It never repeats a command, because Redis has no sessions that would make that safe.
+error. If SENTINEL_PORT is 0, any host will do, and each new connection goes to the next one. It never repeats a command, because
+Redis has no sessions that would make that safe.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -40,13 +41,12 @@ class User:
     def __init__(self, number: int, arguments: list[str]) -> None:
         sentinel_port, data_port, *self.hosts = arguments
         self.sentinel_port, self.data_port = int(sentinel_port), int(data_port)
-        self.number = self.next_sentinel = number
+        self.number = self.next_host = number
         self.wire: Any = None
         self.connected_at = 0.0
 
-    def _connect(self) -> None:
-        self.next_sentinel += 1
-        with Wire((self.hosts[self.next_sentinel % len(self.hosts)], self.sentinel_port), CONNECT_SECONDS) as sentinel:
+    def _connect_to_primary(self, sentinel_host: str) -> None:
+        with Wire((sentinel_host, self.sentinel_port), CONNECT_SECONDS) as sentinel:
             address = sentinel.value("SENTINEL", "get-master-addr-by-name", "mymaster")
         if not isinstance(address, list):
             raise Closed
@@ -54,6 +54,14 @@ class User:
         self.wire = Wire((address[0].decode(), self.data_port), CONNECT_SECONDS)
         if self.wire.value("ROLE")[0] != b"master":
             raise Closed
+
+    def _connect(self) -> None:
+        self.next_host += 1
+        host = self.hosts[self.next_host % len(self.hosts)]
+        if self.sentinel_port:
+            self._connect_to_primary(host)
+        else:
+            self.wire = Wire((host, self.data_port), CONNECT_SECONDS)
         self.wire.patience(COMMAND_SECONDS)
         self.connected_at = time.monotonic()
 

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/anishathalye/porcupine"
 )
@@ -16,6 +17,7 @@ import (
 type event struct {
 	Fault, Client, Op, Key, Status      string
 	Value, Expected, Result, Start, End int64
+	Values                              []int64
 }
 
 // A keyHistory has the operations on one key that may have taken effect or returned something.
@@ -25,12 +27,19 @@ type keyHistory struct {
 	result  porcupine.CheckResult
 }
 
+// changesNothing reports whether the history is as strict without this operation. A lock that was granted without
+// its client's knowledge only makes others wait.
+func (e event) changesNothing() bool {
+	return e.Status == "nothing" || e.Status == "maybe" && (e.Op == "get" || e.Op == "txn_get" || e.Op == "txn_follow" || e.Op == "lock")
+}
+
 func (e event) isValid() bool {
 	known := e.Fault != ""
 	for _, status := range statuses[e.Op] {
 		known = known || e.Status == status || e.Status == "maybe" || e.Status == "nothing"
 	}
-	return known && e.Start <= e.End
+	lacksValues := strings.HasPrefix(e.Op, "txn_") && e.Status == "ok" && len(e.Values) == 0
+	return known && !lacksValues && e.Start <= e.End
 }
 
 // readHistory returns the keys in the order of their first use, and the faults.
@@ -51,7 +60,7 @@ func readHistory(path string) (keys []*keyHistory, faults []event, err error) {
 			faults = append(faults, e)
 			continue
 		}
-		if e.Status == "nothing" || e.Status == "maybe" && e.Op == "get" {
+		if e.changesNothing() {
 			continue
 		}
 		key := byName[e.Key]

@@ -49,10 +49,15 @@ func run(history, page string, timeout time.Duration) error {
 	if err := writePage(page, keys, faults, timeout/4); err != nil {
 		return err
 	}
-	return json.NewEncoder(os.Stdout).Encode(map[string]int{
-		"keys":      len(keys),
-		"illegal":   len(withResult(keys, porcupine.Illegal)),
-		"undecided": len(withResult(keys, porcupine.Unknown)),
+	illegal := []string{}
+	for _, key := range withResult(keys, porcupine.Illegal) {
+		illegal = append(illegal, key.events[0].Key)
+	}
+	return json.NewEncoder(os.Stdout).Encode(map[string]any{
+		"keys":         len(keys),
+		"illegal":      len(illegal),
+		"illegal_keys": illegal,
+		"undecided":    len(withResult(keys, porcupine.Unknown)),
 	})
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// A register is the state of one key.
+// A register is the state of one key. A lock exists while it is held, and its value is the latest token.
 type register struct {
 	exists bool
 	value  int64
@@ -22,6 +22,14 @@ var statuses = map[string][]string{
 	"del":    {"ok", "notfound"},
 	"cas":    {"ok", "mismatch"},
 	"incr":   {"ok"},
+
+	"lock":   {"ok"},
+	"unlock": {"ok", "notfound"},
+
+	// These operate on a counter that is stored in several keys, and report the value that they saw in each.
+	"txn_get":    {"ok"},
+	"txn_incr":   {"ok"},
+	"txn_follow": {"ok"},
 }
 
 // execute returns what a single correct server would reply, and the key's next state.
@@ -44,10 +52,45 @@ func execute(before register, op event) (status string, result int64, after regi
 	}
 }
 
+// stepLock allows one holder at a time, each with a greater token. A holder must not find its lock gone, because the
+// client records a release in doubt instead if the lease may have ended.
+func stepLock(before register, op event) (bool, register) {
+	if op.Op == "lock" {
+		return !before.exists && op.Result > before.value, register{true, op.Result}
+	}
+	if before == (register{true, op.Value}) {
+		return op.Status != "notfound", register{false, op.Value}
+	}
+	return op.Status == "maybe", before
+}
+
+// stepTransaction requires the counter's current value in all of its keys. A followed table may lag, but only as a whole.
+func stepTransaction(before register, op event) (bool, register) {
+	legal := true
+	for _, value := range op.Values {
+		legal = legal && value == op.Values[0] && (value == before.value || op.Op == "txn_follow" && value < before.value)
+	}
+	if op.Op == "txn_incr" {
+		return legal, register{true, before.value + 1}
+	}
+	return legal, before
+}
+
+func step(before register, op event) (bool, register) {
+	switch op.Op {
+	case "lock", "unlock":
+		return stepLock(before, op)
+	case "txn_get", "txn_incr", "txn_follow":
+		return stepTransaction(before, op)
+	}
+	status, result, after := execute(before, op)
+	return op.Status == "maybe" || op.Status == status && op.Result == result, after
+}
+
 func describe(op event) string {
 	request := fmt.Sprintf("%s(%s, %d)", op.Op, op.Key, op.Value)
 	switch op.Op {
-	case "get", "del":
+	case "get", "del", "lock", "txn_get", "txn_incr", "txn_follow":
 		request = fmt.Sprintf("%s(%s)", op.Op, op.Key)
 	case "cas":
 		request = fmt.Sprintf("cas(%s, %d, %d)", op.Key, op.Expected, op.Value)
@@ -55,7 +98,9 @@ func describe(op event) string {
 	switch {
 	case op.Status == "maybe":
 		return request + " -> in doubt"
-	case op.Status == "ok" && (op.Op == "get" || op.Op == "incr"):
+	case len(op.Values) > 0:
+		return fmt.Sprintf("%s -> %v", request, op.Values)
+	case op.Status == "ok" && (op.Op == "get" || op.Op == "incr" || op.Op == "lock"):
 		return fmt.Sprintf("%s -> %d", request, op.Result)
 	default:
 		return request + " -> " + op.Status
@@ -66,9 +111,7 @@ func describe(op event) string {
 var model = porcupine.Model{
 	Init: func() any { return register{} },
 	Step: func(state, input, _ any) (bool, any) {
-		op := input.(event)
-		status, result, after := execute(state.(register), op)
-		return op.Status == "maybe" || op.Status == status && op.Result == result, after
+		return step(state.(register), input.(event))
 	},
 	DescribeOperation:         func(input, _ any) string { return describe(input.(event)) },
 	DescribeOperationMetadata: func(client any) string { return fmt.Sprint("client ", client) },

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"fmt"
 	"sort"
 	"time"
 
@@ -13,12 +12,20 @@ import (
 // A browser cannot draw a whole history, so the page shows only as many keys as have rows that fit on a screen.
 const keysOnPage = 3
 
-// slowestDuring returns the key with the slowest operation that overlaps the fault, or nil.
+// isShared tells the keys that all clients use from those of a lock, a counter or a worker, which show less.
+func isShared(key *keyHistory) bool {
+	clients := map[string]bool{}
+	for _, e := range key.events {
+		clients[e.Client] = true
+	}
+	return len(clients) > 3
+}
+
+// slowestDuring returns the shared key with the slowest operation that overlaps the fault, or nil.
 func slowestDuring(fault event, keys []*keyHistory) (slowest *keyHistory) {
 	longest := int64(-1)
 	for _, key := range keys {
-		// A write-once key has only a write and a read, which shows little.
-		if len(key.events) <= 2 {
+		if !isShared(key) {
 			continue
 		}
 		for _, e := range key.events {
@@ -30,19 +37,19 @@ func slowestDuring(fault event, keys []*keyHistory) (slowest *keyHistory) {
 	return slowest
 }
 
-// chooseKeys prefers violations, then undecided keys, then one key for each fault.
-func chooseKeys(keys []*keyHistory, faults []event) []*keyHistory {
-	chosen := withResult(keys, porcupine.Illegal)
-	if len(chosen) == 0 {
-		chosen = withResult(keys, porcupine.Unknown)
+// chooseKeys prefers a violation, then an undecided key, then one key for each fault. Several violations would be hard to
+// read, because they tend to happen at the same time.
+func chooseKeys(keys []*keyHistory, faults []event) (chosen []*keyHistory) {
+	for _, result := range []porcupine.CheckResult{porcupine.Illegal, porcupine.Unknown} {
+		if found := withResult(keys, result); len(found) > 0 {
+			return found[:1]
+		}
 	}
-	if len(chosen) == 0 {
-		seen := map[*keyHistory]bool{nil: true}
-		for _, fault := range faults {
-			if key := slowestDuring(fault, keys); !seen[key] {
-				seen[key] = true
-				chosen = append(chosen, key)
-			}
+	seen := map[*keyHistory]bool{nil: true}
+	for _, fault := range faults {
+		if key := slowestDuring(fault, keys); !seen[key] {
+			seen[key] = true
+			chosen = append(chosen, key)
 		}
 	}
 	if len(chosen) == 0 {
@@ -54,28 +61,32 @@ func chooseKeys(keys []*keyHistory, faults []event) []*keyHistory {
 	return chosen
 }
 
-// assignRows gives each client a row. Writes in doubt and final reads overlap other operations, so each gets its own.
+// assignRows gives each client a row, and further rows for those of its operations that overlap.
 func assignRows(partitions [][]porcupine.Operation) {
-	var names []string
-	members := map[string][]*porcupine.Operation{}
-	for p, operations := range partitions {
-		for i := range operations {
-			e := operations[i].Input.(event)
-			name := e.Client
-			if e.Status == "maybe" || e.Client == "final read" {
-				name = fmt.Sprint("~", e.Status != "maybe", p, i)
-			}
-			if members[name] == nil {
-				names = append(names, name)
-			}
-			members[name] = append(members[name], &operations[i])
+	var operations []*porcupine.Operation
+	for _, partition := range partitions {
+		for i := range partition {
+			operations = append(operations, &partition[i])
 		}
 	}
-	sort.Strings(names)
-	for row, name := range names {
-		for _, operation := range members[name] {
-			operation.ClientId = row
+	client := func(i int) string { return operations[i].Input.(event).Client }
+	sort.Slice(operations, func(i, j int) bool {
+		return client(i) < client(j) || client(i) == client(j) && operations[i].Call < operations[j].Call
+	})
+	var busyUntil []int64
+	firstRow := 0
+	for i, operation := range operations {
+		if i > 0 && client(i) != client(i-1) {
+			firstRow = len(busyUntil)
 		}
+		row := firstRow
+		for row < len(busyUntil) && busyUntil[row] > operation.Call {
+			row++
+		}
+		if row == len(busyUntil) {
+			busyUntil = append(busyUntil, 0)
+		}
+		operation.ClientId, busyUntil[row] = row, operation.Return
 	}
 }
 
