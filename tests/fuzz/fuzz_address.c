@@ -23,7 +23,8 @@ s_read_endpoint (bytes_t text)
     assert (strcmp (again.host, endpoint.host) == 0);
 }
 
-//  The endpoints of a URL are themselves an address, which must name the same servers.
+//  The endpoints of a URL must be valid. They are themselves a URL for the same servers, unless one has an
+//  IPv6 zone, whose % a URL would have to escape.
 static void
 s_read_url (const char *text)
 {
@@ -31,6 +32,13 @@ s_read_url (const char *text)
     const char *error = url_parse (text, &url);
     assert (!error || *error);
     if (error || !*url.endpoints)
+        return;
+    for (bytes_t rest = bytes_str (url.endpoints); rest.size;) {
+        endpoint_t endpoint;
+        error = endpoint_read_remote (bytes_cut (&rest, ','), &endpoint);
+        assert (!error);
+    }
+    if (strchr (url.endpoints, '%'))
         return;
     error = url_parse (url.endpoints, &again);
     assert (!error && strcmp (again.endpoints, url.endpoints) == 0);

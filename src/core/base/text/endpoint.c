@@ -68,12 +68,26 @@ s_read_groups (bytes_t text, size_t *at, uint8_t address[16])
     return count;
 }
 
+//  A zone names a network interface. Only the characters of RFC 6874 are allowed, because others, such as the
+//  comma, have a meaning in URLs and in lists of endpoints.
+static bool
+s_is_zone (bytes_t zone)
+{
+    for (size_t at = 0; at < zone.size; at++) {
+        uint8_t letter = zone.data[at] | 0x20, byte = zone.data[at];
+        bool is_alphanumeric = (letter >= 'a' && letter <= 'z') || (byte >= '0' && byte <= '9');
+        if (!is_alphanumeric && byte != '-' && byte != '.' && byte != '_' && byte != '~')
+            return false;
+    }
+    return zone.size > 0;
+}
+
 //  Accepts and ignores a zone after %.
 static bool
 s_read_ipv6 (bytes_t text, uint8_t address[16])
 {
     const uint8_t *zone = text.size ? memchr (text.data, '%', text.size) : NULL;
-    if (zone && zone + 1 == text.data + text.size)
+    if (zone && !s_is_zone (bytes_after (text, (size_t) (zone + 1 - text.data))))
         return false;
     if (zone)
         text.size = (size_t) (zone - text.data);

@@ -75,6 +75,8 @@ TEST (what_cannot_be_is_told_with_what_can)
         { "tcp://[1:2:3:4:5:6:7:8:9]:1", "invalid IPv6 address" },
         { "tcp://[12345::]:1", "invalid IPv6 address" },
         { "tcp://[::1%]:1", "invalid IPv6 address" },
+        { "tcp://[::1%a,b]:1", "invalid IPv6 address" },
+        { "tcp://[::1%a@b]:1", "invalid IPv6 address" },
         { "tcp://300.0.0.1:1", "invalid IPv4 address" },
         { "tcp://10.0.1:1", "invalid IPv4 address" },
         { "tcp://cache 1:1", "invalid characters" },
