@@ -361,7 +361,7 @@ sim_run (uint64_t seed, const recipe_t *recipe, unsigned trace, totals_t *totals
     verdict_t verdict = s_live (seed, with, recipe->copies, trace, totals, why, &backup);
     //  The cluster that restores the backup has another shape and other faults.
     with &= WITH (backup) | WITH (disks) | WITH (mishaps) | WITH (locks) | WITH (ap) | WITH (followers)
-            | WITH (collections) | WITH (checks);
+            | WITH (collections) | WITH (checks) | WITH (operator);
     if (backup && verdict == VERDICT_RIGHT)
         verdict = s_live (~seed, with, recipe->copies, trace, totals, why, &backup);
     backup_side_destroy (&backup);

@@ -9,6 +9,7 @@
 #include "protocol/status.h"
 
 #define S_RETRY SIM_SECOND
+#define S_WINDOW 8 // Requests that are sent together. A router with a small window would reject more
 
 typedef struct {
     uint8_t session[SESSION_SIZE];
@@ -17,6 +18,7 @@ typedef struct {
     uint64_t retry_at;
     uint32_t turn; // The machine that is tried next
     uint32_t count;
+    uint32_t awaited; // Replies to the last attempt that have not come yet
     tool_request_t requests[TOOL_REQUESTS_MAX];
 } s_tool_t;
 
@@ -66,16 +68,19 @@ s_send (process_t *via, tool_user_t user)
     }
     buf_t body = BUF_INIT;
     wire_begin (&body);
-    for (uint32_t at = 0; at < self->count; at++) {
+    self->awaited = 0;
+    for (uint32_t at = 0; at < self->count && self->awaited < S_WINDOW; at++) {
         const tool_request_t *request = &self->requests[at];
+        if (request->is_answered)
+            continue;
+        self->awaited++;
         const bytes_t key = bytes_str (request->key);
         options_t options = request->options;
         options.given |= OPT_session | OPT_ack;
         options.session = value_bytes (bytes_of (self->session, SESSION_SIZE));
         options.ack = self->last_id + 1;
-        if (!request->is_answered)
-            wire_request (&body, self->last_id + 1 + at, request->op, bytes_str (request->map),
-                          key.size ? &key : NULL, &request->value, &options);
+        wire_request (&body, self->last_id + 1 + at, request->op, bytes_str (request->map),
+                      key.size ? &key : NULL, &request->value, &options);
     }
     router_submit (via, SIM_TOOL_CLIENT + user, buf_bytes (&body));
     buf_clear (&body);
@@ -119,9 +124,10 @@ tool_on_reply (tool_user_t user, bytes_t body)
                                                            : NULL;
         if (!request || request->is_answered)
             continue;
+        if (self->awaited && --self->awaited == 0)
+            self->retry_at = 0;
         request->status = reply.status;
         request->is_answered = s_is_definite (reply.status);
-        request->number = reply.value.kind == VALUE_INT ? reply.value.integer : 0;
         if (reply.status == ZGRID_SESSION_EXPIRED)
             self->has_session = false;
     }

@@ -20,7 +20,6 @@ typedef struct {
     options_t options;
     bool is_answered;
     unsigned status; // Of the last reply, even if the request is retried
-    int64_t number;  // The reply's value, if that is an integer
 } tool_request_t;
 
 void
