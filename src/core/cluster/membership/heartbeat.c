@@ -131,7 +131,9 @@ s_see_self (cluster_t *self, const view_t *before, const member_t *was)
         self->joining_at = self->now;
         return;
     }
-    if (!member) {
+    //  After this node was forgotten, a delayed request of its previous start can have added it again.
+    bool is_outdated = member && self->listed && was && member_starts (member) < member_starts (was);
+    if (!member || is_outdated) {
         if (self->leaving || (was && was->status == MEMBER_LEAVING))
             cluster_end (self, CLUSTER_LEFT, "");
         else
