@@ -267,3 +267,15 @@ TEST (the_wait_ends_when_the_quorum_is_lost_anyway)
     s_grid.nodes[2].cut = true;
     grid_until (&s_grid, 2000, s_may_exit);
 }
+
+TEST (a_member_keeps_the_quorum_that_it_forms_with_a_quarantined_voter)
+{
+    grid_kill (&s_grid, (s_coordinator + 1) % 3);
+    grid_run (&s_grid, 3000);
+    s_begin_stop (s_coordinator);
+    member_t *slow = view_member (cluster_view (s_grid.nodes[s_member].cluster),
+                                  grid_id (&s_grid, (s_coordinator + 2) % 3));
+    slow->status = MEMBER_SUSPECT;
+    slow->quarantined = LINK_SLOW_CPU;
+    ck_assert (s_breaks_quorum ());
+}
