@@ -269,6 +269,9 @@ static void
 s_stay_sick (sim_t *sim)
 {
     process_t *victim = s_state.victim;
+    for (uint32_t at = 0; s_state.sickness == SICK_STUCK_ACTOR && at < victim->actors_count; at++)
+        if (victim->actors[at].stalled_until) // The sickness may have been prolonged since it began
+            victim->actors[at].stalled_until = s_end_of_fault (sim);
     if (s_state.sickness == SICK_SLOW)
         s_slow_down (sim);
     else if (s_state.sickness == SICK_STUTTER)
