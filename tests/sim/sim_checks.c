@@ -147,8 +147,8 @@ s_judge_probes (sim_t *sim)
     const tool_request_t *failed = tool_run (sim, TOOL_OF_PROBES);
     failed = failed ? failed : s_find_rejected (sim);
     bool is_undisturbed = trouble_last () < s_state.claimed_at && !operator_keeps_clients_out (sim);
-    //  Tiny logs make writes queue up, especially behind the slow syncs that come with the faults. A transaction
-    //  may have to wait for those of other workloads.
+    //  Tiny logs make writes queue up, especially behind the slow syncs that come with the faults.
+    //  A transaction may have to wait for those of other workloads.
     bool is_quick = !sim->plan.log_records && !sim->plan.log_bytes && !(sim->faults_on && sim->plan.disks)
                     && !(failed && failed->op == OP_TRANSACT);
     uint64_t limit = s_state.victim    ? S_FAILOVER

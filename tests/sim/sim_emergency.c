@@ -83,7 +83,8 @@ s_stop_another (operator_t *self)
     }
     if (self->other->alive)
         return sim->now > self->step_began + 3 * SIM_SECOND;
-    if (view_member (view, self->member->id) && view->voters_count > 1
+    //  Late messages can make the quorum look lost already, and the member then rightly stops waiting.
+    if (sim->plan.is_punctual && view_member (view, self->member->id) && view->voters_count > 1
         && !view_quorum (view, s_is_alive, self))
         sim_fail (sim,
                   "operator: n%" PRIu32 " has stopped, although the quorum needs it while n%" PRIu32
