@@ -204,6 +204,7 @@ typedef struct {
     buf_t journal; // For the disk
     uint64_t batch;
     bool cuts; // It writes a snapshot
+    uint64_t limit; // The limit of its member that sim_full.c has given it
     buf_t parked; // The requests that sim_parked.c expects replies to
 } actor_t;
 
@@ -233,6 +234,7 @@ struct process {
     transact_t *transact;
     struct gateways *gateways; // Its routers for Redis clients; NULL: it has none
     struct sim_pubsub *pubsub;
+    struct budgets *budgets; // The limits that its storage actors share; NULL: each has its own
     _Atomic uint64_t commit_start;
     uint64_t router_wake;
     const view_t *view; // The newest its beacon showed
@@ -763,6 +765,7 @@ struct sim {
     ap_side_t *ap;      // NULL: no map in ap mode
     lock_side_t *locks; // NULL: no locks
     struct pipeline_side *pipelines;
+    struct full_side *full; // NULL: no cache
     struct kept_side *kept; // NULL: no kept entries
     struct owned_side *owned; // NULL: no owned tables
     struct redis_side *redis;

@@ -561,7 +561,7 @@ actor_start (actor_t *self, process_t *process, uint32_t index, bool returns, co
         .maps_max = 64,
         .key_max = 1000,
         .value_max = 1000000,
-        .memory_limit = plan->full ? full_side_limit (process) : plan->memory_limit,
+        .memory_limit = plan->memory_limit,
         .batch_max = 1000,
         .log_records = plan->log_records,
         .log_bytes = plan->log_bytes,
@@ -584,10 +584,12 @@ actor_start (actor_t *self, process_t *process, uint32_t index, bool returns, co
     if (returns)
         memcpy (config.seed, disk_seed (process->disk), sizeof config.seed);
     limits_side_configure (process, &config);
+    full_side_configure (process, &config);
     verify_configure (process->sim, &config);
     gateways_configure_storage (process, &config);
     self->storage = storage_new (&config, NULL);
     assert (self->storage);
+    full_side_start_actor (self);
 }
 
 void

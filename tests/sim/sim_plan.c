@@ -209,6 +209,8 @@ plan_make (sim_t *sim, ingredients_t with, uint32_t copies)
     //  A low limits.value_max rightly rejects the reads of a whole large collection.
     plan->large_collections = plan->collections && !plan->limits
                               && choose_if (seed, "large collections", 0.2);
+    if (with & WITH (full))
+        full_side_plan (sim);
     if (with & WITH (kept))
         kept_side_plan (plan);
     if (with & WITH (owned))

@@ -11,6 +11,7 @@
 #include "sim_clocks.h"
 #include "sim_operator.h"
 #include "sim_settings.h"
+#include "storage/maps/budget.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Its clock
@@ -424,6 +425,7 @@ process_destroy (process_t *self)
         disk_stop (self);
     for (uint32_t at = 0; at < self->actors_count; at++)
         actor_destroy (&self->actors[at]);
+    budgets_destroy (&self->budgets);
     gateways_destroy (self);
     transact_destroy (&self->transact);
     forward_destroy (&self->forward);

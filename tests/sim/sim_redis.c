@@ -84,7 +84,7 @@ s_result (uint32_t key, const resp_value_t *value)
 
 //  Returns CALL_UNANSWERED for an error that no fault explains.
 static call_outcome_t
-s_error_outcome (const redis_call_t *call, bytes_t text)
+s_error_outcome (const sim_t *sim, const redis_call_t *call, bytes_t text)
 {
     if (call->kind == CALL_RENAME && bytes_is (text, "ERR no such key"))
         return CALL_SUCCEEDED;
@@ -93,6 +93,8 @@ s_error_outcome (const redis_call_t *call, bytes_t text)
         return CALL_TIMEOUT;
     if (bytes_has_prefix (text, "MAYBE"))
         return CALL_MAYBE;
+    if (sim->plan.full && bytes_has_prefix (text, "OOM"))
+        return CALL_REFUSED;
     static const char *const refusals[] = { "CLUSTERDOWN", "TRYAGAIN", "EXECABORT", "NOREPLICAS", "MISCONF" };
     for (size_t at = 0; at < sizeof refusals / sizeof refusals[0]; at++)
         if (bytes_has_prefix (text, refusals[at]))
@@ -102,10 +104,10 @@ s_error_outcome (const redis_call_t *call, bytes_t text)
 
 //  Stores the results of a reply. Returns CALL_UNANSWERED if the reply does not fit the call.
 static call_outcome_t
-s_read_results (redis_call_t *call, const resp_value_t *reply)
+s_read_results (const sim_t *sim, redis_call_t *call, const resp_value_t *reply)
 {
     if (reply->type == '-')
-        return s_error_outcome (call, reply->text);
+        return s_error_outcome (sim, call, reply->text);
     bytes_t elements = reply->text;
     for (uint32_t at = 0; at < call->count + call->publishes; at++) {
         resp_value_t value = *reply;
@@ -133,9 +135,10 @@ s_on_reply (redis_client_t *self, const resp_value_t *reply)
         call->preamble--;
         return;
     }
-    call->outcome = s_read_results (call, reply);
+    call->outcome = s_read_results (sim, call, reply);
     call->is_unavailable = call->outcome == CALL_REFUSED && !bytes_has_prefix (reply->text, "TRYAGAIN")
-                           && !bytes_has_prefix (reply->text, "EXECABORT");
+                           && !bytes_has_prefix (reply->text, "EXECABORT")
+                           && !bytes_has_prefix (reply->text, "OOM");
     call->answered = ++history->tick;
     call->answered_us = self->side->last_reply_us = sim->now;
     call->resumed_us = self->socket.process->paused_until;

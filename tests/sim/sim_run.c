@@ -282,6 +282,7 @@ s_tear_down (sim_t *sim)
     transact_side_destroy (sim);
     joined_side_destroy (sim);
     free (sim->pipelines);
+    free (sim->full);
     free (sim->kept);
     free (sim->owned);
     redis_side_destroy (sim);

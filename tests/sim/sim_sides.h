@@ -6,9 +6,13 @@
 //  ------------------------------------------------------------------------------------------------
 //  A cache at the members' limits (sim_full.c), if the plan has one
 
-//  The memory limit of each of the process's storage actors.
-uint64_t
-    full_side_limit (const process_t *process);
+void
+    full_side_plan (sim_t *sim);
+//  These two give a new storage actor the budgets that it shares with the others, and then its limits.
+void
+    full_side_configure (process_t *process, storage_config_t *config);
+void
+    full_side_start_actor (actor_t *actor);
 void
     full_side_start (sim_t *sim);
 //  This stands in for the messages from the storage actors to their beacon.
