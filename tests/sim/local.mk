@@ -32,6 +32,7 @@ SIM_SOURCES = tests/sim/sim.h tests/sim/sim_chance.c tests/sim/sim_chance.h \
     tests/sim/sim_mailbox.c tests/sim/sim_mailbox.h \
     tests/sim/sim_precedence.c tests/sim/sim_precedence.h \
     tests/sim/sim_pubsub.c tests/sim/sim_pubsub.h \
+    tests/sim/sim_subscribers.c tests/sim/sim_subscribers.h \
     tests/sim/sim_redis.c tests/sim/sim_redis.h \
     tests/sim/sim_redis_history.c tests/sim/sim_redis_history.h \
     tests/sim/sim_redis_judge.c tests/sim/sim_redis_workload.c \

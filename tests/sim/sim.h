@@ -630,6 +630,7 @@ const view_t *
     TOTAL (commits_resolved) TOTAL (commits_mixed) TOTAL (commits_undecided) \
     TOTAL (parked_reads) TOTAL (parked_writes) TOTAL (parked_execs) \
     TOTAL (transacts) TOTAL (transacts_repeated) TOTAL (commits_joined) TOTAL (pipelined) \
+    TOTAL (messages_heard) TOTAL (gaps_reported) \
     TOTAL (redis_commands) TOTAL (redis_runs) TOTAL (redis_timeouts) TOTAL (redis_messages) \
     TOTAL (collection_requests) TOTAL (collection_retries) TOTAL (collections_expired) TOTAL (leases_ended) \
     TOTAL (garbage_steps) TOTAL (inner_nodes) TOTAL (blobs) TOTAL (restored_nodes) \
@@ -660,6 +661,8 @@ typedef struct {
 
 void
     totals_add (totals_t *sum, const totals_t *more);
+
+typedef enum { MODE_DEFAULT, MODE_SINGLE, MODE_SENTINEL } gateway_mode_t; // As in setting.def
 
 //  What a schedule is like; made from the seed.
 struct plan {
@@ -704,6 +707,7 @@ struct plan {
     bool owned;     // Some clients own tables
     bool gateways;  // Members serve Redis clients
     bool strict_order;
+    gateway_mode_t gateway_mode;
     uint64_t gateway_deadline; // Milliseconds
     bool joined;    // Some gateways join their transactions
     bool shared;    // Native transactions share commits
@@ -769,6 +773,7 @@ struct sim {
     struct kept_side *kept; // NULL: no kept entries
     struct owned_side *owned; // NULL: no owned tables
     struct redis_side *redis;
+    struct subscribers_side *subscribers; // NULL: nobody looks for lost messages
     struct joined_side *joined; // NULL: no transactions are joined
     transact_side_t *transacts; // NULL: no client sends TRANSACT
     collection_side_t *collections; // NULL: no collections

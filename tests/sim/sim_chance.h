@@ -53,6 +53,7 @@ uint64_t
     STREAM (routers) \
     STREAM (starts) \
     STREAM (stutter) \
+    STREAM (subscribers) \
     STREAM (threads) \
     STREAM (watches)
 // clang-format on

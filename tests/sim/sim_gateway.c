@@ -14,8 +14,6 @@
 #include "sim_pubsub.h"
 #include "protocol/op_options.h"
 
-#define S_ROUTERS_MAX 3
-
 enum { S_VIEW, S_REPLIES, S_PUBLISHED, S_MESSAGE, S_LONG_SCRIPT };
 
 typedef struct {
@@ -33,7 +31,7 @@ struct gateways {
     gateway_group_t group;
     script_runner_t *long_scripts;
     uint32_t count;
-    router_t routers[S_ROUTERS_MAX];
+    router_t routers[SIM_ROUTERS_MAX];
 };
 
 typedef struct {
@@ -101,7 +99,7 @@ static void
 s_follow (void *arg, bytes_t topic, bool on)
 {
     router_t *self = arg;
-    sim_pubsub_follow (self->process->pubsub, topic, on);
+    sim_pubsub_follow (self->process->pubsub, self->index, topic, on);
 }
 
 static void
@@ -313,14 +311,23 @@ gateways_receive_published (process_t *process, uint32_t router, uint64_t number
 }
 
 void
-gateways_receive_message (process_t *process, bytes_t message, uint32_t topic_size)
+gateways_receive_message (process_t *process, uint32_t router, bytes_t message, uint32_t topic_size)
 {
-    for (uint32_t index = 0; index < process->gateways->count; index++)
-        mailbox_post (&process->gateways->routers[index].mailbox, S_MESSAGE, message)->number = topic_size;
+    mailbox_post (&process->gateways->routers[router].mailbox, S_MESSAGE, message)->number = topic_size;
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  Creation and destruction
+
+void
+gateways_plan (sim_t *sim)
+{
+    plan_t *plan = &sim->plan;
+    plan->gateways = true;
+    plan->gateway_deadline = config_value (sim, CONFIG_gateway_deadline);
+    plan->strict_order = config_value (sim, CONFIG_gateway_order);
+    plan->gateway_mode = (gateway_mode_t) config_value (sim, CONFIG_gateway_mode);
+}
 
 static gateway_config_t
 s_config (const process_t *process)
@@ -344,6 +351,9 @@ s_config (const process_t *process)
         .window_bytes = config_value_at (process->sim, CONFIG_limits_window_bytes, process->slot),
         .deadline = plan->gateway_deadline,
         .strict_order = plan->strict_order,
+        .single_mode = plan->gateway_mode == MODE_SINGLE,
+        .sentinel_mode = plan->gateway_mode == MODE_SENTINEL,
+        .server_port = 6379,
         .subscriptions_max = 16,
         .names_max = 65536,
         .node = process->id,
@@ -398,7 +408,7 @@ gateways_start (process_t *process)
     assert (self);
     //  With a single router, a standalone node orders what clients see, but not the commits that are judged.
     self->count = (uint32_t) chance_between (&process->sim->chance.redis,
-                                             process->sim->plan.slots == 1 ? 2 : 1, S_ROUTERS_MAX + 1);
+                                             process->sim->plan.slots == 1 ? 2 : 1, SIM_ROUTERS_MAX + 1);
     uint8_t seed[HASH_SEED_SIZE];
     for (size_t at = 0; at < sizeof seed; at++)
         seed[at] = (uint8_t) chance_below (&process->sim->chance.redis, 256);
@@ -427,6 +437,7 @@ gateways_destroy (process_t *process)
     struct gateways *self = process->gateways;
     if (!self)
         return;
+    sim_pubsub_stop (process->pubsub);
     for (router_t *router = self->routers; router < self->routers + self->count; router++) {
         for (uint32_t index = 0; index < SIM_SOCKETS_MAX; index++)
             if (router->sockets[index])

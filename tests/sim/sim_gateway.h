@@ -7,7 +7,9 @@
 #include "sim.h"
 
 #define SIM_GATEWAY_MAP "redis"
-#define SIM_SOCKETS_MAX 8
+#define SIM_ROUTERS_MAX 3
+#define SIM_SOCKETS_MAX 16
+#define SIM_SUBSCRIBERS_SOCKET 8 // The sockets from here on belong to sim_subscribers.c
 
 //  A client's connection. The client sets the first four fields.
 typedef struct {
@@ -30,6 +32,10 @@ gateways_write (sim_socket_t *socket, bytes_t data);
 void
 gateways_disconnect (sim_socket_t *socket);
 
+//  Adds gateways to the plan, and chooses their settings.
+void
+gateways_plan (sim_t *sim);
+
 //  Must be called before the storage actors start.
 void
 gateways_start (process_t *process);
@@ -49,6 +55,6 @@ void
 gateways_receive_published (process_t *process, uint32_t router, uint64_t number, bytes_t record);
 //  Takes a message for subscribers, which consists of the topic and the body.
 void
-gateways_receive_message (process_t *process, bytes_t message, uint32_t topic_size);
+gateways_receive_message (process_t *process, uint32_t router, bytes_t message, uint32_t topic_size);
 
 #endif

@@ -166,7 +166,7 @@ mixed_end (sim_t *sim, mixed_history_t *history, mixed_client_t *self, const rep
 {
     unsigned status = reply->status;
     if (status == ZGRID_MISMATCH || status == ZGRID_TIMEOUT || status == ZGRID_UNAVAILABLE
-        || status == ZGRID_BUSY)
+        || status == ZGRID_BUSY || (status == ZGRID_NOMEM && sim->plan.full))
         return; // It has not happened
     if (status == ZGRID_OK || status == ZGRID_NOTFOUND) {
         self->event.returned = sim->now;

@@ -8,6 +8,7 @@
 #include "sim_redis.h"
 #include "sim_repair.h"
 #include "sim_rollback.h"
+#include "sim_subscribers.h"
 #include "sim_wraps.h"
 
 //  The judges of these ingredients know which writes a member may lose if it acknowledges them before they
@@ -225,6 +226,8 @@ plan_make (sim_t *sim, ingredients_t with, uint32_t copies)
         wraps_plan (plan, seed);
     if (with & WITH (gateway))
         redis_side_plan (sim);
+    if (with & WITH (subscribers))
+        subscribers_side_plan (sim);
     if (with & WITH (faultless))
         s_plan_faultless (plan);
     if (with & WITH (bandwidth))

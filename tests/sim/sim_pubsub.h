@@ -1,5 +1,6 @@
 //  sim_pubsub: the pubsub actor of a process, around the production pubsub_t. Its connections to other
-//  members keep their order, as TCP does, and lose messages while the network is cut.
+//  members keep their order, as TCP does, and break when the network is cut. With the ingredient
+//  `subscribers`, they also break by themselves, and full queues drop messages.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SIM_PUBSUB_H_INCLUDED
 #define SIM_PUBSUB_H_INCLUDED
@@ -11,6 +12,10 @@ typedef struct sim_pubsub sim_pubsub_t;
 
 sim_pubsub_t *
 sim_pubsub_new (process_t *process, audience_t *audience);
+//  Closes its connections, after the final report if the process ends in order. Call it before the routers
+//  are destroyed.
+void
+sim_pubsub_stop (sim_pubsub_t *self);
 void
 sim_pubsub_destroy (sim_pubsub_t **self_p);
 
@@ -23,6 +28,6 @@ sim_pubsub_request (sim_pubsub_t *self, uint32_t router, bytes_t body);
 
 //  Queues a change to the subscriptions of a gateway.
 void
-sim_pubsub_follow (sim_pubsub_t *self, bytes_t topic, bool on);
+sim_pubsub_follow (sim_pubsub_t *self, uint32_t router, bytes_t topic, bool on);
 
 #endif

@@ -352,9 +352,7 @@ void
 redis_side_plan (sim_t *sim)
 {
     plan_t *plan = &sim->plan;
-    plan->gateways = true;
-    plan->gateway_deadline = config_value (sim, CONFIG_gateway_deadline);
-    plan->strict_order = config_value (sim, CONFIG_gateway_order);
+    gateways_plan (sim);
     if (choose_if (sim->seed, "one partition", 0.25))
         plan->partitions = 1;
     if (plan->ingredients == WITH (gateway) && choose_if (sim->seed, "calm gateway", 0.2)) {
@@ -376,7 +374,7 @@ redis_side_plan (sim_t *sim)
 void
 redis_side_start (sim_t *sim)
 {
-    if (!sim->plan.gateways)
+    if (!(sim->plan.ingredients & WITH (gateway)))
         return;
     struct redis_side *self = sim->redis = calloc (1, sizeof *self);
     assert (self);

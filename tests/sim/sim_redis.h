@@ -11,7 +11,7 @@
 void
 redis_side_plan (sim_t *sim);
 
-//  The other functions do nothing unless the plan has gateways.
+//  The other functions do nothing without the ingredient `gateway`.
 void
 redis_side_start (sim_t *sim);
 void

@@ -20,6 +20,7 @@
 #include "sim_rollback.h"
 #include "sim_limits.h"
 #include "sim_settings.h"
+#include "sim_subscribers.h"
 
 #define S_PATIENCE (60 * SIM_SECOND) // After the faults, until everything must be well
 #define S_BACKUP_AGE 3600000         // Milliseconds between the foundings of the two clusters
@@ -163,6 +164,7 @@ s_on_look (sim_t *sim, event_t *event)
                      && commit_side_settled (sim, run->missing, sizeof run->missing)
                      && intents_side_settled (sim, run->missing, sizeof run->missing)
                      && redis_side_settled (sim, run->missing, sizeof run->missing)
+                     && subscribers_side_settled (sim, run->missing, sizeof run->missing)
                      && watch_side_settled (sim, run->missing, sizeof run->missing)
                      && follow_side_settled (sim, run->missing, sizeof run->missing)
                      && collection_side_settled (sim, run->missing, sizeof run->missing)
@@ -242,6 +244,7 @@ s_set_up (sim_t *sim)
     kept_side_start (sim);
     owned_side_start (sim);
     redis_side_start (sim);
+    subscribers_side_start (sim);
     commit_side_start (sim);
     watch_side_start (sim);
     follow_side_start (sim, !restores);
@@ -286,6 +289,7 @@ s_tear_down (sim_t *sim)
     free (sim->kept);
     free (sim->owned);
     redis_side_destroy (sim);
+    free (sim->subscribers);
     commit_side_destroy (sim);
     watch_side_destroy (sim);
     follow_side_destroy (sim);
