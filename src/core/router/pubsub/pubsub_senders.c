@@ -150,7 +150,8 @@ pubsub_senders_turn (pubsub_t *self)
             s_note_cut (self, sender);
         else if (is_silent)
             s_process_ended (self, sender);
-        if (sender->status == SENDER_REMOVED && self->now >= sender->running_at + TALLY_SILENCE_MS)
+        if (sender->status == SENDER_REMOVED && sender->has_ended
+            && self->now >= sender->running_at + TALLY_SILENCE_MS)
             *sender = tallies->senders[--tallies->senders_count];
     }
 }

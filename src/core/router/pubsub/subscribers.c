@@ -43,6 +43,7 @@ struct subscribers {
     uint32_t keys;
     hash_table_t subscriptions;
     subscribers_stats_t stats;
+    buf_t members; // The node_id_t of each member of the last view
 };
 
 subscribers_t *
@@ -68,6 +69,7 @@ subscribers_destroy (subscribers_t **self_p)
     for (uint32_t key = 0; key < self->keys; key++)
         mem_free (self->connections[key]);
     mem_free (self->connections);
+    buf_clear (&self->members);
     hash_table_clear (&self->subscriptions, mem_free);
     mem_free (self);
     *self_p = NULL;
@@ -236,16 +238,30 @@ subscribers_recent_changes (const subscribers_t *self, uint32_t key)
     return connection ? connection->heard : 0;
 }
 
+static bool
+s_was_member (const subscribers_t *self, node_id_t node)
+{
+    bytes_t rest = buf_bytes (&self->members);
+    for (node_id_t member; bytes_take (&rest, &member, sizeof member);)
+        if (member == node)
+            return true;
+    return false;
+}
+
 void
 subscribers_keep (subscribers_t *self, const view_t *view, uint64_t now)
 {
     for (uint32_t key = 0; key < self->keys; key++) {
         sub_connection_t *connection = s_connection (self, key);
-        if (!connection || !connection->node || connection->gone || view_member (view, connection->node))
+        if (!connection || !connection->node || connection->gone || view_member (view, connection->node)
+            || !s_was_member (self, connection->node))
             continue;
         s_empty (self, connection, now);
         connection->gone = true;
     }
+    buf_reset (&self->members);
+    for (uint32_t at = 0; at < view->members_count; at++)
+        buf_add (&self->members, &view->members[at].id, sizeof (node_id_t));
 }
 
 //  ------------------------------------------------------------------------------------------------

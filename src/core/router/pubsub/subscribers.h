@@ -78,7 +78,8 @@ bool
 uint64_t
     subscribers_recent_changes (const subscribers_t *self, uint32_t key);
 
-//  Drops the subscriptions of members that are not in the view.
+//  Drops the subscriptions of members that were in the previous view and are not in this one. Unknown members
+//  keep theirs, because a new member can connect before this node has the view that adds it.
 void
     subscribers_keep (subscribers_t *self, const view_t *view, uint64_t now);
 

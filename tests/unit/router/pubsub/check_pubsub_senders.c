@@ -275,6 +275,22 @@ TEST (the_first_reports_after_an_upgrade_are_not_a_loss)
     ck_assert (s_is_open (s_client));
 }
 
+TEST (a_member_that_returns_unheard_and_is_then_removed_disconnects_subscribers)
+{
+    s_start ("single", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
+    s_lose_member (S_CRASHES);
+    s_run (2 * TALLY_REPEAT_MS);
+    s_set_view (FEATURE_MESSAGE_TALLIES, 0);
+    s_client_publishes ("news");
+    view_t *view = view_new (4);
+    ck_assert (view);
+    view->level = FEATURE_MESSAGE_TALLIES;
+    pubsub_set_view (s_local, view);
+    view_destroy (&view);
+    s_wait_for_verdict ();
+    ck_assert (!s_is_open (s_client));
+}
+
 TEST (a_quick_restart_does_not_hide_a_crash)
 {
     s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");

@@ -426,6 +426,11 @@ TEST (members_that_have_gone_do_not_count)
     view_t *view = view_new (4);
     member_t member = { .id = 0x22, .name = "two", .host = "127.0.0.1", .weight = 100, .actors = 1 };
     view_add_member (view, &member);
+    view_t *earlier = view_copy (view);
+    member = (member_t) { .id = 0x33, .name = "three", .host = "127.0.0.1", .weight = 100, .actors = 1 };
+    view_add_member (earlier, &member);
+    subscribers_keep (s_audience, earlier, 0);
+    view_destroy (&earlier);
     subscribers_open (s_audience, 1);
     subscribers_open (s_audience, 2);
     subscribers_open (s_audience, 3);
@@ -438,5 +443,16 @@ TEST (members_that_have_gone_do_not_count)
     ck_assert_uint_eq (s_topic (TOPIC_CHANNEL, "news")->there, 2);
     HEAR (2, true, "cnews");
     ck_assert_uint_eq (s_topic (TOPIC_CHANNEL, "news")->there, 2);
+    view_destroy (&view);
+}
+
+TEST (a_new_member_keeps_its_subscriptions_when_an_older_view_arrives)
+{
+    view_t *view = view_new (4);
+    subscribers_open (s_audience, 1);
+    ck_assert_int_eq (HEAR (1, true, "m0000000000000022"), SUB_EVENT_OK);
+    HEAR (1, true, "cnews");
+    subscribers_keep (s_audience, view, 0);
+    ck_assert_uint_eq (s_topic (TOPIC_CHANNEL, "news")->there, 1);
     view_destroy (&view);
 }
