@@ -623,7 +623,7 @@ const view_t *
     TOTAL (pauses_in_turn) TOTAL (stalls) TOTAL (isolations) TOTAL (cuts) TOTAL (role_cuts) \
     TOTAL (weather) TOTAL (leaves) TOTAL (planned_stops) TOTAL (arrivals) \
     TOTAL (moves) TOTAL (messages) TOTAL (lost_messages) TOTAL (full_queues) TOTAL (events) TOTAL (seconds) \
-    TOTAL (ap_writes) TOTAL (ap_reads) TOTAL (ap_merged) \
+    TOTAL (ap_writes) TOTAL (ap_reads) TOTAL (ap_merged) TOTAL (ap_retries) TOTAL (ap_outdated) \
     TOTAL (locks_granted) TOTAL (locks_passed) TOTAL (locks_expired) TOTAL (locks_refused) \
     TOTAL (locks_lost) TOTAL (locks_fenced) TOTAL (execs) \
     TOTAL (commits) TOTAL (commits_changed) TOTAL (commits_refused) TOTAL (commits_lost) \
@@ -767,6 +767,7 @@ struct sim {
     uint32_t history_count, history_room;
     check_t check;
     ap_side_t *ap;      // NULL: no map in ap mode
+    struct ap_retry *ap_retry; // NULL: its writes are not repeated
     lock_side_t *locks; // NULL: no locks
     struct pipeline_side *pipelines;
     struct full_side *full; // NULL: no cache

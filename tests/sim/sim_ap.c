@@ -1,5 +1,5 @@
 //  sim_ap: a map in ap mode, beside everything else. Writes and reads go to storages of any member, cut
-//  off or not, and are sent once: a retry would be another write. In the end all copies are equal, and
+//  off or not, and are sent once; sim_ap_retry.c has the retries. In the end all copies are equal, and
 //  hold nothing that nobody wrote and nothing that was deleted.
 //  SPDX-License-Identifier: MPL-2.0
 #include <assert.h>
@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "sim.h"
+#include "sim_ap_retry.h"
 #include "protocol/slot.h"
 #include "protocol/status.h"
 
@@ -171,6 +171,12 @@ s_on_step (sim_t *sim, event_t *event)
     sim_at (sim, sim->now + chance_between (&self->chance, 2000, 100000), event);
 }
 
+bool
+ap_side_is_served (const sim_t *sim)
+{
+    return sim->ap->served;
+}
+
 void
 ap_side_start (sim_t *sim)
 {
@@ -181,6 +187,7 @@ ap_side_start (sim_t *sim)
     sim->ap->chance = chance_named (sim->seed, "stream ap");
     if (!backup_side_restores (sim)) // Else the entries stay as they are, to be compared
         sim_at (sim, 300000, event_new (s_on_step, bytes_of (NULL, 0)));
+    ap_retry_start (sim);
 }
 
 void
@@ -189,6 +196,7 @@ ap_side_destroy (sim_t *sim)
     if (sim->ap)
         free (sim->ap->ops);
     free (sim->ap);
+    free (sim->ap_retry);
     sim->ap = NULL;
 }
 
@@ -273,8 +281,10 @@ ap_side_on_reply (sim_t *sim, event_t *event)
     reply_t reply;
     network_arrived (sim, event);
     if (!wire_open (event_body (event), &reader) || wire_next_reply (&reader, &reply) != WIRE_RECORD
-        || reply.id == 0 || reply.id > sim->ap->ops_count)
+        || reply.id == 0 || (reply.id > sim->ap->ops_count && reply.id < AP_RETRY_FIRST_ID))
         sim_fail (sim, "ap: a reply is none");
+    else if (reply.id >= AP_RETRY_FIRST_ID)
+        ap_retry_on_reply (sim, event, &reply);
     else if (!sim->ap->ops[reply.id - 1].done && sim->ap->ops[reply.id - 1].hops == event->a)
         s_answered (sim, reply.id, &reply, event->from); // Not one that came twice
     event_free (event);
@@ -316,18 +326,17 @@ ap_side_settled (sim_t *sim, char *why, size_t size)
     for (uint32_t partition = 0; sim->ap && partition < sim->plan.partitions; partition++)
         if (!s_partition_settled (sim, partition, why, size))
             return false;
-    return true;
+    return ap_retry_settled (sim, why, size);
 }
 
-//  What a storage answers to GET. Its value lies in out.
-static bool
-s_read (const process_t *process, uint32_t key, buf_t *out, reply_t *reply)
+bool
+ap_side_read (const process_t *process, bytes_t key, buf_t *out, reply_t *reply)
 {
-    s_op_t op = { .op = OP_GET, .key = key };
-    uint32_t partition = s_partition (process->sim, key);
+    uint32_t partition = slot_partition (slot_of_key (key), process->sim->plan.partitions);
     buf_t body = BUF_INIT;
     mp_reader_t reader;
-    s_request (&op, 1, &body);
+    wire_begin (&body);
+    wire_request (&body, 1, OP_GET, bytes_str (SIM_AP_MAP), &key, NULL, NULL);
     buf_reset (out);
     wire_begin (out);
     request_batch_t batch = { .moment = actor_moment (&process->actors[0]), .body_size = body.size };
@@ -337,6 +346,13 @@ s_read (const process_t *process, uint32_t key, buf_t *out, reply_t *reply)
                            S_REPLY_MAX);
     buf_clear (&body);
     return good && wire_open (buf_bytes (out), &reader) && wire_next_reply (&reader, reply) == WIRE_RECORD;
+}
+
+static bool
+s_read (const process_t *process, uint32_t key, buf_t *out, reply_t *reply)
+{
+    char text[16];
+    return ap_side_read (process, s_key (key, text), out, reply);
 }
 
 //  It goes on, or its machine does with the same disk.

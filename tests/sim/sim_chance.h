@@ -49,6 +49,7 @@ uint64_t
     STREAM (owned) \
     STREAM (pipelines) \
     STREAM (redis) \
+    STREAM (retries) \
     STREAM (rollbacks) \
     STREAM (routers) \
     STREAM (starts) \

@@ -169,7 +169,7 @@ s_needs_newest_level (const plan_t *plan)
 {
     return plan->disks || plan->later || plan->partial || plan->full || plan->transacts || plan->joined
            || plan->watches || plan->collections || plan->gateways || plan->settings || plan->followers
-           || plan->zones || plan->pipelines || plan->owned;
+           || plan->zones || plan->pipelines || plan->owned || plan->ingredients & WITH (retries);
 }
 
 uint8_t

@@ -155,6 +155,7 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
                                 : client >= SIM_LOCK_CLIENT       ? lock_side_on_reply
                                 : client >= SIM_COLLECTION_CLIENT ? collection_side_on_reply
                                 : client >= SIM_TRANSACT_CLIENT   ? transact_side_on_reply
+                                : client == SIM_AP_CLIENT         ? ap_side_on_reply
                                 : client == SIM_KEPT_CLIENT       ? kept_side_on_reply
                                 : client == SIM_OWNED_CLIENT      ? owned_side_on_reply
                                                                   : client_on_reply,
@@ -210,6 +211,7 @@ static void
 s_turn (process_t *self)
 {
     uint64_t local = process_local (self);
+    forward_set_wall_clock (self->forward, process_moment (self).wall);
     uint64_t next = transact_turn (self->transact, local);
     uint64_t wake = next == UINT64_MAX ? 0 : process_time (self, local + (next ? next : 1));
     if (wake == self->router_wake || !wake)
@@ -280,6 +282,7 @@ s_submit (process_t *self, bytes_t route, bytes_t body)
     request_t request;
     options_t options;
     const char *why;
+    forward_set_wall_clock (self->forward, process_moment (self).wall);
     group_t *group = forward_open (self->forward, route, NULL, 0);
     assert (group);
     while (wire_next_request (&reader, &request) == WIRE_RECORD) {

@@ -31,6 +31,12 @@ void
 void
     ap_side_destroy (sim_t *sim);
 event_fn ap_side_on_reply;
+//  True once every storage actor knows the map's mode.
+bool
+    ap_side_is_served (const sim_t *sim);
+//  Reads a key from the process's own replica. The reply points into `out`.
+bool
+    ap_side_read (const process_t *process, bytes_t key, buf_t *out, reply_t *reply);
 //  All copies of it are equal. why: what is missing.
 bool
     ap_side_settled (sim_t *sim, char *why, size_t size);
