@@ -266,7 +266,8 @@ s_must_be_skipped (const struct ap_retry *self, const ap_key_t *key)
     if (!key->has_one_client || !keeper || !keeper->alive || key->writes[0].target != keeper)
         return false;
     for (const ap_key_t *other = self->keys; other < self->keys + self->count; other++)
-        if (other != key && (s_writer (other, 0) == s_writer (key, 1) || s_writer (other, 1) == s_writer (key, 1)))
+        if (other != key
+            && (s_writer (other, 0) == s_writer (key, 1) || s_writer (other, 1) == s_writer (key, 1)))
             return false;
     return true;
 }

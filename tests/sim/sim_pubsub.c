@@ -120,8 +120,7 @@ s_has_mishap (sim_t *sim, const char *name)
 static bool
 s_is_full (sim_t *sim, uint64_t *full_until, const char *name)
 {
-    if (sim->now >= *full_until && s_has_mishap (sim, name))
-    {
+    if (sim->now >= *full_until && s_has_mishap (sim, name)) {
         *full_until = sim->now + chance_between (&sim->chance.subscribers, 1, 1500000);
         TRACE (sim, "pubsub: %s until %.3f", name, (double) *full_until / 1e6);
     }

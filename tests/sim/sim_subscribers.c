@@ -34,9 +34,9 @@ typedef struct {
     uint32_t pending; // The number of a publisher's unanswered message, plus 1
     uint32_t channel;
     bool is_confirmed;
-    bool must_stay; // It has subscribed in a healthy cluster that will have no faults
+    bool must_stay;         // It has subscribed in a healthy cluster that will have no faults
     const view_t *views[2]; // Those of its member when it subscribed, and when that was confirmed
-    uint32_t first; // The first message that it has to get
+    uint32_t first;         // The first message that it has to get
     bool has_heard[S_MESSAGES_MAX];
 } redis_peer_t;
 
@@ -201,7 +201,9 @@ s_publish (redis_peer_t *self)
     (void) snprintf (line, sizeof line, "PUBLISH topic%u #%u\r\n", channel, side->count);
     TRACE (self->sim, "subscribers: message %u goes to topic%u through n%u", side->count, channel,
            self->socket.process->slot);
-    side->messages[side->count++] = (publication_t) { .channel = channel, .connection = self->connection, .process = self->socket.process };
+    side->messages[side->count++] = (publication_t) { .channel = channel,
+                                                      .connection = self->connection,
+                                                      .process = self->socket.process };
     self->pending = side->count;
     gateways_write (&self->socket, bytes_str (line));
 }
