@@ -25,8 +25,8 @@
 #define S_SMALL_VALUE 20
 #define S_BYTES 200000 // The final limit of the smallest members
 
-//  Members evict concurrently, so the data may shrink to half of the smallest limit. A learner that lacks room
-//  may ask for much more: it leaves a partition only a quarter of the share of one of up to three actors.
+//  Members evict concurrently, so the data may shrink to half of the smallest limit. A learner without room
+//  may ask for more: a partition then keeps only a quarter of the share of one of up to three actors.
 #define S_FLOOR 2
 #define S_REBUILD_FLOOR 16
 
