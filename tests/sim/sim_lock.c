@@ -244,7 +244,7 @@ s_answered (sim_t *sim, locker_t *self, const reply_t *reply)
 {
     bool done = reply->status == ZGRID_OK;
     self->timer++;
-    if (reply->status == ZGRID_SESSION_EXPIRED) {
+    if (reply->status == ZGRID_SESSION_EXPIRED || (reply->status == ZGRID_NOMEM && sim->plan.full)) {
         s_doubt (sim, self);
         return;
     }
