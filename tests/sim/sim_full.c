@@ -14,6 +14,7 @@
 #include "sim.h"
 #include "monitoring/statistics/stats.h"
 #include "protocol/slot.h"
+#include "storage/commit/intents.h"
 #include "storage/limits/footprint.h"
 #include "storage/maps/map.h"
 
@@ -153,8 +154,12 @@ s_used (const process_t *process)
 {
     uint64_t used = 0;
     for (uint32_t at = 0; at < process->actors_count; at++) {
-        const stats_t *stats = storage_stats (process->actors[at].storage);
-        used += s_in_unit (process->sim, stats->entries, stats->used_bytes + stats->index_bytes);
+        storage_t *storage = process->actors[at].storage;
+        const stats_t *stats = storage_stats (storage);
+        //  The records of transactions do not count toward the limits.
+        uint64_t records = storage->intents ? storage->intents->tally.entries : 0;
+        used += s_in_unit (process->sim, stats->entries - records,
+                           stats->used_bytes + stats->index_bytes - storage->pool.transient_bytes);
     }
     return used;
 }
