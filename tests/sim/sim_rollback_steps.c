@@ -74,12 +74,6 @@ step_put_until_committed (sim_t *sim, const char *text)
         quiet_run (sim, sim->now + 1);
 }
 
-int
-step_get (sim_t *sim)
-{
-    return s_call (sim, OP_GET, bytes_str (STEP_KEY), NULL);
-}
-
 void
 step_put_everywhere (sim_t *sim, const char *text)
 {
@@ -109,6 +103,16 @@ step_start_all_but (sim_t *sim, uint32_t absent)
         if (!sim->at[slot]->alive && slot != absent)
             process_start (sim, slot);
     step_run_for (sim, 5000);
+}
+
+void
+step_elect_without (sim_t *sim, uint32_t absent)
+{
+    for (uint32_t slot = 0; slot < STEP_MEMBERS; slot++)
+        if (slot != absent)
+            process_start (sim, slot);
+    for (unsigned tries = 0; tries < 1000 && !nemesis_coordinator (sim); tries++)
+        step_run_for (sim, 10);
 }
 
 void
@@ -146,7 +150,7 @@ step_expect (sim_t *sim, int value, bool diverged)
     step_run_for (sim, 10000);
     if (!sim->failed && !check_settled (sim, why, sizeof why))
         sim_fail (sim, "%s", why);
-    int found = step_get (sim);
+    int found = s_call (sim, OP_GET, bytes_str (STEP_KEY), NULL);
     if (found != value)
         sim_fail (sim, "the key is %c instead of %c", found, value);
     if ((sim->totals.diverged > 0) != diverged)

@@ -35,10 +35,6 @@ step_put (sim_t *sim, const char *text, uint64_t milliseconds);
 void
 step_put_until_committed (sim_t *sim, const char *text);
 
-//  Returns the first byte of the key's value, or '-' if there is none.
-int
-step_get (sim_t *sim);
-
 //  Writes another key in each partition.
 void
 step_put_everywhere (sim_t *sim, const char *text);
@@ -48,6 +44,10 @@ step_stop_all (sim_t *sim);
 
 void
 step_start_all_but (sim_t *sim, uint32_t absent);
+
+//  Starts the other members, and returns as soon as they have a coordinator.
+void
+step_elect_without (sim_t *sim, uint32_t absent);
 
 //  The invariants about logs no longer hold once a scenario has destroyed committed entries on purpose.
 void

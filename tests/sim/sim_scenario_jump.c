@@ -19,10 +19,10 @@ s_two_histories (sim_t *sim)
     step_start_all_but (sim, STEP_MEMBERS);
     step_put (sim, "c", 2000);
     step_stop_all (sim);
-    disk_roll_back (sim->disks[step_holder (sim, false)]);
-    step_start_all_but (sim, STEP_MEMBERS);
-    step_run_for (sim, 10000);
-    step_expect (sim, step_get (sim) == 'b' ? 'b' : 'c', true); // Either run may win the election
+    uint32_t abandoned = step_holder (sim, false);
+    disk_roll_back (sim->disks[abandoned]);
+    step_elect_without (sim, abandoned);
+    step_expect (sim, 'c', true);
 }
 
 static void

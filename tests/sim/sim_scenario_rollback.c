@@ -156,11 +156,7 @@ s_former_replica_has_a_tail (sim_t *sim)
 {
     uint32_t former = s_lose_last_write (sim, 6000);
     //  The two stale disks must not elect each other, because they would forget the newest view.
-    for (uint32_t slot = 0; slot < STEP_MEMBERS; slot++)
-        if (slot != former)
-            process_start (sim, slot);
-    for (unsigned tries = 0; tries < 1000 && !nemesis_coordinator (sim); tries++)
-        step_run_for (sim, 10);
+    step_elect_without (sim, former);
     step_expect (sim, 'b', false);
 }
 
