@@ -5,12 +5,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "protocol/feature.h"
 #include "protocol/slot.h"
 #include "storage/replication/replica.h"
 
 #define S_STEP 20000 // Microseconds
 #define S_KEYS 4000
 #define S_VALUE 500
+#define S_LARGE_VALUE 500000
 #define S_WRITES_PER_STEP 100
 #define S_PATIENCE (60 * SIM_SECOND)
 #define S_TICK 2000     // Microseconds between the writes of a busy client
@@ -54,13 +56,14 @@ repair_plan (plan_t *plan, uint64_t seed)
 
 //  Returns the key's partition.
 static uint32_t
-s_write (sim_t *sim, uint32_t number)
+s_write (sim_t *sim, uint32_t number, size_t size)
 {
-    char name[24], text[S_VALUE] = "";
+    static char text[S_LARGE_VALUE];
+    char name[24];
     (void) snprintf (name, sizeof name, "bulk%" PRIu32, number);
-    (void) snprintf (text, sizeof text, "%" PRIu64, sim->now);
+    (void) snprintf (text, sizeof text, "%020" PRIu64, sim->now);
     const bytes_t key = bytes_str (name);
-    const value_t value = value_bytes (bytes_of (text, sizeof text));
+    const value_t value = value_bytes (bytes_of (text, size));
     const uint32_t partition = slot_partition (slot_of_key (key), sim->plan.partitions);
     buf_t body = BUF_INIT;
     wire_begin (&body);
@@ -74,7 +77,10 @@ static void
 s_load (sim_t *sim)
 {
     for (unsigned count = 0; count < S_WRITES_PER_STEP; count++)
-        s_state.stored[s_write (sim, s_state.written++)] += S_VALUE;
+        s_state.stored[s_write (sim, s_state.written++, S_VALUE)] += S_VALUE;
+    if (s_state.written == S_KEYS && choose_if (sim->seed, "large values", 0.5))
+        for (uint32_t number = S_KEYS; number < S_KEYS + 4; number++)
+            s_state.stored[s_write (sim, number, S_LARGE_VALUE)] += S_LARGE_VALUE;
     s_state.loaded_at = sim->now;
 }
 
@@ -132,10 +138,31 @@ s_on_tick (sim_t *sim, event_t *event)
     buf_t body = BUF_INIT;
     wire_begin (&body);
     wire_request (&body, 1, OP_INCR, bytes_str ("bulk"), &key, &one, NULL);
-    network_send_quietly (sim, view, slot_partition (slot_of_key (key), view->partitions), buf_bytes (&body));
+    //  The client's link would leave gaps between the writes.
+    uint32_t partition = slot_partition (slot_of_key (key), view->partitions);
+    process_t *primary = process_of (sim, view->parts[partition].primary);
+    event_t *write = event_new (actor_on_item, buf_bytes (&body));
+    write->kind = ITEM_CLIENT;
+    write->process = primary->index;
+    write->actor = partition % primary->actors_count;
+    write->route = (route_t) { .client = SIM_QUIET_CLIENT, .via = SIM_NOBODY };
+    sim_at (sim, sim->now, write);
     buf_clear (&body);
     s_state.missing += (uint64_t) S_TICK_BYTES * sim->plan.copies;
     sim_at (sim, sim->now + S_TICK, event);
+}
+
+//  Nothing is lost on these links, so the log has no reason to send anything twice. Older format levels
+//  cannot know that.
+static void
+s_judge_load (sim_t *sim)
+{
+    uint64_t needed = 0, sent = sim->network->carried[CHANNEL_DATA];
+    for (uint32_t partition = 0; partition < sim->plan.partitions; partition++)
+        needed += s_state.stored[partition] * (sim->plan.copies - 1);
+    TRACE (sim, "the log has sent %" PRIu64 " bytes for %" PRIu64, sent, needed);
+    if (sent > needed * 3 / 2 + S_OVERHEAD && check_newest (sim)->level >= FEATURE_GAP_REPORTS)
+        sim_fail (sim, "the log has sent %" PRIu64 " bytes to replicate %" PRIu64, sent, needed);
 }
 
 static void
@@ -203,11 +230,12 @@ s_on_step (sim_t *sim, event_t *event)
         s_load (sim);
     else if (s_state.phase == S_LOADING && sim->now > s_state.loaded_at + SIM_SECOND && clients_done (sim)
              && s_is_at_rest (sim)) {
+        s_judge_load (sim);
         s_take_member_away (sim);
         s_state.phase = S_AWAY;
         sim_at (sim, s_state.returns_at + 1, event_new (s_on_return, bytes_of (NULL, 0)));
     } else if (s_state.phase == S_AWAY && s_state.changes && hash_mix (sim->now) % 8 == 0) {
-        s_write (sim, (uint32_t) (hash_mix (sim->seed + s_state.changes--) % S_KEYS));
+        s_write (sim, (uint32_t) (hash_mix (sim->seed + s_state.changes--) % S_KEYS), S_VALUE);
         s_state.missing += (uint64_t) S_VALUE * sim->plan.copies;
     } else if (s_state.phase == S_REPAIRING && s_is_at_rest (sim)) {
         s_judge (sim);
