@@ -192,6 +192,13 @@ s_choose_level (plan_t *plan, uint64_t seed)
                       : (uint8_t) choose_between (seed, "level", oldest, VIEW_LEVEL);
 }
 
+//  A migration resends its chunks if a round trip takes 70 ms, which the judge of repairs would report.
+static uint64_t
+s_longest_distance (ingredients_t with)
+{
+    return with & WITH (repair) && !(with & WITH (thin)) ? 20000 : 50000;
+}
+
 void
 plan_make (sim_t *sim, ingredients_t with, uint32_t copies)
 {
@@ -242,6 +249,6 @@ plan_make (sim_t *sim, ingredients_t with, uint32_t copies)
         repair_plan (plan, seed);
     //  Only these ingredients have the default lease, which is long enough for members in different regions.
     if (with & (WITH (repair) | WITH (partial)) && choose_if (seed, "distant members", 0.3))
-        plan->distance = choose_between (seed, "distance", 10000, 50000);
+        plan->distance = choose_between (seed, "distance", 10000, s_longest_distance (with));
     s_choose_level (plan, seed);
 }
