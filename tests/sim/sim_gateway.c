@@ -181,7 +181,9 @@ s_write_sockets (router_t *self)
 {
     for (redis_connection_t *connection; (connection = gateway_ready (self->gateway));) {
         sim_socket_t *socket = redis_connection_owner (connection);
-        for (bytes_t output; (output = redis_connection_output (connection)).size;) {
+        //  Like the real server, it discards the output of a dead connection, where replies may be missing.
+        bool is_dead = redis_connection_end (connection) == REDIS_CONNECTION_DEAD;
+        for (bytes_t output; !is_dead && (output = redis_connection_output (connection)).size;) {
             socket->on_data (socket->arg, output);
             redis_connection_wrote (connection, output.size);
         }
