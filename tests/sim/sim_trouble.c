@@ -40,7 +40,7 @@ static struct {
     uint64_t seen_at[SIM_SLOTS_MAX][S_CAUSES];
     uint64_t thaws_at[SIM_SLOTS_MAX];
     uint64_t last;
-    uint64_t leaderless_at; // When there was last no coordinator
+    uint64_t leaderless_at; // When there was last no coordinator with a quorum
     uint64_t weather_changes, stragglers_until;
 } s_state;
 
@@ -100,13 +100,23 @@ s_observe_process (const process_t *process)
         s_note (process, S_DISK, sim->now);
 }
 
+static bool
+s_runs (const void *arg, node_id_t id)
+{
+    const sim_t *sim = arg;
+    for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++)
+        if (sim->at[slot] && sim->at[slot]->alive && sim->at[slot]->id == id)
+            return true;
+    return false;
+}
+
 void
 trouble_observe (sim_t *sim)
 {
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++)
         if (sim->at[slot])
             s_observe_process (sim->at[slot]);
-    if (!nemesis_coordinator (sim))
+    if (!nemesis_coordinator (sim) || !check_newest (sim) || !view_quorum (check_newest (sim), s_runs, sim))
         s_state.leaderless_at = sim->now;
     if (sim->faults_on && sim->plan.allocations)
         s_state.last = sim->now;
