@@ -451,6 +451,8 @@ disk_cut_on (actor_t *actor)
         s_write_block (sim, self, buf_bytes (&records));
         s_sync (actor->process);
         sim->totals.snapshots++;
+        if (sim->trace > 1)
+            sim_say (sim, "n%" PRIu32 " has a snapshot of p%" PRIu32, actor->process->slot, part->partition);
     } else if (!more)
         self->table.cut = UINT32_MAX;
     buf_clear (&records);
@@ -760,6 +762,7 @@ disk_damage (sim_t *sim, disk_t *self)
             sound = at;
         part->pieces.size = sound;
         part->damaged = true;
+        TRACE (sim, "a snapshot of p%" PRIu32 " is damaged", part->partition);
     } else if (synced > JOURNAL_HEAD) {
         uint64_t from = synced > S_LOG_MAX && chance_of (&sim->chance.disks, 0.5)
                             ? synced - S_LOG_MAX + JOURNAL_HEAD
