@@ -163,6 +163,7 @@ typedef struct {
     part_jump_t jumps[JUMPS_MAX]; // The newest comes first
     bool has_newer_entries;       // The loaded tables are ahead of the commit index
     bool has_holes;      // Its disk has lost data in the middle, so its histories must end
+    bool stays_marked;   // It has left the set, but its disk calls it damaged until the data is dropped
     bool unreadable;     // While loading: one of its records could not be read
     uint64_t commit;     // Leftover: its commit index when it left the in-sync set
     uint64_t keep_until; // Leftover: it is dropped after this time, if other members have all replicas

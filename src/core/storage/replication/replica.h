@@ -206,6 +206,9 @@ replica_handover_tick (storage_t *self, partition_t *part, uint64_t now);
 //  Empties the replica in memory. Its log continues after entry `start`.
 void
 replica_drop_data (storage_t *self, partition_t *part, uint64_t start);
+//  Lets the journal forget that the replica on its disk may be incomplete or damaged.
+void
+replica_note_settled (storage_t *self, const partition_t *part);
 //  Calls replica_drop_data. In a cluster, the journal then discards what it has of the replica, too.
 void
 replica_begin (storage_t *self, partition_t *part, uint64_t start, journal_begins_t how);

@@ -80,9 +80,23 @@ replica_drop_data (storage_t *self, partition_t *part, uint64_t start)
     replica_state_set (&part->state, REPLICA_NORMAL);
 }
 
+//  Without memory the journal does not learn it, and a copy that comes back once more seems to be older than
+//  it is.
+void
+replica_note_settled (storage_t *self, const partition_t *part)
+{
+    buf_t *settled = &self->replication->settled;
+    uint32_t id = part->id;
+    buf_add (settled, &id, sizeof id);
+    settled->failed = false;
+}
+
 void
 replica_begin (storage_t *self, partition_t *part, uint64_t start, journal_begins_t how)
 {
+    if (part->recovery.stays_marked)
+        replica_note_settled (self, part);
+    part->recovery.stays_marked = false;
     replica_drop_data (self, part, start);
     replica_void (self, part, 0);
     part->journal.written = part->journal.synced = part->journal.commit = part->sequence;

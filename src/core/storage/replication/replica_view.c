@@ -332,16 +332,12 @@ storage_offer (storage_t *self, uint32_t partition, uint64_t epoch)
 
 //  ------------------------------------------------------------------------------------------------
 
-//  It is known which copy counts. Without memory the journal does not learn that, and a copy that comes back
-//  once more seems to be older than it is.
+//  It is known which copy counts.
 static void
 s_settle (storage_t *self, partition_t *part)
 {
-    buf_t *settled = &self->replication->settled;
-    uint32_t id = part->id;
-    if (!replica_is (part, REPLICA_VERIFIED))
-        buf_add (settled, &id, sizeof id);
-    settled->failed = false;
+    if (!replica_is (part, REPLICA_VERIFIED) && !part->recovery.stays_marked)
+        replica_note_settled (self, part);
     replica_state_set (&part->state, REPLICA_VERIFIED);
 }
 
@@ -385,6 +381,9 @@ static void
 s_leave_set (storage_t *self, partition_t *part, const part_t *row, role_t role, uint64_t now)
 {
     bool brought = !replica_is (part, REPLICA_VERIFIED) || s_is_from_disk (part);
+    //  Damaged data may be kept for a while. Without its mark, it would pass for intact after a restart.
+    if (part->recovery.has_holes && !replica_is (part, REPLICA_VERIFIED))
+        part->recovery.stays_marked = true;
     s_settle (self, part);
     if (replica_is (part, REPLICA_BROKEN))
         diverged_keep_broken (self, part);
