@@ -378,6 +378,7 @@ typedef struct {
     node_id_t verified;       // A reachable verified replica, preferably the primary, or 0
     node_id_t best;           // The reachable unverified replica that was complete most recently, or 0
     uint64_t sound_to;
+    const member_t *silent; // One that is not SUSPECT, but has not been heard from just now; NULL: none
 } replica_tally_t;
 
 static replica_tally_t
@@ -391,6 +392,8 @@ s_tally (const draft_t *draft, uint32_t partition)
         replica_trust_t trust = recovery_trust (draft, partition, id);
         bool heard = !member_is (draft->view, id, MEMBER_SUSPECT) && coordinator_is_responsive (self, id);
         tally.doubtful += s_may_lack_writes (draft, partition, id);
+        if (!heard && trust != TRUST_DAMAGED && !member_is (draft->view, id, MEMBER_SUSPECT))
+            tally.silent = view_member (draft->view, id);
         if (!heard || trust == TRUST_UNREPORTED)
             continue;
         if (trust == TRUST_VERIFIED) {
@@ -645,6 +648,10 @@ recovery_wipe (draft_t *draft, uint32_t partition)
 {
     if (s_keep_best (draft, partition))
         return true;
+    if (s_tally (draft, partition).silent) { // It will soon answer, or become SUSPECT
+        draft->cluster->coord.restless = true;
+        return false;
+    }
     node_id_t node = placement_anyone (draft->view, partition, &draft->loads);
     return node && s_continue_from (draft, partition, node, 0, 0);
 }
@@ -758,6 +765,8 @@ recovery_decide (draft_t *draft, order_t *request, uint32_t partition)
         return;
     s_begin_offers (draft, request, partition);
     const member_t *missing = s_collect (draft, request, partition);
+    if (!missing) // A late heartbeat is no reason to give up an in-sync replica
+        missing = s_tally (draft, partition).silent;
     const member_t *best = view_member (draft->view, request->recovery.best);
     if (missing && draft->cluster->now - request->at <= S_PATIENCE_MS)
         request->waits = true;
