@@ -96,6 +96,25 @@ s_blocks (sim_t *sim, bool primary)
         sim_fail (sim, "a standby has taken over without the last write");
 }
 
+//  The coordinator freezes while it waits for the primary's lease to end, so it cannot ask the standby.
+static void
+s_unheard (sim_t *sim, bool primary)
+{
+    const bytes_t wipe[] = { bytes_str ("set"), bytes_str ("on_lost"), bytes_str ("wipe") };
+    process_admin (nemesis_coordinator (sim), wipe, 3);
+    const process_t *standby = s_remove (sim, primary);
+    quiet_run (sim, standby->paused_until + SIM_SECOND / 2);
+    process_t *failed = process_of (sim, s_row (sim)->primary);
+    process_kill (failed, S_NEVER);
+    for (uint64_t end = sim->now + 10 * SIM_SECOND;
+         sim->now < end && !member_is (check_newest (sim), failed->id, MEMBER_SUSPECT);)
+        quiet_run (sim, sim->now + 1);
+    nemesis_coordinator (sim)->paused_until = sim->now + 4 * SIM_SECOND;
+    s_run_for (sim, 10);
+    if (sim->has_wiped || s_row (sim)->primary != standby->id)
+        sim_fail (sim, "the partition was given up, although its standby had all data");
+}
+
 static uint64_t
 s_starts (const sim_t *sim, const process_t *process)
 {
@@ -122,6 +141,7 @@ static const struct {
     bool needs_disks;
 } s_scenarios[] = { { "standby_kept", s_kept, false },
                     { "standby_blocks", s_blocks, false },
+                    { "standby_unheard", s_unheard, false },
                     { "standby_restart", s_restart, true } };
 #define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])
 

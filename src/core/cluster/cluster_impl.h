@@ -135,7 +135,8 @@ typedef enum { MARK_UNCHANGED, MARK_SET, MARK_CLEAR } mark_request_t;
 //  What only the coordinator tracks about a member.
 typedef struct {
     uint64_t suspect_at;            // When it saw the status SUSPECT committed; 0 for any other status
-    uint64_t unheard_at;            // When it last needed the member as a standby, and had not heard from it
+    uint64_t needed_at;             // When a partition last needed the member as its standby
+    uint64_t asked_since;           // Since when it could be asked without interruption
     uint64_t suspect_version;       // The view with that status, or a later one
     uint64_t reported_renewal;      // The latest renewal by the voters that have accepted the proposal
     uint64_t last_renewal;          // That time at `suspect_at`. No lease of the member began later

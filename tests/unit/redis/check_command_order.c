@@ -70,13 +70,19 @@ s_tear_down (void)
 
 //  Commands end with a semicolon.
 static void
-s_type (const char *text)
+s_type_at (int connection, const char *text)
 {
     size_t room, size = strlen (text);
-    uint8_t *input = redis_connection_room (s_rig.talks[0], &room);
+    uint8_t *input = redis_connection_room (s_rig.talks[connection], &room);
     for (size_t at = 0; at < size; at++)
         input[at] = text[at] == ';' ? '\n' : (uint8_t) text[at];
-    redis_connection_read (s_rig.talks[0], size);
+    redis_connection_read (s_rig.talks[connection], size);
+}
+
+static void
+s_type (const char *text)
+{
+    s_type_at (0, text);
 }
 
 //  Answers all requests in flight. Returns false if there are none.
@@ -167,6 +173,23 @@ TEST_LOOP (a_timeout_cancels_what_has_waited_but_not_what_is_sent_later, 0, 2)
     ck_assert_str_eq (strchr ((const char *) s_rig.said[0].data, '\n'),
                       "\n-" ORDER_CANCELLED "\r\n+OK\r\n+QUEUED\r\n-" ORDER_CANCELLED "\r\n-" ORDER_CANCELLED
                       "\r\n+OK\r\n");
+}
+
+//  The second connection's command shares a batch with a cancelled one, and must still be sent.
+TEST (a_timeout_cancels_what_waits_for_room_in_the_window)
+{
+    gateway_config_t config = redis_rig_config ();
+    config.window_records = 2;
+    redis_rig_close (&s_rig);
+    redis_rig_open (&s_rig, &config);
+    redis_rig_set_view (&s_rig, 1, FEATURE_RUNS, 3);
+    s_set_replicas (2, 1);
+    s_type ("SET a 1;SET b 1;SET a 2;");
+    s_type_at (1, "SET z 1;");
+    s_round (ZGRID_TIMEOUT);
+    s_expect_rounds ("ab|z|");
+    ck_assert_uint_eq (upstream_count (s_rig.gateway->parts.upstream), 0);
+    ck_assert_uint_eq (upstream_bytes (s_rig.gateway->parts.upstream), 0);
 }
 
 TEST_LOOP (a_standalone_node_sends_waves_until_one_times_out, 0, 2)

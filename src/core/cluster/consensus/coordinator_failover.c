@@ -145,15 +145,15 @@ s_awaits_standby (const draft_t *draft, uint32_t partition)
     const part_t *part = &draft->view->parts[partition];
     const member_t *member = part->electable ? view_member (draft->view, part->standby) : NULL;
     const peer_t *primary = peer_find (self, part->primary);
-    if (!member || member->status == MEMBER_SUSPECT || !primary)
+    peer_t *standby = member ? peer_find (self, member->id) : NULL;
+    if (!standby || member->status == MEMBER_SUSPECT || !primary)
         return false;
-    peer_t *standby = peer_find (self, member->id);
-    if (standby && !coordinator_is_responsive (self, member->id))
-        standby->coord.unheard_at = self->now;
-    uint64_t since = primary->coord.suspect_at;
-    if (standby && standby->coord.unheard_at > since)
-        since = standby->coord.unheard_at;
-    return self->now - since < 3 * self->config.timing.lease;
+    const uint64_t lease = self->config.timing.lease;
+    if (!coordinator_is_responsive (self, member->id) || self->now - standby->coord.needed_at > lease)
+        standby->coord.asked_since = self->now;
+    standby->coord.needed_at = self->now;
+    return self->now - primary->coord.suspect_at < 3 * lease
+           || (self->now - standby->coord.asked_since < 2 * lease && !LEFT_OUT (standby_unheard));
 }
 
 //  The primary is SUSPECT.

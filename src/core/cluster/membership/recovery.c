@@ -392,7 +392,8 @@ s_tally (const draft_t *draft, uint32_t partition)
         replica_trust_t trust = recovery_trust (draft, partition, id);
         bool heard = !member_is (draft->view, id, MEMBER_SUSPECT) && coordinator_is_responsive (self, id);
         tally.doubtful += s_may_lack_writes (draft, partition, id);
-        if (!heard && trust != TRUST_DAMAGED && !member_is (draft->view, id, MEMBER_SUSPECT))
+        if (!heard && trust != TRUST_DAMAGED && !member_is (draft->view, id, MEMBER_SUSPECT)
+            && !LEFT_OUT (recovery_silent))
             tally.silent = view_member (draft->view, id);
         if (!heard || trust == TRUST_UNREPORTED)
             continue;

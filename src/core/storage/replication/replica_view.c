@@ -382,7 +382,7 @@ s_leave_set (storage_t *self, partition_t *part, const part_t *row, role_t role,
 {
     bool brought = !replica_is (part, REPLICA_VERIFIED) || s_is_from_disk (part);
     //  Damaged data may be kept for a while. Without its mark, it would pass for intact after a restart.
-    if (part->recovery.has_holes && !replica_is (part, REPLICA_VERIFIED))
+    if (part->recovery.has_holes && !replica_is (part, REPLICA_VERIFIED) && !LEFT_OUT (damage_marked))
         part->recovery.stays_marked = true;
     s_settle (self, part);
     if (replica_is (part, REPLICA_BROKEN))
