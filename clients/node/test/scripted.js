@@ -252,7 +252,7 @@ const checks = {
     await script.next('OWN');
     const removed = mine.delete('old');
     same([await script.own(S.NOMEM), await added], ['new 1', false]);
-    same([await script.own(), await removed, mine.error.name], ['loading old null', true, 'Full']);
+    same([await script.own(), await removed, mine.error.name], ['old null', true, 'Full']);
     same(await script.own(), 'new 1');
     await mine.waitUp();
     same([mine.error, errors.length], [undefined, 1]);
