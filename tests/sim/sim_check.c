@@ -15,6 +15,8 @@
 #include "sim_redis.h"
 #include "sim_wraps.h"
 
+#define S_GAP_MAX 100000 // Making room for a larger gap in the log could use up the machine's memory
+
 //  Of an entry without its TTLs and leases: they grow shorter while it waits on a disk.
 static uint64_t
 s_hash (bytes_t entry)
@@ -427,6 +429,11 @@ check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, by
                   check->last[partition]);
     check->base[partition] = base;
     seq -= base;
+    if (seq > check->last[partition] + S_GAP_MAX) {
+        sim_fail (sim, "I3: p%" PRIu32 " commits entry %" PRIu64 " after %" PRIu64, partition, seq,
+                  check->last[partition]);
+        return;
+    }
     check->log[partition] = s_grow (check->log[partition], &check->room[partition], seq,
                                     sizeof (committed_t));
     committed_t *place = &check->log[partition][seq];

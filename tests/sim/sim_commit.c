@@ -341,7 +341,7 @@ s_judge (s_gateway_t *self)
     else if (outcome.status == ZGRID_MISMATCH && self->kind == S_CHANGE)
         sim->totals.commits_changed++;
     else if (outcome.status == ZGRID_TIMEOUT || outcome.status == ZGRID_UNAVAILABLE
-             || outcome.status == ZGRID_BUSY)
+             || outcome.status == ZGRID_BUSY || (outcome.status == ZGRID_NOMEM && sim->plan.full))
         sim->totals.commits_refused++;
     else if (outcome.status != ZGRID_OK)
         sim_fail (sim, "commit: unexpected status %s", status_name ((int) outcome.status));

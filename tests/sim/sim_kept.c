@@ -14,8 +14,9 @@
 #define S_KEYS 6
 #define S_MAP "services"
 #define S_TTL_MAX 4000
-#define S_GRACE_MS 500 // An entry may stay this long after its TTL
-#define S_SLACK_MS 200 // For the removal to reach the backups
+#define S_GRACE_MS 500         // An entry may stay this long after its TTL
+#define S_STRAGGLER_US 3500000 // As in sim_network.c
+#define S_SLACK_MS 200         // For the removal to reach the backups
 
 typedef enum {
     S_KEEP,    // A new owner takes the key
@@ -262,7 +263,8 @@ s_count_remains (sim_t *sim)
             const map_t *map = map_find (storage, bytes_str (S_MAP));
             const store_t *store = map ? map_store (map, local) : NULL;
             count += store ? store_entries (store) : 0;
-            if (!sim->plan.owned && !sim->plan.followers) // Their records are in the same table
+            //  The records of these ingredients are in the same table.
+            if (!(sim->plan.ingredients & (WITH (owned) | WITH (followers) | WITH (checks))))
                 count += storage->partitions[local].locks.lapses.count;
         }
     return count;
@@ -283,7 +285,10 @@ kept_side_settled (sim_t *sim, char *why, size_t size)
     uint64_t ttl = 0;
     for (uint32_t index = 0; index < S_KEYS; index++)
         ttl = self->keys[index].ttl > ttl ? self->keys[index].ttl : ttl;
-    if (remains && sim->now > self->ended_at + (ttl + S_GRACE_MS + S_SLACK_MS) * 1000)
+    //  A renewal that was delayed during the faults may arrive afterward, and its reply may be lost.
+    uint64_t since = sim->plan.quiet + S_STRAGGLER_US;
+    since = self->ended_at > since ? self->ended_at : since;
+    if (remains && sim->now > since + (ttl + S_GRACE_MS + S_SLACK_MS) * 1000)
         sim_fail (sim, "%" PRIu64 " kept entries or records have outlived their owners", remains);
     if (remains)
         (void) snprintf (why, size, "kept entries have not lapsed yet");

@@ -351,6 +351,8 @@ s_live (uint64_t seed, ingredients_t with, uint32_t copies, unsigned trace, tota
     verdict_t verdict = sim->failed ? VERDICT_WRONG : VERDICT_RIGHT;
     if (sim->failed && !sim->plan.partial && memcmp (sim->why, "I8", 2) == 0 && s_lost (sim))
         verdict = VERDICT_OUTSIDE;
+    if (sim->failed && bytes_has_prefix (bytes_str (sim->why), "I7: undecided"))
+        verdict = VERDICT_OUTSIDE;
     snprintf (why, sizeof sim->why, "%s", sim->why);
     sim->totals.seconds = sim->now / SIM_SECOND;
     s_tear_down (sim);

@@ -233,13 +233,13 @@ search_run (const search_t *self)
     uint64_t passed = s_shared->passed, failed = s_shared->failed, outside = s_shared->outside;
     munmap (s_shared, sizeof *s_shared);
     printf ("%" PRIu64 " schedules from seed %" PRIu64 ": %" PRIu64 " passed, %" PRIu64 " failed, %" PRIu64
-            " lost a last replica; %.1f s, %.1f s of CPU time\n",
+            " could not be judged; %.1f s, %.1f s of CPU time\n",
             passed + failed + outside, self->first, passed, failed, outside, s_now () - s_began,
             s_cpu_seconds ());
     if (self->prints_totals)
         s_print_totals (&sum);
-    //  The faults are chosen to leave a replica, which fails about once in a thousand schedules. If it
-    //  happened more often, that excuse could hide a fault.
+    //  The faults are chosen to leave a replica, which fails about once in a thousand schedules, and a few
+    //  histories are too tangled to check. If that happened more often, the excuse could hide a fault.
     bool rarely_outside = outside * 500 <= passed + 2500;
     bool is_covered = (self->coverage < 1 || config_is_covered (sum.variations))
                       && (self->coverage < 2 || s_has_all_events (&sum));
