@@ -1,4 +1,4 @@
-//  fuzz_import: what `zgrid import` parses by itself. A Redis server loads an RDB file, so the tool reads
+//  fuzz_import: the parsers of `zgrid import`. A Redis server loads an RDB file, so the tool reads
 //  only the file's first and last bytes, and then that server's replies. The input is read as an RDB file, as
 //  the text of INFO, as an Olric entry, and as the replies that describe collections.
 //  SPDX-License-Identifier: MPL-2.0

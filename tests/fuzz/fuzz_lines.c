@@ -11,7 +11,7 @@
 #include "copied_entry.h"
 #include "fuzz.h"
 
-//  The product cuts values other than strings out of the line by itself.
+//  The product's own code cuts values other than strings out of the line.
 static void
 s_check_field (const json_t *field, zgrid_bytes_t found)
 {

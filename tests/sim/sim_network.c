@@ -44,7 +44,7 @@ s_impairment (const network_t *network, uint32_t from, uint32_t to, const event_
                                  : NULL;
 }
 
-//  Returns when the last byte will have left. Each channel is a connection of its own, so a migration does
+//  Returns when the last byte will have left. Each channel is a separate connection, so a migration does
 //  not hold up heartbeats.
 static uint64_t
 s_transmit (sim_t *self, uint32_t from, uint32_t to, const event_t *event)

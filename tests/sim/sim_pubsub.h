@@ -1,6 +1,6 @@
 //  sim_pubsub: the pubsub actor of a process, around the production pubsub_t. Its connections to other
 //  members keep their order, as TCP does, and break when the network is cut. With the ingredient
-//  `subscribers`, they also break by themselves, and full queues drop messages.
+//  `subscribers`, they also break at random, and full queues drop messages.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SIM_PUBSUB_H_INCLUDED
 #define SIM_PUBSUB_H_INCLUDED
