@@ -210,6 +210,10 @@ typedef struct {
     uint64_t checksum;       // Of the loaded entries; 0 if unknown
     uint64_t fork_epoch;     // The epoch in which it last asked the coordinator to record a fork
     uint64_t yield_epoch;    // The epoch in which it last asked a former replica to take over
+    struct {
+        node_id_t id;
+        uint64_t epoch;
+    } successor; // The backup to which it last offered its role
     former_search_t search;
 } replica_check_t;
 

@@ -351,10 +351,13 @@ s_yield (storage_t *self, partition_t *part, const log_end_msg_t *own, const cop
 {
     bool behind = own->last < winner->end.commit;
     s_note_rival (part, winner->id, own, &winner->end);
+    part->check.successor.id = winner->id;
+    part->check.successor.epoch = part->epoch;
     if (behind)
         s_report_behind (self, part);
-    if (behind || part->check.lineage != LINEAGE_SHARED
-        || view_member (self->cluster.view, winner->id)->status != MEMBER_UP)
+    //  The coordinator hands no role over to a stopping member, but it does let one fill a vacancy.
+    const member_t *member = view_member (self->cluster.view, winner->id);
+    if (behind || part->check.lineage != LINEAGE_SHARED || member->status != MEMBER_UP || member->stopping)
         replica_request (self, part, PEER_RECONF, self->cluster.self, now);
     else
         replica_request (self, part, PEER_HANDOVER, winner->id, now);
@@ -375,6 +378,7 @@ s_request_fork (storage_t *self, partition_t *part, const log_end_msg_t *own, ui
 //  one, it is a candidate again, and asks all its questions again.
 typedef enum {
     S_YIELD,        // A backup has won
+    S_REPEAT_OFFER, // A backup had won, and may still get the role without waiting for a lease
     S_RECORD_FORK,  // Replicas are missing
     S_SEAL,         // The logs have to jump together
     S_DROP_STANDBY, // Taking the role commits entries that an electable standby may lack
@@ -386,6 +390,8 @@ s_next_step (const storage_t *self, const partition_t *part, const part_t *row, 
 {
     if (winner)
         return S_YIELD;
+    if (part->check.successor.epoch == part->epoch)
+        return S_REPEAT_OFFER;
     //  Once it has asked a former replica to take over, only a new epoch shows whether that has happened.
     if (s_must_record_fork (self, part, row) || part->check.yield_epoch == part->epoch)
         return S_RECORD_FORK;
@@ -403,6 +409,9 @@ s_decide (storage_t *self, partition_t *part, const log_end_msg_t *own, uint64_t
     switch (s_next_step (self, part, row, winner)) {
         case S_YIELD:
             s_yield (self, part, own, winner, now);
+            break;
+        case S_REPEAT_OFFER: // This ends the epoch even if that backup cannot take over
+            replica_request (self, part, PEER_HANDOVER, part->check.successor.id, now);
             break;
         case S_RECORD_FORK:
             s_request_fork (self, part, own, now);

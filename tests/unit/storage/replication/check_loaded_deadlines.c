@@ -119,6 +119,34 @@ TEST_LOOP (a_primary_with_deadlines_hands_over_and_then_leaves, 0, 2 * S_KINDS)
     ck_assert_int_eq (s_copies.asked[PEER_DROP_REPLICA] > 0, has_deadlines);
 }
 
+//  The coordinator may still grant the handover, and the new primary would not wait for the old one's lease.
+TEST (a_primary_that_has_offered_its_role_does_not_lead_in_that_epoch)
+{
+    s_open (VIEW_LEVEL, S_ENTRY);
+    s_restart (S_PRIMARY, 5000);
+    s_next_epoch ();
+    s_expect (true, false);
+    s_copies.view->members[S_BACKUP].status = MEMBER_SUSPECT;
+    s_copies.asked[PEER_HANDOVER] = 0;
+    copies_publish (&s_copies, -1);
+    copies_run (&s_copies, 300);
+    s_expect (true, false);
+    s_copies.asked[PEER_HANDOVER] = 0;
+    s_next_epoch ();
+    s_expect (false, false);
+}
+
+//  The coordinator would refuse the handover in one epoch after another.
+TEST (a_primary_that_loses_to_a_stopping_backup_gives_up_its_replica)
+{
+    s_open (VIEW_LEVEL, S_ENTRY);
+    s_restart (S_PRIMARY, 5000);
+    s_copies.view->members[S_BACKUP].stopping = true;
+    s_next_epoch ();
+    ck_assert_uint_eq (s_copies.asked[PEER_HANDOVER], 0);
+    ck_assert_uint_gt (s_copies.asked[PEER_RECONF], 0);
+}
+
 TEST_LOOP (replicas_that_restart_together_stay_in_sync, 0, 2 * S_KINDS)
 {
     uint64_t downtime = _i % 2 ? 2 * S_HOUR : 5000;
