@@ -242,6 +242,8 @@ storage_cut (storage_t *self, uint32_t partition)
     self->logs.cut = reader;
     self->replication->cut_part = part;
     replica_set_disk_state (&part->journal, DISK_CHECKPOINTING);
+    if (self->config.member)
+        replica_log_publications (self, part, self->cluster.now);
     return true;
 }
 

@@ -204,11 +204,14 @@ s_send_begin (storage_t *self, partition_t *part, sender_t *sender, uint64_t now
         sender->sent_at = now;
 }
 
-//  Snapshots do not contain the IDs that order messages (replication 24), so they are logged once more for
-//  the learner. Without memory, only their order is lost.
-static void
-s_log_publications (storage_t *self, partition_t *part, uint64_t now)
+void
+replica_log_publications (storage_t *self, partition_t *part, uint64_t now)
 {
+    if (part->role != ROLE_PRIMARY || !primary_logs_writes (&part->primary)
+        || primary_is_sealed (&part->primary) || storage_level (self) < FEATURE_MESSAGE_ORDER
+        || self->logs.halt >= HALT_FULL
+        || part->sequence >= numbering_hard_limit (&self->cluster.view->numbering, part->epoch))
+        return;
     const bytes_t none = bytes_of (NULL, 0);
     const last_publication_t *next = last_publications_next (&self->publications, part->id, now, NULL);
     size_t room = S_PUBLICATIONS * log_entry_size (none, sizeof next->key_hash, sizeof next->id);
@@ -247,8 +250,7 @@ s_begin (storage_t *self, partition_t *part, uint64_t now)
     copy->ack = copy->sent = part->sequence;
     copy->part = copy->part_sent = 0;
     copy->progress_at = copy->last_heard_at = now;
-    if (storage_level (self) >= FEATURE_MESSAGE_ORDER && self->logs.halt < HALT_FULL)
-        s_log_publications (self, part, now);
+    replica_log_publications (self, part, now);
     return true;
 }
 

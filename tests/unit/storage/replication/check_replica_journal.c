@@ -8,10 +8,12 @@
 #include "lib/dice.h"
 #include "lib/rig.h"
 #include "lib/test.h"
+#include "protocol/feature.h"
 #include "storage/feeds/change_feed.h"
 #include "data/backup_files/snapshot_chunk.h"
 #include "cluster/health/alarm.h"
 #include "storage/feeds/replica_feed.h"
+#include "storage/maps/storage_state.h"
 
 #define WAITS 999
 
@@ -221,6 +223,34 @@ s_start_again (copies_t *again, const s_cut_t *cut, bytes_t log)
 {
     storage_config_t config = s_config (DURABLE_LATER);
     s_start_with (again, cut, log, &config);
+}
+
+TEST (the_order_of_messages_survives_a_snapshot_and_a_restart)
+{
+    const publication_id_t id = { 1, 10 };
+    const uint64_t key_hash = 7;
+    publication_id_t found[LAST_PUBLICATIONS_WAYS];
+    storage_config_t config = s_config (DURABLE_LATER);
+    config.member = true;
+    copies_open (&s_live, 1, 1, &config);
+    s_live.view->level = FEATURE_MESSAGE_ORDER;
+    copies_publish (&s_live, -1);
+    last_publications_add (&s_live.storage[0]->publications, 0, bytes_of (&key_hash, sizeof key_hash),
+                           publication_id_bytes (&id), s_live.now);
+    s_cut_t cut = { .from = s_live.journal[0].size, .whole = true };
+    ck_assert (storage_cut (s_live.storage[0], 0));
+    do {
+        copies_run (&s_live, 100);
+        storage_synced (s_live.storage[0], s_live.batch[0], s_live.now);
+    } while (storage_cut_next (s_live.storage[0], &cut.records, s_live.now));
+    copies_run (&s_live, 1000);
+    s_start_with (&s_again, &cut, buf_bytes (&s_live.journal[0]), &config);
+    ck_assert_uint_eq (
+        last_publications_find (&s_again.storage[0]->publications, key_hash, s_live.now, found), 1);
+    ck_assert (publication_id_equal (found[0], id));
+    buf_clear (&cut.records);
+    copies_close (&s_live);
+    copies_close (&s_again);
 }
 
 //  The entries in each record that the journal has got, as the digits of a number.
