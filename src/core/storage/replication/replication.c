@@ -83,6 +83,17 @@ s_from_primary (storage_t *self, partition_t *part, const peer_message_t *messag
     }
 }
 
+//  A SUSPECT member may not know that it has lost partitions, and can neither evict from those nor drop them.
+//  It would keep asking until its other partitions were empty.
+static void
+s_on_evict (storage_t *self, partition_t *part, const copy_t *copy, const evict_msg_t *evict)
+{
+    if (copy->up)
+        replica_room_on_request (
+            self, part,
+            (room_t) { .entries = evict->has_entries ? evict->entries : UINT64_MAX, .bytes = evict->keep });
+}
+
 //  Processes a message from another copy, as primary.
 static void
 s_from_copy (storage_t *self, partition_t *part, node_id_t from, const peer_message_t *message, uint64_t now)
@@ -99,10 +110,7 @@ s_from_copy (storage_t *self, partition_t *part, node_id_t from, const peer_mess
     else if (message->type == PEER_DECLINE)
         replica_on_decline (copy, &message->decline);
     else if (message->type == PEER_EVICT)
-        replica_room_on_request (
-            self, part,
-            (room_t) { .entries = message->evict.has_entries ? message->evict.entries : UINT64_MAX,
-                       .bytes = message->evict.keep });
+        s_on_evict (self, part, copy, &message->evict);
     else if (message->type == PEER_SNAP_BEGIN_ACK)
         replica_snapshot_begun (self, part, from, &message->snap_begin_ack, now);
     else

@@ -129,6 +129,21 @@ TEST_LOOP (a_full_backup_has_its_primary_evict, MAP_POLICY_LRU, MAP_POLICY_S3FIF
     ck_assert_uint_eq (storage_stats (s_copies.storage[0])->evicted, evicted);
 }
 
+TEST (a_primary_evicts_nothing_for_a_suspect_backup)
+{
+    s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_fill ("cache", 300);
+    s_copies.view->members[1].status = MEMBER_SUSPECT;
+    copies_publish (&s_copies, 0); // The backup does not learn of it
+    storage_set_limits (s_copies.storage[1], &(memory_limits_t) { .entries = 30, .policy = MAP_POLICY_LRU });
+    s_run (3000);
+    ck_assert_uint_eq (storage_stats (s_copies.storage[0])->entries, 300);
+    s_copies.view->members[1].status = MEMBER_UP;
+    copies_publish (&s_copies, -1);
+    s_run (3000);
+    ck_assert_uint_le (storage_stats (s_copies.storage[0])->entries, 30);
+}
+
 //  The limit is lowered on the primary, or on the backup, which has to ask in small steps.
 TEST_LOOP (a_much_lower_limit_evicts_little_more_than_necessary, 0, 2)
 {
