@@ -25,6 +25,17 @@ diverged_on_leave (storage_t *self, partition_t *part)
     };
 }
 
+//  A log that has only jumped has no more entries than it had before the jump.
+static fork_log_t
+s_without_last_jump (const partition_t *part)
+{
+    const part_jump_t *jump = &part->recovery.jumps[0];
+    fork_log_t log = part->recovery.left;
+    log.last = log.last == jump->to ? jump->from : log.last;
+    log.commit = log.commit == jump->to ? jump->from : log.commit;
+    return log;
+}
+
 static fork_verdict_t
 s_judge (const view_t *view, const fork_log_t *log, const part_t *row)
 {
@@ -67,9 +78,9 @@ diverged_detect (storage_t *self, partition_t *part, const part_t *row)
 {
     if (part->recovery.diverged)
         return true;
-    fork_verdict_t verdict = part->check.lineage != LINEAGE_SHARED
-                                 ? FORK_DIVERGED
-                                 : s_judge (self->cluster.view, &part->recovery.left, row);
+    const fork_log_t log = s_without_last_jump (part);
+    fork_verdict_t verdict = part->check.lineage != LINEAGE_SHARED ? FORK_DIVERGED
+                                                                   : s_judge (self->cluster.view, &log, row);
     if (verdict == FORK_CONTAINED || (verdict == FORK_UNCONFIRMED && !self->config.member))
         return false;
     diverged_mark (self, part, verdict);

@@ -304,3 +304,20 @@ TEST (a_replica_beyond_the_fork_is_rebuilt_only_once_it_is_saved)
     ck_assert_uint_eq (diverged_next (s_copies.storage[1]), DIVERGED_NONE);
     ck_assert_uint_eq (s_copies.states[MOVE_SNAPSHOT], 1);
 }
+
+TEST (a_replica_that_has_only_jumped_beyond_the_fork_has_not_diverged)
+{
+    s_open (VIEW_LEVEL);
+    s_restart (-1);
+    s_grant_seal ();
+    s_record_jump ();
+    s_restart (-1);
+    part_t *row = copies_part (&s_copies);
+    row->reps_count = 1;
+    row->learner = 2;
+    row->forks[0] = (part_fork_t) {
+        .last = row->jump.from, .epoch = (uint32_t) row->epoch + 1, .alone = true, .jumps = true
+    };
+    s_next_epoch ();
+    ck_assert_uint_eq (diverged_next (s_copies.storage[1]), DIVERGED_NONE);
+}
