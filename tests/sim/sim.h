@@ -474,6 +474,9 @@ typedef struct {
 
 void
     clients_start (sim_t *sim);
+//  The clients finish the operations that they have begun, and begin no more.
+void
+    clients_stop (sim_t *sim);
 bool
     clients_done (const sim_t *sim);
 //  In the end: one client more, that reads all keys.
@@ -531,6 +534,9 @@ bool
     nemesis_may_lose (sim_t *sim, const process_t *victim, bool copies);
 void
     nemesis_black_out (sim_t *sim);
+//  Scales the usual length of a fault. In some schedules all faults are short, and in some they are long.
+uint64_t
+    nemesis_scale (const sim_t *sim, uint64_t length);
 //  Freezes the process for about as long as a lease lasts, unless it has only just thawed.
 void
     nemesis_stutter (process_t *victim);

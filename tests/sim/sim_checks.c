@@ -148,8 +148,9 @@ s_judge_probes (sim_t *sim)
     failed = failed ? failed : s_find_rejected (sim);
     bool is_undisturbed = trouble_last () < s_state.claimed_at && !operator_keeps_clients_out (sim);
     //  Tiny logs make writes queue up, especially behind the slow syncs that come with the faults.
-    //  A transaction may have to wait for those of other workloads.
-    bool is_quick = !sim->plan.log_records && !sim->plan.log_bytes && !(sim->faults_on && sim->plan.disks)
+    //  A transaction may have to wait for those of other workloads, and any message for a late one before it.
+    bool is_quick = !sim->plan.log_records && !sim->plan.log_bytes
+                    && !(sim->faults_on && (sim->plan.disks || !sim->plan.is_punctual))
                     && !(failed && failed->op == OP_TRANSACT);
     uint64_t limit = s_state.victim    ? S_FAILOVER
                      : !is_undisturbed ? S_UNNOTICED

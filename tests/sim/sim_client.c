@@ -447,6 +447,13 @@ clients_judge (sim_t *sim)
     self->wanted = sim->plan.keys;
 }
 
+void
+clients_stop (sim_t *sim)
+{
+    for (uint32_t index = 0; index < sim->clients_count; index++)
+        sim->clients[index].wanted = sim->clients[index].issued;
+}
+
 bool
 clients_done (const sim_t *sim)
 {

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "storage/replication/replica.h"
 #include "sim_rollback.h"
@@ -19,7 +20,8 @@
 #define S_EPOCH UINT64_C (1700000000000)
 #define S_HOUR INT64_C (3600000)
 #define S_SLACK_MS 2000
-#define S_DELAY_MS 3500 // The longest delay of a message in a random schedule
+#define S_DELAY_MS 3500 // The longest delay of a message in a random schedule with faults of usual length
+#define S_TIE (9 * SIM_SECOND) // A little less than a starting member waits for a missing voter
 #define S_SCHEDULES 12
 #define S_STEPS 8
 
@@ -45,7 +47,7 @@ static struct {
     int64_t delay; // A delayed clock reading can set a starting member's time back by this much
     bool was_wrong;
     uint64_t changed_at; // When the wrong clock was last set, or its member last had no time
-    bool excused; // The only voter could not know that its clock was wrong, so times are no longer judged
+    bool excused;        // The cluster could not know which clock was wrong, so times are no longer judged
     unsigned written;
     uint64_t written_at[S_KEYS];
 } s_clocks;
@@ -122,6 +124,9 @@ clocks_turn (process_t *process)
     //  only read from its disk is no excuse.
     if (s_clocks.was_wrong && s_true_time (sim) < s_clocks.changed_at + S_DELAY_MS
         && (s_votes_alone (sim, check_newest (sim)) || s_votes_alone (sim, cluster_view (process->cluster))))
+        s_clocks.excused = true;
+    //  With one voter missing and one wrong, a starting member can only guess (replication 10, rule 3).
+    if (s_clocks.was_wrong && state == CLUSTER_TIME_UNKNOWN && sim->now > process->started + S_TIE)
         s_clocks.excused = true;
     if (state == CLUSTER_TIME_RELOAD) {
         machine->load_error = error;
@@ -256,7 +261,7 @@ s_check_deadline (const process_t *process, unsigned number)
         return;
     int64_t left = (int64_t) (entry_deadline (entry) - process_local (process));
     int64_t age = (int64_t) (s_true_time (sim) - s_clocks.written_at[number]);
-    if (left < S_HOUR - age - age / 100 - S_SLACK_MS || left > S_HOUR + S_SLACK_MS + S_DELAY_MS)
+    if (left < S_HOUR - age - age / 100 - S_SLACK_MS || left > S_HOUR + S_SLACK_MS + s_clocks.delay)
         sim_fail (sim, "n%" PRIu32 ": %s has a TTL of %" PRId64 " ms after %" PRId64 " ms", process->slot,
                   text, left, age);
 }
@@ -290,7 +295,7 @@ void
 clocks_side_start (sim_t *sim)
 {
     s_clocks.active = true;
-    s_clocks.delay = S_DELAY_MS;
+    s_clocks.delay = (int64_t) MAX (S_DELAY_MS, nemesis_scale (sim, S_DELAY_MS));
     s_clocks.wrong_slot = chance_below (&sim->chance.clocks, sim->plan.slots);
     sim->plan.voters_max = S_MEMBERS;
     sim_at (sim, SIM_SECOND / 4, event_new (s_on_step, bytes_of (NULL, 0)));

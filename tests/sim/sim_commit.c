@@ -518,7 +518,8 @@ s_on_step (sim_t *sim, event_t *event)
     event_free (event);
     //  The mixed workload takes quick steps, so that single commands arrive in the middle of transactions
     bool quick = self->index >= S_MIXED && !side->read_mixed;
-    double leaves = !sim->is_working ? 0 : self->index >= S_MIXED ? 0.001 : 0.01;
+    //  Beside a sick member, a gateway that vanishes would be a second fault.
+    double leaves = !sim->is_working || sim->plan.partial ? 0 : self->index >= S_MIXED ? 0.001 : 0.01;
     if (self->process && (!self->process->alive || chance_of (&side->chance, leaves)))
         s_leave (self);
     if (!self->process)

@@ -74,7 +74,9 @@ full_side_plan (sim_t *sim)
     uint64_t entries = config_value (sim, CONFIG_memory_entries);
     self->counts_entries = entries > 0;
     self->limit = entries ? entries : S_BYTES;
-    self->is_unequal = choose_if (sim->seed, "unequal limits", 0.4);
+    //  The backups of a larger member can fill a small one, which then rightly reports rejected writes.
+    self->is_unequal = !(sim->plan.ingredients & WITH (faultless))
+                       && choose_if (sim->seed, "unequal limits", 0.4);
     self->factor = factors[choose_below (sim->seed, "higher limits", self->is_unequal ? 3 : 4)];
     self->lowered_at = choose_between (sim->seed, "lower limits", 3 * SIM_SECOND, 6 * SIM_SECOND);
     self->reload_gap = gaps[choose_below (sim->seed, "time between reloads", 4)];
@@ -202,7 +204,7 @@ static bool
 s_measure (sim_t *sim, const part_t *part, uint32_t partition, uint64_t *stored, uint64_t *cached)
 {
     uint64_t most = 0, least = UINT64_MAX;
-    bool has_primary = false;
+    bool has_primary = false, has_committed = false;
     for (unsigned rep = 0; rep < part->reps_count; rep++) {
         const process_t *process = process_of (sim, part->reps[rep]);
         if (!process || !process->alive)
@@ -211,11 +213,13 @@ s_measure (sim_t *sim, const part_t *part, uint32_t partition, uint64_t *stored,
         const store_t *store = map_find_store (storage, replica_find (storage, partition), bytes_str (S_MAP));
         partition_state_t state = storage_partition_state (storage, partition);
         has_primary |= state.role == ROLE_PRIMARY && state.epoch == part->epoch;
+        //  A primary executes writes before they are committed, and a crash may undo them.
+        has_committed |= state.role == ROLE_BACKUP || state.commit == state.last;
         most = MAX (most, s_size (process, partition));
         least = MIN (least, store ? s_in_unit (sim, store_entries (store), store->used_bytes) : 0);
     }
     *stored += most;
-    *cached += least;
+    *cached += has_committed ? least : 0;
     return has_primary;
 }
 

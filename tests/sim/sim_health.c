@@ -93,7 +93,9 @@ s_find_unavailable (const sim_t *sim)
     for (uint32_t partition = 0; partition < sim->plan.partitions; partition++)
         if (s_served_at (partition) + S_PATIENCE <= sim->now)
             return partition;
-    for (uint32_t client = 0; client < sim->clients_count; client++)
+    //  Other workloads can keep a tiny log full, so that an unlucky client gets BUSY every time.
+    bool may_starve = sim->plan.log_records || sim->plan.log_bytes;
+    for (uint32_t client = 0; !may_starve && client < sim->clients_count; client++)
         for (uint32_t at = 0; at < SIM_WINDOW_MAX; at++) {
             const pending_t *pending = &sim->clients[client].pending[at];
             if (pending->open && pending->called + S_PATIENCE <= sim->now)

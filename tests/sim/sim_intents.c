@@ -45,7 +45,8 @@ s_find_oldest (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     (void) hash;
     if (intent_read (entry_value (entry), &intent) && intent.state == INTENT_PREPARED
         && (!oldest->version || entry_version (entry) < oldest->version))
-        *oldest = (oldest_lock_t) { entry_version (entry), intent_name (entry_key (entry)).slice > 0 };
+        *oldest = (oldest_lock_t) { entry_version (entry), intent_name (entry_key (entry)).slice > 0,
+                                    entry_key (entry) };
 }
 
 oldest_lock_t

@@ -23,6 +23,7 @@ transact_side_observe (const actor_t *actor);
 typedef struct {
     uint64_t version; // 0: there is none
     bool is_slice;
+    bytes_t key; // Valid until its actor runs again
 } oldest_lock_t;
 
 //  Finds the oldest intent that locks keys of this replica.

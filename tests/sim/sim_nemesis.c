@@ -78,6 +78,17 @@ s_shrinks (sim_t *sim)
     return leaving && living <= 3;
 }
 
+//  An only voter may be about to give votes to the victim and to a member whose death it has not noticed.
+static bool
+s_may_choose_dead_voters (sim_t *sim, const view_t *view)
+{
+    for (uint32_t at = 0; view->voters_count == 1 && at < view->members_count; at++)
+        if (view->members[at].status == MEMBER_UP
+            && !s_lives (&(s_living_t) { sim, 0 }, view->members[at].id))
+            return true;
+    return false;
+}
+
 //  The worst case over every state that anyone has accepted or learnt.
 bool
 nemesis_may_lose (sim_t *sim, const process_t *victim, bool copies)
@@ -85,7 +96,8 @@ nemesis_may_lose (sim_t *sim, const process_t *victim, bool copies)
     const view_t *newest = check_newest (sim);
     if (s_shrinks (sim))
         return false;
-    if (!newest || !s_survives (sim, newest, newest, victim, copies))
+    if (!newest || s_may_choose_dead_voters (sim, newest)
+        || !s_survives (sim, newest, newest, victim, copies))
         return false;
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {
         const process_t *process = process_at (sim, slot);
@@ -122,13 +134,18 @@ s_leaves_alone (sim_t *sim, const process_t *victim)
 //  ------------------------------------------------------------------------------------------------
 //  Faults at random places
 
-//  The length of a fault. In some schedules all faults are short, and in some they are long.
+uint64_t
+nemesis_scale (const sim_t *sim, uint64_t length)
+{
+    static const uint64_t tenths[] = { 10, 10, 10, 3, 25 };
+    return sim->plan.is_random ? length * tenths[choose_below (sim->seed, "length of faults", 5)] / 10
+                               : length;
+}
+
 static uint64_t
 s_length (sim_t *sim, uint64_t low, uint64_t high)
 {
-    static const uint64_t tenths[] = { 10, 10, 10, 3, 25 };
-    uint64_t scale = sim->plan.is_random ? tenths[choose_below (sim->seed, "length of faults", 5)] : 10;
-    return chance_between (&sim->chance.faults, low, high) * scale / 10;
+    return nemesis_scale (sim, chance_between (&sim->chance.faults, low, high));
 }
 
 static process_t *

@@ -11,7 +11,7 @@
 #define S_STEP (SIM_SECOND / 4)
 #define S_WRITABLE (10 * SIM_SECOND)
 #define S_WRITABLE_HUNG (15 * SIM_SECOND)
-#define S_FAILOVER_SYNCS 16               // An election and the views of a failover, with two syncs each
+#define S_FAILOVER_SYNCS 32               // The elections and views of a failover and of a change of voters
 #define S_ROUTER_NOTICES (3 * SIM_SECOND) // As in actors/router/router_reach.c
 #define S_LASTING (40 * SIM_SECOND)       // Longer than any timer that could end a pause in writes
 #define S_AFTERMATH (4 * SIM_SECOND)      // How long writes go on after the end of the sickness
@@ -125,6 +125,20 @@ s_impair (sim_t *sim, uint64_t peers)
     sim->totals.bad_links++;
 }
 
+//  A member without replicas never waits for its disk, so it cannot tell the others that this is slow too.
+static bool
+s_uses_all_disks (const view_t *view)
+{
+    for (uint32_t index = 0; index < view->members_count; index++) {
+        bool has_replica = view->members[index].witness;
+        for (uint32_t partition = 0; partition < view->partitions; partition++)
+            has_replica = has_replica || part_has (&view->parts[partition], view->members[index].id);
+        if (!has_replica)
+            return false;
+    }
+    return true;
+}
+
 //  A quarter of the schedules keep another sickness, to show that the rules do not disturb each other.
 static void
 s_choose_slowness (sim_t *sim)
@@ -133,9 +147,10 @@ s_choose_slowness (sim_t *sim)
     uint32_t kind = chance_below (chance, 8);
     if (kind < 2 || !s_state.victim->actors_count)
         return;
-    s_state.sickness = kind < 4 || !s_state.victim->disk  ? SICK_STARVED
-                       : kind < 7 || s_is_permanent (sim) ? SICK_SLOW_DISK
-                                                          : SICK_ALL_DISKS;
+    bool affects_all = kind == 7 && !s_is_permanent (sim) && s_uses_all_disks (check_newest (sim));
+    s_state.sickness = kind < 4 || !s_state.victim->disk ? SICK_STARVED
+                       : affects_all                     ? SICK_ALL_DISKS
+                                                         : SICK_SLOW_DISK;
     s_state.ends = sim->now + chance_between (chance, 4 * SIM_SECOND, 40 * SIM_SECOND);
     s_state.written = UINT64_MAX;
     s_state.sync_time = chance_between (chance, 1200000, 4500000);
@@ -369,13 +384,15 @@ s_check_locked_keys (sim_t *sim, const view_t *view, uint32_t partition)
                                         : (oldest_lock_t) { 0 };
     //  A resolver has to look twice to see that a sliced transaction makes no progress.
     uint64_t limit = s_outage_max () + (lock.is_slice ? INTENT_PATIENCE_MS * 1000 : 0);
+    //  If slow disks stay in the in-sync sets, each of the resolver's requests may take longer than its deadline.
+    bool is_too_slow = s_state.sickness == SICK_ALL_DISKS || s_state.sickness == SICK_SLOW_VOTES;
     if (!lock.version || lock.version != s_state.locks[partition].version) {
         s_state.locks[partition].version = lock.version;
         s_state.locks[partition].since = sim->now;
     } else if (sim->now - s_state.locks[partition].since > limit && !s_has_poor_request_link (sim)
-               && s_state.sickness != SICK_ALL_DISKS)
-        sim_fail (sim, "I10: a transaction has locked keys of p%" PRIu32 " since %.3f", partition,
-                  (double) s_state.locks[partition].since / 1e6);
+               && !is_too_slow)
+        sim_fail (sim, "I10: the intent %.*s has locked keys of p%" PRIu32 " since %.3f", (int) lock.key.size,
+                  lock.key.data, partition, (double) s_state.locks[partition].since / 1e6);
 }
 
 //  A member that holds up commits must be out after 15 seconds, and stay out for as long as it is slow.

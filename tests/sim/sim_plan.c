@@ -148,19 +148,20 @@ s_plan_faultless (plan_t *plan)
 }
 
 //  Batches stay small enough for writes to overtake them, but a migration must not take minutes. The
-//  workload with the most data decides.
+//  workload with the most data decides, and a restored cluster may have the data of any workload.
 static void
-s_fit_migrations (plan_t *plan, uint64_t seed)
+s_fit_migrations (plan_t *plan, uint64_t seed, bool restores)
 {
+    bool has_much_data = plan->full || plan->gateways || restores;
     bool is_paced = choose_if (seed, "paced migrations", 0.4);
     uint64_t least = plan->limits || plan->allocations ? 200000
                      : plan->large_collections         ? choose_between (seed, "large batch", 16000, 64000)
-                     : plan->full || plan->gateways    ? choose_between (seed, "large batch", 4000, 16000)
+                     : has_much_data                   ? choose_between (seed, "large batch", 4000, 16000)
                      : plan->collections               ? choose_between (seed, "large batch", 1000, 4000)
                                                        : 0;
     if (least)
         plan->move_bytes = least;
-    if (is_paced && !plan->limits && !plan->allocations && !plan->full && !plan->gateways)
+    if (is_paced && !plan->limits && !plan->allocations && !has_much_data)
         plan->pace = (plan->move_bytes ? plan->move_bytes : 20000) * choose_between (seed, "pace", 1, 8);
 }
 
@@ -196,7 +197,15 @@ s_choose_level (plan_t *plan, uint64_t seed)
 static uint64_t
 s_longest_distance (ingredients_t with)
 {
-    return with & WITH (repair) && !(with & WITH (thin)) ? 20000 : 50000;
+    return with & WITH (repair) && !(with & WITH (thin)) ? 10000 : 50000;
+}
+
+//  The same happens if a link needs that long for the chunks that are in flight.
+static uint64_t
+s_choose_megabits (uint64_t seed, ingredients_t with)
+{
+    return with & WITH (thin) ? choose_between (seed, "megabits", 10, 30)
+                              : choose_between (seed, "megabits", with & WITH (repair) ? 400 : 100, 1000);
 }
 
 void
@@ -238,13 +247,11 @@ plan_make (sim_t *sim, ingredients_t with, uint32_t copies)
     if (with & WITH (faultless))
         s_plan_faultless (plan);
     if (with & WITH (bandwidth))
-        plan->bandwidth = (with & WITH (thin) ? choose_between (seed, "megabits", 10, 30)
-                                              : choose_between (seed, "megabits", 100, 1000))
-                          * 1000000 / 8;
+        plan->bandwidth = s_choose_megabits (seed, with) * 1000000 / 8;
     plan->is_punctual = with & WITH (checks) && choose_if (seed, "punctual network", 0.7);
     if (with & WITH (operator))
         operator_plan (plan);
-    s_fit_migrations (plan, seed);
+    s_fit_migrations (plan, seed, sim->backup != NULL);
     if (with & WITH (repair))
         repair_plan (plan, seed);
     //  Only these ingredients have the default lease, which is long enough for members in different regions.

@@ -49,6 +49,7 @@ repair_plan (plan_t *plan, uint64_t seed)
     plan->return_wait = plan->disks ? 10000 : 0;
     plan->without_disk = plan->later = plan->never = plan->slow_sync = 0;
     plan->full_disk = 0;
+    plan->is_punctual = !(plan->ingredients & WITH (thin)); // A late acknowledgement makes a migration resend
     plan->log_records = plan->log_bytes = plan->pace = 0;
     plan->move_bytes = choose_if (seed, "small batches", 0.5) ? choose_between (seed, "batch", 16000, 64000)
                                                               : 0;

@@ -158,6 +158,9 @@ s_finish_drain (operator_t *self)
     }
     if (member && !self->slips && member->status == MEMBER_UP) // A failure has interrupted the drain
         (void) s_drain (self);
+    process_t *latest = process_of (self->sim, self->member->id);
+    if (!member && latest != self->member) // A later start may join again, as a new member
+        latest->leaving = false;
     return !member;
 }
 

@@ -136,7 +136,9 @@ s_on_look (sim_t *sim, event_t *event)
                 break;
             }
             sim->is_working = false;
-            if (!is_permanent) {
+            if (is_permanent) // Those without a session wait for a timeout whenever they ask the sick member
+                clients_stop (sim);
+            else {
                 sim->network->impaired = false;
                 nemesis_stop (sim);
             }

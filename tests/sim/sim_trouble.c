@@ -7,7 +7,7 @@
 #include "cluster/health/alarm.h"
 
 #define S_RECOVERY (5 * SIM_SECOND)    // For a member to rejoin, once all faults are over
-#define S_QUARANTINE (45 * SIM_SECOND) // A quarantine is meant to outlast its cause
+#define S_QUARANTINE (60 * SIM_SECOND) // Waits are remembered for 15 s, and a relapse is held for 40
 #define S_STRAGGLER (4 * SIM_SECOND)   // The longest delay of a message
 #define S_ALARM (ALARM_LASTS_MS * UINT64_C (1000))
 

@@ -61,8 +61,11 @@ wraps_note_lone_jump (const actor_t *actor, uint32_t partition)
     uint64_t to = part->recovery.jumps[0].to;
     if (part->role != ROLE_PRIMARY || !to)
         return;
-    uint64_t epoch = numbering_epoch_of (&actor->storage->cluster.view->numbering, to);
-    if (to == log_jump_target (actor->storage, part, epoch))
+    const numbering_t *numbering = &actor->storage->cluster.view->numbering;
+    uint64_t epoch = numbering_epoch_of (numbering, to);
+    uint64_t beyond = to - log_jump_target (actor->storage, part, epoch);
+    //  Before the upgrade that narrowed the ranges, the same random number led further into a wide one.
+    if (epoch < numbering->epoch ? beyond % (UINT64_C (1) << numbering->bits >> 3) == 0 : beyond == 0)
         wraps_note_jump (actor->process->sim, partition, &(part_jump_t) { .to = to });
 }
 
