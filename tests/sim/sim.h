@@ -607,6 +607,9 @@ void
 //  All copies are there and equal, everybody agrees. why: what is missing.
 bool
     check_settled (sim_t *sim, char *why, size_t size);
+//  Asserts that the totals and the owners' records of every storage actor match its entries.
+void
+    check_storages (sim_t *sim);
 void
     check_history (sim_t *sim);
 void

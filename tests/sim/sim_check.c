@@ -783,6 +783,18 @@ s_is_cut (const sim_t *sim, uint32_t key)
 }
 
 void
+check_storages (sim_t *sim)
+{
+    for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {
+        const process_t *process = process_at (sim, slot);
+        for (uint32_t at = 0; process && at < process->actors_count; at++) {
+            storage_verify (process->actors[at].storage);
+            storage_verify_owners (process->actors[at].storage);
+        }
+    }
+}
+
+void
 check_history (sim_t *sim)
 {
     uint32_t key = 0;

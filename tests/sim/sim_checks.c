@@ -122,6 +122,12 @@ s_begin_probes (sim_t *sim)
     }
     if (s_can_forward (sim))
         tool_add (TOOL_OF_PROBES, OP_SIZE, S_MAP);
+    if (s_can_forward (sim) && level >= FEATURE_WATCHES)
+        tool_add (TOOL_OF_PROBES, OP_CHANGES, S_MAP);
+    if (sim->ap && ap_side_is_served (sim) && !sim->plan.backup) {
+        s_add_probe (sim, OP_PUT, "probe", partition)->map = SIM_AP_MAP;
+        s_add_probe (sim, OP_GET, "probe", partition)->map = SIM_AP_MAP;
+    }
     if (s_can_forward (sim) && level >= FEATURE_TRANSACT)
         s_add_transaction (sim);
     s_state.probing_since = sim->now;

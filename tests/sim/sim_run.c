@@ -341,8 +341,8 @@ s_live (uint64_t seed, ingredients_t with, uint32_t copies, unsigned trace, tota
         if (++sim->totals.events > S_EVENTS_MAX)
             sim_fail (sim, "I8: no end after %d events: %s", S_EVENTS_MAX, run.missing);
     }
-    void (*const judges[]) (sim_t *) = { check_history, ap_side_check, lock_side_check, commit_side_check,
-                                         backup_side_check };
+    void (*const judges[]) (sim_t *) = { check_history,   check_storages,    ap_side_check,
+                                         lock_side_check, commit_side_check, backup_side_check };
     //  All but the first need a cluster that has settled.
     const size_t judges_count = with & WITH (permanent) ? 1 : sizeof judges / sizeof *judges;
     for (size_t at = 0; at < judges_count && !sim->failed && !sim->has_wiped; at++)
