@@ -203,6 +203,7 @@ typedef struct {
     migration_state_t moves[SIM_PARTITIONS_MAX]; // As far as they have come
     buf_t journal; // For the disk
     uint64_t batch;
+    uint64_t halt_told_at; // When the disk sent the newest ITEM_HALT
     bool cuts; // It writes a snapshot
     uint64_t limit; // The limit of its member that sim_full.c has given it
     buf_t parked; // The requests that sim_parked.c expects replies to
@@ -865,7 +866,7 @@ bool
 typedef void (scenario_fn) (sim_t *sim, char *why, size_t size);
 scenario_fn scenario_recovery_fork, scenario_recovery_wipe, scenario_recovery_complete,
     scenario_recovery_corrupt;
-scenario_fn scenario_offer_best, scenario_offer_living, scenario_only_jumps, scenario_log_ended,
+scenario_fn scenario_offer_best, scenario_offer_living, scenario_only_jumps,
     scenario_recover_restored, scenario_new_folder;
 
 //  sim_moves.c: in each state of a move, its source, its target and the coordinator die, stop, are cut off,

@@ -297,8 +297,10 @@ s_take (actor_t *self, const event_t *item)
         case ITEM_SYNCED:
             storage_synced (self->storage, item->a, local);
             break;
-        case ITEM_HALT:
-            storage_halt (self->storage, (halt_t) item->a, local);
+        case ITEM_HALT: // A pause shuffles the items, but a real pipe would keep their order
+            if (item->b >= self->halt_told_at)
+                storage_halt (self->storage, (halt_t) item->a, local);
+            self->halt_told_at = item->b > self->halt_told_at ? item->b : self->halt_told_at;
             break;
         case ITEM_PROBED:
             storage_end_disk_probe (self->storage, local);

@@ -162,7 +162,9 @@ s_judge_probes (sim_t *sim)
                      : !is_undisturbed ? S_UNNOTICED
                      : is_quick        ? S_WITHOUT_FAULTS
                                        : S_FAILOVER;
-    if (!failed || (!s_state.victim && !is_undisturbed && s_state.is_retracted)) {
+    //  A check that gets no answer does not claim that the cluster is healthy either.
+    bool is_retracted = s_state.is_retracted || sim->now > s_state.reported_at + S_FAILOVER;
+    if (!failed || (!s_state.victim && !is_undisturbed && is_retracted)) {
         sim->totals.probes += !failed;
         s_state.probing_since = 0;
         if (s_state.victim)

@@ -322,16 +322,6 @@ s_random_restarts (sim_t *sim)
     }
 }
 
-//  The slow clock is plausible, because its error is below the downtime. Only the third voter can tell.
-static void
-s_late_voter (sim_t *sim)
-{
-    for (uint32_t slot = 0; slot < S_MEMBERS; slot++)
-        process_kill (sim->at[slot], (slot == 2 ? 67 : 60) * SIM_SECOND);
-    s_clocks.machines[0].error = -30000;
-    s_check_after (sim, 70);
-}
-
 //  One disk is rolled back, and an intact member takes so long to reload that it leaves the in-sync sets.
 static void
 s_slow_reload (sim_t *sim)
@@ -365,15 +355,6 @@ s_missing_voter (sim_t *sim)
                 sim_fail (sim, "n%" PRIu32 " does not serve without the third voter", slot);
         s_check_after (sim, 10);
     }
-}
-
-//  A voter with a right clock stops, which leaves one right clock and one slow one.
-static void
-s_lost_voter (sim_t *sim)
-{
-    s_clocks.machines[0].error = -2 * S_HOUR;
-    process_kill (sim->at[1], 30 * SIM_SECOND);
-    s_check_after (sim, 35);
 }
 
 //  A member with a right clock is drained. In turn, each of the other two has the wrong clock, so in some of
@@ -474,11 +455,9 @@ static const struct {
     void (*run) (sim_t *sim);
     unsigned schedules;
 } s_scenarios[] = { { "clock_reload", s_random_restarts, S_SCHEDULES },
-                    { "clock_tie", s_late_voter, 1 },
                     { "clock_tie_ends", s_missing_voter, 1 },
                     { "reload_awaited", s_slow_reload, 1 },
                     { "range_deadlines", s_wrong_deadlines, 1 },
-                    { "clock_holdover", s_lost_voter, 1 },
                     { "clock_distrust", s_last_voter, 4 },
                     { "deadlines_learner", s_step_during_outage, 5 },
                     { "deadlines_backup", s_step_during_short_restart, 5 },

@@ -148,6 +148,7 @@ s_tell (process_t *process, item_t kind, uint32_t actor, uint64_t number)
     item->process = process->index;
     item->actor = actor;
     item->a = number;
+    item->b = process->sim->now;
     sim_at (process->sim, process->sim->now + chance_between (&process->sim->chance.disks, 10, 500), item);
 }
 

@@ -14,6 +14,8 @@
 #include "sim_pubsub.h"
 #include "protocol/op_options.h"
 
+#define S_PATIENT_DEADLINE_MS 8000
+
 enum { S_VIEW, S_REPLIES, S_PUBLISHED, S_MESSAGE, S_LONG_SCRIPT };
 
 typedef struct {
@@ -327,6 +329,8 @@ gateways_plan (sim_t *sim)
     plan_t *plan = &sim->plan;
     plan->gateways = true;
     plan->gateway_deadline = config_value (sim, CONFIG_gateway_deadline);
+    if (plan->ingredients & WITH (faultless)) // No call may fail, and contended keys can take a second
+        plan->gateway_deadline = S_PATIENT_DEADLINE_MS;
     plan->strict_order = config_value (sim, CONFIG_gateway_order);
     plan->gateway_mode = (gateway_mode_t) config_value (sim, CONFIG_gateway_mode);
 }

@@ -66,6 +66,13 @@ s_probe (sim_t *sim, const view_t *view, uint32_t partition)
     buf_clear (&body);
 }
 
+//  Other workloads can keep a tiny log full, so that an unlucky client gets BUSY every time.
+static bool
+s_may_starve (const sim_t *sim)
+{
+    return sim->plan.log_records || sim->plan.log_bytes;
+}
+
 void
 health_judge_on_reply (sim_t *sim, const route_t *route, bytes_t body)
 {
@@ -74,8 +81,11 @@ health_judge_on_reply (sim_t *sim, const route_t *route, bytes_t body)
     bool opened = wire_open (body, &reader);
     assert (opened);
     while (wire_next_reply (&reader, &reply) == WIRE_RECORD)
-        if (reply.status == ZGRID_OK || reply.status == ZGRID_NOTFOUND)
+        if (reply.status == ZGRID_OK || reply.status == ZGRID_NOTFOUND
+            || (reply.status == ZGRID_BUSY && s_may_starve (sim)))
             s_state.served_at[route->mark][reply.id - 1] = sim->now;
+        else
+            TRACE (sim, "a probe of p%" PRIu64 " gets %s", route->mark, status_name ((int) reply.status));
 }
 
 static uint64_t
@@ -93,9 +103,7 @@ s_find_unavailable (const sim_t *sim)
     for (uint32_t partition = 0; partition < sim->plan.partitions; partition++)
         if (s_served_at (partition) + S_PATIENCE <= sim->now)
             return partition;
-    //  Other workloads can keep a tiny log full, so that an unlucky client gets BUSY every time.
-    bool may_starve = sim->plan.log_records || sim->plan.log_bytes;
-    for (uint32_t client = 0; !may_starve && client < sim->clients_count; client++)
+    for (uint32_t client = 0; !s_may_starve (sim) && client < sim->clients_count; client++)
         for (uint32_t at = 0; at < SIM_WINDOW_MAX; at++) {
             const pending_t *pending = &sim->clients[client].pending[at];
             if (pending->open && pending->called + S_PATIENCE <= sim->now)

@@ -204,6 +204,7 @@ s_begin_procedure (sim_t *sim)
     s_state.after_faults -= !s_has_faults (sim);
     s_state.begun++;
     s_state.step = 0;
+    s_state.via = NULL;
     s_state.operator= (operator_t) { .sim = sim,
                                      .chance = &s_state.chance,
                                      .slips = chance_of (&s_state.chance, 0.4),
@@ -243,6 +244,9 @@ s_on_step (sim_t *sim, event_t *event)
         s_take_step (sim);
     else if (check_newest (sim) && !check_newest (sim)->restoring)
         s_begin_procedure (sim);
+    else if (check_newest (sim)
+             && !sim->plan.backup) // An attempt that timed out has begun a restore after all
+        (void) operator_try (&s_state.operator, NULL, &(unsigned) { 0 }, "restore abort");
     if (s_state.is_done)
         event_free (event);
     else

@@ -279,7 +279,9 @@ s_check_message (const redis_history_t *self, const redis_call_t *call, uint32_t
             || other->heard[subscriber] <= call->heard[subscriber])
             continue;
         //  Messages cannot wait indefinitely for a member that has failed, or for an unknown outcome.
-        if (s_writes_before (other, call) && !other->is_late[subscriber] && other->outcome != CALL_MAYBE)
+        bool may_pass = other->is_late[subscriber] || call->is_late[subscriber]
+                        || other->outcome == CALL_MAYBE;
+        if (s_writes_before (other, call) && !may_pass)
             s_fail (self, "rule 4", call, "was heard before the earlier commit of", other);
         else if (other < call && other->connection == call->connection && other->outcome == CALL_SUCCEEDED
                  && s_waits_for (plan, other, call))

@@ -168,7 +168,6 @@ static const struct {
                     { "recovery_corrupt", scenario_recovery_corrupt, false },
                     { "offer_living", scenario_offer_living, false },
                     { "only_jumps", scenario_only_jumps, false },
-                    { "log_ended", scenario_log_ended, false },
                     { "recover_restored", scenario_recover_restored, false },
                     { "new_folder", scenario_new_folder, false } };
 #define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])

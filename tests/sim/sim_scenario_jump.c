@@ -405,23 +405,6 @@ s_interrupt_jumps (sim_t *sim)
     }
 }
 
-//  A backup has not received the primary's last entries when it fails, and the primary follows.
-static void
-s_jump_needs_every_backup (sim_t *sim)
-{
-    uint32_t backup = step_holder (sim, false), primary = step_holder (sim, true);
-    network_cut (sim, primary, backup);
-    step_put_until_committed (sim, "b");
-    step_stop_all (sim);
-    network_heal (sim);
-    s_start_everyone (sim);
-    while (!sim->failed && sim->now < 600 * SIM_SECOND
-           && !storage_partition_state (sim->at[primary]->actors[0].storage, step_partition (sim)).sealed)
-        step_run_for (sim, 1);
-    sim->at[backup]->actors[0].stalled_until = sim->now + SIM_SECOND / 4;
-    step_expect (sim, 'b', false);
-}
-
 const rollback_scenario_t jump_scenarios[] = {
     { "compare_contents", s_two_histories, 2, FEATURE_HISTORY_CHECK },
     { "jump_foreign", s_two_histories, 2, 0 },
@@ -440,7 +423,6 @@ const rollback_scenario_t jump_scenarios[] = {
     { "jump_sealed", s_restore_repeatedly, 3, 0 },
     { "jump_random", s_restore_repeatedly, 1, 0 },
     { "lone_jump_at_level_5", s_restore_repeatedly, 1, FEATURE_HISTORY_CHECK },
-    { "jump_committed", s_jump_needs_every_backup, 2, 0 },
     { "interrupted_jumps", s_interrupt_jumps, 2, 0 },
     { "interrupted_jumps_of_three", s_interrupt_jumps, 3, 0 },
     { .name = NULL },

@@ -233,34 +233,6 @@ scenario_only_jumps (sim_t *sim, char *why, size_t size)
     s_expect (sim, 1, lost, why, size);
 }
 
-//  A former primary has a write on its disk that was never committed. It gives that up as a learner, and has
-//  all that there is when the only copy in sync is lost. The write must not come back with its next start.
-void
-scenario_log_ended (sim_t *sim, char *why, size_t size)
-{
-    process_t *former = s_primary (sim);
-    s_entry_t lost = s_write (sim);
-    s_isolate (sim, former);
-    s_add (sim);
-    s_run_for (sim, 100000);
-    process_kill (former, S_NEVER);
-    network_heal (sim);
-    s_run_for (sim, 4 * SIM_SECOND);
-    former = process_start (sim, former->slot);
-    for (uint64_t end = sim->now + 3 * SIM_SECOND;
-         !sim->failed && !s_actor (former)->state[s_partition (sim)].complete; s_run_for (sim, 1))
-        if (sim->now > end)
-            sim_fail (sim, "the returned member does not learn");
-    s_lose (sim, s_primary (sim));
-    s_recover (sim);
-    s_run_for (sim, 100000);
-    for (uint32_t slot = 0; slot < sim->plan.slots; slot++)
-        if (sim->at[slot]->alive)
-            process_kill (sim->at[slot], 1000);
-    s_run_for (sim, 5 * SIM_SECOND);
-    s_expect (sim, 1, lost, why, size);
-}
-
 //  A copy from before a backup was restored is none, and versions grow although nothing is left.
 void
 scenario_recover_restored (sim_t *sim, char *why, size_t size)

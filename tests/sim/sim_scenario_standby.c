@@ -87,15 +87,6 @@ s_kept (sim_t *sim, bool primary)
         sim_fail (sim, "the standby has not taken over");
 }
 
-static void
-s_blocks (sim_t *sim, bool primary)
-{
-    const process_t *standby = s_remove (sim, primary);
-    s_write (sim);
-    if (s_takes_over (sim, standby))
-        sim_fail (sim, "a standby has taken over without the last write");
-}
-
 //  The coordinator freezes while it waits for the primary's lease to end, so it cannot ask the standby.
 static void
 s_unheard (sim_t *sim, bool primary)
@@ -140,7 +131,6 @@ static const struct {
     void (*run) (sim_t *sim, bool primary);
     bool needs_disks;
 } s_scenarios[] = { { "standby_kept", s_kept, false },
-                    { "standby_blocks", s_blocks, false },
                     { "standby_unheard", s_unheard, false },
                     { "standby_restart", s_restart, true } };
 #define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])

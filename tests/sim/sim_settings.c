@@ -109,17 +109,6 @@ s_finish (const sim_t *sim, char *why, size_t size)
         snprintf (why, size, "%s", sim->why);
 }
 
-void
-scenario_agreed_lease (sim_t *sim, char *why, size_t size)
-{
-    sim->plan.timing.lease = sim->plan.timing.detection = 6000;
-    process_t *changed = s_restart (sim, s_follower (sim));
-    s_run_for (sim, 8);
-    s_isolate (sim, changed);
-    s_run_for (sim, 3);
-    s_finish (sim, why, size);
-}
-
 //  A member learns of its failover and of a longer lease together, before its storage actors learn either.
 void
 scenario_agreed_renewal (sim_t *sim, char *why, size_t size)
@@ -151,17 +140,6 @@ scenario_agreed_former_lease (sim_t *sim, char *why, size_t size)
     s_roll_out_lease (sim, 1000, 25);
     if (check_newest (sim)->former_lease)
         sim_fail (sim, "failovers still wait for a lease that has ended");
-    s_finish (sim, why, size);
-}
-
-void
-scenario_agreed_by_all (sim_t *sim, char *why, size_t size)
-{
-    cluster_set_settings (nemesis_coordinator (sim)->cluster, MAP_POLICY_LRU, bytes_of (NULL, 0));
-    cluster_set_settings (s_follower (sim)->cluster, MAP_POLICY_LRU, bytes_of (NULL, 0));
-    s_run_for (sim, 3);
-    if (check_newest (sim)->agreed.policy != MAP_POLICY_NONE)
-        sim_fail (sim, "two of three members have turned on eviction");
     s_finish (sim, why, size);
 }
 

@@ -14,7 +14,7 @@ void
 settings_side_start (sim_t *sim);
 
 //  Each is named after the rule that it tests, and needs three settled members with disks.
-scenario_fn scenario_agreed_lease, scenario_agreed_renewal, scenario_agreed_former_lease,
-    scenario_agreed_by_all, scenario_agreed_policy, scenario_too_small, scenario_implausible_limit;
+scenario_fn scenario_agreed_renewal, scenario_agreed_former_lease,
+    scenario_agreed_policy, scenario_too_small, scenario_implausible_limit;
 
 #endif
