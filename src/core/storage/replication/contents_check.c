@@ -145,6 +145,15 @@ s_post (storage_t *self, const partition_t *part, node_id_t node, peer_message_t
         replica_post (self, part, node, part->id % member->actors, message);
 }
 
+//  A merged jump may be only the place where the log on disk begins, which the judge must not compare with the
+//  targets of its own jumps. It still shows that nothing has been committed since.
+static part_jump_t
+s_last_jump (const partition_t *part)
+{
+    part_jump_t jump = part->recovery.jumps[0];
+    return jump.merged && jump.to != part->recovery.left.commit ? (part_jump_t) { .to = 0 } : jump;
+}
+
 //  The tables do not change meanwhile, so a lost batch is simply read again. So is one that lacked memory.
 static void
 s_send_batch (storage_t *self, partition_t *part, uint64_t now)
@@ -170,8 +179,7 @@ s_send_batch (storage_t *self, partition_t *part, uint64_t now)
                               .is_last = check->is_last, .batch = buf_bytes (&writer.batch),
                               .holders = buf_bytes (&writer.holders), .fences = buf_bytes (&writer.fences),
                               .last = part->recovery.left.last, .tenure = part->recovery.left.tenure,
-                              .jumped_from = part->recovery.jumps[0].from,
-                              .jumped_to = part->recovery.jumps[0].to));
+                              .jumped_from = s_last_jump (part).from, .jumped_to = s_last_jump (part).to));
     }
     buf_clear (&writer.batch);
     buf_clear (&writer.holders);

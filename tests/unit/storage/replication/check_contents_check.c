@@ -281,6 +281,23 @@ TEST_LOOP (a_loaded_replica_has_its_log_judged_before_anything_replaces_it, 0, 2
     ck_assert_uint_eq (s_copies.storage[1]->tallies[0].entries, 0); // Or the next start would save it again
 }
 
+//  Both logs have jumped to 2, but the replica's disk has lost everything up to entry 4.
+TEST (the_start_of_a_log_on_disk_is_not_taken_for_another_jump)
+{
+    s_has_disks = true;
+    storage_config_t config = s_config ();
+    copies_open_settled (&s_copies, 3, 2, &config);
+    for (unsigned number = 0; number < 10; number++)
+        s_write (OP_PUT, number);
+    s_pass (2000);
+    s_restart_backup ();
+    s_copies.storage[0]->partitions->recovery.jumps[0] = (part_jump_t) { .to = 2 };
+    s_copies.storage[1]->partitions->recovery.jumps[0] = (part_jump_t) { .to = 4, .merged = true };
+    s_set_row (0, 0);
+    s_pass (1000);
+    ck_assert_uint_eq (diverged_next (s_copies.storage[1]), DIVERGED_NONE);
+}
+
 TEST_LOOP (a_member_above_either_limit_drops_a_former_replica_that_others_have, 0, 2)
 {
     s_has_disks = true;
