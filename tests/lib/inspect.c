@@ -170,7 +170,8 @@ storage_verify_owners (storage_t *self)
         for (uint32_t local = 0; local < self->local_partitions; local++) {
             s_entry_place_t place = { &self->partitions[local], map_name (map) };
             store_t *store = map_store (map, local);
-            for (uint64_t at = 0; store && !store->hidden && at < INDEX_END;)
+            for (uint64_t at = 0;
+                 store && !store->hidden && replica_is_in_sync (place.part) && at < INDEX_END;)
                 at = index_visit (&store->index, at, s_verify_owner, &place);
         }
 }

@@ -44,8 +44,8 @@ storage_watch (storage_t *self, storage_commit_fn *committed, void *arg);
 void
 storage_verify (storage_t *self);
 
-//  Asserts that kept entries and owned tables match their owners' records. That need not hold while a replica
-//  is being copied, or after a fuzzer has forged log entries.
+//  Asserts that kept entries and owned tables match their owners' records. This leaves out replicas that are
+//  not in sync, and need not hold after a fuzzer has forged log entries.
 void
 storage_verify_owners (storage_t *self);
 

@@ -18,7 +18,7 @@
 #define S_TICK 2000     // Microseconds between the writes of a busy client
 #define S_TICK_BYTES 60 // About what a replica needs for one of them
 #define S_MULTIPLE 3
-#define S_OVERHEAD (S_KEYS * S_VALUE / 16) // For digests, the other clients, and keys that share a range
+#define S_OVERHEAD (S_KEYS * S_VALUE / 8) // For digests, the other clients, and keys that share a range
 
 typedef enum { S_FORMING, S_LOADING, S_AWAY, S_REPAIRING } phase_t;
 

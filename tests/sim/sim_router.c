@@ -138,7 +138,7 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
     assert (route.size == sizeof client);
     memcpy (&client, route.data, sizeof client);
     if (client >= SIM_TOOL_CLIENT && client < SIM_TOOL_CLIENT + TOOL_USERS) {
-        tool_on_reply ((tool_user_t) (client - SIM_TOOL_CLIENT), body);
+        tool_on_reply (self->sim, (tool_user_t) (client - SIM_TOOL_CLIENT), body);
         return;
     }
     if (client == SIM_PIPELINE_CLIENT) {

@@ -303,14 +303,14 @@ const procedure_t procedure_reload = { "turn on eviction", s_may_reload,
 #define S_PROTECTED "orders"
 #define S_PROTECTION_LEVEL 5 // As in map_setting.def
 
-//  The other schedules may lose or reject a write for reasons that have nothing to do with the flush.
+//  The other schedules may lose, repeat or reject a write for reasons that have nothing to do with the flush.
 static bool
 s_may_flush (sim_t *sim)
 {
     const plan_t *plan = &sim->plan;
     return !s_state.has_flushed && check_newest (sim)->level >= S_PROTECTION_LEVEL && !plan->later
            && !plan->reckless && !plan->rollbacks && !plan->memory_limit && !plan->full && !plan->allocations
-           && !plan->backup;
+           && !plan->backup && !plan->sessions_short;
 }
 
 static bool

@@ -82,6 +82,8 @@ s_send (process_t *via, tool_user_t user)
         wire_request (&body, self->last_id + 1 + at, request->op, bytes_str (request->map),
                       key.size ? &key : NULL, &request->value, &options);
     }
+    if (via->sim->trace > 1)
+        sim_say (via->sim, "tool %d sends %u requests through n%u", user, self->awaited, via->slot);
     router_submit (via, SIM_TOOL_CLIENT + user, buf_bytes (&body));
     buf_clear (&body);
 }
@@ -112,7 +114,7 @@ s_is_definite (unsigned status)
 }
 
 void
-tool_on_reply (tool_user_t user, bytes_t body)
+tool_on_reply (const sim_t *sim, tool_user_t user, bytes_t body)
 {
     s_tool_t *self = &s_tools[user];
     mp_reader_t reader;
@@ -127,6 +129,9 @@ tool_on_reply (tool_user_t user, bytes_t body)
         if (self->awaited && --self->awaited == 0)
             self->retry_at = 0;
         request->status = reply.status;
+        if (sim->trace > 1)
+            sim_say (sim, "tool %d: %s %s in map %s gets %s", user, op_info (request->op)->name, request->key,
+                     request->map, status_name ((int) reply.status));
         request->is_answered = s_is_definite (reply.status);
         if (reply.status == ZGRID_SESSION_EXPIRED)
             self->has_session = false;

@@ -37,7 +37,7 @@ const tool_request_t *
 const tool_request_t *
     tool_request (tool_user_t user, uint32_t index);
 void
-    tool_on_reply (tool_user_t user, bytes_t body);
+    tool_on_reply (const sim_t *sim, tool_user_t user, bytes_t body);
 
 //  Writes a key with that prefix that belongs to the partition.
 void
