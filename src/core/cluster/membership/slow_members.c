@@ -239,6 +239,17 @@ s_min_sync (const view_t *view)
     return most;
 }
 
+//  True if writes are rejected without this member, even one that has no replicas yet. Slow writes are better
+//  than none.
+static bool
+s_is_needed (const view_t *view, node_id_t id)
+{
+    uint32_t others = 0;
+    for (const member_t *member = view->members; member < view->members + view->members_count; member++)
+        others += member->id != id && !member->witness && member->status == MEMBER_UP;
+    return others < s_min_sync (view);
+}
+
 typedef struct {
     const view_t *view;
     node_id_t without;
@@ -272,7 +283,7 @@ s_find_obstacle (const draft_t *draft, node_id_t id, s_delay_t delay)
     }
     if (fewest == 0)
         return "it has the last in-sync replica of a partition";
-    if (fewest < s_min_sync (view))
+    if (fewest < s_min_sync (view) || s_is_needed (view, id))
         return "fewer replicas than min_sync would remain";
     if (view->voters_count == 1 && view->voters[0] == id)
         return "it is the only voter";
@@ -321,23 +332,13 @@ slow_members_decide (draft_t *draft)
     }
 }
 
-//  True if writes are rejected unless a quarantined member returns. Slow writes are better than none.
-static bool
-s_is_needed (const view_t *view)
-{
-    uint32_t available = 0;
-    for (uint32_t index = 0; index < view->members_count; index++)
-        available += !view->members[index].witness && view->members[index].status == MEMBER_UP;
-    return available < s_min_sync (view);
-}
-
 //  A commit waits for up to two syncs, and a test of the disk for one, so the bar for returning is higher.
 bool
 slow_members_holds (const cluster_t *self, node_id_t id)
 {
     const peer_t *peer = peer_find (self, id);
     uint64_t limit = self->config.slow_wait;
-    if (!peer || s_is_needed (self->known->view))
+    if (!peer || s_is_needed (self->known->view, id))
         return false;
     if (s_stall (self, peer))
         return true;

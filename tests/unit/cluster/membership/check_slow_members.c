@@ -185,6 +185,17 @@ TEST (a_quarantined_member_returns_if_writes_need_it)
     ck_assert_uint_eq (s_count_quarantines (), 1);
 }
 
+TEST (a_needed_member_returns_although_it_has_no_replica_left)
+{
+    s_begin (3, VIEW_LEVEL);
+    s_slow_disk_for (30000, s_one, 4000);
+    ck_assert_uint_eq (grid_admin (&s_grid, s_leader, "set copies 3", NULL), 0);
+    ck_assert_uint_eq (grid_admin (&s_grid, s_leader, "map orders min_sync 3", NULL), 0);
+    s_slow_disk_for (10000, s_one, 4000);
+    ck_assert_uint_eq (s_quarantine (s_one), LINK_NONE);
+    ck_assert_uint_eq (s_count_quarantines (), 1);
+}
+
 TEST (a_shorter_delay_is_a_hint_even_at_a_member_that_does_not_vote)
 {
     s_begin (4, VIEW_LEVEL);
