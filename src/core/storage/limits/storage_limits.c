@@ -335,6 +335,17 @@ limits_can_borrow (storage_t *self, uint64_t bytes, uint64_t now)
     return !limits_is_far_over (self) && s_is_evictable (self, bytes, now);
 }
 
+//  The measurement may be out of date, so it must cover the loan with a margin.
+static bool
+s_can_borrow_entries (storage_t *self, uint64_t entries, uint64_t now)
+{
+    int64_t debt = -limits_entries_left (self),
+            most = (int64_t) (portion_most (&self->limits->entries) / S_BORROW);
+    footprint_measure (self, now);
+    return debt <= most
+           && (int64_t) entries + 2 * most <= (int64_t) footprint_node_basis (self).reducible.entries;
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Writes
 
@@ -367,8 +378,11 @@ s_others_will_evict (storage_t *self, const s_limit_t *limit, s_usage_t usage, s
         return true;
     if (map_policy_evicts_all (limits_policy (self)))
         return !limits_is_far_over (self) || s_is_evictable (self, more.bytes, now);
-    return portion_covers (limit->entries, usage.entries + more.entries) && s_missing (self, more.bytes)
-           && limits_can_borrow (self, more.bytes, now);
+    bool lacks_entries = !portion_covers (limit->entries, usage.entries + more.entries);
+    bool lacks_bytes = s_missing (self, more.bytes) > 0;
+    return (lacks_entries || lacks_bytes)
+           && (!lacks_entries || s_can_borrow_entries (self, more.entries, now))
+           && (!lacks_bytes || limits_can_borrow (self, more.bytes, now));
 }
 
 //  This actor has nothing to evict, but others have, and will.

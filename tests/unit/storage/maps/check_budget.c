@@ -176,6 +176,28 @@ TEST (a_full_cache_makes_room_for_a_large_value)
 }
 
 //  One actor's keys filled the cache before all others came.
+//  Only the map has a policy, so the node cannot take for granted that something can be evicted.
+TEST_LOOP (an_actor_without_entries_borrows_from_those_that_can_evict, 0, 2)
+{
+    s_open (160, 0, MAP_POLICY_NONE);
+    s_limit_map (0, _i ? MAP_POLICY_LRU : MAP_POLICY_NONE);
+    unsigned late = 0;
+    for (unsigned number = 0; number < 800; number++) {
+        for (uint32_t at = 0; number == 400 && at < ACTORS; at++) // They measure what they can evict
+            storage_tick (s_rig.storage[at], s_rig.moment.now += 100);
+        char key[16];
+        snprintf (key, sizeof key, "key%u", number);
+        if (s_actor (key) == 0)
+            late = number;
+        else
+            (void) s_do (OP_PUT, number, 10);
+    }
+    ck_assert_uint_eq (s_do (OP_PUT, late, 10), _i ? ZGRID_OK : ZGRID_NOMEM);
+    for (unsigned tick = 0; tick < 10 * ACTORS; tick++)
+        storage_tick (s_rig.storage[tick % ACTORS], s_rig.moment.now += 10);
+    ck_assert_uint_le (s_entries (), 160);
+}
+
 TEST (who_comes_late_gets_its_share)
 {
     enum { LIMIT = 4000 };
