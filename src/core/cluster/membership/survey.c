@@ -21,11 +21,9 @@ s_is_requested (const cluster_t *self, const member_t *member)
 }
 
 static void
-s_ping (cluster_t *self, node_id_t node)
+s_send_ping (cluster_t *self, peer_t *peer)
 {
-    peer_t *peer = peer_find (self, node);
-    if (!peer || peer->survey.asked == self->survey.number)
-        return;
+    const node_id_t node = peer->id;
     peer->survey.asked = self->survey.number;
     if (node == self->coordinator)
         cluster_send (self, node, PEER_MESSAGE (FETCH, .version = self->known->view->version));
@@ -44,9 +42,11 @@ static void
 s_ping_all (cluster_t *self)
 {
     const view_t *view = self->known ? self->known->view : NULL;
-    for (uint32_t at = 0; view && at < view->members_count; at++)
-        if (s_is_requested (self, &view->members[at]))
-            s_ping (self, view->members[at].id);
+    for (uint32_t at = 0; view && at < view->members_count; at++) {
+        peer_t *peer = peer_find (self, view->members[at].id);
+        if (s_is_requested (self, &view->members[at]) && peer && peer->survey.asked != self->survey.number)
+            s_send_ping (self, peer);
+    }
 }
 
 static void
@@ -58,6 +58,7 @@ s_begin (cluster_t *self)
     survey->number++;
     survey->begun_at = self->now;
     survey->open = true;
+    survey->has_repeated = false;
     buf_t before = survey->reports_before;
     survey->reports_before = survey->reports;
     survey->reports = before;
@@ -91,6 +92,22 @@ s_ends (const cluster_t *self)
     return self->survey.begun_at + patience;
 }
 
+//  A member that has only just joined ignores the first ping, because it does not know the sender yet. So those
+//  that have not answered are asked again halfway. Returns when to call this next.
+static uint64_t
+s_repeat (cluster_t *self)
+{
+    survey_t *survey = &self->survey;
+    uint64_t halfway = (survey->begun_at + s_ends (self)) / 2;
+    if (survey->has_repeated || self->now < halfway)
+        return survey->has_repeated ? s_ends (self) : halfway;
+    survey->has_repeated = true;
+    for (peer_t *peer = self->peers; peer < self->peers + self->peers_count; peer++)
+        if (peer->survey.asked == survey->number && peer->survey.surveyed < survey->number)
+            s_send_ping (self, peer);
+    return s_ends (self);
+}
+
 uint64_t
 survey_tick (cluster_t *self)
 {
@@ -100,7 +117,7 @@ survey_tick (cluster_t *self)
             s_ping_all (self);
         survey->open = survey->open && self->now < s_ends (self) && !s_is_complete (self);
         if (survey->open || survey->wanted <= survey->number)
-            return survey->open ? s_ends (self) : CLUSTER_NEVER;
+            return survey->open ? s_repeat (self) : CLUSTER_NEVER;
         s_begin (self);
     }
 }

@@ -54,6 +54,19 @@ TEST (all_who_live_answer_at_once)
     }
 }
 
+TEST (a_member_that_misses_the_first_ping_is_asked_again)
+{
+    unsigned asker = grid_begin (&s_grid, 3), other = (asker + 1) % 3;
+    s_grid.nodes[other].cut = true;
+    s_asker = asker;
+    s_survey = cluster_survey (s_grid.nodes[asker].cluster, s_grid.now);
+    s_grid.nodes[asker].next = s_grid.now;
+    grid_run (&s_grid, 2 * GRID_DELAY_MAX);
+    s_grid.nodes[other].cut = false;
+    grid_until (&s_grid, 2000, s_over);
+    ck_assert (s_answers (other));
+}
+
 TEST (who_has_just_died_does_not_answer_though_the_view_says_up)
 {
     unsigned coordinator = grid_begin (&s_grid, 3);
