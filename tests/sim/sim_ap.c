@@ -321,12 +321,18 @@ s_partition_settled (sim_t *sim, uint32_t partition, char *why, size_t size)
 }
 
 bool
-ap_side_settled (sim_t *sim, char *why, size_t size)
+ap_side_is_replicated (sim_t *sim, char *why, size_t size)
 {
     for (uint32_t partition = 0; sim->ap && partition < sim->plan.partitions; partition++)
         if (!s_partition_settled (sim, partition, why, size))
             return false;
-    return ap_retry_settled (sim, why, size);
+    return true;
+}
+
+bool
+ap_side_settled (sim_t *sim, char *why, size_t size)
+{
+    return ap_side_is_replicated (sim, why, size) && ap_retry_settled (sim, why, size);
 }
 
 bool

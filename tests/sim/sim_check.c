@@ -485,7 +485,7 @@ s_check_primary (actor_t *actor, uint32_t partition, const partition_state_t *be
     uint64_t seq = check->last[partition];
     bool empty = !actor->process->disk && !before->leftover
                  && (before->role == ROLE_NONE || (before->role == ROLE_LEARNER && !before->complete));
-    while (seq && check->log[partition][seq].epoch >= now->epoch)
+    while (seq && check->log[partition][seq].epoch >= now->tenure)
         seq--;
     if (seq && empty)
         sim_fail (sim, "I4: n%" PRIu32 " takes over p%" PRIu32 " in epoch %" PRIu64 " without data",

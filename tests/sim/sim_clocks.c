@@ -28,6 +28,7 @@
 typedef struct {
     int64_t error;      // How far its wall clock is ahead
     int64_t load_error; // The same for the time by which its disk was loaded
+    int64_t used_error; // And for the time that its beacon has last published, which runs on the boot clock
     unsigned reloads;
     uint64_t last_write;
     int64_t step_at_stop; // The steps that its disk has recorded; later ones count as downtime
@@ -74,13 +75,14 @@ s_wall_time (const sim_t *sim)
 int64_t
 clocks_error (const process_t *process)
 {
-    return s_clocks.excused ? 0 : s_clocks.machines[process->slot].error - cluster_skew (process->cluster);
+    return s_clocks.excused ? 0 : s_clocks.machines[process->slot].used_error;
 }
 
 cluster_load_time_t
 clocks_start (const process_t *process, bool returns)
 {
     machine_t *machine = &s_clocks.machines[process->slot];
+    machine->used_error = machine->error;
     if (!machine->reloads)
         machine->load_error = machine->error;
     int64_t offset = (int64_t) (s_wall_time (process->sim) - process_local (process)) + machine->load_error;
@@ -117,7 +119,7 @@ clocks_turn (process_t *process)
     machine_t *machine = &s_clocks.machines[process->slot];
     cluster_clock (process->cluster, process_local (process), s_wall_time (sim) + (uint64_t) machine->error);
     cluster_time_state_t state = cluster_time_state (process->cluster);
-    int64_t error = machine->error - cluster_skew (process->cluster);
+    int64_t error = machine->used_error = machine->error - cluster_skew (process->cluster);
     if (process->slot == s_clocks.wrong_slot && state != CLUSTER_TIME_KNOWN)
         s_clocks.changed_at = s_true_time (sim);
     //  An only voter has nothing to go by if it starts, or if its clock is set. A view that a process has

@@ -84,8 +84,9 @@ s_stop_another (operator_t *self)
     if (self->other->alive)
         return sim->now > self->step_began + 3 * SIM_SECOND;
     //  Late messages can make the quorum look lost already, and the member then rightly stops waiting.
-    if (sim->plan.is_punctual && view_member (view, self->member->id) && view->voters_count > 1
-        && !view_quorum (view, s_is_alive, self))
+    const member_t *crashed = view_member (view, self->member->id);
+    bool is_missed = crashed && (crashed->status == MEMBER_SUSPECT || view_is_voter (view, crashed->id));
+    if (sim->plan.is_punctual && is_missed && view->voters_count > 1 && !view_quorum (view, s_is_alive, self))
         sim_fail (sim,
                   "operator: n%" PRIu32 " has stopped, although the quorum needs it while n%" PRIu32
                   " is down",

@@ -244,9 +244,6 @@ s_on_step (sim_t *sim, event_t *event)
         s_take_step (sim);
     else if (check_newest (sim) && !check_newest (sim)->restoring)
         s_begin_procedure (sim);
-    else if (check_newest (sim)
-             && !sim->plan.backup) // An attempt that timed out has begun a restore after all
-        (void) operator_try (&s_state.operator, NULL, &(unsigned) { 0 }, "restore abort");
     if (s_state.is_done)
         event_free (event);
     else
@@ -270,6 +267,18 @@ operator_start (sim_t *sim)
     s_state.chance = chance_named (sim->seed, "operator");
     s_state.after_faults = 1;
     sim_at (sim, SIM_SECOND, event_new (s_on_step, bytes_of (NULL, 0)));
+}
+
+void
+operator_undo_late_commands (sim_t *sim)
+{
+    process_t *via = nemesis_coordinator (sim);
+    if (!(sim->plan.ingredients & WITH (operator)) || !via || !via->view)
+        return;
+    if (via->view->restoring && !sim->plan.backup && s_state.procedure != &procedure_mistaken_restore)
+        process_admin (via, (bytes_t[]) { bytes_str ("restore"), bytes_str ("abort") }, 2);
+    else if (via->view->moves_paused && s_state.procedure != &procedure_add_member)
+        process_admin (via, (bytes_t[]) { bytes_str ("rebalance"), bytes_str ("resume") }, 2);
 }
 
 void

@@ -18,6 +18,10 @@ void
 void
     operator_configure (process_t *process);
 
+//  An attempt that timed out may take effect after the command that was meant to undo it.
+void
+    operator_undo_late_commands (sim_t *sim);
+
 //  True if the schedule has no operator, or if the last procedure has finished.
 bool
     operator_is_done (const sim_t *sim);

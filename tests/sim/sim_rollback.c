@@ -63,7 +63,7 @@ s_can_spare_a_disk (sim_t *sim, const view_t *view)
     for (uint32_t at = 0; at < view->partitions; at++)
         if (view->parts[at].reps_count < 2)
             return false;
-    return true;
+    return ap_side_is_replicated (sim, (char[SIM_WHY_MAX]) { 0 }, SIM_WHY_MAX);
 }
 
 //  A snapshot from before the last two starts would be rejected, and one with other voters may be a quorum.

@@ -258,6 +258,7 @@ s_reload (operator_t *self)
     if (!self->member || self->member->self.witness)
         return false;
     s_state.has_reloaded = true;
+    self->number = (uint32_t) view_member (check_newest (self->sim), self->member->id)->generation;
     for (uint32_t slot = 0; slot < self->sim->plan.slots_max; slot++)
         if (!self->slips || slot != self->member->slot)
             s_reload_machine (self->sim, slot);
@@ -277,8 +278,9 @@ s_notice_forgotten_member (operator_t *self)
     if (member->status != MEMBER_SUSPECT && process_of (sim, member->id)->alive)
         self->step_began = sim->now;
     uint64_t waits = member_starts (member) ? sim->plan.return_wait * 1000 : 0;
-    if ((member->status == MEMBER_SUSPECT || !self->member->alive)
-        && sim->now + SIM_SECOND / 2 > self->step_began + waits)
+    bool was_away = member->status == MEMBER_SUSPECT || !self->member->alive
+                    || (uint32_t) member->generation != self->number;
+    if (was_away && sim->now + SIM_SECOND / 2 > self->step_began + waits)
         return true;
     if (view->agreed.policy == MAP_POLICY_LRU)
         sim_fail (sim, "operator: eviction is on, although n%" PRIu32 " has not agreed", self->member->slot);

@@ -152,6 +152,7 @@ s_on_look (sim_t *sim, event_t *event)
                 break;
             }
             s_give_up_lost_members (sim);
+            operator_undo_late_commands (sim);
             if (!operator_is_done (sim)) // The operator has a time limit for each step
                 run->heal_until = sim->now + S_PATIENCE;
             else if (!clients_done (sim))

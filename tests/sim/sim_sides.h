@@ -39,6 +39,9 @@ bool
     ap_side_read (const process_t *process, bytes_t key, buf_t *out, reply_t *reply);
 //  All copies of it are equal. why: what is missing.
 bool
+    ap_side_is_replicated (sim_t *sim, char *why, size_t size);
+//  The same, and no repeated write is in transit.
+bool
     ap_side_settled (sim_t *sim, char *why, size_t size);
 //  Then: nothing was invented, nothing deleted is back, nothing is lost that a living member wrote.
 void

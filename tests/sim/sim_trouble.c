@@ -30,7 +30,7 @@ static const struct {
     { FINDING_STALLED, S_ANY_FAULT, 2 * S_RECOVERY },
     { FINDING_SLOW, S_ANY_FAULT, S_QUARANTINE },
     { FINDING_SLOW_QUORUM, S_BIT (S_DISK), S_QUARANTINE },
-    { FINDING_STOPPING, S_BIT (S_STOPPING), S_RECOVERY },
+    { FINDING_STOPPING, S_BIT (S_STOPPING) | S_BIT (S_DOWN), S_RECOVERY },
     { FINDING_DISK, S_BIT (S_DISK), S_ALARM },
     { FINDING_STUCK_THREAD, S_BIT (S_FROZEN), S_ALARM },
 };
@@ -69,8 +69,8 @@ static bool
 s_has_bad_weather (const sim_t *sim)
 {
     const network_t *network = sim->network;
-    return network->loss > 0 || network->latency_max > 10000 || network->queue_max != UINT32_MAX
-           || sim->totals.weather != s_state.weather_changes
+    return network->loss > 0 || network->duplication > 0 || network->latency_max > 10000
+           || network->queue_max != UINT32_MAX || sim->totals.weather != s_state.weather_changes
            || (!network->impaired && sim->now < s_state.stragglers_until);
 }
 
