@@ -739,6 +739,7 @@ struct plan {
     numbering_t numbering; // All 0 selects the default
     bool backup;        // Backups are made, or one is restored
     uint64_t zones;     // Four bits for each slot, which choose its zone; 0: there are no zones
+    bool reorders;    // Messages overtake each other during the faults
     bool is_punctual; // Messages are late only in bad weather
     bool on_time;   // No faults, no drift: for figures
     bool settings;      // Members are configured with different leases

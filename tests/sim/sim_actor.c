@@ -222,8 +222,8 @@ s_execute (actor_t *self, event_t *event)
     bool good = wire_open (event_body (event), &served->batch.reader);
     assert (good);
     wire_begin (&served->out);
-    bool more = storage_batch (self->storage, &served->batch, &served->out, S_REPLY_MAX);
-    assert (!more);
+    while (storage_batch (self->storage, &served->batch, &served->out, served->out.size + S_REPLY_MAX))
+        continue; // A real actor would send its replies in several messages
     if (served->batch.parked)
         parked_note (self, &event->route, event_body (event), buf_bytes (&served->out));
 }

@@ -74,9 +74,7 @@ full_side_plan (sim_t *sim)
     uint64_t entries = config_value (sim, CONFIG_memory_entries);
     self->counts_entries = entries > 0;
     self->limit = entries ? entries : S_BYTES;
-    //  The backups of a larger member can fill a small one, which then rightly reports rejected writes.
-    self->is_unequal = !(sim->plan.ingredients & WITH (faultless))
-                       && choose_if (sim->seed, "unequal limits", 0.4);
+    self->is_unequal = choose_if (sim->seed, "unequal limits", 0.4);
     self->factor = factors[choose_below (sim->seed, "higher limits", self->is_unequal ? 3 : 4)];
     self->lowered_at = choose_between (sim->seed, "lower limits", 3 * SIM_SECOND, 6 * SIM_SECOND);
     self->reload_gap = gaps[choose_below (sim->seed, "time between reloads", 4)];

@@ -125,7 +125,8 @@ s_impair (sim_t *sim, uint64_t peers)
     sim->totals.bad_links++;
 }
 
-//  A member without replicas never waits for its disk, so it cannot tell the others that this is slow too.
+//  A member without replicas never waits for its disk, so it cannot tell the others that this is slow too. The
+//  same may be true of one that syncs late.
 static bool
 s_uses_all_disks (const view_t *view)
 {
@@ -147,7 +148,8 @@ s_choose_slowness (sim_t *sim)
     uint32_t kind = chance_below (chance, 8);
     if (kind < 2 || !s_state.victim->actors_count)
         return;
-    bool affects_all = kind == 7 && !s_is_permanent (sim) && s_uses_all_disks (check_newest (sim));
+    bool affects_all = kind == 7 && !s_is_permanent (sim) && !sim->plan.later
+                       && s_uses_all_disks (check_newest (sim));
     s_state.sickness = kind < 4 || !s_state.victim->disk ? SICK_STARVED
                        : affects_all                     ? SICK_ALL_DISKS
                                                          : SICK_SLOW_DISK;
@@ -367,9 +369,10 @@ s_check_writable (sim_t *sim, uint32_t partition)
 static bool
 s_has_poor_request_link (const sim_t *sim)
 {
+    bool lacks_detour = sim->plan.commits && s_state.sickness == SICK_ONE_LINK; // sim_commit.c uses no router
     for (uint32_t at = 0; at < 2 * sim->plan.slots; at++) {
         const impairment_t *link = &sim->network->impairments[CHANNEL_REQUESTS][at % 2][at / 2];
-        if (link->delay || (link->loss > 0 && link->loss < 1))
+        if (link->delay || (link->loss > 0 && (link->loss < 1 || lacks_detour)))
             return true;
     }
     return false;
@@ -407,7 +410,8 @@ s_check_slow_member (sim_t *sim, const view_t *view)
                     || (s_state.sickness == SICK_SLOW_DISK && !disk_is_later (sim, victim->slot));
     if (s_state.sickness == SICK_ALL_DISKS && member_is_slow (member))
         sim_fail (sim, "I10: n%" PRIu32 " is quarantined, although all disks are slow", victim->slot);
-    bool is_out = member && member->quarantined == LINK_STUCK;
+    bool is_stuck = s_state.sickness == SICK_STUCK_ACTOR || s_state.sickness == SICK_STUCK_JOURNAL;
+    bool is_out = is_stuck && member && member->quarantined == LINK_STUCK;
     if (s_state.is_out && !is_out && !s_state.over)
         sim_fail (sim, "I10: n%" PRIu32 " has returned, although it is still stuck", victim->slot);
     s_state.is_out = is_out;

@@ -203,6 +203,12 @@ s_add_messages (sequence_t *self, const redis_call_t *call)
         precedence_not_after (self->graph, s_operation (self, call, 0), call->heard[at]);
 }
 
+static bool
+s_is_single_read (const redis_call_t *call)
+{
+    return call->count == 1 && call->accesses[0].kind == ACCESS_READ;
+}
+
 static void
 s_add_connection_order (sequence_t *self, const redis_call_t *later)
 {
@@ -210,6 +216,9 @@ s_add_connection_order (sequence_t *self, const redis_call_t *later)
         //  A call with an unknown outcome may take effect after calls that the gateway received later.
         bool is_concurrent = earlier->outcome == CALL_SUCCEEDED && earlier->answered > later->sent;
         if (earlier->connection != later->connection || (!is_concurrent && earlier->packet != later->packet))
+            continue;
+        //  A router relies on its connections to keep the order of reads that it sends only once.
+        if (self->history->sim->plan.reorders && s_is_single_read (earlier) && s_is_single_read (later))
             continue;
         bool waits = s_waits_for (&self->history->sim->plan, earlier, later);
         for (uint32_t from = 0; from == 0 || from < earlier->count; from++)

@@ -218,6 +218,7 @@ s_set_up (sim_t *sim)
     network->latency_max = 10000;
     network->queue_max = UINT32_MAX;
     network->in_order = chance_of (chance, 0.3);
+    sim->plan.reorders = !network->in_order;
     network->refuses = chance_of (chance, 0.5);
     for (uint32_t key = 0; key < sim->plan.keys; key++) {
         snprintf (sim->keys[key], sizeof sim->keys[key], "key%" PRIu32, key);

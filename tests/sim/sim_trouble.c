@@ -86,6 +86,10 @@ s_observe_process (const process_t *process)
         s_note (process, S_NETWORK, sim->now);
     if (!sim->plan.is_punctual) // A late message can make any member look silent, but only for a moment
         s_state.seen_at[process->slot][S_NETWORK] = sim->now;
+    //  The others send a member's messages to a copy of it, until that has been refused.
+    const process_t *copy = sim->at[sim->plan.slots_max];
+    if (copy && copy->id == process->id)
+        s_note (process, S_NETWORK, copy->alive ? sim->now : copy->ended);
     if (process->stopping)
         s_note (process, S_STOPPING, sim->now);
     if (!process->alive)
