@@ -232,7 +232,7 @@ health_judge_after_beacon (process_t *process)
     health_report_t result = s_end_check (process);
     sim->totals.health_checks++;
     TRACE (sim, "check at n%" PRIu32 ": %s", process->slot, result.fault ? result.fault : "healthy");
-    //  A burst of writes can outrun the evictions of a tiny cache, which then rightly reports that it is full.
+    //  A burst of writes can outrun the evictions of a tiny cache, which then rightly reports that.
     if (sim->plan.faultless && !sim->plan.full && (result.fault || result.hint))
         sim_fail (sim, "I13: check reports \"%s\" in a run without faults",
                   result.fault ? result.fault : result.hint);

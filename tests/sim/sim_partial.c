@@ -125,8 +125,8 @@ s_impair (sim_t *sim, uint64_t peers)
     sim->totals.bad_links++;
 }
 
-//  A member without replicas never waits for its disk, so it cannot tell the others that this is slow too. The
-//  same may be true of one that syncs late.
+//  A member without replicas never waits for its disk, so it cannot tell the others that this is slow too.
+//  The same may be true of one that syncs late.
 static bool
 s_uses_all_disks (const view_t *view)
 {
@@ -387,7 +387,7 @@ s_check_locked_keys (sim_t *sim, const view_t *view, uint32_t partition)
                                         : (oldest_lock_t) { 0 };
     //  A resolver has to look twice to see that a sliced transaction makes no progress.
     uint64_t limit = s_outage_max () + (lock.is_slice ? INTENT_PATIENCE_MS * 1000 : 0);
-    //  If slow disks stay in the in-sync sets, each of the resolver's requests may take longer than its deadline.
+    //  If slow disks stay in sync, each of the resolver's requests may take longer than its deadline.
     bool is_too_slow = s_state.sickness == SICK_ALL_DISKS || s_state.sickness == SICK_SLOW_VOTES;
     //  Behind a slow link, the other workloads keep a tiny log too full for them.
     is_too_slow |= sim->network->impaired && (sim->plan.log_records || sim->plan.log_bytes);

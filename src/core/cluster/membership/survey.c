@@ -92,8 +92,8 @@ s_ends (const cluster_t *self)
     return self->survey.begun_at + patience;
 }
 
-//  A member that has only just joined ignores the first ping, because it does not know the sender yet. So those
-//  that have not answered are asked again halfway. Returns when to call this next.
+//  A member that has only just joined ignores the first ping, because it does not know the sender yet. So
+//  those that have not answered are asked again halfway. Returns when to call this next.
 static uint64_t
 s_repeat (cluster_t *self)
 {

@@ -145,8 +145,8 @@ s_post (storage_t *self, const partition_t *part, node_id_t node, peer_message_t
         replica_post (self, part, node, part->id % member->actors, message);
 }
 
-//  A merged jump may be only the place where the log on disk begins, which the judge must not compare with the
-//  targets of its own jumps. It still shows that nothing has been committed since.
+//  A merged jump may be only the place where the log on disk begins, which the judge must not compare with
+//  the targets of its own jumps. It still shows that nothing has been committed since.
 static part_jump_t
 s_last_jump (const partition_t *part)
 {

@@ -228,8 +228,8 @@ void
 replica_report_damage (storage_t *self, uint64_t now);
 
 //  snapshot_sender.c: sends the snapshot --------------------------------------------------
-//  Snapshots do not contain the IDs that order messages (replication 24), so a primary logs them once more when
-//  it begins one, for a learner or for its disk. If it cannot write, only their order is lost.
+//  Snapshots do not contain the IDs that order messages (replication 24), so a primary logs them once more
+//  when it begins one, for a learner or for its disk. If it cannot write, only their order is lost.
 void
 replica_log_publications (storage_t *self, partition_t *part, uint64_t now);
 void
