@@ -24,12 +24,13 @@ static void
 s_send_ping (cluster_t *self, peer_t *peer)
 {
     const node_id_t node = peer->id;
+    bool is_first = peer->survey.asked != self->survey.number;
     peer->survey.asked = self->survey.number;
     if (node == self->coordinator)
         cluster_send (self, node, PEER_MESSAGE (FETCH, .version = self->known->view->version));
     if (peer->about.level || peer->survey.unreported < S_UNREPORTED_MAX) {
         cluster_send (self, node, &(peer_message_t) { .type = PEER_REPORT_PLEASE });
-        peer->survey.unreported += !peer->about.level;
+        peer->survey.unreported += is_first && !peer->about.level;
     }
     bytes_t no_updates = bytes_str ("\x90"); // An empty array
     cluster_send (
