@@ -470,9 +470,10 @@ heartbeat_on_hb_ack (cluster_t *self, node_id_t from, const peer_message_t *mess
     //  Later than that only if its machine has started again, and its clock with it
     if (ack->clock > peer->voter.clock || peer->voter.clock - ack->clock > 4 * self->config.timing.lease)
         peer->voter.clock = ack->clock;
-    if (ack->sent_at
-        && (ack->cfg > peer->voter.ack_cfg
-            || (ack->cfg == peer->voter.ack_cfg && ack->sent_at > peer->voter.ack_sent_at))) {
+    //  The latest heartbeat counts, and not the highest `cfg`. That goes back if the voter has accepted a
+    //  change of voters which a later coordinator has not continued.
+    if (ack->sent_at > peer->voter.ack_sent_at
+        || (ack->sent_at && ack->sent_at == peer->voter.ack_sent_at && ack->cfg > peer->voter.ack_cfg)) {
         peer->voter.ack_cfg = ack->cfg;
         peer->voter.ack_sent_at = ack->sent_at;
         s_renew (self);

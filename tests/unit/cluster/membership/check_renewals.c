@@ -1,5 +1,6 @@
 //  check_renewals: how long a failover waits, in virtual time.
 //  SPDX-License-Identifier: MPL-2.0
+#include "cluster/cluster_impl.h"
 #include "lib/grid.h"
 #include "lib/test.h"
 
@@ -55,4 +56,19 @@ TEST_LOOP (a_silent_member_is_replaced_as_soon_as_it_is_suspected, 0, 3)
 TEST (an_older_level_waits_for_the_full_lease)
 {
     ck_assert_uint_gt (s_failover_time (3, 1, true), 1200);
+}
+
+//  The voter had accepted a change of voters, which the next coordinator has replaced with the old set.
+TEST (a_voter_renews_leases_after_its_change_of_voters_was_abandoned)
+{
+    grid_init (&s_grid, 1);
+    unsigned leader = grid_begin (&s_grid, 3), voter = (leader + 1) % 3;
+    cluster_t *cluster = s_grid.nodes[leader].cluster;
+    heartbeat_on_hb_ack (
+        cluster, grid_id (&s_grid, voter),
+        PEER_MESSAGE (HB_ACK, .sent_at = cluster->sent_at, .cfg = grid_view (&s_grid)->cfg + 1));
+    grid_kill (&s_grid, (leader + 2) % 3);
+    grid_run (&s_grid, 1500);
+    ck_assert (grid_leased (&s_grid, leader));
+    grid_clear (&s_grid);
 }
