@@ -146,7 +146,7 @@ s_post (storage_t *self, const partition_t *part, node_id_t node, peer_message_t
 }
 
 //  A merged jump may be only the place where the log on disk begins, which the judge must not compare with
-//  the targets of its own jumps. It still shows that nothing has been committed since.
+//  the targets that it has jumped to. It still shows that nothing has been committed since.
 static part_jump_t
 s_last_jump (const partition_t *part)
 {
