@@ -3,6 +3,7 @@
 #include "forward.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "forward_impl.h"
 #include "protocol/op_options.h"
@@ -325,7 +326,7 @@ static void
 s_fan_out (forward_t *self, group_t *group, const request_t *request, const options_t *options, uint64_t now)
 {
     bool passes = self->alone && group->client->ordered == 0 && !group->step;
-    uint32_t partitions = passes ? self->targets_count : self->view->partitions;
+    uint32_t partitions = passes ? MIN (self->targets_count, self->view->partitions) : self->view->partitions;
     fanout_t *sum = self->count + partitions <= self->config.records_max ? mem_alloc_zero (1, sizeof *sum)
                                                                          : NULL;
     if (!sum) {
