@@ -360,6 +360,9 @@ typedef struct {
 } disk_state_t;
 disk_state_t
     disk_state (const disk_t *self);
+//  How long the process's disk has spent in slow syncs so far.
+uint64_t
+    disk_slow_time (const process_t *process);
 
 //  What storage actors and operators ask of its beacon.
 void

@@ -155,8 +155,8 @@ s_judge_probes (sim_t *sim)
     bool is_undisturbed = trouble_last () < s_state.claimed_at && !operator_keeps_clients_out (sim);
     //  Tiny logs make writes queue up, especially behind the slow syncs that come with the faults.
     //  A transaction may have to wait for those of other workloads, and any message for a late one before it.
-    bool is_quick = !sim->plan.log_records && !sim->plan.log_bytes
-                    && !(sim->faults_on && (sim->plan.disks || !sim->plan.is_punctual))
+    bool has_tiny_log = sim->plan.log_records || sim->plan.log_bytes;
+    bool is_quick = !has_tiny_log && sim->plan.is_punctual && !(sim->faults_on && sim->plan.disks)
                     && !(failed && failed->op == OP_TRANSACT);
     uint64_t limit = s_state.victim    ? S_FAILOVER
                      : !is_undisturbed ? S_UNNOTICED
@@ -164,7 +164,9 @@ s_judge_probes (sim_t *sim)
                                        : S_FAILOVER;
     //  A check that gets no answer does not claim that the cluster is healthy either.
     bool is_retracted = s_state.is_retracted || sim->now > s_state.reported_at + S_FAILOVER;
-    if (!failed || (!s_state.victim && !is_undisturbed && is_retracted)) {
+    //  During a fault, the other workloads can keep a tiny log full.
+    bool is_crowded_out = has_tiny_log && failed && failed->status == ZGRID_BUSY;
+    if (!failed || (!s_state.victim && !is_undisturbed && (is_retracted || is_crowded_out))) {
         sim->totals.probes += !failed;
         s_state.probing_since = 0;
         if (s_state.victim)

@@ -57,6 +57,8 @@ struct disk {
     bool halted, full;    // Actors refuse writes; not even the space that was held back takes any
     uint64_t hangs_since; // 0: it does not hang
     uint64_t sync_time;   // Of a slow disk; 0: it is fast
+    uint64_t slow_time;   // The sum of its slow syncs, including one in progress
+    uint64_t slow_until;  // When the last of them ends
     uint64_t vote_at;     // When a slow disk will have stored the vote; 0: none is being written
     uint64_t vote_key;    // Identifies that vote
     uint64_t sync_at;     // Its next sync, if it acknowledges before; 0: none is due
@@ -137,6 +139,8 @@ s_sync (process_t *process)
     event_t *event = event_new (s_on_synced, bytes_of (NULL, 0));
     event->process = process->index;
     uint64_t most = sim->faults_on && chance_of (&sim->chance.disks, 0.03) ? sim->plan.slow_sync : 3000;
+    self->slow_time += self->sync_time;
+    self->slow_until = sim->now + self->sync_time;
     sim_at (sim, sim->now + self->sync_time + chance_between (&sim->chance.disks, 50, most), event);
 }
 
@@ -314,6 +318,14 @@ disk_slow_down (process_t *process, uint64_t sync_time)
 {
     process->disk->sync_time = sync_time;
     process->disk->vote_at = 0;
+}
+
+uint64_t
+disk_slow_time (const process_t *process)
+{
+    const disk_t *self = process->disk;
+    uint64_t now = process->sim->now;
+    return self->slow_time - (self->slow_until > now ? self->slow_until - now : 0);
 }
 
 static void

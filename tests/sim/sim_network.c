@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "sim.h"
 
@@ -24,8 +25,9 @@ s_delay (sim_t *self)
         return chance_between (chance, 200, network->latency_max);
     if (chance_of (chance, network->stragglers))
         return chance_between (chance, 200000, 3500000);
-    //  In order, one that is late holds up all behind it: that must not be silence when all is over
-    return chance_between (chance, 0, network->calm ? 200000 : 600000);
+    //  A late message holds up all that follow it. Once the faults are over, that must not end a lease.
+    uint64_t harmless = MIN (200000, self->plan.timing.lease * 1000 / 4);
+    return chance_between (chance, 0, network->calm ? harmless : 600000);
 }
 
 static const impairment_t *

@@ -42,7 +42,8 @@ static struct {
     uint64_t sync_time; // Of slow disks
     uint64_t written;   // A bit for each partition that gets writes all the time
     process_t *slow_voter;
-    bool is_out; // The victim has been quarantined as stuck
+    bool is_out;        // The victim has been quarantined as stuck
+    bool has_slow_peer; // Another disk was seen to be slow before the victim could be judged
     struct {
         uint64_t version, since;
     } locks[SIM_PARTITIONS_MAX]; // The oldest intent of each partition, and since when it has been that
@@ -400,6 +401,19 @@ s_check_locked_keys (sim_t *sim, const view_t *view, uint32_t partition)
                   lock.key.data, partition, (double) s_state.locks[partition].since / 1e6);
 }
 
+//  A disk that has had no work does not look slow. Clients that wait for the victim may have sent none.
+static bool
+s_is_other_disk_busy (sim_t *sim)
+{
+    for (uint32_t slot = 0; slot < sim->plan.slots; slot++) {
+        const process_t *process = process_at (sim, slot);
+        if (process && process != s_state.victim && process->disk
+            && disk_slow_time (process) >= 5 * SIM_SECOND / 2)
+            return true;
+    }
+    return false;
+}
+
 //  A member that holds up commits must be out after 15 seconds, and stay out for as long as it is slow.
 static void
 s_check_slow_member (sim_t *sim, const view_t *view)
@@ -408,7 +422,9 @@ s_check_slow_member (sim_t *sim, const view_t *view)
     const member_t *member = view_member (view, victim->id);
     bool holds_up = s_state.sickness == SICK_STARVED || s_state.sickness == SICK_STUCK_ACTOR
                     || (s_state.sickness == SICK_SLOW_DISK && !disk_is_later (sim, victim->slot));
-    if (s_state.sickness == SICK_ALL_DISKS && member_is_slow (member))
+    if (sim->now - s_state.began == 5 * SIM_SECOND)
+        s_state.has_slow_peer = s_is_other_disk_busy (sim);
+    if (s_state.sickness == SICK_ALL_DISKS && s_state.has_slow_peer && member_is_slow (member))
         sim_fail (sim, "I10: n%" PRIu32 " is quarantined, although all disks are slow", victim->slot);
     bool is_stuck = s_state.sickness == SICK_STUCK_ACTOR || s_state.sickness == SICK_STUCK_JOURNAL;
     bool is_out = is_stuck && member && member->quarantined == LINK_STUCK;

@@ -235,11 +235,23 @@ operator_configure (process_t *process)
 }
 
 //  With a memory limit, the new policy would evict the keys of the other workloads.
+//  Just after an upgrade, a member that lacks the newest view still rejects the new features.
+static bool
+s_all_have_level (sim_t *sim, unsigned level)
+{
+    for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {
+        const process_t *process = process_at (sim, slot);
+        if (process && process->view && process->view->level < level)
+            return false;
+    }
+    return check_newest (sim)->level >= level;
+}
+
 static bool
 s_may_reload (sim_t *sim)
 {
     return !s_state.has_reloaded && !sim->plan.memory_limit && !sim->plan.full
-           && check_newest (sim)->level >= FEATURE_CLUSTER_SETTINGS;
+           && s_all_have_level (sim, FEATURE_CLUSTER_SETTINGS);
 }
 
 static void
@@ -310,7 +322,7 @@ static bool
 s_may_flush (sim_t *sim)
 {
     const plan_t *plan = &sim->plan;
-    return !s_state.has_flushed && check_newest (sim)->level >= S_PROTECTION_LEVEL && !plan->later
+    return !s_state.has_flushed && s_all_have_level (sim, S_PROTECTION_LEVEL) && !plan->later
            && !plan->reckless && !plan->rollbacks && !plan->memory_limit && !plan->full && !plan->allocations
            && !plan->backup && !plan->sessions_short;
 }
@@ -398,7 +410,7 @@ static bool
 s_may_restore (sim_t *sim)
 {
     return !s_state.has_restored && !sim->plan.backup && !sim->plan.ap
-           && check_newest (sim)->level >= FEATURE_RESTORE;
+           && s_all_have_level (sim, FEATURE_RESTORE);
 }
 
 //  A cluster with a protected map must refuse. Any other keeps its clients out while the tool finds that it

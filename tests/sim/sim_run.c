@@ -69,6 +69,8 @@ typedef struct {
     sim_t sim;
     phase_t phase;
     uint64_t heal_until;
+    uint64_t moves_done; // At the last look
+    uint32_t extensions;
     char missing[300];
 } s_run_t;
 
@@ -117,6 +119,20 @@ s_look_during_fault (s_run_t *run)
         clients_judge (sim);
 }
 
+//  At a low cluster.move_rate, rebalancing takes longer than S_PATIENCE. The number of extensions is limited,
+//  because a cluster that moves partitions back and forth has not recovered.
+static void
+s_allow_for_moves (s_run_t *run)
+{
+    const sim_t *sim = &run->sim;
+    uint64_t done = sim->totals.entered[MOVE_DONE], until = sim->now + S_PATIENCE / 2;
+    if (done != run->moves_done && until > run->heal_until && run->extensions < 2 * sim->plan.partitions) {
+        run->heal_until = until;
+        run->extensions++;
+    }
+    run->moves_done = done;
+}
+
 //  From time to time: has this phase come to its end?
 static void
 s_on_look (sim_t *sim, event_t *event)
@@ -153,6 +169,7 @@ s_on_look (sim_t *sim, event_t *event)
             }
             s_give_up_lost_members (sim);
             operator_undo_late_commands (sim);
+            s_allow_for_moves (run);
             if (!operator_is_done (sim)) // The operator has a time limit for each step
                 run->heal_until = sim->now + S_PATIENCE;
             else if (!clients_done (sim))

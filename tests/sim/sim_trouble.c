@@ -155,12 +155,26 @@ s_had_troubled_voters (sim_t *sim, const view_t *view)
     return false;
 }
 
+//  Quarantine assumes a single sick member. If two are sick, the member between them looks like the culprit.
+static bool
+s_had_two_troubled_peers (const process_t *named)
+{
+    const sim_t *sim = named->sim;
+    unsigned count = 0;
+    for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++)
+        count += sim->at[slot] && slot != named->slot
+                 && s_had (sim->at[slot], S_BIT (S_NETWORK) | S_BIT (S_FROZEN), S_RECOVERY);
+    return count >= 2;
+}
+
 bool
 trouble_is_false_blame (process_t *asked, const finding_t *finding)
 {
     sim_t *sim = asked->sim;
     const process_t *named = finding->node ? process_of (sim, finding->node) : NULL;
     if (!named || !named->alive || s_had (asked, S_ANY_FAULT, S_RECOVERY))
+        return false;
+    if (finding->kind == FINDING_QUARANTINED && s_had_two_troubled_peers (named))
         return false;
     const view_t *view = cluster_view (asked->cluster);
     const member_t *member = view_member (view, named->id);
