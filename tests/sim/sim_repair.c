@@ -74,12 +74,18 @@ s_write (sim_t *sim, uint32_t number, size_t size)
     return partition;
 }
 
+static bool
+s_has_large_values (const sim_t *sim)
+{
+    return choose_if (sim->seed, "large values", 0.5);
+}
+
 static void
 s_load (sim_t *sim)
 {
     for (unsigned count = 0; count < S_WRITES_PER_STEP; count++)
         s_state.stored[s_write (sim, s_state.written++, S_VALUE)] += S_VALUE;
-    if (s_state.written == S_KEYS && choose_if (sim->seed, "large values", 0.5))
+    if (s_state.written == S_KEYS && s_has_large_values (sim))
         for (uint32_t number = S_KEYS; number < S_KEYS + 4; number++)
             s_state.stored[s_write (sim, number, S_LARGE_VALUE)] += S_LARGE_VALUE;
     s_state.loaded_at = sim->now;
@@ -213,7 +219,9 @@ s_judge (sim_t *sim)
 {
     uint64_t sent = s_carried (sim) - s_state.carried;
     TRACE (sim, "the repair has sent %" PRIu64 " bytes, and %" PRIu64 " were missing", sent, s_state.missing);
-    if (sent > S_MULTIPLE * s_state.missing + S_OVERHEAD)
+    //  A range that differs is sent whole, and may happen to contain a large value.
+    uint64_t overhead = S_OVERHEAD + (s_has_large_values (sim) ? S_LARGE_VALUE : 0);
+    if (sent > S_MULTIPLE * s_state.missing + overhead)
         sim_fail (sim, "the repair has sent %" PRIu64 " bytes, although only %" PRIu64 " were missing", sent,
                   s_state.missing);
     sim->totals.repairs++;
