@@ -465,9 +465,11 @@ uint64_t
 forward_outside (forward_t *self, group_t *group, const request_t *request, uint64_t within, bool writes,
                  uint64_t now)
 {
-    forward_record_t record = {
-        .group = group, .client_id = request->id, .deadline = now + within, .write = writes
-    };
+    forward_record_t record = { .group = group,
+                                .client_id = request->id,
+                                .op = (uint16_t) request->op,
+                                .deadline = now + within,
+                                .write = writes };
     return s_place_outside (self, &record, request);
 }
 

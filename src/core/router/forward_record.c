@@ -501,8 +501,9 @@ s_has_room (const forward_t *self, const forward_record_t *record)
         return self->watchers.polls < POLLS_MAX;
     if (record->kind == RECORD_PASS_THROUGH || record->group->step) // See forward_is_full and forward_step
         return true;
-    if (record->is_pipelined
-        && !record->sum) // The gateway has its own window, and a retry would be overtaken
+    //  The gateway has its own window, and a later command of the connection would overtake a retry.
+    if ((record->is_pipelined && !record->sum)
+        || (record->op == OP_PUBLISH && !record->group->client->route_size))
         return true;
     if (!forward_has_room (self, s_size (record)))
         return false;

@@ -11,8 +11,9 @@
 #include "protocol/slot.h"
 
 static redis_rig_t s_rig;
-static const char *s_reason; // The error text of the replies; may be NULL
-static buf_t s_keys;         // The keys that were sent, with a bar after each round
+static const char *s_reason;   // The error text of the replies; may be NULL
+static const char *s_busy_key; // Requests for it get BUSY; may be NULL
+static buf_t s_keys;           // The keys that were sent, with a bar after each round
 
 //  Each partition has two replicas, except that of the key "a".
 static void
@@ -100,6 +101,8 @@ s_round (unsigned status)
             buf_add (&s_keys, request.key.data, request.key.size);
             if (status != ZGRID_OK && s_reason)
                 wire_reply_error (&replies, request.id, status, s_reason);
+            else if (s_busy_key && bytes_is (request.key, s_busy_key))
+                wire_reply_error (&replies, request.id, ZGRID_BUSY, "the queue is full");
             else
                 wire_reply (&replies, request.id, status, value_int (1), 1, NULL);
         }
@@ -140,6 +143,19 @@ TEST_LOOP (commands_wait_as_their_kinds_require, 0, sizeof s_pipelines / sizeof 
 {
     s_type (s_pipelines[_i][0]);
     s_expect_rounds (s_pipelines[_i][1]);
+}
+
+TEST (a_held_message_does_not_overtake_the_retry_of_an_earlier_one)
+{
+    s_type ("PUBLISH p 1;SET a 1;PUBLISH r 2;");
+    s_busy_key = "p";
+    s_round (ZGRID_OK);
+    s_busy_key = NULL;
+    ck_assert (!s_round (ZGRID_OK));
+    s_rig.moment.now += UPSTREAM_AGAIN_MS;
+    gateway_clock (s_rig.gateway, s_rig.moment);
+    gateway_turn (s_rig.gateway);
+    s_expect_rounds ("pa|p|r|");
 }
 
 TEST (a_strict_order_overlaps_only_within_a_partition)

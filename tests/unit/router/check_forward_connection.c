@@ -92,3 +92,17 @@ TEST (a_refusal_cancels_the_push_that_waited_but_not_a_plain_write)
     ck_assert_uint_eq (net->run_count, 1);
     net_all_gone ();
 }
+
+//  The gateway would send it again, but by then the connection's next message may have been published.
+TEST (a_full_window_does_not_refuse_a_message)
+{
+    net_tear_down ();
+    net_begin (&(forward_config_t) { .gateway_deadline = 1000, .window_records = 2 });
+    group_t *group = forward_open (net->forward, bytes_str (""), NULL, 0);
+    for (uint64_t number = 1; number <= 4; number++) {
+        const request_t request = { .id = S_ID (number), .op = number < 4 ? OP_PUBLISH : OP_NUMSUB };
+        bool is_accepted = forward_outside (net->forward, group, &request, 1000, number < 4, net->now);
+        ck_assert (is_accepted == (number < 4));
+    }
+    forward_close (net->forward, group, net->now);
+}

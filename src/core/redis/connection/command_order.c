@@ -442,7 +442,8 @@ order_release (redis_connection_t *connection, command_fn *resume)
     if (!self->held || !self->has_changed)
         return;
     self->has_changed = false;
-    if (connection->state == CONNECTION_DEAD)
+    //  A held command must not overtake one that awaits its retry. This runs again when that has finished.
+    if (connection->state == CONNECTION_DEAD || connection->again)
         return;
     memset (self->held_keys, 0, S_FILTER_BITS / 8);
     redis_request_t *next = s_next_to_release (connection->first, &earlier);
