@@ -259,7 +259,7 @@ s_check_deadline (const process_t *process, unsigned number)
     const store_t *store = map ? map_store (map, partition / process->actors_count) : NULL;
     const bytes_t key = bytes_str (text);
     const entry_t *entry = store ? store_find (store, hash_key (&storage->secret, key), key).entry : NULL;
-    if (!entry || !replica_is_in_sync (replica_find (storage, partition)))
+    if (!entry || s_clocks.excused || !replica_is_in_sync (replica_find (storage, partition)))
         return;
     int64_t left = (int64_t) (entry_deadline (entry) - process_local (process));
     int64_t age = (int64_t) (s_true_time (sim) - s_clocks.written_at[number]);
