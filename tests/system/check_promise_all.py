@@ -63,7 +63,7 @@ def scenario():
         output = run(directory, "--faults", "13", "--partitions", "16", status=0)
         check("round 1 is linearizable" in output and number_after("Faults:", output) == 13, "there was no second round")
         output = run(directory, *LONG_CUT_FIRST, "--faults", "3", "--sentinel", status=0)
-        check("1 partition and 3 replicas (sentinel mode)" in output, "it did not test sentinel mode")
+        check("1 partition and 3 replicas\nSettings:     sentinel mode" in output, "it did not test sentinel mode")
 
 
 main("./check-promise in full", scenario, 1200)

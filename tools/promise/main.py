@@ -19,6 +19,7 @@ import sys
 import tempfile
 import time
 import traceback
+from pathlib import Path
 
 import schedule
 from cluster import BUILD, SOURCE, Failed, check, wait
@@ -152,31 +153,40 @@ class Check:
                 os.truncate(log, 0)
         return verdict
 
+    def start(self, servers: Servers) -> None:
+        try:
+            servers.serve()
+        except Failed as failure:
+            #  A server that rejects its options says why in the last line of its log.
+            lines = [line for log in sorted(servers.logs()) for line in Path(log).read_text(errors="replace").splitlines()[-1:]]
+            raise Failed("\n".join([str(failure), *lines[:1]])) from failure
+
     def run(self, servers: Servers) -> Verdict:
         clients = collections.Counter(kind for kind, _ in servers.client_commands())
         #  The client library warns about outages, which are expected here.
         logging.basicConfig(filename=os.path.join(self.output, "clients.log"), filemode="w", format="%(asctime)s %(message)s")
         try:
-            servers.serve()
+            self.start(servers)
             print(f"Starting {servers.title}")
             print("Clients: %s. Seed: %d" % (", ".join(f"{n * Clients.USERS} {kind}" for kind, n in clients.items()),
                                              self.options.seed), flush=True)
             if isinstance(servers, ZgridServers):
-                print("Other clients stay with one member, compete for locks, run transactions and follow a registry", flush=True)
+                print("Others stay with one member, or use locks, transactions and a registry", flush=True)
             verdict = self.run_rounds(servers)
         except Failed as failure:
             raise Failed(f"{failure}\nThe server logs and any history are in {short_path(self.output)}") from failure
         finally:
             for log in servers.logs():
                 shutil.copy(log, self.output)
-        print(f"\nServers:      {servers.title} ({servers.configuration})")
+        print(f"\nServers:      {servers.title}")
+        print(f"Settings:     {servers.configuration}")
         print("Operations:   {operations:,} completed, {in_doubt:,} in doubt".format_map(self.totals))
         print(f"Faults:       {self.faults} (" + ", ".join(f"{kind}: {self.totals[kind]}" for kind in schedule.KINDS) + ")")
         print("Lost writes:  {lost:,} of {acknowledged:,} acknowledged writes to write-once keys".format_map(self.totals))
         print("Coverage:     {crossing_keys:,} keys and {retried_writes:,} retried writes crossed a fault"
               .format_map(self.totals))
         if isinstance(servers, ZgridServers):
-            print("Also judged:  {grants:,} lock grants, {transactions:,} transactions, {followed:,} reads of a followed registry"
+            print("Also judged:  {grants:,} lock grants, {transactions:,} transactions, {followed:,} registry reads"
                   .format_map(self.totals))
         return verdict
 
@@ -229,7 +239,11 @@ def main() -> int:
         print("Building Porcupine", flush=True)
         run = Check(options, Judge(directory, options.timeout), make_output_directory(options))
         if options.history:
-            verdict = run.decide()
+            try:
+                verdict = run.decide()
+            finally:
+                if not options.output and not os.listdir(run.output):
+                    os.rmdir(run.output)
         else:
             servers = SentinelServers(options.against) if options.against else ZgridServers(options.sentinel, options.partitions)
             with servers:
