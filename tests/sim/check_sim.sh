@@ -15,6 +15,12 @@ esac
 [ -z "$ZGRID_SCHEDULES" ] || count=$ZGRID_SCHEDULES coverage=
 jobs=$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
 
+for options in "--count x" "--first -1" "--with lokcs" "--with mishaps --without disks" "--full --ap"; do
+    #  shellcheck disable=SC2086
+    "$sim" $options 2>/dev/null
+    [ $? = 2 ] || { echo "the simulator has accepted $options"; exit 1; }
+done
+
 sed -e 's/ *#.*//' -e '/^$/d' "$ZGRID_SOURCE/tests/sim/seeds.txt" | while read -r options; do
     #  shellcheck disable=SC2086
     "$sim" $options || exit 1

@@ -1,5 +1,6 @@
 //  sim_main: the simulator's command line.
 //  SPDX-License-Identifier: MPL-2.0
+#include <ctype.h>
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -46,7 +47,7 @@ static const char s_usage[] =
 
 typedef struct {
     search_t search;
-    bool has_first, runs_scenarios, runs_scale;
+    bool has_first, has_count, wants_help, runs_scenarios, runs_scale;
 } command_line_t;
 
 static void
@@ -62,7 +63,7 @@ s_parse_number (const char *text, uint64_t least, uint64_t most, uint64_t *numbe
 {
     char *end;
     *number = strtoull (text, &end, 10);
-    return end != text && !*end && *number >= least && *number <= most;
+    return isdigit ((unsigned char) *text) && !*end && *number >= least && *number <= most;
 }
 
 static bool
@@ -76,9 +77,9 @@ s_set (command_line_t *self, int option)
             self->has_first = true;
             return s_parse_number (optarg, 0, UINT64_MAX, &search->first);
         case 'n':
+            self->has_count = true;
             return s_parse_number (optarg, 1, UINT64_MAX, &search->count);
         case 'T':
-            search->count = UINT64_MAX;
             return s_parse_number (optarg, 1, UINT32_MAX, &search->seconds);
         case 'x':
             return s_parse_number (optarg, 1, UINT64_MAX, &search->failures_max);
@@ -103,14 +104,16 @@ s_set (command_line_t *self, int option)
     search->trace += option == 't';
     search->prints_totals |= option == 'o';
     search->coverage += option == 'N';
+    self->wants_help |= option == 'h';
     self->runs_scenarios |= option == 'C';
     self->runs_scale |= option == 'S';
     search->recipe.is_fixed |= option == 'b' || option >= S_FIRST_INGREDIENT;
     if (option >= S_FIRST_INGREDIENT)
         search->recipe.fixed |= UINT64_C (1) << (option - S_FIRST_INGREDIENT);
-    return option != '?' && option != 'h';
+    return true;
 }
 
+//  Returns false after printing what is wrong.
 static bool
 s_parse (command_line_t *self, int argc, char **argv)
 {
@@ -126,11 +129,20 @@ s_parse (command_line_t *self, int argc, char **argv)
     for (ingredient_t at = 0; at < INGREDIENTS; at++)
         all[at] = (struct option) { ingredient_name (at), 0, NULL, S_FIRST_INGREDIENT + (int) at };
     memcpy (all + INGREDIENTS, fixed, sizeof fixed);
-    for (int option; (option = getopt_long (argc, argv, "", all, NULL)) != -1;)
-        if (!s_set (self, option))
+    for (int option, index; (option = getopt_long (argc, argv, "", all, &index)) != -1;) {
+        if (option == '?') // getopt_long has printed the reason
             return false;
-    const recipe_t *recipe = &self->search.recipe;
-    return optind == argc && !(recipe->is_fixed && (recipe->with || recipe->without));
+        if (!s_set (self, option)) {
+            (void) fprintf (stderr, "%s: invalid value for --%s: %s\n", argv[0], all[index].name, optarg);
+            return false;
+        }
+    }
+    if (self->search.seconds && !self->has_count)
+        self->search.count = UINT64_MAX;
+    const char *why = optind < argc ? "it takes only options" : recipe_check (&self->search.recipe);
+    if (why)
+        (void) fprintf (stderr, "%s: %s\n", argv[0], why);
+    return !why;
 }
 
 static bool
@@ -168,8 +180,12 @@ main (int argc, char **argv)
     search_t *search = &command.search;
     invariant_checks_are_costly = true;
     if (!s_parse (&command, argc, argv)) {
-        s_print_usage ();
+        (void) fprintf (stderr, "Run %s --help for the options and ingredients.\n", argv[0]);
         return 2;
+    }
+    if (command.wants_help) {
+        s_print_usage ();
+        return 0;
     }
     if (search->seconds && !command.has_first) {
         if (getentropy (&search->first, sizeof search->first) != 0)

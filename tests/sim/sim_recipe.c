@@ -81,6 +81,17 @@ s_has_conflict (ingredients_t set)
     return set & excluded;
 }
 
+const char *
+recipe_check (const recipe_t *self)
+{
+    if (self->is_fixed && (self->with || self->without))
+        return "--with and --without cannot be combined with --basic or with options that name an ingredient";
+    ingredients_t wanted = s_add_needed (self->fixed | self->with);
+    if (wanted & self->without)
+        return "--without names an ingredient that --with names or needs";
+    return s_has_conflict (wanted) ? "these ingredients exclude each other; see sim_ingredient.def" : NULL;
+}
+
 //  A schedule with few ingredients is quick, and lets one workload reach its rare states. One with many finds
 //  faults in how they meet. So the seed first chooses how crowded the schedule is.
 static double

@@ -30,6 +30,10 @@ typedef struct {
 ingredients_t
     recipe_choose (const recipe_t *self, uint64_t seed);
 
+//  Returns why no schedule can follow this recipe, or NULL.
+const char *
+    recipe_check (const recipe_t *self);
+
 const char *
     ingredient_name (ingredient_t ingredient);
 const char *
