@@ -275,7 +275,10 @@ s_take (actor_t *self, const event_t *item)
         case ITEM_VIEW:
             if (!self->view || item->view->version > self->view->version) {
                 self->view = item->view;
+                limits_side_begin_view_shortage (self->process->sim);
                 bool set = storage_set_view (self->storage, item->view, local);
+                limits_side_end_shortage (self->process->sim);
+                set = set || storage_set_view (self->storage, item->view, local); // As the real actor does
                 assert (set);
                 s_check_migrations (self);
             }

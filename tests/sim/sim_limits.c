@@ -16,6 +16,8 @@
 #define S_KEY_HIGH 2000
 #define S_VALUE_LOW 310000   // The values of the other clients fit
 #define S_VALUE_HIGH 1700000 // This exceeds the low limit by more than the slack of a log entry
+#define S_VIEW_FAILURE_CHANCE 0.3
+#define S_VIEW_ALLOCATIONS 16 // About as many as a view needs that promotes a replica
 #define S_FAILURE_CHANCE 0.02
 
 void
@@ -89,6 +91,15 @@ limits_side_begin_shortage (const actor_t *actor)
         s_first_failure = chance_between (&sim->chance.limits, 1, 3);
     if (s_first_failure)
         mem_fail_at (s_first_failure);
+}
+
+void
+limits_side_begin_view_shortage (sim_t *sim)
+{
+    if (sim->plan.allocations && sim->faults_on && chance_of (&sim->chance.limits, S_VIEW_FAILURE_CHANCE)) {
+        s_first_failure = chance_between (&sim->chance.limits, 1, S_VIEW_ALLOCATIONS);
+        mem_fail_at (s_first_failure);
+    }
 }
 
 void

@@ -17,6 +17,9 @@ limits_side_start (sim_t *sim);
 //  second call too before they allocate.
 void
 limits_side_begin_shortage (const actor_t *actor);
+//  The same for the adoption of a view, which is rare and needs many allocations.
+void
+    limits_side_begin_view_shortage (sim_t *sim);
 void
 limits_side_end_shortage (sim_t *sim);
 

@@ -44,12 +44,25 @@ s_promote_partly (uint64_t allocation)
 
 TEST_CASE ("backup", .teardown = s_close, .timeout = TEST_TIMEOUT);
 
-TEST (a_failed_promotion_leaves_no_discarded_write_in_the_in_sync_set)
+static void
+s_fail_promotion (void)
 {
     for (uint64_t allocation = 1; !s_promote_partly (allocation); allocation++) {
         ck_assert_uint_lt (allocation, 100);
         s_close ();
     }
+}
+
+TEST (a_failed_promotion_commits_nothing)
+{
+    s_fail_promotion ();
+    partition_state_t state = storage_partition_state (s_copies.storage[1], 0);
+    ck_assert_uint_eq (state.commit + 2, state.last);
+}
+
+TEST (a_failed_promotion_leaves_no_discarded_write_in_the_in_sync_set)
+{
+    s_fail_promotion ();
     s_set_primary (3);
     copies_publish (&s_copies, -1);
     copies_run (&s_copies, 100);
