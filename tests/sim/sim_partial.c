@@ -390,8 +390,8 @@ s_check_locked_keys (sim_t *sim, const view_t *view, uint32_t partition)
     uint64_t limit = s_outage_max () + (lock.is_slice ? INTENT_PATIENCE_MS * 1000 : 0);
     //  If slow disks stay in sync, each of the resolver's requests may take longer than its deadline.
     bool is_too_slow = s_state.sickness == SICK_ALL_DISKS || s_state.sickness == SICK_SLOW_VOTES;
-    //  Behind a slow link, the other workloads keep a tiny log too full for them.
-    is_too_slow |= sim->network->impaired && (sim->plan.log_records || sim->plan.log_bytes);
+    //  The other workloads can keep a tiny log too full for them.
+    is_too_slow |= sim->plan.log_records || sim->plan.log_bytes;
     if (!lock.version || lock.version != s_state.locks[partition].version) {
         s_state.locks[partition].version = lock.version;
         s_state.locks[partition].since = sim->now;

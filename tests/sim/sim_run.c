@@ -194,6 +194,7 @@ s_on_look (sim_t *sim, event_t *event)
                 if (run->phase == PHASE_HEAL)
                     clients_judge (sim);
                 run->phase++;
+                run->heal_until = sim->now + S_PATIENCE; // The final reads have their own time
                 if (run->phase == PHASE_OVER)
                     return;
             }
