@@ -380,7 +380,9 @@ s_is_committed (const sim_t *sim, uint32_t partition, uint64_t position)
 {
     const part_jump_t *jump = wraps_find_jump (sim, partition, position);
     uint64_t entry = jump && jump->to == position ? jump->from : position;
-    return (uint32_t) entry == 0 || entry <= sim->backup->committed[partition];
+    //  An empty log begins at the start of its epoch's range of numbers.
+    uint64_t start = wraps_range_start (sim, numbering_epoch_of (&check_newest (sim)->numbering, entry));
+    return (uint32_t) entry == 0 || entry == start || entry <= sim->backup->committed[partition];
 }
 
 static void
