@@ -83,7 +83,8 @@ static bool
 s_is_outdated (const sim_t *sim)
 {
     disk_state_t older = disk_state (sim->mishaps->older);
-    if (older.view->members_count == 1) // It would wait for nobody
+    //  An only voter waits just briefly for the others, and any fault of the network could outlast that.
+    if (older.view->voters_count == 1 && older.view->voters[0] == older.member)
         return false;
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {
         const view_t *view = sim->disks[slot] ? disk_state (sim->disks[slot]).view : NULL;

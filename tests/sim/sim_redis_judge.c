@@ -365,7 +365,7 @@ s_check_deadline (const redis_history_t *self, const redis_call_t *call)
              && !s_is_behind_later_maybe (self, call)
              && call->answered_us + S_SLACK_US < call->sent_us + deadline)
         s_fail (self, "rule 5", call, "timed out before its deadline", NULL);
-    else if (plan->faultless && call->answered && call->outcome != CALL_SUCCEEDED)
+    else if (plan->faultless && !plan->full && call->answered && call->outcome != CALL_SUCCEEDED)
         s_fail (self, "rule 5", call, "failed in a healthy cluster", NULL);
 }
 

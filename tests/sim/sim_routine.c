@@ -267,7 +267,8 @@ static bool
 s_reload (operator_t *self)
 {
     self->member = operator_pick_member (self);
-    if (!self->member || self->member->self.witness)
+    if (!self->member || self->member->self.witness
+        || member_is (check_newest (self->sim), self->member->id, MEMBER_SUSPECT))
         return false;
     s_state.has_reloaded = true;
     self->number = (uint32_t) view_member (check_newest (self->sim), self->member->id)->generation;
