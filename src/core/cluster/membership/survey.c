@@ -31,7 +31,8 @@ s_send_ping (cluster_t *self, peer_t *peer)
     if (peer->about.level || peer->survey.unreported < S_UNREPORTED_MAX) {
         cluster_send (self, node, &(peer_message_t) { .type = PEER_REPORT_PLEASE });
         peer->survey.unreported += is_first && !peer->about.level;
-    }
+    } else
+        peer->survey.unleased = false;       // No report will correct it any more
     bytes_t no_updates = bytes_str ("\x90"); // An empty array
     cluster_send (
         self, node,
