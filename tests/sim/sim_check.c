@@ -150,6 +150,20 @@ check_newest (const sim_t *sim)
     return sim->check.newest ? sim->check.views[sim->check.newest] : NULL;
 }
 
+//  At level 1 no view records a wipe, and a coordinator that dies while it commits one reports nothing.
+static bool
+s_has_silent_wipe (const view_t *before, const view_t *view)
+{
+    if (!before || before->version > view->version || view->level > 1 || view->on_lost != ON_LOST_WIPE)
+        return false;
+    for (uint32_t at = 0; at < view->partitions; at++) {
+        const part_t *part = &view->parts[at], *old = &before->parts[at];
+        if (part->reps_count == 1 && !part_has (old, part->primary) && old->learner != part->primary)
+            return true;
+    }
+    return false;
+}
+
 const view_t *
 check_view (sim_t *sim, process_t *process, const view_t *view)
 {
@@ -163,11 +177,16 @@ check_view (sim_t *sim, process_t *process, const view_t *view)
         if (!s_same_view (known, view))
             sim_fail (sim, "I1: two different views of version %" PRIu64 " were committed (n%" PRIu32 ")",
                       view->version, process->slot);
+        const member_t *own = view_member (view, process->id);
+        if (view->level != known->level && own && member_starts (own) == member_starts (&process->self))
+            sim_fail (sim, "I1: n%" PRIu32 " is a member, but has view %" PRIu64 " at format level %u",
+                      process->slot, view->version, view->level);
         return known;
     }
     known = check->views[view->version] = view_copy (view);
     assert (known);
     sim->totals.views++;
+    sim->has_wiped |= s_has_silent_wipe (check_newest (sim), view);
     for (uint32_t partition = 0; partition < view->partitions; partition++)
         if (view->parts[partition].primary)
             s_claim_epoch (sim, partition, view->parts[partition].epoch, view->parts[partition].primary);

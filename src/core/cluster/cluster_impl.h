@@ -790,9 +790,10 @@ void
 //  As deltas the first time, if possible.
 void
     heartbeat_publish_now (cluster_t *self, peer_t *peer);
-//  The whole state to a node that is not a member: at level 1, which every release reads.
+//  Sends the whole state to a node that is not a member and supports `level`, which is 1 if unknown. If that
+//  is too low, the state is reduced to level 1, which every release reads.
 void
-    heartbeat_publish_at (cluster_t *self, node_id_t to, const char *endpoint);
+    heartbeat_publish_at (cluster_t *self, node_id_t to, const char *endpoint, unsigned level);
 //  Asks for a newer state, once a heartbeat.
 void
     heartbeat_fetch (cluster_t *self, peer_t *peer);

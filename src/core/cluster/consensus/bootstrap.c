@@ -762,7 +762,7 @@ s_receive_stranger (cluster_t *self, const meeting_t *meeting)
     const char *why = s_reason (self, meeting, text, sizeof text);
     if (meeting->meet->known_version > 0 && meeting->meet->known_version <= view->version)
         //  A former member: the newer view tells it that it was removed
-        heartbeat_publish_at (self, id, meeting->endpoint);
+        heartbeat_publish_at (self, id, meeting->endpoint, meeting->about.level);
     else if (meeting->meet->partitions != view->partitions
              && meeting->about.level >= FEATURE_ADOPTED_PARTITIONS)
         s_send_meet (self, PEER_MEET_ANSWER, id, meeting->endpoint,
@@ -777,8 +777,9 @@ s_receive_stranger (cluster_t *self, const meeting_t *meeting)
         //  It has chosen this cluster; it may know several
         if (consensus_coordinates (self) && self->meet_cluster == self->cluster)
             coordinator_join (self, &meeting->member, meeting->about.level);
-        else if (member_starts (&meeting->member) && self->meet_cluster == self->cluster)
-            heartbeat_publish_at (self, id, meeting->endpoint); // Its voters may not be voters any more
+        else if (member_starts (&meeting->member)
+                 && self->meet_cluster == self->cluster) // Its voters may be gone
+            heartbeat_publish_at (self, id, meeting->endpoint, meeting->about.level);
         s_send_meet (self, PEER_MEET_ANSWER, id, meeting->endpoint, self->cluster);
     }
 }
@@ -823,9 +824,9 @@ s_take_back (cluster_t *self, const meeting_t *meeting)
     const member_t *member = view ? view_member (view, meeting->member.id) : NULL;
     peer_t *peer = peer_find (self, meeting->member.id);
     uint64_t starts = member_starts (&meeting->member), listed = member ? member_starts (member) : 0;
+    //  This tells an older copy of the data directory that it is outdated.
     if (peer && starts && starts < listed && self->meet_cluster == self->cluster)
-        heartbeat_publish_at (self, peer->id,
-                              meeting->endpoint); // An older copy of the folder learns of that
+        heartbeat_publish_at (self, peer->id, meeting->endpoint, meeting->about.level);
     if (!peer || self->meet_cluster != self->cluster || starts <= listed || s_is_in_use (self, peer, meeting))
         return;
     memcpy (peer->endpoint, meeting->endpoint, sizeof peer->endpoint);

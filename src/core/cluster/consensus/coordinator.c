@@ -82,7 +82,7 @@ s_publish (cluster_t *self, const view_t *before)
         node_id_t id = before->members[index].id;
         const gone_t *gone = view_member (view, id) ? NULL : gone_find (self, id);
         if (gone && !s_skips (self, before, id))
-            heartbeat_publish_at (self, gone->id, gone->endpoint);
+            heartbeat_publish_at (self, gone->id, gone->endpoint, 1);
     }
 }
 

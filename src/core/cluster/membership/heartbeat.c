@@ -209,10 +209,11 @@ heartbeat_learn (cluster_t *self, edition_t *edition)
 }
 
 void
-heartbeat_publish_at (cluster_t *self, node_id_t to, const char *endpoint)
+heartbeat_publish_at (cluster_t *self, node_id_t to, const char *endpoint, unsigned level)
 {
     view_t view = *self->known->view; // A shallow copy: nothing behind its pointers is changed
-    view.level = 1;
+    if (level < view.level)
+        view.level = 1;
     buf_t bytes = BUF_INIT;
     view_encode (&view, &bytes);
     if (!bytes.failed)
@@ -259,6 +260,16 @@ heartbeat_relay_first_view (cluster_t *self)
     return true;
 }
 
+//  A view that was reduced to level 1 for a former member can reach a present one, for example in reply to a
+//  delayed message of its previous start. It lacks the lease length and the newer settings of maps.
+static bool
+s_is_reduced_for_another (const cluster_t *self, const view_t *view)
+{
+    const member_t *member = view_member (view, self->id);
+    return view->level == 1 && self->known && self->known->view->level > 1 && member
+           && member_starts (member) <= member_starts (&self->config.self);
+}
+
 //  Handles a committed state from another node; takes the edition.
 static void
 s_accept_published (cluster_t *self, node_id_t from, uint64_t version, edition_t *edition)
@@ -270,7 +281,8 @@ s_accept_published (cluster_t *self, node_id_t from, uint64_t version, edition_t
         cluster_refuse (self, from, "a cluster state that does not follow the current one");
     //  Members send the view to every unknown node with a data directory, in case it is returning. A new node
     //  ignores the view until it is listed there.
-    else if (self->known || self->returns || view_member (view, self->id)) {
+    else if ((self->known || self->returns || view_member (view, self->id))
+             && !s_is_reduced_for_another (self, view)) {
         //  Another node coordinates
         if (self->reg.role == CONSENSUS_COORDINATOR && version > self->reg.accepted->view->version)
             consensus_step_down (self);
@@ -341,7 +353,7 @@ heartbeat_on_fetch (cluster_t *self, node_id_t from, const peer_message_t *messa
         heartbeat_publish (self, peer);
     else if (gone && self->now - gone->published_at >= cluster_heartbeat (self)) {
         gone->published_at = self->now;
-        heartbeat_publish_at (self, gone->id, gone->endpoint);
+        heartbeat_publish_at (self, gone->id, gone->endpoint, 1);
     } else if (!gone)
         cluster_refuse (self, from, "a view request from a non-member");
     return true;
@@ -387,7 +399,7 @@ s_notify_removed (cluster_t *self, node_id_t from, uint64_t version)
     else if (version < self->known->view->version
              && self->now - gone->published_at >= cluster_heartbeat (self)) {
         gone->published_at = self->now;
-        heartbeat_publish_at (self, gone->id, gone->endpoint);
+        heartbeat_publish_at (self, gone->id, gone->endpoint, 1);
     }
 }
 
