@@ -106,7 +106,8 @@ s_after (process_t *self)
     const view_t *view = cluster_view (self->cluster);
     bool has_time = cluster_time_state (self->cluster) == CLUSTER_TIME_KNOWN;
     //  A removed member gets its last view at format level 1, so that copy must not become the shared one.
-    bool is_early_farewell = view && view->version > sim->check.newest && !view_member (view, self->id);
+    bool is_early_farewell = view && !view_member (view, self->id)
+                             && (view->version > sim->check.newest || !sim->check.views[view->version]);
     if (view && has_time && !is_early_farewell && (!self->view || view->version != self->view->version)) {
         self->view = check_view (sim, self, view);
         s_distribute (self, self->view);

@@ -258,6 +258,18 @@ s_renew (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
     replica_begin (self, part, start, JOURNAL_BEGINS_EMPTY);
 }
 
+//  A member that is listed beside other replicas in the first row that it sees is a founder that has missed the
+//  first view. Nothing can have been committed without it, so its empty log begins where theirs do.
+static void
+s_begin_late_founder (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
+{
+    if (part->epoch || row->epoch == 1 || row->reps_count < 2 || !part_has (row, self->cluster.self)
+        || self->config.returns || s_has_data (part))
+        return;
+    s_set_role (self, part, ROLE_BACKUP, now);
+    replica_begin (self, part, 0, JOURNAL_BEGINS_EMPTY);
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Leftovers: copies that have left the set. They keep their log until they learn, or are recovered
 
@@ -430,6 +442,7 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
                   && part_has (row, part->primary.learner.id) && replica_snapshot_chunks (&part->primary) > 0;
     if (!LEFT_OUT (restore_anew))
         s_renew (self, part, row, now);
+    s_begin_late_founder (self, part, row, now);
     if (LEFT_OUT (copy_kept) && replica_is (part, REPLICA_LOADED))
         replica_drop_data (self, part, 0);
     if (log_check_defers (self, part, row)) {

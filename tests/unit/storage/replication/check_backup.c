@@ -72,3 +72,19 @@ TEST (a_failed_promotion_leaves_no_discarded_write_in_the_in_sync_set)
     ck_assert_uint_eq (s_copies.asked_node, 2);
     ck_assert_ptr_null (copies_reply (&s_copies, 3));
 }
+
+//  The first member is the primary, and the others are backups.
+TEST_LOOP (a_founder_that_missed_the_first_view_replicates_at_once, 0, 2)
+{
+    storage_config_t config = rig_config (1, 1);
+    copies_open (&s_copies, 3, 3, &config);
+    copies_return (&s_copies, _i, storage_new (&config, NULL));
+    copies_part (&s_copies)->epoch++;
+    copies_publish (&s_copies, -1);
+    copies_run (&s_copies, 100);
+    copies_ask (&s_copies, 0, &(copies_ask_t) { .op = OP_PUT, .id = 1, .key = "key", .value = "value" });
+    copies_run (&s_copies, 100);
+    ck_assert_ptr_nonnull (copies_reply (&s_copies, 1));
+    ck_assert_uint_eq (copies_reply (&s_copies, 1)->status, ZGRID_OK);
+    ck_assert_uint_eq (s_copies.asked[PEER_DROP_REPLICA], 0);
+}
