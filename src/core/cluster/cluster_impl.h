@@ -367,7 +367,8 @@ typedef struct {
     uint64_t number; // Of the last one started; 0: none
     uint64_t wanted; // The last one that is waited for
     uint64_t begun_at;
-    bool open, has_repeated;
+    uint64_t repeat_at; // When silent members are asked again; 0: never
+    bool open;
     buf_t report;                  // Of this node
     buf_t reports, reports_before; // Of others, in this survey and in the previous one: [node, report]…
     uint64_t mark;                 // Added to make the number of a ping: those of SWIM start elsewhere

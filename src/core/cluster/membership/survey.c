@@ -39,6 +39,17 @@ s_send_ping (cluster_t *self, peer_t *peer)
         PEER_MESSAGE (SWIM_PING, .number = self->survey.mark + self->survey.number, .updates = no_updates));
 }
 
+//  Half a lease: about as long as SWIM and heartbeats need to suspect a member.
+static uint64_t
+s_ends (const cluster_t *self)
+{
+    uint64_t patience = self->config.timing.lease / 2;
+    patience = patience < S_PATIENCE_MIN   ? S_PATIENCE_MIN
+               : patience > S_PATIENCE_MAX ? S_PATIENCE_MAX
+                                           : patience;
+    return self->survey.begun_at + patience;
+}
+
 //  Once each, including members that join meanwhile.
 static void
 s_ping_all (cluster_t *self)
@@ -46,8 +57,10 @@ s_ping_all (cluster_t *self)
     const view_t *view = self->known ? self->known->view : NULL;
     for (uint32_t at = 0; view && at < view->members_count; at++) {
         peer_t *peer = peer_find (self, view->members[at].id);
-        if (s_is_requested (self, &view->members[at]) && peer && peer->survey.asked != self->survey.number)
+        if (s_is_requested (self, &view->members[at]) && peer && peer->survey.asked != self->survey.number) {
             s_send_ping (self, peer);
+            self->survey.repeat_at = (self->now + s_ends (self)) / 2;
+        }
     }
 }
 
@@ -60,7 +73,7 @@ s_begin (cluster_t *self)
     survey->number++;
     survey->begun_at = self->now;
     survey->open = true;
-    survey->has_repeated = false;
+    survey->repeat_at = 0;
     buf_t before = survey->reports_before;
     survey->reports_before = survey->reports;
     survey->reports = before;
@@ -83,27 +96,15 @@ s_is_complete (const cluster_t *self)
     return true;
 }
 
-//  Half a lease: about as long as SWIM and heartbeats need to suspect a member.
-static uint64_t
-s_ends (const cluster_t *self)
-{
-    uint64_t patience = self->config.timing.lease / 2;
-    patience = patience < S_PATIENCE_MIN   ? S_PATIENCE_MIN
-               : patience > S_PATIENCE_MAX ? S_PATIENCE_MAX
-                                           : patience;
-    return self->survey.begun_at + patience;
-}
-
 //  A member that has only just joined ignores the first ping, because it does not know the sender yet. So
-//  those that have not answered are asked again halfway. Returns when to call this next.
+//  those that have not answered are asked again halfway to the end. Returns when to call this next.
 static uint64_t
 s_repeat (cluster_t *self)
 {
     survey_t *survey = &self->survey;
-    uint64_t halfway = (survey->begun_at + s_ends (self)) / 2;
-    if (survey->has_repeated || self->now < halfway)
-        return survey->has_repeated ? s_ends (self) : halfway;
-    survey->has_repeated = true;
+    if (!survey->repeat_at || self->now < survey->repeat_at)
+        return survey->repeat_at ? survey->repeat_at : s_ends (self);
+    survey->repeat_at = 0;
     for (peer_t *peer = self->peers; peer < self->peers + self->peers_count; peer++)
         if (peer->survey.asked == survey->number && peer->survey.surveyed < survey->number)
             s_send_ping (self, peer);
