@@ -39,5 +39,6 @@ tally_shows_early_loss (const tally_entry_t *first, uint64_t received, uint64_t 
     //  If another member has joined since this one, nobody knows whether the earlier messages have all
     //  arrived, so they count as lost.
     uint64_t age = received < first->since_join ? first->last_age : first->before_join_age;
-    return age && age <= subscribed_ms;
+    //  The two times come from different clocks, whose rates may differ by 2%.
+    return age && age <= subscribed_ms + subscribed_ms / 50;
 }

@@ -237,3 +237,10 @@ TEST_LOOP (the_default_mode_and_earlier_levels_keep_their_subscribers, 0, 2)
     s_drop_for_a_while (&s_mesh_drops);
     ck_assert (s_is_open (s_client));
 }
+
+TEST (a_faster_clock_at_the_sender_hides_no_loss)
+{
+    const tally_entry_t first = { .before_join_age = 60600 };
+    ck_assert (tally_shows_early_loss (&first, 0, 60000));
+    ck_assert (!tally_shows_early_loss (&first, 0, 59000));
+}
