@@ -431,12 +431,13 @@ s_keep_only (draft_t *draft, uint32_t partition, node_id_t id)
     return true;
 }
 
-//  Stops waiting for unreachable replicas. Returns false if no unverified one is reachable.
+//  Stops waiting for unreachable replicas. Returns false if no unverified one is reachable, or if another
+//  replica's member is only late with a heartbeat: it may have newer writes.
 static bool
 s_keep_best (draft_t *draft, uint32_t partition)
 {
-    node_id_t best = s_tally (draft, partition).best;
-    return best && s_keep_only (draft, partition, best);
+    replica_tally_t tally = s_tally (draft, partition);
+    return tally.best && !tally.silent && s_keep_only (draft, partition, tally.best);
 }
 
 //  Removes the replicas that may lack writes, because a verified one is reachable.
