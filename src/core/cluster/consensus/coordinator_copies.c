@@ -372,6 +372,12 @@ s_awaits_return (const moving_t *moving, uint32_t partition, uint32_t lasting)
         const member_t *member = view_member (view, part->reps[index]);
         returning -= member && member->stopping && coordinator_awaits (moving->draft->cluster, member);
     }
+    //  A stopping member with the only replica waits for a learner. Two of them must not wait for each other.
+    bool holds_up_stop = part->reps_count == 1 && view_member (view, part->primary)->stopping;
+    for (const member_t *other = view->members; holds_up_stop && other < view->members + view->members_count;
+         other++)
+        returning -= returning && other->id != part->primary && other->stopping
+                     && other->status != MEMBER_SUSPECT && coordinator_awaits (moving->draft->cluster, other);
     return lasting + returning >= moving->copies && !s_returned (moving, partition);
 }
 

@@ -279,3 +279,29 @@ TEST (a_member_keeps_the_quorum_that_it_forms_with_a_quarantined_voter)
     slow->quarantined = LINK_SLOW_CPU;
     ck_assert (s_breaks_quorum ());
 }
+
+TEST_CASE ("two stops", .teardown = s_teardown, .timeout = TEST_TIMEOUT);
+
+TEST (the_only_replica_is_not_kept_for_another_stopping_member)
+{
+    grid_init (&s_grid, 7);
+    s_grid.disks = true;
+    s_grid.config.voters_max = 5;
+    s_grid.config.return_wait = 60000;
+    unsigned coordinator = grid_begin (&s_grid, 5), first = (coordinator + 1) % 5,
+             second = (coordinator + 2) % 5;
+    grid_run (&s_grid, 3000);
+    s_grid.idle_storage = true; // No handover completes
+    s_begin_stop (first);
+    s_begin_stop (second);
+    grid_run (&s_grid, 1000);
+    uint32_t partition = 0;
+    while (grid_view (&s_grid)->parts[partition].primary != grid_id (&s_grid, first))
+        ck_assert_uint_lt (++partition, grid_view (&s_grid)->partitions);
+    const part_t part = grid_view (&s_grid)->parts[partition];
+    cluster_request (s_grid.nodes[first].cluster, PEER_DROP_REPLICA, partition, part.epoch,
+                     part.reps[part.reps[0] == part.primary], s_grid.now);
+    grid_run (&s_grid, 3000);
+    ck_assert_uint_eq (grid_view (&s_grid)->parts[partition].reps_count, 1);
+    ck_assert_uint_ne (grid_view (&s_grid)->parts[partition].learner, 0);
+}
