@@ -366,11 +366,11 @@ s_check_writable (sim_t *sim, uint32_t partition)
                   (double) since / 1e6);
 }
 
-//  Real routers then take a detour, but s_report_requests imitates them only for links that fail completely.
+//  Real routers then take a detour. The simulated ones only report the links that fail completely.
 static bool
 s_has_poor_request_link (const sim_t *sim)
 {
-    bool lacks_detour = sim->plan.commits && s_state.sickness == SICK_ONE_LINK; // sim_commit.c uses no router
+    bool lacks_detour = s_state.sickness == SICK_ONE_LINK; // One failed link leads to no quarantine
     for (uint32_t at = 0; at < 2 * sim->plan.slots; at++) {
         const impairment_t *link = &sim->network->impairments[CHANNEL_REQUESTS][at % 2][at / 2];
         if (link->delay || (link->loss > 0 && (link->loss < 1 || lacks_detour)))
