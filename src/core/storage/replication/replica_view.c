@@ -258,8 +258,8 @@ s_renew (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
     replica_begin (self, part, start, JOURNAL_BEGINS_EMPTY);
 }
 
-//  A member that is listed beside other replicas in the first row that it sees is a founder that has missed the
-//  first view. Nothing can have been committed without it, so its empty log begins where theirs do.
+//  A member that is listed beside other replicas in the first row that it sees is a founder that has missed
+//  the first view. Nothing can have been committed without it, so its empty log begins where theirs do.
 static void
 s_begin_late_founder (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
 {
