@@ -208,9 +208,19 @@ heartbeat_learn (cluster_t *self, edition_t *edition)
     return true;
 }
 
+//  A former member that has started again may hold a view that was reduced to level 1 for it. A member that
+//  has missed the upgrade could not tell that from a complete one.
+static bool
+s_may_be_reduced (const cluster_t *self)
+{
+    return self->known->view->level == 1 && !self->listed && !heartbeat_self (self);
+}
+
 void
 heartbeat_publish_at (cluster_t *self, node_id_t to, const char *endpoint, unsigned level)
 {
+    if (s_may_be_reduced (self))
+        return;
     view_t view = *self->known->view; // A shallow copy: nothing behind its pointers is changed
     if (level < view.level)
         view.level = 1;
@@ -225,6 +235,8 @@ heartbeat_publish_at (cluster_t *self, node_id_t to, const char *endpoint, unsig
 void
 heartbeat_publish_now (cluster_t *self, peer_t *peer)
 {
+    if (s_may_be_reduced (self))
+        return;
     const edition_t *known = self->known;
     uint64_t version = known->view->version;
     //  Deltas that were lost or did not apply are not sent twice
