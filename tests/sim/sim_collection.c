@@ -60,6 +60,8 @@ struct collection_side {
     uint32_t next_element;
     uint32_t large_key; // Grows until it has inner nodes; MODEL_KEYS: none
     uint32_t fills;     // How often it has been filled
+    uint64_t last_seqs[MODEL_KEYS];
+    bool has_lost_order[MODEL_KEYS];
 };
 
 static uint32_t
@@ -72,7 +74,7 @@ s_partition (const sim_t *sim, uint32_t key)
 static bool
 s_is_judged (const sim_t *sim, uint32_t key)
 {
-    return !sim->check.cut[s_partition (sim, key)];
+    return !sim->check.cut[s_partition (sim, key)] && !sim->collections->has_lost_order[key];
 }
 
 static bool
@@ -271,6 +273,11 @@ static uint64_t
 s_apply (sim_t *sim, s_change_t change)
 {
     collection_side_t *self = sim->collections;
+    //  Returned jobs keep their order only within 2^48 log numbers, and `wraps` can skip that many.
+    uint32_t key = change.step.key;
+    if (change.seq > self->last_seqs[key] + (UINT64_C (1) << 47) && model_has_taken_jobs (self->model, key))
+        self->has_lost_order[key] = true;
+    self->last_seqs[key] = change.seq;
     uint64_t result = model_apply (self->model, &change.step);
     buf_add (&self->changes, &change, sizeof change);
     return result;

@@ -371,6 +371,18 @@ model_find_lease (collection_model_t *self, const step_t *step)
     return NULL;
 }
 
+bool
+model_has_taken_jobs (const collection_model_t *self, uint32_t key)
+{
+    for (uint32_t at = 0; at < self->leases_count; at++)
+        if (self->leases[at].take.key == key)
+            return true;
+    for (uint32_t at = 0; at < self->keys[key].count; at++)
+        if (self->keys[key].elements[at].taken)
+            return true;
+    return false;
+}
+
 static bool
 s_take (collection_model_t *self, const step_t *step, s_digest_t *digest)
 {

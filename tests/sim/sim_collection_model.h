@@ -70,6 +70,10 @@ typedef struct collection_model {
     uint32_t leases_count, takes;
 } collection_model_t;
 
+//  True if a job of that key is leased, or has returned from a lease.
+bool
+    model_has_taken_jobs (const collection_model_t *self, uint32_t key);
+
 bytes_t
 model_key_name (uint32_t key);
 collection_type_t
