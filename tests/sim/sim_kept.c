@@ -270,6 +270,13 @@ s_count_remains (sim_t *sim)
     return count;
 }
 
+void
+kept_side_stop (sim_t *sim)
+{
+    if (sim->kept && !sim->kept->ended_at)
+        sim->kept->ended_at = sim->now;
+}
+
 bool
 kept_side_settled (sim_t *sim, char *why, size_t size)
 {

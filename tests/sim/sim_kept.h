@@ -20,4 +20,8 @@ kept_side_settled (sim_t *sim, char *why, size_t size);
 
 event_fn kept_side_on_reply;
 
+//  Ends the owners before the cluster has settled.
+void
+    kept_side_stop (sim_t *sim);
+
 #endif

@@ -440,12 +440,19 @@ s_count_entries (storage_t *storage, uint32_t local, bytes_t name)
     return store ? store_entries (store) : 0;
 }
 
+void
+owned_side_stop (sim_t *sim)
+{
+    if (sim->owned)
+        sim->owned->has_ended = true;
+}
+
 bool
 owned_side_settled (sim_t *sim, char *why, size_t size)
 {
     if (!sim->owned)
         return true;
-    sim->owned->has_ended = true;
+    owned_side_stop (sim);
     const view_t *view = check_newest (sim);
     companion_name_t companion;
     uint64_t remains = 0;

@@ -22,4 +22,8 @@ owned_side_settled (sim_t *sim, char *why, size_t size);
 
 event_fn owned_side_on_reply;
 
+//  Ends the owners before the cluster has settled.
+void
+    owned_side_stop (sim_t *sim);
+
 #endif

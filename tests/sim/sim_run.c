@@ -133,6 +133,16 @@ s_allow_for_moves (s_run_t *run)
     run->moves_done = done;
 }
 
+//  Owners work until the cluster has settled, but on slow links it may never be at rest while they do.
+static void
+s_stop_busy_owners (s_run_t *run)
+{
+    if (run->sim.now + S_PATIENCE / 2 < run->heal_until)
+        return;
+    kept_side_stop (&run->sim);
+    owned_side_stop (&run->sim);
+}
+
 //  From time to time: has this phase come to its end?
 static void
 s_on_look (sim_t *sim, event_t *event)
@@ -170,6 +180,7 @@ s_on_look (sim_t *sim, event_t *event)
             s_give_up_lost_members (sim);
             operator_undo_late_commands (sim);
             s_allow_for_moves (run);
+            s_stop_busy_owners (run);
             if (!operator_is_done (sim)) // The operator has a time limit for each step
                 run->heal_until = sim->now + S_PATIENCE;
             else if (!clients_done (sim))
