@@ -143,6 +143,20 @@ s_stop_busy_owners (s_run_t *run)
     owned_side_stop (&run->sim);
 }
 
+static bool
+s_is_settled (sim_t *sim, char *why, size_t size)
+{
+    return check_settled (sim, why, size) && checks_settled (sim, why, size)
+           && full_side_settled (sim, why, size) && ap_side_settled (sim, why, size)
+           && transact_side_settled (sim, why, size) && joined_side_settled (sim, why, size)
+           && lock_side_settled (sim, why, size) && commit_side_settled (sim, why, size)
+           && intents_side_settled (sim, why, size) && redis_side_settled (sim, why, size)
+           && subscribers_side_settled (sim, why, size) && watch_side_settled (sim, why, size)
+           && follow_side_settled (sim, why, size) && collection_side_settled (sim, why, size)
+           && kept_side_settled (sim, why, size) && owned_side_settled (sim, why, size)
+           && backup_side_settled (sim, why, size);
+}
+
 //  From time to time: has this phase come to its end?
 static void
 s_on_look (sim_t *sim, event_t *event)
@@ -185,23 +199,7 @@ s_on_look (sim_t *sim, event_t *event)
                 run->heal_until = sim->now + S_PATIENCE;
             else if (!clients_done (sim))
                 snprintf (run->missing, sizeof run->missing, "clients wait for answers");
-            else if (check_settled (sim, run->missing, sizeof run->missing)
-                     && checks_settled (sim, run->missing, sizeof run->missing)
-                     && full_side_settled (sim, run->missing, sizeof run->missing)
-                     && ap_side_settled (sim, run->missing, sizeof run->missing)
-                     && transact_side_settled (sim, run->missing, sizeof run->missing)
-                     && joined_side_settled (sim, run->missing, sizeof run->missing)
-                     && lock_side_settled (sim, run->missing, sizeof run->missing)
-                     && commit_side_settled (sim, run->missing, sizeof run->missing)
-                     && intents_side_settled (sim, run->missing, sizeof run->missing)
-                     && redis_side_settled (sim, run->missing, sizeof run->missing)
-                     && subscribers_side_settled (sim, run->missing, sizeof run->missing)
-                     && watch_side_settled (sim, run->missing, sizeof run->missing)
-                     && follow_side_settled (sim, run->missing, sizeof run->missing)
-                     && collection_side_settled (sim, run->missing, sizeof run->missing)
-                     && kept_side_settled (sim, run->missing, sizeof run->missing)
-                     && owned_side_settled (sim, run->missing, sizeof run->missing)
-                     && backup_side_settled (sim, run->missing, sizeof run->missing)) {
+            else if (s_is_settled (sim, run->missing, sizeof run->missing)) {
                 if (run->phase == PHASE_HEAL)
                     clients_judge (sim);
                 run->phase++;

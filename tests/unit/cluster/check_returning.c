@@ -365,7 +365,7 @@ TEST (a_state_that_is_on_disk_is_told_before_the_election)
     for (unsigned node = 1; node < 3; node++) {
         grid_return (&s_grid, node);
         member_endpoint (s_member (node), endpoint);
-        heartbeat_publish_at (s_grid.nodes[0].cluster, grid_id (&s_grid, node), endpoint);
+        heartbeat_publish_at (s_grid.nodes[0].cluster, grid_id (&s_grid, node), endpoint, 1);
     }
     grid_run (&s_grid, 20);
     grid_kill (&s_grid, 0);

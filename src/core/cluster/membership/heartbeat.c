@@ -278,7 +278,8 @@ static bool
 s_is_reduced_for_another (const cluster_t *self, const view_t *view)
 {
     const member_t *member = view_member (view, self->id);
-    return view->level == 1 && self->known && self->known->view->level > 1 && member
+    const edition_t *own = self->known ? self->known : self->reg.accepted; // A voter's disk has only this
+    return view->level == 1 && own && own->view->level > 1 && member
            && member_starts (member) <= member_starts (&self->config.self);
 }
 
