@@ -78,6 +78,14 @@ s_on_message (zloop_t *loop, zsock_t *socket, void *arg)
     return 0;
 }
 
+//  zloop notices a signal that arrives just before it goes to sleep only when it wakes up again.
+static int
+s_on_tick (zloop_t *loop, int timer, void *arg)
+{
+    (void) loop, (void) timer, (void) arg;
+    return 0;
+}
+
 int
 main (int argc, char **argv)
 {
@@ -96,6 +104,7 @@ main (int argc, char **argv)
         zloop_reader (loop, zactor_sock (config), s_on_table, &self);
         zloop_reader (loop, self.frontend, s_on_message, &self);
         zloop_reader (loop, self.backend, s_on_message, &self);
+        zloop_timer (loop, 500, 0, s_on_tick, NULL);
         zloop_start (loop);
         zloop_destroy (&loop);
     }

@@ -6,8 +6,10 @@ static void
 s_serve (zsock_t *socket, zactor_t *me)
 {
     zpoller_t *poller = zpoller_new (me, socket, NULL);
-    void *ready;
-    for (bool is_done = false; !is_done && (ready = zpoller_wait (poller, -1));) {
+    for (bool is_done = false; !is_done && !zsys_interrupted;) {
+        void *ready = zpoller_wait (poller, 500); // An endless wait could miss a signal that came just before
+        if (!ready)
+            continue;
         char *text, *status, *reason;
         if (zstr_recvx (ready, &text, &status, &reason, NULL) < 0)
             break;

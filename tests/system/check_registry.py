@@ -245,11 +245,25 @@ def check_outage(system):
     system.expect(languages, 60)
 
 
+def terminate_after_burst(system):
+    """The signal then often arrives just before the broker's loop goes to sleep."""
+    with zmq.Context() as context, context.socket(zmq.DEALER) as client:
+        client.linger, client.rcvtimeo = 0, 30000
+        client.connect(system.endpoint)
+        for _ in range(40):
+            client.send_multipart([b"", b"x" * 2000])
+        for _ in range(40):
+            client.recv_multipart()
+        client.close()
+        system.broker.terminate()
+
+
 def check_new_broker(system):
-    system.broker.terminate()
-    check(system.broker.wait(30 * PATIENCE) == 0, "the broker does not exit cleanly")
-    system.start_broker()
-    wait("the new broker loads both tables", lambda: system.stale_tables() == 0, 30)
+    for _ in range(10):
+        terminate_after_burst(system)
+        check(system.broker.wait(30 * PATIENCE) == 0, "the broker does not exit cleanly")
+        system.start_broker()
+        wait("the new broker loads both tables", lambda: system.stale_tables() == 0, 30)
     system.expect(system.commands)
     check(not system.accepts(11), "the new broker does not have the configuration")
 
