@@ -43,14 +43,6 @@ s_on_job (zloop_t *loop, zsock_t *worker, void *unused)
     return fflush (stdout);
 }
 
-//  zloop notices a signal that arrives just before it goes to sleep only when it wakes up again.
-static int
-s_on_tick (zloop_t *loop, int timer, void *arg)
-{
-    (void) loop, (void) timer, (void) arg;
-    return 0;
-}
-
 int
 main (int argc, char *argv[])
 {
@@ -72,7 +64,6 @@ main (int argc, char *argv[])
         zloop_reader (loop, (zsock_t *) candidate, s_on_election, client);
         zloop_reader (loop, (zsock_t *) client, s_on_reply, NULL);
         zloop_reader (loop, (zsock_t *) worker, s_on_job, NULL);
-        zloop_timer (loop, 500, 0, s_on_tick, NULL);
         zloop_start (loop);
     }
     zloop_destroy (&loop);

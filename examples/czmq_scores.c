@@ -76,14 +76,6 @@ s_on_election (zloop_t *loop, zsock_t *candidate, void *arg)
     return term->worker ? zloop_reader (loop, (zsock_t *) term->worker, s_on_worker, term) : -1;
 }
 
-//  zloop notices a signal that arrives just before it goes to sleep only when it wakes up again.
-static int
-s_on_tick (zloop_t *loop, int timer, void *arg)
-{
-    (void) loop, (void) timer, (void) arg;
-    return 0;
-}
-
 //  Campaigns, and works until the leadership ends. Returns the status of starting the campaign.
 static int
 s_serve_term (zgrid_client_t *elector, const zgrid_client_options_t *options)
@@ -97,7 +89,6 @@ s_serve_term (zgrid_client_t *elector, const zgrid_client_options_t *options)
         status = zgrid_election_start (&lock, elector, NULL, "shop", &election);
     zactor_t *candidate = zgrid_czmq_lock_actor (lock);
     zloop_t *loop = zloop_new ();
-    zloop_timer (loop, 500, 0, s_on_tick, NULL);
     if (candidate && zloop_reader (loop, (zsock_t *) candidate, s_on_election, &term) == 0)
         zloop_start (loop);
     zloop_destroy (&loop);

@@ -14,14 +14,6 @@ s_forward (zloop_t *loop, zsock_t *from, void *to)
     return 0;
 }
 
-//  zloop notices a signal that arrives just before it goes to sleep only when it wakes up again.
-static int
-s_on_tick (zloop_t *loop, int timer, void *arg)
-{
-    (void) loop, (void) timer, (void) arg;
-    return 0;
-}
-
 int
 main (int argc, char *argv[])
 {
@@ -35,7 +27,6 @@ main (int argc, char *argv[])
     if (ready) {
         zloop_reader (loop, router, s_forward, client);
         zloop_reader (loop, (zsock_t *) client, s_forward, router);
-        zloop_timer (loop, 500, 0, s_on_tick, NULL);
         zloop_start (loop); // Runs until SIGINT or SIGTERM
     }
     zloop_destroy (&loop);
