@@ -72,7 +72,8 @@ s_shrinks (sim_t *sim)
     bool leaving = false;
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {
         const process_t *process = process_at (sim, slot);
-        living += process != NULL;
+        const view_t *view = check_newest (sim);
+        living += process && !(view && member_is (view, process->id, MEMBER_SUSPECT));
         leaving = leaving || (process && process->leaving);
     }
     return leaving && living <= 3;
