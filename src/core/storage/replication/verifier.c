@@ -13,7 +13,8 @@ s_measure_delay (verify_state_t *state, const partition_t *part, uint64_t now)
     if (state->watched_at && now > state->watched_at + state->delay)
         state->delay = now - state->watched_at;
     //  A silent primary may have entries that it has not sent, and may fail before it can report that delay.
-    if (part->role == ROLE_BACKUP && part->follower.heard_at < state->watched_at)
+    if ((part->role == ROLE_BACKUP || part->role == ROLE_LEARNER)
+        && part->follower.heard_at < state->watched_at)
         return;
     if (part->role == ROLE_NONE || part->commit >= sooner (state->watched_seq, part->sequence)) {
         state->watched_seq = part->sequence;
