@@ -354,7 +354,9 @@ s_end_turn (actor_t *self)
     storage_turn (self->storage, local);
     if (local >= self->tick_at) {
         uint64_t next = storage_tick (self->storage, local);
-        self->tick_at = local + (next < 1000 ? (next ? next : 1) : 1000);
+        //  Kept entries rely on the real actor's longest pause. Other schedules save time with fewer ticks.
+        uint64_t most = self->process->sim->plan.kept ? 450 : 1000;
+        self->tick_at = local + (next < most ? (next ? next : 1) : most);
     }
     limits_side_begin_shortage (self);
     uint64_t next = storage_replicate (self->storage, local);
