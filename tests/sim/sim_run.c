@@ -68,7 +68,7 @@ typedef enum { PHASE_WORK, PHASE_HEAL, PHASE_JUDGE, PHASE_OVER } phase_t;
 typedef struct {
     sim_t sim;
     phase_t phase;
-    uint64_t heal_until;
+    uint64_t healing_since, heal_until;
     uint64_t moves_done; // At the last look
     uint32_t extensions;
     char missing[300];
@@ -137,7 +137,7 @@ s_allow_for_moves (s_run_t *run)
 static void
 s_stop_busy_owners (s_run_t *run)
 {
-    if (run->sim.now + S_PATIENCE / 2 < run->heal_until)
+    if (run->sim.now < run->healing_since + S_PATIENCE / 2)
         return;
     kept_side_stop (&run->sim);
     owned_side_stop (&run->sim);
@@ -183,6 +183,7 @@ s_on_look (sim_t *sim, event_t *event)
                 nemesis_stop (sim);
             }
             run->phase = PHASE_HEAL;
+            run->healing_since = sim->now;
             run->heal_until = sim->now + S_PATIENCE;
             break;
         case PHASE_HEAL:
