@@ -100,6 +100,10 @@ s_observe_process (const process_t *process)
     for (uint32_t at = 0; at < process->actors_count; at++)
         *thaws_at = MAX (*thaws_at, process->actors[at].stalled_until);
     s_note (process, S_FROZEN, *thaws_at);
+    //  A member that cannot settle the cluster's time sends heartbeats, but replicates nothing.
+    if (sim->plan.ingredients & WITH (clocks) && sim->now > process->started + SIM_SECOND / 2
+        && cluster_time_state (process->cluster) != CLUSTER_TIME_KNOWN)
+        s_note (process, S_FROZEN, sim->now);
     if (process->disk && (disk_state (process->disk).full || disk_state (process->disk).is_slow))
         s_note (process, S_DISK, sim->now);
 }
