@@ -204,9 +204,12 @@ s_add_messages (sequence_t *self, const redis_call_t *call)
 }
 
 static bool
-s_is_single_read (const redis_call_t *call)
+s_is_plain_read (const plan_t *plan, const redis_call_t *call)
 {
-    return call->count == 1 && call->accesses[0].kind == ACCESS_READ;
+    bool is_plain = call->count == 1 || (call->count > 1 && !s_is_atomic (plan, call));
+    for (uint32_t at = 0; at < call->count; at++)
+        is_plain = is_plain && call->accesses[at].kind == ACCESS_READ;
+    return is_plain;
 }
 
 static void
@@ -218,9 +221,10 @@ s_add_connection_order (sequence_t *self, const redis_call_t *later)
         if (earlier->connection != later->connection || (!is_concurrent && earlier->packet != later->packet))
             continue;
         //  A router relies on its connections to keep the order of reads that it sends only once.
-        if (self->history->sim->plan.reorders && s_is_single_read (earlier) && s_is_single_read (later))
+        const plan_t *plan = &self->history->sim->plan;
+        if (plan->reorders && s_is_plain_read (plan, earlier) && s_is_plain_read (plan, later))
             continue;
-        bool waits = s_waits_for (&self->history->sim->plan, earlier, later);
+        bool waits = s_waits_for (plan, earlier, later);
         for (uint32_t from = 0; from == 0 || from < earlier->count; from++)
             for (uint32_t to = 0; to == 0 || to < later->count; to++)
                 if (waits || (earlier->count && earlier->accesses[from].key == later->accesses[to].key))
