@@ -11,7 +11,8 @@
 #include "sim.h"
 
 #define S_UNUSED_MAX 64
-#define S_OPERATOR (3 * SIM_SECOND) // Between two looks of the operator
+#define S_COPY_RUNS (2 * SIM_SECOND) // How long an older copy of a disk stays in its machine
+#define S_OPERATOR (3 * SIM_SECOND)  // Between two looks of the operator
 
 struct mishaps {
     disk_t *unused[S_UNUSED_MAX]; // Processes that have ended still refer to them
@@ -83,8 +84,9 @@ static bool
 s_is_outdated (const sim_t *sim)
 {
     disk_state_t older = disk_state (sim->mishaps->older);
-    //  An only voter waits just briefly for the others, and any fault of the network could outlast that.
-    if (older.view->voters_count == 1 && older.view->voters[0] == older.member)
+    //  An only voter waits for cluster.restart_wait at most, and a fault of the network could outlast that.
+    if (older.view->voters_count == 1 && older.view->voters[0] == older.member
+        && (older.view->members_count == 1 || sim->plan.restart_wait * 1000 <= S_COPY_RUNS))
         return false;
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {
         const view_t *view = sim->disks[slot] ? disk_state (sim->disks[slot]).view : NULL;
@@ -114,7 +116,7 @@ s_use_copy (sim_t *sim)
     s_kill (victim, "an older copy of its disk is started");
     self->original = victim->disk;
     self->version = sim->check.newest;
-    self->back_at = sim->now + 2 * SIM_SECOND;
+    self->back_at = sim->now + S_COPY_RUNS;
     sim->disks[self->slot] = self->older;
     process_start (sim, self->slot)->outdated = true;
     sim->totals.outdated_disks++;

@@ -234,7 +234,6 @@ operator_configure (process_t *process)
         (void) cluster_set_settings (process->cluster, MAP_POLICY_LRU, bytes_of (NULL, 0));
 }
 
-//  With a memory limit, the new policy would evict the keys of the other workloads.
 //  Just after an upgrade, a member that lacks the newest view still rejects the new features.
 static bool
 s_all_have_level (sim_t *sim, unsigned level)
@@ -247,6 +246,7 @@ s_all_have_level (sim_t *sim, unsigned level)
     return check_newest (sim)->level >= level;
 }
 
+//  With a memory limit, the new policy would evict the keys of the other workloads.
 static bool
 s_may_reload (sim_t *sim)
 {

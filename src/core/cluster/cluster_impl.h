@@ -420,6 +420,7 @@ struct cluster {
     bool returns; // It was a member before it started, and has its folder still
     bool adopted; // Its data directory was a copy at this start
     uint64_t abstains_until; // That is a copy: until then it votes only if the cluster lists this start
+    uint64_t alone_until;    // As the only voter, it waits until then for another member's answer; 0: no wait
     bool listed;  // The known view lists this start; always true without a folder
     bool leaving; // This process is shutting down
     bool stopping; // Likewise, but it will return with its data directory

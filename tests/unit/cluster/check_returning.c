@@ -2,6 +2,7 @@
 //  for what they have promised.
 //  SPDX-License-Identifier: MPL-2.0
 #include "cluster/cluster_impl.h"
+#include "cluster/membership/late_members.h"
 #include "lib/grid.h"
 #include "lib/test.h"
 #include "protocol/status.h"
@@ -209,6 +210,76 @@ TEST (an_older_copy_of_a_folder_is_refused)
     ck_assert_ptr_nonnull (strstr (cluster_why (s_grid.nodes[other].cluster), "an older copy"));
 }
 
+#define S_RESTART_WAIT 20000
+
+static unsigned
+s_begin_with_one_voter (void)
+{
+    s_grid.config.restart_wait = S_RESTART_WAIT;
+    unsigned voter = grid_begin (&s_grid, 2);
+    ck_assert_uint_eq (grid_view (&s_grid)->voters_count, 1);
+    return voter;
+}
+
+//  grid_run fails if one version is committed with two contents.
+TEST (an_only_voter_with_an_old_disk_commits_nothing_while_it_is_cut_off)
+{
+    unsigned voter = s_begin_with_one_voter ();
+    grid_node_t *node = &s_grid.nodes[voter];
+    cluster_vote_t old_vote = node->vote;
+    view_t *old_view = view_copy (node->kept);
+    for (unsigned restart = 0; restart < 2; restart++) {
+        grid_kill (&s_grid, voter);
+        grid_return (&s_grid, voter);
+        grid_run (&s_grid, 2000);
+        ck_assert (grid_leased (&s_grid, voter)); // The other member has answered, so there was no wait
+    }
+    grid_kill (&s_grid, voter);
+    view_destroy (&node->kept);
+    node->vote = old_vote;
+    node->vote.view = node->kept = old_view;
+    node->member.generation -= UINT64_C (2) << MEMBER_STARTS_SHIFT;
+    node->cut = true;
+    grid_return (&s_grid, voter);
+    grid_run (&s_grid, S_RESTART_WAIT - 9500);
+    char text[CLUSTER_TEXT_MAX];
+    cluster_missing (node->cluster, text, sizeof text);
+    ck_assert_ptr_nonnull (strstr (text, "continues alone in 10 s"));
+    ck_assert_uint_eq (grid_coordinator (&s_grid), GRID_MAX);
+    node->cut = false;
+    grid_run (&s_grid, 2000);
+    ck_assert_int_eq (cluster_state (node->cluster), CLUSTER_REFUSED);
+}
+
+TEST (an_only_voter_waits_once_for_a_member_that_stays_away)
+{
+    unsigned voter = s_begin_with_one_voter ();
+    grid_kill (&s_grid, 1 - voter);
+    grid_kill (&s_grid, voter);
+    grid_return (&s_grid, voter);
+    grid_run (&s_grid, S_RESTART_WAIT - 100);
+    ck_assert (!grid_leased (&s_grid, voter));
+    grid_run (&s_grid, 2000);
+    ck_assert (grid_leased (&s_grid, voter));
+    ck_assert (!late_members_delay (s_grid.nodes[voter].cluster, 0));
+}
+
+//  The other machine comes back with its data directory, or with an empty one.
+TEST_LOOP (an_only_voter_stops_waiting_when_the_other_machine_starts, 0, 2)
+{
+    unsigned voter = s_begin_with_one_voter ();
+    grid_kill (&s_grid, 1 - voter);
+    grid_kill (&s_grid, voter);
+    grid_return (&s_grid, voter);
+    grid_run (&s_grid, 3000);
+    if (_i == 0)
+        grid_return (&s_grid, 1 - voter);
+    else
+        grid_restart (&s_grid, 1 - voter, true);
+    grid_run (&s_grid, 2000);
+    ck_assert (grid_leased (&s_grid, voter));
+}
+
 //  The copy has forgotten that it voted for a failover. Together with the old primary, which has not heard of
 //  that failover either, it would be a quorum.
 TEST (an_unverified_copy_renews_no_lease)
@@ -354,9 +425,8 @@ TEST (a_vote_that_is_not_on_disk_is_not_given)
     grid_until (&s_grid, 5000, s_has_coordinator);
 }
 
-//  One that takes them for strangers tells them the state that they have on disk as well, in the format of
-//  level 1, and ends. Then one of them is elected.
-TEST (a_state_that_is_on_disk_is_told_before_the_election)
+//  A member that takes two restarted voters for strangers sends them the view reduced to level 1, and dies.
+TEST (a_restarted_voter_ignores_a_reduced_view)
 {
     grid_begin (&s_grid, 3);
     char endpoint[CLUSTER_ENDPOINT_MAX];
@@ -367,8 +437,10 @@ TEST (a_state_that_is_on_disk_is_told_before_the_election)
         member_endpoint (s_member (node), endpoint);
         heartbeat_publish_at (s_grid.nodes[0].cluster, grid_id (&s_grid, node), endpoint, 1);
     }
-    grid_run (&s_grid, 20);
     grid_kill (&s_grid, 0);
+    grid_run (&s_grid, 20);
+    for (unsigned node = 1; node < 3; node++)
+        ck_assert_ptr_null (cluster_view (s_grid.nodes[node].cluster));
     grid_run (&s_grid, 5000);
     grid_return (&s_grid, 0);
     grid_until (&s_grid, 20000, grid_healthy);

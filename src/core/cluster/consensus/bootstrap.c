@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "cluster/membership/agreed_settings.h"
 #include "cluster/cluster_impl.h"
+#include "cluster/membership/recovery.h"
 #include "protocol/feature.h"
 #include "cluster/view/map_change.h"
 #include "cluster/placement/voters.h"
@@ -631,6 +632,10 @@ bootstrap_return (cluster_t *self)
         if (peer && peer->id != self->id)
             bootstrap_meet (self, peer->id, peer->endpoint);
     }
+    //  The only voter asks one member at a time. It names no ID, so that a successor at that address answers too.
+    const peer_t *asked = self->alone_until ? &self->peers[self->rotation++ % self->peers_count] : NULL;
+    if (asked && asked->id != self->id)
+        bootstrap_meet (self, 0, asked->endpoint);
 }
 
 //  Another cluster was found at a known address, or has called this one.
@@ -916,6 +921,7 @@ bootstrap_on_meet_answer (cluster_t *self, node_id_t from, const peer_message_t 
         return true;
     }
     s_contacted (self, &meeting);
+    recovery_on_answer (self, from, meeting.endpoint);
     //  A node without a cluster joins the first one it finds (replication 11)
     if (self->meet_cluster && self->state == CLUSTER_MEETING) {
         self->cluster = self->meet_cluster;

@@ -2,6 +2,8 @@
 //  log, each round carries the whole state (replication 3; Lamport, "Paxos made simple", 2001; Howard,
 //  Mortier, "Paxos vs Raft", 2020, section 4, for the elections).
 //  SPDX-License-Identifier: MPL-2.0
+#include <sys/param.h>
+
 #include "cluster/cluster_impl.h"
 #include "cluster/membership/recovery.h"
 #include "cluster/membership/renewals.h"
@@ -616,7 +618,7 @@ void
 consensus_tick (cluster_t *self)
 {
     const consensus_t *reg = &self->reg;
-    if (!s_may_stand (self) || self->now < reg->election_at
+    if (!s_may_stand (self) || self->now < reg->election_at || self->now < self->alone_until
         || self->now - reg->heard_at <= consensus_patience (self))
         return;
     if (self->reg.deferred || !s_is_unfit (self)) {
@@ -634,7 +636,7 @@ consensus_next (const cluster_t *self)
     if (!s_may_stand (self))
         return CLUSTER_NEVER;
     uint64_t patience = reg->heard_at + consensus_patience (self) + 1;
-    return reg->election_at > patience ? reg->election_at : patience;
+    return MAX (MAX (reg->election_at, patience), self->alone_until);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -296,6 +296,7 @@ s_accept_published (cluster_t *self, node_id_t from, uint64_t version, edition_t
     //  ignores the view until it is listed there.
     else if ((self->known || self->returns || view_member (view, self->id))
              && !s_is_reduced_for_another (self, view)) {
+        recovery_on_answer (self, from, NULL);
         //  Another node coordinates
         if (self->reg.role == CONSENSUS_COORDINATOR && version > self->reg.accepted->view->version)
             consensus_step_down (self);

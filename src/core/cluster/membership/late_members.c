@@ -63,7 +63,8 @@ late_members_follow_view (cluster_t *self)
         peer->liveness.gone_at = 0;
         if (!coord->restart_view) {
             coord->restart_view = edition_hold (self->known);
-            coord->restart_at = self->now;
+            //  An only voter that has heard nobody has already waited for them.
+            coord->restart_at = self->alone_until ? self->alone_until - self->config.restart_wait : self->now;
         }
     }
 }

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "recovery.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/text/text.h"
@@ -25,6 +26,31 @@ s_ballot (const uint64_t numbers[2])
     return (ballot_t) { numbers[0], numbers[1] };
 }
 
+//  An only voter is a quorum by itself, so it would overrule the others even with an outdated disk. Only they
+//  can tell. A member without a data directory may be gone for good, and is not waited for.
+static bool
+s_must_ask_members (const cluster_t *self, const view_t *view)
+{
+    node_id_t voters[2 * VIEW_VOTERS_MAX];
+    if (view_voters (view, voters) != 1 || voters[0] != self->id)
+        return false;
+    for (const member_t *member = view->members; member < view->members + view->members_count; member++)
+        if (member->id != self->id && member_starts (member))
+            return true;
+    return false;
+}
+
+//  A new node at a member's address shows that the member has lost its data directory.
+void
+recovery_on_answer (cluster_t *self, node_id_t from, const char *endpoint)
+{
+    for (const peer_t *peer = self->peers; self->alone_until && peer < self->peers + self->peers_count;
+         peer++)
+        if (peer->id != self->id
+            && (peer->id == from || (endpoint && strcmp (peer->endpoint, endpoint) == 0)))
+            self->alone_until = 0;
+}
+
 bool
 recovery_load_vote (cluster_t *self, const cluster_vote_t *vote, edition_t **committed_p)
 {
@@ -39,6 +65,8 @@ recovery_load_vote (cluster_t *self, const cluster_vote_t *vote, edition_t **com
     self->state = CLUSTER_JOINING;
     if (vote->adopted && view->members_count > 1 && !LEFT_OUT (adopted_waits))
         self->abstains_until = self->now + S_ABSTAINS * self->config.timing.detection;
+    if (s_must_ask_members (self, view))
+        self->alone_until = self->now + self->config.restart_wait;
     reg->promised = s_ballot (vote->promised);
     reg->accepted_ballot = s_ballot (vote->accepted);
     reg->accepted_version = vote->accepted_version;
@@ -152,6 +180,7 @@ recovery_check_listed (cluster_t *self)
     if (!recovery_save_vote (self))
         return;
     self->listed = true;
+    self->alone_until = 0;
     self->generation_at = self->leased_at = self->heartbeat_at = self->now;
 }
 
@@ -183,7 +212,12 @@ cluster_missing (const cluster_t *self, char *text, size_t room)
     }
     text[0] = 0;
     const char *foreign = cluster_foreign (self);
-    if (count && 2 * back <= count)
+    if (self->now < self->alone_until)
+        snprintf (text, room,
+                  "no other member has confirmed that the only voter's data directory is current; start one, "
+                  "or this member continues alone in %" PRIu64 " s (cluster.restart_wait)",
+                  (self->alone_until - self->now + 999) / 1000);
+    else if (count && 2 * back <= count)
         snprintf (text, room, "%zu of %zu voters are back; missing: %.*s%s%s", back, count, (int) names.size,
                   names.size ? (const char *) names.data : "",
                   *foreign ? "; another cluster answers at " : "", foreign);

@@ -38,6 +38,9 @@ typedef enum {
 //  caller must learn and drop. Returns false if memory runs out.
 bool
     recovery_load_vote (cluster_t *self, const cluster_vote_t *vote, edition_t **committed_p);
+//  Ends the only voter's wait, because a node has answered it. `endpoint` is that node's address, or NULL.
+void
+    recovery_on_answer (cluster_t *self, node_id_t from, const char *endpoint);
 //  Syncs the vote if it has changed. Others must not learn of a change until this has returned true.
 bool
     recovery_save_vote (cluster_t *self);
