@@ -221,14 +221,14 @@ s_begin_with_one_voter (void)
     return voter;
 }
 
-//  grid_run fails if one version is committed with two contents.
-TEST (an_only_voter_with_an_old_disk_commits_nothing_while_it_is_cut_off)
+//  Restarts the only voter that often, kills it, and rolls its disk back.
+static void
+s_roll_back_voter (unsigned voter, unsigned starts)
 {
-    unsigned voter = s_begin_with_one_voter ();
     grid_node_t *node = &s_grid.nodes[voter];
     cluster_vote_t old_vote = node->vote;
     view_t *old_view = view_copy (node->kept);
-    for (unsigned restart = 0; restart < 2; restart++) {
+    for (unsigned restart = 0; restart < starts; restart++) {
         grid_kill (&s_grid, voter);
         grid_return (&s_grid, voter);
         grid_run (&s_grid, 2000);
@@ -238,7 +238,36 @@ TEST (an_only_voter_with_an_old_disk_commits_nothing_while_it_is_cut_off)
     view_destroy (&node->kept);
     node->vote = old_vote;
     node->vote.view = node->kept = old_view;
-    node->member.generation -= UINT64_C (2) << MEMBER_STARTS_SHIFT;
+    node->member.generation -= (uint64_t) starts << MEMBER_STARTS_SHIFT;
+}
+
+TEST (an_only_voter_that_has_missed_one_start_continues_from_the_newest_view)
+{
+    unsigned voter = s_begin_with_one_voter ();
+    s_roll_back_voter (voter, 1);
+    grid_return (&s_grid, voter);
+    grid_run (&s_grid, 3000);
+    const char *text;
+    ck_assert_uint_eq (grid_admin (&s_grid, voter, "map m ttl 1000", &text), ZGRID_OK);
+}
+
+TEST (an_only_voter_with_an_old_disk_is_refused_by_a_member_that_has_restarted_too)
+{
+    unsigned voter = s_begin_with_one_voter ();
+    s_roll_back_voter (voter, 2);
+    grid_kill (&s_grid, 1 - voter);
+    grid_return (&s_grid, 1 - voter);
+    grid_return (&s_grid, voter);
+    grid_run (&s_grid, 3000);
+    ck_assert_int_eq (cluster_state (s_grid.nodes[voter].cluster), CLUSTER_REFUSED);
+}
+
+//  grid_run fails if one version is committed with two contents.
+TEST (an_only_voter_with_an_old_disk_commits_nothing_while_it_is_cut_off)
+{
+    unsigned voter = s_begin_with_one_voter ();
+    grid_node_t *node = &s_grid.nodes[voter];
+    s_roll_back_voter (voter, 2);
     node->cut = true;
     grid_return (&s_grid, voter);
     grid_run (&s_grid, S_RESTART_WAIT - 9500);

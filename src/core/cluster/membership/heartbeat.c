@@ -88,6 +88,14 @@ s_same_members (const view_t *one, const view_t *two)
     return true;
 }
 
+//  Only the other members can tell an only voter that its disk is outdated, so they store each of its starts.
+static bool
+s_has_only_voter_restarted (const view_t *before, const view_t *view)
+{
+    const member_t *was = view->voters_count == 1 ? view_member (before, view->voters[0]) : NULL;
+    return was && member_starts (was) != member_starts (view_member (view, was->id));
+}
+
 static void
 s_update_swim (cluster_t *self, const view_t *before, const view_t *view)
 {
@@ -189,7 +197,9 @@ heartbeat_learn (cluster_t *self, edition_t *edition)
     self->known_at = self->now;
     s_note_gone (self, old, edition->view);
     s_follow_addresses (self, old, edition->view);
-    if (!old || (!votes && !s_same_members (old, edition->view)))
+    if (!old
+        || (!votes
+            && (!s_same_members (old, edition->view) || s_has_only_voter_restarted (old, edition->view))))
         reg->unkept = true; // After a restart it has to know whom to ask
     if (old && edition->view->level > old->level)
         reg->unkept = true; // The data directory must be marked for the records of the new level

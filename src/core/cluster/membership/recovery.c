@@ -26,13 +26,19 @@ s_ballot (const uint64_t numbers[2])
     return (ballot_t) { numbers[0], numbers[1] };
 }
 
+static bool
+s_is_only_voter (const cluster_t *self, const view_t *view)
+{
+    node_id_t voters[2 * VIEW_VOTERS_MAX];
+    return view_voters (view, voters) == 1 && voters[0] == self->id;
+}
+
 //  An only voter is a quorum by itself, so it would overrule the others even with an outdated disk. Only they
 //  can tell. A member without a data directory may be gone for good, and is not waited for.
 static bool
 s_must_ask_members (const cluster_t *self, const view_t *view)
 {
-    node_id_t voters[2 * VIEW_VOTERS_MAX];
-    if (view_voters (view, voters) != 1 || voters[0] != self->id)
+    if (!s_is_only_voter (self, view))
         return false;
     for (const member_t *member = view->members; member < view->members + view->members_count; member++)
         if (member->id != self->id && member_starts (member))
@@ -138,6 +144,22 @@ s_drop_abandoned_view (cluster_t *self)
     reg->unkept = true;
 }
 
+//  Every view passes through an only voter's disk, so a newer one proves that this disk was rolled back. No
+//  other voter can bring it up to date, and it must not continue from the older view.
+static void
+s_accept_forgotten_view (cluster_t *self)
+{
+    consensus_t *reg = &self->reg;
+    if (!self->known || !reg->accepted || self->known->view->version <= reg->accepted->view->version
+        || !s_is_only_voter (self, reg->accepted->view) || !peers_follow (self, self->known, self->known))
+        return;
+    consensus_step_down (self);
+    edition_drop (&reg->accepted);
+    reg->accepted = edition_hold (self->known);
+    reg->accepted_version = self->known->view->version;
+    reg->unkept = true;
+}
+
 static bool
 s_has_same_ports (const member_t *one, const member_t *other)
 {
@@ -163,6 +185,7 @@ recovery_check_listed (cluster_t *self)
 {
     const member_t *member = heartbeat_self (self);
     s_drop_abandoned_view (self);
+    s_accept_forgotten_view (self);
     if (self->returns && member && !self->adopted)
         s_outbid_lost_start (self, member);
     uint64_t starts = member_starts (&self->config.self);

@@ -175,7 +175,6 @@ TEST (a_full_cache_makes_room_for_a_large_value)
     ck_assert_uint_gt (stats.used_bytes, 28 << 20);
 }
 
-//  One actor's keys filled the cache before all others came.
 //  Only the map has a policy, so the node cannot take for granted that something can be evicted.
 TEST_LOOP (an_actor_without_entries_borrows_from_those_that_can_evict, 0, 2)
 {
@@ -198,6 +197,7 @@ TEST_LOOP (an_actor_without_entries_borrows_from_those_that_can_evict, 0, 2)
     ck_assert_uint_le (s_entries (), 160);
 }
 
+//  One actor's keys filled the cache before all others came.
 TEST (who_comes_late_gets_its_share)
 {
     enum { LIMIT = 4000 };
