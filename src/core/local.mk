@@ -32,7 +32,8 @@ libzgrid_core_la_SOURCES += \
     src/core/cluster/placement/placement.c src/core/cluster/placement/placement_flow.c src/core/cluster/placement/plan.c \
     src/core/cluster/placement/voters.c \
     src/core/cluster/view/database_events.c \
-    src/core/cluster/view/forks.c src/core/cluster/view/jumps.c src/core/cluster/view/map_change.c \
+    src/core/cluster/view/forks.c src/core/cluster/view/jumps.c src/core/cluster/view/log_history.c \
+    src/core/cluster/view/map_change.c \
     src/core/cluster/view/map_settings_text.c src/core/cluster/view/numbering.c src/core/cluster/view/sizes.c \
     src/core/cluster/view/view.c src/core/cluster/view/view_codec.c src/core/cluster/view/view_delta.c \
     src/core/cluster/view/view_field.c \
@@ -162,6 +163,7 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/commit/replica_lock.c src/core/storage/commit/replicated_log.c src/core/storage/commit/write_set.c \
     src/core/storage/feeds/archive.c src/core/storage/feeds/change_feed.c src/core/storage/feeds/history_budget.c \
     src/core/storage/feeds/key_event.c src/core/storage/feeds/log_tail.c src/core/storage/feeds/poll_wait.c \
+    src/core/storage/feeds/entry_walk.c \
     src/core/storage/feeds/range_sums.c src/core/storage/feeds/replica_feed.c src/core/storage/feeds/replica_history.c \
     src/core/storage/feeds/slice_digest.c src/core/storage/feeds/snapshot_reader.c \
     src/core/storage/limits/companion_sweep.c src/core/storage/limits/eviction.c src/core/storage/limits/eviction_debt.c \

@@ -205,7 +205,7 @@ s_on_return (sim_t *sim, event_t *event)
     const process_t *process = sim->at[s_state.slot];
     for (uint32_t partition = 0; process->actors_count && partition < sim->plan.partitions; partition++) {
         storage_t *storage = process->actors[partition % process->actors_count].storage;
-        if (replica_find (storage, partition)->recovery.has_newer_entries)
+        if (replica_find (storage, partition)->recovery->has_newer_entries)
             s_state.holders[partition] &= ~(UINT64_C (1) << process->slot);
     }
     s_state.phase = S_REPAIRING;

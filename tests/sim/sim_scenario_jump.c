@@ -164,8 +164,9 @@ s_return_after_failure (sim_t *sim, bool forgets_jump)
     process_start (sim, loser);
     for (uint32_t at = 0; at < sim->plan.partitions && forgets_jump; at++) {
         const process_t *process = sim->at[loser];
-        replica_find (process->actors[at % process->actors_count].storage, at)->recovery.jumps[0] =
-            (part_jump_t) { .to = 0 };
+        replica_find (process->actors[at % process->actors_count].storage, at)->jumps[0] = (part_jump_t) {
+            .to = 0
+        };
     }
     s_expect_all_saved (sim, 'c', &held);
 }

@@ -58,7 +58,7 @@ void
 wraps_note_lone_jump (const actor_t *actor, uint32_t partition)
 {
     const partition_t *part = replica_find (actor->storage, partition);
-    uint64_t to = part->recovery.jumps[0].to;
+    uint64_t to = part->jumps[0].to;
     if (part->role != ROLE_PRIMARY || !to)
         return;
     const numbering_t *numbering = &actor->storage->cluster.view->numbering;

@@ -54,6 +54,7 @@ CORE_TESTS += tests/unit/protocol/zmtp/check_zmtp_conn
 CORE_TESTS += tests/unit/protocol/zmtp/check_zmtp_slices
 
 CORE_TESTS += tests/unit/cluster/view/check_forks
+CORE_TESTS += tests/unit/cluster/view/check_log_history
 CORE_TESTS += tests/unit/cluster/view/check_jumps
 CORE_TESTS += tests/unit/cluster/view/check_map_change
 CORE_TESTS += tests/unit/cluster/view/check_map_settings_text

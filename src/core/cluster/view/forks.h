@@ -1,6 +1,11 @@
-//  forks: the points at which a partition has continued from a disk that could not be compared with all
-//  replicas. A returning replica uses them to tell whether it has writes that the cluster lacks. forks.c
-//  explains the rules.
+//  forks: the points at which a partition has continued without one of its replicas, from a log that could not
+//  be compared with it (replication 14, rules 16, 17 and 23 to 25). That log ended at `last`:
+//
+//    1 ... last --+-- the partition's entries from the fork's epoch on
+//                 +-- the absent replica's entries
+//
+//  When such a replica returns, it is compared with each fork in the view (log_history.h). If it may have
+//  acknowledged writes that the partition lacks, it is saved as a backup (storage/replication/diverged.h).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef FORKS_H_INCLUDED
 #define FORKS_H_INCLUDED
@@ -21,29 +26,9 @@ typedef struct {
     bool merged;     // It stands for several forks up to `epoch`, and `last` is the lowest of theirs
 } part_fork_t;
 
-//  The log of a replica that has left the in-sync set.
-typedef struct {
-    uint64_t last, commit;
-    uint64_t tenure;   // In which it last grew; 0 if unknown
-    uint64_t earliest; // The epoch whose range contains `commit`
-    uint64_t followed; // The last tenure that it is known to have taken part in
-    uint64_t jumped_to; // Where it continued after its last jump; 0 if unknown
-} fork_log_t;
-
-//  In ascending order of severity.
-typedef enum {
-    FORK_CONTAINED,   // The partition has every entry of the log that can have been acknowledged
-    FORK_UNCONFIRMED, // It may lack some, but an ordinary crash would leave the same evidence
-    FORK_DIVERGED     // It has lost writes, and the log has entries that it lacks
-} fork_verdict_t;
-
 //  Puts a fork at the front. If the list is full, the two oldest are merged.
 void
 forks_add (part_fork_t forks[FORKS_MAX], part_fork_t fork);
-
-//  Returns the most severe verdict of any fork on that log.
-fork_verdict_t
-forks_judge (const part_fork_t forks[FORKS_MAX], const fork_log_t *log);
 
 void
 forks_encode (const part_fork_t forks[FORKS_MAX], buf_t *out);

@@ -18,32 +18,6 @@ jumps_add (part_jump_t jumps[JUMPS_MAX], part_jump_t jump)
     jumps[0] = jump;
 }
 
-//  Two runs from the same snapshots jump into the same epoch's range. A later jump has a later epoch.
-static bool
-s_has_landed_elsewhere (const part_jump_t *jump, const numbering_t *numbering, uint64_t target)
-{
-    return target > jump->from && target != jump->to
-           && numbering_epoch_of (numbering, target) <= numbering_epoch_of (numbering, jump->to);
-}
-
-fork_verdict_t
-jumps_judge (const part_jump_t *jumps, size_t count, const numbering_t *numbering, const fork_log_t *log)
-{
-    count = LEFT_OUT (jump_previous) ? 1 : count;
-    for (const part_jump_t *jump = jumps; jump < jumps + count && jump->to; jump++) {
-        if (log->commit >= jump->to)
-            return s_has_landed_elsewhere (jump, numbering, log->jumped_to) ? FORK_DIVERGED : FORK_CONTAINED;
-        if (log->commit > jump->from)
-            return jump->merged ? FORK_UNCONFIRMED : FORK_DIVERGED;
-        //  A seal ends the log with an empty entry, which no earlier tenure can have.
-        if (log->tenure && log->tenure < jump->tenure && log->commit == jump->from)
-            return FORK_DIVERGED;
-        if (log->tenure && log->tenure < jump->tenure && log->last >= jump->from && !LEFT_OUT (jump_tail))
-            return FORK_UNCONFIRMED;
-    }
-    return FORK_CONTAINED;
-}
-
 void
 jumps_encode (const part_jump_t jumps[JUMPS_MAX], buf_t *out)
 {

@@ -7,8 +7,7 @@
 #ifndef JUMPS_H_INCLUDED
 #define JUMPS_H_INCLUDED
 
-#include "forks.h"
-#include "numbering.h"
+#include "protocol/wire.h"
 
 #define JUMPS_MAX 8
 
@@ -21,11 +20,6 @@ typedef struct {
 //  Puts a jump at the front, unless the list has it already. If the list is full, the two oldest are merged.
 void
 jumps_add (part_jump_t jumps[JUMPS_MAX], part_jump_t jump);
-
-//  Tells whether that log has committed entries in a skipped range, or has jumped to another position. A tail
-//  there is only unconfirmed, because a failover may have replaced it.
-fork_verdict_t
-jumps_judge (const part_jump_t *jumps, size_t count, const numbering_t *numbering, const fork_log_t *log);
 
 //  An empty list takes no bytes.
 void

@@ -125,97 +125,13 @@ typedef struct {
     uint64_t written, synced;           // The last log entry given to the journal, and the last one on disk
     uint64_t commit, tenure; // The commit index and tenure last given to the journal
     uint64_t sync_first, sync_last;     // The sync points that may not be on disk (replica_intents.c)
+    uint64_t last_before_start; // The last log entry that was written before this process started
     bool stored;                        // The disk has something of this replica
     bool unjoined;    // The disk has a learner's chunks, but no record that the learner joined
     bool blocks_trim; // The disk needs space, but no snapshot of the replica can be written
     uint8_t state;    // replica_disk_state_t; changed only by s_set_state in replica_journal.c
     uint8_t reset;    // journal_begins_t: how the replica starts again after DISK_RESET_DUE
 } replica_journal_t;
-
-typedef struct {
-    uint32_t map;      // Its number
-    uint64_t position; // In its index
-    uint64_t lock;     // The position in the lock table, which is read first
-} contents_place_t;
-
-//  The comparison of a leftover with its primary (contents_check.h).
-typedef struct {
-    uint64_t number, sent_at;     // Of the current batch; 0: the check has not started
-    contents_place_t place, next; // Where that batch begins and ends
-    unsigned unanswered;          // How often that batch has been repeated
-    node_id_t backup;             // The in-sync replica that is asked instead of a silent primary, or 0
-    bool is_surplus;              // Only this check keeps the replica
-    bool is_unjudged;             // It was loaded, and only the primary can tell if its history differs
-    bool is_probe, was_probed;    // A probe is an empty batch, by which the primary judges only the log
-    bool is_last, has_passed;
-} contents_check_t;
-
-//  What a replica needs to return after a restart, or after it has left the in-sync set.
-typedef struct {
-    uint64_t loaded, loaded_at; // Entries up to `loaded` came from disk, and their TTLs count from loaded_at
-    uint64_t learned;    // A learner's data was loaded. It may include uncommitted entries up to here, unless
-                         // a later entry was committed; 0: none
-    uint64_t replayed;   // The tables may already reflect entries up to here, so their patches need not fit
-    uint64_t tentative;  // A promotion that ran out of memory has applied uncommitted entries up to here
-    uint64_t last_before_start; // The last log entry that was written before this process started
-    uint64_t latest_deadline;   // Among the entries that were loaded; 0: none (loaded_deadlines.h)
-    bool has_deadlines;  // A deadline or the lease of a lock was loaded
-    part_jump_t jumps[JUMPS_MAX]; // The newest comes first
-    bool has_newer_entries;       // The loaded tables are ahead of the commit index
-    bool has_holes;      // Its disk has lost data in the middle, so its histories must end
-    bool stays_marked;   // It has left the set, but its disk calls it damaged until the data is dropped
-    bool unreadable;     // While loading: one of its records could not be read
-    uint64_t commit;     // Leftover: its commit index when it left the in-sync set
-    uint64_t keep_until; // Leftover: it is dropped after this time, if other members have all replicas
-    uint64_t offered;    // The epoch in which it last offered its data to the coordinator
-    fork_log_t left;     // Leftover: its log when it left the in-sync set; `last` is 0 if that proves nothing
-    bool diverged;       // Leftover: it must be saved before it is dropped (diverged.h)
-    bool unconfirmed;    // Nothing shows that the entries for which it is saved were acknowledged
-    contents_check_t contents;
-} replica_recovery_t;
-
-//  A candidate's search for a better replica outside the in-sync set (former_replicas.h).
-typedef struct {
-    uint64_t epoch, members; // The epoch and a hash of the member list, for which the answers are valid
-    uint64_t since, resend_at;
-    node_id_t best; // 0 if no replica is known to be ahead
-    log_end_msg_t best_end;
-    uint8_t answered[(VIEW_MEMBERS_MAX + 7) / 8]; // One bit for each member of the view
-} former_search_t;
-
-//  The states of a replica in the comparison of logs after a restart. log_check.c has the transitions.
-typedef enum {
-    LOG_CHECKED,   // It has kept running, or has led, followed or left the in-sync set since its start
-    LOG_UNCHECKED, // It was loaded from disk, and has not been compared with another replica yet
-    LOG_CANDIDATE  // It is unchecked, and the view makes it the primary, but it has not taken that role yet
-} log_check_state_t;
-
-//  Whether the replica's committed entries belong to the history that the cluster continues.
-typedef enum {
-    LINEAGE_SHARED,      // Nothing shows otherwise
-    LINEAGE_CONFLICTING, // Some would be lost if its rival won
-    LINEAGE_FOREIGN      // They belong to a history that the cluster has abandoned (log_jump.h)
-} lineage_t;
-
-//  The comparison of logs after a restart (log_check.h). All fields are 0 once it is over.
-typedef struct {
-    log_check_state_t state;
-    lineage_t lineage;
-    struct {
-        node_id_t id;
-        bool same_tenure;    // Both logs come from the same primary
-        bool same_deadlines; // It has restarted too, and has computed the same deadlines
-    } rival;                 // The possible primary that this replica was last compared with
-    bool reported;           // An alarm has said that this replica is behind
-    uint64_t checksum;       // Of the loaded entries; 0 if unknown
-    uint64_t fork_epoch;     // The epoch in which it last asked the coordinator to record a fork
-    uint64_t yield_epoch;    // The epoch in which it last asked a former replica to take over
-    struct {
-        node_id_t id;
-        uint64_t epoch;
-    } successor; // The backup to which it last offered its role
-    former_search_t search;
-} replica_check_t;
 
 typedef struct partition {
     read_guard_t *shared; // Guard for local readers, in storage_t.words
@@ -240,9 +156,10 @@ typedef struct partition {
     replica_primary_t primary;
     replica_follower_t follower;
     replica_journal_t journal;
-    replica_recovery_t recovery;
+    struct replica_recovery *recovery; // Private to storage/replication
+    part_jump_t jumps[JUMPS_MAX];      // The last jumps of the log; the newest comes first
+    uint64_t keep_until; // Outside the in-sync set: it is dropped after this time if others have all replicas
     stall_timer_t commit_stall; // For how long the oldest uncommitted entry has waited
-    replica_check_t check;
     room_t evictable; // As of the last footprint_measure
     room_t kept;      // The kept entries in maps that evict, which `evictable` leaves out
     bool is_planned;     // It was in sync when the current reduction was planned (reduction.h)
@@ -263,19 +180,6 @@ static inline bool
 replica_is (const partition_t *part, replica_state_t state)
 {
     return part->state.data == state || part->state.trust == state;
-}
-
-//  True from a restart until the replica leads, follows or leaves the in-sync set. Candidates are unchecked.
-static inline bool
-replica_is_unchecked (const partition_t *part)
-{
-    return part->check.state != LOG_CHECKED;
-}
-
-static inline bool
-replica_is_candidate (const partition_t *part)
-{
-    return part->check.state == LOG_CANDIDATE;
 }
 
 //  True if a backup has accepted NEW_EPOCH from the primary of the present epoch.

@@ -7,6 +7,7 @@
 #include "protocol/feature.h"
 #include "storage/maps/map.h"
 #include "monitoring/statistics/stats.h"
+#include "entry_walk.h"
 #include "slice_digest.h"
 
 #define S_RANGE_ENTRIES 64
@@ -68,8 +69,6 @@ range_sums_wanted (storage_t *storage, const partition_t *part)
 typedef struct {
     uint64_t since;
     uint32_t bits, first, count;
-    store_t *store; // Being visited, and the hash of its map
-    uint64_t map;
     const hash_secret_t *secret;
     uint64_t *sums;
     buf_t *newer; // Primary: as in range_sums_t; the names are appended to `out`
@@ -84,22 +83,17 @@ typedef struct {
 } s_span_t;
 
 static void
-s_visit (s_span_t *span, storage_t *storage, const partition_t *part, index_visit_fn *visit)
+s_visit (s_span_t *span, storage_t *storage, const partition_t *part, entry_walk_fn *visit)
 {
     uint64_t low = (uint64_t) span->first << (32 - span->bits);
     uint64_t high = (uint64_t) (span->first + span->count) << (32 - span->bits);
-    map_t *map;
+    entry_walk_t walk = entry_walk_begin (storage, part, low, high, visit, span);
     span->secret = &storage->secret;
     span->now = storage->cluster.now;
-    for (uint32_t number = 0; (map = map_numbered (storage, number)) != NULL; number++) {
-        span->store = map_store (map, (uint32_t) (part - storage->partitions));
-        span->map = hash_mix (map->hash); // Else key "a" of map "b" had the name of key "b" of map "a"
-        for (uint64_t at = low; span->store && at < high;)
-            at = index_visit (&span->store->index, at, visit, span);
-    }
+    entry_walk_finish (&walk);
 }
 
-//  Counted from the first one. A bucket may reach beyond the last one.
+//  Counted from the first one.
 static uint32_t
 s_range (const s_span_t *span, uint64_t hash)
 {
@@ -107,9 +101,9 @@ s_range (const s_span_t *span, uint64_t hash)
 }
 
 static uint64_t
-s_name (const s_span_t *span, uint64_t hash)
+s_name (const entry_walk_t *walk, uint64_t hash)
 {
-    return hash_mix (hash ^ span->map);
+    return hash_mix (hash ^ walk->map_hash);
 }
 
 //  The value counts too: after all copies have lost the end of their logs, a version may have named another
@@ -174,16 +168,13 @@ range_sums_begin (range_sums_t *self, storage_t *storage, const partition_t *par
 }
 
 static void
-s_sum_or_name (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
+s_sum_or_name (void *arg, const entry_walk_t *walk, lookup_t *found)
 {
     s_span_t *span = arg;
-    uint32_t range = s_range (span, hash);
-    (void) slot;
-    if (range >= span->count)
-        return;
-    uint64_t name = s_name (span, hash);
-    if (entry_version (entry) <= span->since) {
-        s_add_entry (span, range, entry, name);
+    uint32_t range = s_range (span, found->hash);
+    uint64_t name = s_name (walk, found->hash);
+    if (entry_version (found->entry) <= span->since) {
+        s_add_entry (span, range, found->entry, name);
         return;
     }
     s_set_bit (span->newer, span->first + range);
@@ -352,14 +343,12 @@ s_is_named (const s_span_t *span, uint64_t name)
 
 //  A named entry is replaced later, by a chunk or by the log.
 static void
-s_sum_unnamed (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
+s_sum_unnamed (void *arg, const entry_walk_t *walk, lookup_t *found)
 {
     s_span_t *span = arg;
-    uint32_t range = s_range (span, hash);
-    uint64_t name = s_name (span, hash);
-    (void) slot;
-    if (range < span->count && entry_version (entry) <= span->since && !s_is_named (span, name))
-        s_add_entry (span, range, entry, name);
+    uint64_t name = s_name (walk, found->hash);
+    if (entry_version (found->entry) <= span->since && !s_is_named (span, name))
+        s_add_entry (span, s_range (span, found->hash), found->entry, name);
 }
 
 bool
@@ -412,12 +401,11 @@ range_sums_compare (range_sums_t *self, storage_t *storage, const partition_t *p
 }
 
 static void
-s_remove_old (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
+s_remove_old (void *arg, const entry_walk_t *walk, lookup_t *found)
 {
-    s_span_t *span = arg;
-    lookup_t place = { .slot = slot, .entry = entry };
-    if (s_range (span, hash) < span->count && entry_version (entry) <= span->since)
-        store_remove (span->store, &place);
+    const s_span_t *span = arg;
+    if (entry_version (found->entry) <= span->since)
+        store_remove (walk->store, found);
 }
 
 bool

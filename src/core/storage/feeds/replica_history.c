@@ -242,7 +242,6 @@ replica_drop_history (storage_t *self, partition_t *part)
     histories_remove_partition (&self->histories, local);
     self->histories.partitions[local].applied = 0;
     self->histories.partitions[local].applied_changes = 0;
-    part->recovery.has_holes = false;
     log_tail_end (self, part);
 }
 

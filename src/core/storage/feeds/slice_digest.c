@@ -6,27 +6,21 @@
 
 #include "base/text/utf8.h"
 #include "protocol/companion_name.h"
-#include "storage/maps/map.h"
+#include "entry_walk.h"
 
 #define S_STEP_ITEMS 2048 // Reading these takes less than a millisecond
 #define S_ITEM_BYTES 512  // Hashing this many bytes takes about as long as finding an entry
 #define S_SHOWN_BYTES 256 // Of the key and the value in a sample
 
 typedef struct {
-    uint64_t hash, left;
+    uint64_t map_hash, key_hash, left;
 } s_ttl_t;
-
-typedef struct {
-    uint64_t hash;
-    const map_t *map;
-} s_map_t;
 
 typedef struct {
     slice_digest_t *digest;
     const hash_secret_t *secret;
-    uint64_t high, now;
-    const map_t *map;
-    buf_t bucket; // An s_ttl_t for each deadline in the current index bucket, sorted by hash
+    uint64_t now;
+    buf_t ttls; // An s_ttl_t for each deadline
     //  The last item, for the sample
     const map_t *entry_map;
     const entry_t *entry;
@@ -56,76 +50,49 @@ slice_ttl (const entry_t *entry, uint64_t now)
     return entry_deadline (entry) > now ? entry_deadline (entry) - now : 0;
 }
 
-//  Buckets are in hash order, but the few entries within one are not.
 static void
-s_insert_ttl (buf_t *bucket, s_ttl_t ttl)
-{
-    if (!buf_reserve (bucket, sizeof ttl))
-        return;
-    s_ttl_t *ttls = (s_ttl_t *) (void *) bucket->data;
-    size_t at = bucket->size / sizeof ttl;
-    for (; at && ttls[at - 1].hash > ttl.hash; at--)
-        ttls[at] = ttls[at - 1];
-    ttls[at] = ttl;
-    bucket->size += sizeof ttl;
-}
-
-static void
-s_add_entry (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
+s_add_entry (void *arg, const entry_walk_t *entries, lookup_t *found)
 {
     s_walk_t *walk = arg;
     slice_digest_t *digest = walk->digest;
+    const entry_t *entry = found->entry;
     bytes_t key, value;
-    (void) slot;
-    if (index_position (hash) >= walk->high) // The last bucket can reach beyond the slice
-        return;
     entry_parts (entry, &key, &value);
     bool expires = entry_deadline (entry) != 0;
-    uint64_t name = hash_mix (hash + hash_mix (walk->map->hash));
+    uint64_t name = hash_mix (found->hash + entries->map_hash);
     uint64_t state = hash_mix (name + entry_version (entry)) + 2u * entry_is_collection (entry) + expires;
     digest->sum += hash_mix (state + (LEFT_OUT (verify_values) ? 0 : hash_key (walk->secret, value)));
     digest->items++;
-    digest->entries += !is_companion (map_name (walk->map));
+    digest->entries += !is_companion (map_name (entries->map));
     digest->bytes += key.size + value.size;
-    walk->entry_map = walk->map;
+    walk->entry_map = entries->map;
     walk->entry = entry;
     if (expires)
-        s_insert_ttl (&walk->bucket, (s_ttl_t) { hash, slice_ttl (entry, walk->now) });
+        buf_add (&walk->ttls, &(s_ttl_t) { entries->map->hash, found->hash, slice_ttl (entry, walk->now) },
+                 sizeof (s_ttl_t));
 }
 
-static void
-s_add_store (s_walk_t *walk, store_t *store, uint64_t position)
+static int
+s_compare_ttls (const void *one, const void *other)
 {
-    while (position < walk->high) {
-        position = index_visit (&store->index, position, s_add_entry, walk);
-        for (size_t at = 0; at < walk->bucket.size; at += sizeof (s_ttl_t))
-            buf_add (&walk->digest->ttls, walk->bucket.data + at + offsetof (s_ttl_t, left), 8);
-        walk->bucket.size = 0;
-    }
+    const s_ttl_t *first = one, *second = other;
+    int order = bytes_compare8 (&first->map_hash, &second->map_hash);
+    return order ? order : bytes_compare8 (&first->key_hash, &second->key_hash);
 }
 
-//  Each member numbers its maps differently, so this sorts them by hash. Returns false if memory runs out.
+//  Each member visits the entries in its own order, so this sorts the TTLs. Returns false if memory ran out.
 static bool
-s_add_maps (s_walk_t *walk, storage_t *storage, uint32_t local, uint64_t low)
+s_finish_ttls (s_walk_t *walk)
 {
-    buf_t maps = BUF_INIT;
-    s_map_t item;
-    for (uint32_t number = 0; (item.map = map_numbered (storage, number)) != NULL; number++) {
-        item.hash = item.map->hash;
-        if (map_store (item.map, local))
-            buf_add (&maps, &item, sizeof item);
-    }
-    if (maps.size)
-        qsort (maps.data, maps.size / sizeof item, sizeof item, bytes_compare8);
-    for (size_t at = 0; at < maps.size; at += sizeof item) {
-        memcpy (&item, maps.data + at, sizeof item);
-        walk->map = item.map;
-        s_add_store (walk, map_store (item.map, local), low);
-    }
-    bool complete = !maps.failed && !walk->bucket.failed;
-    buf_clear (&maps);
-    buf_clear (&walk->bucket);
-    return complete;
+    s_ttl_t *ttls = (s_ttl_t *) (void *) walk->ttls.data;
+    size_t count = walk->ttls.size / sizeof *ttls;
+    if (count)
+        qsort (ttls, count, sizeof *ttls, s_compare_ttls);
+    for (size_t at = 0; at < count; at++)
+        buf_add (&walk->digest->ttls, &ttls[at].left, sizeof ttls[at].left);
+    bool is_complete = !walk->ttls.failed;
+    buf_clear (&walk->ttls);
+    return is_complete;
 }
 
 //  The end of a lease is left out, because a restart renews it on one replica only.
@@ -187,14 +154,17 @@ slice_digest_read (slice_digest_t *self, storage_t *storage, const partition_t *
                    uint64_t now)
 {
     uint32_t local = (uint32_t) (part - storage->partitions);
-    s_walk_t walk = { .digest = self, .secret = &storage->secret, .high = slice_high (slice), .now = now };
+    s_walk_t walk = { .digest = self, .secret = &storage->secret, .now = now };
     slice_digest_clear (self);
-    if (!s_add_maps (&walk, storage, local, slice_low (slice)))
+    entry_walk_t entries = entry_walk_begin (storage, part, slice_low (slice), slice_high (slice),
+                                             s_add_entry, &walk);
+    entry_walk_finish (&entries);
+    if (!s_finish_ttls (&walk))
         return false;
     if (!LEFT_OUT (verify_locks))
-        locks_visit_range (&part->locks, slice_low (slice), walk.high, s_add_lock, &walk);
+        locks_visit_range (&part->locks, slice_low (slice), entries.high, s_add_lock, &walk);
     if (storage->ap)
-        self->ap = ap_digest_range (storage->ap, local, slice_low (slice), walk.high);
+        self->ap = ap_digest_range (storage->ap, local, slice_low (slice), entries.high);
     if (self->items == 1 && walk.lock)
         s_describe_lock (walk.lock, &self->sample);
     else if (self->items == 1 && walk.entry)

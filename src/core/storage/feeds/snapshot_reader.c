@@ -417,7 +417,7 @@ s_write_last (const storage_t *storage, const partition_t *part, buf_t *out)
 {
     dedup_encode (&(dedup_t) { .floor = part->sessions.floor }, 0, 0, 1, out);
     if (storage_level (storage) >= FEATURE_JOINT_JUMP && !LEFT_OUT (jumps_move))
-        jumps_encode (part->recovery.jumps, out);
+        jumps_encode (part->jumps, out);
 }
 
 //  Sent only when all other pieces have arrived.

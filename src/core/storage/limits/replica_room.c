@@ -194,7 +194,7 @@ s_ask_all (storage_t *self, room_request_fn *send, uint64_t now)
         if (part->role == ROLE_LEARNER && since && now - since >= S_STALLED_MS)
             s_ask_for_learner (self, send, part, left);
         else if (part->role == ROLE_NONE && is_over)
-            part->recovery.keep_until = 0; // A former replica is dropped as soon as others have all replicas
+            part->keep_until = 0; // A former replica is dropped as soon as others have all replicas
     }
     return asks || (left < 0 && self->cluster.learning);
 }

@@ -84,7 +84,7 @@ s_is_rolled_back (const op_context_t *call)
     if (!(call->options.given & OPT_stored) || !call->place.entry)
         return false;
     const view_t *view = call->storage->cluster.view;
-    uint64_t version = entry_version (call->place.entry), jumped_to = call->partition->recovery.jumps[0].to;
+    uint64_t version = entry_version (call->place.entry), jumped_to = call->partition->jumps[0].to;
     bool is_from_backup = view && version < replica_range_start (call->storage, view->restored);
     return version < call->options.stored && !(jumped_to && version > jumped_to) && !is_from_backup;
 }

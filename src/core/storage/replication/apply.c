@@ -124,7 +124,7 @@ s_patch_fits (const entry_t *entry, uint64_t seq, bytes_t *patch)
 static void
 s_note_misfit (storage_t *self, partition_t *part, uint64_t seq)
 {
-    if (!self->replication->joined || !replica_is_in_sync (part) || seq <= part->recovery.replayed)
+    if (!self->replication->joined || !replica_is_in_sync (part) || seq <= part->recovery->replayed)
         return;
     self->stats->damaged++;
     if (part->role == ROLE_BACKUP)

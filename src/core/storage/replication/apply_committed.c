@@ -33,7 +33,7 @@ replica_apply (storage_t *self, partition_t *part, uint64_t upto, uint64_t now)
         bytes_t entry = seq > part->log.base ? oplog_entry (&part->log, seq) : bytes_of (NULL, 0);
         if (entry.size && !replica_apply_entry (self, part, entry, seq, now)) {
             //  The next attempt repeats the changes that have succeeded.
-            part->recovery.replayed = seq > part->recovery.replayed ? seq : part->recovery.replayed;
+            part->recovery->replayed = seq > part->recovery->replayed ? seq : part->recovery->replayed;
             break;
         }
         part->commit = seq;

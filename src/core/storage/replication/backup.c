@@ -52,7 +52,7 @@ s_truncate (storage_t *self, partition_t *part, uint64_t last)
     if (last >= part->sequence)
         return;
     //  A promotion that ran out of memory has applied some of them. Only a resync can undo that.
-    if (last < part->recovery.tentative)
+    if (last < part->recovery->tentative)
         replica_state_set (&part->state, REPLICA_BROKEN);
     oplog_truncate (&part->log, last);
     part->sequence = last;

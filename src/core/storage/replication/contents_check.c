@@ -14,6 +14,8 @@
 #define S_JUDGE_REPEATS 4       // Another in-sync replica is asked after this many repeats of a batch
 #define S_REPEATS 20            // The check is stuck after this many, or ten detection times
 
+typedef enum { S_CONTAINED, S_UNKNOWN, S_DIVERGED } s_verdict_t; // As FINGERPRINTS_ACK encodes it
+
 typedef struct {
     uint64_t hash;
     uint32_t version, checksum;
@@ -48,13 +50,13 @@ typedef struct {
 
 //  The tables of a former primary also contain entries that were never committed.
 static void
-s_write_entry (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
+s_write_entry (void *arg, const entry_walk_t *walk, lookup_t *found)
 {
     s_writer_t *writer = arg;
-    (void) slot;
+    const entry_t *entry = found->entry;
     if (entry_version (entry) > writer->commit)
         return;
-    s_fingerprint_t fingerprint = s_fingerprint (writer->storage, entry, hash);
+    s_fingerprint_t fingerprint = s_fingerprint (walk->storage, entry, found->hash);
     buf_add (&writer->batch, &fingerprint, sizeof fingerprint);
     writer->work += entry_value (entry).size;
 }
@@ -97,30 +99,29 @@ s_write_locks (s_writer_t *writer, const locks_t *locks, uint64_t position)
     return position;
 }
 
-//  Returns the position in the store's index at which to continue.
-static uint64_t
-s_write_group (s_writer_t *writer, bytes_t name, store_t *store, uint64_t position)
+//  Adds the entries of the walk's map, as far as there is room.
+static void
+s_write_group (s_writer_t *writer, entry_walk_t *walk)
 {
+    bytes_t name = map_name (walk->map);
     buf_t *batch = &writer->batch;
     uint32_t head[2] = { (uint32_t) name.size, 0 };
     size_t head_at = batch->size, first_at = head_at + sizeof head + name.size;
     buf_add (batch, head, sizeof head);
     buf_add (batch, name.data, name.size);
-    do {
-        position = index_visit (&store->index, position, s_write_entry, writer);
+    do
         writer->work += S_BUCKET_WORK;
-    } while (position < INDEX_END && s_has_room (writer));
+    while (entry_walk_step (walk) && s_has_room (writer));
     if (!batch->failed) {
         head[1] = (uint32_t) ((batch->size - first_at) / sizeof (s_fingerprint_t));
         memcpy (batch->data + head_at, head, sizeof head);
     }
-    return position;
 }
 
 static node_id_t
 s_judge (const storage_t *self, const partition_t *part)
 {
-    node_id_t backup = part->recovery.contents.backup;
+    node_id_t backup = part->recovery->contents.backup;
     bool is_usable = part->role == ROLE_NONE && part_has (&self->cluster.view->parts[part->id], backup);
     return is_usable ? backup : part->primary_id;
 }
@@ -134,7 +135,7 @@ s_choose_next_judge (const storage_t *self, partition_t *part)
     node_id_t current = s_judge (self, part);
     for (uint32_t at = 0; at < row->reps_count; at++)
         if (row->reps[at] == current)
-            part->recovery.contents.backup = row->reps[(at + 1) % row->reps_count];
+            part->recovery->contents.backup = row->reps[(at + 1) % row->reps_count];
 }
 
 static void
@@ -150,35 +151,36 @@ s_post (storage_t *self, const partition_t *part, node_id_t node, peer_message_t
 static part_jump_t
 s_last_jump (const partition_t *part)
 {
-    part_jump_t jump = part->recovery.jumps[0];
-    return jump.merged && jump.to != part->recovery.left.commit ? (part_jump_t) { .to = 0 } : jump;
+    part_jump_t jump = part->jumps[0];
+    return jump.merged && jump.to != part->recovery->left.commit ? (part_jump_t) { .to = 0 } : jump;
 }
 
 //  The tables do not change meanwhile, so a lost batch is simply read again. So is one that lacked memory.
 static void
 s_send_batch (storage_t *self, partition_t *part, uint64_t now)
 {
-    contents_check_t *check = &part->recovery.contents;
-    s_writer_t writer = { .storage = self, .commit = part->recovery.left.commit };
+    contents_check_t *check = &part->recovery->contents;
+    s_writer_t writer = { .storage = self, .commit = part->recovery->left.commit };
     contents_place_t place = check->place;
     writer.work = check->is_probe ? S_BATCH_WORK : 0; // This leaves no room for fingerprints
     place.lock = s_write_locks (&writer, &part->locks, place.lock);
-    const map_t *map;
-    while ((map = map_numbered (self, place.map)) != NULL && s_has_room (&writer)) {
-        store_t *store = map_store (map, (uint32_t) (part - self->partitions));
-        place.position = store ? s_write_group (&writer, map_name (map), store, place.position) : INDEX_END;
-        if (place.position == INDEX_END)
-            place = (contents_place_t) { .map = place.map + 1, .lock = place.lock };
-    }
+    entry_walk_t walk = entry_walk_begin (self, part, 0, INDEX_END, s_write_entry, &writer);
+    walk.place = place.entry;
+    while (entry_walk_open_map (&walk) && s_has_room (&writer))
+        if (walk.store)
+            s_write_group (&writer, &walk);
+        else
+            entry_walk_step (&walk);
+    place.entry = walk.place;
     check->sent_at = now;
     if (!s_has_failed (&writer)) {
         check->next = place;
-        check->is_last = map == NULL && place.lock == LINEAR_TABLE_END;
+        check->is_last = walk.map == NULL && place.lock == LINEAR_TABLE_END;
         s_post (self, part, s_judge (self, part),
                 PEER_MESSAGE (FINGERPRINTS, .number = check->number, .commit = writer.commit,
                               .is_last = check->is_last, .batch = buf_bytes (&writer.batch),
                               .holders = buf_bytes (&writer.holders), .fences = buf_bytes (&writer.fences),
-                              .last = part->recovery.left.last, .tenure = part->recovery.left.tenure,
+                              .last = part->recovery->left.last, .tenure = part->recovery->left.tenure,
                               .jumped_from = s_last_jump (part).from, .jumped_to = s_last_jump (part).to));
     }
     buf_clear (&writer.batch);
@@ -191,7 +193,7 @@ s_send_batch (storage_t *self, partition_t *part, uint64_t now)
 static bool
 s_is_possible (const storage_t *self, const partition_t *part)
 {
-    uint64_t last = part->recovery.left.last;
+    uint64_t last = part->recovery->left.last;
     return self->cluster.view->level >= FEATURE_CONTENTS_CHECK && last
            && !replica_precedes_restore (self, last) && !LEFT_OUT (contents_saved);
 }
@@ -199,25 +201,25 @@ s_is_possible (const storage_t *self, const partition_t *part)
 static bool
 s_is_due (const storage_t *self, const partition_t *part)
 {
-    return replica_state_is_leftover (part->state) && !part->recovery.contents.has_passed
+    return replica_state_is_leftover (part->state) && !part->recovery->contents.has_passed
            && s_is_possible (self, part);
 }
 
 bool
 contents_check_keeps_surplus (const storage_t *self, partition_t *part)
 {
-    part->recovery.contents.is_surplus = s_is_possible (self, part) && !LEFT_OUT (contents_moved);
-    return part->recovery.contents.is_surplus;
+    part->recovery->contents.is_surplus = s_is_possible (self, part) && !LEFT_OUT (contents_moved);
+    return part->recovery->contents.is_surplus;
 }
 
 bool
 contents_check_allows_discard (storage_t *self, partition_t *part, uint64_t now)
 {
     if (!s_is_due (self, part))
-        return !part->recovery.diverged;
-    if (part->recovery.contents.number == 0 || part->recovery.contents.is_probe) {
-        part->recovery.contents.is_probe = false;
-        part->recovery.contents.number = ++self->replication->snapshots;
+        return !part->recovery->diverged;
+    if (part->recovery->contents.number == 0 || part->recovery->contents.is_probe) {
+        part->recovery->contents.is_probe = false;
+        part->recovery->contents.number = ++self->replication->snapshots;
         s_send_batch (self, part, now);
     }
     return false;
@@ -228,7 +230,7 @@ contents_check_allows_discard (storage_t *self, partition_t *part, uint64_t now)
 static void
 s_probe (storage_t *self, partition_t *part, uint64_t now)
 {
-    contents_check_t *check = &part->recovery.contents;
+    contents_check_t *check = &part->recovery->contents;
     if (check->is_probe && part->role != ROLE_NONE) // The primary would postpone a learner's snapshot for it
         check->number = 0;
     if (check->number || check->was_probed || part->role != ROLE_NONE
@@ -243,7 +245,7 @@ s_probe (storage_t *self, partition_t *part, uint64_t now)
 void
 contents_check_tick (storage_t *self, partition_t *part, uint64_t now)
 {
-    contents_check_t *check = &part->recovery.contents;
+    contents_check_t *check = &part->recovery->contents;
     bool is_leaving = member_is (self->cluster.view, self->cluster.self, MEMBER_LEAVING);
     bool is_stuck = check->unanswered >= S_REPEATS;
     if (is_leaving && !contents_check_allows_discard (self, part, now))
@@ -264,17 +266,17 @@ contents_check_tick (storage_t *self, partition_t *part, uint64_t now)
 static void
 s_on_answer (storage_t *self, partition_t *part, const fingerprints_ack_msg_t *answer, uint64_t now)
 {
-    contents_check_t *check = &part->recovery.contents;
+    contents_check_t *check = &part->recovery->contents;
     if (check->number == 0 || answer->number != check->number || !s_is_due (self, part))
         return;
     check->unanswered = 0;
     check->is_unjudged = false;
-    if (answer->verdict >= FORK_DIVERGED)
-        diverged_mark (self, part, FORK_DIVERGED);
+    if (answer->verdict >= S_DIVERGED)
+        diverged_mark (self, part, LOG_DIVERGED);
     else if (check->is_probe)
         check->number = 0;
-    else if (answer->verdict == FORK_UNCONFIRMED && self->config.member)
-        diverged_mark (self, part, FORK_UNCONFIRMED);
+    else if (answer->verdict == S_UNKNOWN && self->config.member)
+        diverged_mark (self, part, LOG_UNKNOWN);
     else if (check->is_last)
         check->has_passed = true;
     else {
@@ -368,31 +370,17 @@ s_compare_locks (const storage_t *self, const partition_t *part, const fingerpri
     return rest.size == 0;
 }
 
-//  Tells whether the committed entries of another log are a prefix of this one.
-static fork_verdict_t
-s_judge_commits (const storage_t *self, const partition_t *part, fork_log_t log)
-{
-    if (log.commit > part->sequence && !replica_is_jump (self, log.commit, part->sequence)
-        && !LEFT_OUT (contents_ahead))
-        return FORK_DIVERGED;
-    return LEFT_OUT (jump_skipped)
-               ? FORK_CONTAINED
-               : jumps_judge (part->recovery.jumps, JUMPS_MAX, &self->cluster.view->numbering, &log);
-}
-
-//  A jump alone loses nothing. Entries after it may have been acknowledged, though no commit index shows it.
-static fork_verdict_t
+static s_verdict_t
 s_judge_log (const storage_t *self, const partition_t *part, const fingerprints_msg_t *message)
 {
-    const fork_log_t log = { .last = message->last,
-                             .commit = message->commit,
-                             .tenure = message->tenure,
-                             .jumped_to = message->jumped_to };
-    fork_verdict_t verdict = s_judge_commits (self, part, log);
-    if (verdict == FORK_CONTAINED || message->commit != message->jumped_to)
-        return verdict;
-    verdict = s_judge_commits (self, part, (fork_log_t) { .commit = message->jumped_from });
-    return verdict == FORK_CONTAINED && message->last > message->commit ? FORK_UNCONFIRMED : verdict;
+    const log_history_t own = { .source = LOG_OF_PRIMARY, .last = part->sequence, .jumps = part->jumps };
+    const log_history_t former = { .source = LOG_OF_FORMER_REPLICA,
+                                   .last = message->last,
+                                   .commit = message->commit,
+                                   .tenure = message->tenure,
+                                   .jump = { .from = message->jumped_from, .to = message->jumped_to } };
+    log_order_t order = log_history_compare (&former, &own, self->cluster.view);
+    return order == LOG_DIVERGED ? S_DIVERGED : order == LOG_UNKNOWN ? S_UNKNOWN : S_CONTAINED;
 }
 
 //  While a backup is being restored, the primary does not have all its entries yet.
@@ -407,12 +395,12 @@ s_on_batch (storage_t *self, partition_t *part, node_id_t from, const fingerprin
         || !s_compare_locks (self, part, message, false, &conflicts)
         || !s_compare_locks (self, part, message, true, &conflicts))
         return false;
-    fork_verdict_t verdict = self->cluster.restoring ? FORK_CONTAINED
-                             : conflicts             ? FORK_DIVERGED
-                                                     : s_judge_log (self, part, message);
+    s_verdict_t verdict = self->cluster.restoring ? S_CONTAINED
+                          : conflicts             ? S_DIVERGED
+                                                  : s_judge_log (self, part, message);
     s_post (self, part, from, PEER_MESSAGE (FINGERPRINTS_ACK, .number = message->number, .verdict = verdict));
     if (part->role == ROLE_PRIMARY && from == part->primary.learner.id)
-        replica_snapshot_postpone (self, part, message->is_last || verdict != FORK_CONTAINED, now);
+        replica_snapshot_postpone (self, part, message->is_last || verdict != S_CONTAINED, now);
     return true;
 }
 

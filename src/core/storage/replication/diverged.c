@@ -11,12 +11,15 @@
 void
 diverged_on_leave (storage_t *self, partition_t *part)
 {
-    uint64_t learned = part->recovery.has_holes ? 0 : part->recovery.learned;
+    uint64_t learned = part->recovery->has_holes ? 0 : part->recovery->learned;
     bool is_learner = replica_is_unchecked (part) ? part->journal.unjoined : part->role == ROLE_LEARNER;
-    bool has_commits = !is_learner && (!replica_is_unchecked (part) || part->commit > part->recovery.learned);
+    bool has_commits = !is_learner
+                       && (!replica_is_unchecked (part) || part->commit > part->recovery->learned);
     bool has_entries = !is_learner && (!replica_is_unchecked (part) || part->sequence > learned);
-    part->recovery.contents = (contents_check_t) { .number = 0 };
-    part->recovery.left = (fork_log_t) {
+    part->recovery->contents = (contents_check_t) { .number = 0 };
+    part->recovery->left = (log_history_t) {
+        .source = LOG_OF_FORMER_REPLICA,
+        .jump = part->jumps[0],
         .last = has_entries ? part->sequence : 0,
         .commit = has_commits ? part->commit : 0,
         .tenure = replica_log_tenure (part, self->config.member),
@@ -25,33 +28,12 @@ diverged_on_leave (storage_t *self, partition_t *part)
     };
 }
 
-//  A log that has only jumped has no more entries than it had before the jump.
-static fork_log_t
-s_without_last_jump (const partition_t *part)
-{
-    const part_jump_t *jump = &part->recovery.jumps[0];
-    fork_log_t log = part->recovery.left;
-    log.last = log.last == jump->to ? jump->from : log.last;
-    log.commit = log.commit == jump->to ? jump->from : log.commit;
-    return log;
-}
-
-static fork_verdict_t
-s_judge (const view_t *view, const fork_log_t *log, const part_t *row)
-{
-    if (log->last == 0 || log->earliest < view->restored)
-        return FORK_CONTAINED;
-    if (log->tenure > row->epoch || log->earliest > row->epoch) // The view itself was rolled back
-        return FORK_DIVERGED;
-    return forks_judge (row->forks, log);
-}
-
 void
-diverged_mark (storage_t *self, partition_t *part, fork_verdict_t verdict)
+diverged_mark (storage_t *self, partition_t *part, log_order_t order)
 {
-    part->recovery.left = (fork_log_t) { .last = 0 };
-    part->recovery.diverged = self->config.member;
-    part->recovery.unconfirmed = verdict == FORK_UNCONFIRMED;
+    part->recovery->left = (log_history_t) { .source = LOG_OF_FORMER_REPLICA };
+    part->recovery->diverged = self->config.member;
+    part->recovery->unconfirmed = order == LOG_UNKNOWN;
     self->replication->has_diverged = true;
     //  Saving applies the rest of the log to the tables, so a resync cannot build on them afterward.
     if (replica_is (part, REPLICA_HEAD_START))
@@ -68,23 +50,24 @@ diverged_keep_broken (storage_t *self, partition_t *part)
     if (!self->config.member)
         return;
     replica_state_set (&part->state, REPLICA_LEFTOVER);
-    part->recovery.has_holes = true;
-    part->recovery.keep_until = 0;
-    diverged_mark (self, part, FORK_DIVERGED);
+    part->recovery->has_holes = true;
+    part->keep_until = 0;
+    diverged_mark (self, part, LOG_DIVERGED);
 }
 
 bool
 diverged_detect (storage_t *self, partition_t *part, const part_t *row)
 {
-    if (part->recovery.diverged)
+    if (part->recovery->diverged)
         return true;
-    const fork_log_t log = s_without_last_jump (part);
-    fork_verdict_t verdict = part->check.lineage != LINEAGE_SHARED ? FORK_DIVERGED
-                                                                   : s_judge (self->cluster.view, &log, row);
-    if (verdict == FORK_CONTAINED || (verdict == FORK_UNCONFIRMED && !self->config.member))
+    const log_history_t recorded = log_history_of_row (row);
+    log_order_t order = part->recovery->check.lineage == LINEAGE_SHARED
+                            ? log_history_compare (&part->recovery->left, &recorded, self->cluster.view)
+                            : LOG_DIVERGED;
+    if (order == LOG_BEHIND || (order == LOG_UNKNOWN && !self->config.member))
         return false;
-    diverged_mark (self, part, verdict);
-    return part->recovery.diverged;
+    diverged_mark (self, part, order);
+    return part->recovery->diverged;
 }
 
 uint32_t
@@ -93,9 +76,9 @@ diverged_next (storage_t *self)
     uint32_t next = DIVERGED_NONE;
     for (uint32_t local = 0; self->replication->has_diverged && local < self->local_partitions; local++) {
         const partition_t *part = &self->partitions[local];
-        if (part->recovery.diverged && !part->recovery.unconfirmed)
+        if (part->recovery->diverged && !part->recovery->unconfirmed)
             return part->id;
-        if (part->recovery.diverged && next == DIVERGED_NONE)
+        if (part->recovery->diverged && next == DIVERGED_NONE)
             next = part->id;
     }
     self->replication->has_diverged = next != DIVERGED_NONE;
@@ -105,7 +88,7 @@ diverged_next (storage_t *self)
 bool
 diverged_is_unconfirmed (storage_t *self, uint32_t partition)
 {
-    return replica_find (self, partition)->recovery.unconfirmed;
+    return replica_find (self, partition)->recovery->unconfirmed;
 }
 
 archive_manifest_t
@@ -122,7 +105,7 @@ diverged_read (storage_t *self, uint32_t partition, uint64_t piece, timestamps_t
 {
     partition_t *part = replica_find (self, partition);
     uint64_t last;
-    if (!part->recovery.diverged)
+    if (!part->recovery->diverged)
         return ARCHIVE_GONE;
     if (piece == 0 && !replica_is (part, REPLICA_DEMOTED)) {
         replica_age (part, moment.now);
@@ -138,6 +121,6 @@ void
 diverged_release (storage_t *self, uint32_t partition)
 {
     partition_t *part = replica_find (self, partition);
-    part->recovery.diverged = false;
-    part->recovery.keep_until = 0; // If it stayed on disk, the next start would save it again
+    part->recovery->diverged = false;
+    part->keep_until = 0; // If it stayed on disk, the next start would save it again
 }

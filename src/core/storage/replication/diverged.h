@@ -7,7 +7,7 @@
 
 #include "data/backup_files/archive_file.h"
 #include "storage/feeds/archive.h"
-#include "cluster/view/forks.h"
+#include "cluster/view/log_history.h"
 
 #define DIVERGED_NONE UINT32_MAX
 
@@ -23,7 +23,7 @@ diverged_detect (storage_t *self, struct partition *part, const part_t *row);
 
 //  Has a replica outside the in-sync set saved. A member without a data directory only raises the alarm.
 void
-diverged_mark (storage_t *self, struct partition *part, fork_verdict_t verdict);
+diverged_mark (storage_t *self, struct partition *part, log_order_t order);
 
 //  Call when a backup leaves the in-sync set because a patch did not fit. That proves other contents than the
 //  primary's, but not which side is wrong, so a member with a data directory saves the replica.
@@ -34,7 +34,7 @@ diverged_keep_broken (storage_t *self, struct partition *part);
 uint32_t
 diverged_next (storage_t *self);
 
-//  True if that replica is saved only as a precaution (FORK_UNCONFIRMED), which is not a fault.
+//  True if that replica is saved only as a precaution (LOG_UNKNOWN), which is not a fault.
 bool
 diverged_is_unconfirmed (storage_t *self, uint32_t partition);
 

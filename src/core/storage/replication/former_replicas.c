@@ -65,7 +65,7 @@ s_hash_members (const view_t *view)
 static former_search_t *
 s_current_search (const storage_t *self, partition_t *part)
 {
-    former_search_t *search = &part->check.search;
+    former_search_t *search = &part->recovery->check.search;
     uint64_t members = s_hash_members (self->cluster.view);
     if (search->epoch != part->epoch || search->members != members)
         *search = (former_search_t) { .epoch = part->epoch, .members = members, .since = self->cluster.now };
@@ -76,7 +76,7 @@ s_current_search (const storage_t *self, partition_t *part)
 static bool
 s_owes_answer (const view_t *view, const partition_t *part, uint32_t index)
 {
-    bool has_answered = part->check.search.answered[index / 8] >> index % 8 & 1;
+    bool has_answered = part->recovery->check.search.answered[index / 8] >> index % 8 & 1;
     return !has_answered && s_may_have_replica (&view->members[index], &view->parts[part->id]);
 }
 
@@ -84,7 +84,7 @@ static s_phase_t
 s_phase (const storage_t *self, const partition_t *part, uint64_t now)
 {
     const view_t *view = self->cluster.view;
-    const former_search_t *search = &part->check.search;
+    const former_search_t *search = &part->recovery->check.search;
     for (uint32_t at = 0; now < search->since + s_patience (self) && at < view->members_count; at++)
         if (s_owes_answer (view, part, at))
             return S_ASKING;
@@ -96,7 +96,7 @@ static void
 s_repeat_questions (storage_t *self, partition_t *part, const log_end_msg_t *own, uint64_t now)
 {
     const view_t *view = self->cluster.view;
-    part->check.search.resend_at = now + self->config.resend;
+    part->recovery->check.search.resend_at = now + self->config.resend;
     for (uint32_t at = 0; at < view->members_count; at++)
         if (s_owes_answer (view, part, at))
             s_send (self, part, &view->members[at], PEER_MESSAGE (COMPARE, .end = *own));
@@ -113,23 +113,21 @@ former_replicas_ask (storage_t *self, partition_t *part, const log_end_msg_t *ow
     if (is_due)
         s_repeat_questions (self, part, own, now);
     s_phase_t phase = s_phase (self, part, now);
-    if (phase == S_YIELDING && (is_due || part->check.yield_epoch != part->epoch)) {
+    if (phase == S_YIELDING && (is_due || part->recovery->check.yield_epoch != part->epoch)) {
         s_send (self, part, view_member (self->cluster.view, search->best),
                 PEER_MESSAGE (TAKE_OVER, .end = *own));
-        part->check.yield_epoch = part->epoch;
+        part->recovery->check.yield_epoch = part->epoch;
     }
     return phase == S_FINISHED;
 }
 
-//  Proven commits decide first. Beyond them, the longest log of the latest tenure wins.
+//  Among former replicas, proven commits count for more than a later tenure.
 static bool
-s_is_better (const log_end_msg_t *one, const log_end_msg_t *other)
+s_is_better (const storage_t *self, const log_end_msg_t *one, const log_end_msg_t *other)
 {
-    if (one->commit > other->last || other->commit > one->last)
-        return one->last > other->last;
-    if (one->tenure && other->tenure && one->tenure != other->tenure)
-        return one->tenure > other->tenure;
-    return one->last > other->last;
+    log_order_t order = replica_compare_ends (self, one, other);
+    return order == LOG_DIVERGED
+           || (order == LOG_AHEAD && replica_compare_ends (self, other, one) != LOG_DIVERGED);
 }
 
 void
@@ -142,7 +140,7 @@ former_replicas_on_answer (storage_t *self, partition_t *part, node_id_t from, c
     former_search_t *search = s_current_search (self, part);
     size_t at = (size_t) (member - view->members);
     search->answered[at / 8] |= (uint8_t) (1u << at % 8);
-    if (!s_is_better (end, &search->best_end))
+    if (!s_is_better (self, end, &search->best_end))
         return;
     search->best = from;
     search->best_end = *end;
@@ -160,43 +158,20 @@ former_replicas_on_answer (storage_t *self, partition_t *part, node_id_t from, c
 static bool
 s_is_usable (const storage_t *self, const partition_t *part)
 {
-    uint64_t commit = part->recovery.left.commit;
-    bool has_log = commit || (part->recovery.left.last && replica_is (part, REPLICA_HEAD_START));
+    uint64_t commit = part->recovery->left.commit;
+    bool has_log = commit || (part->recovery->left.last && replica_is (part, REPLICA_HEAD_START));
     return replica_state_is_leftover (part->state) && has_log && !replica_precedes_restore (self, commit)
-           && !part->standby && !part->recovery.has_holes;
+           && !part->standby && !part->recovery->has_holes;
 }
 
-//  True if the candidate's log is a proper prefix of this one, which was loaded from disk. A disk learns of
-//  commits late, so the rest may have been acknowledged. If it was not, committing it now does no harm,
-//  because nothing has been written in its place.
 static bool
-s_continues (const partition_t *part, const log_end_msg_t *candidate)
+s_is_ahead (const storage_t *self, const partition_t *part, const log_end_msg_t *end)
 {
-    const fork_log_t *log = &part->recovery.left;
-    return replica_is (part, REPLICA_HEAD_START) && log->last > candidate->last && !LEFT_OUT (former_tail)
-           && (log->commit == candidate->last || (log->tenure && log->tenure == candidate->tenure));
-}
-
-//  True if this log cannot belong to a branch that the candidate's history has replaced. Several replicas
-//  continue at a fork without a jump in their numbers, so only the tenure tells those branches apart.
-static bool
-s_shares_history (const view_t *view, const partition_t *part, const log_end_msg_t *candidate)
-{
-    uint64_t tenure = part->recovery.left.tenure;
-    return tenure ? tenure >= candidate->tenure : view->copies <= 2 || !view->parts[part->id].forks[0].epoch;
-}
-
-//  A replica is *ahead* if it has entries beyond the candidate's log that may have been acknowledged
-//  (replication 14, rule 20). A commit index that has merely jumped stands for no such entries.
-static bool
-s_is_ahead (const storage_t *self, const partition_t *part, const log_end_msg_t *candidate)
-{
-    uint64_t commit = part->recovery.left.commit;
-    if (!s_is_usable (self, part) || self->logs.halt >= HALT_FULL
-        || replica_has_only_jumped (self, part, commit, candidate->last))
-        return false;
-    return HOLDS (former_ahead, s_shares_history (self->cluster.view, part, candidate)
-                                    && (commit > candidate->last || s_continues (part, candidate)));
+    log_history_t own = part->recovery->left, candidate = replica_reported_history (end);
+    own.is_loaded = replica_is (part, REPLICA_HEAD_START);
+    own.row = &self->cluster.view->parts[part->id];
+    return s_is_usable (self, part) && self->logs.halt < HALT_FULL
+           && HOLDS (former_ahead, log_history_compare (&own, &candidate, self->cluster.view) == LOG_AHEAD);
 }
 
 void
@@ -208,12 +183,12 @@ former_replicas_on_request (storage_t *self, partition_t *part, node_id_t from, 
     if (message->type == PEER_COMPARE) {
         log_end_msg_t end = { .last = 0 };
         if (ahead)
-            end = (log_end_msg_t) { .tenure = part->recovery.left.tenure,
+            end = (log_end_msg_t) { .tenure = part->recovery->left.tenure,
                                     .last = part->sequence,
-                                    .commit = part->recovery.left.commit };
+                                    .commit = part->recovery->left.commit };
         s_send (self, part, view_member (self->cluster.view, from), PEER_MESSAGE (COMPARE_ACK, .end = end));
     } else if (ahead) {
-        part->recovery.offered = part->epoch;
+        part->recovery->offered = part->epoch;
         replica_send_request (self, part, PEER_CLAIM, part->sequence);
     }
 }
@@ -224,5 +199,5 @@ former_replicas_has_claimed (const storage_t *self, const partition_t *part, con
     //  A fork at position 0 records that the partition has started again empty.
     return row->forks[0].alone && row->forks[0].last && row->forks[0].epoch > part->epoch
            && s_is_usable (self, part)
-           && !replica_has_only_jumped (self, part, part->recovery.left.commit, row->forks[0].last);
+           && !log_history_has_only_jumped (&part->recovery->left, row->forks[0].last, self->cluster.view);
 }

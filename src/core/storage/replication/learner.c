@@ -257,7 +257,7 @@ s_goes_on (const partition_t *part, uint64_t first, uint64_t base)
 {
     return replica_is (part, REPLICA_HEAD_START) && !part->journal.unjoined && first
            && part->commit + 1 >= first && part->commit <= base
-           && HOLDS (deadlines_learner, !part->recovery.has_deadlines);
+           && HOLDS (deadlines_learner, !part->recovery->has_deadlines);
 }
 
 bool
@@ -289,11 +289,12 @@ static void
 s_keep_entries (storage_t *self, partition_t *part, uint64_t base)
 {
     replica_drop_history (self, part);
+    part->recovery->has_holes = false;
     dedup_clear (&part->sessions);
     locks_clear (&part->locks);
     part->sequence = part->commit = part->follower.matched = base;
     oplog_reset (&part->log, base);
-    part->recovery.loaded = 0;
+    part->recovery->loaded = 0;
 }
 
 //  Returns false if the resync cannot be incremental, because the disk could not record that.
@@ -336,14 +337,14 @@ s_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint
     part->follower.commit = base;
     part->follower.tenure = begin->tenure;
     part->follower.tenure_start = begin->base;
-    part->recovery.left = (fork_log_t) { .last = 0 };
+    part->recovery->left = (log_history_t) { .source = LOG_OF_FORMER_REPLICA };
     s_set_state (self, receiver, needs_only_log ? S_COMPLETE : S_RECEIVING);
 }
 
 void
 replica_learn_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint64_t now)
 {
-    if (replica_learn_id (&part->follower) > begin->snapshot || part->recovery.diverged)
+    if (replica_learn_id (&part->follower) > begin->snapshot || part->recovery->diverged)
         return;
     if (self->logs.halt >= HALT_FULL) {
         s_decline (self, part, begin->snapshot);
@@ -627,7 +628,7 @@ static s_applied_t
 s_apply_last (partition_t *part, bytes_t chunk)
 {
     size_t floor_size = sizeof part->sessions.floor;
-    if (chunk.size < floor_size || !jumps_decode (part->recovery.jumps, bytes_after (chunk, floor_size)))
+    if (chunk.size < floor_size || !jumps_decode (part->jumps, bytes_after (chunk, floor_size)))
         return S_BROKEN;
     return dedup_merge (&part->sessions, bytes_of (chunk.data, floor_size)) ? S_TAKEN : S_NO_ROOM;
 }
@@ -701,7 +702,7 @@ s_restore_ahead (storage_t *self, partition_t *part, bytes_t numbers)
     bool same = part->commit == bytes_load8 (numbers.data);
     replica_learn_end (self, part);
     s_keep_entries (self, part, bytes_load8 (numbers.data + 8));
-    part->recovery.learned = part->commit;
+    part->recovery->learned = part->commit;
     part->follower.tenure = 0;
     return replica_learn_expect (&part->follower, part->commit) && same;
 }

@@ -25,7 +25,7 @@ s_note_log_tail (const partition_t *part, uint64_t *latest)
         if (!log_entry_open (oplog_entry (&part->log, seq), &decoded))
             return;
         while (log_entry_next (&decoded, &change)) {
-            uint64_t deadline = replica_deadline (part->recovery.loaded_at, change.left);
+            uint64_t deadline = replica_deadline (part->recovery->loaded_at, change.left);
             if (change_sets_ttl (change.kind) && deadline > *latest)
                 *latest = deadline;
         }
@@ -43,14 +43,14 @@ loaded_deadlines_scan (storage_t *self, partition_t *part)
             store_each_expiring (store, s_note_entry, &latest);
     }
     s_note_log_tail (part, &latest);
-    part->recovery.latest_deadline = latest;
-    part->recovery.has_deadlines = latest || part->locks.held;
+    part->recovery->latest_deadline = latest;
+    part->recovery->has_deadlines = latest || part->locks.held;
 }
 
 void
 loaded_deadlines_describe (const storage_t *self, const partition_t *part, log_end_msg_t *own)
 {
-    uint64_t latest = part->recovery.latest_deadline, now = self->cluster.now;
+    uint64_t latest = part->recovery->latest_deadline, now = self->cluster.now;
     own->has_longest_ttl = replica_is_unchecked (part) && self->cluster.view->level >= FEATURE_LONGEST_TTL
                            && !LEFT_OUT (deadlines_longest);
     own->longest_ttl = latest > now ? latest - now : 0;
@@ -72,7 +72,7 @@ loaded_deadlines_agree (const log_end_msg_t *own, const log_end_msg_t *other)
 bool
 loaded_deadlines_defer (const partition_t *part, const log_end_msg_t *own, const log_end_msg_t *other)
 {
-    return part->recovery.has_deadlines && (other->checked || s_is_later (other, own))
+    return part->recovery->has_deadlines && (other->checked || s_is_later (other, own))
            && !LEFT_OUT (deadlines_primary);
 }
 
@@ -80,7 +80,8 @@ loaded_deadlines_defer (const partition_t *part, const log_end_msg_t *own, const
 bool
 loaded_deadlines_need_resync (const storage_t *self, const partition_t *part)
 {
-    bool confirmed = part->check.rival.id == part->primary_id && part->check.rival.same_deadlines;
-    return replica_is_unchecked (part) && part->recovery.has_deadlines && !confirmed
+    bool confirmed = part->recovery->check.rival.id == part->primary_id
+                     && part->recovery->check.rival.same_deadlines;
+    return replica_is_unchecked (part) && part->recovery->has_deadlines && !confirmed
            && self->cluster.view->level >= FEATURE_HISTORY_CHECK && !LEFT_OUT (deadlines_backup);
 }

@@ -13,8 +13,8 @@
 //  A candidate serves nothing. It asks its backups where their logs end, and once all have answered, it takes
 //  the next step from s_next_step. A backup compares its log with its primary's first message.
 //
-//  A log's *tenure* is the first epoch of the primary under which it last grew. A *fork* records in the view
-//  where a log ended that could not be compared with all replicas (cluster/view/forks.h).
+//  cluster/view/log_history.h decides which of two logs is better. A *fork* records in the view where a log
+//  ended that could not be compared with all replicas (cluster/view/forks.h).
 //
 //  If every disk was rolled back, clients may hold versions and cursors beyond the end of the log. A *jump*
 //  skips those numbers so that they are never reused (log_jump.h), and a *seal* stops service until then.
@@ -41,8 +41,8 @@ s_set_state (partition_t *part, log_check_state_t next)
 {
     assert (next != LOG_CANDIDATE || replica_is_unchecked (part));
     if (next == LOG_CHECKED)
-        part->check = (replica_check_t) { .state = LOG_CHECKED };
-    part->check.state = next;
+        part->recovery->check = (replica_check_t) { .state = LOG_CHECKED };
+    part->recovery->check.state = next;
 }
 
 //  The *rival* is the replica that may become this one's primary. The lineage is CONFLICTING if following it
@@ -51,8 +51,8 @@ s_set_state (partition_t *part, log_check_state_t next)
 static void
 s_set_lineage (partition_t *part, lineage_t next)
 {
-    if (part->check.lineage != LINEAGE_FOREIGN)
-        part->check.lineage = next;
+    if (part->recovery->check.lineage != LINEAGE_FOREIGN)
+        part->recovery->check.lineage = next;
 }
 
 //  A snapshot can contain entries beyond the commit index, so only a fully committed replica gets a checksum.
@@ -63,7 +63,7 @@ log_check_begin (storage_t *self, partition_t *part)
     loaded_deadlines_scan (self, part);
     if (part->commit == part->sequence && replica_is (part, REPLICA_LOADED)
         && replica_is (part, REPLICA_VERIFIED) && !LEFT_OUT (compare_contents))
-        part->check.checksum = range_sums_total (self, part) | 1;
+        part->recovery->check.checksum = range_sums_total (self, part) | 1;
 }
 
 void
@@ -79,13 +79,8 @@ log_check_end (partition_t *part)
 static bool
 s_is_foreign (const storage_t *self, const partition_t *part, const part_t *row)
 {
-    const part_jump_t *own = &part->recovery.jumps[0];
-    const fork_log_t log = { .commit = part->commit,
-                             .tenure = part->journal.tenure,
-                             .jumped_to = own->merged ? 0 : own->to };
-    //  With the recorded tenure, a log that ends there would have taken the jump by now.
-    bool has_stayed = row->jump.to && log.commit == row->jump.from && log.tenure;
-    return (has_stayed || jumps_judge (&row->jump, 1, &self->cluster.view->numbering, &log) == FORK_DIVERGED)
+    const log_history_t own = replica_log_history (self, part), recorded = log_history_of_row (row);
+    return log_history_compare (&own, &recorded, self->cluster.view) == LOG_DIVERGED
            && !LEFT_OUT (jump_foreign);
 }
 
@@ -94,51 +89,51 @@ static log_end_msg_t
 s_own_end (const storage_t *self, const partition_t *part)
 {
     if (replica_is (part, REPLICA_MISSING) || replica_is (part, REPLICA_BROKEN)
-        || part->check.lineage == LINEAGE_FOREIGN)
+        || part->recovery->check.lineage == LINEAGE_FOREIGN)
         return (log_end_msg_t) { .last = 0 };
     log_end_msg_t own = { .tenure = replica_log_tenure (part, self->config.member),
                           .last = part->sequence,
                           .commit = part->commit,
-                          .checksum = part->check.checksum,
+                          .checksum = part->recovery->check.checksum,
                           .checked = !replica_is_unchecked (part) };
     loaded_deadlines_describe (self, part, &own);
     return own;
 }
 
-//  The longest log of the latest tenure wins (replication 14, rule 14).
 static bool
-s_is_newer (const log_end_msg_t *one, const log_end_msg_t *other, bool by_tenure)
+s_is_newer (const storage_t *self, log_end_msg_t one, log_end_msg_t other, bool by_tenure)
 {
-    if (by_tenure && one->tenure != other->tenure && !LEFT_OUT (compare_tenure))
-        return one->tenure > other->tenure;
-    return LEFT_OUT (compare_length) ? one->commit > other->last : one->last > other->last;
+    if (!by_tenure)
+        one.tenure = other.tenure = 0;
+    return replica_compare_ends (self, &one, &other) == LOG_AHEAD;
 }
 
-//  Logs of equal length are compared by their checksums, if both have one.
 static bool
 s_contents_differ (const log_end_msg_t *one, const log_end_msg_t *other)
 {
-    return one->last == other->last && one->checksum && other->checksum && one->checksum != other->checksum;
+    const log_history_t first = replica_reported_history (one), second = replica_reported_history (other);
+    return log_history_contents_differ (&first, &second);
 }
 
 //  Remembers how this log relates to that of a replica which may become its primary.
 static void
-s_note_rival (partition_t *part, node_id_t id, const log_end_msg_t *own, const log_end_msg_t *other)
+s_note_rival (const storage_t *self, partition_t *part, node_id_t id, const log_end_msg_t *own,
+              const log_end_msg_t *other)
 {
-    bool superseded = own->tenure && other->tenure > own->tenure;
-    bool conflicts = s_contents_differ (own, other) || (superseded && own->commit > other->last);
-    part->check.rival.id = id;
-    part->check.rival.same_tenure = own->tenure && own->tenure == other->tenure;
-    part->check.rival.same_deadlines = loaded_deadlines_agree (own, other);
+    bool conflicts = replica_compare_ends (self, own, other) == LOG_DIVERGED
+                     || s_contents_differ (own, other);
+    part->recovery->check.rival.id = id;
+    part->recovery->check.rival.same_tenure = own->tenure && own->tenure == other->tenure;
+    part->recovery->check.rival.same_deadlines = loaded_deadlines_agree (own, other);
     s_set_lineage (part, conflicts ? LINEAGE_CONFLICTING : LINEAGE_SHARED);
 }
 
 static void
 s_report_behind (storage_t *self, partition_t *part)
 {
-    if (!part->check.reported)
+    if (!part->recovery->check.reported)
         alarms_raise (&self->alarms, FINDING_BEHIND, part->id, 0, bytes_str (""), self->cluster.now);
-    part->check.reported = true;
+    part->recovery->check.reported = true;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -173,7 +168,8 @@ s_must_record_fork (const storage_t *self, const partition_t *part, const part_t
         || s_has_checked_backup (part) || LEFT_OUT (fork_recorded))
         return false;
     //  The view has already recorded the fork that this candidate asked for.
-    if (part->check.fork_epoch && fork->epoch > part->check.fork_epoch && fork->last == part->sequence)
+    if (part->recovery->check.fork_epoch && fork->epoch > part->recovery->check.fork_epoch
+        && fork->last == part->sequence)
         return false;
     //  No other replica has been in sync since the recorded fork, so that one still matters most.
     return !fork->alone || part->sequence < replica_range_start (self, fork->epoch);
@@ -292,25 +288,27 @@ s_knows_all_tenures (const replica_primary_t *primary, const log_end_msg_t *own)
 }
 
 static const copy_t *
-s_find_newest_log (const replica_primary_t *primary, const log_end_msg_t *own, bool by_tenure)
+s_find_newest_log (const storage_t *self, const replica_primary_t *primary, const log_end_msg_t *own,
+                   bool by_tenure)
 {
     const copy_t *winner = NULL;
     for (const copy_t *copy = primary->others; copy < primary->others + primary->others_count; copy++)
-        if (s_is_newer (&copy->end, winner ? &winner->end : own, by_tenure))
+        if (s_is_newer (self, copy->end, winner ? winner->end : *own, by_tenure))
             winner = copy;
     return winner;
 }
 
 //  Among logs that end at the same position, a majority with other contents overrules the candidate.
 static const copy_t *
-s_find_majority (const replica_primary_t *primary, const log_end_msg_t *own, bool by_tenure)
+s_find_majority (const storage_t *self, const replica_primary_t *primary, const log_end_msg_t *own,
+                 bool by_tenure)
 {
     const copy_t *end = primary->others + primary->others_count;
     for (const copy_t *copy = primary->others; copy < end; copy++) {
         unsigned votes = 0;
         for (const copy_t *other = primary->others; other < end; other++)
             votes += other->end.checksum == copy->end.checksum && s_contents_differ (own, &other->end)
-                     && !s_is_newer (own, &other->end, by_tenure);
+                     && !s_is_newer (self, *own, other->end, by_tenure);
         if (2 * votes > primary->others_count + 1u)
             return copy;
     }
@@ -321,12 +319,13 @@ s_find_majority (const replica_primary_t *primary, const log_end_msg_t *own, boo
 //  backup with more reliable ones leads if its log allows that. One that has kept running has every committed
 //  entry, so the rest of the candidate's log does not matter.
 static const copy_t *
-s_find_better_deadlines (const partition_t *part, const log_end_msg_t *own, bool by_tenure)
+s_find_better_deadlines (const storage_t *self, const partition_t *part, const log_end_msg_t *own,
+                         bool by_tenure)
 {
     for (unsigned at = 0; at < part->primary.others_count; at++) {
         const copy_t *copy = &part->primary.others[at];
         bool has_log = copy->end.checked ? copy->end.last >= own->commit
-                                         : !s_is_newer (own, &copy->end, by_tenure);
+                                         : !s_is_newer (self, *own, copy->end, by_tenure);
         if (copy->up && has_log && !s_contents_differ (own, &copy->end)
             && loaded_deadlines_defer (part, own, &copy->end))
             return copy;
@@ -335,13 +334,13 @@ s_find_better_deadlines (const partition_t *part, const log_end_msg_t *own, bool
 }
 
 static const copy_t *
-s_find_winner (const partition_t *part, const log_end_msg_t *own)
+s_find_winner (const storage_t *self, const partition_t *part, const log_end_msg_t *own)
 {
     bool by_tenure = s_knows_all_tenures (&part->primary, own);
-    const copy_t *winner = s_find_newest_log (&part->primary, own, by_tenure);
+    const copy_t *winner = s_find_newest_log (self, &part->primary, own, by_tenure);
     if (!winner)
-        winner = s_find_majority (&part->primary, own, by_tenure);
-    return winner ? winner : s_find_better_deadlines (part, own, by_tenure);
+        winner = s_find_majority (self, &part->primary, own, by_tenure);
+    return winner ? winner : s_find_better_deadlines (self, part, own, by_tenure);
 }
 
 //  A primary sends entries before it syncs them, so it is often slightly behind after a power failure. It
@@ -350,14 +349,15 @@ static void
 s_yield (storage_t *self, partition_t *part, const log_end_msg_t *own, const copy_t *winner, uint64_t now)
 {
     bool behind = own->last < winner->end.commit;
-    s_note_rival (part, winner->id, own, &winner->end);
-    part->check.successor.id = winner->id;
-    part->check.successor.epoch = part->epoch;
+    s_note_rival (self, part, winner->id, own, &winner->end);
+    part->recovery->check.successor.id = winner->id;
+    part->recovery->check.successor.epoch = part->epoch;
     if (behind)
         s_report_behind (self, part);
     //  The coordinator hands no role over to a stopping member, but it does let one fill a vacancy.
     const member_t *member = view_member (self->cluster.view, winner->id);
-    if (behind || part->check.lineage != LINEAGE_SHARED || member->status != MEMBER_UP || member->stopping)
+    if (behind || part->recovery->check.lineage != LINEAGE_SHARED || member->status != MEMBER_UP
+        || member->stopping)
         replica_request (self, part, PEER_RECONF, self->cluster.self, now);
     else
         replica_request (self, part, PEER_HANDOVER, winner->id, now);
@@ -368,9 +368,10 @@ static void
 s_request_fork (storage_t *self, partition_t *part, const log_end_msg_t *own, uint64_t now)
 {
     if (former_replicas_ask (self, part, own, now)) {
-        part->check.fork_epoch = part->epoch;
+        part->recovery->check.fork_epoch = part->epoch;
         replica_request (self, part, PEER_FORK, part->sequence, now);
-    } else if (part->check.search.best_end.commit > own->last && replica_is (part, REPLICA_VERIFIED))
+    } else if (part->recovery->check.search.best_end.commit > own->last
+               && replica_is (part, REPLICA_VERIFIED))
         s_report_behind (self, part);
 }
 
@@ -390,10 +391,10 @@ s_next_step (const storage_t *self, const partition_t *part, const part_t *row, 
 {
     if (winner)
         return S_YIELD;
-    if (part->check.successor.epoch == part->epoch)
+    if (part->recovery->check.successor.epoch == part->epoch)
         return S_REPEAT_OFFER;
     //  Once it has asked a former replica to take over, only a new epoch shows whether that has happened.
-    if (s_must_record_fork (self, part, row) || part->check.yield_epoch == part->epoch)
+    if (s_must_record_fork (self, part, row) || part->recovery->check.yield_epoch == part->epoch)
         return S_RECORD_FORK;
     if (s_must_seal (self, part, row))
         return S_SEAL;
@@ -405,13 +406,13 @@ static bool
 s_decide (storage_t *self, partition_t *part, const log_end_msg_t *own, uint64_t now)
 {
     const part_t *row = &self->cluster.view->parts[part->id];
-    const copy_t *winner = s_find_winner (part, own);
+    const copy_t *winner = s_find_winner (self, part, own);
     switch (s_next_step (self, part, row, winner)) {
         case S_YIELD:
             s_yield (self, part, own, winner, now);
             break;
         case S_REPEAT_OFFER: // This ends the epoch even if that backup cannot take over
-            replica_request (self, part, PEER_HANDOVER, part->check.successor.id, now);
+            replica_request (self, part, PEER_HANDOVER, part->recovery->check.successor.id, now);
             break;
         case S_RECORD_FORK:
             s_request_fork (self, part, own, now);
@@ -452,7 +453,7 @@ log_check_on_compare (storage_t *self, partition_t *part, const log_end_msg_t *c
     replica_reply (self, part, PEER_MESSAGE (COMPARE_ACK, .end = own));
     if (replica_follows_epoch (part)) // The question is late, or the format level has just risen
         return;
-    s_note_rival (part, part->primary_id, &own, candidate);
+    s_note_rival (self, part, part->primary_id, &own, candidate);
     //  If the voters' disks were rolled back, the new tenure can have a number that this disk already knows.
     if (part->follower.tenure >= part->epoch)
         part->follower.tenure = 0;
@@ -464,7 +465,8 @@ static bool
 s_has_unproven_entries (const storage_t *self, const partition_t *part, const new_epoch_msg_t *message)
 {
     bool same_source = part->follower.tenure == message->tenure
-                       || (part->check.rival.id == part->primary_id && part->check.rival.same_tenure);
+                       || (part->recovery->check.rival.id == part->primary_id
+                           && part->recovery->check.rival.same_tenure);
     return replica_is_unchecked (part) && s_has_compare_messages (self) && !same_source
            && part->commit < sooner (part->sequence, message->commit) && !LEFT_OUT (compare_tail);
 }
@@ -477,15 +479,18 @@ log_check_may_follow (storage_t *self, partition_t *part, const new_epoch_msg_t 
 {
     assert (!replica_follows_epoch (part));
     uint64_t primary_end = message->tenure_start > message->commit ? message->tenure_start : message->commit;
+    const log_history_t own = replica_log_history (self, part),
+                        primary = { .source = LOG_OF_PRIMARY, .last = primary_end };
     bool ahead = part->commit > primary_end;
     bool behind = replica_is_unchecked (part) && part->sequence < message->commit;
-    if (ahead && !replica_has_only_jumped (self, part, part->commit, primary_end))
+    if (log_history_compare (&own, &primary, self->cluster.view) == LOG_DIVERGED)
         s_set_lineage (part, LINEAGE_CONFLICTING);
-    else if (part->check.rival.id != part->primary_id) // Any conflict was with a replica that has not won
+    else if (part->recovery->check.rival.id
+             != part->primary_id) // Any conflict was with a replica that has not won
         s_set_lineage (part, LINEAGE_SHARED);
     if (behind)
         s_report_behind (self, part);
-    if (ahead || behind || part->check.lineage != LINEAGE_SHARED
+    if (ahead || behind || part->recovery->check.lineage != LINEAGE_SHARED
         || s_has_unproven_entries (self, part, message) || loaded_deadlines_need_resync (self, part)) {
         replica_decline (self, part, ZGRID_MISMATCH);
         if (ahead && !s_has_compare_messages (self)) // This is how an older candidate learns that it has lost

@@ -16,8 +16,7 @@ void
 log_jump_to (partition_t *part, uint64_t target, uint32_t tenure)
 {
     if (target > part->sequence) {
-        jumps_add (part->recovery.jumps,
-                   (part_jump_t) { .from = part->sequence, .to = target, .tenure = tenure });
+        jumps_add (part->jumps, (part_jump_t) { .from = part->sequence, .to = target, .tenure = tenure });
         part->sequence = target;
     }
     part->commit = part->journal.written = part->journal.synced = part->sequence;

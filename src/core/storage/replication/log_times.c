@@ -6,10 +6,10 @@
 void
 replica_age (partition_t *part, uint64_t now)
 {
-    for (uint64_t seq = part->log.base + 1; seq <= part->recovery.loaded && seq <= oplog_last (&part->log);
+    for (uint64_t seq = part->log.base + 1; seq <= part->recovery->loaded && seq <= oplog_last (&part->log);
          seq++)
-        log_entry_age (oplog_edit (&part->log, seq), now - part->recovery.loaded_at);
-    part->recovery.loaded = 0;
+        log_entry_age (oplog_edit (&part->log, seq), now - part->recovery->loaded_at);
+    part->recovery->loaded = 0;
 }
 
 //  The end of a lease, if that entry was the last to set it; else 0.

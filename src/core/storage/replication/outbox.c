@@ -48,8 +48,7 @@ void
 replica_send_request (storage_t *self, const partition_t *part, peer_type_t what, node_id_t node)
 {
     //  The view keeps this as evidence of committed writes, and a jump is not one.
-    uint64_t commit = part->commit == part->recovery.jumps[0].to ? part->recovery.jumps[0].from
-                                                                 : part->commit;
+    uint64_t commit = part->commit == part->jumps[0].to ? part->jumps[0].from : part->commit;
     request_msg_t request = { .partition = part->id,
                               .epoch = part->epoch,
                               .node = node,

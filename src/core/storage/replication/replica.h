@@ -9,6 +9,7 @@
 #include "storage/feeds/replica_history.h"
 #include "data/journal_files/journal_block.h"
 #include "storage/commit/replicated_log.h"
+#include "recovery_state.h"
 #include "replication.h"
 #include "replication_impl.h"
 
@@ -34,13 +35,31 @@ replica_is_jump (const storage_t *self, uint64_t position, uint64_t other)
     return numbering_is_jump (&self->cluster.view->numbering, position, other);
 }
 
-//  True if the replica's commit index is ahead of a log that ends at `other` only because it has jumped.
-static inline bool
-replica_has_only_jumped (const storage_t *self, const partition_t *part, uint64_t commit, uint64_t other)
+//  The replica's log as it is now.
+static inline log_history_t
+replica_log_history (const storage_t *self, const partition_t *part)
 {
-    const part_jump_t *jump = &part->recovery.jumps[0];
-    return replica_is_jump (self, commit, other)
-           || (commit == jump->to && commit > other && other >= jump->from);
+    return (log_history_t) { .source = LOG_OF_REPLICA,
+                             .last = part->sequence,
+                             .commit = part->commit,
+                             .tenure = replica_log_tenure (part, self->config.member),
+                             .jump = part->jumps[0] };
+}
+
+//  The log of a replica that has described it in a message.
+static inline log_history_t
+replica_reported_history (const log_end_msg_t *end)
+{
+    return (log_history_t) {
+        .source = LOG_OF_REPLICA, .last = end->last, .commit = end->commit, .tenure = end->tenure, .checksum = end->checksum
+    };
+}
+
+static inline log_order_t
+replica_compare_ends (const storage_t *self, const log_end_msg_t *one, const log_end_msg_t *other)
+{
+    const log_history_t first = replica_reported_history (one), second = replica_reported_history (other);
+    return log_history_compare (&first, &second, self->cluster.view);
 }
 
 //  How long a SUSPECT backup may be silent before its primary asks to remove it.

@@ -42,7 +42,7 @@ replica_void (storage_t *self, partition_t *part, uint64_t last)
         return;
     part->journal.written = part->journal.written < last ? part->journal.written : last;
     part->journal.synced = part->journal.synced < last ? part->journal.synced : last;
-    part->recovery.loaded = part->recovery.loaded < last ? part->recovery.loaded : last;
+    part->recovery->loaded = part->recovery->loaded < last ? part->recovery->loaded : last;
     //  Other entries will have these numbers
     for (size_t at = 0; at < unsynced->size; at += sizeof item) {
         memcpy (&item, unsynced->data + at, sizeof item);
@@ -72,11 +72,11 @@ replica_drop_data (storage_t *self, partition_t *part, uint64_t start)
     part->sequence = part->commit = part->follower.matched = start;
     part->removed = part->tenure = part->tenure_start = 0;
     part->follower.commit = part->follower.epoch = part->follower.tenure = 0;
-    part->recovery.loaded = part->recovery.replayed = part->recovery.tentative = 0;
-    memset (part->recovery.jumps, 0, sizeof part->recovery.jumps);
-    part->recovery.left = (fork_log_t) { .last = 0 };
-    part->recovery.has_holes = part->recovery.has_newer_entries = false;
-    part->journal.tenure = part->check.checksum = 0;
+    part->recovery->loaded = part->recovery->replayed = part->recovery->tentative = 0;
+    memset (part->jumps, 0, sizeof part->jumps);
+    part->recovery->left = (log_history_t) { .source = LOG_OF_FORMER_REPLICA };
+    part->recovery->has_holes = part->recovery->has_newer_entries = false;
+    part->journal.tenure = part->recovery->check.checksum = 0;
     replica_state_set (&part->state, REPLICA_NORMAL);
 }
 
@@ -94,9 +94,9 @@ replica_note_settled (storage_t *self, const partition_t *part)
 void
 replica_begin (storage_t *self, partition_t *part, uint64_t start, journal_begins_t how)
 {
-    if (part->recovery.stays_marked)
+    if (part->recovery->stays_marked)
         replica_note_settled (self, part);
-    part->recovery.stays_marked = false;
+    part->recovery->stays_marked = false;
     replica_drop_data (self, part, start);
     replica_void (self, part, 0);
     part->journal.written = part->journal.synced = part->journal.commit = part->sequence;

@@ -13,9 +13,9 @@
 static bool
 s_settle (storage_t *self, partition_t *part, uint64_t upto, const restore_clock_t *clock)
 {
-    part->recovery.last_before_start = part->sequence;
-    part->recovery.loaded = part->journal.written = part->follower.matched = part->sequence;
-    part->recovery.loaded_at = clock->now;
+    part->journal.last_before_start = part->sequence;
+    part->recovery->loaded = part->journal.written = part->follower.matched = part->sequence;
+    part->recovery->loaded_at = clock->now;
     bool applied = replica_apply (self, part, upto, clock->now);
     oplog_drop (&part->log, part->commit);
     return applied;
@@ -29,8 +29,7 @@ s_restore_jump (storage_t *self, partition_t *part, uint64_t target, uint32_t te
     if (!s_settle (self, part, part->sequence, clock))
         return false;
     //  A log whose snapshot is missing also begins with a gap, and its history did have entries there.
-    jumps_add (part->recovery.jumps,
-               (part_jump_t) { part->sequence, target, tenure, .merged = part->sequence == 0 });
+    jumps_add (part->jumps, (part_jump_t) { part->sequence, target, tenure, .merged = part->sequence == 0 });
     part->sequence = part->commit = target;
     oplog_reset (&part->log, part->sequence);
     return true;
@@ -80,9 +79,9 @@ s_restore_begin (storage_t *self, partition_t *part, const journal_record_t *rec
     replica_drop_data (self, part, record->number);
     if (record->count != JOURNAL_BEGINS_GONE)
         replica_state_set (&part->state, REPLICA_LOADED);
-    part->recovery.learned = record->count == JOURNAL_BEGINS_LEARNER ? record->number : 0;
+    part->recovery->learned = record->count == JOURNAL_BEGINS_LEARNER ? record->number : 0;
     if (record->count == JOURNAL_BEGINS_EMPTY)
-        jumps_add (part->recovery.jumps, (part_jump_t) { .to = record->number });
+        jumps_add (part->jumps, (part_jump_t) { .to = record->number });
     return record->count != JOURNAL_BEGINS_LEARNER || replica_learn_expect (&part->follower, record->number);
 }
 
@@ -209,7 +208,7 @@ storage_restore (storage_t *self, const journal_record_t *record, const restore_
     s_free_removed (self);
     s_grow (self, part);
     //  It may be void, as may what is missing before it: then the copy begins anew behind it
-    part->recovery.unreadable = record->what != JOURNAL_BEGINS && (part->recovery.unreadable || !read);
+    part->recovery->unreadable = record->what != JOURNAL_BEGINS && (part->recovery->unreadable || !read);
     return read || self->config.member;
 }
 
@@ -246,7 +245,7 @@ storage_restored (storage_t *self)
         bool whole = !part->follower.receiver || replica_learn_complete (&part->follower)
                      || !self->config.member;
         part->journal.stored = replica_is (part, REPLICA_LOADED);
-        part->recovery.has_newer_entries = replica_learn_newer (&part->follower, part->commit);
+        part->recovery->has_newer_entries = replica_learn_newer (&part->follower, part->commit);
         replica_learn_end (self, part);
         if (!whole) // The process ended while it learned
             replica_drop_data (self, part, 0);
@@ -258,15 +257,15 @@ storage_restored (storage_t *self)
         if (sound_to && !LEFT_OUT (doubts)) // Also if nothing was loaded, because everything may be lost
             replica_state_set (&part->state, damaged ? REPLICA_DAMAGED : REPLICA_UNVERIFIED);
         if (holes) // It is no head start: not every hole shows in versions
-            part->recovery.learned = UINT64_MAX;
-        part->recovery.has_holes = part->recovery.has_holes || holes;
+            part->recovery->learned = UINT64_MAX;
+        part->recovery->has_holes = part->recovery->has_holes || holes;
         part->removed = part->journal.written = part->journal.synced = part->sequence;
         part->follower.commit = part->follower.matched = part->journal.commit = part->commit;
         part->journal.tenure = part->follower.tenure;
-        part->recovery.replayed = part->sequence;
+        part->recovery->replayed = part->sequence;
         if (self->config.returns)
             log_check_begin (self, part);
-        read = read && (!whole || !part->recovery.unreadable || holes);
+        read = read && (!whole || !part->recovery->unreadable || holes);
     }
     return read;
 }
@@ -275,7 +274,7 @@ void
 storage_accept_loss (storage_t *self)
 {
     for (uint32_t local = 0; local < self->local_partitions; local++)
-        self->partitions[local].recovery.has_holes = true;
+        self->partitions[local].recovery->has_holes = true;
 }
 
 void

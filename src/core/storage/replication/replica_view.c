@@ -31,7 +31,7 @@ s_take_over (storage_t *self, partition_t *part, uint64_t now)
     //  Applying has advanced the commit index past entries that no other replica need have. It goes back even
     //  after a failure, or the next attempt would take those entries for committed.
     part->commit = commit;
-    part->recovery.tentative = applied ? 0 : part->recovery.replayed;
+    part->recovery->tentative = applied ? 0 : part->recovery->replayed;
     if (!applied)
         return false;
     part->primary.reported = commit > part->follower.commit ? commit : part->follower.commit;
@@ -128,7 +128,7 @@ s_begin_empty (storage_t *self, partition_t *part, const part_t *row)
     uint64_t start = row->reps_count == 1 && self->config.durable ? log_jump_target (self, part, row->epoch)
                                                                   : replica_range_start (self, row->epoch);
     replica_begin (self, part, fresh ? start : 0, JOURNAL_BEGINS_EMPTY);
-    jumps_add (part->recovery.jumps, (part_jump_t) { .to = part->sequence });
+    jumps_add (part->jumps, (part_jump_t) { .to = part->sequence });
 }
 
 static bool
@@ -190,7 +190,7 @@ s_start_of (const storage_t *self, const partition_t *part, const part_t *row)
     bool only = row->reps_count == 1 && row->primary == self->cluster.self;
     if (only && former_replicas_has_claimed (self, part, row))
         return S_CLAIMS;
-    if (only && part->recovery.offered && part->recovery.offered == part->epoch
+    if (only && part->recovery->offered && part->recovery->offered == part->epoch
         && (replica_state_is_leftover (part->state) || s_has_data (part)))
         return part->standby ? S_RESUMES : S_RECOVERS;
     bool jumps = s_is_from_disk (part) && (!self->config.returns || (only && !LEFT_OUT (only_jumps)));
@@ -288,15 +288,15 @@ s_set_aside (storage_t *self, partition_t *part, const part_t *row, bool brought
 {
     bool usable = (self->config.member || self->cluster.view->level >= VIEW_LEVEL_QUARANTINE)
                   && !LEFT_OUT (standby_kept);
-    bool committed = (part->commit > part->recovery.learned || part->recovery.learned == 0)
-                     && !part->recovery.has_newer_entries;
+    bool committed = (part->commit > part->recovery->learned || part->recovery->learned == 0)
+                     && !part->recovery->has_newer_entries;
     bool is_head_start = brought && self->config.returns && committed;
     if (LEFT_OUT (ahead_committed) && brought) {
         part->follower.matched = part->sequence;
         replica_apply (self, part, part->sequence, now);
     }
     diverged_on_leave (self, part);
-    part->recovery.contents.is_unjudged = brought;
+    part->recovery->contents.is_unjudged = brought;
     bool is_needed = brought ? is_head_start
                              : self->logs.halt < HALT_FULL && !s_is_covered (self->cluster.view, row);
     bool kept = brought ? self->config.returns : usable;
@@ -306,10 +306,10 @@ s_set_aside (storage_t *self, partition_t *part, const part_t *row, bool brought
     replica_state_set (&part->state, !kept ? REPLICA_NORMAL : brought ? REPLICA_HEAD_START : leftover);
     if (kept && brought && !is_head_start) { // It stays only to be checked or saved, never for a recovery
         replica_state_set (&part->state, REPLICA_LEFTOVER);
-        part->recovery.has_holes = true;
+        part->recovery->has_holes = true;
     }
-    part->recovery.commit = part->commit;
-    part->recovery.keep_until = is_head_start ? now + REPLICA_AHEAD : now;
+    part->recovery->commit = part->commit;
+    part->keep_until = is_head_start ? now + REPLICA_AHEAD : now;
     part->follower.matched = part->follower.commit = part->commit;
 }
 
@@ -317,8 +317,8 @@ void
 replica_tick_leftover (storage_t *self, partition_t *part, uint64_t now)
 {
     const view_t *view = self->cluster.view;
-    bool needed = now < part->recovery.keep_until || !s_is_covered (view, &view->parts[part->id]);
-    bool promised = replica_is (part, REPLICA_HEAD_START) || part->recovery.offered == part->epoch;
+    bool needed = now < part->keep_until || !s_is_covered (view, &view->parts[part->id]);
+    bool promised = replica_is (part, REPLICA_HEAD_START) || part->recovery->offered == part->epoch;
     contents_check_tick (self, part, now);
     if (part->role == ROLE_NONE && !(needed && (promised || self->logs.halt < HALT_FULL))
         && contents_check_allows_discard (self, part, now))
@@ -332,13 +332,13 @@ storage_offer (storage_t *self, uint32_t partition, uint64_t epoch)
     partition_t *part = replica_find (self, partition);
     if (!view || !part || part->epoch != epoch) // The coordinator asks again
         return;
-    uint64_t offer = replica_state_is_leftover (part->state) ? part->recovery.commit + 1 : 0;
+    uint64_t offer = replica_state_is_leftover (part->state) ? part->recovery->commit + 1 : 0;
     if (part->role == ROLE_LEARNER && replica_learn_complete (&part->follower))
         offer = part->commit + 1;
     if (replica_precedes_restore (self, part->sequence) || self->logs.halt == HALT_FAILED
-        || part->recovery.has_holes)
+        || part->recovery->has_holes)
         offer = 0;
-    part->recovery.offered = offer ? epoch : 0;
+    part->recovery->offered = offer ? epoch : 0;
     replica_send_request (self, part, PEER_OFFER, offer);
 }
 
@@ -348,7 +348,7 @@ storage_offer (storage_t *self, uint32_t partition, uint64_t epoch)
 static void
 s_settle (storage_t *self, partition_t *part)
 {
-    if (!replica_is (part, REPLICA_VERIFIED) && !part->recovery.stays_marked)
+    if (!replica_is (part, REPLICA_VERIFIED) && !part->recovery->stays_marked)
         replica_note_settled (self, part);
     replica_state_set (&part->state, REPLICA_VERIFIED);
 }
@@ -381,11 +381,11 @@ s_end_unreliable_history (storage_t *self, partition_t *part, s_start_t start, u
     //  A claim after an ordinary crash only adds entries that no watcher has seen.
     const part_fork_t *fork = &self->cluster.view->parts[part->id].forks[0];
     bool extends = start == S_CLAIMS && self->config.durable == DURABLE_ALWAYS && !fork->lost;
-    bool unreliable = (start >= S_RECOVERS && !extends) || part->recovery.has_holes;
+    bool unreliable = (start >= S_RECOVERS && !extends) || part->recovery->has_holes;
     if (unreliable && self->histories.partitions[part - self->partitions].count
         && !replica_log_watch (self, part, bytes_str (""), false, now))
         replica_drop_history (self, part);
-    part->recovery.has_holes = false;
+    part->recovery->has_holes = false;
 }
 
 //  The row lists this member as the learner, or not at all.
@@ -394,8 +394,8 @@ s_leave_set (storage_t *self, partition_t *part, const part_t *row, role_t role,
 {
     bool brought = !replica_is (part, REPLICA_VERIFIED) || s_is_from_disk (part);
     //  Damaged data may be kept for a while. Without its mark, it would pass for intact after a restart.
-    if (part->recovery.has_holes && !replica_is (part, REPLICA_VERIFIED) && !LEFT_OUT (damage_marked))
-        part->recovery.stays_marked = true;
+    if (part->recovery->has_holes && !replica_is (part, REPLICA_VERIFIED) && !LEFT_OUT (damage_marked))
+        part->recovery->stays_marked = true;
     s_settle (self, part);
     if (replica_is (part, REPLICA_BROKEN))
         diverged_keep_broken (self, part);
@@ -451,7 +451,7 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
     }
     if (replica_learn_complete (&part->follower) && part->follower.matched >= part->follower.tenure_start)
         part->journal.tenure = part->follower.tenure;
-    part->recovery.diverged = part->recovery.diverged && !part_has (row, self->cluster.self);
+    part->recovery->diverged = part->recovery->diverged && !part_has (row, self->cluster.self);
     role_t role = part_role (row, self->cluster.self);
     role_t old = part->role;
     bool starts_empty = start == S_CONTINUES && !s_has_data (part);

@@ -372,6 +372,16 @@ storage_replicate (storage_t *self, uint64_t now)
     return ap < next ? ap : next;
 }
 
+bool
+replication_open (storage_t *self)
+{
+    replica_recovery_t *all = mem_alloc_zero (self->local_partitions, sizeof *all);
+    for (uint32_t local = 0; all && local < self->local_partitions; local++)
+        self->partitions[local].recovery = &all[local];
+    self->replication->recoveries = all;
+    return all != NULL;
+}
+
 void
 replication_close (storage_t *self)
 {
@@ -385,6 +395,7 @@ replication_close (storage_t *self)
     for (uint32_t at = 0; at < self->replication->outbox_count; at++)
         buf_clear (&self->replication->outboxes[at].body);
     mem_free (self->replication->outboxes);
+    mem_free (self->replication->recoveries);
     buf_clear (&self->replication->link_message);
     mem_free (self->logs.dirty);
     mem_free (self->replies.marks);

@@ -63,6 +63,7 @@ struct replication {
     bool has_diverged;         // A replica may be waiting to be saved (diverged.h)
     struct verifier *verifier; // NULL until there are replicas to compare
     //  Loading the data directory
+    struct replica_recovery *recoveries; // One for each partition (recovery_state.h)
     timestamps_t returned; // The arguments of storage_return
     uint64_t left;
     double growth; // By how much the tables are expected to grow; see storage_restore_progress

@@ -9,7 +9,7 @@ s_is_comparable (const partition_t *part)
 {
     return part->role == ROLE_BACKUP && part->follower.epoch == part->epoch
            && replica_is (part, REPLICA_NORMAL)
-           && part->commit >= sooner (part->recovery.replayed, part->sequence);
+           && part->commit >= sooner (part->recovery->replayed, part->sequence);
 }
 
 void

@@ -115,7 +115,7 @@ TEST (an_entry_from_before_the_last_keep_counts_as_lapsed_unless_it_follows_a_ju
     uint64_t plain = rig_do (&s_rig, OP_PUT, "b", "plain", "").version;
     renewal.key = bytes_str ("b");
     ck_assert_uint_eq (rig_ask (&s_rig, &renewal).status, ZGRID_NOTFOUND);
-    s_partition ()->recovery.jumps[0].to = plain - 1;
+    s_partition ()->jumps[0].to = plain - 1;
     ck_assert_uint_eq (rig_ask (&s_rig, &renewal).status, ZGRID_REPLACED);
 }
 

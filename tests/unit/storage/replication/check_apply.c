@@ -241,7 +241,7 @@ TEST (replay_leaves_a_newer_bitmap_as_it_is)
     bytes_t logged = oplog_entry (&s_replica (0)->log, seq);
     buf_add (&entry, logged.data, logged.size);
     copies_run (&s_copies, 200);
-    s_replica (1)->recovery.replayed = seq;
+    s_replica (1)->recovery->replayed = seq;
     for (int round = 0; round < 2; round++) {
         ck_assert (
             replica_apply_entry (s_copies.storage[1], s_replica (1), buf_bytes (&entry), seq, s_copies.now));

@@ -265,7 +265,7 @@ TEST_LOOP (a_loaded_replica_has_its_log_judged_before_anything_replaces_it, 0, 2
         s_write (OP_PUT, number);
     s_pass (2000);
     if (_i) // The primary's history has skipped the replica's last entries
-        s_copies.storage[0]->partitions->recovery.jumps[0] = (part_jump_t) { .from = 2, .to = UINT64_MAX };
+        s_copies.storage[0]->partitions->jumps[0] = (part_jump_t) { .from = 2, .to = UINT64_MAX };
     s_restart_backup ();
     s_set_row (0, 0);
     s_pass (1000);
@@ -291,8 +291,8 @@ TEST (the_start_of_a_log_on_disk_is_not_taken_for_another_jump)
         s_write (OP_PUT, number);
     s_pass (2000);
     s_restart_backup ();
-    s_copies.storage[0]->partitions->recovery.jumps[0] = (part_jump_t) { .to = 2 };
-    s_copies.storage[1]->partitions->recovery.jumps[0] = (part_jump_t) { .to = 4, .merged = true };
+    s_copies.storage[0]->partitions->jumps[0] = (part_jump_t) { .to = 2 };
+    s_copies.storage[1]->partitions->jumps[0] = (part_jump_t) { .to = 4, .merged = true };
     s_set_row (0, 0);
     s_pass (1000);
     ck_assert_uint_eq (diverged_next (s_copies.storage[1]), DIVERGED_NONE);
