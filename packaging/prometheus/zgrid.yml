@@ -145,7 +145,7 @@ groups:
       - alert: ZgridFault
         #  <!-- table otherfaults -->
         expr: >-
-          max by (job, name) (zgrid_findings{name=~"diverged and unreachable|slow|memory missing|few members|restoring|another cluster|too small|gateway.map|memory.limit|memory.entries|map full|limits.maps|no memory|copy refused|clock|unreached|min_sync|slow disk|damaged|diverged|locked keys|certificate expired"}) > 0
+          max by (job, name) (zgrid_findings{name=~"diverged and unreachable|slow|memory missing|few members|restoring|another cluster|too small|gateway.map|memory.limit|memory.entries|map full|limits.maps|no memory|copy refused|clock|unreached|min_sync|slow disk|damaged|diverged|blocked port|locked keys|certificate expired"}) > 0
         #  <!-- end of table -->
         for: 15m
         labels: {severity: warning}

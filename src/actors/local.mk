@@ -4,7 +4,7 @@ libzgrid_inner_la_SOURCES += \
     src/actors/base/inner_msg.c src/actors/base/multipart.c src/actors/base/poll_hint.c src/actors/base/poller.c \
     src/actors/beacon/beacon_actor.c src/actors/beacon/beacon_alarms.c src/actors/beacon/beacon_log.c \
     src/actors/beacon/beacon_requests.c src/actors/beacon/beacon_view.c src/actors/beacon/discover.c \
-    src/actors/beacon/load_announcer.c src/actors/beacon/probe.c \
+    src/actors/beacon/beacon_ports.c src/actors/beacon/load_announcer.c src/actors/beacon/probe.c \
     src/actors/http/http_actor.c \
     src/actors/journal/journal_actor.c src/actors/journal/journal_crew.c src/actors/journal/journal_damage.c \
     src/actors/journal/journal_files.c src/actors/journal/journal_load.c src/actors/journal/journal_newest.c \

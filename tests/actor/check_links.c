@@ -250,10 +250,11 @@ TEST (an_endpoint_that_is_none_is_dropped)
 //  Probes
 
 static void
-s_count (void *arg, node_id_t node, uint64_t now)
+s_count (void *arg, node_id_t node, uint16_t port, probe_outcome_t outcome, uint64_t now)
 {
+    (void) port;
     (void) now;
-    ((uint32_t *) arg)[node]++;
+    ((uint32_t *) arg)[node] += outcome == PROBE_REFUSED;
 }
 
 //  Returns the number of refusals that one complete probe reports.
@@ -262,7 +263,7 @@ s_probe_once (const char *host, uint16_t port)
 {
     probes_t probes = { 0 };
     uint32_t refused = 0;
-    probes_begin (&probes, 0, host, port, s_now ());
+    probes_begin (&probes, 0, host, port, 500, s_now ());
     while (probes_turn (&probes, s_count, &refused, s_now ()) != UINT64_MAX)
         ;
     return refused;
@@ -298,14 +299,14 @@ TEST (a_probe_tells_a_refusal_from_a_port_that_is_open)
     int fd = s_closed (&closed);
     probes_t probes = { 0 };
     uint32_t refused[4] = { 0 };
-    probes_begin (&probes, 1, "127.0.0.1", closed, s_now ());
-    probes_begin (&probes, 1, "127.0.0.1", closed, s_now ()); // Under way
+    probes_begin (&probes, 1, "127.0.0.1", closed, 500, s_now ());
+    probes_begin (&probes, 1, "127.0.0.1", closed, 500, s_now ()); // Under way
     while (probes_turn (&probes, s_count, refused, s_now ()) != UINT64_MAX)
         ;
     ck_assert_uint_eq (refused[1], 1);
-    probes_begin (&probes, 2, "127.0.0.1", open, s_now ());
-    probes_begin (&probes, 3, "not a host", closed, s_now ());
-    probes_begin (&probes, 3, "127.0.0.1", 0, s_now ());
+    probes_begin (&probes, 2, "127.0.0.1", open, 500, s_now ());
+    probes_begin (&probes, 3, "not a host", closed, 500, s_now ());
+    probes_begin (&probes, 3, "127.0.0.1", 0, 500, s_now ());
     while (probes_turn (&probes, s_count, refused, s_now ()) != UINT64_MAX)
         ;
     ck_assert_uint_eq (refused[2], 0);

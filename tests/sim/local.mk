@@ -31,6 +31,7 @@ SIM_SOURCES = tests/sim/sim.h tests/sim/sim_chance.c tests/sim/sim_chance.h \
     tests/sim/sim_gateway.c tests/sim/sim_gateway.h \
     tests/sim/sim_interpreter.c tests/sim/sim_interpreter.h \
     tests/sim/sim_mailbox.c tests/sim/sim_mailbox.h \
+    tests/sim/sim_ports.c tests/sim/sim_ports.h \
     tests/sim/sim_precedence.c tests/sim/sim_precedence.h \
     tests/sim/sim_pubsub.c tests/sim/sim_pubsub.h \
     tests/sim/sim_subscribers.c tests/sim/sim_subscribers.h \

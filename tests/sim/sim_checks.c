@@ -5,10 +5,13 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "protocol/feature.h"
 #include "protocol/status.h"
 #include "sim_operator.h"
+#include "sim_ports.h"
+#include "sim_pubsub.h"
 #include "sim_tool.h"
 #include "sim_trouble.h"
 
@@ -19,14 +22,15 @@
 #define S_TTL_MS 500
 //  How long the probes may take:
 #define S_WITHOUT_FAULTS (3 * SIM_SECOND)
-#define S_FAILOVER (10 * SIM_SECOND)  // The documented time for the loss of one member
-#define S_UNNOTICED (15 * SIM_SECOND) // During a fault that no check has reported
+#define S_FAILOVER (10 * SIM_SECOND)    // The documented time for the loss of one member
+#define S_UNNOTICED (15 * SIM_SECOND)   // During a fault that no check has reported
+#define S_UNDELIVERED (30 * SIM_SECOND) // The documented time to report a blocked port
 
 //  Schedules run one after the other, so one state is enough.
 static struct {
     chance_t chance;
     health_report_t latest;
-    uint64_t reported_at, check_at, probe_at;
+    uint64_t reported_at, check_at, probe_at, publish_at;
     uint64_t probing_since; // 0 while no probe is running
     uint64_t claimed_at;    // When the check began that the probes are testing
     bool is_retracted;      // A later check has reported a fault
@@ -179,6 +183,53 @@ s_judge_probes (sim_t *sim)
 }
 
 //  ------------------------------------------------------------------------------------------------
+//  Pub/sub
+
+static process_t *
+s_member_at (const sim_t *sim, uint32_t slot)
+{
+    process_t *process = sim->at[slot];
+    const view_t *view = check_newest (sim);
+    return process && process->alive && view && view_member (view, process->id) ? process : NULL;
+}
+
+//  Messages are not retried, so every member publishes all the time instead of only after a check.
+static void
+s_publish (sim_t *sim)
+{
+    s_state.publish_at = sim->now + SIM_SECOND;
+    for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++)
+        if (s_member_at (sim, slot))
+            sim_pubsub_publish_probe (process_at (sim, slot)->pubsub);
+}
+
+//  Returns true if there are two members between which no message has been delivered since that time.
+static bool
+s_find_undelivered (const sim_t *sim, uint64_t since, uint32_t *from, uint32_t *to)
+{
+    for (*from = 0; *from < sim->plan.slots_max; ++*from)
+        for (*to = 0; *to < sim->plan.slots_max; ++*to) {
+            const process_t *publisher = s_member_at (sim, *from), *subscriber = s_member_at (sim, *to);
+            if (publisher && subscriber && publisher != subscriber
+                && sim_pubsub_probe_arrival (subscriber->pubsub, publisher) <= since)
+                return true;
+        }
+    return false;
+}
+
+static void
+s_judge_deliveries (sim_t *sim, uint64_t claimed_at)
+{
+    uint32_t from, to;
+    if (claimed_at > trouble_last () + S_UNDELIVERED
+        && s_find_undelivered (sim, claimed_at - S_UNDELIVERED, &from, &to))
+        sim_fail (sim,
+                  "I13: check said healthy at %.3f, but no message of n%" PRIu32 " has reached n%" PRIu32
+                  " for 30 s",
+                  (double) claimed_at / 1e6, from, to);
+}
+
+//  ------------------------------------------------------------------------------------------------
 //  Reports
 
 static bool
@@ -213,6 +264,8 @@ checks_on_report (sim_t *sim, const health_report_t *report)
     if (report->false_blame)
         sim_fail (sim, "I13: check reports \"%s\" about n%" PRIu32 ", which is not at fault",
                   report->false_blame, report->blamed_slot);
+    if (!report->fault)
+        s_judge_deliveries (sim, report->began);
     if (!report->fault && !s_state.probing_since && !s_state.has_finished
         && (!was_healthy || sim->now >= s_state.probe_at)) {
         s_state.has_finished = s_is_quiet (sim) && !s_state.wants_victim;
@@ -238,6 +291,8 @@ s_on_step (sim_t *sim, event_t *event)
         s_destroy_member (sim);
     if (s_state.probing_since)
         s_judge_probes (sim);
+    if (sim->now >= s_state.publish_at)
+        s_publish (sim);
     if (sim->now >= s_state.check_at && health_begin_check (sim))
         s_state.check_at = sim->now + chance_between (&s_state.chance, 0, S_CHECK_INTERVAL);
     sim_at (sim, sim->now + S_STEP, event);
@@ -263,6 +318,15 @@ checks_settled (const sim_t *sim, char *why, size_t size)
 {
     if (!(sim->plan.ingredients & WITH (checks)))
         return true;
+    uint32_t from, to;
+    if (ports_have_firewall ()) {
+        (void) snprintf (why, size, "no check has reported the firewall");
+        return false;
+    }
+    if (s_find_undelivered (sim, sim->now - MIN (sim->now, S_PROBE_INTERVAL), &from, &to)) {
+        (void) snprintf (why, size, "messages of n%" PRIu32 " do not reach n%" PRIu32, from, to);
+        return false;
+    }
     const char *unsafe = sim->plan.copies > 1 ? s_state.latest.unsafe : NULL;
     if (unsafe)
         (void) snprintf (why, size, "the cluster has recovered, but safe says no because of \"%s\"", unsafe);

@@ -295,11 +295,10 @@ s_receive (void *arg, const event_t *event)
 void
 gateways_set_view (process_t *process, const view_t *view)
 {
-    if (!process->gateways)
-        return;
-    for (uint32_t index = 0; index < process->gateways->count; index++)
+    for (uint32_t index = 0; process->gateways && index < process->gateways->count; index++)
         mailbox_post (&process->gateways->routers[index].mailbox, S_VIEW, bytes_of (NULL, 0))->view = view;
-    sim_pubsub_set_view (process->pubsub, view);
+    if (process->pubsub)
+        sim_pubsub_set_view (process->pubsub, view);
 }
 
 void
@@ -408,8 +407,10 @@ s_start_router (process_t *process, uint32_t index)
 void
 gateways_start (process_t *process)
 {
-    if (!process->sim->plan.gateways)
+    if (!process->sim->plan.gateways) {
+        process->pubsub = sim_pubsub_is_planned (&process->sim->plan) ? sim_pubsub_new (process, NULL) : NULL;
         return;
+    }
     struct gateways *self = process->gateways = calloc (1, sizeof *self);
     assert (self);
     //  With a single router, a standalone node orders what clients see, but not the commits that are judged.
@@ -441,9 +442,13 @@ void
 gateways_destroy (process_t *process)
 {
     struct gateways *self = process->gateways;
-    if (!self)
+    if (!process->pubsub)
         return;
     sim_pubsub_stop (process->pubsub);
+    if (!self) {
+        sim_pubsub_destroy (&process->pubsub);
+        return;
+    }
     for (router_t *router = self->routers; router < self->routers + self->count; router++) {
         for (uint32_t index = 0; index < SIM_SOCKETS_MAX; index++)
             if (router->sockets[index])

@@ -10,6 +10,7 @@
 #include "monitoring/checkup/checkup.h"
 #include "monitoring/checkup/stuck_threads.h"
 #include "sim_checks.h"
+#include "sim_ports.h"
 #include "sim_stalls.h"
 #include "sim_tool.h"
 #include "sim_trouble.h"
@@ -141,6 +142,7 @@ s_pass_alarms (process_t *process)
             if (alarms->list[at].count)
                 alarm_add (&sum.list[at], &alarms->list[at]);
     }
+    sum.list[FINDING_BLOCKED_PORT - ALARM_FIRST] = *ports_alarm (process);
     char names[VIEW_MAP_MAX + 1];
     uint64_t left = 0;
     uint32_t delayed = cluster_late_members (process->cluster, names, sizeof names, &left);
@@ -189,6 +191,8 @@ s_note_finding (void *arg, const finding_t *finding)
         result->fault = info->name;
     else if (info->level == FINDING_HINT && !is_intended)
         result->hint = info->name;
+    if (finding->kind == FINDING_BLOCKED_PORT)
+        ports_on_finding (asked->sim);
     if (info->unsafe)
         result->unsafe = info->name;
     if (asked->sim->plan.ingredients & WITH (checks) && trouble_is_false_blame (asked, finding)) {

@@ -10,6 +10,8 @@
 #include "sim_health.h"
 #include "sim_clocks.h"
 #include "sim_operator.h"
+#include "sim_ports.h"
+#include "sim_pubsub.h"
 #include "sim_settings.h"
 #include "storage/maps/budget.h"
 
@@ -187,6 +189,7 @@ s_on_beacon (sim_t *sim, event_t *event)
         network_send (sim, event->slot, event->from, refused);
     }
     if (self) {
+        ports_on_message (self, event);
         cluster_receive (self->cluster, event_body (event), process_local (self));
         s_after (self);
     }
@@ -275,7 +278,7 @@ s_fill_member (process_t *self)
     member->witness = self->slot + plan->witnesses >= plan->slots && self->slot < plan->slots;
     member->router_port = SIM_ROUTER_PORT;
     member->beacon_port = SIM_BEACON_PORT;
-    member->mesh_port = plan->gateways ? SIM_BEACON_PORT + 1 : 0;
+    member->mesh_port = sim_pubsub_is_planned (plan) ? SIM_BEACON_PORT + 1 : 0;
     member->actors = member->witness ? 0 : (uint16_t) plan->actors[self->slot];
     for (uint16_t at = 0; at < member->actors; at++) {
         member->client_ports[at] = (uint16_t) (self->port + 100 + at);

@@ -8,10 +8,13 @@
 #include "router/pubsub/pubsub.h"
 #include "sim_gateway.h"
 #include "sim_mailbox.h"
+#include "sim_ports.h"
 
 #define S_RECONNECT_MS 100
+#define S_PROBE_CHANNEL "probe"
+#define S_PROBE_TOPIC bytes_of ("c" S_PROBE_CHANNEL, sizeof "c" S_PROBE_CHANNEL)
 
-enum { S_REQUEST, S_GATEWAY_FOLLOWS, S_MEMBER_FOLLOWS, S_MEMBER_LEFT, S_MESSAGE, S_END };
+enum { S_REQUEST, S_GATEWAY_FOLLOWS, S_MEMBER_FOLLOWS, S_MEMBER_LEFT, S_MESSAGE, S_END, S_PROBE };
 
 //  The connection on which a member subscribes at another one.
 typedef struct {
@@ -38,6 +41,8 @@ struct sim_pubsub {
         buf_t topics;
         uint64_t full_until; // Messages to it are dropped until then
     } routers[SIM_ROUTERS_MAX];
+    const process_t *sender; // Of the message that is being relayed
+    uint64_t probe_arrivals[SIM_SLOTS_MAX];
 };
 
 //  ------------------------------------------------------------------------------------------------
@@ -103,10 +108,11 @@ s_break (link_t *link)
 }
 
 static bool
-s_is_cut (const process_t *one, const process_t *other)
+s_is_cut (const process_t *subscriber, const process_t *publisher)
 {
-    const network_t *network = one->sim->network;
-    return network->cut[one->slot][other->slot] || network->cut[other->slot][one->slot];
+    const network_t *network = subscriber->sim->network;
+    return network->cut[subscriber->slot][publisher->slot] || network->cut[publisher->slot][subscriber->slot]
+           || ports_block_pubsub (subscriber, publisher);
 }
 
 //  Decides whether a message meets with a fault that only the judge of subscribers expects.
@@ -138,6 +144,7 @@ s_on_arrival (sim_t *sim, event_t *event)
         else if (to->pubsub) {
             event_t *item = mailbox_post (&to->pubsub->mailbox, event->kind, event_body (event));
             item->a = event->a;
+            item->b = event->b;
             item->number = event->number;
             item->actor = event->actor;
         }
@@ -202,6 +209,8 @@ s_send (void *arg, bytes_t topic, bytes_t body, bool here, bool members)
     buf_t message = BUF_INIT;
     buf_add (&message, topic.data, topic.size);
     buf_add (&message, body.data, body.size);
+    if (here && self->sender && bytes_equal (topic, S_PROBE_TOPIC))
+        self->probe_arrivals[self->sender->slot] = sim->now;
     for (uint32_t router = 0; here && router < SIM_ROUTERS_MAX; router++)
         if (s_has_topic (&self->routers[router].topics, topic)
             && !s_is_full (sim, &self->routers[router].full_until, "full queues to gateways"))
@@ -324,8 +333,13 @@ s_receive (void *arg, const event_t *event)
         case S_MEMBER_LEFT:
             subscribers_close (self->members, event->number, now);
             break;
+        case S_PROBE:
+            pubsub_publish (self->pubsub, bytes_str (S_PROBE_CHANNEL), bytes_str ("hello"), false);
+            break;
         default:
+            self->sender = self->process->sim->processes[event->b];
             pubsub_relay (self->pubsub, bytes_of (body.data, event->actor), bytes_after (body, event->actor));
+            self->sender = NULL;
     }
 }
 
@@ -360,6 +374,18 @@ sim_pubsub_follow (sim_pubsub_t *self, uint32_t router, bytes_t topic, bool on)
 {
     uint8_t space[1 + SUBSCRIBERS_FRAME_MAX];
     mailbox_post (&self->mailbox, S_GATEWAY_FOLLOWS, s_frame (space, topic, on))->number = router;
+}
+
+void
+sim_pubsub_publish_probe (sim_pubsub_t *self)
+{
+    mailbox_post (&self->mailbox, S_PROBE, bytes_of (NULL, 0));
+}
+
+uint64_t
+sim_pubsub_probe_arrival (const sim_pubsub_t *self, const process_t *publisher)
+{
+    return self->probe_arrivals[publisher->slot];
 }
 
 void
@@ -400,6 +426,12 @@ sim_pubsub_new (process_t *process, audience_t *audience)
     self->gateways = subscribers_new (&gateways, pubsub_topics (self->pubsub), &port);
     self->members = subscribers_new (&members, pubsub_topics (self->pubsub), &port);
     assert (self->gateways && self->members);
+    if (process->sim->plan.ingredients & WITH (checks)) {
+        uint8_t space[1 + SUBSCRIBERS_FRAME_MAX];
+        bytes_t token;
+        subscribers_receive (self->gateways, 0, s_frame (space, S_PROBE_TOPIC, true), process_local (process),
+                             &token);
+    }
     return self;
 }
 

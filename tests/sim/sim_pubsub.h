@@ -10,6 +10,13 @@
 
 typedef struct sim_pubsub sim_pubsub_t;
 
+//  Only gateways and the probes of health checks need it.
+static inline bool
+sim_pubsub_is_planned (const plan_t *plan)
+{
+    return plan->gateways || plan->ingredients & WITH (checks);
+}
+
 sim_pubsub_t *
 sim_pubsub_new (process_t *process, audience_t *audience);
 //  Closes its connections, after the final report if the process ends in order. Call it before the routers
@@ -29,5 +36,13 @@ sim_pubsub_request (sim_pubsub_t *self, uint32_t router, bytes_t body);
 //  Queues a change to the subscriptions of a gateway.
 void
 sim_pubsub_follow (sim_pubsub_t *self, uint32_t router, bytes_t topic, bool on);
+
+//  Publishes a probe, to which all processes subscribe if the schedule has the ingredient `checks`.
+void
+sim_pubsub_publish_probe (sim_pubsub_t *self);
+
+//  Returns when the last probe of that process was delivered here, or 0 if none was.
+uint64_t
+sim_pubsub_probe_arrival (const sim_pubsub_t *self, const process_t *publisher);
 
 #endif

@@ -15,6 +15,7 @@
 #include "sim_owned.h"
 #include "sim_pipeline.h"
 #include "sim_intents.h"
+#include "sim_ports.h"
 #include "sim_redis.h"
 #include "sim_repair.h"
 #include "sim_rollback.h"
@@ -291,6 +292,7 @@ s_set_up (sim_t *sim)
     if (sim->plan.faultless)
         nemesis_stop (sim);
     health_judge_start (sim);
+    ports_start (sim);
     checks_start (sim);
     operator_start (sim);
     s_look_in (sim, 1000000);

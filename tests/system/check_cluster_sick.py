@@ -15,16 +15,15 @@ net.enter()
 import os  # noqa: E402
 import random  # noqa: E402
 import shutil  # noqa: E402
-import subprocess  # noqa: E402
 import sys  # noqa: E402
 import tempfile  # noqa: E402
 import threading  # noqa: E402
 import time  # noqa: E402
 
 import zmq  # noqa: E402
-from zmq.utils import z85  # noqa: E402
 
-from cluster import BUILD, PATIENCE, STRICT, Cluster, check, main, rounds, say, wait, zgp  # noqa: E402
+from cluster import PATIENCE, STRICT, Cluster, check, main, rounds, say, wait, zgp  # noqa: E402
+from sick_network import AuthenticatedNet, client_context, firewall, new_keys  # noqa: E402
 
 PARTITIONS = 24
 CONTROL, REPLICATION, REQUESTS, MIGRATION = "3321", "3400-3403", "3410-3413", "3420"
@@ -45,24 +44,6 @@ KINDS = {
     "one-way": (["in ip saddr {members} drop"], None),
     "one-link": (["in ip saddr {peer} drop", "out ip daddr {peer} drop"], "replication link"),
 }
-
-
-def client_context(key_file):
-    with open(key_file, encoding="ascii") as lines:
-        fields = dict(line.split(None, 1) for line in lines if line.strip() and not line.startswith("#"))
-    secret = z85.encode(bytes.fromhex(fields["secret"].strip()))
-    context = zmq.Context()
-    context.setsockopt(zmq.CURVE_SERVERKEY, z85.encode(bytes.fromhex(fields["server"].strip())))
-    context.setsockopt(zmq.CURVE_PUBLICKEY, zmq.curve_public(secret))
-    context.setsockopt(zmq.CURVE_SECRETKEY, secret)
-    return context
-
-
-class AuthenticatedNet(net.Net):
-    def flags(self, name):
-        host = self.hosts[name]
-        return ["--set", "node.storage_peer=tcp://%s:3400" % host, "--set", "storage.endpoint=tcp://%s:3410" % host,
-                "--set", "cluster.move_endpoint=tcp://%s:3420" % host]
 
 
 def keys_by_partition():
@@ -161,17 +142,6 @@ class Transactions(threading.Thread):
             wait("the keys of the sick member's transactions are unlocked", are_whole, 60)
 
 
-def firewall(node, rules):
-    chains = {"in": [], "out": []}
-    for rule in rules:
-        chain, text = rule.split(" ", 1)
-        chains[chain].append(text + ";")
-    script = "flush ruleset\ntable ip sick { %s }\n" % " ".join(
-        "chain %sput { type filter hook %sput priority 0; %s };" % (chain, chain, " ".join(texts))
-        for chain, texts in chains.items())
-    subprocess.run(node.where + ["nft", "-f", "-"], input=script.encode(), check=True)
-
-
 def check_entries(cluster, node, entries):
     with zgp.Peer(cluster.context, node.endpoint, 10 * PATIENCE) as peer:
         for key, value in entries.items():
@@ -224,9 +194,7 @@ def scenario():
     kinds = os.environ.get("KINDS", "replication-in one-link requests-out").split()
     gaps = {kind: [] for kind in (KINDS if kinds == ["all"] else kinds)}
     with tempfile.TemporaryDirectory() as directory:
-        keys, admin = os.path.join(directory, "keys"), os.path.join(directory, "admin.key")
-        subprocess.run([os.path.join(BUILD, "zgrid"), "keys", "new", keys, "--members", "127.0.0.1", "--key", admin],
-                       env=dict(os.environ, XDG_CONFIG_HOME=directory), stdout=subprocess.DEVNULL, check=True)
+        keys, admin = new_keys(directory)
         sets = {"node.keys": keys, "storage.actors": 4}  # One for each port of REPLICATION and REQUESTS
         with AuthenticatedNet() as network, Cluster(partitions=PARTITIONS, sets=sets, net=network,
                                                     context=client_context(admin), profile="lan") as cluster:

@@ -135,7 +135,7 @@ NETWORK_TESTS = tests/system/check_network_clients.py tests/system/check_network
     tests/system/check_network_names.py tests/system/check_addresses.py
 dist_check_SCRIPTS += $(NETWORK_TESTS)
 TESTS += $(NETWORK_TESTS)
-EXTRA_DIST += tests/system/sandbox.py tests/system/secured.py tests/system/divergence.py
+EXTRA_DIST += tests/system/sandbox.py tests/system/secured.py tests/system/divergence.py tests/system/sick_network.py
 
 #  Members that are far apart, and members with many cores
 if HAVE_SHARED
@@ -200,6 +200,7 @@ CLUSTER_TESTS = tests/system/check_cluster_kill.py tests/system/check_cluster_ki
     tests/system/check_cluster_sick.py tests/system/check_backup.py tests/system/check_backup_retention.py \
     tests/system/check_backup_moment.py tests/system/check_backup_collections.py
 CLUSTER_TESTS += tests/system/check_bank.py
+CLUSTER_TESTS += tests/system/check_blocked_ports.py tests/system/check_blocked_ports_all.py
 CLUSTER_TESTS += tests/system/check_empty_maps.py
 CLUSTER_TESTS += tests/system/check_hidden_entries.py
 CLUSTER_TESTS += tests/system/check_protected_maps.py

@@ -76,6 +76,7 @@ CORE_TESTS += tests/unit/cluster/migration/check_pace
 CORE_TESTS += tests/unit/cluster/health/check_alarm
 CORE_TESTS += tests/unit/cluster/health/check_disk_watch
 CORE_TESTS += tests/unit/cluster/health/check_health
+CORE_TESTS += tests/unit/cluster/health/check_port_check
 CORE_TESTS += tests/unit/cluster/health/check_wait_window
 
 CORE_TESTS += tests/unit/cluster/membership/check_about

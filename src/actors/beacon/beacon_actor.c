@@ -20,6 +20,7 @@
 #define S_PEER_HWM 64 // Receive queue for one member
 #define S_INNER_HWM 10000
 #define S_HANDSHAKE_MS 3000
+#define S_PROBE_TIMEOUT_MS 500
 #define S_SUSPECT_PROBE_MS 1000
 #define S_SEED_REFRESH_MS 5000
 #define S_FOUND_MAX 64 // Broadcasts received in one turn
@@ -134,10 +135,12 @@ s_receive_peer (beacon_t *self)
 }
 
 static void
-s_refused (void *arg, node_id_t node, uint64_t now)
+s_on_probed (void *arg, node_id_t node, uint16_t port, probe_outcome_t outcome, uint64_t now)
 {
     beacon_t *self = arg;
-    cluster_unreachable (self->cluster, node, now);
+    (void) port;
+    if (outcome == PROBE_REFUSED)
+        cluster_unreachable (self->cluster, node, now);
 }
 
 //  A voter receives messages from every member eight times per lease. If a heartbeat is overdue, connecting
@@ -160,7 +163,8 @@ s_probe (beacon_t *self)
             || self->now < heard->probed + again)
             continue;
         heard->probed = self->now;
-        probes_begin (&self->probes, member->id, member->host, member->beacon_port, self->now);
+        probes_begin (&self->probes, member->id, member->host, member->beacon_port, S_PROBE_TIMEOUT_MS,
+                      self->now);
     }
 }
 
@@ -176,6 +180,7 @@ s_destroy (void **self_p)
     multipart_close (&self->frames);
     discover_destroy (&self->discover);
     probes_end (&self->probes);
+    probes_end (&self->port_probes);
     cluster_destroy (&self->cluster);
     peer_links_destroy (&self->links);
     if (self->peer_endpoint)
@@ -285,6 +290,7 @@ s_create (const void *args, buf_t *why)
     self->rebalancer = given->rebalancer ? self->inners_count++ : UINT32_MAX;
     self->pubsub = given->pubsub ? self->inners_count++ : UINT32_MAX;
     self->log.logger = given->words.logger;
+    beacon_ports_init (self);
     if (!s_make (self, given, why))
         s_destroy ((void **) &self);
     return self;
@@ -359,7 +365,7 @@ s_turn (void *arg, const timestamps_t *moment)
     beacon_update_view (self);
     s_probe (self);
     uint64_t found = self->discover ? s_discover (self) : UINT64_MAX;
-    uint64_t next = probes_turn (&self->probes, s_refused, self, now);
+    uint64_t next = probes_turn (&self->probes, s_on_probed, self, now);
     next = sooner (next, beacon_look_at_threads (self));
     uint64_t tick = cluster_tick (self->cluster, now);
     next = sooner (next, tick == UINT64_MAX ? UINT64_MAX : tick > now ? tick - now : 0);
@@ -373,6 +379,7 @@ s_turn (void *arg, const timestamps_t *moment)
     next = sooner (next, beacon_end_config_reload (self));
     next = sooner (next, beacon_look_at_certificates (self));
     next = sooner (next, beacon_look_at_contention (self));
+    next = sooner (next, beacon_look_at_ports (self));
     next = sooner (next, beacon_alarms_turn (self));
     beacon_end_surveys (self);
     if (self->admins_open)

@@ -322,22 +322,44 @@ s_wording (finding_kind_t kind)
 }
 
 static void
+s_publish_event (beacon_t *self, finding_kind_t kind)
+{
+    const alarm_t *alarm = &self->alarms.sum.list[kind - ALARM_FIRST];
+    const finding_t finding = {
+        .kind = kind, .node = self->id, .number = alarm->number, .limit = alarm->limit, .map = alarm->map
+    };
+    buf_t text = BUF_INIT;
+    finding_describe (&finding, self->view, &text);
+    buf_add (&text, "", 1);
+    beacon_happened (self, EVENT_ALARM, UINT32_MAX, self->id, text.failed ? "" : (const char *) text.data);
+    buf_clear (&text);
+}
+
+void
+beacon_publish_own_alarm (beacon_t *self, finding_kind_t kind)
+{
+    self->alarms.any = true;
+    self->alarms.report_at = 0;
+    s_sum (self);
+    if (self->alarms.sum.list[kind - ALARM_FIRST].stands)
+        s_publish_event (self, kind);
+    else
+        beacon_happened (self, EVENT_ALARM_OVER, UINT32_MAX, self->id, finding_info (kind)->name);
+}
+
+static void
 s_report (beacon_t *self, unsigned at)
 {
     beacon_alarms_t *alarms = &self->alarms;
     const alarm_t *alarm = &alarms->sum.list[at];
-    finding_t finding = { .kind = (finding_kind_t) (ALARM_FIRST + at),
-                          .node = self->id,
-                          .number = alarm->number,
-                          .limit = alarm->limit,
-                          .map = alarm->map };
+    finding_kind_t kind = (finding_kind_t) (ALARM_FIRST + at);
     char count[24], number[24], limit[24];
     snprintf (count, sizeof count, "%" PRIu64, alarms->voices[at].unsaid);
     snprintf (number, sizeof number, "%" PRIu64, alarm->number);
     snprintf (limit, sizeof limit, "%" PRIu64, alarm->limit);
-    s_wording_t wording = s_wording (finding.kind);
+    s_wording_t wording = s_wording (kind);
     const char *const pairs[] = { "reason",
-                                  finding_info (finding.kind)->name,
+                                  finding_info (kind)->name,
                                   "count",
                                   count,
                                   "number",
@@ -349,11 +371,7 @@ s_report (beacon_t *self, unsigned at)
                                   NULL };
     const log_fn_t *logger = &self->words.logger;
     logger->line (logger->arg, LOG_FN_WARNING, wording.raised, pairs);
-    buf_t text = BUF_INIT;
-    finding_describe (&finding, self->view, &text);
-    buf_add (&text, "", 1);
-    beacon_happened (self, EVENT_ALARM, UINT32_MAX, self->id, text.failed ? "" : (const char *) text.data);
-    buf_clear (&text);
+    s_publish_event (self, kind);
     alarms->voices[at].unsaid = 0;
 }
 

@@ -5,6 +5,7 @@
 
 #include "monitoring/statistics/queue_watch.h"
 #include "cluster/health/alarm.h"
+#include "cluster/health/port_check.h"
 #include "beacon_actor.h"
 #include "beacon_log.h"
 #include "discover.h"
@@ -119,6 +120,8 @@ typedef struct {
     discover_t *discover;  // NULL: only seeds
     probes_t probes;
     uint64_t probe_at;
+    port_check_t port_check;
+    probes_t port_probes;
     beacon_log_t log;
     beacon_events_t news;
     beacon_moves_t moves;
@@ -173,9 +176,20 @@ uint64_t
 //  Raises or ends the hint about hash tags. Returns the milliseconds until the next call.
 uint64_t
     beacon_look_at_contention (beacon_t *self);
+//  Passes a change of one of the beacon's own alarms on to health checks and events, but not to the log.
+void
+    beacon_publish_own_alarm (beacon_t *self, finding_kind_t kind);
 //  Reports changes. Returns the milliseconds until the next report; UINT64_MAX: none.
 uint64_t
     beacon_alarms_turn (beacon_t *self);
+
+//  beacon_ports.c
+
+void
+    beacon_ports_init (beacon_t *self);
+//  Tests the ports of other members. Returns the milliseconds until the next call, or UINT64_MAX.
+uint64_t
+    beacon_look_at_ports (beacon_t *self);
 
 //  beacon_view.c
 

@@ -13,11 +13,12 @@
 #define S_UNREPORTED_MAX 2 // Requests to a member that may be of release 0.1, which logs each one
 
 //  Members that are SUSPECT by agreement are not waited for, except that only a stuck member can tell which
-//  of its threads is at fault.
+//  of its threads is at fault, and only a member whose connections fail can tell which ports it cannot reach.
 static bool
 s_is_requested (const cluster_t *self, const member_t *member)
 {
-    return member->id != self->id && (member->status != MEMBER_SUSPECT || member->quarantined == LINK_STUCK);
+    bool knows_cause = member->quarantined == LINK_STUCK || member->quarantined == LINK_REPLICATION;
+    return member->id != self->id && (member->status != MEMBER_SUSPECT || knows_cause);
 }
 
 static void
