@@ -29,6 +29,18 @@ s_moment (uint32_t node)
                             (uint64_t) ((int64_t) (ap_net.now + 1700000000000) + ap_net.nodes[node].skew) };
 }
 
+static uint64_t
+s_arrival (uint32_t from, uint32_t to, size_t size)
+{
+    ap_net.carried += size;
+    if (!ap_net.bandwidth)
+        return ap_net.now + 1 + ap_net_roll (30);
+    //  Messages that arrive in the same step of 5 ms could be reordered.
+    uint64_t *busy_until = &ap_net.busy_until[from][to];
+    *busy_until = (*busy_until > ap_net.now ? *busy_until : ap_net.now) + 5 + size / ap_net.bandwidth;
+    return *busy_until;
+}
+
 static void
 s_send (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message)
 {
@@ -40,7 +52,7 @@ s_send (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message)
     buf_t encoded = BUF_INIT;
     peer_encode (&encoded, message);
     if (!encoded.failed) // As in a real outbox, a message is lost if there is no memory for it.
-        ap_net.flying[ap_net.flying_count++] = (ap_flying_t) { ap_net.now + 1 + ap_net_roll (30), from,
+        ap_net.flying[ap_net.flying_count++] = (ap_flying_t) { s_arrival (from, target, encoded.size), from,
                                                                target,
                                                                block_of (encoded.data, encoded.size) };
     buf_clear (&encoded);

@@ -35,6 +35,9 @@ typedef struct {
     uint64_t now, random;
     uint32_t loss; // Percent
     bool cut[AP_NODES][AP_NODES];
+    uint64_t bandwidth; // Bytes per millisecond on each link, which then keeps the order; 0: no limit
+    uint64_t busy_until[AP_NODES][AP_NODES];
+    uint64_t carried;   // Bytes of all messages that were not lost
     uint64_t request_id; // For ap_net_ask
 } ap_net_t;
 

@@ -29,6 +29,7 @@ s_stream (void *arg, node_id_t to, uint32_t actor, buf_t *body)
 {
     copies_end_t *end = arg;
     end->copies->streamed++;
+    end->copies->streamed_bytes += body->size;
     if (body->size > end->copies->streamed_max)
         end->copies->streamed_max = body->size;
     if (end->copies->room != SIZE_MAX)

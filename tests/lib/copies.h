@@ -52,6 +52,7 @@ typedef struct copies {
     node_id_t asked_node;
     size_t room;                       // storage_port_t.stream_room; SIZE_MAX: no limit
     unsigned streamed;                 // Batches that left
+    size_t streamed_bytes;             // Their total size
     size_t streamed_max;               // Bytes of the largest
     unsigned states[MIGRATION_STATES]; // How often storage_port_t.moved told of each
     migration_info_t move;             // The last that it told

@@ -170,7 +170,8 @@ s_needs_newest_level (const plan_t *plan)
 {
     return plan->disks || plan->later || plan->partial || plan->full || plan->transacts || plan->joined
            || plan->watches || plan->collections || plan->gateways || plan->settings || plan->followers
-           || plan->zones || plan->pipelines || plan->owned || plan->ingredients & WITH (retries);
+           || plan->zones || plan->pipelines || plan->owned
+           || plan->ingredients & (WITH (retries) | WITH (repair) | WITH (thin));
 }
 
 uint8_t
@@ -193,19 +194,11 @@ s_choose_level (plan_t *plan, uint64_t seed)
                       : (uint8_t) choose_between (seed, "level", oldest, VIEW_LEVEL);
 }
 
-//  A migration resends its chunks if a round trip takes 70 ms, which the judge of repairs would report.
-static uint64_t
-s_longest_distance (ingredients_t with)
-{
-    return with & WITH (repair) && !(with & WITH (thin)) ? 10000 : 50000;
-}
-
-//  The same happens if a link needs that long for the chunks that are in flight.
 static uint64_t
 s_choose_megabits (uint64_t seed, ingredients_t with)
 {
     return with & WITH (thin) ? choose_between (seed, "megabits", 10, 30)
-                              : choose_between (seed, "megabits", with & WITH (repair) ? 400 : 100, 1000);
+                              : choose_between (seed, "megabits", 100, 1000);
 }
 
 void
@@ -256,6 +249,6 @@ plan_make (sim_t *sim, ingredients_t with, uint32_t copies)
         repair_plan (plan, seed);
     //  Only these ingredients have the default lease, which is long enough for members in different regions.
     if (with & (WITH (repair) | WITH (partial)) && choose_if (seed, "distant members", 0.3))
-        plan->distance = choose_between (seed, "distance", 10000, s_longest_distance (with));
+        plan->distance = choose_between (seed, "distance", 10000, 50000);
     s_choose_level (plan, seed);
 }

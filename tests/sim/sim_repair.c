@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "protocol/feature.h"
 #include "protocol/slot.h"
 #include "storage/replication/replica.h"
 
@@ -15,9 +14,9 @@
 #define S_LARGE_VALUE 500000
 #define S_WRITES_PER_STEP 100
 #define S_PATIENCE (60 * SIM_SECOND)
-#define S_TICK 2000     // Microseconds between the writes of a busy client
-#define S_TICK_BYTES 60 // About what a replica needs for one of them
-#define S_MULTIPLE 3
+#define S_TICK 2000                       // Microseconds between the writes of a busy client
+#define S_TICK_BYTES 60                   // About what a replica needs for one of them
+#define S_MULTIPLE 3                      // For single writes, which a resync sends with their whole ranges
 #define S_OVERHEAD (S_KEYS * S_VALUE / 8) // For digests, the other clients, and keys that share a range
 
 typedef enum { S_FORMING, S_LOADING, S_AWAY, S_REPAIRING } phase_t;
@@ -33,7 +32,9 @@ static struct {
     uint64_t stored[SIM_PARTITIONS_MAX]; // Bytes
     uint64_t
         holders[SIM_PARTITIONS_MAX]; // A bit for each machine that has the data, or is counted as lacking it
-    uint64_t missing;
+    uint64_t missing;                // Bytes of single writes
+    uint64_t rebuilt;                // Bytes of whole replicas
+    bool may_restart[SIM_PARTITIONS_MAX]; // It has a learner, and a standby that is still electable
 } s_state;
 
 void
@@ -49,7 +50,6 @@ repair_plan (plan_t *plan, uint64_t seed)
     plan->return_wait = plan->disks ? 10000 : 0;
     plan->without_disk = plan->later = plan->never = plan->slow_sync = 0;
     plan->full_disk = 0;
-    plan->is_punctual = !(plan->ingredients & WITH (thin)); // A late acknowledgement makes a migration resend
     plan->log_records = plan->log_bytes = plan->pace = 0;
     plan->move_bytes = choose_if (seed, "small batches", 0.5) ? choose_between (seed, "batch", 16000, 64000)
                                                               : 0;
@@ -88,7 +88,9 @@ s_load (sim_t *sim)
     if (s_state.written == S_KEYS && s_has_large_values (sim))
         for (uint32_t number = S_KEYS; number < S_KEYS + 4; number++)
             s_state.stored[s_write (sim, number, S_LARGE_VALUE)] += S_LARGE_VALUE;
-    s_state.loaded_at = sim->now;
+    //  On a slow link, the writes need time to reach the primaries, and then the backups.
+    uint64_t bytes = 2 * ((uint64_t) S_KEYS * S_VALUE + 4 * S_LARGE_VALUE);
+    s_state.loaded_at = sim->now + (sim->plan.bandwidth ? bytes * SIM_SECOND / sim->plan.bandwidth : 0);
 }
 
 static uint64_t
@@ -104,19 +106,23 @@ s_is_at_rest (sim_t *sim)
     return check_settled (sim, why, sizeof why) && !check_newest (sim)->moves_total;
 }
 
-//  A machine that gets a replica for the first time lacks all of it.
+//  A machine that gets a replica for the first time lacks all of it. It needs all of it again if the primary
+//  dismisses its standby meanwhile, because that starts a new epoch.
 static void
 s_count_new_replicas (sim_t *sim, const view_t *view)
 {
     for (uint32_t partition = 0; partition < view->partitions; partition++) {
         const part_t *part = &view->parts[partition];
+        if (s_state.may_restart[partition] && part->learner && !part->electable)
+            s_state.rebuilt += s_state.stored[partition];
+        s_state.may_restart[partition] = part->learner && part->electable;
         for (unsigned at = 0; at <= part->reps_count; at++) {
             const process_t *holder = process_of (sim,
                                                   at < part->reps_count ? part->reps[at] : part->learner);
             if (!holder || !holder->alive || s_state.holders[partition] >> holder->slot & 1)
                 continue;
             s_state.holders[partition] |= UINT64_C (1) << holder->slot;
-            s_state.missing += s_state.stored[partition];
+            s_state.rebuilt += s_state.stored[partition];
         }
     }
 }
@@ -159,8 +165,7 @@ s_on_tick (sim_t *sim, event_t *event)
     sim_at (sim, sim->now + S_TICK, event);
 }
 
-//  Nothing is lost on these links, so the log has no reason to send anything twice. Older format levels
-//  cannot know that.
+//  Nothing is lost on these links, so the log has no reason to send anything twice.
 static void
 s_judge_load (sim_t *sim)
 {
@@ -168,7 +173,7 @@ s_judge_load (sim_t *sim)
     for (uint32_t partition = 0; partition < sim->plan.partitions; partition++)
         needed += s_state.stored[partition] * (sim->plan.copies - 1);
     TRACE (sim, "the log has sent %" PRIu64 " bytes for %" PRIu64, sent, needed);
-    if (sent > needed * 3 / 2 + S_OVERHEAD && check_newest (sim)->level >= FEATURE_GAP_REPORTS)
+    if (sent > needed * 3 / 2 + S_OVERHEAD)
         sim_fail (sim, "the log has sent %" PRIu64 " bytes to replicate %" PRIu64, sent, needed);
 }
 
@@ -180,7 +185,7 @@ s_take_member_away (sim_t *sim)
     uint64_t absence = chance_between (&chance, 500000, 6 * SIM_SECOND);
     s_count_new_replicas (sim, check_newest (sim));
     s_state.slot = victim->slot;
-    s_state.missing = 0;
+    s_state.missing = s_state.rebuilt = 0;
     s_state.carried = s_carried (sim);
     s_state.changes = chance_below (&chance, 40);
     s_state.returns_at = sim->now + absence;
@@ -218,12 +223,13 @@ static void
 s_judge (sim_t *sim)
 {
     uint64_t sent = s_carried (sim) - s_state.carried;
-    TRACE (sim, "the repair has sent %" PRIu64 " bytes, and %" PRIu64 " were missing", sent, s_state.missing);
+    uint64_t missing = s_state.rebuilt + s_state.missing;
+    TRACE (sim, "the repair has sent %" PRIu64 " bytes, and %" PRIu64 " were missing", sent, missing);
     //  A range that differs is sent whole, and may happen to contain a large value.
     uint64_t overhead = S_OVERHEAD + (s_has_large_values (sim) ? S_LARGE_VALUE : 0);
-    if (sent > S_MULTIPLE * s_state.missing + overhead)
+    if (sent > s_state.rebuilt * 6 / 5 + S_MULTIPLE * s_state.missing + overhead)
         sim_fail (sim, "the repair has sent %" PRIu64 " bytes, although only %" PRIu64 " were missing", sent,
-                  s_state.missing);
+                  missing);
     sim->totals.repairs++;
     sim->plan.quiet = 0;
 }

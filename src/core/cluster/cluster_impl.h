@@ -191,6 +191,7 @@ typedef struct {
     uint64_t known_version; // As in its last heartbeat
     uint64_t published_at, published_version;
     bool published_delta;           // That version was sent as deltas
+    uint64_t view_sent_at, view_due_at; // See cluster_view_in_transit
     uint64_t fetched_at;            // When FETCH was last sent to it
     about_t about;                  // Its level is 0 until it has answered
     uint64_t about_at, about_pause; // When it is asked next
@@ -578,6 +579,11 @@ void
 
 void
     cluster_send (cluster_t *self, node_id_t to, const peer_message_t *message);
+//  Sends a view or deltas, which must not be repeated while cluster_view_in_transit is true.
+void
+    cluster_send_view (cluster_t *self, peer_t *peer, const peer_message_t *message);
+bool
+    cluster_view_in_transit (const cluster_t *self, const peer_t *peer);
 void
     cluster_send_at (cluster_t *self, node_id_t to, const char *endpoint, uint64_t cluster,
                      const peer_message_t *message);
@@ -767,7 +773,7 @@ void
 //  Sends the edition as ACCEPT_DELTA or PUBLISH_DELTA. False, and nothing is sent: there are no deltas from
 //  the peer's version, or none shorter than the whole state.
 bool
-    deltas_send (cluster_t *self, peer_type_t type, const peer_t *peer, const edition_t *edition);
+    deltas_send (cluster_t *self, peer_type_t type, peer_t *peer, const edition_t *edition);
 //  Reads the list of deltas in such a message. False: malformed.
 bool
     deltas_open (uint64_t digest, bytes_t list, deltas_t *deltas);

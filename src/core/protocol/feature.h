@@ -17,6 +17,7 @@ enum {
     FEATURE_KEPT_INSTANCES = 7, // The record of a kept entry holds the option `instance`
     FEATURE_KEPT_FENCES = 7,    // HELD accepts the token of a kept entry
     FEATURE_WHOLE_COMMITS = 7,  // Histories name transactions, and CHANGES has `commits` and `rows`
+    FEATURE_RESEND_PROBES = 7,  // SNAP_PROBE, SNAP_GAP, AP_PROBE and AP_DIGEST_PLEASE
 };
 
 #endif

@@ -93,11 +93,15 @@ s_accepts_deltas (const cluster_t *self, const peer_t *peer, uint64_t version)
 
 //  An empty view tells a voter that has the state already that this node is still the coordinator.
 static void
-s_send_view (cluster_t *self, node_id_t to, bytes_t view)
+s_send_view (cluster_t *self, peer_t *peer, bytes_t view)
 {
     uint64_t version = self->reg.accepted->view->version;
-    cluster_send (self, to,
-                  PEER_MESSAGE (ACCEPT, .ballot = self->reg.mine, .version = version, .view = view));
+    const peer_message_t *message = PEER_MESSAGE (ACCEPT, .ballot = self->reg.mine, .version = version,
+                                                  .view = view);
+    if (view.size)
+        cluster_send_view (self, peer, message);
+    else
+        cluster_send (self, peer->id, message);
 }
 
 static void
@@ -106,7 +110,7 @@ s_offer (cluster_t *self, peer_t *peer)
     const edition_t *accepted = self->reg.accepted;
     uint64_t version = accepted->view->version;
     if (!s_accepts_deltas (self, peer, version) || !deltas_send (self, PEER_ACCEPT_DELTA, peer, accepted))
-        s_send_view (self, peer->id, buf_bytes (&accepted->bytes));
+        s_send_view (self, peer, buf_bytes (&accepted->bytes));
     else if (peer->voter.offered_version != version) {
         peer->voter.offered_version = version;
         peer->voter.offered_at = self->now;
@@ -114,7 +118,7 @@ s_offer (cluster_t *self, peer_t *peer)
 }
 
 static void
-s_send_accept (cluster_t *self)
+s_send_accept (cluster_t *self, bool is_repeat)
 {
     node_id_t voters[2 * VIEW_VOTERS_MAX];
     size_t count = view_voters (self->reg.accepted->view, voters);
@@ -123,8 +127,8 @@ s_send_accept (cluster_t *self)
         if (!peer || peer->id == self->id)
             continue;
         if (s_accepted_by (self, peer->id))
-            s_send_view (self, peer->id, bytes_of (NULL, 0));
-        else
+            s_send_view (self, peer, bytes_of (NULL, 0));
+        else if (!is_repeat || !cluster_view_in_transit (self, peer))
             s_offer (self, peer);
     }
 }
@@ -213,7 +217,7 @@ s_propose (cluster_t *self)
     reg->pending = reg->unkept = true;
     reg->others_done_at = 0;
     renewals_begin (self);
-    s_send_accept (self);
+    s_send_accept (self, false);
     s_check_commit (self);
 }
 
@@ -593,7 +597,7 @@ consensus_heartbeat (cluster_t *self)
         consensus_step_down (self);
         return;
     }
-    s_send_accept (self);
+    s_send_accept (self, true);
     s_check_commit (self);
 }
 

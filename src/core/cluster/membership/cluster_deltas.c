@@ -50,7 +50,7 @@ s_base (const cluster_t *self, const peer_t *peer)
 }
 
 bool
-deltas_send (cluster_t *self, peer_type_t type, const peer_t *peer, const edition_t *edition)
+deltas_send (cluster_t *self, peer_type_t type, peer_t *peer, const edition_t *edition)
 {
     uint64_t from = s_base (self, peer), to = edition->view->version;
     uint32_t first = 0, end = 0;
@@ -79,7 +79,7 @@ deltas_send (cluster_t *self, peer_type_t type, const peer_t *peer, const editio
     if (edition->bytes.size > self->body.size)
         self->stats.delta_bytes_saved += edition->bytes.size - self->body.size;
     if (!self->list.failed)
-        cluster_send (self, peer->id, &message);
+        cluster_send_view (self, peer, &message);
     return true;
 }
 

@@ -255,16 +255,17 @@ heartbeat_publish_now (cluster_t *self, peer_t *peer)
     peer->published_at = self->now;
     peer->published_delta = !again && deltas_send (self, PEER_PUBLISH_DELTA, peer, known);
     if (!peer->published_delta)
-        cluster_send (self, peer->id,
-                      PEER_MESSAGE (PUBLISH, .version = version, .view = buf_bytes (&known->bytes)));
+        cluster_send_view (self, peer,
+                           PEER_MESSAGE (PUBLISH, .version = version, .view = buf_bytes (&known->bytes)));
 }
 
 void
 heartbeat_publish (cluster_t *self, peer_t *peer)
 {
     uint64_t version = self->known->view->version;
-    if (peer->published_version == version && self->now - peer->published_at < 2 * cluster_heartbeat (self)
-        && peer->published_at != 0)
+    if (peer->published_version == version && peer->published_at != 0
+        && (self->now - peer->published_at < 2 * cluster_heartbeat (self)
+            || cluster_view_in_transit (self, peer)))
         return;
     heartbeat_publish_now (self, peer);
 }

@@ -13,6 +13,7 @@
 
 #define PEER_SIGNATURE "ZP\1"
 #define PEER_SIGNATURE_SIZE 3
+#define PEER_SLOWEST_LINK 1250 // Bytes per millisecond, or 10 Mbit/s: timeouts allow for links this slow
 #define BALLOT_COUNTER_MAX (UINT64_C (1) << 48)
 
 typedef enum {

@@ -8,7 +8,7 @@
 
 typedef enum {
     ROOM_READY,
-    ROOM_LATER,  // Eviction will make room, so the data should be sent again
+    ROOM_LATER,  // Eviction will make room, so the data should be offered again
     ROOM_MISSING // Too little can be evicted
 } room_verdict_t;
 

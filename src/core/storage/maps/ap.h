@@ -95,7 +95,7 @@ typedef struct {
     bytes_t session;        // Empty if the record has none
 } ap_call_t;
 
-//  True for AP_PUSH, AP_ACK, AP_DIGEST and AP_PULL.
+//  True for the messages whose names begin with AP_.
 bool
     ap_handles (peer_type_t type);
 

@@ -22,7 +22,8 @@
 #define AP_DIGESTS_SIZE (AP_BUCKETS * 8)
 #define AP_PUSH_MAX (128u << 10) // Bytes of entries in one repair message
 #define AP_JOBS_MAX 128          // Concurrent repairs
-#define AP_JOB_WAIT 500          // Milliseconds until a push is resent
+#define AP_JOB_WAIT 500          // Milliseconds until an acknowledgement is late
+#define AP_JOB_PATIENCE 60000    // Milliseconds for which a push may wait behind others on a slow link
 #define AP_JOB_TRIES 4
 #define AP_FUTURE_MAX (UINT64_C (10) * 366 * 24 * 3600 * 1000) // Milliseconds: later times are invalid
 #define AP_RETURN 60000   // Milliseconds after a start in which members have compared what they have
@@ -79,9 +80,11 @@ typedef struct {
     uint64_t mask;           // Set of buckets
     uint64_t position, next; // Positions in the index after what was acknowledged, and sent
     uint64_t number;         // Of the push in flight; 0: none
-    uint64_t sent_at;
+    uint64_t probe;          // The number of the probes that follow that push; 0: none was sent
+    uint64_t sent_at, probed_at;
     unsigned tries;
     bool unproven; // Something was sent that will not be acknowledged
+    bool has_ignored_digests; // It requests new ones when it ends
 } job_t;
 
 struct ap {

@@ -86,6 +86,25 @@ s_job_share (const ap_t *self, const job_t *job)
     return part_role (row, job->to) == ROLE_NONE ? NULL : self->maps[job->map]->shares[job->local];
 }
 
+static job_t *
+s_find_job (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local)
+{
+    for (job_t *job = self->jobs; job < self->jobs + AP_JOBS_MAX; job++)
+        if (job->to == to && job->map == map->number && job->local == local)
+            return job;
+    return NULL;
+}
+
+static void
+s_end_job (ap_t *self, job_t *job)
+{
+    if (job->has_ignored_digests && s_job_share (self, job))
+        s_send (self, job->local, job->to,
+                PEER_MESSAGE (AP_DIGEST_PLEASE, .map = self->maps[job->map]->name,
+                              .partition = ap_partition (self, job->local)));
+    job->to = 0;
+}
+
 typedef struct {
     ap_t *ap;
     uint64_t mask, wall;
@@ -148,11 +167,12 @@ s_continue_job (ap_t *self, job_t *job, uint64_t now)
 {
     share_t *share = s_job_share (self, job);
     if (!share) {
-        job->to = 0;
+        s_end_job (self, job);
         return;
     }
     job->next = s_fill (self, job, share, now);
-    job->sent_at = now;
+    job->sent_at = job->probed_at = now;
+    job->probe = 0;
     job->tries++;
     job->number = ++self->number;
     if (self->entries.failed) { // Retry later
@@ -162,7 +182,7 @@ s_continue_job (ap_t *self, job_t *job, uint64_t now)
     if (self->entries.size == 0) {
         if (!job->unproven)
             s_mark_complete (share, job->epoch, job->to);
-        job->to = 0;
+        s_end_job (self, job);
         return;
     }
     s_send_push (self, self->maps[job->map], job->local, job->to, job->number);
@@ -173,18 +193,41 @@ static void
 s_start_repair (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local, uint64_t epoch, uint64_t mask,
                 uint64_t now)
 {
+    if (s_find_job (self, to, map, local))
+        return; // Already being repaired; the next round finds what remains
     job_t *spare = NULL;
-    for (unsigned index = 0; index < AP_JOBS_MAX; index++) {
-        job_t *job = &self->jobs[index];
-        if (job->to == to && job->map == map->number && job->local == local)
-            return; // Already being repaired; the next round finds what remains
-        if (job->to == 0)
-            spare = job;
-    }
+    for (unsigned index = 0; index < AP_JOBS_MAX; index++)
+        if (self->jobs[index].to == 0)
+            spare = &self->jobs[index];
     if (!spare)
         return;
     *spare = (job_t) { .to = to, .map = map->number, .local = local, .epoch = epoch, .mask = mask };
     s_continue_job (self, spare, now);
+}
+
+static void
+s_retry_job (ap_t *self, job_t *job, uint64_t now)
+{
+    if (job->tries >= AP_JOB_TRIES)
+        s_end_job (self, job); // The next round starts it again
+    else
+        s_continue_job (self, job, now);
+}
+
+//  A probe follows the push on the same connection, so if its acknowledgement comes first, the push was lost
+//  or refused (replication 26).
+static void
+s_probe_job (ap_t *self, job_t *job, uint64_t now)
+{
+    const member_t *member = view_member (self->view, job->to);
+    if (!member || member->status == MEMBER_SUSPECT || now - job->sent_at > AP_JOB_PATIENCE) {
+        s_end_job (self, job);
+        return;
+    }
+    job->probe = job->probe ? job->probe : ++self->number;
+    job->probed_at = now;
+    s_send (self, job->local, job->to,
+            PEER_MESSAGE (AP_PROBE, .partition = ap_partition (self, job->local), .number = job->probe));
 }
 
 static bool
@@ -195,11 +238,11 @@ s_tick_jobs (ap_t *self, uint64_t now)
         job_t *job = &self->jobs[index];
         if (job->to == 0)
             continue;
-        if (job->sent_at + AP_JOB_WAIT <= now) {
-            if (job->tries >= AP_JOB_TRIES)
-                job->to = 0; // The next round starts it again
+        if (job->probed_at + AP_JOB_WAIT <= now) {
+            if (self->view->level >= FEATURE_RESEND_PROBES)
+                s_probe_job (self, job, now);
             else
-                s_continue_job (self, job, now);
+                s_retry_job (self, job, now);
         }
         busy |= job->to != 0;
     }
@@ -303,7 +346,8 @@ ap_sync_tick (ap_t *self, uint64_t now)
 bool
 ap_handles (peer_type_t type)
 {
-    return type == PEER_AP_PUSH || type == PEER_AP_ACK || type == PEER_AP_DIGEST || type == PEER_AP_PULL;
+    return type == PEER_AP_PUSH || type == PEER_AP_ACK || type == PEER_AP_DIGEST || type == PEER_AP_PULL
+           || type == PEER_AP_PROBE || type == PEER_AP_DIGEST_PLEASE;
 }
 
 static bool
@@ -378,6 +422,10 @@ s_acked (ap_t *self, node_id_t from, const ap_ack_msg_t *ack, uint64_t now)
 {
     for (unsigned index = 0; ack->number && index < AP_JOBS_MAX; index++) {
         job_t *job = &self->jobs[index];
+        if (job->to == from && job->probe == ack->number) {
+            s_retry_job (self, job, now);
+            break;
+        }
         if (job->to != from || job->number != ack->number)
             continue;
         job->position = job->next;
@@ -392,6 +440,16 @@ static bool
 s_owns (const ap_t *self, uint64_t partition)
 {
     return partition < self->config.partitions && partition % self->config.actors == self->config.index;
+}
+
+static bool
+s_probed (ap_t *self, node_id_t from, const ap_probe_msg_t *probe)
+{
+    if (!s_owns (self, probe->partition))
+        return false;
+    s_send (self, (uint32_t) probe->partition / self->config.actors, from,
+            PEER_MESSAGE (AP_ACK, .number = probe->number));
+    return true;
 }
 
 static bool
@@ -411,9 +469,28 @@ s_digested (ap_t *self, node_id_t from, const ap_digest_msg_t *digest)
     //  A member that is dropping the share needs a reply even if there is no difference
     if (mask == 0 && part_role (ap_row (self, local), from) != ROLE_NONE)
         return true;
+    //  These digests do not cover our pushes in transit, so a pull would fetch our own entries back.
+    job_t *job = share && self->view->level >= FEATURE_RESEND_PROBES ? s_find_job (self, from, map, local)
+                                                                     : NULL;
+    if (job && s_job_share (self, job)) {
+        job->has_ignored_digests = true;
+        return true;
+    }
     s_send (self, local, from,
             PEER_MESSAGE (AP_PULL, .map = digest->map, .partition = digest->partition, .epoch = digest->epoch,
                           .buckets = mask));
+    return true;
+}
+
+static bool
+s_asked_for_digests (ap_t *self, node_id_t from, const ap_digest_please_msg_t *request)
+{
+    if (!s_owns (self, request->partition))
+        return false;
+    uint32_t local = (uint32_t) request->partition / self->config.actors;
+    const ap_map_t *map = s_is_ap (self, request->map) ? ap_map (self, request->map, false) : NULL;
+    if (map && map->shares[local] && ap_listed (self, local) == 2)
+        s_send_digests (self, map, local, from);
     return true;
 }
 
@@ -446,10 +523,12 @@ ap_peer (ap_t *self, node_id_t from, peer_type_t type, mp_reader_t *reader, uint
         self->stats.refused++;
         return whole;
     }
-    bool sound = type == PEER_AP_PUSH     ? s_pushed (self, from, &message.ap_push, now)
-                 : type == PEER_AP_ACK    ? s_acked (self, from, &message.ap_ack, now)
-                 : type == PEER_AP_DIGEST ? s_digested (self, from, &message.ap_digest)
-                                          : s_pulled (self, from, &message.ap_pull, now);
+    bool sound = type == PEER_AP_PUSH            ? s_pushed (self, from, &message.ap_push, now)
+                 : type == PEER_AP_ACK           ? s_acked (self, from, &message.ap_ack, now)
+                 : type == PEER_AP_PROBE         ? s_probed (self, from, &message.ap_probe)
+                 : type == PEER_AP_DIGEST_PLEASE ? s_asked_for_digests (self, from, &message.ap_digest_please)
+                 : type == PEER_AP_DIGEST        ? s_digested (self, from, &message.ap_digest)
+                                                 : s_pulled (self, from, &message.ap_pull, now);
     self->stats.refused += !sound;
     return sound;
 }

@@ -47,6 +47,12 @@ typedef enum {
     S_COMPLETE   // No more chunks are expected
 } s_state_t;
 
+//  A chunk that waits until eviction has made room for it.
+typedef struct {
+    uint64_t flags, arrived_at;
+    buf_t entries;
+} s_held_t;
+
 struct receiver {
     s_state_t state;
     uint64_t id;
@@ -66,6 +72,9 @@ struct receiver {
     buf_t late;             // Before that they are queued: (seq u64, entry with one change)…
     uint64_t newest;        // Newest version in the chunks
     s_removals_t *removals; // NULL until the first removal
+
+    s_held_t held[REPLICA_CHUNKS]; // The chunks that follow the last accepted one
+    unsigned held_count;
 };
 
 static void
@@ -142,12 +151,20 @@ s_end_chunks (storage_t *self, partition_t *part)
     part->follower.no_room_since = 0;
 }
 
+static void
+s_drop_held (receiver_t *receiver)
+{
+    while (receiver->held_count)
+        buf_clear (&receiver->held[--receiver->held_count].entries);
+}
+
 void
 replica_learn_end (storage_t *self, partition_t *part)
 {
     if (!part->follower.receiver)
         return;
     s_end_chunks (self, part);
+    s_drop_held (part->follower.receiver);
     buf_clear (&part->follower.receiver->large);
     buf_clear (&part->follower.receiver->locks.rest);
     buf_clear (&part->follower.receiver->late);
@@ -659,7 +676,8 @@ s_needs_room (const storage_t *self, const partition_t *part, uint64_t flags, by
 }
 
 static s_applied_t
-s_apply (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries, uint64_t now)
+s_apply (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries, uint64_t arrived_at,
+         uint64_t now)
 {
     const receiver_t *receiver = part->follower.receiver;
     if (!s_is_small (self, receiver, flags, entries) || !s_is_sound (receiver, flags, entries))
@@ -669,7 +687,7 @@ s_apply (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries, ui
                               : ROOM_READY;
     if (room != ROOM_READY)
         return room == ROOM_LATER ? S_NOT_YET : S_NO_ROOM;
-    return s_apply_sound (self, part, flags, entries, now);
+    return s_apply_sound (self, part, flags, entries, arrived_at);
 }
 
 static void
@@ -763,6 +781,77 @@ replica_learn_synced (storage_t *self, partition_t *part, uint64_t batch)
     s_send_ack (self, part, ZGRID_OK);
 }
 
+//  Applies the next chunk. Its TTLs count from `arrived_at`.
+static s_applied_t
+s_accept (storage_t *self, partition_t *part, const snap_chunk_msg_t *chunk, uint64_t arrived_at,
+          uint64_t now)
+{
+    receiver_t *receiver = part->follower.receiver;
+    bool compares = receiver->wanted && !range_sums_done (&receiver->ranges);
+    s_applied_t applied = compares ? s_compare (self, part, chunk->flags, chunk->entries)
+                                   : s_apply (self, part, chunk->flags, chunk->entries, arrived_at, now);
+    if (applied != S_TAKEN)
+        return applied;
+    assert (chunk->index == receiver->accepted + 1); // I6: no chunk is skipped
+    receiver->accepted = chunk->index;
+    receiver->accepted_at = now;
+    receiver->reports = compares && range_sums_done (&receiver->ranges);
+    if (!compares)
+        s_write (self, part, chunk->flags, chunk->entries);
+    if (chunk->flags & CHUNK_LAST)
+        s_complete (self, part);
+    return S_TAKEN;
+}
+
+//  Keeps a chunk until there is room for it. One that cannot be kept leaves a gap, and is resent.
+static void
+s_hold (receiver_t *receiver, const snap_chunk_msg_t *chunk, uint64_t now)
+{
+    if (receiver->held_count == REPLICA_CHUNKS || chunk->entries.size > REPLICA_CHUNK_MAX)
+        return;
+    s_held_t held = { .flags = chunk->flags, .arrived_at = now, .entries = BUF_INIT };
+    buf_add (&held.entries, chunk->entries.data, chunk->entries.size);
+    if (held.entries.failed)
+        buf_clear (&held.entries);
+    else
+        receiver->held[receiver->held_count++] = held;
+}
+
+//  Applies the held chunks for which there is room by now. Returns what became of the last one that it tried.
+static s_applied_t
+s_accept_held (storage_t *self, partition_t *part, uint64_t now)
+{
+    receiver_t *receiver = part->follower.receiver;
+    s_applied_t applied = S_TAKEN;
+    while (applied == S_TAKEN && receiver->held_count && receiver->state != S_COMPLETE) {
+        s_held_t *held = receiver->held;
+        snap_chunk_msg_t chunk = { .index = receiver->accepted + 1,
+                                   .flags = held->flags,
+                                   .entries = buf_bytes (&held->entries) };
+        applied = s_accept (self, part, &chunk, held->arrived_at, now);
+        if (applied == S_TAKEN) {
+            buf_clear (&held->entries);
+            memmove (held, held + 1, --receiver->held_count * sizeof *held);
+        }
+    }
+    if (applied != S_NOT_YET)
+        s_drop_held (receiver);
+    return applied;
+}
+
+static void
+s_answer (storage_t *self, const partition_t *part, s_applied_t applied, uint64_t now)
+{
+    if (applied == S_BROKEN)
+        self->stats->peer_refused++;
+    else if (applied == S_NO_ROOM) {
+        self->stats->nomem++;
+        storage_alarm_copy (self, now);
+        s_send_ack (self, part, ZGRID_NOMEM);
+    } else
+        s_send_ack (self, part, ZGRID_OK);
+}
+
 //  Chunks are accepted in order and without gaps (replication 9, rule 3). Known ones are acknowledged again.
 void
 replica_learn_chunk (storage_t *self, partition_t *part, const snap_chunk_msg_t *chunk, uint64_t now)
@@ -772,34 +861,30 @@ replica_learn_chunk (storage_t *self, partition_t *part, const snap_chunk_msg_t 
         self->stats->peer_stale++;
         return;
     }
-    if (receiver->state != S_COMPLETE && chunk->index > receiver->accepted
-        && HOLDS (chunk_order, chunk->index == receiver->accepted + 1)) {
-        bool compares = receiver->wanted && !range_sums_done (&receiver->ranges);
-        s_applied_t applied = compares ? s_compare (self, part, chunk->flags, chunk->entries)
-                                       : s_apply (self, part, chunk->flags, chunk->entries, now);
-        if (applied == S_BROKEN) {
-            self->stats->peer_refused++;
-            return;
-        }
-        if (applied == S_NOT_YET) { // The primary sends the chunk again
-            s_send_ack (self, part, ZGRID_OK);
-            return;
-        }
-        if (applied == S_NO_ROOM) {
-            self->stats->nomem++;
-            storage_alarm_copy (self, now);
-            s_send_ack (self, part, ZGRID_NOMEM);
-            return;
-        }
-        assert (chunk->index == receiver->accepted + 1); // I6: no chunk is skipped
-        receiver->accepted = chunk->index;
-        receiver->accepted_at = now;
-        receiver->reports = compares && range_sums_done (&receiver->ranges);
-        if (!compares)
-            s_write (self, part, chunk->flags, chunk->entries);
-        if (chunk->flags & CHUNK_LAST)
-            s_complete (self, part);
+    s_applied_t applied = s_accept_held (self, part, now);
+    uint64_t received = receiver->accepted + receiver->held_count;
+    if (receiver->state != S_COMPLETE && chunk->index > received
+        && HOLDS (chunk_order, chunk->index == received + 1)) {
+        if (applied == S_TAKEN)
+            applied = s_accept (self, part, chunk, now, now);
+        if (applied == S_NOT_YET)
+            s_hold (receiver, chunk, now);
     } else
         self->stats->peer_stale++;
-    s_send_ack (self, part, ZGRID_OK);
+    s_answer (self, part, applied, now);
+}
+
+//  The primary probes for as long as a chunk is not acknowledged, so this also retries the held ones.
+void
+replica_learn_probe (storage_t *self, partition_t *part, const snap_probe_msg_t *probe, uint64_t now)
+{
+    const receiver_t *receiver = part->follower.receiver;
+    if (!receiver || receiver->id != probe->snapshot)
+        return;
+    s_answer (self, part, s_accept_held (self, part, now), now);
+    uint64_t received = receiver->accepted + receiver->held_count;
+    if (received < probe->index)
+        replica_reply (self, part,
+                       PEER_MESSAGE (SNAP_GAP, .snapshot = receiver->id, .number = probe->number,
+                                     .index = received + 1));
 }

@@ -257,6 +257,9 @@ void
 replica_snapshot_begun (storage_t *self, partition_t *part, node_id_t from, const snap_begin_ack_msg_t *ack,
                         uint64_t now);
 void
+replica_snapshot_gap (storage_t *self, partition_t *part, node_id_t from, const snap_probe_msg_t *gap,
+                      uint64_t now);
+void
 replica_snapshot_ack (storage_t *self, partition_t *part, node_id_t from, const snap_ack_msg_t *ack,
                       uint64_t now);
 //  The learner is still checking its old data (contents_check.h). is_ending: it is about to finish.
@@ -283,6 +286,8 @@ void
 replica_learn_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint64_t now);
 void
 replica_learn_chunk (storage_t *self, partition_t *part, const snap_chunk_msg_t *chunk, uint64_t now);
+void
+replica_learn_probe (storage_t *self, partition_t *part, const snap_probe_msg_t *probe, uint64_t now);
 void
 replica_learn_end (storage_t *self, partition_t *part);
 //  Applies a piece of a snapshot that was read from the disk. False: malformed, or out of memory.

@@ -74,6 +74,10 @@ s_from_primary (storage_t *self, partition_t *part, const peer_message_t *messag
                          || contents_check_allows_discard (self, part, now)))
                 replica_learn_begin (self, part, &message->snap_begin, now);
             return;
+        case PEER_SNAP_PROBE:
+            if (current && part->role == ROLE_LEARNER)
+                replica_learn_probe (self, part, &message->snap_probe, now);
+            return;
         default:
             if (current && part->role == ROLE_LEARNER)
                 replica_learn_chunk (self, part, &message->snap_chunk, now);
@@ -113,6 +117,8 @@ s_from_copy (storage_t *self, partition_t *part, node_id_t from, const peer_mess
         s_on_evict (self, part, copy, &message->evict);
     else if (message->type == PEER_SNAP_BEGIN_ACK)
         replica_snapshot_begun (self, part, from, &message->snap_begin_ack, now);
+    else if (message->type == PEER_SNAP_GAP)
+        replica_snapshot_gap (self, part, from, &message->snap_probe, now);
     else
         replica_snapshot_ack (self, part, from, &message->snap_ack, now);
 }
@@ -121,7 +127,8 @@ static bool
 s_is_answer (peer_type_t type)
 {
     return type == PEER_NEW_EPOCH_ACK || type == PEER_REPL_ACK || type == PEER_SNAP_BEGIN_ACK
-           || type == PEER_SNAP_ACK || type == PEER_DECLINE || type == PEER_EVICT || type == PEER_COMPARE_ACK;
+           || type == PEER_SNAP_ACK || type == PEER_SNAP_GAP || type == PEER_DECLINE || type == PEER_EVICT
+           || type == PEER_COMPARE_ACK;
 }
 
 static const char *
@@ -156,7 +163,8 @@ s_receive (storage_t *self, bytes_t body, bytes_t *relayed, uint64_t now)
     peer_type_t type;
     while ((type = peer_next (&reader, &count)) != PEER_NONE) {
         bool replicates = (type >= PEER_NEW_EPOCH && type <= PEER_DECLINE) || type == PEER_EVICT
-                          || type == PEER_COMPARE || type == PEER_COMPARE_ACK || type == PEER_TAKE_OVER;
+                          || type == PEER_COMPARE || type == PEER_COMPARE_ACK || type == PEER_TAKE_OVER
+                          || type == PEER_SNAP_PROBE || type == PEER_SNAP_GAP;
         if (!replicates && ap_handles (type) && self->ap) {
             if (ap_peer (self->ap, head.from, type, &reader, count, now))
                 continue;

@@ -1,6 +1,7 @@
 //  snapshot_sender: the primary's side of adding a copy: sends the table to the learner in chunks while
 //  writes go on, and the log in parallel (replication 9). Chunks in flight are not stored but read again if
-//  lost (snapshot_reader.h), so the memory needed does not depend on the partition's size.
+//  lost (snapshot_reader.h), so the memory needed does not depend on the partition's size. A chunk
+//  counts as lost only when the learner reports a gap (replication 26).
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "data/backup_files/snapshot_chunk.h"
@@ -9,7 +10,8 @@
 #include "replica.h"
 
 #define S_HEAD 128         // Upper bound for a message header
-#define S_TRIES 4          // Unsuccessful resends before a learner is given up
+#define S_TRIES 4          // Timeouts in a row before a learner is given up
+#define S_FULL_WINDOWS 4   // Migrations over one link that get a full window; more share that much
 #define S_BACKOFF_MAX 4    // Limit of the exponential backoff
 #define S_PUBLICATIONS 256 // In one log entry
 
@@ -23,7 +25,12 @@ struct sender {
     uint64_t again;  // The next chunk to resend; 0: none
     uint64_t sent_at, progress_at;
     uint64_t goal, goal_set_at; // See s_keeps_pace
-    unsigned tries;             // Resends since the last acknowledgement
+    unsigned tries;             // Timeouts since the last acknowledgement
+    uint64_t probes;            // The number of the last probe that followed the chunks
+    uint64_t outdated_probes;   // Probes up to this number were sent before the last resend
+    uint64_t pinged_at;         // See s_ping
+    uint64_t migrations;        // How many may share its link, including itself
+    uint64_t counted_version;   // The view in which they were counted
     bool failed;                // The learner cannot continue
 };
 
@@ -76,11 +83,51 @@ s_paused (const storage_t *self, const partition_t *part)
     return true;
 }
 
+//  A new epoch starts the snapshot again, so chunks would be wasted while the primary is dismissing its
+//  standby, or is about to have a backup removed that has never answered in this epoch.
+static bool
+s_expects_new_epoch (const storage_t *self, const partition_t *part)
+{
+    bool has_just_begun = self->cluster.now - part->primary.move_at < 2 * self->config.silence;
+    for (unsigned at = 0; has_just_begun && at < part->primary.others_count; at++)
+        if (!copy_is_streaming (&part->primary.others[at]))
+            return true;
+    return part->standby && part->commit < part->sequence;
+}
+
 static bool
 s_may_send (const storage_t *self, const partition_t *part)
 {
     const storage_port_t *port = &self->cluster.port;
-    return !s_paused (self, part) && port->stream_room (port->arg) > 0;
+    return !s_expects_new_epoch (self, part) && !s_paused (self, part) && port->stream_room (port->arg) > 0;
+}
+
+//  Counts the migrations from this member and to the learner's, whichever storage actors run them.
+static uint64_t
+s_migrations (const storage_t *self, const partition_t *part)
+{
+    const view_t *view = self->cluster.view;
+    sender_t *sender = part->primary.sender;
+    if (sender->migrations && sender->counted_version == view->version)
+        return sender->migrations;
+    sender->counted_version = view->version;
+    sender->migrations = 1;
+    for (uint32_t id = 0; id < view->partitions; id++) {
+        const part_t *row = &view->parts[id];
+        sender->migrations += id != part->id && row->learner
+                              && (row->learner == part->primary.learner.id
+                                  || row->primary == self->cluster.self);
+    }
+    return sender->migrations;
+}
+
+//  The most bytes that one migration has in flight. Together they must fit into the rebalancer's queue, which
+//  would otherwise drop chunks on a slow link.
+static uint64_t
+s_window (const storage_t *self, const partition_t *part)
+{
+    uint64_t chunks = (uint64_t) REPLICA_CHUNKS * S_FULL_WINDOWS / s_migrations (self, part);
+    return self->config.move_bytes * (chunks ? sooner (chunks, REPLICA_CHUNKS) : 1);
 }
 
 //  Encodes a chunk without entries, so that they can be read straight into the message. Returns their offset.
@@ -167,16 +214,58 @@ replica_snapshot_send (storage_t *self, partition_t *part, uint64_t now)
     if (sender->again && sender->again <= sender->chunks_read)
         return;
     sender->again = 0;
+    uint64_t limit = sooner (sender->credit, s_window (self, part));
     while (sender->chunks_read - sender->acked < REPLICA_CHUNKS
-           && (sender->on_way == 0 || sender->on_way + self->config.move_bytes <= sender->credit)
+           && (sender->on_way == 0 || sender->on_way + self->config.move_bytes <= limit)
            && s_may_send (self, part))
         if (!s_send_next (self, part, now))
             break;
 }
 
-//  Resends chunks that were not acknowledged in time, plus a millisecond per 64 KiB in flight.
+static bool
+s_can_probe (const storage_t *self)
+{
+    return storage_level (self) >= FEATURE_RESEND_PROBES && !LEFT_OUT (chunk_probe);
+}
+
+//  The probe takes the same way as the chunks, because on any other it could overtake them.
 static void
-s_resend (storage_t *self, partition_t *part, uint64_t now)
+s_probe (storage_t *self, partition_t *part, uint64_t now)
+{
+    const storage_port_t *port = &self->cluster.port;
+    const copy_t *learner = &part->primary.learner;
+    sender_t *sender = part->primary.sender;
+    buf_t out = BUF_INIT;
+    peer_begin (&out, &(peer_head_t) { self->cluster.view->cluster, self->cluster.self, learner->id });
+    peer_encode (&out, PEER_MESSAGE (SNAP_PROBE, .partition = part->id, .epoch = part->epoch,
+                                     .snapshot = sender->id, .number = ++sender->probes,
+                                     .index = sender->chunks_read));
+    sender->sent_at = now;
+    if (out.failed)
+        buf_clear (&out);
+    else
+        port->stream (port->arg, learner->id, learner->actor, &out);
+}
+
+//  A probe can wait behind chunks for seconds. One that names no chunk can take the log's connection instead,
+//  so its answer tells a slow link from a silent learner.
+static void
+s_ping (storage_t *self, partition_t *part, uint64_t now)
+{
+    const copy_t *learner = &part->primary.learner;
+    sender_t *sender = part->primary.sender;
+    uint64_t interval = self->config.silence / 2;
+    if (s_can_probe (self) && sender->acked < sender->chunks_read && now - learner->last_heard_at >= interval
+        && now - sender->pinged_at >= interval
+        && replica_post (self, part, learner->id, learner->actor,
+                         PEER_MESSAGE (SNAP_PROBE, .snapshot = sender->id)))
+        sender->pinged_at = now;
+}
+
+//  Acts if chunks were not acknowledged in time, plus a millisecond per 64 KiB in flight. Below format
+//  level 7, learners cannot answer a probe, so the chunks are resent.
+static void
+s_check_timeout (storage_t *self, partition_t *part, uint64_t now)
 {
     sender_t *sender = part->primary.sender;
     unsigned doubled = sender->tries < S_BACKOFF_MAX ? sender->tries : S_BACKOFF_MAX;
@@ -185,7 +274,25 @@ s_resend (storage_t *self, partition_t *part, uint64_t now)
         || !s_may_send (self, part))
         return;
     sender->tries++;
-    sender->again = sender->acked + 1;
+    if (s_can_probe (self))
+        s_probe (self, part, now);
+    else
+        sender->again = sender->acked + 1;
+}
+
+//  Several probes can report the same gap, and only the first may cause a resend.
+void
+replica_snapshot_gap (storage_t *self, partition_t *part, node_id_t from, const snap_probe_msg_t *gap,
+                      uint64_t now)
+{
+    sender_t *sender = part->primary.sender;
+    if (!sender || from != part->primary.learner.id || gap->snapshot != sender->id
+        || part->primary.move.state != MOVE_SNAPSHOT || gap->number <= sender->outdated_probes
+        || gap->index <= sender->acked || gap->index > sender->chunks_read)
+        return;
+    sender->outdated_probes = sender->probes;
+    sender->again = gap->index;
+    replica_snapshot_send (self, part, now);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -338,6 +445,14 @@ replica_snapshot_ack (storage_t *self, partition_t *part, node_id_t from, const 
     }
 }
 
+//  The time that the slowest supported link needs for this migration's chunks and those that may be ahead.
+static uint64_t
+s_transit_time (const storage_t *self, const partition_t *part)
+{
+    uint64_t others = (s_migrations (self, part) - 1) * s_window (self, part);
+    return (part->primary.sender->on_way + others) / PEER_SLOWEST_LINK;
+}
+
 //  Waiting for pace, or for the end of a pause, is not a failure.
 static bool
 s_is_stuck (const storage_t *self, const partition_t *part, uint64_t now)
@@ -346,12 +461,13 @@ s_is_stuck (const storage_t *self, const partition_t *part, uint64_t now)
     uint64_t silence = 2 * self->config.silence;
     if (part->primary.move.state == MOVE_JOINT) // Writes are waiting for it
         return now - part->primary.learner.progress_at > self->config.silence;
-    //  With the last chunk its disk has to have all of them
-    if (part->primary.move.state != MOVE_LEARNER && part->primary.learner.keeps
-        && now - part->primary.learner.last_heard_at <= silence)
-        silence += REPLICA_SLOW_DISK;
-    if (part->primary.move.state == MOVE_LEARNER || sender->tries >= S_TRIES)
+    if (part->primary.move.state == MOVE_LEARNER)
         return now - sender->progress_at > silence;
+    bool answers = now - part->primary.learner.last_heard_at <= silence;
+    if (answers && part->primary.learner.keeps) // With the last chunk its disk has to have all of them
+        silence += REPLICA_SLOW_DISK;
+    if (sender->tries >= S_TRIES)
+        return now - sender->progress_at > silence + (answers ? s_transit_time (self, part) : 0);
     return now - part->primary.learner.progress_at > silence;
 }
 
@@ -387,7 +503,8 @@ replica_snapshot_tick (storage_t *self, partition_t *part, uint64_t now)
     if (part->primary.move.state == MOVE_LEARNER && now - sender->sent_at >= self->config.resend)
         s_send_begin (self, part, sender, now);
     else if (part->primary.move.state == MOVE_SNAPSHOT) {
-        s_resend (self, part, now);
+        s_ping (self, part, now);
+        s_check_timeout (self, part, now);
         replica_snapshot_send (self, part, now);
     } else if (part->primary.move.state == MOVE_CATCHING_UP) {
         //  I6: a learner can equal its primary only if it has the whole snapshot.

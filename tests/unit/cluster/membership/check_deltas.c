@@ -197,6 +197,39 @@ TEST (a_voter_that_asks_for_the_whole_gets_it)
     ck_assert_uint_gt (s_stats (s_voter)->deltas_refused, refused);
 }
 
+static unsigned s_accepts, s_publishes;
+
+//  The voter gets nothing from the coordinator, as if it were all waiting in a slow link's queue.
+static bool
+s_count_whole_views (const grid_t *grid, unsigned from, unsigned to)
+{
+    if (from != s_coordinator || to != s_voter)
+        return false;
+    s_accepts += grid->nodes[from].last == PEER_ACCEPT;
+    s_publishes += grid->nodes[from].last == PEER_PUBLISH;
+    return true;
+}
+
+TEST (a_large_view_is_not_repeated_while_it_may_be_in_transit)
+{
+    s_grid.config.timing.detection = 5000;
+    s_begin_with (3);
+    for (unsigned number = 0; number < 300; number++) {
+        char words[300];
+        const char *text;
+        snprintf (words, sizeof words, "map m%0250u mode cp min_sync 1", number);
+        ck_assert_uint_eq (grid_admin (&s_grid, s_coordinator, words, &text), 0);
+    }
+    grid_run (&s_grid, 500);
+    s_grid.cut = s_count_whole_views;
+    s_step ();
+    s_accepts = s_publishes = 0;
+    grid_run (&s_grid, 450);
+    ck_assert_uint_eq (s_accepts + s_publishes, 1);
+    s_grid.cut = NULL;
+    grid_until (&s_grid, 1000, s_level);
+}
+
 TEST (a_stranger_does_not_publish_by_deltas_either)
 {
     s_begin_with (3);

@@ -355,6 +355,17 @@ TEST (a_learner_gets_a_cache_that_is_larger_than_its_limit)
     s_expect_equal_replicas ();
 }
 
+TEST (a_learner_keeps_a_chunk_until_it_has_room)
+{
+    s_open (1, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_fill ("cache", 1200);
+    s_add_learner ();
+    ck_assert_uint_gt (storage_stats (s_copies.storage[0])->evicted, 0);
+    //  Headers and probes need far less than one more chunk for each time that it has waited.
+    ck_assert_uint_lt (s_copies.streamed_bytes, s_copies.move.bytes + 8000);
+    s_expect_equal_replicas ();
+}
+
 //  Replication takes a member slightly over its limit, and it must get the same replicas back after a
 //  restart.
 TEST (a_learner_accepts_slightly_more_than_its_limit)

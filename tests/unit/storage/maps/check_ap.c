@@ -6,6 +6,7 @@
 #include "lib/block.h"
 #include "lib/test.h"
 #include "base/mem.h"
+#include "storage/maps/ap_impl.h"
 #include "storage/maps/hlc.h"
 #include "protocol/slot.h"
 #include "protocol/status.h"
@@ -355,6 +356,63 @@ TEST (ties_are_decided_alike)
         ck_assert_uint_eq (ap_net_lost (), 1);
         ap_net_stop ();
     }
+}
+
+//  With _i, the link is cut for a moment, so that a push is lost.
+TEST_LOOP (a_repair_over_a_slow_link_resends_only_what_was_lost, 0, 2)
+{
+    static char text[10001];
+    char key[16];
+    const unsigned keys = 400;
+    memset (text, 'x', sizeof text - 1);
+    ap_net_start (2, 1);
+    ap_net.view->level = VIEW_LEVEL;
+    ap_net_give_view (0);
+    ap_net_give_view (1);
+    ap_net_cut (0, 1, true);
+    for (unsigned at = 0; at < keys; at++) {
+        snprintf (key, sizeof key, "k%u", at);
+        ap_net_put (0, key, text);
+    }
+    ap_net_cut (0, 1, false);
+    ap_net.bandwidth = PEER_SLOWEST_LINK / 4; // As if other storage actors were using the link too
+    while (ap_net.carried < 1000000)
+        ap_net_run (5);
+    ap_net_cut (0, 1, _i);
+    ap_net_run (3000);
+    ap_net_cut (0, 1, false);
+    ap_net_run (15000);
+    ap_net_check_converged ();
+    ck_assert_uint_lt (ap_net.carried, keys * sizeof text * (_i ? 12 : 11) / 10);
+    ap_net_stop ();
+}
+
+//  Each member's round comes only once, and that of member 1 during a repair by member 0.
+TEST (digests_that_arrive_during_a_repair_are_requested_again)
+{
+    static char text[10001];
+    char key[16];
+    memset (text, 'x', sizeof text - 1);
+    ap_net_start (2, 1);
+    ap_net.view->level = VIEW_LEVEL;
+    ap_net_give_view (0);
+    ap_net_give_view (1);
+    ap_net_cut (0, 1, true);
+    ap_net_put (1, "lone", "value");
+    for (unsigned at = 0; at < 200; at++) {
+        snprintf (key, sizeof key, "k%u", at);
+        ap_net_put (0, key, text);
+    }
+    ap_net_run (100);
+    ap_net_cut (0, 1, false);
+    ap_net.bandwidth = PEER_SLOWEST_LINK;
+    for (uint32_t index = 0; index < 2; index++) {
+        ap_net.nodes[index].ap->config.round = 3600000;
+        ap_net.nodes[index].ap->round_at = ap_net.now + UINT64_C (300) * index;
+    }
+    ap_net_run (5000);
+    ap_net_expect (0, "lone", "value");
+    ap_net_stop ();
 }
 
 static void

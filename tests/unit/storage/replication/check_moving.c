@@ -226,13 +226,15 @@ TEST (large_values_travel_in_parts)
     copies_close (&copies);
 }
 
-TEST (whatever_its_size_and_whatever_is_lost)
+TEST_LOOP (whatever_its_size_and_whatever_is_lost, 0, 2)
 {
     static const uint64_t sizes[] = { 60, 200, 1000, 5000 };
     unsigned random = 7;
     for (size_t which = 0; which < sizeof sizes / sizeof sizes[0]; which++) {
         copies_t copies;
         s_open (&copies, sizes[which]);
+        if (_i)
+            copies.view->level = FEATURE_RESEND_PROBES;
         char map[8], key[16], value[1200];
         for (unsigned step = 0; step < 2000; step++) {
             if (step == 600)
@@ -347,6 +349,175 @@ TEST (a_silent_learner_costs_a_few_batches_and_is_given_up)
     copies_publish (&copies, -1);
     ck_assert_uint_eq (copies.states[MOVE_ABORTED], 1);
     ck_assert_uint_eq (storage_moves (copies.storage[0], NULL, 0), 0);
+    copies_close (&copies);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Slow links
+
+#define S_DATA 6000000 // Bytes in the partition
+#define S_QUEUE 1024
+
+//  The connection for chunks. Everything else arrives at once.
+typedef struct {
+    copies_message_t queue[S_QUEUE];
+    uint64_t arrives_at[S_QUEUE];
+    size_t sent, delivered;
+    uint64_t busy_until, bytes;
+    size_t lost; // The message with this number, counted from 1, does not arrive
+} s_link_t;
+
+static bool
+s_takes_link (const copies_message_t *message)
+{
+    peer_head_t head;
+    mp_reader_t reader;
+    uint32_t count;
+    peer_message_t decoded;
+    ck_assert (peer_open (bytes_of (message->bytes, message->size), &head, &reader));
+    peer_type_t type = peer_next (&reader, &count);
+    ck_assert (peer_decode (&reader, type, count, &decoded));
+    return type == PEER_SNAP_CHUNK || (type == PEER_SNAP_PROBE && decoded.snap_probe.number);
+}
+
+//  Runs at 10 Mbit/s until the primary has decided about its learner. Returns how long that took.
+static uint64_t
+s_run_slowly (copies_t *copies, s_link_t *link)
+{
+    uint64_t began = copies->now;
+    for (; !copies->asked[PEER_JOIN] && !copies->asked[PEER_DROP_LEARNER]; copies->now += 5) {
+        size_t kept = 0;
+        for (size_t at = 0; at < copies->message_count; at++) {
+            copies_message_t message = copies->messages[at];
+            if (!s_takes_link (&message)) {
+                copies->messages[kept++] = message;
+                continue;
+            }
+            ck_assert_uint_lt (link->sent, S_QUEUE);
+            link->bytes += message.size;
+            link->busy_until = (link->busy_until > copies->now ? link->busy_until : copies->now)
+                               + message.size / PEER_SLOWEST_LINK;
+            link->arrives_at[link->sent] = link->busy_until;
+            link->queue[link->sent++] = message;
+        }
+        copies->message_count = kept;
+        while (link->delivered < link->sent && link->arrives_at[link->delivered] <= copies->now) {
+            copies_message_t message = link->queue[link->delivered++];
+            if (link->delivered == link->lost)
+                free (message.bytes);
+            else
+                copies->messages[copies->message_count++] = message;
+        }
+        copies_deliver (copies);
+        for (int index = 0; index < copies->count; index++) {
+            storage_replicate (copies->storage[index], copies->now);
+            storage_flush (copies->storage[index], copies->now);
+        }
+    }
+    while (link->delivered < link->sent)
+        free (link->queue[link->delivered++].bytes);
+    return copies->now - began;
+}
+
+static void
+s_begin_large (copies_t *copies, size_t value_size)
+{
+    s_open (copies, 0);
+    copies->view->level = VIEW_LEVEL;
+    char key[16], *value = calloc (value_size + 1, 1);
+    memset (value, 'x', value_size);
+    for (unsigned at = 0; at < S_DATA / value_size; at++) {
+        snprintf (key, sizeof key, "k%u", at);
+        s_put (copies, "map", key, value, 0);
+    }
+    free (value);
+    s_begin (copies);
+}
+
+TEST_LOOP (a_slow_link_carries_each_chunk_once, 0, 2)
+{
+    copies_t copies;
+    s_link_t link = { .lost = 0 };
+    s_begin_large (&copies, _i ? 3000000 : 5000);
+    s_run_slowly (&copies, &link);
+    s_join (&copies);
+    ck_assert_uint_lt (link.bytes, S_DATA + S_DATA / 50);
+    copies_close (&copies);
+}
+
+TEST (a_gap_causes_one_resend_although_many_probes_report_it)
+{
+    copies_t copies;
+    s_link_t link = { .lost = 2 };
+    s_begin_large (&copies, 5000);
+    s_run_slowly (&copies, &link);
+    s_join (&copies);
+    ck_assert_uint_lt (link.bytes, S_DATA + S_DATA / 50 + REPLICA_CHUNKS * REPLICA_MESSAGE_MAX);
+    copies_close (&copies);
+}
+
+//  The link is busy for longer than a silent learner would be waited for.
+TEST (a_learner_that_answers_is_given_time_for_the_chunks_in_flight)
+{
+    copies_t copies;
+    s_begin_large (&copies, 5000);
+    s_link_t link = { .busy_until = copies.now + 3000 };
+    s_run_slowly (&copies, &link);
+    s_join (&copies);
+    copies_close (&copies);
+}
+
+TEST_LOOP (a_learner_that_gets_no_chunks_is_given_up_and_sooner_if_it_is_silent, 0, 2)
+{
+    copies_t copies;
+    s_begin_large (&copies, 5000);
+    copies.room = 0;
+    copies_run (&copies, 20);
+    ck_assert_int_eq (copies.move.state, MOVE_SNAPSHOT);
+    copies.room = SIZE_MAX;
+    copies.cut[1][0] = _i;
+    s_link_t link = { .busy_until = UINT32_MAX * UINT64_C (1000) };
+    ck_assert_uint_lt (s_run_slowly (&copies, &link), _i ? 2050 : 3750);
+    ck_assert_uint_gt (copies.asked[PEER_DROP_LEARNER], 0);
+    copies_close (&copies);
+}
+
+TEST (chunks_wait_for_a_while_if_a_backup_does_not_answer)
+{
+    copies_t copies;
+    storage_config_t config = rig_config (1, 1);
+    copies_open_settled (&copies, 3, 1, &config);
+    part_t *part = copies_part (&copies);
+    part->reps[part->reps_count++] = 3;
+    copies.cut[2][0] = true;
+    s_begin (&copies);
+    copies_run (&copies, 1500);
+    ck_assert_int_eq (copies.move.state, MOVE_SNAPSHOT);
+    ck_assert_uint_eq (copies.streamed, 0);
+    copies_run (&copies, 1000);
+    ck_assert_uint_gt (copies.streamed, 0);
+    ck_assert_uint_eq (copies.asked[PEER_DROP_LEARNER], 0);
+    copies_close (&copies);
+}
+
+TEST (no_chunks_are_sent_while_a_standby_is_being_dismissed)
+{
+    copies_t copies;
+    storage_config_t config = rig_config (1, 1);
+    copies_open_settled (&copies, 3, 1, &config);
+    part_t *part = copies_part (&copies);
+    part->standby = 3;
+    part->electable = true;
+    s_begin (&copies);
+    s_put (&copies, "map", "key", "value", 0);
+    copies_run (&copies, 300);
+    ck_assert_uint_gt (copies.asked[PEER_COMMIT_ALONE], 0);
+    ck_assert_uint_eq (copies.streamed, 0);
+    part->electable = false;
+    s_begin (&copies);
+    copies_run (&copies, 300);
+    part->standby = 0;
+    s_join (&copies);
     copies_close (&copies);
 }
 
