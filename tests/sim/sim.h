@@ -204,6 +204,7 @@ typedef struct {
     buf_t journal; // For the disk
     uint64_t batch;
     uint64_t halt_told_at; // When the disk sent the newest ITEM_HALT
+    uint64_t synced; // The highest batch that the disk has reported
     bool cuts; // It writes a snapshot
     uint64_t limit; // The limit of its member that sim_full.c has given it
     buf_t parked; // The requests that sim_parked.c expects replies to

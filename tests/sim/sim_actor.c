@@ -297,8 +297,9 @@ s_take (actor_t *self, const event_t *item)
             self->room = item->a;
             storage_stream (self->storage, local);
             break;
-        case ITEM_SYNCED:
-            storage_synced (self->storage, item->a, local);
+        case ITEM_SYNCED: // These items can overtake each other, but a real pipe would keep their order
+            self->synced = item->a > self->synced ? item->a : self->synced;
+            storage_synced (self->storage, self->synced, local);
             break;
         case ITEM_HALT: // A pause shuffles the items, but a real pipe would keep their order
             if (item->b >= self->halt_told_at)
