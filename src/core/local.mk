@@ -13,6 +13,7 @@ libzgrid_core_la_SOURCES += \
     src/core/cluster/consensus/coordinator_copies.c src/core/cluster/consensus/coordinator_events.c \
     src/core/cluster/consensus/coordinator_failover.c src/core/cluster/consensus/coordinator_members.c \
     src/core/cluster/consensus/coordinator_voters.c src/core/cluster/consensus/diverged_members.c \
+    src/core/cluster/consensus/forced_quorum.c \
     src/core/cluster/consensus/map_admin.c src/core/cluster/consensus/master_choice.c \
     src/core/cluster/consensus/member_fit.c src/core/cluster/consensus/planned_stop.c \
     src/core/cluster/health/alarm.c src/core/cluster/health/capacity.c src/core/cluster/health/disk_watch.c \
@@ -200,7 +201,7 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/queues/op_wait.c src/core/storage/queues/queue_mark.c src/core/storage/queues/queue_report.c \
     src/core/storage/queues/queue_tracker.c src/core/storage/queues/tickets.c \
     src/core/storage/replication/apply_committed.c src/core/storage/replication/settle_replies.c \
-    src/core/storage/replication/apply.c src/core/storage/replication/backup.c src/core/storage/replication/commit_stalls.c \
+    src/core/storage/replication/apply.c src/core/storage/replication/backup.c \
     src/core/storage/replication/commit_waits.c src/core/storage/replication/contents_check.c \
     src/core/storage/replication/diverged.c src/core/storage/replication/former_replicas.c \
     src/core/storage/replication/learner.c src/core/storage/replication/link_monitor.c \
@@ -210,10 +211,10 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/replication/replica.c src/core/storage/replication/replica_ap.c \
     src/core/storage/replication/replica_journal.c src/core/storage/replication/replica_migration.c \
     src/core/storage/replication/replica_restore.c src/core/storage/replication/replica_view.c \
-    src/core/storage/replication/replication.c src/core/storage/replication/snapshot_sender.c \
+    src/core/storage/replication/replication.c src/core/storage/replication/resync_base.c \
+    src/core/storage/replication/snapshot_sender.c \
     src/core/storage/replication/verifier.c src/core/storage/replication/verifier_backup.c \
     src/core/storage/replication/verifier_pass.c src/core/storage/replication/verifier_repair.c \
-    src/core/storage/replication/verifier_votes.c \
     src/core/storage/writes/collection_call.c src/core/storage/writes/entry_ttl.c src/core/storage/writes/load_ticket.c \
     src/core/storage/writes/op_context.c src/core/storage/writes/string_write.c src/core/storage/writes/watch_notes.c
 #  The page for browsers, as C source

@@ -644,7 +644,7 @@ folder_note_listed (folder_t *self, uint64_t listed)
 {
     uint64_t starts = self->self.starts;
     bool copied = self->copied;
-    if (copied ? listed != starts : listed <= starts || !start_number_repeats (starts, listed))
+    if (!start_number_is_confirmed (starts, copied, listed))
         return true;
     buf_t why = BUF_INIT;
     self->copied = false;

@@ -414,9 +414,10 @@ disk_keep (void *arg, const cluster_vote_t *vote)
     self->vote.view = self->view;
     self->vote.encoded = bytes_of (NULL, 0);
     self->voted = true;
-    if (!self->copied && vote->listed > self->starts && start_number_repeats (self->starts, vote->listed))
+    if (start_number_is_confirmed (self->starts, self->copied, vote->listed)) {
         self->starts = vote->listed;
-    self->copied = self->copied && vote->listed != self->starts;
+        self->copied = false;
+    }
     return true;
 }
 

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "cluster/cluster_impl.h"
 #include "sim.h"
 #include "protocol/slot.h"
 
@@ -64,6 +65,10 @@ s_remove (sim_t *sim, bool primary)
     s_run_for (sim, 3);
     if (s_row (sim)->standby != first->id || !s_row (sim)->electable)
         sim_fail (sim, "the removed replica is not an electable standby");
+    //  Otherwise it would be back in sync right after its pause. Each call doubles the length of the bar.
+    for (uint32_t slot = 0; slot < sim->plan.slots; slot++)
+        for (unsigned count = 0; count < 4 * sim->plan.partitions; count++)
+            coordinator_block (sim->at[slot]->cluster, count / 4, first->id);
     return first;
 }
 

@@ -143,6 +143,7 @@ typedef struct {
     uint64_t awaited_until; // No fork is recorded before this time, because the member is starting
     uint64_t repeated_start; // The last start number that it listed in the same block as the one before
     uint64_t listed_at;             // When it listed a new start of the member, or 0
+    uint64_t returned_at; // The same, or when the member last stopped being SUSPECT
     uint64_t linger_until; // A leaving member without replicas stays in the view until then; 0: not set yet
     mark_request_t mark_request; // Its latest STAY, until a proposal has used it
     uint64_t deaf_hold, held_until; // How long a flapping member stays SUSPECT, and until when
@@ -486,6 +487,9 @@ void
 //  True for a member with persistence that is stopping, or has been away for less than cluster.return_wait.
 bool
     coordinator_awaits (const cluster_t *self, const member_t *member);
+//  The same for any missing member. One without a data directory has its replicas only if it was just silent.
+bool
+    coordinator_hopes_for (const cluster_t *self, const member_t *member);
 //  A member does not answer, or its process has ended: the coordinator checks it soon.
 void
     cluster_gone (cluster_t *self, node_id_t node);
@@ -517,6 +521,9 @@ bool
 //  The latest start of this member that `voted` or the known view lists.
 uint64_t
     cluster_listed_starts (const cluster_t *self, const view_t *voted);
+//  True if the view lists this very start, and not another one that has the same number (start_number.h).
+bool
+    cluster_lists_this_start (const cluster_t *self, const view_t *view);
 bool
     consensus_coordinates (const cluster_t *self); // Is coordinator, and its first state is committed
 //  Silence of the coordinator after which an election may begin.

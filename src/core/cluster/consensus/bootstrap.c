@@ -632,7 +632,7 @@ bootstrap_return (cluster_t *self)
         if (peer && peer->id != self->id)
             bootstrap_meet (self, peer->id, peer->endpoint);
     }
-    //  The only voter asks one member at a time. It names no ID, so that a successor at that address answers too.
+    //  The only voter asks one member at a time. It names no ID, so that a successor answers too.
     const peer_t *asked = self->alone_until ? &self->peers[self->rotation++ % self->peers_count] : NULL;
     if (asked && asked->id != self->id)
         bootstrap_meet (self, 0, asked->endpoint);

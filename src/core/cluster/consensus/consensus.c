@@ -10,6 +10,7 @@
 #include "base/invariant.h"
 #include "base/timer_heap.h"
 #include "cluster/health/disk_watch.h"
+#include "forced_quorum.h"
 
 #define S_PROMPT_CAMPAIGNS 2 // A split vote is normal, so this many campaigns have no backoff
 #define S_DOUBLINGS_MAX 5
@@ -277,6 +278,7 @@ consensus_refound (cluster_t *self, const view_t *from)
     view_t *view = view_copy (from);
     if (!view)
         return false;
+    forced_quorum_fork_partitions (self, view);
     view->version += CLUSTER_LEFT_VERSIONS;
     view->cfg++;
     view->voters_count = 1;

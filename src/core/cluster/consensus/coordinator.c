@@ -254,6 +254,8 @@ s_record_jump (draft_t *draft, const coordinator_request_t *ask)
         part->epoch = numbering_extend (numbering, part->epoch, ask->node);
     uint64_t target = numbering_jump_target (numbering, part->epoch, cluster_random (draft->cluster));
     part->sealed = part->electable = false;
+    if (forks_are_open (part->forks)) // A primary of release 0.6 jumps without reporting the fork
+        part->forks[0].lost = false;
     if (target > ask->node)
         part->jump = (part_jump_t) { .from = ask->node, .to = target, .tenure = (uint32_t) ask->tenure };
 }

@@ -17,6 +17,7 @@ typedef struct {
     uint32_t *feeds, *learns, *hands; // By index in the view's members: how many of each are in progress
     uint32_t copies;                  // Wanted
     uint32_t returning;               // Members that may soon be back with their copies
+    bool hopes;                       // A member is missing, and may still return with its replicas in memory
     bool missing;                     // Some are missing: no moves for balance
     bool undecided;                   // The way of balancing may be about to change
     bool waits;                       // More is to do than the limits allow now
@@ -206,7 +207,7 @@ s_placement (draft_t *draft)
 //  ------------------------------------------------------------------------------------------------
 //  Steps
 
-//  Durability 21: the member that had the missing copy, if it has just come back with its folder; else 0.
+//  Durability 21: the member that had the missing copy, if it has just restarted or been heard again; else 0.
 static node_id_t
 s_returned (const moving_t *moving, uint32_t partition)
 {
@@ -215,8 +216,8 @@ s_returned (const moving_t *moving, uint32_t partition)
     node_id_t node = self->coord.former[partition];
     const member_t *member = node ? view_member (view, node) : NULL;
     const peer_t *peer = member ? peer_find (self, node) : NULL;
-    bool back = peer && peer->coord.listed_at
-                && self->now - peer->coord.listed_at < self->config.timing.forget
+    bool back = peer && peer->coord.returned_at
+                && self->now - peer->coord.returned_at < self->config.timing.forget
                 && member_takes_replicas (member) && member->weight > 0;
     return back && !s_barred (self, partition, node) ? node : 0;
 }
@@ -229,6 +230,20 @@ s_instead_of_standby (const moving_t *moving, uint32_t partition)
     node_id_t other = placement_anyone (view, partition, &moving->draft->loads);
     return other && !s_barred (moving->draft->cluster, partition, other) ? other
                                                                          : view->parts[partition].standby;
+}
+
+//  Returns the member on which to rebuild a missing replica, or 0. Evictions cannot be undone, so a
+//  rebuild that needs them first waits for the missing member.
+static node_id_t
+s_fit (const moving_t *moving, uint32_t partition, node_id_t planned)
+{
+    const cluster_t *self = moving->draft->cluster;
+    node_id_t node = coordinator_fit (moving->loads, partition, planned, s_barred, self);
+    const member_t *member = view_member (moving->draft->view, node);
+    if (!member || !moving->hopes || !loads_would_evict (moving->loads, partition, member))
+        return node;
+    member = loads_roomiest (moving->loads, partition, 0, s_barred, self);
+    return member && !loads_would_evict (moving->loads, partition, member) ? member->id : 0;
 }
 
 //  Adds the planned learner of a partition if source and target are below their limits. Those for a returned
@@ -249,7 +264,7 @@ s_learn (moving_t *moving, uint32_t partition, bool is_missing)
     } else if (node == part->standby)
         node = s_instead_of_standby (moving, partition);
     if (!returned && is_missing && moving->loads)
-        node = coordinator_fit (moving->loads, partition, node, s_barred, draft->cluster);
+        node = s_fit (moving, partition, node);
     uint32_t *feeds = s_counter (moving, moving->feeds, part->primary),
              *learns = s_counter (moving, moving->learns, node);
     if (!node || *feeds >= most || *learns >= most || s_barred (draft->cluster, partition, node)
@@ -448,7 +463,7 @@ s_note_former (draft_t *draft, uint32_t partition, bool missing)
     node_id_t *former = &draft->cluster->coord.former[partition];
     for (unsigned index = 0; before->epoch != part->epoch && index < before->reps_count; index++) {
         const member_t *member = view_member (draft->view, before->reps[index]);
-        if (member && member_starts (member) && !part_has (part, member->id))
+        if (member && !part_has (part, member->id))
             *former = member->id;
     }
     if (!missing || part_has (part, *former))
@@ -480,6 +495,7 @@ s_look (moving_t *moving)
         const member_t *member = &view->members[index];
         moving->missing |= member_pauses_balancing (member);
         moving->returning += coordinator_awaits (draft->cluster, member);
+        moving->hopes |= coordinator_hopes_for (draft->cluster, member);
     }
     return needs;
 }

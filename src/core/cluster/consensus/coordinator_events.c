@@ -41,7 +41,8 @@ static bool
 s_records_loss (const part_t *before, const part_t *after)
 {
     for (const part_fork_t *fork = after->forks; fork < after->forks + FORKS_MAX; fork++)
-        if (fork->epoch > before->epoch && fork->lost && !fork->has_tail && fork->last == 0)
+        if (fork->epoch > before->epoch && fork->lost && !fork->merged && !fork->has_tail && fork->last == 0
+            && !fork->tenure)
             return true;
     return false;
 }

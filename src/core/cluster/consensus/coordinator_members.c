@@ -37,13 +37,22 @@ coordinator_join (cluster_t *self, const member_t *member, uint8_t level)
     coordinator_wake (self);
 }
 
+//  A member of release 0.6 or earlier sends no nonce (start_number.h).
+static uint64_t
+s_first_generation (const member_t *joiner, uint32_t otherwise)
+{
+    return (uint32_t) joiner->generation >= START_NUMBER_NONCE_STEP
+               ? joiner->generation
+               : member_starts (joiner) << MEMBER_STARTS_SHIFT | otherwise;
+}
+
 //  A member has started again with what it has on disk. The view lists that start; and wherever it has a copy
 //  the epoch grows, so that nothing from its earlier life counts (durability 15).
 static void
 s_list (draft_t *draft, member_t *member, const member_t *now)
 {
     view_t *view = draft->view;
-    uint64_t back = (member->generation + 1) & UINT32_MAX;
+    uint64_t generation = s_first_generation (now, (uint32_t) member->generation + 1);
     for (uint32_t index = 0; index < view->partitions; index++)
         if (view->parts[index].epoch >= VIEW_EPOCH_MAX)
             return;
@@ -57,7 +66,7 @@ s_list (draft_t *draft, member_t *member, const member_t *now)
     }
     peer_t *peer = peer_find (draft->cluster, member->id);
     if (peer) {
-        peer->coord.listed_at = draft->cluster->now;
+        peer->coord.listed_at = peer->coord.returned_at = draft->cluster->now;
         if (start_number_repeats (member_starts (member), member_starts (now)))
             peer->coord.repeated_start = member_starts (now);
         //  These reports and penalties describe its last run, and the restart may have been the repair.
@@ -74,7 +83,7 @@ s_list (draft_t *draft, member_t *member, const member_t *now)
     *member = *now;
     member->diverged = is_diverged ? DIVERGED_YES : DIVERGED_NO;
     member->status = MEMBER_UP;
-    member->generation = member_starts (now) << MEMBER_STARTS_SHIFT | back;
+    member->generation = generation;
     draft->changed = true;
 }
 
@@ -94,7 +103,7 @@ s_admit_joiners (draft_t *draft)
             continue;
         }
         member->status = MEMBER_UP;
-        member->generation = starts << MEMBER_STARTS_SHIFT | 1;
+        member->generation = s_first_generation (member, 1);
         if ((starts || !gone_has (draft->cluster, member->id)) && view_add_member (draft->view, member))
             draft->changed = true;
     }
@@ -104,6 +113,7 @@ s_admit_joiners (draft_t *draft)
 static void
 s_come_back (draft_t *draft, member_t *member)
 {
+    peer_find (draft->cluster, member->id)->coord.returned_at = draft->cluster->now;
     //  With a new generation: leases renewed in this one do not cover what it knew before it was suspected
     //  (replication 4)
     member->status = MEMBER_UP;

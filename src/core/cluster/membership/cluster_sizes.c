@@ -144,7 +144,8 @@ cluster_sizes_loads (const cluster_t *self, const view_t *view)
         const member_t *member = &view->members[at];
         const peer_t *peer = peer_find (self, member->id);
         if (peer && peer->has_sizes)
-            loads->members[at].limit = peer->limit.bytes;
+            loads->members[at] = (member_load_t) { .limit = peer->limit.bytes,
+                                                   .entries_limit = peer->limit.entries };
         else if (member->status != MEMBER_SUSPECT && !member->witness)
             loads->complete = false;
     }

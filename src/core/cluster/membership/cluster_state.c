@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "cluster/cluster_impl.h"
+#include "cluster/view/start_number.h"
+#include "protocol/feature.h"
 
 #define PUBLISH_BYTES_A_MS 20000 // To all members together
 
@@ -221,22 +223,44 @@ cluster_listed_starts (const cluster_t *self, const view_t *voted)
     return before > after ? before : after;
 }
 
+//  Below format level 7, a coordinator may have dropped the nonce. The ports are the next best sign.
+bool
+cluster_lists_this_start (const cluster_t *self, const view_t *view)
+{
+    const member_t *own = &self->config.self, *member = view_member (view, self->id);
+    if (!member || member_starts (member) != member_starts (own))
+        return false;
+    if (LEFT_OUT (start_nonce))
+        return true;
+    if (view->level >= FEATURE_START_NONCE)
+        return start_number_has_nonce (member->generation, own->generation);
+    return member->actors == own->actors
+           && memcmp (member->peer_ports, own->peer_ports, own->actors * sizeof *own->peer_ports) == 0;
+}
+
 bool
 consensus_abstains (const cluster_t *self)
 {
-    const edition_t *edition = self->reg.accepted ? self->reg.accepted : self->known;
-    return self->now < self->abstains_until && edition
-           && cluster_listed_starts (self, edition->view) != member_starts (&self->config.self);
+    const edition_t *known = self->known, *accepted = self->reg.accepted;
+    return self->now < self->abstains_until && (known || accepted)
+           && !(known && cluster_lists_this_start (self, known->view))
+           && !(accepted && cluster_lists_this_start (self, accepted->view));
 }
 
 //  A member brings its replicas back sooner than the others could rebuild them (durability rule 23).
 bool
 coordinator_awaits (const cluster_t *self, const member_t *member)
 {
+    return member_starts (member) && coordinator_hopes_for (self, member);
+}
+
+bool
+coordinator_hopes_for (const cluster_t *self, const member_t *member)
+{
     bool is_away = member_is_missing (member) || (member->status == MEMBER_UP && member->stopping);
     const peer_t *peer = is_away ? peer_find (self, member->id) : NULL;
     //  The time is not set yet if it becomes SUSPECT with this draft
     uint64_t waited = peer && peer->coord.suspect_at ? self->now - peer->coord.suspect_at : 0;
-    return peer && !member->witness && member_starts (member) && waited < self->config.return_wait
-           && !member->quarantined && !LEFT_OUT (return_wait);
+    return peer && !member->witness && waited < self->config.return_wait && !member->quarantined
+           && !LEFT_OUT (return_wait);
 }

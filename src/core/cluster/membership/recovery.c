@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/hash.h"
 #include "base/text/text.h"
 #include "protocol/feature.h"
 #include "cluster/view/sound_to.h"
@@ -66,6 +67,7 @@ recovery_load_vote (cluster_t *self, const cluster_vote_t *vote, edition_t **com
     if (!edition)
         return false;
     self->returns = true;
+    self->config.self.generation |= start_number_nonce (hash_mix (self->random));
     self->adopted = vote->adopted;
     self->cluster = view->cluster;
     self->state = CLUSTER_JOINING;
@@ -160,23 +162,17 @@ s_accept_forgotten_view (cluster_t *self)
     reg->unkept = true;
 }
 
-static bool
-s_has_same_ports (const member_t *one, const member_t *other)
-{
-    return one->actors == other->actors
-           && memcmp (one->peer_ports, other->peer_ports, one->actors * sizeof *one->peer_ports) == 0;
-}
-
 //  A disk that was rolled back by one start counts that start again, as happens when members are stopped in
-//  turn for their snapshots. The coordinator lists only higher numbers, so this start takes the next one.
+//  turn for their snapshots. So does a copy that is adopted twice. The coordinator lists only higher numbers,
+//  so this start takes the next one. An adopted copy that has missed more is outdated.
 static void
 s_outbid_lost_start (cluster_t *self, const member_t *member)
 {
     uint64_t starts = member_starts (&self->config.self), listed = member_starts (member);
-    bool is_own = listed == starts && s_has_same_ports (member, &self->config.self);
-    if (listed < starts || is_own || !start_number_repeats (starts, listed + 1))
+    if (listed < starts || (self->adopted && listed > starts) || !start_number_repeats (starts, listed + 1)
+        || cluster_lists_this_start (self, self->known->view))
         return;
-    self->config.self.generation = (listed + 1) << MEMBER_STARTS_SHIFT;
+    self->config.self.generation += (listed + 1 - starts) << MEMBER_STARTS_SHIFT;
     peer_find (self, self->id)->trust.starts = listed + 1;
 }
 
@@ -186,7 +182,7 @@ recovery_check_listed (cluster_t *self)
     const member_t *member = heartbeat_self (self);
     s_drop_abandoned_view (self);
     s_accept_forgotten_view (self);
-    if (self->returns && member && !self->adopted)
+    if (self->returns && member)
         s_outbid_lost_start (self, member);
     uint64_t starts = member_starts (&self->config.self);
     //  A later start may have cast votes and acknowledged writes that this copy of the directory lacks.

@@ -6,7 +6,7 @@
 //  because a single one may be the slow end of the link.
 //
 //  Work that stands still is the extreme case, and follows the same rules (ADR 85). Those reports come from
-//  commit_stalls.c and from the beacon's watchdog.
+//  commit_waits.c and from the beacon's watchdog.
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 

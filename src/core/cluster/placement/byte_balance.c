@@ -217,10 +217,14 @@ s_try (s_search_t *search, const byte_move_t *move)
     s_trial_t trial = {
         .size = size, .mean = search->mean, .from = from, .from_after = from, .to_after = to
     };
-    trial.from_after.load = (member_load_t) { from.load.limit, from.load.bytes - size.bytes,
-                                              from.load.kept - size.kept, from.load.replicas - 1 };
-    trial.to_after.load = (member_load_t) { to.load.limit, to.load.bytes + size.bytes,
-                                            to.load.kept + size.kept, to.load.replicas + 1 };
+    trial.from_after.load = (member_load_t) { .limit = from.load.limit,
+                                              .bytes = from.load.bytes - size.bytes,
+                                              .kept = from.load.kept - size.kept,
+                                              .replicas = from.load.replicas - 1 };
+    trial.to_after.load = (member_load_t) { .limit = to.load.limit,
+                                            .bytes = to.load.bytes + size.bytes,
+                                            .kept = to.load.kept + size.kept,
+                                            .replicas = to.load.replicas + 1 };
     if (!s_reasons[search->reason].holds (&trial))
         return;
     double source = s_reasons[search->reason].measure (&from);

@@ -29,6 +29,7 @@ loads_add (loads_t *self, uint32_t partition, const member_t *member)
     member_load_t *load = loads_of (self, member);
     load->bytes += self->sizes[partition].bytes;
     load->kept += self->sizes[partition].kept;
+    load->entries += self->sizes[partition].entries;
     load->replicas++;
 }
 
@@ -38,6 +39,7 @@ loads_remove (loads_t *self, uint32_t partition, const member_t *member)
     member_load_t *load = loads_of (self, member);
     load->bytes -= self->sizes[partition].bytes;
     load->kept -= self->sizes[partition].kept;
+    load->entries -= self->sizes[partition].entries;
     load->replicas--;
 }
 
@@ -58,7 +60,8 @@ loads_count (loads_t *self, const placement_t *target)
 {
     const view_t *view = self->view;
     for (uint32_t at = 0; at < view->members_count; at++)
-        self->members[at] = (member_load_t) { .limit = self->members[at].limit };
+        self->members[at] = (member_load_t) { .limit = self->members[at].limit,
+                                              .entries_limit = self->members[at].entries_limit };
     for (uint32_t partition = 0; partition < view->partitions; partition++) {
         node_id_t holders[VIEW_REPS_MAX + 1];
         unsigned count = target ? placement_target (target, partition, holders)
@@ -119,6 +122,16 @@ loads_roomiest (loads_t *self, uint32_t partition, node_id_t except, placement_b
         }
     }
     return best;
+}
+
+bool
+loads_would_evict (loads_t *self, uint32_t partition, const member_t *member)
+{
+    const member_load_t *load = loads_of (self, member);
+    const partition_size_t *size = &self->sizes[partition];
+    bool lacks_room = (load->limit && load->bytes + size->bytes > load->limit)
+                      || (load->entries_limit && load->entries + size->entries > load->entries_limit);
+    return size->bytes && lacks_room && load->bytes + size->bytes > load->kept + size->kept;
 }
 
 bool

@@ -9,7 +9,8 @@
 
 typedef struct {
     uint64_t limit; // Its memory limit; 0 if it has none, or has not reported
-    uint64_t bytes, kept;
+    uint64_t entries_limit; // The same for its entries
+    uint64_t bytes, kept, entries;
     uint32_t replicas;
 } member_load_t;
 
@@ -61,6 +62,10 @@ loads_zone_is_used (const view_t *view, const part_t *part, const member_t *memb
 const member_t *
 loads_roomiest (loads_t *self, uint32_t partition, node_id_t except, placement_barred_fn *barred,
                 const void *arg);
+
+//  True if the member has no room for another replica of the partition, but could make some by evicting.
+bool
+loads_would_evict (loads_t *self, uint32_t partition, const member_t *member);
 
 //  True if the member can rebuild a missing replica of the partition, by evicting if necessary.
 bool

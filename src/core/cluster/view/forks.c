@@ -28,10 +28,20 @@ s_make_room (part_fork_t forks[FORKS_MAX])
 }
 
 void
+forks_open (part_fork_t forks[FORKS_MAX], uint32_t epoch)
+{
+    if (!forks_are_open (forks))
+        s_make_room (forks);
+    forks[0] = (part_fork_t) { .epoch = epoch, .lost = true, .merged = true };
+}
+
+void
 forks_add (part_fork_t forks[FORKS_MAX], part_fork_t fork)
 {
+    if (forks_are_open (forks)) // The operator has accepted a loss, and the row is sealed for a jump
+        fork.lost = fork.jumps = true;
     //  Repeated starts from the same log must not push the other forks out.
-    if (forks[0].last == fork.last && forks[0].tenure == fork.tenure) {
+    else if (forks[0].last == fork.last && forks[0].tenure == fork.tenure) {
         fork.lost = fork.lost || forks[0].lost;
         fork.has_tail = fork.has_tail || forks[0].has_tail;
     } else if (!LEFT_OUT (fork_history))

@@ -1,5 +1,5 @@
-//  forks: the points at which a partition has continued without one of its replicas, from a log that could not
-//  be compared with it (replication 14, rules 16, 17 and 23 to 25). That log ended at `last`:
+//  forks: the points at which a partition has continued without one of its replicas, from a log that could
+//  not be compared with it (replication 14, rules 16, 17 and 23 to 25). That log ended at `last`:
 //
 //    1 ... last --+-- the partition's entries from the fork's epoch on
 //                 +-- the absent replica's entries
@@ -26,7 +26,19 @@ typedef struct {
     bool merged;     // It stands for several forks up to `epoch`, and `last` is the lowest of theirs
 } part_fork_t;
 
-//  Puts a fork at the front. If the list is full, the two oldest are merged.
+//  Records that the partition has forked in that epoch, at a position that only its primary knows. Until the
+//  primary has reported it, the fork is *open*, and questions every replica that has not followed it.
+void
+forks_open (part_fork_t forks[FORKS_MAX], uint32_t epoch);
+
+//  An open fork is encoded as a merged one with `lost`, so release 0.6 treats it with the same caution.
+static inline bool
+forks_are_open (const part_fork_t forks[FORKS_MAX])
+{
+    return forks[0].merged && forks[0].lost;
+}
+
+//  Puts a fork at the front, or in the place of an open one. If the list is full, the two oldest are merged.
 void
 forks_add (part_fork_t forks[FORKS_MAX], part_fork_t fork);
 

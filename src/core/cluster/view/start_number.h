@@ -2,6 +2,9 @@
 //
 //  Each start moves on to the next block of numbers, and takes a random one in it. So even a disk that was
 //  rolled back is unlikely to repeat a number. An adopted copy stays in its block until it has been listed.
+//
+//  Two starts from the same copy do have the same number. So a member also draws a *nonce*, which the
+//  coordinator puts into the lower half of its generation. Each suspicion then adds 1 to that half.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef START_NUMBER_H_INCLUDED
 #define START_NUMBER_H_INCLUDED
@@ -11,6 +14,8 @@
 
 #define START_NUMBER_BLOCK 1024
 #define START_NUMBER_RANDOM 896 // The rest of a block is left for adopted copies
+
+#define START_NUMBER_NONCE_STEP 256 // Leaves room for the suspicions before a member learns that it is listed
 
 #define START_NUMBER_OUTDATED                                                                                \
     "this data directory is an older copy of the member's data; move it away, and the member will fetch "    \
@@ -30,6 +35,28 @@ static inline bool
 start_number_repeats (uint64_t one, uint64_t other)
 {
     return one >= START_NUMBER_BLOCK && one / START_NUMBER_BLOCK == other / START_NUMBER_BLOCK;
+}
+
+//  True if a directory that has counted `starts` must store the start that the cluster has listed. It may
+//  have taken a higher number of the same block. Storing it completes the adoption of a copy.
+static inline bool
+start_number_is_confirmed (uint64_t starts, bool adopted, uint64_t listed)
+{
+    if (adopted)
+        return listed == starts || (listed == starts + 1 && start_number_repeats (starts, listed));
+    return listed > starts && start_number_repeats (starts, listed);
+}
+
+static inline uint32_t
+start_number_nonce (uint64_t random)
+{
+    return (uint32_t) (random % (INT32_MAX / START_NUMBER_NONCE_STEP) + 1) * START_NUMBER_NONCE_STEP;
+}
+
+static inline bool
+start_number_has_nonce (uint64_t listed_generation, uint64_t own_generation)
+{
+    return listed_generation - own_generation < START_NUMBER_NONCE_STEP;
 }
 
 #endif

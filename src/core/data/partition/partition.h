@@ -34,7 +34,7 @@ typedef struct {
     uint64_t commit_sent, commit_has; // The commit index sent to it, and the one that it has applied
     uint64_t progress_at;             // When `ack` last grew, or nothing was outstanding
     uint64_t last_heard_at, sent_at, resent_at;
-    stall_timer_t stall; // How long it has answered without making progress (commit_stalls.c)
+    stall_timer_t stall; // How long it has answered without making progress (commit_waits.c)
     log_end_msg_t end;   // Where its log ends, from FOLLOWER_COMPARED on
 } copy_t;
 
@@ -76,6 +76,7 @@ typedef struct {
     uint8_t state; // primary_state_t; see primary_set_state
     bool counted;  // Its entries count against the limits (storage_limits.c)
     bool awaits_jump; // It is sealed until the view records where its log continues (log_jump.h)
+    bool misses_replica; // There are too few replicas, so more of the log is kept for one that returns
     uint8_t others_count;
     copy_t others[VIEW_REPS_MAX]; // The backups
     copy_t learner;

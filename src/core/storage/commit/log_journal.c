@@ -150,14 +150,9 @@ replica_write (storage_t *self, const uint32_t *locals, uint32_t count)
     unsynced->failed = false;
 }
 
-//  Durability 21: else a returned copy would not count its last writes, although nothing has changed since.
-bool
-replica_write_commit (storage_t *self, partition_t *part)
+static void
+s_write_commit (storage_t *self, partition_t *part)
 {
-    if (part->journal.commit >= part->commit || part->journal.written != part->commit
-        || (part->role != ROLE_PRIMARY && part->role != ROLE_BACKUP) || !part->journal.stored
-        || part->journal.state == DISK_RESET_DUE || !replica_is (part, REPLICA_VERIFIED) || self->logs.halt)
-        return false;
     journal_record_t record = { .partition = (uint16_t) part->id,
                                 .what = JOURNAL_ENTRIES,
                                 .commit = part->commit,
@@ -167,7 +162,33 @@ replica_write_commit (storage_t *self, partition_t *part)
     journal_record_end (out, journal_record_begin (&record, out));
     if (s_added (out, before))
         part->journal.commit = part->commit;
+}
+
+//  Durability 21: else a returned copy would not count its last writes, although nothing has changed since.
+bool
+replica_write_commit (storage_t *self, partition_t *part)
+{
+    if (part->journal.commit >= part->commit || part->journal.written != part->commit
+        || (part->role != ROLE_PRIMARY && part->role != ROLE_BACKUP) || !part->journal.stored
+        || part->journal.state == DISK_RESET_DUE || !replica_is (part, REPLICA_VERIFIED) || self->logs.halt)
+        return false;
+    s_write_commit (self, part);
     return true;
+}
+
+bool
+replica_write_all (storage_t *self, partition_t *part)
+{
+    uint32_t local = (uint32_t) (part - self->partitions);
+    if (self->logs.halt >= HALT_FULL)
+        return false;
+    if (s_is_due (self, part))
+        replica_write (self, &local, 1);
+    if (part->journal.state == DISK_RESET_DUE || part->journal.written < part->commit)
+        return false;
+    if (part->journal.commit < part->commit)
+        s_write_commit (self, part);
+    return part->journal.commit == part->commit;
 }
 
 journal_what_t

@@ -22,6 +22,10 @@ replica_write (storage_t *self, const uint32_t *locals, uint32_t count);
 //  Tells the disk of a commit that no later entry has told it of. Returns false if there is none.
 bool
 replica_write_commit (storage_t *self, partition_t *part);
+
+//  Gives the journal the entries and the commit index of one replica. Returns false unless it then has both.
+bool
+replica_write_all (storage_t *self, partition_t *part);
 //  Gives a piece that a learner has taken to the journal. Returns its batch; 0: out of memory.
 uint64_t
 replica_write_piece (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries);

@@ -133,20 +133,34 @@ s_commit (const storage_t *self, const partition_t *part, uint64_t now)
     return commit;
 }
 
-//  Of the log that a partition may have, that part is kept for members that return. While a backup is being
-//  restored nothing is, because times in it could not be renewed
+//  This fraction of a log's limits is kept as a backlog for a replica that returns. It is larger while one is
+//  missing, as far as the backlogs of all partitions together stay small.
 #define S_BACKLOG_RECORDS 8
 #define S_BACKLOG_BYTES 64
+#define S_BACKLOG_MISSED 4
+#define S_BACKLOGS_MAX (32u << 20)
 
+static bool
+s_backlog_is_full (const storage_t *self, const partition_t *part, uint64_t records)
+{
+    uint64_t bytes = oplog_size (&part->log);
+    if (part->primary.misses_replica && records <= self->config.log_records / S_BACKLOG_MISSED
+        && bytes <= sooner (self->config.log_bytes / S_BACKLOG_MISSED,
+                            S_BACKLOGS_MAX / self->config.partitions))
+        return false;
+    return records > self->config.log_records / S_BACKLOG_RECORDS
+           || bytes > self->config.log_bytes / S_BACKLOG_BYTES;
+}
+
+//  While a backup is being restored, there is no backlog, because the TTLs in it could not be renewed.
 static void
 s_drop (const storage_t *self, partition_t *part, uint64_t upto)
 {
     oplog_t *log = &part->log;
     uint64_t extra = upto > log->base ? upto - log->base : 0;
-    if (!self->config.member || self->cluster.restoring)
+    if (!(self->config.member || part->primary.misses_replica) || self->cluster.restoring)
         oplog_drop (log, upto);
-    else if (extra > self->config.log_records / S_BACKLOG_RECORDS
-             || oplog_size (log) > self->config.log_bytes / S_BACKLOG_BYTES)
+    else if (s_backlog_is_full (self, part, extra))
         oplog_drop (log, log->base + (extra + 1) / 2);
 }
 

@@ -47,6 +47,7 @@ range_sums_end (range_sums_t *self)
 {
     buf_clear (&self->differ);
     buf_clear (&self->newer);
+    buf_clear (&self->distrusted);
 }
 
 uint64_t
@@ -314,6 +315,26 @@ s_parse (bytes_t bytes, s_chunk_t *chunk)
 }
 
 bool
+range_sums_distrust (range_sums_t *self, uint64_t hash)
+{
+    buf_add (&self->distrusted, &hash, sizeof hash);
+    return !self->distrusted.failed;
+}
+
+//  The first sums tell how many ranges there are. Returns false if memory runs out.
+static bool
+s_begin_comparison (range_sums_t *self, uint32_t bits)
+{
+    if (!s_make_bits (&self->differ, bits))
+        return false;
+    self->bits = bits;
+    for (size_t at = 0; at < self->distrusted.size; at += 8)
+        s_set_bit (&self->differ, (uint32_t) (bytes_load8 (self->distrusted.data + at) >> (64 - bits)));
+    buf_clear (&self->distrusted);
+    return true;
+}
+
+bool
 range_sums_are_sound (const range_sums_t *self, bytes_t sums)
 {
     s_chunk_t chunk;
@@ -368,9 +389,8 @@ range_sums_compare (range_sums_t *self, storage_t *storage, const partition_t *p
                       .sums = own,
                       .filter = filter };
     if (!buf_reserve (removal, S_REMOVAL_HEAD + span.count * sizeof span.first)
-        || (self->bits == 0 && !s_make_bits (&self->differ, span.bits)))
+        || (self->bits == 0 && !s_begin_comparison (self, span.bits)))
         return false;
-    self->bits = span.bits;
     for (size_t at = 0; at < span.names.size; at += 8) {
         uint64_t name = bytes_load8 (span.names.data + at);
         filter[name / 64 % S_FILTER] |= UINT64_C (1) << name % 64;
@@ -384,7 +404,8 @@ range_sums_compare (range_sums_t *self, storage_t *storage, const partition_t *p
         //  Unlike the verifier, this adds nothing for delays and drift, because a mistake only costs a copy.
         bool ttls_equal = slice_ttls_equal (s_take_words (&own_ttls, span.ttl_counts[at]),
                                             s_take_words (&chunk.ttls, count), RANGE_SUMS_TOLERANCE_MS);
-        if (ttls_equal && own[at] == bytes_load8 (chunk.sums.data + at * sizeof *own)) {
+        if (ttls_equal && !s_bit (&self->differ, self->next)
+            && own[at] == bytes_load8 (chunk.sums.data + at * sizeof *own)) {
             storage->stats->ranges_equal++;
             continue;
         }

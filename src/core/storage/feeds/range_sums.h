@@ -33,6 +33,7 @@ typedef struct range_sums {
     uint32_t next; // The first range that has not been compared
     uint64_t expiring; // Primary: the entries with a deadline at the start, or 0 if no TTLs are sent
     buf_t differ;  // A bit for each range that is sent whole
+    buf_t distrusted; // Learner: the key hashes from range_sums_distrust, until the first sums arrive
     buf_t newer;   // Primary: a bit for each range with entries above `since`
 } range_sums_t;
 
@@ -77,6 +78,10 @@ bool
 
 //  ------------------------------------------------------------------------------------------------
 //  Learner
+
+//  Makes the key's range count as different. Call it before the first sums. Returns false if memory runs out.
+bool
+range_sums_distrust (range_sums_t *self, uint64_t hash);
 
 //  True if these are the sums that come next.
 bool

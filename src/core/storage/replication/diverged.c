@@ -32,6 +32,7 @@ void
 diverged_mark (storage_t *self, partition_t *part, log_order_t order)
 {
     part->recovery->left = (log_history_t) { .source = LOG_OF_FORMER_REPLICA };
+    part->recovery->base = RESYNC_FROM_NOTHING;
     part->recovery->diverged = self->config.member;
     part->recovery->unconfirmed = order == LOG_UNKNOWN;
     self->replication->has_diverged = true;

@@ -2,8 +2,8 @@
 //  continues beside them (backup.c). The newest version of each key wins, and removals are remembered as
 //  *tombstones* until the last chunk, so that removed keys do not reappear (replication 9, rule 3).
 //
-//  A learner with an older replica on its disk resyncs *incrementally*. It needs only the log, or only the
-//  ranges of keys whose checksums differ. The same code loads a snapshot from the member's own disk.
+//  A learner with an older replica resyncs *incrementally* (resync_base.h). It needs only the log, or only
+//  the ranges of keys whose checksums differ. The same code loads a snapshot from the member's own disk.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "storage/feeds/range_sums.h"
@@ -16,7 +16,7 @@
 #include "storage/maps/accepted_sizes.h"
 #include "monitoring/statistics/stats.h"
 #include "data/watches/history_chunk.h"
-#include "replica.h"
+#include "resync_base.h"
 
 #define S_TOMBS_MAX (64u << 20) // Bytes of tombstones
 #define S_LEARNING 4            // Learners of a storage actor that get their full credit; more share it
@@ -265,24 +265,6 @@ s_credit (const storage_t *self)
     return room < most ? room : most;
 }
 
-//  A replica that was loaded from disk is as old as its last committed entry. If the primary's log still has
-//  everything after that, it needs nothing else (durability 21). That excludes a learner that never joined,
-//  whose sessions and locks may show uncommitted entries. It also excludes loaded deadlines, which may be
-//  wrong, and which only a resync compares (loaded_deadlines.h).
-static bool
-s_goes_on (const partition_t *part, uint64_t first, uint64_t base)
-{
-    return replica_is (part, REPLICA_HEAD_START) && !part->journal.unjoined && first
-           && part->commit + 1 >= first && part->commit <= base
-           && HOLDS (deadlines_learner, !part->recovery->has_deadlines);
-}
-
-bool
-replica_learn_needs_only_log (const partition_t *part, const snap_begin_msg_t *begin)
-{
-    return s_goes_on (part, begin->first, begin->base);
-}
-
 //  Its disk is full: the copy is to be made elsewhere, at once.
 static void
 s_decline (storage_t *self, const partition_t *part, uint64_t snapshot)
@@ -290,15 +272,6 @@ s_decline (storage_t *self, const partition_t *part, uint64_t snapshot)
     if (replica_reply (self, part, PEER_MESSAGE (SNAP_BEGIN_ACK, .snapshot = snapshot)))
         replica_reply (self, part,
                        PEER_MESSAGE (SNAP_ACK, .snapshot = snapshot, .status = ZGRID_UNAVAILABLE));
-}
-
-//  A learner that needs more than the log keeps its entries until their checksums differ (durability 22).
-//  Entries from before a backup was restored are dropped, because the same versions have other deadlines now.
-static bool
-s_may_compare (const storage_t *self, const partition_t *part, uint64_t base)
-{
-    return replica_is (part, REPLICA_HEAD_START) && part->commit && part->commit <= base
-           && !replica_precedes_restore (self, part->commit);
 }
 
 //  The log continues after `base`, on top of the present entries. Sessions, locks and history come whole.
@@ -314,12 +287,14 @@ s_keep_entries (storage_t *self, partition_t *part, uint64_t base)
     part->recovery->loaded = 0;
 }
 
-//  Returns false if the resync cannot be incremental, because the disk could not record that.
+//  Returns false if the resync cannot be incremental, because memory ran out or the disk could not record it.
 static bool
 s_begin_ahead (storage_t *self, partition_t *part, uint64_t base)
 {
     uint64_t numbers[2] = { part->commit, base };
-    if (!replica_write_piece (self, part, CHUNK_AHEAD, bytes_of (numbers, sizeof numbers)))
+    if (!resync_base_undo_tail (self, part, &part->follower.receiver->ranges)
+        || (self->config.member
+            && !replica_write_piece (self, part, CHUNK_AHEAD, bytes_of (numbers, sizeof numbers))))
         return false;
     part->follower.receiver->ranges.since = part->commit;
     part->follower.receiver->wanted = range_sums_wanted (self, part);
@@ -342,15 +317,17 @@ s_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint
     receiver->id = begin->snapshot;
     receiver->base = base;
     receiver->accepted_at = now;
-    bool needs_only_log = s_goes_on (part, begin->first, base);
+    bool needs_only_log = resync_base_needs_only_log (part, begin);
     if (needs_only_log) {
         base = part->sequence = part->follower.matched = part->commit;
         receiver->from = base + 1;
         oplog_reset (&part->log, base);
         replica_void (self, part, base);
-    } else if (!begin->compares || !s_may_compare (self, part, base) || !s_begin_ahead (self, part, base))
+    } else if (!resync_base_may_compare (self, part, begin) || !s_begin_ahead (self, part, base))
         replica_begin (self, part, base, JOURNAL_BEGINS_LEARNER);
     replica_state_set (&part->state, REPLICA_NORMAL);
+    part->recovery->base = needs_only_log ? RESYNC_FROM_LOG : RESYNC_FROM_NOTHING;
+    part->follower.partial_seq = 0;
     part->follower.commit = base;
     part->follower.tenure = begin->tenure;
     part->follower.tenure_start = begin->base;

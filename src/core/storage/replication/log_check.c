@@ -164,6 +164,8 @@ static bool
 s_must_record_fork (const storage_t *self, const partition_t *part, const part_t *row)
 {
     const part_fork_t *fork = &row->forks[0];
+    if (forks_are_open (row->forks))
+        return true;
     if (!s_has_compare_messages (self) || row->reps_count >= self->cluster.view->copies
         || s_has_checked_backup (part) || LEFT_OUT (fork_recorded))
         return false;

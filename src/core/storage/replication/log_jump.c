@@ -23,6 +23,16 @@ log_jump_to (partition_t *part, uint64_t target, uint32_t tenure)
     oplog_reset (&part->log, part->sequence);
 }
 
+//  A primary commits its tail and may get a new tenure before it reports the fork, so both are noted first.
+void
+log_jump_note_fork (partition_t *part, const part_t *row)
+{
+    if (forks_are_open (row->forks) && part->epoch < row->forks[0].epoch)
+        part->recovery->forced = (log_history_t) { .last = part->sequence,
+                                                   .commit = part->commit,
+                                                   .tenure = replica_log_tenure (part, false) };
+}
+
 //  The empty entry makes the end of the log unique to this tenure. On each disk it also replaces abandoned
 //  entries beyond that end, which would otherwise count as committed after the jump.
 bool
@@ -31,7 +41,9 @@ log_jump_tick (storage_t *self, partition_t *part, uint64_t now)
     if (!part->primary.awaits_jump)
         return false;
     bool is_written = !self->config.member || part->journal.written >= part->sequence;
-    if (part->sequence == part->tenure_start)
+    if (forks_are_open (self->cluster.view->parts[part->id].forks))
+        replica_request (self, part, PEER_FORK, part->recovery->forced.last, now);
+    else if (part->sequence == part->tenure_start)
         replica_append (self, part, NULL);
     else if (HOLDS (jump_committed, part->commit == part->sequence) && is_written)
         replica_request (self, part, PEER_JUMP, part->sequence, now);

@@ -10,6 +10,8 @@
 //  2. The primary commits its log with an empty entry at the end, and sends JUMP.
 //  3. The row records where the log ended and where it continues. Each replica applies that locally, even
 //     after another restart, so none of them has to be resynced.
+//
+//  A forced quorum seals every row too (cluster/consensus/forced_quorum.h). The primary first sends FORK.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef LOG_JUMP_H_INCLUDED
 #define LOG_JUMP_H_INCLUDED
@@ -24,6 +26,10 @@ log_jump_target (const storage_t *self, const partition_t *part, uint64_t epoch)
 //  For `tenure`, see part_jump_t.
 void
 log_jump_to (partition_t *part, uint64_t target, uint32_t tenure);
+
+//  Remembers where the log ends if the row has an open fork. Call it before a row is applied.
+void
+log_jump_note_fork (partition_t *part, const part_t *row);
 
 //  Takes step 2 on a sealed primary. Returns true while the jump is pending.
 bool

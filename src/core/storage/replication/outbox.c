@@ -55,6 +55,10 @@ replica_send_request (storage_t *self, const partition_t *part, peer_type_t what
                               .has_log = self->cluster.view->level >= FEATURE_HISTORY_CHECK,
                               .tenure = replica_log_tenure (part, self->config.member),
                               .commit = commit };
+    if (what == PEER_FORK && part->role == ROLE_PRIMARY) { // After a forced quorum (log_jump.h)
+        request.tenure = part->recovery->forced.tenure;
+        request.commit = part->recovery->forced.commit;
+    }
     self->cluster.port.ask (self->cluster.port.arg, what, &request);
 }
 

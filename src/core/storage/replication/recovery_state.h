@@ -68,6 +68,13 @@ typedef struct {
     former_search_t search;
 } replica_check_t;
 
+//  See resync_base.h.
+typedef enum {
+    RESYNC_FROM_NOTHING,
+    RESYNC_FROM_ENTRIES, // They are compared with the primary's, and everything else is sent again
+    RESYNC_FROM_LOG      // All its state is committed, so the primary's log may be enough
+} resync_base_t;
+
 //  What a replica needs to return after a restart, or after it has left the in-sync set.
 typedef struct replica_recovery {
     uint64_t loaded, loaded_at; // Entries up to `loaded` came from disk, and their TTLs count from loaded_at
@@ -77,13 +84,15 @@ typedef struct replica_recovery {
     uint64_t tentative;  // A promotion that ran out of memory has applied uncommitted entries up to here
     uint64_t latest_deadline;   // Among the entries that were loaded; 0: none (loaded_deadlines.h)
     bool has_deadlines;  // A deadline or the lease of a lock was loaded
-    bool has_newer_entries;       // The loaded tables are ahead of the commit index
+    bool has_newer_entries;       // The tables, as loaded or learned, are ahead of the commit index
     bool has_holes;      // Its disk has lost data in the middle, so its histories must end
     bool stays_marked;   // It has left the set, but its disk calls it damaged until the data is dropped
     bool unreadable;     // While loading: one of its records could not be read
     uint64_t commit;     // Leftover: its commit index when it left the in-sync set
     uint64_t offered;    // The epoch in which it last offered its data to the coordinator
-    log_history_t left;     // Leftover: its log when it left the in-sync set; `last` is 0 if that proves nothing
+    log_history_t left;     // Leftover: its log when it left the set; `last` is 0 if that proves nothing
+    log_history_t forced; // Its log when it learned of the open fork (forks.h)
+    resync_base_t base;   // Leftover: what a resync can build on. Learner: what it has built on
     bool diverged;       // Leftover: it must be saved before it is dropped (diverged.h)
     bool unconfirmed;    // Nothing shows that the entries for which it is saved were acknowledged
     contents_check_t contents;

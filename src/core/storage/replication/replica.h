@@ -50,9 +50,11 @@ replica_log_history (const storage_t *self, const partition_t *part)
 static inline log_history_t
 replica_reported_history (const log_end_msg_t *end)
 {
-    return (log_history_t) {
-        .source = LOG_OF_REPLICA, .last = end->last, .commit = end->commit, .tenure = end->tenure, .checksum = end->checksum
-    };
+    return (log_history_t) { .source = LOG_OF_REPLICA,
+                             .last = end->last,
+                             .commit = end->commit,
+                             .tenure = end->tenure,
+                             .checksum = end->checksum };
 }
 
 static inline log_order_t
@@ -139,8 +141,7 @@ commit_waits_tick (storage_t *self, bool paused);
 //  True if this replica cannot commit or acknowledge an entry until the journal has stored it.
 bool
 commit_waits_for_journal (const storage_t *self, const partition_t *part);
-
-//  commit_stalls.c: reports commits that stand still, and the member that causes it ----------------
+//  Reports commits that stand still, and the member that causes it.
 void
 commit_stalls_tick (storage_t *self, uint64_t now);
 
@@ -279,9 +280,6 @@ uint64_t
 replica_snapshot_chunks (const replica_primary_t *primary); // How many have been sent
 
 //  learner.c: receives the snapshot --------------------------------------------------
-//  True if the learner keeps all its data. Otherwise replica_learn_begin starts to replace it.
-bool
-replica_learn_needs_only_log (const partition_t *part, const snap_begin_msg_t *begin);
 void
 replica_learn_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint64_t now);
 void

@@ -16,6 +16,7 @@
 #include "former_replicas.h"
 #include "log_check.h"
 #include "log_jump.h"
+#include "resync_base.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Roles
@@ -295,6 +296,11 @@ s_set_aside (storage_t *self, partition_t *part, const part_t *row, bool brought
         part->follower.matched = part->sequence;
         replica_apply (self, part, part->sequence, now);
     }
+    if (!brought && part->role != ROLE_PRIMARY) {
+        replica_apply (self, part, part->follower.commit, now); // The disk may know of these commits already
+        part->recovery->has_newer_entries = replica_learn_newer (&part->follower, part->commit);
+    }
+    resync_base_on_leave (self, part, brought, now);
     diverged_on_leave (self, part);
     part->recovery->contents.is_unjudged = brought;
     bool is_needed = brought ? is_head_start
@@ -420,12 +426,13 @@ s_become_candidate (storage_t *self, partition_t *part, const part_t *row, uint6
     part->primary.learner.id = 0;
 }
 
-//  A primary that is about to jump needs its log for the empty entry, even if it is alone.
+//  Even a lone primary needs its log if it is about to jump, or if a missing replica may return and need it.
 static void
 s_set_logging (storage_t *self, partition_t *part, const part_t *row)
 {
+    part->primary.misses_replica = row->reps_count < view_copies (self->cluster.view);
     bool logs = part->primary.others_count || part->standby || self->logs.watch || self->config.durable
-                || row->sealed;
+                || row->sealed || part->primary.misses_replica;
     primary_set_state (&part->primary, logs ? PRIMARY_STREAMING : PRIMARY_UNLOGGED);
     if (!logs)
         oplog_reset (&part->log, part->sequence);
@@ -435,6 +442,7 @@ void
 replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
 {
     s_wake_polls (self, part, row);
+    log_jump_note_fork (part, row);
     if (!log_jump_follow (self, part, row, now))
         return; // storage_replicate applies the row again
     s_start_t start = s_start_of (self, part, row);
@@ -573,6 +581,9 @@ storage_set_view (storage_t *self, const view_t *view, uint64_t now)
     self->cluster.alone = alone;
     self->cluster.waits = waits;
     self->cluster.flushes = waits || self->config.durable;
+    self->replication->was_suspected = me
+                                       && (me->status == MEMBER_SUSPECT
+                                           || me->generation != self->cluster.generation);
     self->cluster.generation = me ? me->generation : 0;
     self->cluster.restoring = copy->restoring;
     replica_lock_check_timers (self); // The end of an upgrade or restore changes fence_clock_due

@@ -16,6 +16,7 @@
 #include "log_check.h"
 #include "log_jump.h"
 #include "replica.h"
+#include "resync_base.h"
 #include "verifier.h"
 
 const size_t replication_state_size = sizeof (struct replication);
@@ -70,7 +71,7 @@ s_from_primary (storage_t *self, partition_t *part, const peer_message_t *messag
             if (message->snap_begin.base > S_BASE_MAX)
                 self->stats->peer_refused++;
             else if (current && part->role == ROLE_LEARNER
-                     && (replica_learn_needs_only_log (part, &message->snap_begin)
+                     && (resync_base_needs_only_log (part, &message->snap_begin)
                          || contents_check_allows_discard (self, part, now)))
                 replica_learn_begin (self, part, &message->snap_begin, now);
             return;

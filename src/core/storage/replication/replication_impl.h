@@ -60,6 +60,7 @@ struct replication {
     //  Adding and comparing replicas
     uint64_t snapshots;        // Counter for snapshot IDs
     uint32_t stream_first;     // The partition that may send first when the channel accepts more
+    bool was_suspected; // The view lists this member as SUSPECT, or shows that it has been since the last one
     bool has_diverged;         // A replica may be waiting to be saved (diverged.h)
     struct verifier *verifier; // NULL until there are replicas to compare
     //  Loading the data directory

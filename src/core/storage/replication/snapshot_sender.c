@@ -303,7 +303,7 @@ s_send_begin (storage_t *self, partition_t *part, sender_t *sender, uint64_t now
 {
     copy_t *copy = &part->primary.learner;
     //  Release 0.1 refuses further fields
-    bool more = (self->config.member || copy->keeps) && self->cluster.view->level > 1;
+    bool more = self->cluster.view->level > 1;
     if (replica_post (self, part, copy->id, copy->actor,
                       PEER_MESSAGE (SNAP_BEGIN, .snapshot = sender->id, .base = sender->reader.base,
                                     .tenure = part->tenure, .has_first = more, .first = part->log.base + 1,

@@ -28,6 +28,10 @@ verifier_send_digest (storage_t *storage, partition_t *part, uint64_t now);
 uint64_t
 verifier_tick (storage_t *storage, uint64_t now);
 
+//  True if a recent pass has found that the replicas differ, so that this one may be wrong.
+bool
+verifier_has_doubts (const storage_t *storage, const partition_t *part, uint64_t now);
+
 void
 verifier_close (storage_t *storage);
 

@@ -25,7 +25,7 @@ typedef struct {
 
 typedef struct {
     node_id_t id;   // Of an in-sync replica; 0: unused
-    node_id_t vote; // Replicas with the same value count as one; see verifier_votes.c
+    node_id_t vote; // Replicas with the same value count as one; see verifier_repair.c
 } verify_origin_t;
 
 //  What the verifier knows about one partition.
@@ -142,7 +142,7 @@ verifier_on_request (storage_t *storage, partition_t *part, const digest_please_
 bool
 verifier_on_verdict (storage_t *storage, const partition_t *part, const verdict_msg_t *verdict, uint64_t now);
 
-//  verifier_votes.c --------------------------------------------------
+//  verifier_repair.c: votes --------------------------------------------------
 //  Notes the replicas that have joined the in-sync set. Call it for every view.
 void
 verifier_follow_replicas (const storage_t *storage, const partition_t *part);

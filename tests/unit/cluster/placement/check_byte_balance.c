@@ -295,6 +295,21 @@ TEST (missing_replicas_avoid_a_member_without_room)
     ck_assert_uint_le (s_bytes (0), before > 15 * S_MB ? before : 15 * S_MB);
 }
 
+//  The cache is full, or has room for the missing member's replicas.
+TEST_LOOP (only_a_rebuild_that_would_evict_waits_for_the_missing_member, 0, 2)
+{
+    s_grid.config.return_wait = 20000;
+    s_begin (4);
+    s_set_all (_i ? S_MB : 13 * S_MB / 2, 0);
+    s_run (5);
+    s_learners = 0;
+    s_grid.nodes[(grid_coordinator (&s_grid) + 1) % 4].cut = true;
+    s_run (15);
+    ck_assert ((s_learners > 0) == _i);
+    s_run (15);
+    ck_assert_uint_gt (s_learners, 0);
+}
+
 TEST_CASE ("by hand", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
 
 TEST_LOOP (a_moved_partition_stays_until_it_is_unpinned, 0, 2)

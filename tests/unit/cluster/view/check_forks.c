@@ -69,6 +69,16 @@ TEST (a_replica_is_saved_after_any_number_of_forks)
     }
 }
 
+TEST (an_open_fork_questions_every_earlier_log_until_its_position_is_known)
+{
+    forks_open (s_forks, 50);
+    ck_assert_int_eq (s_judge (6, 20, 20), LOG_UNKNOWN);
+    forks_add (s_forks, (part_fork_t) { .last = 20, .epoch = 51, .tenure = 6 });
+    ck_assert (!forks_are_open (s_forks) && s_forks[1].epoch == 5);
+    ck_assert_int_eq (s_judge (6, 20, 20), LOG_BEHIND);
+    ck_assert_int_eq (s_judge (7, 20, 21), LOG_DIVERGED);
+}
+
 TEST (decoding_restores_the_forks_and_rejects_future_epochs)
 {
     part_fork_t read[FORKS_MAX];

@@ -184,7 +184,7 @@ TEST (a_former_replica_takes_over_only_if_that_loses_nothing)
     s_for_each_pair (s_check_former);
 }
 
-//  The partition has continued from `other`. A tail can have been acknowledged unless a later primary lacks it.
+//  The partition has continued from `other`. A tail may be acknowledged unless a later primary lacks it.
 static void
 s_check_fork (const log_t *one, const log_t *other)
 {
