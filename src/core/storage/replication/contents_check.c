@@ -11,7 +11,7 @@
 #define S_BATCH_MAX (8 * S_BATCH_BYTES)
 #define S_BATCH_WORK (1u << 20) // Bytes of values per batch; hashing them takes less than a millisecond
 #define S_BUCKET_WORK 256       // What visiting a bucket counts for, so that a sparse table ends a batch too
-#define S_JUDGE_REPEATS 4       // Another in-sync replica is asked after this many repeats of a batch
+#define S_JUDGE_REPEATS 4       // Another in-sync replica is asked after this many questions
 #define S_REPEATS 20            // The check is stuck after this many, or ten detection times
 
 typedef enum { S_CONTAINED, S_UNKNOWN, S_DIVERGED } s_verdict_t; // As FINGERPRINTS_ACK encodes it
@@ -155,6 +155,26 @@ s_last_jump (const partition_t *part)
     return jump.merged && jump.to != part->recovery->left.commit ? (part_jump_t) { .to = 0 } : jump;
 }
 
+static void
+s_post_fingerprints (storage_t *self, partition_t *part, uint64_t number, const s_writer_t *writer)
+{
+    const log_history_t *log = &part->recovery->left;
+    s_post (self, part, s_judge (self, part),
+            PEER_MESSAGE (FINGERPRINTS, .number = number, .commit = log->commit,
+                          .is_last = part->recovery->contents.is_last, .batch = buf_bytes (&writer->batch),
+                          .holders = buf_bytes (&writer->holders), .fences = buf_bytes (&writer->fences),
+                          .last = log->last, .tenure = log->tenure, .jumped_from = s_last_jump (part).from,
+                          .jumped_to = s_last_jump (part).to));
+}
+
+//  A late batch may still be in transit, so an empty one asks about it (replication 26).
+static void
+s_ask_about_batch (storage_t *self, partition_t *part, uint64_t now)
+{
+    part->recovery->contents.sent_at = now;
+    s_post_fingerprints (self, part, part->recovery->contents.question, &(s_writer_t) { .storage = self });
+}
+
 //  The tables do not change meanwhile, so a lost batch is simply read again. So is one that lacked memory.
 static void
 s_send_batch (storage_t *self, partition_t *part, uint64_t now)
@@ -173,15 +193,11 @@ s_send_batch (storage_t *self, partition_t *part, uint64_t now)
             entry_walk_step (&walk);
     place.entry = walk.place;
     check->sent_at = now;
+    check->question = ++self->replication->snapshots;
     if (!s_has_failed (&writer)) {
         check->next = place;
         check->is_last = walk.map == NULL && place.lock == LINEAR_TABLE_END;
-        s_post (self, part, s_judge (self, part),
-                PEER_MESSAGE (FINGERPRINTS, .number = check->number, .commit = writer.commit,
-                              .is_last = check->is_last, .batch = buf_bytes (&writer.batch),
-                              .holders = buf_bytes (&writer.holders), .fences = buf_bytes (&writer.fences),
-                              .last = part->recovery->left.last, .tenure = part->recovery->left.tenure,
-                              .jumped_from = s_last_jump (part).from, .jumped_to = s_last_jump (part).to));
+        s_post_fingerprints (self, part, check->number, &writer);
     }
     buf_clear (&writer.batch);
     buf_clear (&writer.holders);
@@ -260,14 +276,18 @@ contents_check_tick (storage_t *self, partition_t *part, uint64_t now)
     if (is_urgent && is_stuck && !self->config.member) // Without a disk, waiting could not save anything
         check->has_passed = true;
     else
-        s_send_batch (self, part, now);
+        s_ask_about_batch (self, part, now);
 }
 
 static void
 s_on_answer (storage_t *self, partition_t *part, const fingerprints_ack_msg_t *answer, uint64_t now)
 {
     contents_check_t *check = &part->recovery->contents;
-    if (check->number == 0 || answer->number != check->number || !s_is_due (self, part))
+    if (check->number == 0 || !s_is_due (self, part))
+        return;
+    if (answer->number == check->question) // It has overtaken the batch, which must therefore be lost
+        s_send_batch (self, part, now);
+    if (answer->number != check->number)
         return;
     check->unanswered = 0;
     check->is_unjudged = false;

@@ -16,8 +16,9 @@ typedef struct {
 //  The comparison of a leftover with its primary (contents_check.h).
 typedef struct {
     uint64_t number, sent_at;     // Of the current batch; 0: the check has not started
+    uint64_t question; // The number of the empty batches that ask about it
     contents_place_t place, next; // Where that batch begins and ends
-    unsigned unanswered;          // How often that batch has been repeated
+    unsigned unanswered;          // How many questions have had no answer
     node_id_t backup;             // The in-sync replica that is asked instead of a silent primary, or 0
     bool is_surplus;              // Only this check keeps the replica
     bool is_unjudged;             // It was loaded, and only the primary can tell if its history differs

@@ -132,7 +132,7 @@ static void
 s_replace (int route)
 {
     s_set_row (route >= S_MOVED ? 2 : 0, route >= S_DROPPED ? 3 : 2);
-    s_pass (1000);
+    s_pass (3000); // A snapshot waits for two seconds if the backup is cut off
     if (route >= S_DROPPED)
         s_set_row (3, 0);
     s_pass (1000);
@@ -493,4 +493,25 @@ TEST (a_backup_that_could_not_apply_a_patch_is_saved_before_it_is_rebuilt)
     s_pass (3000);
     ck_assert_uint_gt (s_copies.asked[PEER_JOIN], 0);
     s_close ();
+}
+
+TEST_CASE ("late batches", .teardown = s_close, .timeout = TEST_TIMEOUT);
+
+TEST (a_late_batch_is_sent_again_only_once_it_is_known_to_be_lost)
+{
+    s_open (S_MOVED, true);
+    s_set_row (2, 3);
+    s_pass (1000);
+    s_set_row (3, 0);
+    size_t batches = 0;
+    for (uint64_t end = s_copies.now + 1900; s_copies.now < end; s_copies.now += 10) {
+        storage_replicate (s_copies.storage[1], s_copies.now);
+        storage_flush (s_copies.storage[1], s_copies.now);
+    }
+    for (size_t at = 0; at < s_copies.message_count; at++)
+        batches += s_copies.messages[at].from == 1 && s_copies.messages[at].size > 10000;
+    ck_assert_uint_eq (batches, 1);
+    copies_lose (&s_copies);
+    s_pass (1000);
+    ck_assert_ptr_null (s_store (1));
 }
