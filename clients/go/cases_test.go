@@ -20,18 +20,19 @@ import (
 // The state machine does what clients/cases.json says, without a server.
 
 type step struct {
-	Servers []string
-	Ask     string
-	Record  []any
-	Timeout int64
-	Cancel  string
-	Open    string
-	Close   string
-	Reply   string
-	Records [][]any
-	Half    bool
-	Wait    *int64
-	Expect  map[string]any
+	Servers  []string
+	Ask      string
+	Record   []any
+	Timeout  int64
+	Cancel   string
+	Open     string
+	Close    string
+	Reply    string
+	Records  [][]any
+	Half     bool
+	Progress string
+	Wait     *int64
+	Expect   map[string]any
 }
 
 type scenario struct {
@@ -222,13 +223,14 @@ func real(value any) any {
 }
 
 type player struct {
-	now      int64
-	machine  *machine
-	servers  []string
-	ids      map[string]any
-	requests map[*request]string
-	did      map[string][]any
-	near     near
+	now              int64
+	machine          *machine
+	servers          []string
+	ids              map[string]any
+	requests         map[*request]string
+	did              map[string][]any
+	near             near
+	askedForProgress []*link
 }
 
 func (p *player) note(what string, one any) {
@@ -267,6 +269,9 @@ func (p *player) pump() {
 }
 
 func (p *player) take(link *link) {
+	if strings.Contains(string(link.out), "\x04\x0f\x04PING\x00\x00progress") {
+		p.askedForProgress = append(p.askedForProgress, link)
+	}
 	frames := frames{greeted: true, open: true}
 	err := frames.feed(link.out, func(parts [][]byte) error {
 		message := []any{link.endpoint}
@@ -474,6 +479,11 @@ func (p *player) step(s step) error {
 		m.receive(m.links[s.Open], append(greeting("DEALER", nil)[:64], "\x04\x06\x05READY"...), p.now)
 	case s.Close != "":
 		m.closed(m.links[s.Close], "it has ended", p.now)
+	case s.Progress != "":
+		if !slices.Contains(p.askedForProgress, m.links[s.Progress]) {
+			return fmt.Errorf("%s was not asked for progress reports", s.Progress)
+		}
+		m.receive(m.links[s.Progress], []byte("\x04\x0d\x04PONGprogress"), p.now)
 	case s.Reply != "":
 		p.reply(s.Reply, s.Records, s.Half)
 	case s.Wait != nil:

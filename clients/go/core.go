@@ -50,11 +50,12 @@ const (
 	learnIsolated = 1000 // While the router has no quorum
 	connectMin    = 5000 // A connection attempt gets the timeout, but at least this long
 	learnSilence  = 250
-	learnPause    = 100   // Between two questions for routes
-	learnAgain    = 10000 // While in use
-	learnWaiting  = 1500  // While a LOCK waits, because its silence does not show whether the router is alive
-	shunned       = 2000  // An owner that was silent is avoided for so long
-	batchMost     = 256   // Requests in a message: more gain nothing
+	transferMax   = 120000 // The longest time for which a transfer keeps a CHANGES open
+	learnPause    = 100    // Between two questions for routes
+	learnAgain    = 10000  // While in use
+	learnWaiting  = 1500   // While a LOCK waits, because its silence does not show whether the router is alive
+	shunned       = 2000   // An owner that was silent is avoided for so long
+	batchMost     = 256    // Requests in a message: more gain nothing
 	bodyMost      = 1 << 20
 	charge        = 64    // Bytes of a WITH record
 	retryMost     = 60000 // No server asks for a longer pause
@@ -265,26 +266,27 @@ func (k *known) replace(r, by *request) {
 
 // link is a connection to an endpoint, open or not.
 type link struct {
-	endpoint     string
-	state        state
-	frames       frames
-	queue        []*request
-	flying       int // Requests in flight, except for LOCK
-	bytes        int // Theirs
-	polls        int // CHANGES and WAIT requests in flight
-	dirty        bool
-	out          []byte
-	since        int64 // When it began to connect
-	heardAt      int64
-	shunnedUntil int64
-	shuns        int
-	pushes       uint64 // Number of the last push INVALIDATE
-	tells        bool   // It owns partitions, and says when keys change
-	confirmedAt  int64  // When the latest tracked read that it has answered was sent; guarded by near.mutex
-	verified     bool   // This connection leads to the client's cluster; see cluster.go
-	verifying    bool
-	obstructed   bool // Its last attempt failed in the handshake, or for lack of a local resource
-	transport    *transport
+	endpoint      string
+	state         state
+	frames        frames
+	queue         []*request
+	flying        int // Requests in flight, except for LOCK
+	bytes         int // Theirs
+	polls         int // CHANGES and WAIT requests in flight
+	dirty         bool
+	out           []byte
+	since         int64 // When it began to connect
+	heardAt       int64
+	transferUntil int64 // Until then, a transfer on this connection explains missing replies
+	shunnedUntil  int64
+	shuns         int
+	pushes        uint64 // Number of the last push INVALIDATE
+	tells         bool   // It owns partitions, and says when keys change
+	confirmedAt   int64  // When the latest tracked read that it has answered was sent; guarded by near.mutex
+	verified      bool   // This connection leads to the client's cluster; see cluster.go
+	verifying     bool
+	obstructed    bool // Its last attempt failed in the handshake, or for lack of a local resource
+	transport     *transport
 }
 
 // lane has the requests of a slot that wait.
@@ -426,6 +428,9 @@ func (m *machine) receive(link *link, data []byte, now int64) {
 		return
 	}
 	m.opened(link)
+	if link.frames.takeProgress() {
+		link.transferUntil = now + silence
+	}
 	if answer := link.frames.answer; len(answer) > 0 {
 		link.out = append(link.out, answer...)
 		link.frames.answer = nil
@@ -441,6 +446,7 @@ func (m *machine) opened(link *link) {
 	if link.state == connecting && link.frames.open {
 		link.state = open
 		link.shuns, link.obstructed = 0, false
+		link.frames.answer = appendCommand(link.frames.answer, "PING", "\x00\x00"+progressContext)
 		m.stir(link)
 	}
 }
@@ -460,7 +466,7 @@ func (m *machine) tick(now int64) {
 	if m.learnAt <= now {
 		m.learn()
 	}
-	if m.askedAt+learnSilence <= now {
+	if m.routerSilentAt() <= now {
 		m.askedAt = never
 		m.search.begin(true)
 	}
@@ -477,7 +483,15 @@ func (m *machine) connected() bool {
 
 // nextAt is when tick has something to do next.
 func (m *machine) nextAt() int64 {
-	return min(m.lookAt, m.laterAt, m.learnAt, m.askedAt+learnSilence, m.search.due)
+	return min(m.lookAt, m.laterAt, m.learnAt, m.routerSilentAt(), m.search.due)
+}
+
+// routerSilentAt is when the probes are overdue. They wait behind a transfer, like any other request.
+func (m *machine) routerSilentAt() int64 {
+	if m.router == nil {
+		return m.askedAt + learnSilence
+	}
+	return max(m.askedAt+learnSilence, m.router.transferUntil)
 }
 
 // Sending

@@ -106,15 +106,24 @@ func (f *follower[V]) poll(wait int64) *request {
 	if wait > 0 {
 		overdue = time.After(time.Duration(wait)*time.Millisecond + followOverdue)
 	}
-	select {
-	case <-r.done:
-		return r
-	case <-overdue:
-	case <-interrupt:
-	case <-f.life.Done():
+	for {
+		select {
+		case <-r.done:
+			return r
+		case <-overdue:
+			if left := sockets.transferLeft(r); left > 0 { // A new request would fetch the same changes again
+				overdue = time.After(left)
+				continue
+			}
+			if len(r.done) > 0 {
+				return r
+			}
+		case <-interrupt:
+		case <-f.life.Done():
+		}
+		sockets.abandon(f.life, r)
+		return nil
 	}
-	sockets.abandon(f.life, r)
-	return nil
 }
 
 // accept takes the result of a CHANGES, and moves the cursor past its changes.

@@ -172,7 +172,7 @@ func (m *machine) drop(link *link, why string) {
 	wasOpen := link.state == open
 	waiting, sent := link.queue, m.flyingAt(link)
 	link.state, link.out, link.queue, link.pushes = idle, nil, nil, 0
-	link.verified, link.verifying = false, false
+	link.verified, link.verifying, link.transferUntil = false, false, 0
 	m.onInvalidate(nil)
 	if m.router == link {
 		m.router, m.askedAt = nil, never
@@ -368,6 +368,9 @@ func (m *machine) look() {
 		if r.state == done {
 			continue
 		}
+		if r.op == "CHANGES" && r.state == flying { // Its watch would only ask for the same changes again
+			r.deadline = max(r.deadline, min(r.link.transferUntil, r.sentAt+transferMax))
+		}
 		if r.deadline <= m.now || hopeless {
 			m.giveUp(r)
 			continue
@@ -378,7 +381,7 @@ func (m *machine) look() {
 			if r.poll {
 				late += r.wait
 			}
-			if late <= m.now {
+			if late = max(late, r.link.transferUntil); late <= m.now {
 				late = m.overdue(r)
 			}
 			due = min(due, late)
@@ -406,12 +409,23 @@ func (m *machine) lookAtLink(link *link) {
 	if link.shunnedUntil == 0 {
 		return
 	}
+	if link.shunnedUntil <= m.now && m.routerIsTransferring() {
+		link.shunnedUntil = m.now + silence
+	}
 	if link.shunnedUntil <= m.now {
 		link.shunnedUntil = 0
 		m.reroute()
 	} else {
 		m.lookAt = min(m.lookAt, link.shunnedUntil)
 	}
+}
+
+// routerIsTransferring reports whether a return to an owner would resend a request that is part of a slow transfer
+// through the router.
+func (m *machine) routerIsTransferring() bool {
+	return m.router != nil && m.router.transferUntil > m.now && slices.ContainsFunc(m.flyingAt(m.router), func(r *request) bool {
+		return r.slot >= 0 && !r.parks() && (r.sentAt+silence <= m.now || len(r.body) > bodyMost)
+	})
 }
 
 // lookAtAttempt lets a slow connection attempt continue until the timeout. Requests do not wait for it, but go to the router.
@@ -440,7 +454,7 @@ func (m *machine) overdue(r *request) int64 {
 	if r.poll && m.askedAt == never && !m.search.active {
 		m.learnSoon() // The router may have hung at any time during the wait
 	}
-	if r.kind == waits || link.heardAt > r.sentAt {
+	if r.kind == waits || link.heardAt > max(r.sentAt, link.transferUntil-silence) {
 		if r.kind != waits && r.losses > 0 {
 			m.search.begin(false)
 		}

@@ -230,6 +230,16 @@ func (s *sockets) start(r *request) {
 	s.recallReaders(r)
 }
 
+// transferLeft returns for how long a transfer still explains that a request has no reply, or 0.
+func (s *sockets) transferLeft(r *request) time.Duration {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	if r.state != flying {
+		return 0
+	}
+	return time.Duration(max(0, r.link.transferUntil-s.now())) * time.Millisecond
+}
+
 // abandon gives requests up because their context has ended.
 func (s *sockets) abandon(ctx context.Context, requests ...*request) {
 	s.mutex.Lock()

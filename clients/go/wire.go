@@ -75,6 +75,18 @@ type frames struct {
 	wanted        int    // Bytes until the next frame is complete
 	parts         [][]byte
 	answer        []byte // To be sent
+	hasReport     bool   // A progress report has arrived
+}
+
+// progressContext is the context of the PING that asks the server to repeat its PONG while a transfer delays replies.
+const progressContext = "progress"
+
+// takeProgress reports whether the bytes that were fed last show a transfer: they contain a progress report, or end
+// within a message.
+func (f *frames) takeProgress() bool {
+	hasReport := f.hasReport
+	f.hasReport = false
+	return f.open && (hasReport || len(f.rest) > 0 || len(f.parts) > 0)
 }
 
 // feed calls take with the frames of each message that is complete with these bytes. They are valid until it returns.
@@ -192,6 +204,8 @@ func (f *frames) command(body []byte) error {
 			return errors.New(refusedUser)
 		}
 		return fmt.Errorf("handshake rejected: %q", rest[min(len(rest), 1):])
+	case "PONG":
+		f.hasReport = f.hasReport || string(rest) == progressContext
 	case "PING": // Two bytes are a time to live, up to 16 are sent back
 		f.answer = appendCommand(f.answer, "PONG", string(rest[min(len(rest), 2):min(len(rest), 18)]))
 	}

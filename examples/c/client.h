@@ -34,19 +34,20 @@ static uint64_t client_attempt (client_t *self, uint64_t id, msgpack_sbuffer *re
     int64_t deadline = zclock_mono () + 250 + waited / 4;
     while (zmq_send (zsock_resolve (self->dealer), request->data, request->size, 0) < 0)
         if (zclock_mono () > deadline) return TIMEOUT;
-    int64_t upload = (int64_t) request->size / 500;
-    deadline = zclock_mono () + 500 + waited + (upload < 5000 ? upload : 5000);
-    zframe_destroy (&self->body);
-    while (!(self->body = zframe_recv (self->dealer)))
-        if (zclock_mono () > deadline) return MAYBE;
-    size_t at = 3;
-    msgpack_unpack_next (&self->reply, (char *) zframe_data (self->body), zframe_size (self->body), &at);
-    const msgpack_object *reply = &self->reply.data;
-    if (reply->type != MSGPACK_OBJECT_ARRAY || reply->via.array.size < 3) return MAYBE;
-    return reply->via.array.ptr[0].via.u64 == id ? reply->via.array.ptr[1].via.u64 : MAYBE;
+    const msgpack_object *reply; //  The push [0, "LARGE", size] comes before a large reply.
+    for (size_t size = request->size, at = 3;; size = reply[2].via.u64, at = 3) {
+        deadline = zclock_mono () + 500 + waited + (size < 7500000 ? (int64_t) size / 500 : 15000);
+        for (zframe_destroy (&self->body); !(self->body = zframe_recv (self->dealer));)
+            if (zclock_mono () > deadline) return MAYBE;
+        msgpack_unpack_next (&self->reply, (char *) zframe_data (self->body), zframe_size (self->body), &at);
+        const msgpack_object *record = &self->reply.data;
+        if (record->type != MSGPACK_OBJECT_ARRAY || record->via.array.size < 3) return MAYBE;
+        reply = record->via.array.ptr;
+        if (reply[1].type != MSGPACK_OBJECT_STR) return reply[0].via.u64 == id ? reply[1].via.u64 : MAYBE;
+    }
 }
 
-//  Packs [id, operation, map, key, value, {session, ack}].
+//  Packs [id, operation, map, key, value, {session, ack, announce}].
 static void client_pack (client_t *self, uint64_t id, const char *words[4], msgpack_sbuffer *request) {
     msgpack_packer out = { request, msgpack_sbuffer_write };
     msgpack_sbuffer_write (request, "ZG\1", 3);
@@ -56,11 +57,13 @@ static void client_pack (client_t *self, uint64_t id, const char *words[4], msgp
         if (words[at]) msgpack_pack_str_with_body (&out, words[at], strlen (words[at]));
         else msgpack_pack_nil (&out);
     if (!self->session) return;
-    msgpack_pack_map (&out, 2);
+    msgpack_pack_map (&out, 3);
     msgpack_pack_str_with_body (&out, "session", 7);
     msgpack_pack_bin_with_body (&out, zframe_data (self->session), zframe_size (self->session));
     msgpack_pack_str_with_body (&out, "ack", 3);
     msgpack_pack_uint64 (&out, id);
+    msgpack_pack_str_with_body (&out, "announce", 8);
+    msgpack_pack_true (&out);
 }
 
 static zframe_t *client_find_session (const msgpack_object *hello) {

@@ -31,6 +31,7 @@ class Client {
             if (!session && op != "HELLO") request ("HELLO").second.as<Fields> ().at ("session").convert (session);
             options["session"] = session ? msgpack::object (std::string_view (*session)) : msgpack::object ();
             options["ack"] = msgpack::object (id);
+            options["announce"] = msgpack::object (true);
             std::ostringstream body ("ZG\1", std::ios::ate);
             msgpack::pack (body, std::tie (id, op, map, key, value, options));
             const auto [status, result] = attempt (id, zmq::message_t (body.str ()), now () - start);
@@ -63,14 +64,17 @@ class Client {
 
     //  Sends a request once. Each attempt gets more time. It calls libzmq directly, because cppzmq throws on a signal.
     std::pair<int, msgpack::object> attempt (uint64_t id, zmq::message_t body, double waited) {
-        const double timeout = 0.5 + waited + std::min (double (body.size ()) / 500'000, 5.0);
+        uint64_t size = body.size ();
         for (const auto start = now (); zmq_msg_send (body.handle (), socket.handle (), 0) < 0;)
             if (now () - start > 0.25 + waited / 4) return { TIMEOUT, {} };
-        for (const auto start = now (); zmq_msg_recv (body.handle (), socket.handle (), 0) < 0;)
-            if (now () - start > timeout) return { MAYBE, {} };
-        reply = msgpack::unpack (body.to_string_view ().substr (3).data (), body.size () - 3);
-        const auto [number, status, value] = reply->as<std::tuple<uint64_t, int, msgpack::object>> ();
-        return { number == id ? status : MAYBE, value };
+        while (true) {
+            for (const auto start = now (); zmq_msg_recv (body.handle (), socket.handle (), 0) < 0;)
+                if (now () - start > 0.5 + waited + std::min (double (size) / 500'000, 15.0)) return { MAYBE, {} };
+            reply = msgpack::unpack (body.to_string_view ().substr (3).data (), body.size () - 3);
+            const auto [number, status, value] = reply->as<std::tuple<uint64_t, msgpack::object, msgpack::object>> ();
+            if (status.type != msgpack::type::STR) return { number == id ? status.as<int> () : MAYBE, value };
+            value.convert (size); //  The push [0, "LARGE", size] comes before a large reply.
+        }
     }
 
     enum { MAYBE = 9, TIMEOUT = 14, SESSION_EXPIRED = 15 }; //  Statuses 10 to 15 mean "not executed, try again".

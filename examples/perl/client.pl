@@ -43,15 +43,19 @@ sub succeeds_within {
     return !$socket->has_error;
 }
 
-#  Sends a request once. Each attempt gets more time, and so does a large request, in case the link is slow.
+#  Sends a request once. Each attempt gets more time, and so does a large message, in case the link is slow.
 sub attempt {
     my ($id, $body, $waited) = @_;
     succeeds_within(0.25 + $waited / 4, sub { $socket->send($body) }) or return $TIMEOUT;
-    succeeds_within(0.5 + $waited + min(length($body) / 500_000, 5), sub { $body = $socket->recv }) or return $MAYBE;
-    my $unpacker = Data::MessagePack::Unpacker->new;
-    $unpacker->execute($body, 3);
-    my ($number, @reply) = @{ $unpacker->data };
-    return $number == $id ? @reply : $MAYBE;
+    my $size = length $body;
+    while (succeeds_within(0.5 + $waited + min($size / 500_000, 15), sub { $body = $socket->recv })) {
+        my $unpacker = Data::MessagePack::Unpacker->new;
+        $unpacker->execute($body, 3);
+        my ($number, @reply) = @{ $unpacker->data };
+        return $number == $id ? @reply : $MAYBE if $reply[0] ne 'LARGE';
+        $size = $reply[1];    # The server has announced a large reply.
+    }
+    return $MAYBE;
 }
 
 #  Returns (status, value, version, meta). Every attempt has the same ID, so a write is applied only once.
@@ -60,7 +64,7 @@ sub request {
     my ($id, $start, $in_doubt) = (++$last_id, now(), 0);
     while ((my $waited = now() - $start) < 20) {
         $session //= (request('HELLO'))[1]{session} if $op ne 'HELLO';
-        @options{qw(session ack)} = ($session, $id);
+        @options{qw(session ack announce)} = ($session, $id, Data::MessagePack::true);
         my @reply = attempt($id, "ZG\x01" . Data::MessagePack->pack([$id, $op, $map, $key, $value, \%options]), $waited);
         return @reply if $reply[0] < $MAYBE || $reply[0] > $SESSION_EXPIRED;
         $in_doubt ||= $reply[0] == $MAYBE;

@@ -42,7 +42,7 @@ class Client:
         while (waited := time.monotonic() - start) < 20:
             if not self.session and op != "HELLO":
                 self.session = self.request("HELLO")[1]["session"]
-            options.update(session=self.session, ack=number)
+            options.update(session=self.session, ack=number, announce=True)
             reply = self.attempt(number, b"ZG\x01" + msgpack.packb([number, op, map, key, value, options]), waited)
             if not self.MAYBE <= reply[0] <= self.SESSION_EXPIRED:
                 return reply
@@ -57,16 +57,19 @@ class Client:
         raise TimeoutError("the request got no result; if it was a write, it may have been applied")
 
     def attempt(self, number: int, body: bytes, waited: float) -> list[Any]:
-        """Sends a request once. Each attempt gets more time, and so does a large request, in case the link is slow."""
+        """Sends a request once. Each attempt gets more time, and so does a large message, in case the link is slow."""
         try:
             self.socket.poll(1000 * (0.25 + waited / 4), zmq.POLLOUT)
             self.socket.send(body, zmq.DONTWAIT)
         except zmq.Again:
             return [self.TIMEOUT]
-        if not self.socket.poll(1000 * (0.5 + waited + min(len(body) / 500_000, 5))):
-            return [self.MAYBE]
-        reply = next(msgpack.Unpacker(io.BytesIO(self.socket.recv()[3:])))
-        return list(reply[1:5]) if reply[0] == number else [self.MAYBE]
+        size = len(body)
+        while self.socket.poll(1000 * (0.5 + waited + min(size / 500_000, 15))):
+            reply = next(msgpack.Unpacker(io.BytesIO(self.socket.recv()[3:])))
+            if reply[1] != "LARGE":
+                return list(reply[1:5]) if reply[0] == number else [self.MAYBE]
+            size = reply[2]  # The server has announced a large reply.
+        return [self.MAYBE]
 
 
 def main(endpoints: str = "tcp://127.0.0.1:3320", source: str = "") -> None:

@@ -28,7 +28,7 @@ class Client
     start = now
     while (waited = now - start) < 20
       @session ||= request('HELLO')[1].fetch('session') unless operation == 'HELLO'
-      record = [id, operation, map, key, value, options.merge(session: @session, ack: id)]
+      record = [id, operation, map, key, value, options.merge(session: @session, ack: id, announce: true)]
       reply = attempt(id, "ZG\x01".b + record.to_msgpack, waited)
       return reply unless reply[0].between?(MAYBE, SESSION_EXPIRED)
 
@@ -58,14 +58,18 @@ class Client
     check(@socket.connect(@endpoints.rotate!.last))
   end
 
-  # Sends a request once. Each attempt gets more time, and so does a large request, in case the link is slow.
+  # Sends a request once. Each attempt gets more time, and so does a large message, in case the link is slow.
   def attempt(id, body, waited)
-    timeout = 0.5 + waited + [body.bytesize / 500_000.0, 5].min
     return [TIMEOUT] unless succeeds_within?(0.25 + (waited / 4)) { @socket.send_string(body) }
-    return [MAYBE] unless succeeds_within?(timeout) { @socket.recv_string(body) }
 
-    number, *reply = MessagePack::Unpacker.new.feed(body.byteslice(3..)).read
-    number == id ? reply : [MAYBE]
+    size = body.bytesize
+    while succeeds_within?(0.5 + waited + [size / 500_000.0, 15].min) { @socket.recv_string(body) }
+      number, *reply = MessagePack::Unpacker.new.feed(body.byteslice(3..)).read
+      return number == id ? reply : [MAYBE] unless reply[0] == 'LARGE'
+
+      size = reply[1] # The server has announced a large reply.
+    end
+    [MAYBE]
   end
 
   # Repeats a call on the socket until it succeeds or the time is up, so that a signal does not shorten the wait.

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use std::{collections::BTreeMap, env, io, thread};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
+type Push = (u8, String, usize, u8, ());
 type Fields = BTreeMap<String, Value>;
 const MAYBE: u32 = 9;
 const TIMEOUT: u32 = 14;
@@ -49,7 +50,7 @@ impl Client {
                 self.session = hello.deserialize_into::<Fields>()?.remove("session");
             }
             options.insert("session".into(), self.session.clone().unwrap_or(Value::Unit));
-            options.insert("ack".into(), Value::U64(id));
+            options.extend([("ack".into(), Value::U64(id)), ("announce".into(), Value::Bool(true))]);
             let record = rmp_serde::to_vec(&(id, words.first(), words.get(1), words.get(2), words.get(3), &options))?;
             match self.attempt(id, &[b"ZG\x01", &record[..]].concat(), start.elapsed().as_secs_f64())? {
                 (status @ MAYBE..=TIMEOUT, _) => (self.socket, in_doubt) = (None, in_doubt || status == MAYBE),
@@ -62,12 +63,14 @@ impl Client {
         Err("the request got no result; if it was a write, it may have been applied".into())
     }
 
-    /// Sends a request once. Each attempt gets more time, and so does a large request, in case the link is slow.
+    /// Sends a request once. Each attempt gets more time, and so does a large message, in case the link is slow.
     fn attempt(&mut self, id: u64, body: &[u8], waited: f64) -> Result<(u32, Value)> {
         let socket = self.socket.take().map_or_else(|| self.connect(), Ok)?;
-        let timeout = 0.5 + waited + (body.len() as f64 / 500_000.0).min(5.0);
+        let receive = |size| within(0.5 + waited + (size as f64 / 500_000.0).min(15.0), || socket.recv_bytes(0));
         let sent = within(0.25 + waited / 4.0, || socket.send(body, 0));
-        let received = sent.and_then(|()| within(timeout, || socket.recv_bytes(0)));
+        let first = sent.and_then(|()| receive(body.len())); // The push [0, "LARGE", size] precedes a large reply.
+        let push = first.as_ref().and_then(|body| rmp_serde::from_slice::<Push>(body.get(3..)?).ok());
+        let received = push.map_or(first, |(_, _, size, _, ())| receive(size));
         self.socket = Some(socket);
         match received.and_then(|body| rmp_serde::from_slice::<(u64, u32, Value, u64, Value)>(body.get(3..)?).ok()) {
             Some((number, status, value, _, _)) if number == id => Ok((status, value)),

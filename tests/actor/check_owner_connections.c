@@ -54,7 +54,7 @@ s_turn (void)
     bytes_t body;
     poller_wait (s_poller, 5);
     poller_dispatch (s_poller);
-    bool replied = owner_connections_receive (s_owners, &s_mark, &body);
+    bool replied = owner_connections_receive (s_owners, &s_mark, &body, s_now);
     if (replied)
         snprintf (s_reply, sizeof s_reply, "%.*s", (int) body.size, (const char *) body.data);
     owner_connections_turn (s_owners, ++s_now);

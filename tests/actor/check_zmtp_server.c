@@ -40,6 +40,12 @@ s_is_member (void *arg, const zmtp_t *peer)
     return peer->claims_member;
 }
 
+static bool
+s_is_working (void *arg, bytes_t route)
+{
+    return s_reply_pending;
+}
+
 static void
 s_setup (void)
 {
@@ -51,7 +57,8 @@ s_setup (void)
                                     .linger = 1000,
                                     .redis = &s_passed,
                                     .defers_close = s_defers_close,
-                                    .is_member = s_is_member };
+                                    .is_member = s_is_member,
+                                    .is_working = s_is_working };
     s_reply_pending = false;
     s_counters = (stats_t) { 0 };
     atomic_store (&s_waiting.bytes, 0);
@@ -189,6 +196,53 @@ TEST (large_messages_pass_both_ways)
         zmq_msg_close (&reply);
     }
     zmq_close (client);
+}
+
+//  Lets one interval pass, and returns true if the client has received a progress report in it.
+static bool
+s_is_reported (int fd)
+{
+    char data[1000];
+    while (recv (fd, data, sizeof data, MSG_DONTWAIT) > 0)
+        continue;
+    s_now += ZMTP_PROGRESS_MS;
+    zmtp_server_turn (s_server, s_now);
+    poll (&(struct pollfd) { fd, POLLIN, 0 }, 1, 50);
+    ssize_t size = recv (fd, data, sizeof data, MSG_DONTWAIT);
+    return size > 0 && memmem (data, (size_t) size, "\4PONGprogress", 13);
+}
+
+TEST_LOOP (progress_is_reported_on_request_and_only_during_a_transfer, 0, 2)
+{
+    static const uint8_t s_value[50000];
+    const bytes_t body = bytes_of (s_value, sizeof s_value);
+    zmtp_t peer;
+    buf_t out = BUF_INIT;
+    zmtp_connect (&peer, NULL, &out);
+    if (_i)
+        zmtp_ask_for_progress (&peer, &out);
+    zmtp_write (&out, &body, 1);
+    int fd = s_connect_plain ();
+    send (fd, out.data, 1000, 0);
+    for (int turn = 0; turn < 5; turn++)
+        s_turn (10);
+    ck_assert_int_eq (s_is_reported (fd), _i);
+    ck_assert (!s_is_reported (fd)); // The upload has stalled
+
+    send (fd, out.data + 1000, out.size - 1000, 0);
+    s_receive ();
+    s_reply_pending = true;
+    ck_assert_int_eq (s_is_reported (fd), _i); // The request may be on its way to another member,
+    s_is_reported (fd);
+    ck_assert (!s_is_reported (fd)); // but not for longer than its size explains
+
+    zmtp_server_relay_progress (s_server);
+    ck_assert_int_eq (s_is_reported (fd), _i);
+    s_reply_pending = false;
+    zmtp_server_relay_progress (s_server);
+    ck_assert (!s_is_reported (fd));
+    close (fd);
+    buf_clear (&out);
 }
 
 TEST (bytes_may_come_one_by_one)

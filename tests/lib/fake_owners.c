@@ -122,6 +122,13 @@ s_is_slicing (void *arg, node_id_t node, uint32_t actor)
     return self->is_slicing;
 }
 
+static uint64_t
+s_progress_at (void *arg, node_id_t node, uint32_t actor)
+{
+    const owners_t *self = arg;
+    return self->now < self->progress_until ? self->now : self->progress_until;
+}
+
 owners_t *
 owners_new (const forward_config_t *config)
 {
@@ -136,7 +143,8 @@ owners_new (const forward_config_t *config)
                             .ready = s_ready,
                             .detour = s_detour,
                             .send_large = s_send_large,
-                            .is_slicing = s_is_slicing };
+                            .is_slicing = s_is_slicing,
+                            .progress_at = s_progress_at };
     self->now = 1000;
     self->era = 1;
     self->level = VIEW_LEVEL;

@@ -79,6 +79,7 @@ typedef struct {
     bool astray;                          // Members 1 and 2 each say that it is the other
     bool no_sessions;
     bool is_slicing; // Every connection claims to carry a large message
+    uint64_t progress_until; // Until then, every connection has a transfer that advances
     bool ap;     // By the next view the map is in ap mode, and all serve it
     bool hold;   // Parcels stay where they are
     bool locked; // Every LOCK is parked until owners_grant

@@ -23,16 +23,17 @@ static buf_t s_journal;
 static buf_t s_requests, s_replies; // Bodies between the router and the storage, as mark, size and bytes
 
 static unsigned s_polls; // Bodies that the router has sent
+static uint64_t s_transfer_until; // Until then, replies to the router are part of a slow transfer
 
 //  The last reply to a client
 typedef struct {
+    int64_t ttl;
+    uint64_t at;
     unsigned count, status;
     char cursor[10000];
     char changes[2000]; // For example "put a=1 delete b"
     char after_first[10100];
-    int64_t ttl;
     bool snapshot, more, reachable;
-    uint64_t at;
 } got_t;
 
 static buf_t s_last_value; // Of the last reply that was OK
@@ -55,6 +56,13 @@ s_send (void *arg, node_id_t node, uint32_t actor, uint64_t mark, bytes_t body)
     s_enqueue (&s_requests, mark, body);
     s_polls++;
     return true;
+}
+
+static uint64_t
+s_progress_at (void *arg, node_id_t node, uint32_t actor)
+{
+    (void) arg, (void) node, (void) actor;
+    return s_rig.moment.now < s_transfer_until ? s_rig.moment.now : s_transfer_until;
 }
 
 static void
@@ -164,7 +172,7 @@ s_run (uint64_t milliseconds)
             busy = s_drain (&s_requests, s_execute);
             storage_flush (s_rig.storage[0], s_rig.moment.now);
             storage_resume (s_rig.storage[0], s_rig.moment.now);
-            busy = s_drain (&s_replies, s_receive) || busy;
+            busy = (s_rig.moment.now >= s_transfer_until && s_drain (&s_replies, s_receive)) || busy;
         }
         if (s_rig.moment.now >= end)
             return;
@@ -194,8 +202,8 @@ s_start (bytes_t disk, bool accepts_loss)
         storage_accept_loss (storage);
     storage_join (storage, 1, &s_lease,
                   &(storage_port_t) { .journal = s_journal_buffer, .release = s_release });
-    s_forward = forward_new (&(forward_config_t) { .self = 1 },
-                             &(forward_port_t) { .send = s_send, .reply = s_reply });
+    const forward_port_t port = { .send = s_send, .reply = s_reply, .progress_at = s_progress_at };
+    s_forward = forward_new (&(forward_config_t) { .self = 1 }, &port);
     for (uint32_t partition = 0; partition < S_PARTITIONS; partition++)
         s_view->parts[partition].epoch++;
     s_publish_view ();

@@ -272,6 +272,9 @@ class Player:
             self.server(step["close"]).close()
             self.is_lagging = True
             self.pump()
+        elif "progress" in step:
+            self.server(step["progress"]).report_progress()
+            self.pump()
         elif "reply" in step:
             self.reply(step)
         elif "wait" in step:

@@ -207,16 +207,16 @@ class SlowLink(socketserver.ThreadingTCPServer):
 
 
 def check_slow_link(language: str, host: str, port: int) -> None:
-    """The value takes longer to travel than the first timeout. The limits allow for a resend on a busy machine."""
+    """The value takes longer to travel than the first timeout. The limit allows for a resend on a busy machine."""
     value = "x" * 700000
     with SlowLink(host, port) as link, Program(language, link.endpoint) as program:
-        for request, reply, limit in ("PUT large %s " + value, "status 0", 4.5), ("GET large %s", "status 0 value " + value, 9):
+        for request, reply in ("PUT large %s " + value, "status 0"), ("GET large %s", "status 0 value " + value):
             link.carried = 0
             for _ in range(3):
                 program.send(request % language)
                 program.expect(reply)
             copies = link.carried / len(value)
-            check(copies < limit, "%s transferred %.1f copies for three %.3s requests" % (language, copies, request))
+            check(copies < 4.1, "%s transferred %.1f copies for three %.3s requests" % (language, copies, request))
 
 
 class Script:

@@ -20,6 +20,7 @@ class Link:
 
     def __init__(self, connection):
         self.socket, self.input, self.is_greeted, self.has_ended = connection, bytearray(), False, False
+        self.wants_progress = False
         self.unanswered = []  # Requests for which answer_next may still supply a reply
 
     def write(self, data):
@@ -53,6 +54,7 @@ class Link:
                 return
             frame = bytes(self.input[start:end])
             del self.input[GREETING_SIZE:end]
+            self.wants_progress |= frame == b"\x04PING\0\0progress"
             if not flags & COMMAND:
                 yield zgp.records_of(frame)
 
@@ -129,6 +131,10 @@ class ScriptedServer:
     def reset_answers(self, hellos):
         """Drops the unused replies, and answers this many more HELLO requests like the last one."""
         self.answers = {"HELLO": [self.last_hello] * hellos} if self.last_hello else {}
+
+    def report_progress(self):
+        check(self.links and self.links[-1].wants_progress, "the client has not asked for progress reports")
+        self.links[-1].write(b"\x04\x0d\x04PONGprogress")
 
     def send(self, records, half):
         check(self.links, "the client is not connected to the server that replies")

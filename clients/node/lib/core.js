@@ -23,13 +23,14 @@ const { DONE, FLYING, HELD, LATER, POLL_SLOT, QUEUED, READ, Request, UNGUARDED, 
 const { Runs, withOptions } = require('./runs.js');
 const { Search } = require('./search.js');
 const { SessionUse } = require('./sessions.js');
-const { Broken, Frames, SIGNATURE, frame } = require('./wire.js');
+const { ASK_FOR_PROGRESS, Broken, Frames, SIGNATURE, frame } = require('./wire.js');
 
 const [IDLE, CONNECTING, OPEN] = [0, 1, 2];
 
 const SILENCE = 500; // Without a reply for so long, a request is lost; then twice as long, up to eight times
 const CONNECT_MIN = 5000; // A connection attempt gets the timeout, but at least this long
 const LEARN_SILENCE = 250;
+const TRANSFER_MAX = 120000; // The longest time for which a transfer keeps a CHANGES open
 const LEARN_PAUSE = 100; // Between two questions for routes
 const LEARN_AGAIN = 10000; // While in use
 const LEARN_WAITING = 1500; // While a LOCK waits, because its silence does not show whether the router is alive
@@ -57,6 +58,7 @@ class Link {
     this.since = 0; // When it began to connect
     this.checkId = 0; // The id of the HELLO that checks which cluster a new connection has reached
     this.heardAt = 0;
+    this.progressAt = -Infinity; // When a transfer on this connection last advanced
     this.shunnedUntil = 0;
     this.shuns = 0;
     this.pushes = 0; // Number of the last push INVALIDATE
@@ -200,7 +202,10 @@ class Machine {
         if (link.queue.length) this.stir(link);
         return;
       }
+      const wasOpen = frames.open;
       const messages = frames.feed(data);
+      if (frames.takeProgress()) link.progressAt = now;
+      if (frames.open && !wasOpen) frames.answer = Buffer.concat([frames.answer, ASK_FOR_PROGRESS]);
       if (frames.answer.length) {
         link.out.push(frames.answer);
         frames.answer = frames.answer.subarray(0, 0);
@@ -231,7 +236,7 @@ class Machine {
     this.now = now;
     if (this.lookAt <= now) this.look();
     if (this.learnAt <= now) this.learn();
-    if (this.askedAt + LEARN_SILENCE <= now) {
+    if (this.routerSilentAt <= now) {
       this.askedAt = Infinity;
       this.search.begin(true);
     }
@@ -241,7 +246,12 @@ class Machine {
 
   //  When tick has something to do next.
   get nextAt() {
-    return Math.min(this.lookAt, this.laterAt, this.learnAt, this.askedAt + LEARN_SILENCE, this.search.due);
+    return Math.min(this.lookAt, this.laterAt, this.learnAt, this.routerSilentAt, this.search.due);
+  }
+
+  //  The probes wait behind a transfer, like any other request.
+  get routerSilentAt() {
+    return Math.max(this.askedAt + LEARN_SILENCE, this.router ? this.router.progressAt + SILENCE : -Infinity);
   }
 
   //  ------------------------------------------------------------------------------------------------
@@ -508,7 +518,7 @@ class Machine {
     const wasOpen = link.state === OPEN;
     const queued = link.queue;
     const flying = this.flyingAt(link);
-    Object.assign(link, { state: IDLE, out: [], queue: [], pushes: 0 });
+    Object.assign(link, { state: IDLE, out: [], queue: [], pushes: 0, progressAt: -Infinity });
     this.onInvalidate(null);
     if (this.router === link) {
       this.router = null;
@@ -647,13 +657,16 @@ class Machine {
     for (const link of [...this.links.values()]) this.lookAtLink(link);
     for (const request of this.unfinished) {
       if (request.state === DONE) continue;
+      const transferUntil = request.state === FLYING ? request.link.progressAt + SILENCE : -Infinity;
+      if (request.record[0] === 'CHANGES') // Its watch would only ask for the same changes again.
+        request.deadline = Math.max(request.deadline, Math.min(transferUntil, request.sentAt + TRANSFER_MAX));
       if (request.deadline <= this.now || denied) {
         this.giveUp(request);
         continue;
       }
       let due = Math.min(request.deadline, this.search.checkRenewal(request));
       if (request.state === FLYING) {
-        let late = request.silentUntil + SILENCE * 2 ** Math.min(request.losses, 3);
+        let late = Math.max(request.silentUntil + SILENCE * 2 ** Math.min(request.losses, 3), transferUntil);
         if (late <= this.now) late = this.overdue(request);
         due = Math.min(due, late, request.kind === WAITS ? this.checkRouter() : Infinity);
       }
@@ -671,11 +684,19 @@ class Machine {
   lookAtLink(link) {
     if (link.state === CONNECTING) this.lookAtAttempt(link);
     if (link.shunnedUntil) {
+      if (link.shunnedUntil <= this.now && this.routerIsTransferring()) link.shunnedUntil = this.now + SILENCE;
       if (link.shunnedUntil <= this.now) {
         link.shunnedUntil = 0;
         this.reroute();
       } else this.lookAt = Math.min(this.lookAt, link.shunnedUntil);
     }
+  }
+
+  //  Whether a return to an owner would resend a request that is part of a slow transfer through the router.
+  routerIsTransferring() {
+    const { router, now } = this;
+    return router?.progressAt + SILENCE > now && this.flyingAt(router).some(({ slot, kind, sentAt, data }) =>
+      slot >= 0 && kind <= WRITE && (sentAt + SILENCE <= now || data.length > BODY));
   }
 
   //  A slow connection attempt continues until the timeout. Requests do not wait for it, but go to the router.
@@ -696,7 +717,7 @@ class Machine {
   overdue(request) {
     const { link } = request;
     if (request.kind === UNGUARDED) return Infinity;
-    if (request.kind === WAITS || link.heardAt > request.silentUntil) {
+    if (request.kind === WAITS || link.heardAt > Math.max(request.silentUntil, link.progressAt)) {
       if (request.kind !== WAITS && request.losses) this.search.begin(false);
       this.lost(request);
     } else if (link !== this.router) this.shun(link);

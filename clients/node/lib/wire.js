@@ -18,6 +18,8 @@ function command(name, ...parts) {
 
 //  The server answers it with PONG.
 const PING = command('PING', Buffer.alloc(2));
+//  Asks the server to repeat its PONG while a transfer delays replies.
+const ASK_FOR_PROGRESS = command('PING', Buffer.from('\0\0progress'));
 
 //  A message of one frame.
 function frame(parts) {
@@ -60,6 +62,7 @@ class Frames {
     this.wanted = 0; // Bytes until the next frame is complete
     this.parts = [];
     this.answer = NOTHING; // To be sent
+    this.hasReport = false; // A progress report has arrived.
   }
 
   //  What a client sends first: ZMTP 3.0, its mechanism, and who it is.
@@ -95,6 +98,13 @@ class Frames {
     this.size = all.length - at;
     this.rest = this.size ? [all.subarray(at)] : [];
     return messages;
+  }
+
+  //  Whether the bytes that were fed last show a transfer: they contain a progress report, or end within a message.
+  takeProgress() {
+    const { hasReport } = this;
+    this.hasReport = false;
+    return this.open && (hasReport || this.size > 0 || this.parts.length > 0);
   }
 
   next(all, at) {
@@ -136,6 +146,7 @@ class Frames {
     else if (name === 'ERROR') {
       throw new Broken(this.user ? REFUSED : `handshake rejected: ${body.toString('latin1', 7)}`);
     } else if (name === 'PING') this.answer = Buffer.concat([this.answer, command('PONG', body.subarray(7, 23))]);
+    else if (name === 'PONG' && body.toString('latin1', 5) === 'progress') this.hasReport = true;
   }
 }
 
@@ -162,4 +173,4 @@ function slotOf(key) {
 //  A string that identifies an entry, for use as the key of a Map.
 const nameOf = (map, key) => `${map.length} ${map}${key.toString('latin1')}`;
 
-module.exports = { Broken, Denied, Frames, PING, REFUSED, SIGNATURE, frame, nameOf, slotOf };
+module.exports = { ASK_FOR_PROGRESS, Broken, Denied, Frames, PING, REFUSED, SIGNATURE, frame, nameOf, slotOf };

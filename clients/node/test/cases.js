@@ -48,6 +48,7 @@ class Player {
     this.machine = null;
     this.servers = ['tcp://a:3320'];
     this.ids = new Map();
+    this.askedForProgress = new Set();
     this.requests = new Map();
     this.near = new Near();
     this.near.used = true;
@@ -80,6 +81,7 @@ class Player {
   }
 
   take(endpoint, data) {
+    if (data.includes('\x04\x0f\x04PING\0\0progress')) this.askedForProgress.add(endpoint);
     const frames = new Frames();
     frames.greeted = frames.open = true;
     for (const [body] of frames.feed(data)) {
@@ -131,7 +133,10 @@ class Player {
       machine.abandon(request, this.now);
     } else if (step.open) machine.receive(machine.links.get(step.open), READY, this.now);
     else if (step.close) machine.closed(machine.links.get(step.close), 'it has ended', this.now);
-    else if (step.reply) {
+    else if (step.progress) {
+      assert.ok(this.askedForProgress.has(step.progress));
+      machine.receive(machine.links.get(step.progress), Buffer.from('\x04\x0d\x04PONGprogress'), this.now);
+    } else if (step.reply) {
       const records = step.records.map(([id, ...rest]) => encode([this.ids.get(id) ?? id, ...rest.map(real)]));
       const data = frame([SIGNATURE, ...records]);
       machine.receive(machine.links.get(step.reply), step.half ? data.subarray(0, data.length / 2) : data, this.now);

@@ -49,7 +49,7 @@ class Player:
     def __init__(self, start=0):
         self.start = start
         self.now, self.machine, self.names, self.ids, self.calls = start / 1000, None, {}, {}, {}
-        self.pipelines = False
+        self.pipelines, self.asked_for_progress = False, set()
         self.servers, self.near = ["tcp://a:3320"], _near.Near()
         self.near.use()
         self.connected = False
@@ -83,6 +83,8 @@ class Player:
             machine.closes, machine.connects, machine.sends, machine.finished = [], [], [], []
 
     def take(self, endpoint, data):
+        if b"\x04\x0f\x04PING\0\0progress" in data:
+            self.asked_for_progress.add(endpoint)
         frames = _wire.Frames()
         frames.greeted = frames.open = True
         for parts in frames.feed(data):
@@ -146,6 +148,9 @@ class Player:
             machine.receive(machine.links[step["open"]], READY, self.now)
         elif "close" in step:
             machine.closed(machine.links[step["close"]], "it has ended", self.now)
+        elif "progress" in step:
+            assert step["progress"] in self.asked_for_progress, where
+            machine.receive(machine.links[step["progress"]], b"\x04\x0d\x04PONGprogress", self.now)
         elif "reply" in step:
             records = [[self.ids.get(record[0], record[0])] + [real(one) for one in record[1:]]
                        for record in step["records"]]

@@ -15,15 +15,14 @@ from . import _batches
 from . import errors as E
 from ._identity import Identity
 from ._ordering import Lane, Parking, ReadGate, Runs, TransactionGate
-from ._requests import (CONNECTING, DONE, FLYING, IDLE, LATER, NEVER, OPEN, POLL_SLOT, POLLS, QUEUED, READ, UNGUARDED, WAITS,
-                        WRITE, Call, Link, Request)
+from ._requests import (BODY, CONNECTING, DONE, FLYING, IDLE, LATER, NEVER, OPEN, POLL_SLOT, POLLS, QUEUED, READ, SILENCE,
+                        UNGUARDED, WAITS, WRITE, Call, Link, Request)
 from ._safety import Safety
 from ._search import Search
 from ._sessions import Heads, SessionUse
-from ._wire import SIGNATURE, Broken, Frames, frame, packer, unpacker
+from ._wire import ASK_FOR_PROGRESS, SIGNATURE, Broken, Frames, frame, packer, unpacker
 
 RELEASE_TIME = 0.5  # Seconds that closing still has for releasing locks if other requests use up its timeout
-SILENCE = 0.5       # Without a reply for so long, a request is lost; then twice as long, up to eight times
 CONNECT_MIN = 5.0   # A connection attempt gets the timeout, but at least this long
 LEARN_SILENCE = 0.25
 LEARN_PAUSE = 0.1   # Between two questions for routes
@@ -32,7 +31,6 @@ LEARN_WAITING = 1.5  # While a LOCK waits, because its silence does not show whe
 LEARN_ISOLATED = 1.0  # While the router has no quorum
 SHUN = 2.0          # An owner that was silent is avoided for so long
 BATCH = 256         # Requests in a message: more gain nothing
-BODY = 1 << 20      # Bytes in a message, unless a single request is larger
 CHARGE = 64         # Bytes of a WITH record
 REPEATED = (E.MAYBE, E.MOVED, E.TRYAGAIN, E.BUSY, E.UNAVAILABLE, E.TIMEOUT, E.SESSION_EXPIRED, E.STALE_REQUEST)
 
@@ -251,11 +249,15 @@ class Machine:
                 return
             was_open = frames.open
             messages = frames.feed(data)
+            if frames.take_progress():
+                link.progress_at = now
             if frames.answer:
                 link.out.append(frames.answer)
                 frames.answer = b""
                 self.sends.append(link)
             if link.state == CONNECTING and frames.open and not was_open:
+                link.out.append(ASK_FOR_PROGRESS)
+                self.sends.append(link)
                 self._verify(link)
             for message in messages:
                 if message[-1][:3] == SIGNATURE:
@@ -284,7 +286,7 @@ class Machine:
             self._look()
         if self.learn_at <= now:
             self._learn()
-        if self.asked_at + LEARN_SILENCE <= now:
+        if self._router_silent_at() <= now:
             self.asked_at = NEVER
             self.search.begin(True)
         self.search.tick()
@@ -293,7 +295,11 @@ class Machine:
 
     def next_at(self) -> float:
         """When tick has something to do next."""
-        return min(self.look_at, self.later_at, self.learn_at, self.asked_at + LEARN_SILENCE, self.search.due)
+        return min(self.look_at, self.later_at, self.learn_at, self._router_silent_at(), self.search.due)
+
+    def _router_silent_at(self) -> float:
+        """The probes wait behind a transfer, like any other request."""
+        return max(self.asked_at + LEARN_SILENCE, self.router.progress_at + SILENCE if self.router else -NEVER)
 
     # ---------------------------------------------------------------------------------------------
     # Sending
@@ -613,7 +619,7 @@ class Machine:
     def _drop(self, link: Link, why: str) -> None:
         """Everything that it was to do is done by others."""
         was_open, link.state = link.state == OPEN, IDLE
-        link.out = []
+        link.out, link.progress_at = [], -NEVER
         queued, flying = link.queue, self._flying(link)
         link.queue, link.pushes, link.mixed = [], 0, False
         if self.on_invalidate:
@@ -740,6 +746,7 @@ class Machine:
         for request in self.unfinished():
             if request.state == DONE:
                 continue
+            request.extend_for_transfer()
             due = min(request.call.deadline, request.limit) if request.call else request.forsaken or NEVER
             if request.background:
                 due = min(due, self.search.patience(request))
@@ -747,7 +754,7 @@ class Machine:
                 self._give_up(request)
                 continue
             if request.state == FLYING:
-                late = request.silent_until + SILENCE * 2 ** min(request.losses, 3)
+                late = max(request.silent_until + SILENCE * 2 ** min(request.losses, 3), request.transfer_until)
                 if late <= self.now:
                     late = self._overdue(request)
                 due = min(due, late, self._check_router() if request.kind == WAITS else NEVER)
@@ -766,6 +773,8 @@ class Machine:
         if link.state == CONNECTING:
             self._look_at_attempt(link)
         if link.shunned_until:
+            if link.shunned_until <= self.now and self.router and self.router.is_carrying(self._flying(self.router), self.now):
+                link.shunned_until = self.now + SILENCE
             if link.shunned_until <= self.now:
                 link.shunned_until = 0.0
                 self.reroute()
@@ -793,7 +802,7 @@ class Machine:
         assert link is not None
         if request.kind == UNGUARDED:
             return NEVER
-        if request.kind == WAITS or link.heard_at > request.silent_until:
+        if request.kind == WAITS or link.heard_at > max(request.silent_until, link.progress_at):
             if request.kind != WAITS and request.losses:
                 self.search.begin(False)
             self._lost(request)

@@ -9,6 +9,9 @@ from ._identity import Identity
 from ._wire import Frames
 
 NEVER = float("inf")
+SILENCE = 0.5       # Without a reply for so long, a request is lost; then twice as long, up to eight times
+TRANSFER_MAX = 120.0  # The longest time for which a transfer keeps a CHANGES open
+BODY = 1 << 20      # Bytes in a message, unless a single request is larger
 QUEUED, FLYING, LATER, DONE = range(4)
 IDLE, CONNECTING, OPEN = range(3)
 READ, WRITE, UNGUARDED, WAITS, POLLS = range(5)  # UNGUARDED: a write without a session; WAITS: LOCK; POLLS: CHANGES, WAIT
@@ -132,6 +135,16 @@ class Request:
         return self.sent_at + wait / 1000
 
     @property
+    def transfer_until(self) -> float:
+        """Until then, a transfer on its connection explains a missing reply."""
+        return self.link.progress_at + SILENCE if self.link and self.state == FLYING else -NEVER
+
+    def extend_for_transfer(self) -> None:
+        """Keeps a CHANGES open during a transfer, because its watch would only ask for the same changes again."""
+        if self.call and self.record[0] == "CHANGES":
+            self.call.deadline = max(self.call.deadline, min(self.transfer_until, self.sent_at + TRANSFER_MAX))
+
+    @property
     def status(self) -> int:
         status: int = self.reply[1]
         return status
@@ -166,12 +179,19 @@ class Link:
         self.since = 0.0        # When it began to connect
         self.reached = False    # The current attempt has made its TCP connection
         self.heard_at = 0.0
+        self.progress_at = -NEVER  # When a transfer on this connection last advanced
         self.shunned_until = 0.0
         self.shuns = 0
         self.pushes = 0         # Number of the last push INVALIDATE
         self.tells = False      # It owns partitions, and tells when keys change
         self.confirmed_at = 0.0  # When the latest tracked read that it has answered was sent
         self.transport: Any = None  # The front end's
+
+    def is_carrying(self, requests: List[Request], now: float) -> bool:
+        """Whether one of these requests is part of a slow transfer here, so that a return to its owner would resend it."""
+        return self.progress_at + SILENCE > now and any(
+            request.slot >= 0 and request.kind <= WRITE and (request.sent_at + SILENCE <= now or len(request.data) > BODY)
+            for request in requests)
 
     def awaits_handshake(self) -> bool:
         """Whether one of the client's own questions is waiting for the connection to open."""

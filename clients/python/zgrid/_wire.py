@@ -31,6 +31,8 @@ def _command(name: bytes, body: bytes) -> bytes:
     return (bytes((4, size)) if size < 256 else b"\x06" + size.to_bytes(8, "big")) + bytes((len(name),)) + name + body
 
 
+#  Asks the server to repeat its PONG while a transfer delays replies.
+ASK_FOR_PROGRESS = _command(b"PING", b"\0\0progress")
 _SHORT = [bytes((0, size)) for size in range(256)]
 
 
@@ -64,6 +66,7 @@ class Frames:
         self.parts: List[bytes] = []
         self.wanted = 0  # Bytes until the next frame is complete, if it is a long one
         self.answer = b""  # To be sent
+        self.has_report = False  # A progress report has arrived
 
     def begin(self) -> bytes:
         """What a client sends first: ZMTP 3.0, its mechanism, and who it is."""
@@ -97,6 +100,11 @@ class Frames:
                     self.parts = []
         del self.rest[:at]
         return messages
+
+    def take_progress(self) -> bool:
+        """Whether the bytes that were fed last show a transfer: they contain a progress report, or end within a message."""
+        has_report, self.has_report = self.has_report, False
+        return self.open and (has_report or bool(self.rest or self.parts))
 
     def _next(self, at: int) -> Optional[Tuple[int, int, int]]:
         """Flags, beginning and end of the frame here; None: it is not complete."""
@@ -141,6 +149,8 @@ class Frames:
             raise Broken(REFUSED if self.user else "handshake rejected: %r" % body[7:])
         elif body.startswith(b"\x04PING"):
             self.answer += _command(b"PONG", body[7:23])
+        elif body == b"\x04PONGprogress":
+            self.has_report = True
 
 
 BRACE = ord("{")  # Searching bytes for an int is several times faster than searching them for bytes.

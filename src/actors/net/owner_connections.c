@@ -35,11 +35,14 @@ typedef struct owner_connection {
     uint64_t retired_until;
     bool open; // The state of `client` after its last event
     bool was_open;
+    bool has_asked_for_progress;
     bool ready;
     uint64_t used;
     uint64_t since; // Time of the first message since the last one received; 0: none
     uint64_t asked; // Time of the PING; 0: none, or answered
     uint64_t asked_first;
+    uint64_t progress_at;    // See owner_connections_progress_at
+    uint64_t download_since; // Since when the same reply has been arriving; 0: none is
     bool unflushed;
     LIST_ENTRY (owner_connection) link; // While it is unflushed
 } owner_connection_t;
@@ -243,12 +246,25 @@ owner_connections_is_slicing (const owner_connections_t *self, node_id_t node, u
     return conn && zmtp_client_is_slicing (conn->client);
 }
 
-static void
-s_offer_slices (owner_connections_t *self, owner_connection_t *conn)
+uint64_t
+owner_connections_progress_at (const owner_connections_t *self, node_id_t node, uint32_t actor)
 {
-    if (!self->uses_slices || conn->actor == FORWARD_ROUTER)
+    const owner_connection_t *conn = s_find (self, node, actor);
+    return conn ? conn->progress_at : 0;
+}
+
+static void
+s_prepare_transfers (owner_connections_t *self, owner_connection_t *conn)
+{
+    if (!self->uses_slices)
         return;
-    zmtp_client_use_slices (conn->client);
+    if (conn->actor != FORWARD_ROUTER)
+        zmtp_client_use_slices (conn->client);
+    //  Every release that knows slices also answers this PING, even if it sends no reports.
+    if (!conn->has_asked_for_progress && zmtp_client_state (conn->client) == ZMTP_CLIENT_OPEN) {
+        conn->has_asked_for_progress = true;
+        zmtp_client_ask_for_progress (conn->client);
+    }
     s_flush_later (self, conn);
 }
 
@@ -327,11 +343,12 @@ s_track_state (owner_connections_t *self, owner_connection_t *conn)
 {
     zmtp_client_state_t state = zmtp_client_state (conn->client);
     if (state == ZMTP_CLIENT_OPEN && !conn->open) {
-        s_offer_slices (self, conn);
+        conn->has_asked_for_progress = false;
+        s_prepare_transfers (self, conn);
         s_ping (self, conn);
     }
     if (state == ZMTP_CLIENT_CLOSED)
-        self->maintain_at = 0;
+        self->maintain_at = conn->progress_at = conn->download_since = 0;
     conn->open = state == ZMTP_CLIENT_OPEN;
     conn->was_open = conn->was_open || conn->open;
     conn->ready = conn->ready && conn->open;
@@ -361,8 +378,28 @@ s_confirm (owner_connections_t *self, owner_connection_t *conn)
         self->config.ready (self->config.ready_arg, conn->node, conn->actor);
 }
 
+//  A PING would wait behind a transfer, so the other member's part in that transfer counts as its reply.
+static void
+s_note_progress (owner_connections_t *self, owner_connection_t *conn, uint64_t now)
+{
+    unsigned signs = zmtp_client_take_progress (conn->client);
+    if (!conn->open || !signs) {
+        conn->download_since = 0;
+        return;
+    }
+    conn->progress_at = conn->used = now;
+    if (signs & (ZMTP_CLIENT_REPORTED | ZMTP_CLIENT_RECEIVING))
+        s_confirm (self, conn);
+    if (!(signs & ZMTP_CLIENT_CONTINUED))
+        conn->download_since = 0;
+    else if (!conn->download_since)
+        conn->download_since = now;
+    else if (now >= conn->download_since + ZMTP_PROGRESS_MS && self->config.downloading)
+        self->config.downloading (self->config.ready_arg);
+}
+
 bool
-owner_connections_receive (owner_connections_t *self, uint64_t *mark, bytes_t *body)
+owner_connections_receive (owner_connections_t *self, uint64_t *mark, bytes_t *body, uint64_t now)
 {
     while (self->current || (self->current = zmtp_client_next (&self->source))) {
         bytes_t frames[3];
@@ -370,6 +407,7 @@ owner_connections_receive (owner_connections_t *self, uint64_t *mark, bytes_t *b
         size_t count = zmtp_client_receive (self->current, frames, 3);
         s_track_state (self, conn);
         if (count == 0) {
+            s_note_progress (self, conn, now);
             self->current = NULL;
             continue;
         }
@@ -408,7 +446,7 @@ owner_connections_set_view (owner_connections_t *self, const view_t *before, con
             || (was && member_starts (was) != member_starts (member)))
             s_close (self, conn);
         else
-            s_offer_slices (self, conn);
+            s_prepare_transfers (self, conn);
     }
 }
 

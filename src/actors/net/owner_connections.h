@@ -15,6 +15,8 @@ typedef struct {
     uint64_t frame_max; // Maximum size of a received frame
     uint64_t idle;      // Milliseconds without a message until it is closed
     owner_connections_ready_fn *ready;
+    //  Called with ready_arg while a single reply takes long to arrive. May be NULL
+    void (*downloading) (void *arg);
     void *ready_arg;
 } owner_connections_config_t;
 
@@ -78,6 +80,10 @@ owner_connections_send_large (owner_connections_t *self, node_id_t node, uint32_
 bool
 owner_connections_is_slicing (const owner_connections_t *self, node_id_t node, uint32_t actor);
 
+//  When a transfer on that connection last advanced, or 0 if none has since it was opened.
+uint64_t
+owner_connections_progress_at (const owner_connections_t *self, node_id_t node, uint32_t actor);
+
 //  Resets the connection if TCP cannot deliver its data at the moment. It is then made again.
 void
 owner_connections_discard_stuck (owner_connections_t *self, node_id_t node, uint32_t actor);
@@ -85,7 +91,7 @@ owner_connections_discard_stuck (owner_connections_t *self, node_id_t node, uint
 //  Receives a message without blocking. False: there is none. body: valid until the next call; empty if it
 //  was not a reply.
 bool
-    owner_connections_receive (owner_connections_t *self, uint64_t *mark, bytes_t *body);
+    owner_connections_receive (owner_connections_t *self, uint64_t *mark, bytes_t *body, uint64_t now);
 
 //  The host that sent the last message.
 const char *

@@ -22,9 +22,10 @@ struct zmtp_client {
     uint64_t give_up_at; // The timeout of the current handshake
     int fd;
     zmtp_conn_t conn;
-    zmtp_slices_t *slices; // NULL: the connection does not use slices
-    bool has_sliced;       // `slices` has messages to send
-    bool has_taken;        // The owner is reading a message in `slices`
+    zmtp_slices_t *slices;                     // NULL: the connection does not use slices
+    bool has_sliced;                           // `slices` has messages to send
+    bool has_taken;                            // The owner is reading a message in `slices`
+    bool has_read, has_completed, has_drained; // Since zmtp_client_take_progress
 };
 
 zmtp_client_t *
@@ -168,6 +169,7 @@ s_write (zmtp_client_t *self)
         s_fail (self);
         return;
     }
+    self->has_drained |= size > 0 && self->watch.wanted & EPOLLOUT;
     zmtp_conn_wrote (conn, (size_t) MAX (size, 0), S_KEEP);
     poll_watch_change (&self->watch,
                        zmtp_conn_unsent (conn) || self->has_sliced ? EPOLLIN | EPOLLOUT : EPOLLIN);
@@ -188,6 +190,7 @@ s_read (zmtp_client_t *self)
     if (size <= 0)
         return;
     zmtp_conn_received (conn, (size_t) size);
+    self->has_read = true;
     if (conn->peer.state == ZMTP_OPEN)
         return;
     if (zmtp_conn_handshake (conn))
@@ -264,7 +267,9 @@ zmtp_client_receive (zmtp_client_t *self, bytes_t *frames, size_t capacity)
         self->has_taken = false;
     }
     size_t count = s_receive (self, frames, capacity);
-    return count == 2 && self->slices ? s_reassemble (self, frames, capacity) : count;
+    count = count == 2 && self->slices ? s_reassemble (self, frames, capacity) : count;
+    self->has_completed |= count > 0;
+    return count;
 }
 
 bool
@@ -307,6 +312,27 @@ bool
 zmtp_client_is_slicing (const zmtp_client_t *self)
 {
     return zmtp_client_uses_slices (self) && (self->has_sliced || zmtp_slices_held (self->slices));
+}
+
+void
+zmtp_client_ask_for_progress (zmtp_client_t *self)
+{
+    zmtp_ask_for_progress (&self->conn.peer, &self->conn.out);
+    if (self->conn.out.failed)
+        s_close (self);
+}
+
+unsigned
+zmtp_client_take_progress (zmtp_client_t *self)
+{
+    bool is_in_slices = self->slices && zmtp_slices_held (self->slices);
+    bool is_receiving = self->has_read && (is_in_slices || zmtp_conn_has_partial (&self->conn));
+    unsigned signs = (self->conn.peer.has_progress ? ZMTP_CLIENT_REPORTED : 0u)
+                     | (is_receiving ? ZMTP_CLIENT_RECEIVING : 0u)
+                     | (is_receiving && (is_in_slices || !self->has_completed) ? ZMTP_CLIENT_CONTINUED : 0u)
+                     | (self->has_drained ? ZMTP_CLIENT_SENDING : 0u);
+    self->conn.peer.has_progress = self->has_read = self->has_completed = self->has_drained = false;
+    return signs;
 }
 
 void

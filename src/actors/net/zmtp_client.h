@@ -88,6 +88,20 @@ zmtp_client_send_large (zmtp_client_t *self, const bytes_t *frames, size_t count
 bool
 zmtp_client_is_slicing (const zmtp_client_t *self);
 
+//  Asks the server of an open connection for progress reports (zmtp.h).
+void
+zmtp_client_ask_for_progress (zmtp_client_t *self);
+
+//  The signs of a transfer that have been seen since the last call.
+enum {
+    ZMTP_CLIENT_REPORTED = 1,  // The server has sent a progress report
+    ZMTP_CLIENT_RECEIVING = 2, // A part of a message has arrived,
+    ZMTP_CLIENT_CONTINUED = 4, // and no message has been completed
+    ZMTP_CLIENT_SENDING = 8    // The socket has accepted a part of a backlog
+};
+unsigned
+zmtp_client_take_progress (zmtp_client_t *self);
+
 //  Writes what the socket accepts. The rest is written by zmtp_client_next.
 void
 zmtp_client_flush (zmtp_client_t *self);

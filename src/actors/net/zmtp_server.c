@@ -4,6 +4,7 @@
 #include "zmtp_server.h"
 
 #include <poll.h>
+#include <sys/param.h>
 
 #include "base/mem.h"
 #include "host/guests.h"
@@ -25,6 +26,10 @@
 #define S_HALVES 64
 #define S_RESERVE 8       // Fraction of the common limit reserved for replies to accepted requests
 #define S_FAREWELL_MS 100 // How long to wait for the client to close its end
+//  A request may cross a slow link three more times: to its primary, and from there to two backups. At
+//  10 Mbit/s, this many of its bytes do so between two progress reports.
+#define S_PASSED_ON (400 * ZMTP_PROGRESS_MS)
+#define S_PASSING_MAX (1200 * S_PASSED_ON) // Limits the reports after the last request to two minutes
 
 typedef struct conn {
     server_conn_t base; // It has a deadline during its handshake
@@ -47,6 +52,9 @@ typedef struct conn {
     bool foreign;         // It does not speak ZMTP: `in` has the beginning of its first line
     bool draining;        // Open only for outstanding replies; its input is discarded
     bool is_member;       // See zmtp_server_config_t
+    bool is_uploading;    // A part of a message has arrived since the last round of progress reports
+    bool announces;       // See zmtp_server_announce
+    uint32_t passing;     // Received bytes that may still be on their way to other members
     struct conn *next_changed;
 } conn_t;
 
@@ -61,8 +69,10 @@ struct zmtp_server {
     uint32_t blocked; // Connections
     uint32_t halves;  // The same
     conn_t *changed;
-    buf_t spare_in;  // For the next connection that is read
-    conn_t *current; // The one whose messages are being received
+    buf_t spare_in;     // For the next connection that is read
+    conn_t *current;    // The one whose messages are being received
+    uint64_t report_at; // The next round of progress reports; 0: none is needed
+    bool relays_progress;
 };
 
 //  ------------------------------------------------------------------------------------------------
@@ -382,6 +392,24 @@ s_report_arrival (const zmtp_server_t *self, const zmtp_conn_t *zmtp)
         self->config.arriving (self->config.arriving_arg, zmtp->in.size + zmtp->missing, zmtp->in.size);
 }
 
+static void
+s_report_soon (zmtp_server_t *self)
+{
+    self->report_at = self->report_at ? self->report_at : self->base.now + ZMTP_PROGRESS_MS;
+}
+
+//  Notes received bytes for the progress reports. is_partial: they have not completed their message.
+static void
+s_note_input (zmtp_server_t *self, conn_t *conn, size_t size, bool is_partial)
+{
+    if (!conn->zmtp.peer.wants_progress)
+        return;
+    conn->passing = (uint32_t) MIN (conn->passing + size, S_PASSING_MAX);
+    conn->is_uploading |= is_partial;
+    if (conn->is_uploading || conn->passing >= S_PASSED_ON)
+        s_report_soon (self);
+}
+
 //  Reads once. True if the input may now have a complete message.
 static bool
 s_read (zmtp_server_t *self, conn_t *conn)
@@ -408,6 +436,7 @@ s_read (zmtp_server_t *self, conn_t *conn)
     if (size < 0)
         return s_break (self, conn);
     zmtp_conn_received (&conn->zmtp, (size_t) size);
+    s_note_input (self, conn, (size_t) size, size > 0 && conn->zmtp.missing > 0);
     if (large)
         s_report_arrival (self, &conn->zmtp);
     return conn->zmtp.missing == 0;
@@ -419,6 +448,7 @@ s_put_aside (zmtp_server_t *self, conn_t *conn)
 {
     if (zmtp_conn_unsent (&conn->zmtp) && !conn->blocked) // The handshake, or the answer to a command
         s_mark (self, conn);
+    s_note_input (self, conn, 0, zmtp_conn_has_partial (&conn->zmtp));
     if (conn->sliced_bytes) {
         zmtp_slices_release (conn->slices);
         s_count_slices (self, conn);
@@ -861,14 +891,74 @@ s_handle_deadline (zmtp_server_t *self, conn_t *conn)
         s_mark (self, conn);
 }
 
+void
+zmtp_server_announce (zmtp_server_t *self, bytes_t route)
+{
+    conn_t *conn = s_find (self, route);
+    if (conn)
+        conn->announces = true;
+}
+
+bool
+zmtp_server_announces (const zmtp_server_t *self, bytes_t route)
+{
+    const conn_t *conn = s_find (self, route);
+    return conn && conn->announces;
+}
+
+void
+zmtp_server_relay_progress (zmtp_server_t *self)
+{
+    self->relays_progress = true;
+    self->report_at = self->report_at ? self->report_at : self->base.now;
+}
+
+//  Returns true if the connection's replies are delayed by a transfer.
+static bool
+s_has_progress (zmtp_server_t *self, conn_t *conn)
+{
+    if (conn->is_uploading) {
+        conn->is_uploading = false;
+        return true;
+    }
+    bool is_delayed = conn->passing >= S_PASSED_ON || self->relays_progress;
+    bool is_working = is_delayed && self->config.is_working
+                      && self->config.is_working (self->config.is_working_arg, s_route (conn));
+    conn->passing = is_working ? conn->passing - MIN (conn->passing, S_PASSED_ON) : 0;
+    return is_working;
+}
+
+static void
+s_report_progress (zmtp_server_t *self)
+{
+    self->report_at = 0;
+    for (uint32_t place = 0; place < self->conns_end; place++) {
+        conn_t *conn = s_at (self, place);
+        if (!conn || !conn->zmtp.peer.wants_progress || !s_has_progress (self, conn))
+            continue;
+        s_report_soon (self);
+        if (conn->blocked) // Its client sees a reply arrive, or is not reading
+            continue;
+        zmtp_report_progress (&conn->zmtp.peer, &conn->zmtp.out);
+        if (conn->zmtp.out.failed)
+            s_break (self, conn);
+        s_mark (self, conn);
+    }
+    if (self->relays_progress)
+        s_report_soon (self);
+    self->relays_progress = false;
+}
+
 uint64_t
 zmtp_server_turn (zmtp_server_t *self, uint64_t now)
 {
     self->base.now = now;
     for (server_conn_t *conn; (conn = server_expired (&self->base));)
         s_handle_deadline (self, (conn_t *) conn);
+    if (self->report_at && now >= self->report_at)
+        s_report_progress (self);
     s_write_all (self);
-    return server_turn (&self->base);
+    return sooner (server_turn (&self->base), self->report_at ? self->report_at - now : UINT64_MAX);
 }
 
 //  Sends the remaining replies, and gives the clients time to close their ends (server_shut_down).

@@ -53,6 +53,11 @@ typedef struct {
     //  Called whenever more of a large message has arrived. May be NULL
     void (*arriving) (void *arg, size_t size, size_t arrived);
     void *arriving_arg;
+    //  True if the owner is still working on requests of this connection, and can expect to answer them. The
+    //  data of large ones may be on its way to other members, so their client gets progress reports. May be
+    //  NULL
+    bool (*is_working) (void *arg, bytes_t route);
+    void *is_working_arg;
 } zmtp_server_config_t;
 
 typedef struct zmtp_server zmtp_server_t;
@@ -81,6 +86,17 @@ zmtp_server_set_certificate (zmtp_server_t *self, const certificate_t *certifica
 //  arrives or when its time for a handshake ends.
 void
 zmtp_server_close_silent (zmtp_server_t *self, bool closes);
+
+//  Says that a large reply is arriving from another member. Any request may be waiting for it or behind it,
+//  so every client for which the owner is working gets the next progress report.
+void
+zmtp_server_relay_progress (zmtp_server_t *self);
+
+//  Lets a connection get a notice before each large reply, for the option `announce`.
+void
+zmtp_server_announce (zmtp_server_t *self, bytes_t route);
+bool
+zmtp_server_announces (const zmtp_server_t *self, bytes_t route);
 
 //  Ready when zmtp_server_receive has something to do.
 poll_source_t *

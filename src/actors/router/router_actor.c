@@ -137,6 +137,7 @@ s_listen (router_t *self, const router_actor_args_t *given, buf_t *why)
                                        s_wake, s_busy_actors, s_is_disconnected };
     client_socket_config_t clients = given->client_socket;
     clients.door = "router";
+    clients.lease = given->lease;
     clients.cluster = &self->info.cluster;
     clients.closed = s_forget_client;
     clients.closed_arg = self;

@@ -203,6 +203,8 @@ s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const r
     }
     if (audit_covers (request->op) && arrival->route.size) // The gateway logs its own commands
         client_socket_audit (self->clients, request);
+    if (options.given & OPT_announce)
+        client_socket_announce (self->clients, arrival->route);
     bool open = self->serving;
     size_t from = forward_replies (group)->size;
     switch (request->op) {

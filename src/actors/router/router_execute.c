@@ -28,9 +28,11 @@ s_is_quick (const request_t *request)
     if (request->faulty || !request->has_key || op_info (request->op)->routing != ROUTING_KEY
         || op_is_archive (request->op) || op_waits_for_key (request->op) || audit_covers (request->op))
         return false;
-    //  It may be parked. Searching is cheaper than decoding, and a false match only takes the longer way.
+    //  It may be parked, or change its connection. Searching is cheaper than decoding, and a false match
+    //  only takes the longer way.
     if (request->options.size
-        && memmem (request->options.data, request->options.size, "yield", strlen ("yield")))
+        && (memmem (request->options.data, request->options.size, "yield", strlen ("yield"))
+            || memmem (request->options.data, request->options.size, "announce", strlen ("announce"))))
         return false;
     if (request->op == OP_EXEC || request->op == OP_PREVIEW)
         return request->value.bytes.size <= S_EXEC_MAX;
@@ -45,7 +47,7 @@ s_is_valid_with (const request_t *request)
     options_t options;
     const char *why;
     return request->op == OP_WITH && !request->faulty && op_options_decode (request, &options, &why)
-           && forward_check_session (&options, &why);
+           && forward_check_session (&options, &why) && !(options.given & OPT_announce);
 }
 
 //  Adds a record to its batch, after the WITH records that precede it. False without memory.

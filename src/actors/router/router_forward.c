@@ -67,6 +67,20 @@ s_is_slicing (void *arg, node_id_t node, uint32_t actor)
     return owner_connections_is_slicing (self->owners, node, actor);
 }
 
+static uint64_t
+s_progress_at (void *arg, node_id_t node, uint32_t actor)
+{
+    const router_t *self = arg;
+    return owner_connections_progress_at (self->owners, node, actor);
+}
+
+static void
+s_relay_progress (void *arg)
+{
+    router_t *self = arg;
+    client_socket_relay_progress (self->clients);
+}
+
 static void
 s_discard_stuck (void *arg, node_id_t node, uint32_t actor)
 {
@@ -180,7 +194,7 @@ router_receive_line (router_t *self)
 {
     uint64_t mark;
     bytes_t body;
-    if (!owner_connections_receive (self->owners, &mark, &body))
+    if (!owner_connections_receive (self->owners, &mark, &body, self->now))
         return false;
     if (body.size && mark == ROUTER_RELAY_MARK)
         router_receive_relayed (self, body);
@@ -321,11 +335,13 @@ router_join (router_t *self, const router_actor_args_t *given, buf_t *why)
                             router_log_slow,
                             s_send_large,
                             s_is_slicing,
-                            s_discard_stuck };
+                            s_discard_stuck,
+                            s_progress_at };
     owner_connections_config_t owners = { .most = S_OWNERS_MAX,
                                           .frame_max = FRAME_CEILING + given->client_socket.flow.window_bytes,
                                           .idle = S_LINE_IDLE_MS,
                                           .ready = s_ready,
+                                          .downloading = s_relay_progress,
                                           .ready_arg = self };
     self->node = given->node;
     self->lease = given->lease;

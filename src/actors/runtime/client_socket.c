@@ -13,9 +13,10 @@
 
 #define S_HEADERS 65536 // Of a message's frames, and its envelope
 #define S_DRAIN_MS 2000 // After an oversized frame, how long a connection stays open for outstanding replies
-#define S_DRAINING_MAX 16 // Such connections at a time; further ones are closed immediately
-#define S_REVOKED_MS 250  // How long the connections of a removed user stay open to receive DENIED
-#define S_WARN_MS 10000   // The shortest interval between two warnings about discarded messages
+#define S_DRAINING_MAX 16     // Such connections at a time; further ones are closed immediately
+#define S_REVOKED_MS 250      // How long the connections of a removed user stay open to receive DENIED
+#define S_WARN_MS 10000       // The shortest interval between two warnings about discarded messages
+#define S_ANNOUNCED_MIN 65536 // Bytes of a reply from which it is announced
 
 _Static_assert(ZMTP_SERVER_ROUTE < PROXY_ROUTE_MIN, "a connection's ID must not look like a proxy route");
 
@@ -31,6 +32,7 @@ struct client_socket {
     zmtp_server_t *server;
     const char *door;
     const bytes_t *cluster;
+    const lease_t *lease;
     int linger;
     backpressure_t *flow;
     inflight_replies_t *large;
@@ -130,6 +132,14 @@ s_awaits_replies (const client_socket_t *self, bytes_t route)
     return !self->client_stats || (client && client->in_flight > 0);
 }
 
+//  A member without a lease may be cut off from the others, so it must not keep its clients waiting.
+static bool
+s_is_working (void *arg, bytes_t route)
+{
+    const client_socket_t *self = arg;
+    return s_awaits_replies (self, route) && (!self->lease || lease_is_current (self->lease, actor_boot ()));
+}
+
 //  Another thread may still be executing the requests that came before an oversized frame.
 static bool
 s_defers_close (void *arg, bytes_t route)
@@ -212,7 +222,9 @@ s_make_server (client_socket_t *self, const client_socket_config_t *config, stat
                                     .is_member = config->serves_members ? s_is_member : NULL,
                                     .is_member_arg = self,
                                     .arriving = config->arriving,
-                                    .arriving_arg = config->arriving_arg };
+                                    .arriving_arg = config->arriving_arg,
+                                    .is_working = s_is_working,
+                                    .is_working_arg = self };
     return zmtp_server_new (&server, counters);
 }
 
@@ -227,6 +239,7 @@ client_socket_new (const client_socket_config_t *config, const char *const *endp
     }
     self->counters = counters;
     self->door = config->door;
+    self->lease = config->lease;
     self->cluster = config->cluster;
     self->logger = config->logger;
     self->closed = config->closed;
@@ -617,10 +630,46 @@ client_socket_push (void *arg, bytes_t route, const bytes_t *frames, size_t coun
 }
 
 void
+client_socket_relay_progress (client_socket_t *self)
+{
+    zmtp_server_relay_progress (self->server);
+}
+
+void
+client_socket_announce (client_socket_t *self, bytes_t route)
+{
+    zmtp_server_announce (self->server, route);
+}
+
+//  A ZeroMQ library shows nothing of a message until it is complete, so its user needs to know the size.
+static void
+s_announce_reply (client_socket_t *self, bytes_t route, const bytes_t *frames, size_t count)
+{
+    uint64_t size = 0;
+    for (size_t at = 0; at < count; at++)
+        size += frames[at].size;
+    if (size < S_ANNOUNCED_MIN || !zmtp_server_announces (self->server, route))
+        return;
+    uint8_t room[32];
+    buf_t push = { room, 0, sizeof room, false };
+    wire_begin (&push);
+    wire_add_array (&push, 5);
+    wire_add_uint (&push, 0);
+    wire_add_text (&push, "LARGE");
+    wire_add_uint (&push, size);
+    wire_add_uint (&push, 0);
+    wire_add_nil (&push);
+    const bytes_t frame = buf_bytes (&push);
+    s_try_send (self, route, &frame, 1);
+}
+
+void
 client_socket_reply (client_socket_t *self, bytes_t route, const bytes_t *envelope, size_t envelope_count,
                      const bytes_t *frames, size_t count, uint64_t records, uint64_t now)
 {
     bytes_t all[MULTIPART_MAX];
+    if (envelope_count == 0) // A REQ socket accepts only one message
+        s_announce_reply (self, route, frames, count);
     size_t all_count = proxy_route_has_hops (route) ? proxy_route_hops (route, all) : 0;
     route = proxy_route_connection (route);
     for (size_t at = 0; at < envelope_count; at++)

@@ -13,6 +13,7 @@
 #include "actors/base/denial_log.h"
 #include "actors/base/multipart.h"
 #include "actors/base/poller.h"
+#include "cluster/view/lease.h"
 #include "monitoring/statistics/client_stats.h"
 #include "protocol/security/permission.h"
 #include "monitoring/statistics/stats_table.h"
@@ -32,6 +33,7 @@ typedef struct {
     uint32_t client_stats_max; // Clients with their own statistics; 0: none
     const char *door;          // Its name in the table `clients`. Not owned
     const bytes_t *cluster;    // The cluster's current ID, which is empty while unknown. Not owned
+    const lease_t *lease;      // The member's lease; NULL: it needs none. Not owned
     conn_table_t *table;       // Lists its connections over TCP and ipc. NULL: none does. Not owned
     conn_queue_t *redis, *http, *subs; // Take the connections of other clients (zmtp_server.h)
     bool serves_probes; // There is no separate HTTP port, so health probes arrive here
@@ -207,5 +209,13 @@ client_socket_is_idle (const client_socket_t *self);
 //  logged, because the gateway logs its own commands. Neither are those that another member has forwarded.
 void
     client_socket_audit (void *client_socket, const request_t *request);
+
+//  As zmtp_server_relay_progress.
+void
+client_socket_relay_progress (client_socket_t *self);
+
+//  From now on, the client gets the push LARGE before each large reply. Has no effect behind a proxy.
+void
+client_socket_announce (client_socket_t *self, bytes_t route);
 
 #endif

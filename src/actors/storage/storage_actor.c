@@ -165,6 +165,7 @@ s_create (const void *args, buf_t *why)
     const char *endpoints[] = { given->client_endpoint, given->client_inproc, given->forward_endpoint };
     client_socket_config_t clients = given->client_socket;
     clients.door = self->name;
+    clients.lease = given->lease;
     clients.cluster = &self->info.cluster;
     clients.closed = s_forget_client;
     clients.closed_arg = self;

@@ -187,6 +187,14 @@ retry_waits (const zgrid_client_t *client, uint16_t slot)
            && !STAILQ_EMPTY (&client->lanes[slot / (16384u / CLIENT_LANES)].items);
 }
 
+//  Returns the time until which a transfer explains missing replies on a connection. It may be in the past.
+static inline uint64_t
+connection_transfer_until (const connection_t *self)
+{
+    uint64_t at = self->stream ? stream_progress_at (self->stream) : 0;
+    return at ? at + CLIENT_SILENCE_MS : 0;
+}
+
 //  Schedules the check for a missing reply to an item that was sent.
 static inline void
 retry_expect (zgrid_client_t *client, const client_request_t *item, uint64_t now)

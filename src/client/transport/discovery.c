@@ -461,6 +461,9 @@ learn_turn (zgrid_client_t *client, uint64_t now)
 {
     s_follow_keys (client);
     if (learn_busy (client)) {
+        uint64_t transfer = connection_transfer_until (client->connections[0]);
+        if (now >= client->learning_until && now < transfer)
+            client->learning_until = transfer;
         if (now >= client->learning_until) {
             if (item_is_open (&client->learning[0]))
                 client_set_state (client, ZGRID_STATE_DISCONNECTED);

@@ -6,6 +6,8 @@
 #include "client_impl.h"
 #include "base/mem.h"
 
+#define S_TRANSFER_MOST_MS 120000 // The longest time for which a transfer keeps a CHANGES open
+
 struct zgrid_future {
     client_request_t item;           // Must be first: an item of kind ITEM_OF_FUTURE is a future
     zgrid_client_t *client;          // Valid until it is finished
@@ -144,12 +146,25 @@ s_finish_ended (zgrid_client_t *client, struct futures *ended)
         s_done (client, LIST_FIRST (ended));
 }
 
+//  A watch would ask for the same changes again and might never get them, so it waits for a transfer.
+static void
+s_extend_for_transfer (zgrid_future_t *self, uint64_t now)
+{
+    const client_request_t *item = &self->item;
+    if (item->op != OP_CHANGES || item->state != ITEM_SENT || now >= item->sent_at + S_TRANSFER_MOST_MS)
+        return;
+    uint64_t until = connection_transfer_until (item->connection);
+    self->until = until > self->until ? until : self->until;
+}
+
 static void
 s_end_overdue (zgrid_client_t *client, uint64_t now)
 {
     struct futures ended = LIST_HEAD_INITIALIZER (ended);
     for (zgrid_future_t *self = LIST_FIRST (&client->open), *next; self; self = next) {
         next = LIST_NEXT (self, place);
+        if (self->until <= now)
+            s_extend_for_transfer (self, now);
         if (self->until > now) {
             if (self->until < client->expire_at)
                 client->expire_at = self->until;

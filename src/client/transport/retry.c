@@ -251,6 +251,15 @@ s_patience (const zgrid_client_t *client, const client_request_t *item)
     return CLIENT_SILENCE_MS << (again < 3 ? again : 3);
 }
 
+//  No request is overdue during a transfer, because it or its reply may be part of that, or wait behind it.
+static uint64_t
+s_overdue_at (const zgrid_client_t *client, const client_request_t *item)
+{
+    uint64_t at = item->sent_at + s_patience (client, item);
+    uint64_t transfer = s_is_cut_off (item) ? 0 : connection_transfer_until (item->connection);
+    return transfer > at ? transfer : at;
+}
+
 static bool
 s_overdue (const zgrid_client_t *client, const client_request_t *item, uint64_t now)
 {
@@ -260,13 +269,15 @@ s_overdue (const zgrid_client_t *client, const client_request_t *item, uint64_t 
     //  Each copy of a long poll would wait at the server, so it is repeated only on a new connection
     if (item_is_long_poll (item))
         return gone || (s_is_cut_off (item) && stream_is_open (connection->stream));
-    return gone || now >= item->sent_at + s_patience (client, item);
+    return gone || now >= s_overdue_at (client, item);
 }
 
 static bool
 s_unheard (const client_request_t *item)
 {
-    return item->connection->heard_at <= item->sent_at;
+    const connection_t *connection = item->connection;
+    return connection->heard_at <= item->sent_at
+           || (connection->stream && connection->heard_at <= stream_progress_at (connection->stream));
 }
 
 //  A LOCK that waits does not show that its server is silent, unless the server accepts no connection: it may
@@ -284,7 +295,8 @@ static bool
 s_has_outlasted_wait (const zgrid_client_t *client, const client_request_t *item, uint64_t now)
 {
     return op_waits_for_key (item->op) && item->connection != client->connections[0] && item->sends == 1
-           && !item->tries && !item->moves && now >= item->wait_until + CLIENT_SILENCE_MS && s_unheard (item);
+           && !item->tries && !item->moves && now >= item->wait_until + CLIENT_SILENCE_MS && s_unheard (item)
+           && now >= connection_transfer_until (item->connection);
 }
 
 static bool
@@ -337,7 +349,7 @@ s_resend (zgrid_client_t *client, uint64_t now)
             }
             item->sent_at = now;
         }
-        uint64_t look = item->sent_at + s_patience (client, item);
+        uint64_t look = s_overdue_at (client, item);
         if (item_is_long_poll (item))
             look = now + (s_is_cut_off (item) ? CLIENT_BACKOFF_MS : CLIENT_SILENCE_MS);
         if (op_waits_for_key (item->op) && now >= item->wait_until

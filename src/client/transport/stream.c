@@ -51,8 +51,9 @@ struct stream {
     cluster_id_t verified;        // From the last reply to a connection's first HELLO
     cluster_id_t rejected;
     bool has_rejected, is_rejection_new;
-    bool was_busy;      // This connection's HELLO was answered with BUSY
-    uint64_t last_open; // The stream_number of the last connection that was open
+    bool was_busy;        // This connection's HELLO was answered with BUSY
+    uint64_t last_open;   // The stream_number of the last connection that was open
+    uint64_t progress_at; // See stream_progress_at
     descriptor_t socket;
     uint64_t give_up_at; // The timeout of S_CONNECTS and S_VERIFIES
     uint64_t attempt;    // Counts descriptors
@@ -92,6 +93,7 @@ s_lose (stream_t *self)
     zmtp_conn_clear (&self->conn);
     self->state = S_WAITS;
     self->attempt++;
+    self->progress_at = 0;
     if (open)
         dialer_retry_at (&self->dialer, wait_clock ());
     else
@@ -383,7 +385,11 @@ s_open (stream_t *self)
     self->last_open = stream_number (self);
     self->has_rejected = self->is_rejection_new = false;
     dialer_succeed (&self->dialer);
-    s_send_queued (self);
+    zmtp_ask_for_progress (&self->conn.peer, &self->conn.out);
+    if (self->conn.out.failed)
+        s_lose (self);
+    else
+        s_send_queued (self);
 }
 
 static void
@@ -628,6 +634,12 @@ stream_is_open (const stream_t *self)
     return self->state == S_OPEN;
 }
 
+uint64_t
+stream_progress_at (const stream_t *self)
+{
+    return self->progress_at;
+}
+
 const char *
 stream_fault (const stream_t *self)
 {
@@ -724,6 +736,25 @@ stream_settle (stream_t *self, int wait_ms)
     }
 }
 
+//  Reads until a message is complete. Returns false if the data runs out before that.
+static bool
+s_read_message (stream_t *self, int wait_ms)
+{
+    for (bool has_read = false;; has_read = true) {
+        bool is_complete = s_parse (self);
+        bool is_partial = !is_complete && (self->frames_count || self->conn.in.size > self->conn.scanned);
+        bool has_report = self->conn.peer.has_progress;
+        self->conn.peer.has_progress = false;
+        if (has_report || (has_read && is_partial))
+            self->progress_at = wait_clock ();
+        if (is_complete)
+            return true;
+        //  A transfer can last for seconds, and must not keep the caller from its deadline.
+        if (self->state != S_OPEN || !s_read (self, has_read ? 0 : wait_ms))
+            return false;
+    }
+}
+
 bool
 stream_receive (stream_t *self, zmq_msg_t *frame, bool *more, int wait_ms)
 {
@@ -731,9 +762,8 @@ stream_receive (stream_t *self, zmq_msg_t *frame, bool *more, int wait_ms)
     if (!self->complete || self->partial) {
         if (self->state != S_OPEN && !s_advance (self, wait_ms))
             return false;
-        while (!s_parse (self))
-            if (self->state != S_OPEN || !s_read (self, wait_ms))
-                return false;
+        if (!s_read_message (self, wait_ms))
+            return false;
     }
     if (self->verified.is_proxied && self->next == 0 && s_is_cluster_refusal (self)) {
         s_drop_frames (self);

@@ -92,6 +92,11 @@ uint64_t
 bool
     stream_is_open (const stream_t *self);
 
+//  When a transfer on the present connection last advanced: a part of a message or a progress report arrived.
+//  It is on wait_clock, or 0 if there was none.
+uint64_t
+stream_progress_at (const stream_t *self);
+
 //  Why the last attempt to connect was refused; NULL: it was not.
 const char *
     stream_fault (const stream_t *self);

@@ -13,7 +13,8 @@
      | OPT_oversize | OPT_peek | OPT_whole | OPT_origin)
 
 //  Every operation accepts these.
-#define OPT_COMMON (OPT_INTERNAL | OPT_session | OPT_ack | OPT_deadline | OPT_sent | OPT_attach | OPT_must)
+#define OPT_COMMON                                                                                           \
+    (OPT_INTERNAL | OPT_session | OPT_ack | OPT_deadline | OPT_sent | OPT_attach | OPT_must | OPT_announce)
 
 typedef struct {
     option_set_t honored; // Besides OPT_COMMON

@@ -3,8 +3,8 @@
 //  passed to it.
 //
 //  A client's message becomes a group of records. Each is kept, sent to its owner, and sent again when it was
-//  refused, when the owner changes, and when no reply arrives. Writes bear a session, so that none runs
-//  twice.
+//  refused, when the owner changes, and when neither a reply nor a sign of progress arrives. Writes bear a
+//  session, so that none runs twice.
 //
 //  Most requests never need a record, because their first attempt is part of a batch (forward_batch.c).
 //
@@ -96,6 +96,9 @@ typedef struct {
     //  Discards the bodies for that storage actor that the network is failing to deliver, so that they cannot
     //  arrive later. May be NULL.
     void (*discard_stuck) (void *arg, node_id_t node, uint32_t actor);
+    //  When a transfer to or from that storage actor last advanced, or 0. No request is sent again while
+    //  one does, because it or its reply may be part of the transfer or wait behind it. May be NULL.
+    uint64_t (*progress_at) (void *arg, node_id_t node, uint32_t actor);
 } forward_port_t;
 
 //  NULL without memory. The caller owns it.

@@ -7,10 +7,6 @@
 #define S_HOPS_MAX 4      // Consecutive MOVED replies that are followed at once
 #define S_RETRY_MOST 1000 // Longest pause that a TRYAGAIN can request, in milliseconds
 
-//  A primary answers a large write only after it has sent the value to its backups, probably over links that
-//  are as slow as ours. So the router allows this many times the duration of its own transfer.
-#define S_TRANSFERS 3
-
 //  ------------------------------------------------------------------------------------------------
 //  Ending records
 
@@ -409,33 +405,22 @@ forward_give (forward_t *self, uint64_t number, bytes_t raw, uint64_t now)
         self->stats.late++;
 }
 
-//  Postpones the retry of a record that may be part of a large transfer, or whose reply may be, because the
-//  retry would only repeat that transfer. The record may also have been lost, so there is still one retry
-//  before the deadline. Returns false if the record is due now.
+//  Lets a record wait for as long as a transfer on its connection advances, because a retry would only repeat
+//  that transfer or wait behind it. Returns false if the record is due now.
 static bool
 s_await_transfer (forward_t *self, forward_record_t *record, uint64_t now)
 {
-    uint64_t reserve = 2 * self->config.silence;
-    if (record->state != RECORD_SENT)
+    uint64_t until = record_transfer_until (self, record);
+    if (now >= until)
         return false;
-    if (now + reserve >= record_until (record)) {
-        bool waits = record->has_last_retry;
-        record->has_last_retry = record->is_large && record->write;
-        if (waits)
-            record_wake (self, record, record_until (record));
-        return waits;
+    //  A watch would ask for the same changes again, and might never get them.
+    if (record->late && now >= record_until (record) && now < record->wait_until + TRANSFER_MOST_MS) {
+        record->deadline = until;
+        record->late (record->owner, now);
     }
-    bool is_slicing = self->port.is_slicing
-                      && self->port.is_slicing (self->port.arg, record->sent_to, record->sent_actor);
-    if (!is_slicing && now >= record->retry_after)
+    if (now >= record_until (record))
         return false;
-    if (!is_slicing)
-        record_wake (self, record, sooner (record->retry_after, record_until (record) - reserve));
-    else if (record->is_large && record->write) {
-        record->retry_after += S_TRANSFERS * TRANSFER_CHECK_MS;
-        record_wake (self, record, now + TRANSFER_CHECK_MS);
-    } else
-        record_wake (self, record, now + self->config.silence);
+    record_wake (self, record, until);
     return true;
 }
 
@@ -445,6 +430,8 @@ forward_wake (forward_t *self, uint64_t now)
     bool has_waiters = false;
     while (self->wakes.count && self->wakes.timers[0]->at <= now) {
         forward_record_t *record = record_at (self, 0);
+        if (s_await_transfer (self, record, now))
+            continue;
         if (now >= record_until (record)) {
             if (record->is_behind)
                 record_renew_deadline (self, record, now);
@@ -452,8 +439,6 @@ forward_wake (forward_t *self, uint64_t now)
                 s_expire (self, record, now);
             continue;
         }
-        if (s_await_transfer (self, record, now))
-            continue;
         if (record->state == RECORD_SENT) {
             record->tries += record->tries < UINT8_MAX;
             record->again = true;

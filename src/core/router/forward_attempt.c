@@ -70,3 +70,14 @@ record_note_sent (forward_t *self, forward_record_t *record, const target_t *tar
     bool sent_once = !record->policy.is_retried || record->mark == FORWARD_PARKED;
     record_wake (self, record, sent_once ? record->deadline : now + (self->config.silence << shift));
 }
+
+uint64_t
+record_transfer_until (const forward_t *self, const forward_record_t *record)
+{
+    if (record->state != RECORD_SENT || !self->port.progress_at)
+        return 0;
+    uint64_t at = record->detour
+                      ? self->port.progress_at (self->port.arg, record->detour, FORWARD_ROUTER)
+                      : self->port.progress_at (self->port.arg, record->sent_to, record->sent_actor);
+    return at ? at + self->config.silence : 0;
+}

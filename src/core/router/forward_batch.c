@@ -23,8 +23,8 @@
 
 //  The router acts on these options, or replaces them.
 #define S_ROUTER_OPTIONS                                                                                     \
-    (OPT_session | OPT_ack | OPT_after | OPT_deadline | OPT_fwd | OPT_relayed | OPT_attach | OPT_epoch       \
-     | OPT_park | OPT_read | OPT_wait | OPT_detach | OPT_origin)
+    (OPT_session | OPT_ack | OPT_after | OPT_deadline | OPT_fwd | OPT_relayed | OPT_attach | OPT_announce    \
+     | OPT_epoch | OPT_park | OPT_read | OPT_wait | OPT_detach | OPT_origin)
 
 typedef struct {
     hash_link_t link;      // By lane

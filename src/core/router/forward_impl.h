@@ -22,7 +22,7 @@ table_hash (uint64_t one, uint64_t other)
     return hash ^ hash >> 32;
 }
 
-#define TRANSFER_CHECK_MS 100 // How often a large write checks whether its slices are still being sent
+#define TRANSFER_MOST_MS 120000 // How long after its wait a watch may still be waiting for a transfer
 
 typedef struct forward_record forward_record_t;
 typedef TAILQ_HEAD (forward_records, forward_record) forward_records_t;
@@ -195,6 +195,9 @@ typedef enum { SESSION_OWNER_NONE, SESSION_OWNER_CLIENT, SESSION_OWNER_ROUTER } 
 typedef void (record_done_fn) (forward_t *self, void *owner, unsigned status, bytes_t value, const char *why,
                                uint64_t now);
 
+//  Says that such a record has passed its deadline, but stays in flight because of a transfer.
+typedef void (record_late_fn) (void *owner, uint64_t now);
+
 struct forward_record {
     hash_link_t link; // By mark and wire id
     TAILQ_ENTRY (forward_record) in_order, in_due;
@@ -204,6 +207,7 @@ struct forward_record {
     group_t *group;       // NULL for a POLL of this router,
     record_done_fn *done; // which has these two instead
     void *owner;
+    record_late_fn *late; // May be NULL
     fanout_t *sum; // The sum that it is a part of, or NULL
     uint64_t client_id;
     uint64_t serial; // Its order of arrival
@@ -214,7 +218,6 @@ struct forward_record {
     uint64_t margin;         // record_until
     uint64_t wait_until;     // A blocking record may wait at the primary until then
     uint64_t skip_until;     // by_cursor: until then empty pages are skipped
-    uint64_t retry_after;    // A large write is not sent again before then
     uint64_t epoch;          // Of the partition, when it was sent
     uint64_t refused_since;  // First UNAVAILABLE in a row; 0: none
     uint64_t ack;            // From the client, with its session
@@ -223,6 +226,7 @@ struct forward_record {
     uint64_t cursor;         // SCAN through all partitions
     uint64_t stride;         // split_cursor
     node_id_t sent_to, hint; // hint: from MOVED; 0: as in the view
+    node_id_t detour;        // The member through whose router it was last sent, or 0
     uint32_t sent_actor, hint_actor;
     uint32_t partition;
     uint32_t unknown; // Sendings without a reply
@@ -254,7 +258,6 @@ struct forward_record {
     bool is_behind;        // It waits for earlier records of its connection, so its deadline is suspended
     bool keeps_deadline;   // An earlier record has failed, so its deadline is not suspended any more
     bool was_held;
-    bool has_last_retry;   // It is a large write that was sent again because its deadline is near
     bool is_resendable;    // It is in forward_t.locks
     bool awaits_window;    // It is large, and was delayed for earlier large records
     bool parks;            // Its primary has offered to keep it until a locked key is free
@@ -457,6 +460,9 @@ record_set_id (forward_t *self, forward_record_t *record, uint64_t id);
 void
 record_note_sent (forward_t *self, forward_record_t *record, const target_t *target, uint32_t message,
                   uint64_t now);
+//  Returns the time until which a transfer explains that a record has no reply. It may be in the past.
+uint64_t
+record_transfer_until (const forward_t *self, const forward_record_t *record);
 //  Starts self->body. is_mixed: its requests may come from several clients.
 void
 body_begin (forward_t *self, const target_t *target, bool is_mixed);
@@ -552,6 +558,7 @@ typedef struct {
     uint64_t wait, timeout;
     bool slow;
     record_done_fn *done;
+    record_late_fn *late; // NULL: the poll ends at its deadline even during a transfer
     void *owner;
 } poll_request_t;
 forward_record_t *

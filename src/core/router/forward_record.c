@@ -46,7 +46,7 @@ static bool
 s_is_own_option (bytes_t name, const forward_record_t *record)
 {
     static const char *const s_names[] = { "session", "ack",  "deadline", "fwd",  "attach", "epoch",
-                                           "relayed", "park", "after",    "sent", "origin" };
+                                           "relayed", "park", "after",    "sent", "origin", "announce" };
     for (size_t at = 0; at < sizeof s_names / sizeof s_names[0]; at++)
         if (bytes_equal (name, bytes_str (s_names[at])))
             return true;
@@ -279,6 +279,7 @@ record_send_poll (forward_t *self, const poll_request_t *request, uint64_t now)
     wire_add_named_uint (data, "count", request->count);
     const forward_record_t model = { .done = request->done,
                                      .owner = request->owner,
+                                     .late = request->late,
                                      .mark = request->wait ? FORWARD_PARKED : 0,
                                      .deadline = now + request->timeout,
                                      .wait_until = now + request->wait,

@@ -249,8 +249,10 @@ s_fill (forward_t *self, const target_t *target, bool relayed, uint64_t now, boo
 }
 
 static void
-s_note_sent (forward_t *self, forward_record_t *record, const target_t *target, uint64_t now)
+s_note_sent (forward_t *self, forward_record_t *record, const target_t *target, node_id_t detour,
+             uint64_t now)
 {
+    record->detour = detour;
     self->stats.sent++;
     record_note_sent (self, record, target, body_number (self), now);
 }
@@ -333,9 +335,8 @@ s_send_large (forward_t *self, target_t *target, node_id_t detour, uint64_t now)
         return;
     }
     self->stats.bodies++;
-    s_note_sent (self, record, target, now);
-    record->retry_after = record->wake.at + transfer_ms;
-    record_wake (self, record, record->write ? now + TRANSFER_CHECK_MS : record->retry_after);
+    s_note_sent (self, record, target, detour, now);
+    record_wake (self, record, record->wake.at + transfer_ms);
 }
 
 static void
@@ -362,7 +363,7 @@ s_send_target (forward_t *self, target_t *target, uint64_t now)
             record = TAILQ_FIRST (&target->due);
             TAILQ_REMOVE (&target->due, record, in_due);
             if (taken)
-                s_note_sent (self, record, target, now);
+                s_note_sent (self, record, target, detour, now);
             else
                 record_delay (self, record, now + RETRY_FIRST_MS);
             if (!taken && !record->policy.is_retried) { // A retry could change the order

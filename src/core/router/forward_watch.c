@@ -524,6 +524,17 @@ s_lacks_disk_to_open (const watch_reader_t *reader)
     return bytes_strip_prefix (&why, "the disk ");
 }
 
+//  An error would discard the changes that are arriving, and the next request would fetch them again.
+static void
+s_extend_for_transfer (const forward_t *self, watcher_t *watcher, uint64_t now)
+{
+    const watch_reader_t *polling = watch_source_reader (&watcher->source);
+    if (now < watcher->deadline || polling->failure || now >= watcher->until + TRANSFER_MOST_MS)
+        return;
+    uint64_t until = watch_reader_transfer_until (self, polling);
+    watcher->deadline = until > now ? until : watcher->deadline;
+}
+
 //  Replies to the watcher's request if possible. Otherwise it sends the missing polls, and sets the timer.
 static void
 s_advance (forward_t *self, watcher_t *watcher, uint64_t now)
@@ -550,6 +561,7 @@ s_advance (forward_t *self, watcher_t *watcher, uint64_t now)
     //  Polls that are sent with a reply run while the client reads it
     if (!source->feed && !(replies && is_immediate && !watcher->commits.gate))
         watch_reader_poll (self, reader, watcher->until > now, now);
+    s_extend_for_transfer (self, watcher, now);
     const watch_reader_t *polling = watch_source_reader (source);
     uint64_t next = sooner (now < watcher->until ? watcher->until : watcher->deadline,
                             sooner (watcher->confirm_by, source->verify_at));

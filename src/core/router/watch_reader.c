@@ -188,6 +188,28 @@ s_poll_done (forward_t *self, void *owner, unsigned status, bytes_t value, const
     s_free_poll (self, &reader->sent, poll, now);
 }
 
+//  A record_late_fn. The reply may hold changes, so the watch must not claim to be up to date meanwhile.
+static void
+s_poll_late (void *owner, uint64_t now)
+{
+    poll_t *poll = owner;
+    for (uint32_t at = 0; at < poll->count; at++)
+        poll->reader->states[poll->spans[at]] &= (uint8_t) ~S_CHECKED;
+    watch_reader_wake (poll->reader, now);
+}
+
+uint64_t
+watch_reader_transfer_until (const forward_t *self, const watch_reader_t *reader)
+{
+    uint64_t latest = 0;
+    const poll_t *poll;
+    TAILQ_FOREACH (poll, &reader->sent, link) {
+        uint64_t until = poll->record ? record_transfer_until (self, poll->record) : 0;
+        latest = until > latest ? until : latest;
+    }
+    return latest;
+}
+
 //  Sends a poll for the spans in a list. False: there is no room for it.
 static bool
 s_send_poll (forward_t *self, watch_reader_t *reader, const uint16_t *spans, uint32_t count, bool may_wait,
@@ -224,6 +246,7 @@ s_send_poll (forward_t *self, watch_reader_t *reader, const uint16_t *spans, uin
                                .timeout = parks ? timeout : self->config.deadline,
                                .slow = reader->phase == WATCH_IN_SNAPSHOT,
                                .done = s_poll_done,
+                               .late = s_poll_late,
                                .owner = poll };
     poll->record = record_send_poll (self, &request, now);
     if (!poll->record) {

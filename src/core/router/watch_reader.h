@@ -94,4 +94,8 @@ watch_reader_wake (watch_reader_t *reader, uint64_t at);
 uint64_t
 watch_gather_ms (uint32_t changes);
 
+//  Returns the time until which a transfer explains that a poll has no reply. It may be in the past.
+uint64_t
+watch_reader_transfer_until (const forward_t *self, const watch_reader_t *reader);
+
 #endif

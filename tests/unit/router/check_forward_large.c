@@ -116,35 +116,23 @@ TEST (the_memory_for_a_body_is_prepared_over_several_turns)
     net_all_gone ();
 }
 
-TEST (a_transfer_postpones_a_retry_but_not_until_the_deadline)
+TEST_LOOP (a_request_is_sent_again_only_when_a_transfer_has_stopped, 0, 2)
 {
     net->lose_requests = 1;
-    net->is_slicing = true;
-    s_put_large (S_ID (1, 1), 4, S_LARGE);
-    owners_pass (net, 3500);
-    ck_assert_uint_eq (net->large_bodies, 1);
-    owners_pass (net, 1000);
+    net->progress_until = net->now + 3000;
+    s_put_large (S_ID (1, 1), 4, _i ? S_LARGE : 1);
+    owners_pass (net, 3499);
+    ck_assert_uint_eq (forward_stats (net->forward)->resent, 0);
+    owners_pass (net, 2);
     ck_assert (s_is_stored (S_ID (1, 1)));
 }
 
-TEST (a_slow_transfer_leaves_the_primary_time_to_replicate_the_value)
+TEST (a_transfer_does_not_extend_the_deadline_of_a_write)
 {
     net->lose_requests = 1;
-    net->is_slicing = true;
+    net->progress_until = UINT64_MAX;
     s_put_large (S_ID (1, 1), 4, S_LARGE);
-    owners_pass (net, 1000);
-    net->is_slicing = false;
-    owners_pass (net, 2000);
+    owners_pass (net, 5001);
+    ck_assert_uint_eq (owners_answer (net, "", S_ID (1, 1))->status, ZGRID_MAYBE);
     ck_assert_uint_eq (net->large_bodies, 1);
-    owners_pass (net, 1000);
-    ck_assert (s_is_stored (S_ID (1, 1)));
-}
-
-TEST (a_slow_large_write_is_repeated_only_once_before_its_deadline)
-{
-    net->lose_requests = 100;
-    net->is_slicing = true;
-    s_put_large (S_ID (1, 1), 4, S_LARGE);
-    owners_pass (net, 4950);
-    ck_assert_uint_eq (net->large_bodies, 2);
 }

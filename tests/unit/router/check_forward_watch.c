@@ -127,6 +127,19 @@ TEST (a_waiting_request_wakes_only_for_its_prefix_and_is_not_resent)
     s_expect ("");
 }
 
+TEST (a_slow_reply_is_fetched_once_and_the_watch_is_not_called_current_meanwhile)
+{
+    s_open ("k", 0);
+    ck_assert_int_eq (s_next (2500, 10), -1);
+    unsigned polls = s_polls;
+    s_transfer_until = s_rig.moment.now + 20000;
+    s_put ("k", "large");
+    s_run (19000);
+    ck_assert (s_got.count == 0 && s_polls == polls);
+    s_run (1000);
+    ck_assert_str_eq (s_got.changes, "put k=large");
+}
+
 TEST (checkpoints_bring_a_fresh_cursor_when_other_keys_fill_the_history)
 {
     const options_t options = { .given = OPT_wait | OPT_checkpoints, .wait = 60000 };

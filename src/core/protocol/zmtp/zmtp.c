@@ -32,6 +32,9 @@ static const uint8_t s_member[] = "\x05READY\x0bSocket-Type\0\0\0\x06"
 static const uint8_t s_initiate_for_key[] = "\10INITIATE" S_KEY_WANTED;
 static const uint8_t s_ready_with_key[] = "\5READY" S_KEY_GIVEN;
 
+#define S_PROGRESS_PING "\4PING\0\0progress"
+#define S_PROGRESS_PONG "\4PONGprogress"
+
 //  Socket types of ZMTP 2
 enum { S_OLD_PUB = 1, S_OLD_SUB = 2, S_OLD_REQ = 3, S_OLD_DEALER = 5, S_OLD_ROUTER = 6 };
 
@@ -467,17 +470,37 @@ s_write_seal (zmtp_t *self, buf_t *out, unsigned flags, bytes_t content)
     out->size += content.size + CURVE_SEAL;
 }
 
+static void
+s_write_open_command (zmtp_t *self, buf_t *out, bytes_t command)
+{
+    if (self->sealed)
+        s_write_seal (self, out, S_SEALED_COMMAND, command);
+    else
+        s_write_command (out, command.data, command.size);
+}
+
+void
+zmtp_ask_for_progress (zmtp_t *self, buf_t *out)
+{
+    s_write_open_command (self, out, bytes_of (S_PROGRESS_PING, sizeof S_PROGRESS_PING - 1));
+}
+
+void
+zmtp_report_progress (zmtp_t *self, buf_t *out)
+{
+    s_write_open_command (self, out, bytes_str (S_PROGRESS_PONG));
+}
+
 bool
 zmtp_command (zmtp_t *self, bytes_t command, buf_t *out)
 {
+    self->wants_progress |= bytes_equal (command, bytes_of (S_PROGRESS_PING, sizeof S_PROGRESS_PING - 1));
+    self->has_progress |= bytes_equal (command, bytes_str (S_PROGRESS_PONG));
     if (out && bytes_has_prefix (command, "\4PING") && command.size >= 7) {
         uint8_t pong[5 + 16] = "\4PONG";
         size_t context = command.size - 7 < 16 ? command.size - 7 : 16; // Behind its time to live
         memcpy (pong + 5, command.data + 7, context);
-        if (self->sealed)
-            s_write_seal (self, out, S_SEALED_COMMAND, bytes_of (pong, 5 + context));
-        else
-            s_write_command (out, pong, 5 + context);
+        s_write_open_command (self, out, bytes_of (pong, 5 + context));
     }
     return !bytes_has_prefix (command, "\5ERROR");
 }

@@ -29,6 +29,8 @@ typedef struct {
     bool is_sub;    // It is one
     bool only_sub;  // Server: the client must be a SUB or XSUB, and is_sub is set from the start
     bool claims_member; // Server: the client says that it is a member of the cluster
+    bool wants_progress; // Server: the client has asked for progress reports
+    bool has_progress;   // Client: a progress report has arrived. The owner clears it
     curve_t *curve; // Keys, or NULL; belongs to the owner
 } zmtp_t;
 
@@ -95,6 +97,15 @@ zmtp_unseal (zmtp_t *self, uint8_t *data, zmtp_frame_t *frame);
 //  False: the peer ends the connection.
 bool
 zmtp_command (zmtp_t *self, bytes_t command, buf_t *out);
+
+//  Progress reports tell a client that a late reply is delayed by a transfer, and is not lost. The client
+//  asks for them once on an open connection, with a PING that has a certain context. The server then repeats
+//  its PONG at this interval during a transfer. Older servers and ZeroMQ proxies answer only once.
+#define ZMTP_PROGRESS_MS 100
+void
+zmtp_ask_for_progress (zmtp_t *self, buf_t *out);
+void
+zmtp_report_progress (zmtp_t *self, buf_t *out);
 
 //  The server no longer waits for the client's READY to learn whether it is a SUB: it is none. True if there
 //  is something to send.

@@ -82,6 +82,13 @@ zmtp_conn_unsent (const zmtp_conn_t *self)
     return self->out.size - self->written;
 }
 
+//  After a scan that found no complete message: true if a part of one has arrived.
+static inline bool
+zmtp_conn_has_partial (const zmtp_conn_t *self)
+{
+    return self->in.size > self->begin;
+}
+
 //  Records that `size` bytes from `written` on have been sent. An empty buffer larger than `keep` is freed.
 void
 zmtp_conn_wrote (zmtp_conn_t *self, size_t size, size_t keep);

@@ -208,14 +208,17 @@ final class Follower<K, V> {
             : feed.request(operations.name(), waits ? WAIT : 0, options);
         request.timeout = grid.background.timeout;
         grid.sockets.run(request);
+        long limit = sent + POLL_LIMIT;
         for (deliverReasons(); !request.isTold(); deliverReasons()) {
-            pollWasLate = waits && Sockets.now() - sent >= POLL_LIMIT;
+            //  During a transfer, a new request would fetch the same changes again.
+            if (waits && Sockets.now() >= limit) limit = Math.max(limit, grid.sockets.transferUntil(request));
+            pollWasLate = waits && Sockets.now() >= limit;
             //  A request that was sent before a call of sync proves nothing to it, so there is no use in waiting.
             if (isOver() || pollWasLate || waits && syncsRequested.get() != syncs) {
                 grid.sockets.abandon(request);
                 return;
             }
-            request.park((waits ? sent + POLL_LIMIT - Sockets.now() : WAIT * 2) * 1_000_000);
+            request.park((waits ? limit - Sockets.now() : WAIT * 2) * 1_000_000);
         }
         if (request.status != Status.OK) throw Retries.reasonOf(request);
         boolean opening = feed == null;

@@ -20,6 +20,7 @@ final class Link {
     List<byte[]> out = new ArrayList<>();
     long since; // When it began to connect
     long heardAt;
+    long transferUntil = Long.MIN_VALUE; // Until then, a transfer on this connection explains missing replies
     long shunnedUntil;
     int shuns;
     long pushes; // Number of the last push INVALIDATE
@@ -29,5 +30,16 @@ final class Link {
 
     Link(String endpoint) {
         this.endpoint = endpoint;
+    }
+
+    /** Whether something has arrived since then, other than a transfer that has stalled. */
+    boolean isHeardSince(long time) {
+        return heardAt > time && heardAt + Machine.SILENCE > transferUntil;
+    }
+
+    /** Whether one of these requests is part of a slow transfer here, so that a return to its owner would resend it. */
+    boolean isCarrying(List<Request> requests, long now) {
+        return transferUntil > now && requests.stream().anyMatch(request -> request.slot >= 0 && !request.parks()
+            && (request.sentAt + Machine.SILENCE <= now || request.data.length > Machine.BODY));
     }
 }

@@ -27,17 +27,18 @@ import zgrid.Request.State;
  */
 final class Machine {
     static final long NEVER = Long.MAX_VALUE / 4;
-    private static final int SILENCE = 500; // Without a reply for so long, a request is lost; then 2, 4, 8 times
+    static final int SILENCE = 500; // Without a reply for so long, a request is lost; then 2, 4, 8 times
     static final int LEARN_ISOLATED = 1000; // While the router has no quorum
     static final int CONNECT_MIN = 5000; // A connection attempt gets the timeout, but at least this long
     private static final int LEARN_SILENCE = 250;
+    private static final int TRANSFER_MAX = 120_000; // The longest time for which a transfer keeps a CHANGES open
     private static final int LEARN_PAUSE = 100; // Between two questions for routes
     private static final int LEARN_AGAIN = 10000; // While in use
     //  While a LOCK waits, because its silence does not show whether the router is alive
     private static final int LEARN_WAITING = 1500;
     private static final int SHUN = 2000; // An owner that was silent is avoided for so long
     private static final int BATCH = 256; // Requests in a message: more gain nothing
-    private static final int BODY = 1 << 20; // Bytes in a message, unless a single request is larger
+    static final int BODY = 1 << 20; // Bytes in a message, unless a single request is larger
     private static final int CHARGE = 128; // Bytes of a WITH record, and of the options that Runs adds
 
     /** Requests of a slot that wait for another attempt. */
@@ -214,6 +215,8 @@ final class Machine {
                 if (Wire.isBody(data, 2)) replies(link, data, 5); // One short message: the usual case
             } else {
                 List<List<byte[]>> messages = frames.feed(data);
+                if (frames.takeProgress()) link.transferUntil = now + SILENCE;
+                if (link.state == Link.State.CONNECTING && frames.open) frames.askForProgress();
                 byte[] answer = frames.answer();
                 if (answer.length > 0) {
                     link.out.add(answer);
@@ -250,7 +253,7 @@ final class Machine {
         now = at;
         if (lookAt <= now) look();
         if (learnAt <= now) learn();
-        if (askedAt + LEARN_SILENCE <= now) {
+        if (routerSilentAt() <= now) {
             askedAt = NEVER;
             search.begin(true);
         }
@@ -265,7 +268,12 @@ final class Machine {
 
     /** When tick has something to do next. */
     long nextAt() {
-        return Math.min(Math.min(Math.min(lookAt, laterAt), Math.min(learnAt, askedAt + LEARN_SILENCE)), search.due);
+        return Math.min(Math.min(Math.min(lookAt, laterAt), Math.min(learnAt, routerSilentAt())), search.due);
+    }
+
+    /** The probes wait behind a transfer, like any other request. */
+    private long routerSilentAt() {
+        return Math.max(askedAt + LEARN_SILENCE, router == null ? Long.MIN_VALUE : router.transferUntil);
     }
 
     //  ------------------------------------------------------------------------------------------------
@@ -568,6 +576,7 @@ final class Machine {
         link.out = new ArrayList<>();
         link.queue = new ArrayList<>();
         link.pushes = 0;
+        link.transferUntil = Long.MIN_VALUE;
         onInvalidate.accept(null);
         if (router == link) {
             router = null;
@@ -705,6 +714,9 @@ final class Machine {
         all.addAll(polls.values());
         for (Request request : all) {
             if (request.state == State.DONE) continue;
+            long transferUntil = request.state == State.FLYING ? request.link.transferUntil : Long.MIN_VALUE;
+            if (request.poll && "CHANGES".equals(request.record[0])) // Its watch would ask for the same changes again
+                request.deadline = Math.max(request.deadline, Math.min(transferUntil, request.sentAt + TRANSFER_MAX));
             if (request.deadline <= now || denied) {
                 giveUp(request);
                 continue;
@@ -713,6 +725,7 @@ final class Machine {
             if (request.state == State.FLYING) {
                 long late = request.sentAt + ((long) SILENCE << Math.min(request.losses, 3));
                 if (request.poll) late += request.patience();
+                late = Math.max(late, transferUntil);
                 if (late <= now) late = overdue(request);
                 due = Math.min(due, late);
                 if (request.kind == Kind.WAITS) due = Math.min(due, checkRouter());
@@ -732,6 +745,8 @@ final class Machine {
         if (link.state == Link.State.CONNECTING || link.state == Link.State.OPEN && link.unverified)
             lookAtAttempt(link);
         if (link.shunnedUntil == 0) return;
+        if (link.shunnedUntil <= now && router != null && router.isCarrying(flyingAt(router), now))
+            link.shunnedUntil = now + SILENCE;
         if (link.shunnedUntil <= now) {
             link.shunnedUntil = 0;
             reroute();
@@ -757,7 +772,7 @@ final class Machine {
         Link link = request.link;
         if (request.kind == Kind.UNGUARDED) return NEVER;
         if (request.poll && askedAt == NEVER && !search.active) learnSoon(); // It may have hung during the wait
-        if (request.kind == Kind.WAITS || link.heardAt > request.sentAt) {
+        if (request.kind == Kind.WAITS || link.isHeardSince(request.sentAt)) {
             if (request.kind != Kind.WAITS && request.losses > 0) search.begin(false);
             lost(request);
         } else if (link != router) shun(link);

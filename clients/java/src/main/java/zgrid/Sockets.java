@@ -238,6 +238,18 @@ final class Sockets {
         }
     }
 
+    /** Returns the time until which a transfer explains that a request has no reply. It may be in the past. */
+    long transferUntil(Request request) {
+        lock.lock();
+        try {
+            if (request.state == Request.State.DONE) return now() + 1; // Its caller is about to be told
+            return request.state == Request.State.FLYING ? request.link.transferUntil : Long.MIN_VALUE;
+        } finally {
+            lock.unlock();
+            drive(); // Sends what was submitted while the lock was held
+        }
+    }
+
     /** Whether the client has stopped accepting calls. */
     boolean isClosed() {
         return closing || closed;

@@ -100,6 +100,7 @@ final class Wire {
         private final String mechanism;
         boolean open;
         boolean greeted;
+        private boolean hasReport; // A progress report has arrived
         private List<byte[]> rest = new ArrayList<>(); // Pieces that hold no whole frame
         private long size;
         private long wanted; // Bytes until the next frame is complete
@@ -131,6 +132,18 @@ final class Wire {
             answer.write(4);
             answer.write(command.length);
             answer.writeBytes(command);
+        }
+
+        /** Asks the server to repeat its PONG while a transfer delays replies. */
+        void askForProgress() {
+            say("PING", "\0\0progress");
+        }
+
+        /** Whether the bytes that were fed last contain a progress report, or end within a message. */
+        boolean takeProgress() {
+            boolean hasProgress = hasReport || open && !clean();
+            hasReport = false;
+            return hasProgress;
         }
 
         /** Nothing is incomplete. */
@@ -216,6 +229,7 @@ final class Wire {
                 throw new Broken(safety.user() == null ? "handshake rejected: " + latin(body, 7, body.length)
                     : REFUSED);
             else if (name.equals("PING")) say("PONG", latin(body, 7, Math.min(23, body.length)));
+            else if (name.equals("PONG") && latin(body, 5, body.length).equals("progress")) hasReport = true;
         }
     }
 }

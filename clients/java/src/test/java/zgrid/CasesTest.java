@@ -279,6 +279,7 @@ public final class CasesTest {
         private final Map<Request, String> requests = new LinkedHashMap<>();
         private final Map<String, List<Object>> did = new LinkedHashMap<>();
         private final Near near = new Near();
+        private final List<String> askedForProgress = new ArrayList<>();
 
         private void did(String what, Object one) {
             did.computeIfAbsent(what, name -> new ArrayList<>()).add(one);
@@ -311,6 +312,7 @@ public final class CasesTest {
         }
 
         private void take(String endpoint, byte[] data) {
+            if (Wire.latin(data, 0, data.length).contains("\4\17\4PING\0\0progress")) askedForProgress.add(endpoint);
             Wire.Frames frames = new Wire.Frames("DEALER", Safety.NONE);
             frames.greeted = frames.open = true;
             for (List<byte[]> parts : frames.feed(data)) {
@@ -363,7 +365,10 @@ public final class CasesTest {
                     if (one.getValue().equals(step.get("cancel"))) machine.abandon(one.getKey(), now);
             } else if (step.get("open") != null) machine.receive(machine.links.get(step.get("open")), READY, now);
             else if (step.get("close") != null) machine.closed(machine.links.get(step.get("close")), "it ended", now);
-            else if (step.get("reply") != null) reply(machine.links.get(step.get("reply")), list(step.get("records")),
+            else if (step.get("progress") instanceof String endpoint) {
+                check(askedForProgress.contains(endpoint), "the request for progress reports");
+                machine.receive(machine.links.get(endpoint), Wire.latin("\4\15\4PONGprogress"), now);
+            } else if (step.get("reply") != null) reply(machine.links.get(step.get("reply")), list(step.get("records")),
                 step.get("half") != null);
             else if (step.get("wait") != null) pass((Long) step.get("wait"));
             else expect((Map<?, ?>) step.get("expect"));
