@@ -415,8 +415,11 @@ TEST (a_move_without_a_disk_does_not_wait_forever_for_an_unreachable_primary)
 TEST (a_move_keeps_a_replica_while_the_check_lacks_memory)
 {
     s_open (S_MOVED, true);
+    s_set_row (2, 3);
+    s_pass (1000);
     s_copies.cut[1][0] = true;
-    s_replace (S_MOVED);
+    s_set_row (3, 0);
+    s_pass (1000);
     s_copies.cut[1][0] = false;
     mem_fail_at (1);
     s_pass (15 * s_copies.storage[1]->config.silence);
