@@ -281,9 +281,9 @@ s_is_covered (const view_t *view, const part_t *row)
     return view_live (view, row) >= view_copies (view);
 }
 
-//  Others do without this copy. One that this member has brought along is a head start, for it may soon learn
-//  (durability 21). Any other one is kept only while it may be the last (durability 16), or until it has been
-//  compared with its primary.
+//  The partition continues without this replica. If its member has restarted or was silent, it will probably
+//  get the partition back, so the data is kept for a while (durability 21). Any other replica is kept only
+//  while it may be the last (durability 16), or until it has been compared with its primary.
 static void
 s_set_aside (storage_t *self, partition_t *part, const part_t *row, bool brought, uint64_t now)
 {
@@ -303,8 +303,11 @@ s_set_aside (storage_t *self, partition_t *part, const part_t *row, bool brought
     resync_base_on_leave (self, part, brought, now);
     diverged_on_leave (self, part);
     part->recovery->contents.is_unjudged = brought;
-    bool is_needed = brought ? is_head_start
-                             : self->logs.halt < HALT_FULL && !s_is_covered (self->cluster.view, row);
+    bool may_return = brought
+                          ? is_head_start
+                          : self->replication->was_suspected && part->recovery->base != RESYNC_FROM_NOTHING;
+    bool is_needed = may_return
+                     || (!brought && self->logs.halt < HALT_FULL && !s_is_covered (self->cluster.view, row));
     bool kept = brought ? self->config.returns : usable;
     kept = kept && (is_needed || contents_check_keeps_surplus (self, part));
     kept = diverged_detect (self, part, row) || kept;
@@ -315,7 +318,7 @@ s_set_aside (storage_t *self, partition_t *part, const part_t *row, bool brought
         part->recovery->has_holes = true;
     }
     part->recovery->commit = part->commit;
-    part->keep_until = is_head_start ? now + REPLICA_AHEAD : now;
+    part->keep_until = may_return ? now + REPLICA_AHEAD : now;
     part->follower.matched = part->follower.commit = part->commit;
 }
 
