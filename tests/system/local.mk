@@ -202,6 +202,7 @@ CLUSTER_TESTS = tests/system/check_cluster_kill.py tests/system/check_cluster_ki
 CLUSTER_TESTS += tests/system/check_bank.py
 CLUSTER_TESTS += tests/system/check_blocked_ports.py tests/system/check_blocked_ports_all.py
 CLUSTER_TESTS += tests/system/check_empty_maps.py
+CLUSTER_TESTS += tests/system/check_returning_members.py
 CLUSTER_TESTS += tests/system/check_hidden_entries.py
 CLUSTER_TESTS += tests/system/check_protected_maps.py
 CLUSTER_TESTS += tests/system/check_keep_command.py
