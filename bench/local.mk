@@ -53,7 +53,7 @@ bench_watch_SOURCES = bench/watch.c
 bench_watch_LDADD = libzgrid-core.la $(SODIUM_LIBS) $(ZMQ_LIBS)
 EXTRA_DIST += bench/README.md bench/run bench/clients bench/clients.mjs bench/Clients.java bench/go/go.mod bench/go/go.sum \
     bench/go/main.go bench/stalls bench/large-commands bench/copying bench/failover bench/queue-kills bench/sentinel \
-    bench/transactions bench/native-queue bench/moves bench/disks bench/restart bench/rolling-restart bench/scripts bench/tls bench/verify bench/endurance \
+    bench/transactions bench/native-queue bench/moves bench/disks bench/pause bench/restart bench/rolling-restart bench/scripts bench/tls bench/verify bench/endurance \
     bench/harness/__init__.py bench/harness/bad_input.py bench/harness/bench.py bench/harness/c_client.py \
     bench/harness/copies.py bench/harness/cpu.py bench/harness/deployments.py bench/harness/document.py \
     bench/harness/members.py \
