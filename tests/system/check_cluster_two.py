@@ -51,7 +51,8 @@ def scenario():
             #  Without its other member's help the smaller one still serves alone
             (b if home == ids[0] else a).kill()
             other = a if home == ids[0] else b
-            check(put(other, b"k", b"still") == zgp.OK, "the one that remains does not serve")
+            status = put(other, b"k", b"still")
+            check(status == zgp.OK, "the one that remains does not serve: status %d" % status)
     return "two clusters stay two"
 
 

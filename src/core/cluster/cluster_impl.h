@@ -487,7 +487,7 @@ void
 //  True for a member with persistence that is stopping, or has been away for less than cluster.return_wait.
 bool
     coordinator_awaits (const cluster_t *self, const member_t *member);
-//  The same for any missing member. One without a data directory has its replicas only if it was just silent.
+//  The same for any missing member, even one that is quarantined or has its replicas only in memory.
 bool
     coordinator_hopes_for (const cluster_t *self, const member_t *member);
 //  A member does not answer, or its process has ended: the coordinator checks it soon.

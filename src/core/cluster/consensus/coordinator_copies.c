@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "cluster/cluster_impl.h"
 #include "cluster/placement/plan.h"
+#include "protocol/feature.h"
 
 #define S_BLOCKED_ENOUGH 8
 #define S_BYTE_MOVES 8      // Moves for balancing bytes that one draft begins, because each takes a search
@@ -207,19 +208,23 @@ s_placement (draft_t *draft)
 //  ------------------------------------------------------------------------------------------------
 //  Steps
 
-//  Durability 21: the member that had the missing copy, if it has just restarted or been heard again; else 0.
+static bool
+s_has_just_returned (const cluster_t *self, const member_t *member)
+{
+    const peer_t *peer = peer_find (self, member->id);
+    return peer && peer->coord.returned_at && self->now - peer->coord.returned_at < self->config.timing.forget
+           && member_takes_replicas (member) && member->weight > 0;
+}
+
+//  Returns the member that has lost its replica of the partition, if it has just restarted or been heard
+//  again. It probably still has the data (durability 21). Otherwise returns 0.
 static node_id_t
 s_returned (const moving_t *moving, uint32_t partition)
 {
     const cluster_t *self = moving->draft->cluster;
-    const view_t *view = moving->draft->view;
     node_id_t node = self->coord.former[partition];
-    const member_t *member = node ? view_member (view, node) : NULL;
-    const peer_t *peer = member ? peer_find (self, node) : NULL;
-    bool back = peer && peer->coord.returned_at
-                && self->now - peer->coord.returned_at < self->config.timing.forget
-                && member_takes_replicas (member) && member->weight > 0;
-    return back && !s_barred (self, partition, node) ? node : 0;
+    const member_t *member = node ? view_member (moving->draft->view, node) : NULL;
+    return member && s_has_just_returned (self, member) && !s_barred (self, partition, node) ? node : 0;
 }
 
 //  A learner discards what it has, so a standby learns only if no other member can.
@@ -256,7 +261,7 @@ s_learn (moving_t *moving, uint32_t partition, bool is_missing)
     node_id_t node = placement_learner (moving->placement, partition),
               returned = s_returned (moving, partition);
     uint32_t most = s_moves_max (moving);
-    if (!node)
+    if (!node && !returned)
         return;
     if (returned) {
         node = returned;
@@ -277,6 +282,26 @@ s_learn (moving_t *moving, uint32_t partition, bool is_missing)
     ++*learns;
     if (moving->loads)
         loads_add (moving->loads, partition, view_member (draft->view, node));
+}
+
+//  True if a returned member's replica has been rebuilt elsewhere, and may move back. Balancing would give
+//  that member other partitions, which it would have to fetch in full.
+static bool
+s_may_move_back (const moving_t *moving, uint32_t partition)
+{
+    const view_t *view = moving->draft->view;
+    return view->level >= FEATURE_JOINT_JUMP && !view->moves_paused && !view->parts[partition].pinned
+           && s_returned (moving, partition);
+}
+
+//  The replica that took its place has joined last.
+static void
+s_move_back (moving_t *moving, uint32_t partition)
+{
+    part_t *part = &moving->draft->view->parts[partition];
+    s_learn (moving, partition, false);
+    if (part->learner)
+        part->replaced = part->reps[part->reps_count - 1];
 }
 
 //  Requests the planned handover of a partition, once until it is done or has failed.
@@ -371,8 +396,11 @@ s_drop_surplus (moving_t *moving, uint32_t partition)
     node_id_t node = placement_surplus (moving->placement, partition);
     if (!node)
         s_hand_over (moving, partition);
-    else if (part_raise (draft, partition))
+    else if (part_raise (draft, partition)) {
         part_remove (part, node);
+        if (s_is_quarantined (draft->view, node))
+            draft->cluster->coord.former[partition] = node;
+    }
 }
 
 //  True if the partition's missing replicas are left to members that are expected back. One that has
@@ -415,7 +443,12 @@ static void
 s_heal (moving_t *moving, uint32_t partition)
 {
     draft_t *draft = moving->draft;
-    const part_t *part = &draft->view->parts[partition];
+    part_t *part = &draft->view->parts[partition];
+    node_id_t returned = s_returned (moving, partition);
+    //  The returned member will be in sync much sooner than one that fetches everything.
+    if (part->learner && returned && part->learner != returned && !part->replaced
+        && part_raise (draft, partition))
+        part->learner = 0;
     if (part->learner || s_is_being_handed_over (draft->view, part)) {
         moving->waits = true;
         return;
@@ -429,6 +462,8 @@ s_heal (moving_t *moving, uint32_t partition)
         s_learn (moving, partition, true);
     else if (part->reps_count > moving->copies)
         s_drop_surplus (moving, partition);
+    else if (s_may_move_back (moving, partition))
+        s_move_back (moving, partition);
     else if (!moving->missing)
         s_even (moving, partition);
 }
@@ -454,19 +489,19 @@ s_step_all (moving_t *moving)
 //  ------------------------------------------------------------------------------------------------
 //  Whether there is anything to do
 
-//  Remembers whose copy a partition lacks. Another coordinator does not know it, and treats the member like
-//  any other.
+//  Remembers whose replica a partition has lost, as opposed to one that was moved. Another coordinator does
+//  not know it, and treats the member like any other.
 static void
 s_note_former (draft_t *draft, uint32_t partition, bool missing)
 {
     const part_t *before = &draft->base->parts[partition], *part = &draft->view->parts[partition];
     node_id_t *former = &draft->cluster->coord.former[partition];
-    for (unsigned index = 0; before->epoch != part->epoch && index < before->reps_count; index++) {
-        const member_t *member = view_member (draft->view, before->reps[index]);
-        if (member && !part_has (part, member->id))
-            *former = member->id;
-    }
-    if (!missing || part_has (part, *former))
+    for (unsigned index = 0; before->epoch != part->epoch && index < before->reps_count; index++)
+        if (missing && !part_has (part, before->reps[index]))
+            *former = before->reps[index];
+    const member_t *member = *former ? view_member (draft->view, *former) : NULL;
+    if (!member || part_has (part, *former)
+        || !(missing || member->status == MEMBER_SUSPECT || s_has_just_returned (draft->cluster, member)))
         *former = 0;
 }
 
@@ -488,6 +523,7 @@ s_look (moving_t *moving)
         }
         bool missing = s_lasting (view, part) < moving->copies;
         s_note_former (draft, partition, missing);
+        missing = missing || s_may_move_back (moving, partition);
         moving->missing |= missing;
         needs |= missing || part->learner || part->reps_count != moving->copies;
     }

@@ -251,7 +251,7 @@ consensus_abstains (const cluster_t *self)
 bool
 coordinator_awaits (const cluster_t *self, const member_t *member)
 {
-    return member_starts (member) && coordinator_hopes_for (self, member);
+    return member_starts (member) && !member->quarantined && coordinator_hopes_for (self, member);
 }
 
 bool
@@ -261,6 +261,5 @@ coordinator_hopes_for (const cluster_t *self, const member_t *member)
     const peer_t *peer = is_away ? peer_find (self, member->id) : NULL;
     //  The time is not set yet if it becomes SUSPECT with this draft
     uint64_t waited = peer && peer->coord.suspect_at ? self->now - peer->coord.suspect_at : 0;
-    return peer && !member->witness && waited < self->config.return_wait && !member->quarantined
-           && !LEFT_OUT (return_wait);
+    return peer && !member->witness && waited < self->config.return_wait && !LEFT_OUT (return_wait);
 }

@@ -35,7 +35,7 @@ contents_check_allows_discard (storage_t *self, partition_t *part, uint64_t now)
 bool
 contents_check_keeps_surplus (const storage_t *self, partition_t *part);
 
-//  Asks about a batch that has not been answered, and keeps a leaving member in the view until the replica has
+//  Asks about an unanswered batch, and keeps a leaving member in the view until the replica has
 //  been checked or saved. Call it regularly for each replica outside the in-sync set.
 void
 contents_check_tick (storage_t *self, partition_t *part, uint64_t now);

@@ -310,6 +310,23 @@ TEST_LOOP (only_a_rebuild_that_would_evict_waits_for_the_missing_member, 0, 2)
     ck_assert_uint_gt (s_learners, 0);
 }
 
+TEST (a_returned_member_gets_its_own_partitions_back)
+{
+    s_begin (4);
+    unsigned away = (grid_coordinator (&s_grid) + 1) % 4;
+    bool had[S_PARTITIONS];
+    for (uint32_t partition = 0; partition < S_PARTITIONS; partition++)
+        had[partition] = s_holds (away, partition);
+    s_grid.nodes[away].cut = true;
+    s_run (4);
+    ck_assert_uint_eq (s_count (away), 0);
+    s_grid.nodes[away].cut = false;
+    s_run (10);
+    for (uint32_t partition = 0; partition < S_PARTITIONS; partition++)
+        ck_assert (s_holds (away, partition) == had[partition]);
+    s_expect_rest ();
+}
+
 TEST_CASE ("by hand", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
 
 TEST_LOOP (a_moved_partition_stays_until_it_is_unpinned, 0, 2)
