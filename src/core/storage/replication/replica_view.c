@@ -436,9 +436,9 @@ s_set_logging (storage_t *self, partition_t *part, const part_t *row)
     part->primary.misses_replica = row->reps_count < view_copies (self->cluster.view);
     bool logs = part->primary.others_count || part->standby || self->logs.watch || self->config.durable
                 || row->sealed || part->primary.misses_replica;
-    primary_set_state (&part->primary, logs ? PRIMARY_STREAMING : PRIMARY_UNLOGGED);
-    if (!logs)
+    if (!logs || part->primary.state == PRIMARY_UNLOGGED) // Unlogged writes leave the log behind
         oplog_reset (&part->log, part->sequence);
+    primary_set_state (&part->primary, logs ? PRIMARY_STREAMING : PRIMARY_UNLOGGED);
 }
 
 void
@@ -605,6 +605,9 @@ storage_set_view (storage_t *self, const view_t *view, uint64_t now)
             replica_apply_row (self, part, row, now);
         else if (part->role == ROLE_PRIMARY || replica_is_candidate (part))
             s_refresh_copies (self, part);
+        //  The last member gets no new epoch when the others are forgotten, and would never trim its log.
+        if (alone && part->role == ROLE_PRIMARY && part->primary.misses_replica)
+            s_set_logging (self, part, row);
         replica_share (self, part);
     }
     limits_refresh (self);

@@ -192,3 +192,25 @@ TEST (a_former_primary_cannot_undo_a_destroy)
     s_remove (1, true);
     ck_assert_uint_eq (s_rejoin (1), S_KEYS);
 }
+
+//  Its first writes bypass the log, because no other member could hold a replica.
+TEST (a_primary_keeps_a_backlog_only_while_it_misses_a_replica)
+{
+    s_has_disks = false;
+    storage_config_t config = s_config ();
+    copies_open_settled (&s_copies, 2, 2, &config);
+    s_copies.view->copies = 1;
+    s_remove (2, false);
+    s_write (OP_PUT, 1);
+    const partition_t *part = s_copies.storage[0]->partitions;
+    ck_assert (!primary_logs_writes (&part->primary));
+    s_copies.view->copies = 2;
+    s_rejoin (2);
+    ck_assert_uint_eq (part->commit, part->sequence);
+    s_remove (2, true);
+    s_write (OP_PUT, 2);
+    ck_assert_uint_eq (part->log.count, 1);
+    s_copies.view->members_count = 1;
+    copies_publish (&s_copies, 0);
+    ck_assert (!primary_logs_writes (&part->primary));
+}
