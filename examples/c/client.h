@@ -16,8 +16,7 @@ typedef struct {
 } client_t;
 
 //  Moves to the next member. A new socket has no queued requests or late replies, and retries a rejected key.
-static void client_reconnect (client_t *self) {
-    zsock_destroy (&self->dealer);
+static void client_connect (client_t *self) {
     self->dealer = zsock_new (ZMQ_DEALER);
     zsock_set_immediate (self->dealer, 1); //  Never queue a request for a member that is not connected.
     zsock_set_sndtimeo (self->dealer, 50);
@@ -31,19 +30,19 @@ static void client_reconnect (client_t *self) {
 
 //  Sends a request once, and returns its status. Each attempt gets more time, and signals do not shorten it.
 static uint64_t client_attempt (client_t *self, uint64_t id, msgpack_sbuffer *request, int64_t waited) {
+    if (!self->dealer) client_connect (self);
     int64_t deadline = zclock_mono () + 250 + waited / 4;
     while (zmq_send (zsock_resolve (self->dealer), request->data, request->size, 0) < 0)
         if (zclock_mono () > deadline) return TIMEOUT;
-    const msgpack_object *reply; //  The push [0, "LARGE", size] comes before a large reply.
-    for (size_t size = request->size, at = 3;; size = reply[2].via.u64, at = 3) {
+    for (size_t size = request->size, at = 3;; at = 3) {
         deadline = zclock_mono () + 500 + waited + (size < 7500000 ? (int64_t) size / 500 : 15000);
         for (zframe_destroy (&self->body); !(self->body = zframe_recv (self->dealer));)
             if (zclock_mono () > deadline) return MAYBE;
         msgpack_unpack_next (&self->reply, (char *) zframe_data (self->body), zframe_size (self->body), &at);
-        const msgpack_object *record = &self->reply.data;
-        if (record->type != MSGPACK_OBJECT_ARRAY || record->via.array.size < 3) return MAYBE;
-        reply = record->via.array.ptr;
+        const msgpack_object record = self->reply.data, *reply = record.via.array.ptr;
+        if (record.type != MSGPACK_OBJECT_ARRAY || record.via.array.size < 3) return MAYBE;
         if (reply[1].type != MSGPACK_OBJECT_STR) return reply[0].via.u64 == id ? reply[1].via.u64 : MAYBE;
+        size = reply[2].via.u64; //  The push [0, "LARGE", size] comes before a large reply.
     }
 }
 
@@ -81,7 +80,6 @@ static zframe_t *client_find_session (const msgpack_object *hello) {
 static const msgpack_object *client_request (client_t *self, const char *words[4]) {
     uint64_t id = ++self->last_id;
     int64_t start = zclock_mono ();
-    if (!self->dealer) client_reconnect (self);
     for (bool in_doubt = false; zclock_mono () - start < 20000; zclock_sleep (50)) {
         if (!self->session && !streq (words[0], "HELLO")) {
             self->session = client_find_session (client_request (self, (const char *[4]) { "HELLO" }));
@@ -95,7 +93,7 @@ static const msgpack_object *client_request (client_t *self, const char *words[4
         in_doubt |= status == MAYBE;
         if (status == SESSION_EXPIRED) zframe_destroy (&self->session);
         if (status == SESSION_EXPIRED && in_doubt) break; //  A new session could apply the write again.
-        client_reconnect (self);
+        zsock_destroy (&self->dealer);
     }
     return NULL;
 }

@@ -17,11 +17,7 @@ static double now () { return double (std::chrono::steady_clock::now ().time_sin
 
 class Client {
   public:
-    explicit Client (const std::string &list) {
-        std::istringstream stream (list + ",");
-        for (std::string endpoint; std::getline (stream, endpoint, ',');) endpoints.push_back (endpoint);
-        reconnect ();
-    }
+    explicit Client (const std::string &list) : endpoints (list) { reconnect (); }
 
     //  The value is valid until the next request. Every attempt has the same ID, so a write is applied only once.
     std::pair<int, msgpack::object> request (const std::string &op, const Text &map = {}, const Text &key = {},
@@ -30,8 +26,7 @@ class Client {
         for (bool in_doubt = false; now () - start < 20; reconnect ()) {
             if (!session && op != "HELLO") request ("HELLO").second.as<Fields> ().at ("session").convert (session);
             options["session"] = session ? msgpack::object (std::string_view (*session)) : msgpack::object ();
-            options["ack"] = msgpack::object (id);
-            options["announce"] = msgpack::object (true);
+            options.insert ({ { "ack", msgpack::object (id) }, { "announce", msgpack::object (true) } });
             std::ostringstream body ("ZG\1", std::ios::ate);
             msgpack::pack (body, std::tie (id, op, map, key, value, options));
             const auto [status, result] = attempt (id, zmq::message_t (body.str ()), now () - start);
@@ -58,7 +53,8 @@ class Client {
             if (option == "ZMQ_CURVE_PUBLICKEY") socket.set (zmq::sockopt::curve_publickey, key);
             if (option == "ZMQ_CURVE_SECRETKEY") socket.set (zmq::sockopt::curve_secretkey, key);
         }
-        const std::string &endpoint = endpoints[turn++ % endpoints.size ()];
+        const std::string endpoint = endpoints.substr (0, endpoints.find (','));
+        endpoints = (endpoints + "," + endpoint).substr (endpoint.size () + 1); //  It moves to the end of the list.
         if (zmq_connect (socket.handle (), endpoint.c_str ()) < 0 && errno != EINTR) throw zmq::error_t ();
     }
 
@@ -78,11 +74,11 @@ class Client {
     }
 
     enum { MAYBE = 9, TIMEOUT = 14, SESSION_EXPIRED = 15 }; //  Statuses 10 to 15 mean "not executed, try again".
-    std::vector<std::string> endpoints;
+    std::string endpoints; //  Separated by commas
     zmq::context_t context;
     zmq::socket_t socket;
     msgpack::object_handle reply;
-    uint64_t last_id = 0, turn = 0;
+    uint64_t last_id = 0;
     Text session;
 };
 

@@ -3,11 +3,9 @@
 //! For authentication, set `ZGRID_CURVE=$(zgrid keys show --z85)`.
 // SPDX-License-Identifier: MPL-2.0
 use serde_value::Value;
-use std::time::{Duration, Instant};
-use std::{collections::BTreeMap, env, io, thread};
+use std::{collections::BTreeMap, env, io, thread, time::Duration, time::Instant};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
-type Push = (u8, String, usize, u8, ());
 type Fields = BTreeMap<String, Value>;
 const MAYBE: u32 = 9;
 const TIMEOUT: u32 = 14;
@@ -69,8 +67,8 @@ impl Client {
         let receive = |size| within(0.5 + waited + (size as f64 / 500_000.0).min(15.0), || socket.recv_bytes(0));
         let sent = within(0.25 + waited / 4.0, || socket.send(body, 0));
         let first = sent.and_then(|()| receive(body.len())); // The push [0, "LARGE", size] precedes a large reply.
-        let push = first.as_ref().and_then(|body| rmp_serde::from_slice::<Push>(body.get(3..)?).ok());
-        let received = push.map_or(first, |(_, _, size, _, ())| receive(size));
+        let push = first.as_ref().and_then(|body| rmp_serde::from_slice(body.get(3..)?).ok());
+        let received = push.map_or(first, |(_, _, size, _, ()): (u8, String, usize, u8, ())| receive(size));
         self.socket = Some(socket);
         match received.and_then(|body| rmp_serde::from_slice::<(u64, u32, Value, u64, Value)>(body.get(3..)?).ok()) {
             Some((number, status, value, _, _)) if number == id => Ok((status, value)),
@@ -89,13 +87,12 @@ fn main() -> Result<()> {
     let list = env::args().nth(1).unwrap_or_else(|| "tcp://127.0.0.1:3320".into());
     let mut client = Client { endpoints: list.split(',').map(String::from).collect(), ..Client::default() };
     for line in io::stdin().lines().filter(|line| !matches!(line, Ok(text) if text.trim().is_empty())) {
-        match client.request(&line?.split_whitespace().collect::<Vec<_>>(), Fields::new())? {
-            (status, Value::Unit) => println!("status {status}"),
-            (status, Value::Bytes(bytes)) => println!("status {status} value {}", String::from_utf8_lossy(&bytes)),
-            (status, value) => match value.clone().deserialize_into::<i64>() {
-                Ok(number) => println!("status {status} value {number}"),
-                Err(_) => println!("status {status} value {value:?}"),
-            },
+        let (status, value) = client.request(&line?.split_whitespace().collect::<Vec<_>>(), Fields::new())?;
+        match (value.clone().deserialize_into::<i64>(), value) {
+            (_, Value::Unit) => println!("status {status}"),
+            (_, Value::Bytes(bytes)) => println!("status {status} value {}", String::from_utf8_lossy(&bytes)),
+            (Ok(number), _) => println!("status {status} value {number}"),
+            (_, value) => println!("status {status} value {value:?}"),
         }
     }
     Ok(())
