@@ -3,6 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
 
+#include "cluster/membership/recovery.h"
 #include "protocol/feature.h"
 #include "protocol/status.h"
 #include "sim_procedure.h"
@@ -225,6 +226,12 @@ const procedure_t procedure_adopt_twice = {
     (WITH (operator) | WITH (checks) | WITH (disks) | WITH (mishaps) | WITH (calls) | WITH (zones))
 
 static bool
+s_may_lose_writes (const sim_t *sim)
+{
+    return !(sim->plan.ingredients & ~S_ALLOW_LOSS) || sim->plan.ingredients & WITH (returners);
+}
+
+static bool
 s_is_doomed (const operator_t *self, node_id_t id)
 {
     return self->slots >> process_of (self->sim, id)->slot & 1;
@@ -265,8 +272,7 @@ s_choose_majority (operator_t *self)
     for (uint32_t at = 0; at <= view->voters_count / 2u; at++)
         self->slots |=
             UINT64_C (1) << process_of (sim, view->voters[(first + at) % view->voters_count])->slot;
-    bool may_lose = s_all_have_disks (sim)
-                    && (!(sim->plan.ingredients & ~S_ALLOW_LOSS) || sim->plan.ingredients & WITH (returners));
+    bool may_lose = s_all_have_disks (sim) && s_may_lose_writes (sim);
     bool loses = false, has_data_member = false;
     for (uint32_t partition = 0; partition < view->partitions; partition++)
         loses |= s_loses_partition (self, partition);
@@ -287,13 +293,35 @@ s_destroy_majority (operator_t *self)
     return true;
 }
 
+//  Sometimes the survivors lose power too.
+static bool
+s_restart_survivors (operator_t *self)
+{
+    sim_t *sim = self->sim;
+    if (!s_all_have_disks (sim) || !s_may_lose_writes (sim) || !chance_of (self->chance, 0.4))
+        return true;
+    for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++)
+        if (process_at (sim, slot)) {
+            s_switch_off (self, process_at (sim, slot));
+            process_start (sim, slot);
+        }
+    return true;
+}
+
+static uint64_t
+s_view_version (const process_t *process)
+{
+    const view_t *view = recovery_newest_view (process->cluster);
+    return view ? view->version : 0;
+}
+
 static process_t *
 s_find_newest_survivor (const operator_t *self)
 {
     process_t *best = NULL;
     for (uint32_t slot = 0; slot < self->sim->plan.slots_max; slot++) {
         process_t *process = process_at (self->sim, slot);
-        if (process && process->view && (!best || process->view->version > best->view->version))
+        if (process && s_view_version (process) > (best ? s_view_version (best) : 0))
             best = process;
     }
     return best;
@@ -349,11 +377,12 @@ s_may_force_quorum (sim_t *sim)
     return !sim->plan.memory_limit && !sim->plan.full;
 }
 
-const procedure_t procedure_force_quorum = { "force a quorum", s_may_force_quorum, true,
-                                             .steps = { operator_await_settled, s_force_needlessly,
-                                                        s_recover_needlessly, s_destroy_majority,
-                                                        s_force_quorum, s_recover_partitions, s_write,
-                                                        s_switch_all_on, operator_await_settled, s_read } };
+const procedure_t procedure_force_quorum = {
+    "force a quorum", s_may_force_quorum, true,
+    .steps = { operator_await_settled, s_force_needlessly, s_recover_needlessly, s_destroy_majority,
+               s_restart_survivors, s_force_quorum, s_recover_partitions, s_write, s_switch_all_on,
+               operator_await_settled, s_read }
+};
 
 //  The majority is cut off first, so it continues with a history that the survivors never see.
 static bool
@@ -387,6 +416,6 @@ s_write_at_majority (operator_t *self)
 
 const procedure_t procedure_force_quorum_and_return = {
     "force a quorum, after which the lost members return", s_all_have_disks, true,
-    .steps = { s_cut_off_majority, s_write_at_majority, s_force_quorum, s_recover_partitions, s_write,
-               s_switch_all_on, operator_await_settled, s_read }
+    .steps = { s_cut_off_majority, s_write_at_majority, s_restart_survivors, s_force_quorum,
+               s_recover_partitions, s_write, s_switch_all_on, operator_await_settled, s_read }
 };

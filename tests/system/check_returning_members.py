@@ -1,7 +1,8 @@
 #!/usr/bin/python3 -B
 """check_returning_members: a member that returns neither overrules the cluster nor copies all its data again. The scenarios
-are a forced quorum, a pause of a member of a full cache, and a copy of a data directory that is adopted twice. The members
-use persistence, and in the last two also authentication. Arguments select scenarios.
+are a forced quorum, one that is forced by a restarted survivor, a pause of a member of a full cache, and a copy of a data
+directory that is adopted twice. The members use persistence, and except in the first also authentication. Arguments select
+scenarios.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -75,6 +76,32 @@ def forced_quorum():
         check(saved == len(visits), "%d of the lost site's %d writes were saved" % (saved, len(visits)))
 
 
+def restarted_survivor():
+    """Power fails everywhere, and only one machine boots again: first a voter, then a member that does not vote."""
+    orders, force = keys(b"order", 30), ("recover", "--force-quorum", "--accept-data-loss")
+    for members, sync in (3, "second"), (4, "always"):
+        sets = {**SETTINGS, "storage.sync": sync, "cluster.voters": 3, "cluster.restart_wait": "5m"}
+        with SecuredSite(members=members, sets=sets, profile="lan") as site:
+            site.serve()
+            write(site, "n1", orders, b"open")
+            state = site.newest()
+            name = next(name for name in site.names if (name in state["voters"]) == (members == 3))
+            held = [key for key in orders if name in site.tool("owner", key.decode()).partition("copies:")[2]]
+            site.end(*site.names)
+            node = site.begin(name)
+            wait("the survivor waits for a quorum", lambda: "waiting for voters" in site.said(name), 20)
+            server = "--server", "tcp://%s:%d" % (node.host, node.client_port), "--timeout", "2s", "--key"
+            check("its view version is" in tool(*server, site.admin_key, "status", code=3), "status lacks the view version")
+            check("admin" in tool(*server, site.app_key, *force, code=5), "the refusal does not name the permission")
+            tool(*server, site.admin_key, *force)
+            node.ready()
+            wait("partitions are lost", lambda: site.newest()["health"]["lost"], 20)
+            site.tool("recover", "--all", "--accept-data-loss")
+            kept = count(site, name, held, b"open")
+            check(0 < kept == len(held), "the survivor returns %d of its %d entries" % (kept, len(held)))
+            write(site, name, orders, b"paid")
+
+
 def pause():
     value = os.urandom(10000)
     with SecuredSite(sets={**SETTINGS, "memory.entries": 1000, "memory.policy": "lru"}, profile="lan") as site:
@@ -119,7 +146,7 @@ def second_adoption():
         check(count(site, "n1", keys(b"key"), b"value") == len(keys(b"key")), "keys are missing")
 
 
-SCENARIOS = {scenario.__name__: scenario for scenario in (forced_quorum, pause, second_adoption)}
+SCENARIOS = {scenario.__name__: scenario for scenario in (forced_quorum, restarted_survivor, pause, second_adoption)}
 
 
 def play():

@@ -107,6 +107,9 @@ cluster_receive (cluster_t *self, bytes_t body, uint64_t now)
     }
     if (head.from == self->id)
         return; // Its own address is among the seeds
+    peer_t *sender = head.cluster == self->cluster ? peer_find (self, head.from) : NULL;
+    if (sender)
+        sender->liveness.message_at = self->now;
     while (self->state <= CLUSTER_MEMBER) {
         uint32_t count;
         peer_type_t type = peer_next (&reader, &count);

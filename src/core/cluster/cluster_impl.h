@@ -109,6 +109,7 @@ typedef struct {
     uint64_t deaf;                // How long it had been without a lease, by its last heartbeat
     uint64_t fresh_at;            // The latest reading of our clock that it has echoed
     uint64_t met_at;              // Its last MEET or answer to one, or 0
+    uint64_t message_at;          // Its last message of any kind, or 0
     uint64_t lives_at;            // Its last heartbeat as a process that the view lists, or 0
     uint64_t loading_since, loading_at; // Its first and latest LOADING since it last ran, or 0
     uint64_t starts, restarted_at; // Its start number, and when this node saw that change; 0 if it has not

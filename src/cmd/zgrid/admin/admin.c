@@ -11,6 +11,8 @@
 #include "cmd/zgrid/command_line/removal.h"
 #include "cmd/zgrid/command_line/commands.h"
 
+#define RECOVER_WARNING "recover will discard any entries that only the lost replicas had"
+
 static struct {
     bool all, refound, accept_data_loss;
     const char *node;
@@ -154,15 +156,8 @@ s_recover_all (tool_t *self)
     return EXIT_DONE;
 }
 
-COMMAND (recover, HELP_ADMIN + 9, 0, 1,
-         "PARTITION --accept-data-loss | recover --all --accept-data-loss | recover --force-quorum "
-         "--accept-data-loss",
-         "Recover from lost partitions or a lost quorum", .examples = "recover 7 --accept-data-loss",
-         OPTIONS (FLAG ("all", s_options.all, "Recover all lost partitions"),
-                  FLAG ("force-quorum", s_options.refound,
-                        "Force a new quorum with this server as the only voter", .alias = "refound"),
-                  FLAG ("accept-data-loss", s_options.accept_data_loss,
-                        "Confirm that the lost replicas' data is discarded permanently")))
+static int
+s_check_recover (const tool_t *tool)
 {
     if (s_options.refound + s_options.all + (tool->operand_count == 1) != 1)
         return tool_complain (tool, "recover requires one of a partition number, --all and --force-quorum");
@@ -170,9 +165,62 @@ COMMAND (recover, HELP_ADMIN + 9, 0, 1,
         return tool_complain (
             tool,
             "this permanently discards the lost replicas' data; rerun with --accept-data-loss to confirm");
-    removal_announce (tool, "recover will discard any entries that only the lost replicas had");
+    return EXIT_DONE;
+}
+
+static int
+s_force_quorum (tool_t *tool)
+{
+    return cluster_carry_out (tool, (const char *[]) { "refound", "accept-data-loss" }, 2);
+}
+
+//  A restarted member refuses HELLO until it has a quorum, so only a lazy client can send it the request.
+//  `reason` starts with the endpoint of that member.
+static int
+s_recover_while_starting (tool_t *tool, const char *reason)
+{
+    const char *end = strstr (reason, ": this member is waiting for a quorum");
+    if (!s_options.refound || !end)
+        return tool_report (tool, ZGRID_TIMEOUT, reason);
+    int code = s_check_recover (tool);
+    if (code != EXIT_DONE)
+        return code;
+    char endpoint[256];
+    snprintf (endpoint, sizeof endpoint, "%.*s", (int) (end - reason), reason);
+    zgrid_client_options_t options = tool->client_options;
+    if (options.cluster && *options.cluster)
+        return tool_report (tool, ZGRID_TIMEOUT,
+                            "a member that is waiting for a quorum cannot confirm its cluster's name; check "
+                            "its address, and repeat the command without the name in the URL");
+    if (!options.endpoints || options.endpoints == tool->endpoint) // A URL also has the credentials
+        options.endpoints = endpoint;
+    options.lazy = true;
+    int status = zgrid_client_new (&tool->client, &options);
+    if (status != ZGRID_OK)
+        return tool_fail (tool, status, NULL);
+    tool_warn (tool, "in the cluster at %s, " RECOVER_WARNING, endpoint);
+    code = s_force_quorum (tool);
+    zgrid_client_destroy (&tool->client);
+    return code;
+}
+
+COMMAND (recover, HELP_ADMIN + 9, 0, 1,
+         "PARTITION --accept-data-loss | recover --all --accept-data-loss | recover --force-quorum "
+         "--accept-data-loss",
+         "Recover from lost partitions or a lost quorum", .examples = "recover 7 --accept-data-loss",
+         .while_starting = s_recover_while_starting,
+         OPTIONS (FLAG ("all", s_options.all, "Recover all lost partitions"),
+                  FLAG ("force-quorum", s_options.refound,
+                        "Force a new quorum with this server as the only voter", .alias = "refound"),
+                  FLAG ("accept-data-loss", s_options.accept_data_loss,
+                        "Confirm that the lost replicas' data is discarded permanently")))
+{
+    int code = s_check_recover (tool);
+    if (code != EXIT_DONE)
+        return code;
+    removal_announce (tool, RECOVER_WARNING);
     if (s_options.refound)
-        return cluster_carry_out (tool, (const char *[]) { "refound", "accept-data-loss" }, 2);
+        return s_force_quorum (tool);
     if (s_options.all)
         return s_recover_all (tool);
     int64_t number;

@@ -9,6 +9,7 @@
 #include "cluster/cluster_impl.h"
 #include "protocol/feature.h"
 #include "cluster/membership/recovery.h"
+#include "forced_quorum.h"
 #include "map_admin.h"
 #include "master_choice.h"
 #include "cluster/placement/master_role.h"
@@ -775,21 +776,11 @@ s_send (cluster_t *self, admin_t *admin)
 static void
 s_refound (cluster_t *self, admin_t *admin)
 {
-    //  A SUSPECT member has no lease even if the quorum is there.
-    if (self->leased_until > self->now
-        || (self->known && view_quorum (self->known->view, cluster_hears, self))) {
-        s_settle (self, admin, ZGRID_MISMATCH,
-                  "the cluster still has a quorum, so there is nothing to recover");
-        return;
-    }
-    const edition_t *newest = self->known;
-    if (self->reg.accepted && (!newest || self->reg.accepted->view->version > newest->view->version))
-        newest = self->reg.accepted;
-    if (!newest || self->state != CLUSTER_MEMBER) {
-        s_settle (self, admin, ZGRID_UNAVAILABLE, "this node is not a member of a cluster");
-        return;
-    }
-    if (consensus_refound (self, newest->view)) {
+    const char *why;
+    unsigned refusal = forced_quorum_check (self, &why);
+    if (refusal != ZGRID_OK)
+        s_settle (self, admin, refusal, why);
+    else if (consensus_refound (self, recovery_newest_view (self))) {
         cluster_event (self, EVENT_ADMIN, UINT32_MAX, self->id, "refound accept-data-loss");
         s_settle (self, admin, ZGRID_OK, "");
     } else

@@ -279,6 +279,9 @@ consensus_refound (cluster_t *self, const view_t *from)
     if (!view)
         return false;
     forced_quorum_fork_partitions (self, view);
+    //  The operator has given up the missing members, so no partition waits for them (cluster.restart_wait).
+    if (!self->listed)
+        self->alone_until = self->now;
     view->version += CLUSTER_LEFT_VERSIONS;
     view->cfg++;
     view->voters_count = 1;

@@ -9,6 +9,10 @@
 
 #include "cluster/cluster_impl.h"
 
+//  Returns ZGRID_OK if this member may force a quorum now. Otherwise, it returns the refusal and sets `why`.
+unsigned
+forced_quorum_check (const cluster_t *self, const char **why);
+
 //  Call it for the view from which this member continues, while that still lists the former voters.
 void
 forced_quorum_fork_partitions (cluster_t *self, view_t *view);

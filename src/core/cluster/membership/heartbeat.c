@@ -96,6 +96,19 @@ s_has_only_voter_restarted (const view_t *before, const view_t *view)
     return was && member_starts (was) != member_starts (view_member (view, was->id));
 }
 
+//  A member that does not vote stores few views, but a quorum may be forced from the last of them. That view
+//  must have the current voters and maps, and be less than CLUSTER_LEFT_VERSIONS versions behind.
+static bool
+s_is_worth_storing (const view_t *before, const view_t *view)
+{
+    const uint64_t interval = CLUSTER_LEFT_VERSIONS / 4;
+    return !s_same_members (before, view) || s_has_only_voter_restarted (before, view)
+           || before->cfg != view->cfg || before->version / interval != view->version / interval
+           || before->maps_count != view->maps_count
+           || (view->maps_count
+               && memcmp (before->maps, view->maps, view->maps_count * sizeof *view->maps) != 0);
+}
+
 static void
 s_update_swim (cluster_t *self, const view_t *before, const view_t *view)
 {
@@ -197,9 +210,7 @@ heartbeat_learn (cluster_t *self, edition_t *edition)
     self->known_at = self->now;
     s_note_gone (self, old, edition->view);
     s_follow_addresses (self, old, edition->view);
-    if (!old
-        || (!votes
-            && (!s_same_members (old, edition->view) || s_has_only_voter_restarted (old, edition->view))))
+    if (!old || (!votes && s_is_worth_storing (old, edition->view)))
         reg->unkept = true; // After a restart it has to know whom to ask
     if (old && edition->view->level > old->level)
         reg->unkept = true; // The data directory must be marked for the records of the new level

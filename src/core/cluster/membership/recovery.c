@@ -203,6 +203,15 @@ recovery_check_listed (cluster_t *self)
     self->generation_at = self->leased_at = self->heartbeat_at = self->now;
 }
 
+const view_t *
+recovery_newest_view (const cluster_t *self)
+{
+    const edition_t *newest = self->known, *accepted = self->reg.accepted;
+    if (accepted && (!newest || accepted->view->version > newest->view->version))
+        newest = accepted;
+    return newest ? newest->view : NULL;
+}
+
 static bool
 s_is_back (const cluster_t *self, node_id_t voter)
 {
@@ -237,9 +246,10 @@ cluster_missing (const cluster_t *self, char *text, size_t room)
                   "or this member continues alone in %" PRIu64 " s (cluster.restart_wait)",
                   (self->alone_until - self->now + 999) / 1000);
     else if (count && 2 * back <= count)
-        snprintf (text, room, "%zu of %zu voters are back; missing: %.*s%s%s", back, count, (int) names.size,
-                  names.size ? (const char *) names.data : "",
-                  *foreign ? "; another cluster answers at " : "", foreign);
+        snprintf (
+            text, room, "%zu of %zu voters are back; missing: %.*s; its view version is %" PRIu64 "%s%s",
+            back, count, (int) names.size, names.size ? (const char *) names.data : "",
+            recovery_newest_view (self)->version, *foreign ? "; another cluster answers at " : "", foreign);
     buf_clear (&names);
 }
 

@@ -106,4 +106,8 @@ cluster_handler_fn recovery_on_request; // PEER_OFFER_PLEASE
 void
     recovery_on_offer (cluster_t *self, const coordinator_request_t *offer);
 
+//  Returns the newest view that this member knows or has accepted, or NULL.
+const view_t *
+recovery_newest_view (const cluster_t *self);
+
 #endif

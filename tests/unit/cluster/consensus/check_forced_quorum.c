@@ -43,3 +43,70 @@ TEST (every_partition_forks_and_keeps_only_its_surviving_replicas)
     view_destroy (&abandoned);
     view_destroy (&before);
 }
+
+#define FORCE "refound accept-data-loss"
+
+//  Starts four members with persistence, and returns a voter or the member that does not vote.
+static unsigned
+s_begin_with (bool voter)
+{
+    grid_init (&s_grid, 5);
+    s_grid.disks = true;
+    s_grid.config.restart_wait = 60000;
+    grid_begin (&s_grid, 4);
+    unsigned node = 0;
+    while (view_is_voter (grid_view (&s_grid), grid_id (&s_grid, node)) != voter)
+        node++;
+    return node;
+}
+
+static void
+s_kill_all (void)
+{
+    for (unsigned node = 0; node < s_grid.count; node++)
+        grid_kill (&s_grid, node);
+}
+
+TEST_LOOP (a_restarted_survivor_forces_a_quorum_once_it_has_listened_for_the_voters, 0, 2)
+{
+    unsigned survivor = s_begin_with (_i);
+    ck_assert_uint_eq (grid_admin (&s_grid, survivor, "map orders ttl 5000", NULL), ZGRID_OK);
+    grid_run (&s_grid, 500);
+    s_kill_all ();
+    grid_return (&s_grid, survivor);
+    ck_assert_uint_eq (grid_admin (&s_grid, survivor, FORCE, NULL), ZGRID_TRYAGAIN);
+    grid_run (&s_grid, 3000);
+    ck_assert_uint_eq (grid_admin (&s_grid, survivor, FORCE, NULL), ZGRID_OK);
+    grid_run (&s_grid, 3000);
+    ck_assert (grid_leased (&s_grid, survivor));
+    ck_assert_str_eq (view_map (grid_view (&s_grid), bytes_str ("orders"))->name, "orders");
+}
+
+//  Their disks fail, so the other voters are back but cannot readmit anybody.
+TEST_LOOP (a_restarted_member_refuses_while_a_majority_is_back, 0, 2)
+{
+    unsigned survivor = s_begin_with (_i);
+    s_kill_all ();
+    for (unsigned node = 0; node < s_grid.count; node++) {
+        s_grid.nodes[node].broken = node != survivor;
+        grid_return (&s_grid, node);
+    }
+    for (unsigned step = 0; step < 100; step++) {
+        ck_assert_uint_ne (grid_admin (&s_grid, survivor, FORCE, NULL), ZGRID_OK);
+        grid_run (&s_grid, 50);
+    }
+    ck_assert (!cluster_view (s_grid.nodes[survivor].cluster));
+    ck_assert_uint_eq (grid_admin (&s_grid, survivor, FORCE, NULL), ZGRID_MISMATCH);
+}
+
+TEST_LOOP (an_unchecked_adopted_copy_cannot_force_a_quorum, 0, 2)
+{
+    unsigned survivor = s_begin_with (_i);
+    s_kill_all ();
+    s_grid.nodes[survivor].vote.adopted = true;
+    grid_return (&s_grid, survivor);
+    grid_run (&s_grid, 10000);
+    const char *text;
+    ck_assert_uint_eq (grid_admin (&s_grid, survivor, FORCE, &text), ZGRID_MISMATCH);
+    ck_assert (strstr (text, "adopted copy"));
+}
