@@ -147,24 +147,34 @@ beacon_look_at_reach (beacon_t *self)
 }
 
 //  The alarm is raised again each second for its countdown, but logged only once.
-void
-beacon_look_at_late_members (beacon_t *self)
+static void
+s_set_countdown (beacon_t *self, finding_kind_t kind, uint32_t count, const char *names, uint64_t left)
 {
     beacon_alarms_t *alarms = &self->alarms;
-    const alarm_t *alarm = &alarms->own.list[FINDING_LATE_MEMBERS - ALARM_FIRST];
-    char names[VIEW_MAP_MAX + 1];
-    uint64_t left = 0;
-    uint32_t count = cluster_late_members (self->cluster, names, sizeof names, &left);
+    const alarm_t *alarm = &alarms->own.list[kind - ALARM_FIRST];
     uint64_t seconds = (left + 999) / 1000;
     if (count ? alarm->stands && alarm->number == count && alarm->limit == seconds : !alarm->stands)
         return;
-    alarms->voices[FINDING_LATE_MEMBERS - ALARM_FIRST].unsaid += count && !alarm->stands;
+    alarms->voices[kind - ALARM_FIRST].unsaid += count && !alarm->stands;
     if (count)
-        alarms_raise (&alarms->own, FINDING_LATE_MEMBERS, count, seconds, bytes_str (names), self->now);
-    alarms_stand (&alarms->own, FINDING_LATE_MEMBERS, count > 0);
+        alarms_raise (&alarms->own, kind, count, seconds, bytes_str (names), self->now);
+    alarms_stand (&alarms->own, kind, count > 0);
     alarms->any = true;
     alarms->report_at = 0;
     s_sum (self);
+}
+
+void
+beacon_look_at_late_members (beacon_t *self)
+{
+    char names[VIEW_MAP_MAX + 1];
+    uint64_t left = 0;
+    uint32_t count = cluster_late_members (self->cluster, names, sizeof names, &left);
+    s_set_countdown (self, FINDING_LATE_MEMBERS, count, names, left);
+    count = cluster_deferred_rebuilds (self->cluster, REBUILD_WAIT_DISK, names, sizeof names, &left);
+    s_set_countdown (self, FINDING_REBUILD_DEFERRED, count, names, left);
+    count = cluster_deferred_rebuilds (self->cluster, REBUILD_WAIT_EVICTION, names, sizeof names, &left);
+    s_set_countdown (self, FINDING_EVICTION_DEFERRED, count, names, left);
 }
 
 static void
@@ -272,6 +282,12 @@ s_wording (finding_kind_t kind)
     if (kind == FINDING_LATE_MEMBERS)
         return (s_wording_t) { "partitions are waiting for members that have not restarted yet",
                                "no partition is waiting for a late member any more", "members" };
+    if (kind == FINDING_REBUILD_DEFERRED)
+        return (s_wording_t) { "a rebuild is waiting for members that have the replicas on disk",
+                               "no rebuild is waiting for a member's disk any more", "members" };
+    if (kind == FINDING_EVICTION_DEFERRED)
+        return (s_wording_t) { "a rebuild is waiting for missing members, because it would evict entries",
+                               "no rebuild is waiting to avoid evictions any more", "members" };
     if (kind == FINDING_STUCK_THREAD)
         return (s_wording_t) { "a thread is stuck", "no thread is stuck any more", "threads" };
     if (kind == FINDING_COMMIT_WAITING)

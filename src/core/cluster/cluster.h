@@ -226,6 +226,12 @@ int64_t
 //  Returns the number of those partitions, and the milliseconds until they continue anyway.
 uint32_t
     cluster_late_members (const cluster_t *self, char *names, size_t room, uint64_t *left);
+//  Why a rebuild waits for a member: that has the replica on disk, or the rebuild would evict entries.
+typedef enum { REBUILD_WAIT_DISK, REBUILD_WAIT_EVICTION, REBUILD_WAIT_LIMIT } rebuild_wait_t;
+//  Like cluster_late_members, for the rebuilds that wait up to cluster.return_wait for that reason.
+uint32_t
+    cluster_deferred_rebuilds (const cluster_t *self, rebuild_wait_t why, char *names, size_t room,
+                               uint64_t *left);
 //  Only cluster_clock changes this. A member that is never given a wall clock does not wait for the time.
 cluster_time_state_t
     cluster_time_state (const cluster_t *self);

@@ -356,6 +356,7 @@ typedef struct {
     uint64_t restart_at;     // When it was learned. Every member keeps these two (late_members.h)
     uint64_t *deferred_at; // By partition: when a fork or claim last had to wait for a late member, or 0
     uint8_t *lost;   // By partition: 1: has no live copy, and that was reported
+    uint32_t deferred_rebuilds[REBUILD_WAIT_LIMIT]; // Partitions, as of the last decision
     node_id_t *former; // By partition: the member with a folder whose copy is missing; 0: none is known
     joiner_t *joiners;
     uint32_t joiners_count;

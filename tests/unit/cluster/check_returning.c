@@ -127,9 +127,17 @@ TEST (missing_copies_wait_for_their_member)
     grid_kill (&s_grid, other);
     grid_run (&s_grid, 8000);
     ck_assert (!s_has_all_copies (&s_grid));
+    const cluster_t *cluster = s_grid.nodes[coordinator].cluster;
+    char names[32];
+    uint64_t left;
+    ck_assert_uint_eq (cluster_deferred_rebuilds (cluster, REBUILD_WAIT_DISK, names, sizeof names, &left),
+                       view_health (grid_view (&s_grid)).under_replicated);
+    ck_assert_str_eq (names, s_member (other)->name);
+    ck_assert (left > 2000 && left < 3000);
     grid_return (&s_grid, other);
     ck_assert_uint_lt (grid_until (&s_grid, 5000, s_has_all_copies), 3000);
     grid_until (&s_grid, 20000, grid_healthy);
+    ck_assert_uint_eq (cluster_deferred_rebuilds (cluster, REBUILD_WAIT_DISK, names, sizeof names, &left), 0);
     grid_kill (&s_grid, other);
     grid_run (&s_grid, 9000);
     ck_assert (!s_has_all_copies (&s_grid));

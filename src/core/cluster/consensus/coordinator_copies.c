@@ -248,7 +248,10 @@ s_fit (const moving_t *moving, uint32_t partition, node_id_t planned)
     if (!member || !moving->hopes || !loads_would_evict (moving->loads, partition, member))
         return node;
     member = loads_roomiest (moving->loads, partition, 0, s_barred, self);
-    return member && !loads_would_evict (moving->loads, partition, member) ? member->id : 0;
+    if (member && !loads_would_evict (moving->loads, partition, member))
+        return member->id;
+    moving->draft->cluster->coord.deferred_rebuilds[REBUILD_WAIT_EVICTION]++;
+    return 0;
 }
 
 //  Adds the planned learner of a partition if source and target are below their limits. Those for a returned
@@ -456,9 +459,10 @@ s_heal (moving_t *moving, uint32_t partition)
     if (member_gives_up_replicas (view_member (draft->view, part->primary)))
         s_hand_over (moving, partition);
     uint32_t lasting = s_lasting (draft->view, part);
-    if (lasting && lasting < moving->copies && s_awaits_return (moving, partition, lasting))
+    if (lasting && lasting < moving->copies && s_awaits_return (moving, partition, lasting)) {
         moving->waits = true;
-    else if (lasting < moving->copies)
+        draft->cluster->coord.deferred_rebuilds[REBUILD_WAIT_DISK]++;
+    } else if (lasting < moving->copies)
         s_learn (moving, partition, true);
     else if (part->reps_count > moving->copies)
         s_drop_surplus (moving, partition);
@@ -561,6 +565,7 @@ coordinator_copies (draft_t *draft)
     coordinator_t *coord = &draft->cluster->coord;
     const view_t *view = draft->view;
     moving_t moving = { .draft = draft, .copies = view_copies (view) };
+    memset (coord->deferred_rebuilds, 0, sizeof coord->deferred_rebuilds);
     bool needs = s_look (&moving);
     if (!needs && !draft->changed && coord->even_version == draft->base->version)
         return;

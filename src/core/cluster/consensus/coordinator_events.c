@@ -127,3 +127,26 @@ coordinator_events (cluster_t *self, const view_t *before, const view_t *after)
     }
     s_copies (self, after);
 }
+
+uint32_t
+cluster_deferred_rebuilds (const cluster_t *self, rebuild_wait_t why, char *names, size_t room,
+                           uint64_t *left)
+{
+    uint32_t count = consensus_coordinates (self) ? self->coord.deferred_rebuilds[why] : 0;
+    names[0] = 0;
+    *left = 0;
+    for (uint32_t at = 0; count && at < self->known->view->members_count; at++) {
+        const member_t *member = &self->known->view->members[at];
+        if (!(why == REBUILD_WAIT_DISK ? coordinator_awaits (self, member)
+                                       : coordinator_hopes_for (self, member)))
+            continue;
+        uint64_t since = peer_find (self, member->id)->coord.suspect_at;
+        uint64_t waited = since ? self->now - since : 0;
+        if (waited + *left < self->config.return_wait)
+            *left = self->config.return_wait - waited;
+        size_t used = strlen (names);
+        if (used + strlen (member->name) + 3 < room)
+            snprintf (names + used, room - used, "%s%s", used ? ", " : "", member->name);
+    }
+    return *left ? count : 0;
+}

@@ -306,6 +306,12 @@ TEST_LOOP (only_a_rebuild_that_would_evict_waits_for_the_missing_member, 0, 2)
     s_grid.nodes[(grid_coordinator (&s_grid) + 1) % 4].cut = true;
     s_run (15);
     ck_assert ((s_learners > 0) == _i);
+    char names[32];
+    uint64_t left;
+    const cluster_t *coordinator = s_grid.nodes[grid_coordinator (&s_grid)].cluster;
+    ck_assert (
+        (cluster_deferred_rebuilds (coordinator, REBUILD_WAIT_EVICTION, names, sizeof names, &left) == 0)
+        == _i);
     s_run (15);
     ck_assert_uint_gt (s_learners, 0);
 }
