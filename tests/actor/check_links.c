@@ -140,6 +140,45 @@ TEST (what_nobody_takes_is_dropped_and_counted)
     close (fd);
 }
 
+TEST (a_stuck_link_is_reset_when_its_member_returns)
+{
+    static uint8_t large[1 << 20];
+    char *endpoint;
+    zsock_t *port = s_small_port (&endpoint, 1);
+    peer_links_config_t config = PEER_LINKS_CONFIG_INIT;
+    peer_links_t *links = peer_links_new (&config);
+    view_t *before = view_new (1), *view = view_new (1);
+    view_add_member (before, &(member_t) { .id = 1, .generation = 1 });
+    view_add_member (view, &(member_t) { .id = 1, .generation = 2 });
+    ck_assert (peer_links_send (links, 1, endpoint, bytes_str ("first"), s_now ()));
+    s_settle (links);
+    s_expect (port, "first");
+    uint64_t queued, delivered;
+    peer_links_end_backoff (links, before, view, 2, s_now ());
+    peer_links_count_output (links, 1, endpoint, &queued, &delivered);
+    ck_assert_uint_gt (queued, 0); // A link that works stays open
+
+    for (int count = 0; count < 48; count++) // The port does not read them
+        ck_assert (peer_links_send (links, 1, endpoint, bytes_of (large, sizeof large), s_now ()));
+    peer_links_count_output (links, 1, endpoint, &queued, &delivered);
+    ck_assert_uint_gt (queued, 48 * sizeof large);
+    ck_assert (delivered > 0 && delivered < queued);
+    for (uint64_t until = s_now () + 4000; queued && s_now () < until;) {
+        poller_wait (s_poller, 10);
+        poller_dispatch (s_poller);
+        peer_links_turn (links, s_now ());
+        peer_links_end_backoff (links, before, view, 2, s_now ());
+        peer_links_count_output (links, 1, endpoint, &queued, &delivered);
+    }
+    ck_assert_uint_eq (queued, 0);
+    ck_assert (peer_links_send (links, 1, endpoint, bytes_str ("kept"), s_now ()));
+    view_destroy (&before);
+    view_destroy (&view);
+    peer_links_destroy (&links);
+    zsock_destroy (&port);
+    zstr_free (&endpoint);
+}
+
 TEST (a_node_that_is_back_need_not_wait_for_the_next_attempt)
 {
     char endpoint[64];

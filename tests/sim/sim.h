@@ -13,6 +13,7 @@
 #include "cluster/migration/migration.h"
 #include "data/partition/session_id.h"
 #include "lib/inspect.h"
+#include "cluster/health/link_traffic.h"
 #include "sim_chance.h"
 #include "sim_config.h"
 #include "sim_recipe.h"
@@ -123,6 +124,7 @@ typedef struct {
     uint64_t carried[CHANNELS]; // Bytes that members have sent each other
     //  By channel and machines: when the link will have sent what it has. Only with plan_t.bandwidth.
     uint64_t busy_until[CHANNELS][SIM_SLOTS_MAX + 1][SIM_SLOTS_MAX + 1];
+    uint64_t queued[SIM_SLOTS_MAX + 1][SIM_SLOTS_MAX + 1]; // Bytes given to the links of CHANNEL_DATA
     bool in_order; // Links keep the order, as TCP does; else everything overtakes everything
     bool refuses;      // Messages to a dead process come back as "connection refused"
     uint32_t queue_max; // Messages under way from one machine to another; more are dropped
@@ -143,6 +145,9 @@ void
 //  Sends a request to the partition's primary, and ignores the reply.
 void
     network_send_quietly (sim_t *sim, const view_t *view, uint32_t partition, bytes_t body);
+//  The traffic between the storage actors of two machines. Only with plan_t.bandwidth.
+link_traffic_t
+    network_traffic (const sim_t *self, uint32_t from, uint32_t to);
 //  To be called when an event that was sent arrives.
 void
     network_arrived (sim_t *self, const event_t *event);

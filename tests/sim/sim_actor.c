@@ -44,6 +44,18 @@ s_send (void *arg, node_id_t to, uint32_t number, bytes_t body)
     s_send_on (arg, CHANNEL_DATA, to, number, body);
 }
 
+static link_traffic_t
+s_link_traffic (void *arg, node_id_t node, uint32_t number)
+{
+    (void) number;
+    const actor_t *self = arg;
+    const member_t *member = self->view ? view_member (self->view, node) : NULL;
+    if (!member)
+        return (link_traffic_t) { 0 };
+    return network_traffic (self->process->sim, self->process->slot,
+                            (uint32_t) strtoul (member->host + 1, NULL, 10));
+}
+
 #define S_PACE_AFTER 64
 
 //  The channel for batches of moves: with a pace, and sometimes a batch arrives cut off, or once more when
@@ -613,6 +625,7 @@ actor_join (actor_t *self)
                             .journal = s_journal,
                             .release = s_release };
     storage_join (self->storage, process->id, &process->lease, &port);
+    storage_measure_links (self->storage, s_link_traffic);
     storage_watch (self->storage, check_committed, self);
 }
 

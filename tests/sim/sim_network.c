@@ -54,7 +54,30 @@ s_transmit (sim_t *self, uint32_t from, uint32_t to, const event_t *event)
     uint64_t *busy_until = &self->network->busy_until[event->channel][from][to];
     if (*busy_until < self->now)
         *busy_until = self->now;
+    if (event->channel == CHANNEL_DATA)
+        self->network->queued[from][to] += event->size;
     return *busy_until += event->size * SIM_SECOND / self->plan.bandwidth;
+}
+
+static uint64_t
+s_delivered (const sim_t *self, uint32_t from, uint32_t to)
+{
+    uint64_t busy_until = self->network->busy_until[CHANNEL_DATA][from][to];
+    uint64_t waiting = busy_until > self->now ? (busy_until - self->now) * self->plan.bandwidth / SIM_SECOND
+                                              : 0;
+    return self->network->queued[from][to] - MIN (waiting, self->network->queued[from][to]);
+}
+
+link_traffic_t
+network_traffic (const sim_t *self, uint32_t from, uint32_t to)
+{
+    const network_t *network = self->network;
+    const impairment_t *impairment = s_impairment (network, from, to, &(event_t) { .channel = CHANNEL_DATA });
+    //  Lost messages never enter the queue here, whereas TCP would keep them and report no delivery.
+    if (network->cut[from][to] || (impairment && impairment->loss > 0))
+        return (link_traffic_t) { 0 };
+    return (link_traffic_t) { network->queued[from][to], s_delivered (self, from, to),
+                              s_delivered (self, to, from) };
 }
 
 static void

@@ -180,11 +180,6 @@ trouble_is_false_blame (process_t *asked, const finding_t *finding)
         return false;
     if (finding->kind == FINDING_QUARANTINED && s_had_two_troubled_peers (named))
         return false;
-    //  Large values can congest a thin link for longer than the detection time, which is a fault of that link.
-    bool is_congested = sim->plan.ingredients & WITH (thin)
-                        && sim->plan.ingredients & (WITH (allocations) | WITH (limits));
-    if (finding->kind == FINDING_QUARANTINED && is_congested)
-        return false;
     const view_t *view = cluster_view (asked->cluster);
     const member_t *member = view_member (view, named->id);
     bool is_rejoining = member && (member->status == MEMBER_SUSPECT || !named->view)

@@ -367,6 +367,17 @@ owner_connections_discard_stuck (owner_connections_t *self, node_id_t node, uint
     s_track_state (self, conn);
 }
 
+void
+owner_connections_end_backoff (owner_connections_t *self)
+{
+    size_t index = 0;
+    for (owner_connection_t *conn = NULL; (conn = s_each (self, &index, conn));) {
+        conn->asked = conn->asked_first = 0;
+        if (zmtp_client_end_backoff (conn->client))
+            s_track_state (self, conn);
+    }
+}
+
 //  A reply shows that the connection works.
 static void
 s_confirm (owner_connections_t *self, owner_connection_t *conn)

@@ -97,6 +97,11 @@ bool
 const char *
     owner_connections_address (const owner_connections_t *self);
 
+//  Called when this member returns after an outage: resets the connections that are stuck or closed, and
+//  forgets how long each has been silent.
+void
+owner_connections_end_backoff (owner_connections_t *self);
+
 //  Closes connections to members that are SUSPECT or not in the view, or have started again since the view
 //  before (NULL: none); the caller sends their queued messages again.
 void

@@ -369,6 +369,37 @@ peer_links_revive (peer_links_t *self, node_id_t node, uint64_t now)
     }
 }
 
+static bool
+s_has_returned (const view_t *before, const view_t *view, node_id_t node)
+{
+    const member_t *was = view_member (before, node), *is = view_member (view, node);
+    return was && is && was->generation != is->generation;
+}
+
+void
+peer_links_end_backoff (peer_links_t *self, const view_t *before, const view_t *view, node_id_t own,
+                        uint64_t now)
+{
+    size_t place = 0;
+    bool is_back = s_has_returned (before, view, own);
+    for (peer_link_t *link = NULL; (link = s_each (self, &place, link));)
+        if (link->client && (is_back || s_has_returned (before, view, link->node))
+            && zmtp_client_end_backoff (link->client)) {
+            link->connected = false; // Messages wait for the next connection
+            link->opened = now;
+        }
+}
+
+void
+peer_links_count_output (peer_links_t *self, node_id_t node, const char *endpoint, uint64_t *queued_p,
+                         uint64_t *delivered_p)
+{
+    const peer_link_t *link = s_find (self, node, endpoint);
+    *queued_p = *delivered_p = 0;
+    if (link && link->client)
+        zmtp_client_count_output (link->client, queued_p, delivered_p);
+}
+
 void
 peer_links_set_view (peer_links_t *self, const view_t *view)
 {

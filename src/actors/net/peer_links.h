@@ -66,6 +66,17 @@ void
 void
     peer_links_revive (peer_links_t *self, node_id_t node, uint64_t now);
 
+//  Resets the plain links that an outage has left stuck or closed: those to members that have returned since
+//  the view `before`, or all of them if the member `own` has. Their queued messages are lost.
+void
+    peer_links_end_backoff (peer_links_t *self, const view_t *before, const view_t *view, node_id_t own,
+                            uint64_t now);
+
+//  As zmtp_client_count_output, for a plain link.
+void
+    peer_links_count_output (peer_links_t *self, node_id_t node, const char *endpoint, uint64_t *queued_p,
+                             uint64_t *delivered_p);
+
 //  Tells which members have keys (node.keys_optional). The view must stay until the next call.
 void
     peer_links_set_view (peer_links_t *self, const view_t *view);

@@ -391,6 +391,7 @@ server_read (const server_base_t *self, server_conn_t *conn, void *data, size_t 
     if (size <= 0)
         return s_result (size);
     conn_entry_set (&conn->entry.last, self->now);
+    conn->received += (uint64_t) size;
     if (self->counts)
         conn_entry_add (&conn->entry.bytes_in, (uint64_t) size);
     return size;

@@ -38,6 +38,7 @@ typedef struct server_conn {
     bool is_opening;      // Its TLS handshake has started, and is not complete
     bool is_stalled;      // That handshake still lacks a part of the client's first message
     bool had_grace; // Its deadline was extended because of a burst
+    uint64_t received;    // Bytes read so far
     uint64_t clock_since; // When the client's clock was last started or stopped
     uint64_t stopped_at;  // The deadline that it had when it was queued; 0: none
     TAILQ_ENTRY (server_conn) stalls;

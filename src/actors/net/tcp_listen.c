@@ -10,6 +10,7 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -138,4 +139,11 @@ tcp_is_stuck (int fd)
     socklen_t size = sizeof info;
     return getsockopt (fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0
            && (info.tcpi_retransmits || info.tcpi_backoff || info.tcpi_probes);
+}
+
+size_t
+tcp_unacknowledged (int fd)
+{
+    int bytes = 0;
+    return ioctl (fd, TIOCOUTQ, &bytes) == 0 && bytes > 0 ? (size_t) bytes : 0;
 }

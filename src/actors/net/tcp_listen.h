@@ -36,4 +36,8 @@ tcp_reset_on_close (int fd);
 bool
 tcp_is_stuck (int fd);
 
+//  Bytes that the kernel has accepted and the other end has not acknowledged; 0 if that is unknown.
+size_t
+tcp_unacknowledged (int fd);
+
 #endif

@@ -20,6 +20,7 @@ struct zmtp_client {
     zmtp_client_config_t config;
     dialer_t dialer;
     uint64_t give_up_at; // The timeout of the current handshake
+    uint64_t written;    // Bytes that the kernel has accepted on this connection
     int fd;
     zmtp_conn_t conn;
     zmtp_slices_t *slices;                     // NULL: the connection does not use slices
@@ -85,6 +86,7 @@ s_dial (zmtp_client_t *self, const curve_config_t *keys)
     zmtp_conn_clear (&self->conn);
     zmtp_slices_destroy (&self->slices);
     self->has_sliced = self->has_taken = false;
+    self->written = 0;
     self->fd = dialer_socket (self->dialer.address.any.sa_family);
     if (self->fd < 0)
         return;
@@ -137,6 +139,27 @@ zmtp_client_is_stuck (const zmtp_client_t *self)
     return zmtp_client_state (self) == ZMTP_CLIENT_OPEN && tcp_is_stuck (self->fd);
 }
 
+bool
+zmtp_client_end_backoff (zmtp_client_t *self)
+{
+    if (zmtp_client_state (self) == ZMTP_CLIENT_OPEN && !tcp_is_stuck (self->fd))
+        return false;
+    zmtp_client_reset (self);
+    zmtp_client_restart (self);
+    return true;
+}
+
+void
+zmtp_client_count_output (const zmtp_client_t *self, uint64_t *queued_p, uint64_t *delivered_p)
+{
+    *queued_p = *delivered_p = 0;
+    if (zmtp_client_state (self) != ZMTP_CLIENT_OPEN)
+        return;
+    uint64_t unacknowledged = tcp_unacknowledged (self->fd);
+    *queued_p = self->written + zmtp_conn_unsent (&self->conn);
+    *delivered_p = self->written - MIN (unacknowledged, self->written);
+}
+
 zmtp_client_state_t
 zmtp_client_state (const zmtp_client_t *self)
 {
@@ -170,6 +193,7 @@ s_write (zmtp_client_t *self)
         return;
     }
     self->has_drained |= size > 0 && self->watch.wanted & EPOLLOUT;
+    self->written += (uint64_t) MAX (size, 0);
     zmtp_conn_wrote (conn, (size_t) MAX (size, 0), S_KEEP);
     poll_watch_change (&self->watch,
                        zmtp_conn_unsent (conn) || self->has_sliced ? EPOLLIN | EPOLLOUT : EPOLLIN);

@@ -52,6 +52,16 @@ zmtp_client_reset (zmtp_client_t *self);
 bool
 zmtp_client_is_stuck (const zmtp_client_t *self);
 
+//  For use after a network outage, when TCP or this client may wait for seconds before trying again. Unless
+//  the connection works, this resets it and shortens the backoff, and returns true.
+bool
+zmtp_client_end_backoff (zmtp_client_t *self);
+
+//  The bytes that were queued on this connection, and those that the other machine has acknowledged. Both are
+//  0 unless it is open.
+void
+zmtp_client_count_output (const zmtp_client_t *self, uint64_t *queued_p, uint64_t *delivered_p);
+
 zmtp_client_state_t
 zmtp_client_state (const zmtp_client_t *self);
 

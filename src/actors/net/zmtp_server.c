@@ -784,11 +784,11 @@ zmtp_server_is_connected (const zmtp_server_t *self, bytes_t route)
     return s_find (self, route) != NULL;
 }
 
-const uint8_t *
-zmtp_server_user (const zmtp_server_t *self, bytes_t route)
+uint64_t
+zmtp_server_received (const zmtp_server_t *self, bytes_t route)
 {
     const conn_t *conn = s_find (self, route);
-    return conn ? zmtp_user (&conn->zmtp.peer) : NULL;
+    return conn ? conn->base.received : 0;
 }
 
 const zmtp_t *

@@ -145,13 +145,22 @@ zmtp_server_send_large (zmtp_server_t *self, bytes_t route, const bytes_t *frame
 bool
 zmtp_server_is_connected (const zmtp_server_t *self, bytes_t route);
 
-//  The public key that the client has proven to own; NULL: none, or it has disconnected.
-const uint8_t *
-zmtp_server_user (const zmtp_server_t *self, bytes_t route);
+//  The bytes that have arrived on a connection; 0 if it has closed.
+uint64_t
+zmtp_server_received (const zmtp_server_t *self, bytes_t route);
 
 //  Returns the other end of a connection and its address, or NULL and "" if it has closed.
 const zmtp_t *
 zmtp_server_peer (const zmtp_server_t *self, bytes_t route, const char **address_p);
+
+//  The public key that the client has proven to own; NULL: none, or it has disconnected.
+static inline const uint8_t *
+zmtp_server_user (const zmtp_server_t *self, bytes_t route)
+{
+    const char *address;
+    const zmtp_t *peer = zmtp_server_peer (self, route, &address);
+    return peer ? zmtp_user (peer) : NULL;
+}
 
 //  Closes a connection at the end of this turn, and sends the client the reason unless that is NULL.
 void

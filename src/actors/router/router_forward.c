@@ -140,6 +140,12 @@ s_receive_view (router_t *self, const node_msg_t *message)
     push_publish_view (self->push, view);
     owner_connections_set_view (self->owners, forward_view (self->forward), view);
     const view_t *before = forward_view (self->forward);
+    const member_t *was = before ? view_member (before, self->node) : NULL;
+    const member_t *own = view_member (view, self->node);
+    if (was && own && was->generation != own->generation) { // This member was SUSPECT
+        owner_connections_end_backoff (self->owners);
+        self->reach_at = 0;
+    }
     if (!before || before->parts[0].epoch != view->parts[0].epoch)
         self->reach_at = 0; // See s_watch_master in router_reach.c
     beacon_link_confirm_view (&self->beacon, view->version);

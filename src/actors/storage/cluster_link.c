@@ -29,6 +29,12 @@ typedef struct {
     char text[VIEW_HOST_MAX + 32];
 } s_endpoint_t;
 
+//  An incoming connection, and the member at its other end.
+typedef struct {
+    node_id_t node; // 0: unused
+    uint8_t route[ZMTP_SERVER_ROUTE];
+} s_sender_t;
+
 struct cluster_link {
     s_endpoint_t endpoints[S_ENDPOINTS]; // According to the present view
     uint32_t index;
@@ -36,7 +42,9 @@ struct cluster_link {
     stats_t *counters;
     beacon_link_t beacon;
     zmtp_server_t *data;
-    waiting_t waiting; // Of `data`
+    waiting_t waiting;   // Of `data`
+    s_sender_t *senders; // By zmtp_server_place
+    uint32_t senders_count, senders_room;
     char *endpoint;
     peer_links_t *links;
     multipart_t frames;
@@ -103,6 +111,7 @@ cluster_link_destroy (cluster_link_t **self_p)
     zmtp_server_destroy (&self->data);
     peer_links_destroy (&self->links);
     view_destroy (&self->view);
+    mem_free (self->senders);
     free (self->endpoint);
     mem_free (self);
     *self_p = NULL;
@@ -132,6 +141,26 @@ cluster_link_receive_beacon (cluster_link_t *self, node_msg_t *message)
     return node_msg_receive (self->beacon.socket, &self->frames, false, message);
 }
 
+//  Remembers which member uses a connection, for cluster_link_traffic.
+static void
+s_note_sender (cluster_link_t *self, bytes_t route, bytes_t body)
+{
+    uint32_t place = zmtp_server_place (route);
+    while (self->senders_count <= place) {
+        if (!mem_reserve (&self->senders, &self->senders_room, self->senders_count, sizeof (s_sender_t)))
+            return;
+        self->senders[self->senders_count++] = (s_sender_t) { .node = 0 };
+    }
+    s_sender_t *sender = &self->senders[place];
+    peer_head_t head;
+    mp_reader_t reader;
+    if ((sender->node && memcmp (sender->route, route.data, sizeof sender->route) == 0)
+        || !peer_open (body, &head, &reader))
+        return;
+    sender->node = head.from;
+    memcpy (sender->route, route.data, sizeof sender->route);
+}
+
 bool
 cluster_link_receive (cluster_link_t *self, bytes_t *body, uint64_t now)
 {
@@ -141,9 +170,10 @@ cluster_link_receive (cluster_link_t *self, bytes_t *body, uint64_t now)
         return false;
     bytes_t last = self->frames.frames[self->frames.count - 1];
     if (self->frames.count == 2 && last.size > PEER_SIGNATURE_SIZE
-        && memcmp (last.data, PEER_SIGNATURE, PEER_SIGNATURE_SIZE) == 0)
+        && memcmp (last.data, PEER_SIGNATURE, PEER_SIGNATURE_SIZE) == 0) {
         *body = last;
-    else {
+        s_note_sender (self, self->frames.frames[0], last);
+    } else {
         self->counters->foreign++;
         reject_log_add (&self->reject_log, 1, REFUSED_FOREIGN, multipart_address (&self->frames), 0);
     }
@@ -161,8 +191,10 @@ cluster_link_refuse (cluster_link_t *self, const char *why)
 }
 
 void
-cluster_link_set_view (cluster_link_t *self, view_t **view_p)
+cluster_link_set_view (cluster_link_t *self, view_t **view_p, node_id_t own, uint64_t now)
 {
+    if (self->view)
+        peer_links_end_backoff (self->links, self->view, *view_p, own, now);
     view_destroy (&self->view);
     self->view = *view_p;
     *view_p = NULL;
@@ -176,12 +208,12 @@ cluster_link_view (const cluster_link_t *self)
     return self->view;
 }
 
-void
-cluster_link_send (cluster_link_t *self, node_id_t to, uint32_t actor, bytes_t body, uint64_t now)
+static const char *
+s_endpoint (cluster_link_t *self, node_id_t to, uint32_t actor)
 {
     const member_t *member = self->view ? view_member (self->view, to) : NULL;
     if (!member || actor >= member->actors || member->peer_ports[actor] == 0)
-        return; // The view with its new place has not arrived yet, or this one is outdated
+        return NULL; // The view with its new place has not arrived yet, or this one is outdated
     size_t place = (size_t) (member - self->view->members) * member->actors + actor;
     s_endpoint_t *endpoint = &self->endpoints[place % S_ENDPOINTS];
     if (endpoint->node != to || endpoint->actor != actor) {
@@ -190,7 +222,31 @@ cluster_link_send (cluster_link_t *self, node_id_t to, uint32_t actor, bytes_t b
         snprintf (endpoint->text, sizeof endpoint->text, "tcp://%s:%u", member->host,
                   (unsigned) member->peer_ports[actor]);
     }
-    peer_links_send (self->links, to, endpoint->text, body, now);
+    return endpoint->text;
+}
+
+void
+cluster_link_send (cluster_link_t *self, node_id_t to, uint32_t actor, bytes_t body, uint64_t now)
+{
+    const char *endpoint = s_endpoint (self, to, actor);
+    if (endpoint)
+        peer_links_send (self->links, to, endpoint, body, now);
+}
+
+link_traffic_t
+cluster_link_traffic (cluster_link_t *self, node_id_t node, uint32_t actor)
+{
+    link_traffic_t traffic = { .received = 0 };
+    for (uint32_t place = 0; place < self->senders_count; place++) {
+        const s_sender_t *sender = &self->senders[place];
+        if (sender->node == node)
+            traffic.received += zmtp_server_received (self->data,
+                                                      bytes_of (sender->route, ZMTP_SERVER_ROUTE));
+    }
+    const char *endpoint = s_endpoint (self, node, actor);
+    if (endpoint)
+        peer_links_count_output (self->links, node, endpoint, &traffic.queued, &traffic.delivered);
+    return traffic;
 }
 
 bool

@@ -9,6 +9,7 @@
 #include "cluster/migration/migration.h"
 #include "actors/runtime/reject_log.h"
 #include "actors/net/zmtp_server.h"
+#include "cluster/health/link_traffic.h"
 #include "storage/storage.h"
 
 typedef struct {
@@ -68,9 +69,13 @@ bool
 void
     cluster_link_refuse (cluster_link_t *self, const char *why);
 
-//  Applies a view; takes it over.
+//  Applies a view; takes it over. own: this member.
 void
-    cluster_link_set_view (cluster_link_t *self, view_t **view_p);
+    cluster_link_set_view (cluster_link_t *self, view_t **view_p, node_id_t own, uint64_t now);
+
+//  The traffic with a storage actor of another member.
+link_traffic_t
+    cluster_link_traffic (cluster_link_t *self, node_id_t node, uint32_t actor);
 
 //  The newest view; NULL: none yet.
 const view_t *

@@ -22,6 +22,13 @@ s_port_send (void *arg, node_id_t to, uint32_t actor, bytes_t body)
     cluster_link_send (self->cluster_link, to, actor, body, self->now);
 }
 
+static link_traffic_t
+s_link_traffic (void *arg, node_id_t node, uint32_t actor)
+{
+    storage_actor_t *self = arg;
+    return cluster_link_traffic (self->cluster_link, node, actor);
+}
+
 static void
 s_port_stream (void *arg, node_id_t to, uint32_t actor, buf_t *body)
 {
@@ -143,6 +150,7 @@ s_join (storage_actor_t *self, const storage_actor_args_t *given, buf_t *why)
                             .journal = s_port_journal,
                             .release = storage_actor_release };
     storage_join (self->storage, given->node, given->lease, &port);
+    storage_measure_links (self->storage, s_link_traffic);
     return true;
 }
 

@@ -24,7 +24,7 @@ s_receive_view (storage_actor_t *self, const node_msg_t *message)
     beacon_link_t *beacon = cluster_link_beacon (self->cluster_link);
     view_t *view = beacon_link_decode_view (beacon, message->view);
     if (view && node_info_set_view (&self->info, &self->info_copies, message, view)) {
-        cluster_link_set_view (self->cluster_link, &view);
+        cluster_link_set_view (self->cluster_link, &view, self->node, self->now);
         s_adopt_view (self);
     } else
         beacon->view_lost = true;

@@ -16,22 +16,25 @@ s_lifetime (const cluster_t *self)
     return 2 * self->config.timing.detection;
 }
 
-//  True if a failure that was reported at that time must have begun before the member's present start.
+//  True if a failure that was reported at that time must have begun before the member last restarted
+//  or stopped being SUSPECT.
 static bool
-s_precedes_start (const cluster_t *self, node_id_t id, link_kind_t kind, uint64_t reported_at)
+s_precedes_return (const cluster_t *self, node_id_t id, link_kind_t kind, uint64_t reported_at)
 {
     const peer_t *peer = peer_find (self, id);
     uint64_t shortest = kind == LINK_REQUESTS ? S_REQUESTS_SILENT_MS : self->config.timing.detection;
-    return peer && peer->liveness.restarted_at && reported_at < peer->liveness.restarted_at + shortest
-           && !LEFT_OUT (links_since_start);
+    if (!peer || LEFT_OUT (links_since_start))
+        return false;
+    return (peer->liveness.restarted_at && reported_at < peer->liveness.restarted_at + shortest)
+           || (peer->coord.returned_at && reported_at < peer->coord.returned_at + shortest);
 }
 
 static bool
 s_is_outdated (const cluster_t *self, const failed_link_t *link)
 {
     return self->now - link->at > s_lifetime (self)
-           || s_precedes_start (self, link->to, (link_kind_t) link->kind, link->since)
-           || s_precedes_start (self, link->from, (link_kind_t) link->kind, link->since);
+           || s_precedes_return (self, link->to, (link_kind_t) link->kind, link->since)
+           || s_precedes_return (self, link->from, (link_kind_t) link->kind, link->since);
 }
 
 //  True if the member is loading, or has not been heard since this node restarted. It cannot answer yet.

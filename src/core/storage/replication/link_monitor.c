@@ -6,6 +6,9 @@
 //  member, and probes that one as well. The third member probes the backup. So the coordinator learns the
 //  state of all three links, which is what it needs to tell who is at fault
 //  (cluster/membership/quarantine.c).
+//
+//  On a slow link, a probe waits behind this member's data and its answer behind the other member's. That
+//  time does not count as long as the data moves (link_traffic.h).
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "replica.h"
@@ -13,6 +16,14 @@
 //  A probe spans several packets, so that a path which drops only full-sized packets fails the test.
 #define S_PADDING 4096
 #define S_SCRATCH_KEPT (64u << 10)
+#define S_CONNECTIONS 16    // So many connections may share a link of the speed PEER_SLOWEST_LINK
+#define S_EXCUSED_MAX 60000 // Milliseconds. The slowest link empties a full send queue within this time
+
+void
+storage_measure_links (storage_t *self, link_traffic_fn *measure)
+{
+    self->replication->measure_link = measure;
+}
 
 outbox_t *
 link_monitor_outbox (storage_t *self, node_id_t node, uint32_t actor)
@@ -70,6 +81,13 @@ s_is_peer (const storage_t *self, const member_t *member)
     return member && member->id != self->cluster.self && member->actors && member->status != MEMBER_SUSPECT;
 }
 
+static link_traffic_t
+s_measure (const storage_t *self, const outbox_t *outbox)
+{
+    link_traffic_fn *measure = self->replication->measure_link;
+    return measure ? measure (self->cluster.port.arg, outbox->node, outbox->actor) : (link_traffic_t) { 0 };
+}
+
 //  Returns the link if it is being probed; NULL otherwise.
 static link_t *
 s_doubt (storage_t *self, node_id_t node, uint32_t actor)
@@ -89,18 +107,56 @@ s_doubt (storage_t *self, node_id_t node, uint32_t actor)
     if (!link->failing_since) {
         link->failing_since = link->probed_at = now;
         s_send_probe (self, PEER_PROBE, node, actor, now);
+        link->traffic = s_measure (self, outbox);
     }
     return link;
 }
 
-void
+bool
 link_monitor_doubt (storage_t *self, node_id_t node, uint32_t actor)
 {
     s_doubt (self, node, actor);
+    const outbox_t *outbox = link_monitor_outbox (self, node, actor);
+    return outbox && outbox->link.moved_at
+           && self->cluster.now - outbox->link.moved_at < self->config.silence;
 }
 
-//  The time within which a probe must be answered. It waits behind the log entries that are in flight, so it
-//  gets a millisecond more for each 64 KiB of them.
+//  Returns how many of the bytes that hold up the first probe or its answer have moved since the last call.
+//  Bytes behind the probe prove nothing, because the kernel accepts them even for a thread that hangs. Nor
+//  does incoming data before the probe is delivered, because a link may fail in one direction.
+static uint64_t
+s_bytes_moved (const storage_t *self, outbox_t *outbox)
+{
+    link_traffic_t before = outbox->link.traffic, traffic = s_measure (self, outbox);
+    bool is_same_connection = before.queued && traffic.queued >= before.queued
+                              && traffic.delivered >= before.delivered;
+    outbox->link.traffic = traffic;
+    if (!is_same_connection)
+        return 0;
+    outbox->link.traffic.queued = before.queued;
+    uint64_t sent = sooner (traffic.delivered, before.queued) - sooner (before.delivered, before.queued);
+    uint64_t received = traffic.delivered >= before.queued && traffic.received > before.received
+                            ? traffic.received - before.received
+                            : 0;
+    uint64_t probes = 3 * S_PADDING; // Probes and their answers are not data
+    return sent + received > probes ? sent + received - probes : 0;
+}
+
+//  Each byte earns the time that it may take on the slowest link, so a link that only trickles still fails.
+static void
+s_excuse_transfer (const storage_t *self, outbox_t *outbox)
+{
+    link_t *link = &outbox->link;
+    uint64_t earned = s_bytes_moved (self, outbox) * S_CONNECTIONS / PEER_SLOWEST_LINK;
+    earned = sooner (earned, sooner (self->cluster.now - link->failing_since, S_EXCUSED_MAX - link->excused));
+    link->failing_since += earned;
+    link->excused += earned;
+    if (earned)
+        link->moved_at = self->cluster.now;
+}
+
+//  The time within which a probe must be answered. The other storage actor first handles the log entries that
+//  are in flight, for which it gets a millisecond per 64 KiB.
 static uint64_t
 s_timeout (const storage_t *self)
 {
@@ -128,6 +184,7 @@ s_tick_link (storage_t *self, outbox_t *outbox, uint64_t timeout)
     if (now - link->probed_at >= interval / 2) {
         link->probed_at = now;
         s_send_probe (self, PEER_PROBE, outbox->node, outbox->actor, now);
+        s_excuse_transfer (self, outbox);
     }
     link->relays = link->relays || now - link->failing_since >= timeout / 2;
     if (now - link->failing_since >= timeout && now - link->reported_at >= interval) {
@@ -156,14 +213,20 @@ s_test_quarantine (storage_t *self)
     }
 }
 
+//  True if the member has restarted or stopped being SUSPECT since that view.
+static bool
+s_has_returned (const storage_t *self, const view_t *before, node_id_t node)
+{
+    const member_t *was = view_member (before, node), *is = view_member (self->cluster.view, node);
+    return was && is && was->generation != is->generation;
+}
+
 void
 link_monitor_follow_view (storage_t *self, const view_t *before)
 {
     for (uint32_t index = 0; before && index < self->replication->outbox_count; index++) {
         outbox_t *outbox = &self->replication->outboxes[index];
-        const member_t *was = view_member (before, outbox->node),
-                       *is = view_member (self->cluster.view, outbox->node);
-        if (was && is && member_starts (was) != member_starts (is))
+        if (s_has_returned (self, before, outbox->node) || s_has_returned (self, before, self->cluster.self))
             outbox->link = (link_t) { .failing_since = 0 };
     }
 }
@@ -276,8 +339,8 @@ s_on_answer (storage_t *self, node_id_t from, uint32_t actor, uint64_t sent_at)
     for (uint32_t index = 0; index < self->replication->outbox_count; index++) {
         outbox_t *outbox = &self->replication->outboxes[index];
         if (outbox->node == from && outbox->actor == actor && outbox->link.failing_since
-            && self->cluster.now - sent_at < s_timeout (self))
-            outbox->link = (link_t) { .working_at = self->cluster.now };
+            && self->cluster.now - sent_at < s_timeout (self) + outbox->link.excused)
+            outbox->link = (link_t) { .working_at = self->cluster.now, .moved_at = outbox->link.moved_at };
     }
 }
 

@@ -213,7 +213,8 @@ replica_ack (storage_t *self, partition_t *part, copy_t *copy, const repl_ack_ms
 //  ------------------------------------------------------------------------------------------------
 //  Timeouts
 
-//  Extra time for data in flight: a millisecond per 64 KiB.
+//  Extra time for a follower to handle the data in flight: a millisecond per 64 KiB. The link monitor allows
+//  for the time that the data spends on a slow link.
 static uint64_t
 s_patience (const partition_t *part)
 {
@@ -295,11 +296,13 @@ replica_check_backup (storage_t *self, partition_t *part, const copy_t *copy, ui
 {
     uint64_t silence = self->config.silence + s_patience (part);
     bool is_silent = s_is_silent (self, part, copy, now);
+    bool is_link_busy = false;
     if (copy->up && (is_silent || now - copy->progress_at > silence / 2))
-        link_monitor_doubt (self, copy->id, copy->actor);
+        is_link_busy = link_monitor_doubt (self, copy->id, copy->actor);
+    bool is_late = !is_link_busy && (is_silent || s_is_stuck (copy, silence, now));
     bool is_stalled = copy->stall.stalled >= S_STALL_MAX_MS && !LEFT_OUT (backup_stall);
-    bool must_go = is_silent || is_stalled || s_is_stuck (copy, silence, now)
-                   || s_is_too_slow (self, part, copy) || copy->state == FOLLOWER_MISMATCHED;
+    bool must_go = is_late || is_stalled || s_is_too_slow (self, part, copy)
+                   || copy->state == FOLLOWER_MISMATCHED;
     if (!must_go || !replica_lease (self, now))
         return;
     //  If its own answers show that it cannot follow, the coordinator needs no second member's report.

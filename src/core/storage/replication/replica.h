@@ -117,8 +117,9 @@ replica_out_plain (storage_t *self, node_id_t node, uint32_t actor);
 //  The outbox for a storage actor; it is made if needed, which may move the others. NULL if out of memory.
 outbox_t *
 link_monitor_outbox (storage_t *self, node_id_t node, uint32_t actor);
-//  Starts to probe the link to that storage actor, unless it has just been seen to work.
-void
+//  Starts to probe the link to that storage actor, unless it has just been seen to work. Returns true if
+//  the link is merely busy: a recent probe had to wait behind data that was moving.
+bool
 link_monitor_doubt (storage_t *self, node_id_t node, uint32_t actor);
 //  Sends the body of the outbox with that index, directly or through a third member, and empties it.
 void
@@ -130,7 +131,8 @@ link_monitor_receive (storage_t *self, node_id_t from, const peer_message_t *mes
 //  Probes links and reports those that fail. paused: this process has not run for a while.
 void
 link_monitor_tick (storage_t *self, bool paused);
-//  Forgets the failures of links to members that have restarted since that view. Accepts NULL.
+//  Forgets the failures of links to members that have restarted or returned since that view, and of all
+//  links if this member has. Accepts NULL.
 void
 link_monitor_follow_view (storage_t *self, const view_t *before);
 

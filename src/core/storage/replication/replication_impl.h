@@ -6,6 +6,7 @@
 
 #include "base/stall_timer.h"
 #include "cluster/health/wait_window.h"
+#include "cluster/health/link_traffic.h"
 #include "storage/maps/storage_types.h"
 
 //  The state of the link to another storage actor, while it is in doubt (link_monitor.c).
@@ -14,7 +15,10 @@ typedef struct {
     uint64_t needed_at;     // The last time when the link mattered
     uint64_t working_at;    // The last timely answer
     uint64_t probed_at, reported_at;
-    bool relays; // Messages pass through a third member
+    uint64_t excused;       // Milliseconds by which moving data has postponed `failing_since`
+    uint64_t moved_at;      // When it last did so
+    link_traffic_t traffic; // At the last probe, except that `queued` is where the first probe ends
+    bool relays;            // Messages pass through a third member
 } link_t;
 
 //  How long commits wait for a backup or for the disk (commit_waits.c).
@@ -52,6 +56,7 @@ struct replication {
     uint32_t outbox_count, outbox_room;
     buf_t link_message;     // Scratch buffer for probes and relayed bodies
     uint64_t late_messages; // Numbers the clients' messages that were settled without a read lease
+    link_traffic_fn *measure_link; // NULL: traffic is not measured
     //  Timers
     uint64_t replicated_at, replicate_at; // Times of the last and the next storage_replicate
     uint64_t commits_noted_at;            // When commit indexes were last written without entries

@@ -133,6 +133,24 @@ TEST (failed_requests_count_against_their_receiver_only)
     ck_assert_uint_eq (view_health (grid_view (&s_grid)).moving, 0);
 }
 
+TEST (failures_from_the_time_of_a_cut_do_not_count_after_it)
+{
+    const s_link_t links[] = { { s_one, s_leader }, { s_one, s_other } };
+    s_grid.nodes[s_one].cut = true;
+    grid_run (&s_grid, 4000);
+    ck_assert_uint_eq (s_member (s_one)->status, MEMBER_SUSPECT);
+    s_grid.nodes[s_one].cut = false;
+    for (int step = 0; step < 50 && s_member (s_one)->status == MEMBER_SUSPECT; step++)
+        s_report_for (100, LINK_REPLICATION, links, 2);
+    s_report_for (100, LINK_REPLICATION, links, 2);
+    grid_run (&s_grid, 3000);
+    ck_assert_uint_eq (s_member (s_one)->status, MEMBER_UP);
+    ck_assert_uint_eq (s_grid.nodes[s_leader].events[EVENT_MEMBER_QUARANTINED], 0);
+
+    s_report_for (1000, LINK_REPLICATION, links, 2);
+    ck_assert_uint_eq (s_member (s_one)->quarantined, LINK_REPLICATION);
+}
+
 TEST (a_sick_coordinator_resigns_and_is_quarantined)
 {
     const s_link_t links[] = { { s_one, s_leader }, { s_other, s_leader } };

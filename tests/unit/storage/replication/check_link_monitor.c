@@ -3,6 +3,7 @@
 #include "lib/copies.h"
 #include "lib/test.h"
 #include "protocol/wire.h"
+#include "cluster/health/link_traffic.h"
 
 enum { PRIMARY, BACKUP, THIRD };
 
@@ -61,6 +62,68 @@ TEST_LOOP (the_log_is_relayed_while_a_link_fails_in_either_direction, 1, 4)
     copies_pump (&s_copies);
     ck_assert (s_is_acknowledged (3));
     copies_run (&s_copies, 3000);
+    ck_assert_uint_eq (s_copies.asked[PEER_LINK_DOWN], reports);
+}
+
+//  The primary's link to the backup while no probe is answered. Rates are in bytes per millisecond.
+static const struct {
+    uint64_t backlog, send_rate, receive_rate;
+    bool is_healthy;
+} s_links[] = {
+    { 4000000, 400, 0, true },  // The probe waits behind a large entry
+    { 0, 400, 400, true },      // Its answer does
+    { 4000000, 0, 0, false },   // Nothing moves
+    { 4000000, 20, 0, false },  // Data only trickles
+    { 4000000, 0, 400, false }, // Only the other direction works
+    { 0, 400, 0, false },       // The kernel accepts data for a thread that hangs
+    { 0, 400, 64, false },      // Nothing but probes arrives
+};
+static int s_link;
+static uint64_t s_probed_since;
+
+static link_traffic_t
+s_traffic (void *arg, node_id_t node, uint32_t actor)
+{
+    (void) arg, (void) actor;
+    if (node != BACKUP + 1)
+        return (link_traffic_t) { 0 };
+    s_probed_since = s_probed_since ? s_probed_since : s_copies.now;
+    uint64_t passed = s_copies.now - s_probed_since, sent = passed * s_links[s_link].send_rate;
+    return (link_traffic_t) { 4096 + s_links[s_link].backlog + sent, sent,
+                              passed * s_links[s_link].receive_rate };
+}
+
+TEST_LOOP (a_probe_may_wait_only_behind_data_that_moves, 0, sizeof s_links / sizeof s_links[0])
+{
+    s_link = _i;
+    s_probed_since = 0;
+    storage_measure_links (s_copies.storage[PRIMARY], s_traffic);
+    s_copies.cut[PRIMARY][BACKUP] = true;
+    s_put (1);
+    uint64_t last = storage_partition_state (s_copies.storage[PRIMARY], 0).last;
+    if (s_links[_i].is_healthy) {
+        copies_run (&s_copies, 8000);
+        ck_assert_uint_lt (storage_partition_state (s_copies.storage[BACKUP], 0).last, last); // No relay
+        ck_assert_uint_eq (s_copies.asked[PEER_LINK_DOWN] + s_copies.asked[PEER_RECONF], 0);
+        storage_measure_links (s_copies.storage[PRIMARY], NULL); // Now the transfer stops
+    }
+    copies_run (&s_copies, 1600);
+    ck_assert_uint_eq (storage_partition_state (s_copies.storage[BACKUP], 0).last, last);
+    ck_assert_uint_gt (s_copies.asked[PEER_LINK_DOWN], 0);
+}
+
+TEST_LOOP (a_failure_is_forgotten_when_either_member_returns, PRIMARY, THIRD)
+{
+    s_copies.cut[PRIMARY][BACKUP] = s_copies.cut[PRIMARY][THIRD] = true;
+    s_put (1);
+    copies_run (&s_copies, 3000);
+    view_member (s_copies.view, (node_id_t) _i + 1)->generation++;
+    s_copies.cut[PRIMARY][THIRD] = false;
+    copies_run (&s_copies, 300);
+    copies_publish (&s_copies, -1);
+    unsigned reports = s_copies.asked[PEER_LINK_DOWN];
+    ck_assert_uint_gt (reports, 0);
+    copies_run (&s_copies, 900);
     ck_assert_uint_eq (s_copies.asked[PEER_LINK_DOWN], reports);
 }
 
