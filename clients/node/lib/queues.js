@@ -6,7 +6,7 @@ const { Buffer } = require('./builtins.js').buffer;
 const { StringDecoder } = require('./builtins.js').stringDecoder;
 const { LEVEL_0_5, NEEDS_0_4, bytesOf, check, milliseconds } = require('./calls.js');
 const { copyOf, encodeWith, wordOf } = require('./codecs.js');
-const { Closed, Maybe, S } = require('./errors.js');
+const { Closed, Maybe, S, Timeout } = require('./errors.js');
 const { Job } = require('./jobs.js');
 const { Lease, acknowledging } = require('./leases.js');
 const { only, unlessCallback } = require('./options.js');
@@ -137,7 +137,7 @@ class Queue {
         if (this.#map.timeout) request.setTimeout(this.#map.timeout);
         const sentAt = performance.now();
         if ((await this.#ask(request, signal)).status === S.OK) {
-          const job = await this.#deliver(request, { seconds: lease, sentAt, signal, inLoop });
+          const job = await this.#deliver(request, { seconds: lease, sentAt, end, signal, inLoop });
           if (job) return job;
         } else if (!await this.#wait(end, signal)) return undefined;
       } catch (fault) {
@@ -149,7 +149,7 @@ class Queue {
   }
 
   //  Resolves with the job that a TAKE has leased, or with undefined if the program should get another one instead.
-  async #deliver(request, { seconds, sentAt, signal, inLoop }) {
+  async #deliver(request, { seconds, sentAt, end, signal, inLoop }) {
     const { grid } = this.#map;
     const [receipt, data] = request.value;
     const { px } = request.record[4];
@@ -168,7 +168,11 @@ class Queue {
     try {
       if (this.#renews && performance.now() - sentAt > INTERVAL * px) { // The lease began at some unknown time since then.
         leasedAt = performance.now();
-        if (check(await unlessAborted(this.#renew(receipt, px), signal), S.NOTFOUND).status !== S.OK) return undefined;
+        if (check(await unlessAborted(this.#renew(receipt, px), signal), S.NOTFOUND).status !== S.OK) {
+          if (performance.now() < end) return undefined;
+          throw new Timeout(`the lease of a job from the queue "${this.#key}" ended before the job arrived; `
+            + 'a slow link needs a longer lease', S.TIMEOUT);
+        }
       }
       this.#throwIfCancelled(signal); // That may have happened just after the reply arrived.
     } catch (fault) {

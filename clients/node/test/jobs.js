@@ -35,6 +35,16 @@ const checks = {
     same(job.lost.aborted, false);
   },
 
+  async takeTimesOutIfJobsArriveAfterTheirLease(grid, other) {
+    const jobs = grid.queue('slow', { lease: 0.5, renew: true });
+    await jobs.push(1);
+    const send = grid.sockets.abortable.bind(grid.sockets);
+    const jobReturns = () => waitFor(async () => await other.queue('slow').size() === 1);
+    grid.sockets.abortable = (request, signal) =>
+      send(request, signal).finally(() => request.record[0] === 'TAKE' && jobReturns());
+    await assert.rejects(jobs.take({ timeout: 0.2, signal: AbortSignal.timeout(20000) }), /longer lease/);
+  },
+
   async abandonedJobsReturn(grid, other) {
     const jobs = grid.queue('abandoned', { lease: 0.5, renew: true });
     await jobs.push(1);

@@ -178,6 +178,18 @@ class Jobs(ServerCase):
             self.assertTrue(job.lost.wait(PATIENCE))
         self.assertEqual(jobs.take(timeout=PATIENCE).value, 2)
 
+    def test_take_times_out_if_jobs_arrive_after_their_lease(self) -> None:
+        jobs = self.grid.queue("jobs", lease=0.5, renew=True)
+        jobs.push(1)
+        prepare = jobs._state._prepare
+
+        async def arrive_late(*arguments: Any) -> Any:
+            wait("the return of the job", lambda: len(jobs) == 1, PATIENCE)
+            return await prepare(*arguments)
+
+        with mock.patch.object(jobs._state, "_prepare", arrive_late), self.assertRaisesRegex(zgrid.Timeout, "longer lease"):
+            jobs.take(timeout=0.2, deadline=PATIENCE)
+
     def test_dead_letters(self) -> None:
         jobs = self.grid.queue("jobs", max_attempts=1)
         self.grid.queue("jobs", codec="text").push("{", "1", "2")

@@ -139,6 +139,9 @@ class QueueState:
                 job = JobState(self, lease, *taken)
                 if await self._prepare(job, sent_at, limits.limit):
                     return job
+                if job.renewed and monotonic() >= limits.end:
+                    raise E.Timeout("the lease of a job from the queue %r ended before the job arrived; a slow link needs a "
+                                    "longer lease" % P.text_of(self.key), E.TIMEOUT)
             elif not await self._wait(limits):
                 return None
         raise E.Timeout("no job was taken from the queue %r within the deadline of %g s, because the server did not reply in "
