@@ -169,6 +169,7 @@ s_emit (forward_t *self, group_t *group)
     buf_reset (replies);
     wire_begin (replies);
     group->said = 0;
+    group->is_urgent = false;
 }
 
 void
@@ -180,12 +181,12 @@ group_settle (forward_t *self, group_t *group, uint64_t now)
             TAILQ_INSERT_TAIL (&self->answered_steps, group, place);
         return;
     }
-    bool full = !group->whole && group->replies.size >= self->config.body_bytes;
-    if (complete || full)
+    bool is_due = !group->whole && (group->is_urgent || group->replies.size >= self->config.body_bytes);
+    if (complete || is_due)
         s_emit (self, group);
     if (complete)
         group_destroy (self, group);
-    else if (full)
+    else if (is_due)
         s_unlist (self, group);
     else if (group->replies.size > WIRE_SIGNATURE_SIZE && !group->whole)
         s_list (self, group, now);

@@ -58,6 +58,7 @@ struct group {
     uint64_t since;            // When it was listed
     uint32_t pending;          // Records without a reply
     bool listed, closed;
+    bool is_urgent; // Its replies must not wait for the end of the turn
     bool whole;    // All replies in one message
     bool singly;   // Each reply in a separate message
     bool step;     // It holds one record of forward_step

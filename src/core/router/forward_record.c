@@ -729,8 +729,11 @@ s_cancel_dependents (forward_t *self, const forward_record_t *failed, unsigned s
 void
 record_fail (forward_t *self, forward_record_t *record, unsigned status, const char *text, uint64_t now)
 {
-    if (record->is_pipelined)
+    if (record->is_pipelined) {
         s_cancel_dependents (self, record, status, text, now);
+        //  Until the gateway knows of the failure, it would start commands that must be cancelled.
+        record->group->is_urgent = true;
+    }
     if (record->done)
         record->done (self, record->owner, status, bytes_of (NULL, 0), text, now);
     else if (record->sum)
