@@ -51,6 +51,9 @@ const (
 	connectMin    = 5000 // A connection attempt gets the timeout, but at least this long
 	learnSilence  = 250
 	transferMax   = 120000 // The longest time for which a transfer keeps a CHANGES open
+	slowTransfer  = 250    // A transfer is slow if it still advances this long after a request was sent
+	congestion    = 1500   // How long after a slow transfer the other connections may need to recover
+	starvedMax    = 4000   // The longest silence that congestion explains
 	learnPause    = 100    // Between two questions for routes
 	learnAgain    = 10000  // While in use
 	learnWaiting  = 1500   // While a LOCK waits, because its silence does not show whether the router is alive
@@ -266,27 +269,28 @@ func (k *known) replace(r, by *request) {
 
 // link is a connection to an endpoint, open or not.
 type link struct {
-	endpoint      string
-	state         state
-	frames        frames
-	queue         []*request
-	flying        int // Requests in flight, except for LOCK
-	bytes         int // Theirs
-	polls         int // CHANGES and WAIT requests in flight
-	dirty         bool
-	out           []byte
-	since         int64 // When it began to connect
-	heardAt       int64
-	transferUntil int64 // Until then, a transfer on this connection explains missing replies
-	shunnedUntil  int64
-	shuns         int
-	pushes        uint64 // Number of the last push INVALIDATE
-	tells         bool   // It owns partitions, and says when keys change
-	confirmedAt   int64  // When the latest tracked read that it has answered was sent; guarded by near.mutex
-	verified      bool   // This connection leads to the client's cluster; see cluster.go
-	verifying     bool
-	obstructed    bool // Its last attempt failed in the handshake, or for lack of a local resource
-	transport     *transport
+	endpoint       string
+	state          state
+	frames         frames
+	queue          []*request
+	flying         int // Requests in flight, except for LOCK
+	bytes          int // Theirs
+	polls          int // CHANGES and WAIT requests in flight
+	dirty          bool
+	out            []byte
+	since          int64 // When it began to connect
+	heardAt        int64
+	transferUntil  int64 // Until then, a transfer on this connection explains missing replies
+	congestedUntil int64 // Until then, a slow transfer on another connection may starve this one
+	shunnedUntil   int64
+	shuns          int
+	pushes         uint64 // Number of the last push INVALIDATE
+	tells          bool   // It owns partitions, and says when keys change
+	confirmedAt    int64  // When the latest tracked read that it has answered was sent; guarded by near.mutex
+	verified       bool   // This connection leads to the client's cluster; see cluster.go
+	verifying      bool
+	obstructed     bool // Its last attempt failed in the handshake, or for lack of a local resource
+	transport      *transport
 }
 
 // lane has the requests of a slot that wait.
@@ -460,7 +464,7 @@ func (m *machine) closed(link *link, why string, now int64) {
 // tick does what is due.
 func (m *machine) tick(now int64) {
 	m.now = now
-	if m.lookAt <= now {
+	if min(m.lookAt, m.routerSilentAt()) <= now { // A look may find congestion that explains the silence
 		m.look()
 	}
 	if m.learnAt <= now {
@@ -488,10 +492,16 @@ func (m *machine) nextAt() int64 {
 
 // routerSilentAt is when the probes are overdue. They wait behind a transfer, like any other request.
 func (m *machine) routerSilentAt() int64 {
-	if m.router == nil {
-		return m.askedAt + learnSilence
+	due := m.askedAt + learnSilence
+	if m.router == nil || m.askedAt == never {
+		return due
 	}
-	return max(m.askedAt+learnSilence, m.router.transferUntil)
+	for _, link := range m.links {
+		if link.transferUntil-silence > m.askedAt {
+			due = m.askedAt + silence // It takes longer to tell whether that transfer is slow
+		}
+	}
+	return max(due, m.router.transferUntil, m.router.starvedUntil(m.askedAt))
 }
 
 // Sending

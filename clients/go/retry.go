@@ -361,6 +361,7 @@ func (m *machine) shun(link *link) {
 func (m *machine) look() {
 	m.lookAt = never
 	hopeless := m.search.denied() || m.search.displaced()
+	m.noteCongestion()
 	for _, link := range m.links {
 		m.lookAtLink(link)
 	}
@@ -393,6 +394,29 @@ func (m *machine) look() {
 	}
 }
 
+// noteCongestion looks for slow transfers. A client's connections usually share a network link. If that is slow, TCP can
+// starve some while others advance.
+func (m *machine) noteCongestion() {
+	var slow []*link
+	for _, r := range all(&m.open) {
+		if r.state == flying && r.link.transferUntil-silence >= r.sentAt+slowTransfer && !slices.Contains(slow, r.link) {
+			slow = append(slow, r.link)
+		}
+	}
+	for _, link := range m.links {
+		for _, other := range slow {
+			if other != link {
+				link.congestedUntil = max(link.congestedUntil, other.transferUntil-silence+congestion)
+			}
+		}
+	}
+}
+
+// starvedUntil returns until when congestion explains why there is no reply to what was sent at this time.
+func (l *link) starvedUntil(since int64) int64 {
+	return min(l.congestedUntil, max(since, l.transferUntil-silence)+starvedMax)
+}
+
 // checkRouter returns when to do so again.
 func (m *machine) checkRouter() int64 {
 	if m.learnedAt+learnWaiting > m.now {
@@ -423,7 +447,10 @@ func (m *machine) lookAtLink(link *link) {
 // routerIsTransferring reports whether a return to an owner would resend a request that is part of a slow transfer
 // through the router.
 func (m *machine) routerIsTransferring() bool {
-	return m.router != nil && m.router.transferUntil > m.now && slices.ContainsFunc(m.flyingAt(m.router), func(r *request) bool {
+	if m.router == nil || max(m.router.transferUntil, m.router.congestedUntil) <= m.now {
+		return false
+	}
+	return slices.ContainsFunc(m.flyingAt(m.router), func(r *request) bool {
 		return r.slot >= 0 && !r.parks() && (r.sentAt+silence <= m.now || len(r.body) > bodyMost)
 	})
 }
@@ -450,6 +477,13 @@ func (m *machine) overdue(r *request) int64 {
 	link := r.link
 	if r.kind == unguarded {
 		return never
+	}
+	since := r.sentAt
+	if r.poll {
+		since += r.wait
+	}
+	if until := link.starvedUntil(since); r.kind != waits && until > m.now {
+		return min(until, m.now+silence) // Each look also checks whether the congestion continues
 	}
 	if r.poll && m.askedAt == never && !m.search.active {
 		m.learnSoon() // The router may have hung at any time during the wait

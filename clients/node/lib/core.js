@@ -30,6 +30,9 @@ const [IDLE, CONNECTING, OPEN] = [0, 1, 2];
 const SILENCE = 500; // Without a reply for so long, a request is lost; then twice as long, up to eight times
 const CONNECT_MIN = 5000; // A connection attempt gets the timeout, but at least this long
 const LEARN_SILENCE = 250;
+const SLOW_TRANSFER = 250; // A transfer is slow if it still advances this long after a request was sent
+const CONGESTION = 1500; // How long after a slow transfer the other connections may need to recover
+const STARVED_MAX = 4000; // The longest silence that congestion explains
 const TRANSFER_MAX = 120000; // The longest time for which a transfer keeps a CHANGES open
 const LEARN_PAUSE = 100; // Between two questions for routes
 const LEARN_AGAIN = 10000; // While in use
@@ -59,6 +62,7 @@ class Link {
     this.checkId = 0; // The id of the HELLO that checks which cluster a new connection has reached
     this.heardAt = 0;
     this.progressAt = -Infinity; // When a transfer on this connection last advanced
+    this.congestedUntil = -Infinity; // Until then, a slow transfer on another connection may starve this one
     this.shunnedUntil = 0;
     this.shuns = 0;
     this.pushes = 0; // Number of the last push INVALIDATE
@@ -234,7 +238,7 @@ class Machine {
   //  Does what is due.
   tick(now) {
     this.now = now;
-    if (this.lookAt <= now) this.look();
+    if (Math.min(this.lookAt, this.routerSilentAt) <= now) this.look(); // It may find congestion that explains the silence.
     if (this.learnAt <= now) this.learn();
     if (this.routerSilentAt <= now) {
       this.askedAt = Infinity;
@@ -251,7 +255,11 @@ class Machine {
 
   //  The probes wait behind a transfer, like any other request.
   get routerSilentAt() {
-    return Math.max(this.askedAt + LEARN_SILENCE, this.router ? this.router.progressAt + SILENCE : -Infinity);
+    const { router, askedAt } = this;
+    if (!router || askedAt === Infinity) return askedAt + LEARN_SILENCE;
+    //  During any transfer they get longer, because it takes time to tell whether it is slow.
+    const wait = [...this.links.values()].some((link) => link.progressAt > askedAt) ? SILENCE : LEARN_SILENCE;
+    return Math.max(askedAt + wait, router.progressAt + SILENCE, this.starvedUntil(router, askedAt));
   }
 
   //  ------------------------------------------------------------------------------------------------
@@ -654,6 +662,7 @@ class Machine {
   look() {
     const denied = this.search.denied();
     this.lookAt = Infinity;
+    this.noteCongestion();
     for (const link of [...this.links.values()]) this.lookAtLink(link);
     for (const request of this.unfinished) {
       if (request.state === DONE) continue;
@@ -672,6 +681,21 @@ class Machine {
       }
       this.lookAt = Math.min(this.lookAt, due);
     }
+  }
+
+  //  A client's connections usually share a network link. If that is slow, TCP can starve some while others advance.
+  noteCongestion() {
+    const slow = new Set();
+    for (const { state, link, sentAt } of this.open.values())
+      if (state === FLYING && link.progressAt >= sentAt + SLOW_TRANSFER) slow.add(link);
+    for (const link of this.links.values())
+      for (const other of slow)
+        if (other !== link) link.congestedUntil = Math.max(link.congestedUntil, other.progressAt + CONGESTION);
+  }
+
+  //  Until then, congestion explains why there is no reply to what was sent at this time.
+  starvedUntil(link, since) {
+    return Math.min(link.congestedUntil, Math.max(since, link.progressAt) + STARVED_MAX);
   }
 
   //  Returns when to do so again.
@@ -695,7 +719,8 @@ class Machine {
   //  Whether a return to an owner would resend a request that is part of a slow transfer through the router.
   routerIsTransferring() {
     const { router, now } = this;
-    return router?.progressAt + SILENCE > now && this.flyingAt(router).some(({ slot, kind, sentAt, data }) =>
+    if (!router || Math.max(router.progressAt + SILENCE, router.congestedUntil) <= now) return false;
+    return this.flyingAt(router).some(({ slot, kind, sentAt, data }) =>
       slot >= 0 && kind <= WRITE && (sentAt + SILENCE <= now || data.length > BODY));
   }
 
@@ -717,6 +742,9 @@ class Machine {
   overdue(request) {
     const { link } = request;
     if (request.kind === UNGUARDED) return Infinity;
+    const until = this.starvedUntil(link, request.silentUntil);
+    //  Each look also checks whether the congestion continues.
+    if (request.kind !== WAITS && until > this.now) return Math.min(until, this.now + SILENCE);
     if (request.kind === WAITS || link.heardAt > Math.max(request.silentUntil, link.progressAt)) {
       if (request.kind !== WAITS && request.losses) this.search.begin(false);
       this.lost(request);

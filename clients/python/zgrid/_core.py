@@ -16,7 +16,7 @@ from . import errors as E
 from ._identity import Identity
 from ._ordering import Lane, Parking, ReadGate, Runs, TransactionGate
 from ._requests import (BODY, CONNECTING, DONE, FLYING, IDLE, LATER, NEVER, OPEN, POLL_SLOT, POLLS, QUEUED, READ, SILENCE,
-                        UNGUARDED, WAITS, WRITE, Call, Link, Request)
+                        UNGUARDED, WAITS, WRITE, Call, Link, Request, note_congestion)
 from ._safety import Safety
 from ._search import Search
 from ._sessions import Heads, SessionUse
@@ -24,7 +24,6 @@ from ._wire import ASK_FOR_PROGRESS, SIGNATURE, Broken, Frames, frame, packer, u
 
 RELEASE_TIME = 0.5  # Seconds that closing still has for releasing locks if other requests use up its timeout
 CONNECT_MIN = 5.0   # A connection attempt gets the timeout, but at least this long
-LEARN_SILENCE = 0.25
 LEARN_PAUSE = 0.1   # Between two questions for routes
 LEARN_AGAIN = 10.0  # While in use
 LEARN_WAITING = 1.5  # While a LOCK waits, because its silence does not show whether the router is alive
@@ -282,11 +281,11 @@ class Machine:
     def tick(self, now: float) -> None:
         """Does what is due."""
         self.now = now
-        if self.look_at <= now:
+        if min(self.look_at, self.search.router_silent_at()) <= now:  # A look may find congestion that explains the silence.
             self._look()
         if self.learn_at <= now:
             self._learn()
-        if self._router_silent_at() <= now:
+        if self.search.router_silent_at() <= now:
             self.asked_at = NEVER
             self.search.begin(True)
         self.search.tick()
@@ -295,11 +294,7 @@ class Machine:
 
     def next_at(self) -> float:
         """When tick has something to do next."""
-        return min(self.look_at, self.later_at, self.learn_at, self._router_silent_at(), self.search.due)
-
-    def _router_silent_at(self) -> float:
-        """The probes wait behind a transfer, like any other request."""
-        return max(self.asked_at + LEARN_SILENCE, self.router.progress_at + SILENCE if self.router else -NEVER)
+        return min(self.look_at, self.later_at, self.learn_at, self.search.router_silent_at(), self.search.due)
 
     # ---------------------------------------------------------------------------------------------
     # Sending
@@ -741,6 +736,7 @@ class Machine:
     def _look(self) -> None:
         """Looks for what is overdue."""
         self.look_at, denied = NEVER, self.search.denied()
+        note_congestion(self.links.values(), self.open.values())
         for link in list(self.links.values()):
             self._look_at_link(link)
         for request in self.unfinished():
@@ -802,6 +798,8 @@ class Machine:
         assert link is not None
         if request.kind == UNGUARDED:
             return NEVER
+        if request.kind != WAITS and (until := link.starved_until(request.silent_until)) > self.now:
+            return min(until, self.now + SILENCE)  # Each look also checks whether the congestion continues.
         if request.kind == WAITS or link.heard_at > max(request.silent_until, link.progress_at):
             if request.kind != WAITS and request.losses:
                 self.search.begin(False)

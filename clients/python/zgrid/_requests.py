@@ -3,13 +3,16 @@
 SPDX-License-Identifier: MPL-2.0
 """
 import copy
-from typing import Any, Callable, List, Optional, Sequence, Tuple
+from typing import Any, Callable, Iterable, List, Optional, Sequence, Tuple
 
 from ._identity import Identity
 from ._wire import Frames
 
 NEVER = float("inf")
 SILENCE = 0.5       # Without a reply for so long, a request is lost; then twice as long, up to eight times
+SLOW_TRANSFER = 0.25  # A transfer is slow if it still advances this long after a request was sent
+CONGESTION = 1.5    # How long after a slow transfer the other connections may need to recover
+STARVED_MAX = 4.0   # The longest silence that congestion explains
 TRANSFER_MAX = 120.0  # The longest time for which a transfer keeps a CHANGES open
 BODY = 1 << 20      # Bytes in a message, unless a single request is larger
 QUEUED, FLYING, LATER, DONE = range(4)
@@ -163,6 +166,15 @@ class Request:
         return self.reply[4]
 
 
+def note_congestion(links: Iterable["Link"], requests: Iterable[Request]) -> None:
+    """A client's connections usually share a network link. If that is slow, TCP can starve some while others advance."""
+    slow = {request.link for request in requests
+            if request.state == FLYING and request.link and request.link.progress_at >= request.sent_at + SLOW_TRANSFER}
+    for link in links:
+        for other in slow - {link}:
+            link.congested_until = max(link.congested_until, other.progress_at + CONGESTION)
+
+
 class Link:
     """A connection to an endpoint, open or not."""
 
@@ -180,6 +192,7 @@ class Link:
         self.reached = False    # The current attempt has made its TCP connection
         self.heard_at = 0.0
         self.progress_at = -NEVER  # When a transfer on this connection last advanced
+        self.congested_until = -NEVER  # Until then, a slow transfer on another connection may starve this one
         self.shunned_until = 0.0
         self.shuns = 0
         self.pushes = 0         # Number of the last push INVALIDATE
@@ -187,9 +200,13 @@ class Link:
         self.confirmed_at = 0.0  # When the latest tracked read that it has answered was sent
         self.transport: Any = None  # The front end's
 
+    def starved_until(self, since: float) -> float:
+        """Until then, congestion explains why there is no reply to what was sent at this time."""
+        return min(self.congested_until, max(since, self.progress_at) + STARVED_MAX)
+
     def is_carrying(self, requests: List[Request], now: float) -> bool:
         """Whether one of these requests is part of a slow transfer here, so that a return to its owner would resend it."""
-        return self.progress_at + SILENCE > now and any(
+        return max(self.progress_at + SILENCE, self.congested_until) > now and any(
             request.slot >= 0 and request.kind <= WRITE and (request.sent_at + SILENCE <= now or len(request.data) > BODY)
             for request in requests)
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Callable, Dict, List, Optional, Set, Tupl
 from . import errors as E
 from ._identity import WRONG_CLUSTER
 from ._network import HANDSHAKE_FAILED, SHORTAGE
-from ._requests import OPEN
+from ._requests import OPEN, SILENCE
 from ._wire import REFUSED
 
 if TYPE_CHECKING:
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
 NEVER = float("inf")
 PAUSE = 0.25   # For an answer; doubled with each cycle, up to eight times
+LEARN_SILENCE = 0.25  # A router that leaves its probes unanswered for so long is silent
 GROUP = 3
 RENEWAL_WAIT = 1.0  # An unanswered renewal starts a search after this long
 EAGER_PAUSE = 0.5   # Seconds between two attempts to reconnect for renewals
@@ -57,6 +58,15 @@ class Search:
             self.machine.look_at = min(self.machine.look_at, self.machine.now + PATIENCE)
             if self.active and not self.asked:
                 self.due = min(self.due, self.failed_at + PAUSE)
+
+    def router_silent_at(self) -> float:
+        """When the probes are overdue. They wait behind a transfer, like any other request."""
+        asked_at, router = self.machine.asked_at, self.machine.router
+        if router is None or asked_at == NEVER:
+            return asked_at + LEARN_SILENCE
+        #  During any transfer they get longer, because it takes time to tell whether it is slow.
+        wait = SILENCE if any(link.progress_at > asked_at for link in self.machine.links.values()) else LEARN_SILENCE
+        return max(asked_at + wait, router.progress_at + SILENCE, router.starved_until(asked_at))
 
     def begin(self, silent: bool) -> None:
         """silent: the router does not answer, or there is none. Else it answers, but serves nothing."""

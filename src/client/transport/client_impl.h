@@ -190,6 +190,8 @@ struct connection {
     uint64_t heard_at;    // Time of the last message, or 0 if there was none
     uint64_t doubt_until; // Avoided until then; 0: not avoided
     int receive_ms;       // Present value of ZMQ_RCVTIMEO
+
+    uint64_t congested_until; // Until then, a slow transfer on another connection may starve this one
 };
 
 //  The only places where these states change.

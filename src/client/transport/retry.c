@@ -7,6 +7,10 @@
 #define S_PROBES 64        // Most records resent at once to an endpoint that is silent
 #define S_RENEWAL_MS 1000u // An unanswered renewal starts a search after this long
 
+#define S_SLOW_TRANSFER_MS 250u // A transfer is slow if it still advances this long after a request was sent
+#define S_CONGESTION_MS 1500u   // How long after a slow transfer the other connections may need to recover
+#define S_STARVED_MOST_MS 4000u // The longest silence that congestion explains
+
 static retry_queue_t *
 s_lane (zgrid_client_t *client, uint16_t slot)
 {
@@ -251,12 +255,67 @@ s_patience (const zgrid_client_t *client, const client_request_t *item)
     return CLIENT_SILENCE_MS << (again < 3 ? again : 3);
 }
 
+static uint64_t
+s_progress_at (const connection_t *connection)
+{
+    return connection->stream ? stream_progress_at (connection->stream) : 0;
+}
+
+//  A client's connections usually share a network link. If that is slow, TCP can starve some of them while
+//  others advance.
+static void
+s_note_congestion (zgrid_client_t *client)
+{
+    const connection_t *noted = NULL;
+    for (size_t at = 0; at < client->pending.size; at++) {
+        const client_request_t *item = s_pending (client, at);
+        if (!item || item->state != ITEM_SENT || item->connection == noted || item->kind == ITEM_OF_SCOUT
+            || item->waits || item_is_long_poll (item)
+            || s_progress_at (item->connection) < item->sent_at + S_SLOW_TRANSFER_MS)
+            continue;
+        noted = item->connection;
+        uint64_t until = s_progress_at (noted) + S_CONGESTION_MS;
+        for (size_t index = 0; index < client->connection_count; index++) {
+            connection_t *other = client->connections[index];
+            if (other != noted && other->congested_until < until)
+                other->congested_until = until;
+        }
+    }
+}
+
+//  Returns the time until which a transfer explains that a reply has been missing since the given time. The
+//  transfer may be on this connection, or on another one that starves it.
+static uint64_t
+s_delayed_until (const connection_t *connection, uint64_t since)
+{
+    uint64_t progress = s_progress_at (connection);
+    uint64_t limit = (progress > since ? progress : since) + S_STARVED_MOST_MS;
+    uint64_t starved = connection->congested_until < limit ? connection->congested_until : limit;
+    uint64_t transfer = connection_transfer_until (connection);
+    return starved > transfer ? starved : transfer;
+}
+
+static bool
+s_has_transfer_since (const zgrid_client_t *client, uint64_t since)
+{
+    for (size_t at = 0; at < client->connection_count; at++)
+        if (s_progress_at (client->connections[at]) > since)
+            return true;
+    return false;
+}
+
 //  No request is overdue during a transfer, because it or its reply may be part of that, or wait behind it.
 static uint64_t
 s_overdue_at (const zgrid_client_t *client, const client_request_t *item)
 {
     uint64_t at = item->sent_at + s_patience (client, item);
-    uint64_t transfer = s_is_cut_off (item) ? 0 : connection_transfer_until (item->connection);
+    if (s_is_cut_off (item))
+        return at;
+    //  A probe gets longer during any transfer, because it takes time to tell whether that is slow.
+    if (at < item->sent_at + CLIENT_SILENCE_MS && s_has_transfer_since (client, item->sent_at))
+        at = item->sent_at + CLIENT_SILENCE_MS;
+    uint64_t transfer = item->waits ? connection_transfer_until (item->connection)
+                                    : s_delayed_until (item->connection, item->sent_at);
     return transfer > at ? transfer : at;
 }
 
@@ -296,7 +355,7 @@ s_has_outlasted_wait (const zgrid_client_t *client, const client_request_t *item
 {
     return op_waits_for_key (item->op) && item->connection != client->connections[0] && item->sends == 1
            && !item->tries && !item->moves && now >= item->wait_until + CLIENT_SILENCE_MS && s_unheard (item)
-           && now >= connection_transfer_until (item->connection);
+           && now >= s_delayed_until (item->connection, item->wait_until);
 }
 
 static bool
@@ -350,6 +409,8 @@ s_resend (zgrid_client_t *client, uint64_t now)
             item->sent_at = now;
         }
         uint64_t look = s_overdue_at (client, item);
+        if (item->connection->congested_until > now && look > now + CLIENT_SILENCE_MS)
+            look = now + CLIENT_SILENCE_MS; // Each look also checks whether the congestion continues.
         if (item_is_long_poll (item))
             look = now + (s_is_cut_off (item) ? CLIENT_BACKOFF_MS : CLIENT_SILENCE_MS);
         if (op_waits_for_key (item->op) && now >= item->wait_until
@@ -434,6 +495,7 @@ retry_look (zgrid_client_t *client, uint64_t now)
         return;
     pending_low (&client->pending, false);
     s_handle_rejections (client);
+    s_note_congestion (client);
     if (s_find_silent (client, now))
         scout_begin (client, true);
     s_check_renewals (client, now);

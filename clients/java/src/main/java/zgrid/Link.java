@@ -2,10 +2,18 @@
 package zgrid;
 
 import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 
 /** A connection to an endpoint, open or not. */
 final class Link {
+    private static final int LEARN_SILENCE = 250; // A router that ignores its probes for so long is silent
+    private static final int SLOW_TRANSFER = 250; // A transfer is slow if it advances this long after a request
+    private static final int CONGESTION = 1500; // How long after that the other connections may need to recover
+    private static final int STARVED_MAX = 4000; // The longest silence that congestion explains
+
     enum State { IDLE, CONNECTING, OPEN }
 
     final String endpoint;
@@ -21,6 +29,7 @@ final class Link {
     long since; // When it began to connect
     long heardAt;
     long transferUntil = Long.MIN_VALUE; // Until then, a transfer on this connection explains missing replies
+    long congestedUntil = Long.MIN_VALUE; // Until then, a slow transfer on another connection may starve this one
     long shunnedUntil;
     int shuns;
     long pushes; // Number of the last push INVALIDATE
@@ -37,9 +46,38 @@ final class Link {
         return heardAt > time && heardAt + Machine.SILENCE > transferUntil;
     }
 
+    /** A client's connections usually share a network link. If that is slow, TCP can starve some of them. */
+    static void noteCongestion(Iterable<Link> links, Iterable<Request> requests) {
+        Set<Link> slow = new HashSet<>();
+        for (Request request : requests) {
+            if (request.state == Request.State.FLYING
+                && request.link.transferUntil >= request.sentAt + SLOW_TRANSFER + Machine.SILENCE)
+                slow.add(request.link);
+        }
+        for (Link other : slow) {
+            long until = other.transferUntil - Machine.SILENCE + CONGESTION;
+            for (Link link : links) if (link != other) link.congestedUntil = Math.max(link.congestedUntil, until);
+        }
+    }
+
+    /** Until then, congestion explains why there is no reply to what was sent at this time. */
+    long starvedUntil(long sentAt) {
+        long silentSince = Math.max(sentAt + Machine.SILENCE, transferUntil) - Machine.SILENCE;
+        return Math.min(congestedUntil, silentSince + STARVED_MAX);
+    }
+
+    /** When probes that were sent at this time are overdue. They wait behind a transfer, like any other request. */
+    long probesOverdueAt(long askedAt, Collection<Link> links) {
+        //  During any transfer they get longer, because it takes time to tell whether it is slow.
+        boolean hasTransfer = links.stream().anyMatch(link -> link.transferUntil > askedAt + Machine.SILENCE);
+        long due = askedAt + (hasTransfer ? Machine.SILENCE : LEARN_SILENCE);
+        return Math.max(due, Math.max(transferUntil, starvedUntil(askedAt)));
+    }
+
     /** Whether one of these requests is part of a slow transfer here, so that a return to its owner would resend it. */
     boolean isCarrying(List<Request> requests, long now) {
-        return transferUntil > now && requests.stream().anyMatch(request -> request.slot >= 0 && !request.parks()
+        if (Math.max(transferUntil, congestedUntil) <= now) return false;
+        return requests.stream().anyMatch(request -> request.slot >= 0 && !request.parks()
             && (request.sentAt + Machine.SILENCE <= now || request.data.length > Machine.BODY));
     }
 }

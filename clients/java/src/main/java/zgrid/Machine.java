@@ -30,7 +30,6 @@ final class Machine {
     static final int SILENCE = 500; // Without a reply for so long, a request is lost; then 2, 4, 8 times
     static final int LEARN_ISOLATED = 1000; // While the router has no quorum
     static final int CONNECT_MIN = 5000; // A connection attempt gets the timeout, but at least this long
-    private static final int LEARN_SILENCE = 250;
     private static final int TRANSFER_MAX = 120_000; // The longest time for which a transfer keeps a CHANGES open
     private static final int LEARN_PAUSE = 100; // Between two questions for routes
     private static final int LEARN_AGAIN = 10000; // While in use
@@ -251,7 +250,7 @@ final class Machine {
     /** Does what is due. */
     void tick(long at) {
         now = at;
-        if (lookAt <= now) look();
+        if (Math.min(lookAt, routerSilentAt()) <= now) look(); // It may find congestion that explains the silence
         if (learnAt <= now) learn();
         if (routerSilentAt() <= now) {
             askedAt = NEVER;
@@ -266,14 +265,13 @@ final class Machine {
         return router != null && !isolated && !search.hasFoundNobody();
     }
 
+    private long routerSilentAt() {
+        return router == null || askedAt == NEVER ? NEVER : router.probesOverdueAt(askedAt, links.values());
+    }
+
     /** When tick has something to do next. */
     long nextAt() {
         return Math.min(Math.min(Math.min(lookAt, laterAt), Math.min(learnAt, routerSilentAt())), search.due);
-    }
-
-    /** The probes wait behind a transfer, like any other request. */
-    private long routerSilentAt() {
-        return Math.max(askedAt + LEARN_SILENCE, router == null ? Long.MIN_VALUE : router.transferUntil);
     }
 
     //  ------------------------------------------------------------------------------------------------
@@ -708,10 +706,10 @@ final class Machine {
     private void look() {
         lookAt = NEVER;
         boolean denied = search.denied();
+        Link.noteCongestion(links.values(), open.values());
         for (Link link : List.copyOf(links.values())) lookAtLink(link);
         List<Request> all = new ArrayList<>(open.values());
-        all.addAll(locks.values());
-        all.addAll(polls.values());
+        for (var waiting : List.of(locks, polls)) all.addAll(waiting.values());
         for (Request request : all) {
             if (request.state == State.DONE) continue;
             long transferUntil = request.state == State.FLYING ? request.link.transferUntil : Long.MIN_VALUE;
@@ -771,6 +769,8 @@ final class Machine {
     private long overdue(Request request) {
         Link link = request.link;
         if (request.kind == Kind.UNGUARDED) return NEVER;
+        long until = link.starvedUntil(request.sentAt + (request.poll ? request.patience() : 0));
+        if (request.kind != Kind.WAITS && until > now) return Math.min(until, now + SILENCE); // It may last longer
         if (request.poll && askedAt == NEVER && !search.active) learnSoon(); // It may have hung during the wait
         if (request.kind == Kind.WAITS || link.isHeardSince(request.sentAt)) {
             if (request.kind != Kind.WAITS && request.losses > 0) search.begin(false);
