@@ -31,6 +31,7 @@ type step struct {
 	Records  [][]any
 	Half     bool
 	Progress string
+	Relaying bool
 	Wait     *int64
 	Expect   map[string]any
 }
@@ -483,7 +484,11 @@ func (p *player) step(s step) error {
 		if !slices.Contains(p.askedForProgress, m.links[s.Progress]) {
 			return fmt.Errorf("%s was not asked for progress reports", s.Progress)
 		}
-		m.receive(m.links[s.Progress], []byte("\x04\x0d\x04PONGprogress"), p.now)
+		report := "\x04\x0d\x04PONGprogress"
+		if s.Relaying {
+			report = "\x04\x0d\x04PONGrelaying"
+		}
+		m.receive(m.links[s.Progress], []byte(report), p.now)
 	case s.Reply != "":
 		p.reply(s.Reply, s.Records, s.Half)
 	case s.Wait != nil:

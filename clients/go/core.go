@@ -280,7 +280,8 @@ type link struct {
 	out            []byte
 	since          int64 // When it began to connect
 	heardAt        int64
-	transferUntil  int64 // Until then, a transfer on this connection explains missing replies
+	transferUntil  int64 // Until then, a transfer here or between members explains missing replies
+	carriedAt      int64 // When a transfer on this connection itself last advanced
 	congestedUntil int64 // Until then, a slow transfer on another connection may starve this one
 	shunnedUntil   int64
 	shuns          int
@@ -432,7 +433,11 @@ func (m *machine) receive(link *link, data []byte, now int64) {
 		return
 	}
 	m.opened(link)
-	if link.frames.takeProgress() {
+	isCarrying, isRelaying := link.frames.takeProgress()
+	if isCarrying {
+		link.carriedAt = now
+	}
+	if isCarrying || isRelaying {
 		link.transferUntil = now + silence
 	}
 	if answer := link.frames.answer; len(answer) > 0 {
@@ -497,7 +502,7 @@ func (m *machine) routerSilentAt() int64 {
 		return due
 	}
 	for _, link := range m.links {
-		if link.transferUntil-silence > m.askedAt {
+		if link.carriedAt > m.askedAt {
 			due = m.askedAt + silence // It takes longer to tell whether that transfer is slow
 		}
 	}

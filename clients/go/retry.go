@@ -172,7 +172,7 @@ func (m *machine) drop(link *link, why string) {
 	wasOpen := link.state == open
 	waiting, sent := link.queue, m.flyingAt(link)
 	link.state, link.out, link.queue, link.pushes = idle, nil, nil, 0
-	link.verified, link.verifying, link.transferUntil = false, false, 0
+	link.verified, link.verifying, link.transferUntil, link.carriedAt = false, false, 0, 0
 	m.onInvalidate(nil)
 	if m.router == link {
 		m.router, m.askedAt = nil, never
@@ -399,14 +399,14 @@ func (m *machine) look() {
 func (m *machine) noteCongestion() {
 	var slow []*link
 	for _, r := range all(&m.open) {
-		if r.state == flying && r.link.transferUntil-silence >= r.sentAt+slowTransfer && !slices.Contains(slow, r.link) {
+		if r.state == flying && r.link.carriedAt >= r.sentAt+slowTransfer && !slices.Contains(slow, r.link) {
 			slow = append(slow, r.link)
 		}
 	}
 	for _, link := range m.links {
 		for _, other := range slow {
 			if other != link {
-				link.congestedUntil = max(link.congestedUntil, other.transferUntil-silence+congestion)
+				link.congestedUntil = max(link.congestedUntil, other.carriedAt+congestion)
 			}
 		}
 	}

@@ -68,25 +68,29 @@ func appendFrame(out []byte, size int) []byte {
 
 // frames takes a stream apart into messages.
 type frames struct {
-	socket        string // Its type
-	user          *user
-	greeted, open bool
-	rest          []byte // Holds no whole frame
-	wanted        int    // Bytes until the next frame is complete
-	parts         [][]byte
-	answer        []byte // To be sent
-	hasReport     bool   // A progress report has arrived
+	socket         string // Its type
+	user           *user
+	greeted, open  bool
+	rest           []byte // Holds no whole frame
+	wanted         int    // Bytes until the next frame is complete
+	parts          [][]byte
+	answer         []byte // To be sent
+	hasReport      bool   // The server has reported an arriving upload
+	hasRelayReport bool   // The server has reported a transfer between members
 }
 
 // progressContext is the context of the PING that asks the server to repeat its PONG while a transfer delays replies.
 const progressContext = "progress"
 
-// takeProgress reports whether the bytes that were fed last show a transfer: they contain a progress report, or end
-// within a message.
-func (f *frames) takeProgress() bool {
-	hasReport := f.hasReport
-	f.hasReport = false
-	return f.open && (hasReport || len(f.rest) > 0 || len(f.parts) > 0)
+// relayingContext replaces it in the PONG if that transfer is between members.
+const relayingContext = "relaying"
+
+// takeProgress reports whether the bytes that were fed last show a transfer on this connection (an upload report, or a part
+// of a message), and whether they report one between members.
+func (f *frames) takeProgress() (isCarrying, isRelaying bool) {
+	isCarrying, isRelaying = f.hasReport || len(f.rest) > 0 || len(f.parts) > 0, f.hasRelayReport
+	f.hasReport, f.hasRelayReport = false, false
+	return f.open && isCarrying, f.open && isRelaying
 }
 
 // feed calls take with the frames of each message that is complete with these bytes. They are valid until it returns.
@@ -206,6 +210,7 @@ func (f *frames) command(body []byte) error {
 		return fmt.Errorf("handshake rejected: %q", rest[min(len(rest), 1):])
 	case "PONG":
 		f.hasReport = f.hasReport || string(rest) == progressContext
+		f.hasRelayReport = f.hasRelayReport || string(rest) == relayingContext
 	case "PING": // Two bytes are a time to live, up to 16 are sent back
 		f.answer = appendCommand(f.answer, "PONG", string(rest[min(len(rest), 2):min(len(rest), 18)]))
 	}

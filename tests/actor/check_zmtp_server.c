@@ -198,9 +198,9 @@ TEST (large_messages_pass_both_ways)
     zmq_close (client);
 }
 
-//  Lets one interval pass, and returns true if the client has received a progress report in it.
+//  Lets one interval pass, and returns true if the client has received this progress report in it.
 static bool
-s_is_reported (int fd)
+s_is_reported (int fd, const char *report)
 {
     char data[1000];
     while (recv (fd, data, sizeof data, MSG_DONTWAIT) > 0)
@@ -209,7 +209,7 @@ s_is_reported (int fd)
     zmtp_server_turn (s_server, s_now);
     poll (&(struct pollfd) { fd, POLLIN, 0 }, 1, 50);
     ssize_t size = recv (fd, data, sizeof data, MSG_DONTWAIT);
-    return size > 0 && memmem (data, (size_t) size, "\4PONGprogress", 13);
+    return size > 0 && memmem (data, (size_t) size, report, strlen (report));
 }
 
 TEST_LOOP (progress_is_reported_on_request_and_only_during_a_transfer, 0, 2)
@@ -226,21 +226,22 @@ TEST_LOOP (progress_is_reported_on_request_and_only_during_a_transfer, 0, 2)
     send (fd, out.data, 1000, 0);
     for (int turn = 0; turn < 5; turn++)
         s_turn (10);
-    ck_assert_int_eq (s_is_reported (fd), _i);
-    ck_assert (!s_is_reported (fd)); // The upload has stalled
+    ck_assert_int_eq (s_is_reported (fd, "\4PONGprogress"), _i);
+    ck_assert (!s_is_reported (fd, "\4PONG")); // The upload has stalled
 
     send (fd, out.data + 1000, out.size - 1000, 0);
     s_receive ();
     s_reply_pending = true;
-    ck_assert_int_eq (s_is_reported (fd), _i); // The request may be on its way to another member,
-    s_is_reported (fd);
-    ck_assert (!s_is_reported (fd)); // but not for longer than its size explains
+    //  The request may be on its way to another member, but not for longer than its size explains.
+    ck_assert_int_eq (s_is_reported (fd, "\4PONGrelaying"), _i);
+    s_is_reported (fd, "\4PONG");
+    ck_assert (!s_is_reported (fd, "\4PONG"));
 
     zmtp_server_relay_progress (s_server);
-    ck_assert_int_eq (s_is_reported (fd), _i);
+    ck_assert_int_eq (s_is_reported (fd, "\4PONGrelaying"), _i);
     s_reply_pending = false;
     zmtp_server_relay_progress (s_server);
-    ck_assert (!s_is_reported (fd));
+    ck_assert (!s_is_reported (fd, "\4PONG"));
     close (fd);
     buf_clear (&out);
 }

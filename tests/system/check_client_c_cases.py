@@ -273,7 +273,7 @@ class Player:
             self.is_lagging = True
             self.pump()
         elif "progress" in step:
-            self.server(step["progress"]).report_progress()
+            self.server(step["progress"]).report_progress(step.get("relaying"))
             self.pump()
         elif "reply" in step:
             self.reply(step)

@@ -132,9 +132,9 @@ class ScriptedServer:
         """Drops the unused replies, and answers this many more HELLO requests like the last one."""
         self.answers = {"HELLO": [self.last_hello] * hellos} if self.last_hello else {}
 
-    def report_progress(self):
+    def report_progress(self, is_relaying):
         check(self.links and self.links[-1].wants_progress, "the client has not asked for progress reports")
-        self.links[-1].write(b"\x04\x0d\x04PONGprogress")
+        self.links[-1].write(b"\x04\x0d\x04PONG" + (b"relaying" if is_relaying else b"progress"))
 
     def send(self, records, half):
         check(self.links, "the client is not connected to the server that replies")

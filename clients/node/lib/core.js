@@ -61,7 +61,8 @@ class Link {
     this.since = 0; // When it began to connect
     this.checkId = 0; // The id of the HELLO that checks which cluster a new connection has reached
     this.heardAt = 0;
-    this.progressAt = -Infinity; // When a transfer on this connection last advanced
+    this.progressAt = -Infinity; // When a transfer that delays its replies last advanced, here or between members
+    this.carriedAt = -Infinity; // When a transfer on this connection itself last advanced
     this.congestedUntil = -Infinity; // Until then, a slow transfer on another connection may starve this one
     this.shunnedUntil = 0;
     this.shuns = 0;
@@ -208,7 +209,8 @@ class Machine {
       }
       const wasOpen = frames.open;
       const messages = frames.feed(data);
-      if (frames.takeProgress()) link.progressAt = now;
+      if (frames.takeProgress()) link.progressAt = link.carriedAt = now;
+      if (frames.takeRelayReport()) link.progressAt = now;
       if (frames.open && !wasOpen) frames.answer = Buffer.concat([frames.answer, ASK_FOR_PROGRESS]);
       if (frames.answer.length) {
         link.out.push(frames.answer);
@@ -258,7 +260,7 @@ class Machine {
     const { router, askedAt } = this;
     if (!router || askedAt === Infinity) return askedAt + LEARN_SILENCE;
     //  During any transfer they get longer, because it takes time to tell whether it is slow.
-    const wait = [...this.links.values()].some((link) => link.progressAt > askedAt) ? SILENCE : LEARN_SILENCE;
+    const wait = [...this.links.values()].some((link) => link.carriedAt > askedAt) ? SILENCE : LEARN_SILENCE;
     return Math.max(askedAt + wait, router.progressAt + SILENCE, this.starvedUntil(router, askedAt));
   }
 
@@ -526,7 +528,7 @@ class Machine {
     const wasOpen = link.state === OPEN;
     const queued = link.queue;
     const flying = this.flyingAt(link);
-    Object.assign(link, { state: IDLE, out: [], queue: [], pushes: 0, progressAt: -Infinity });
+    Object.assign(link, { state: IDLE, out: [], queue: [], pushes: 0, progressAt: -Infinity, carriedAt: -Infinity });
     this.onInvalidate(null);
     if (this.router === link) {
       this.router = null;
@@ -687,10 +689,10 @@ class Machine {
   noteCongestion() {
     const slow = new Set();
     for (const { state, link, sentAt } of this.open.values())
-      if (state === FLYING && link.progressAt >= sentAt + SLOW_TRANSFER) slow.add(link);
+      if (state === FLYING && link.carriedAt >= sentAt + SLOW_TRANSFER) slow.add(link);
     for (const link of this.links.values())
       for (const other of slow)
-        if (other !== link) link.congestedUntil = Math.max(link.congestedUntil, other.progressAt + CONGESTION);
+        if (other !== link) link.congestedUntil = Math.max(link.congestedUntil, other.carriedAt + CONGESTION);
   }
 
   //  Until then, congestion explains why there is no reply to what was sent at this time.

@@ -62,7 +62,8 @@ class Frames {
     this.wanted = 0; // Bytes until the next frame is complete
     this.parts = [];
     this.answer = NOTHING; // To be sent
-    this.hasReport = false; // A progress report has arrived.
+    this.hasReport = false; // The server has reported an arriving upload.
+    this.hasRelayReport = false; // The server has reported a transfer between members.
   }
 
   //  What a client sends first: ZMTP 3.0, its mechanism, and who it is.
@@ -100,11 +101,18 @@ class Frames {
     return messages;
   }
 
-  //  Whether the bytes that were fed last show a transfer: they contain a progress report, or end within a message.
+  //  Whether the bytes that were fed last show a transfer on this connection: an upload report, or a part of a message.
   takeProgress() {
     const { hasReport } = this;
     this.hasReport = false;
     return this.open && (hasReport || this.size > 0 || this.parts.length > 0);
+  }
+
+  //  Whether they report a transfer between members.
+  takeRelayReport() {
+    const { hasRelayReport } = this;
+    this.hasRelayReport = false;
+    return this.open && hasRelayReport;
   }
 
   next(all, at) {
@@ -147,6 +155,7 @@ class Frames {
       throw new Broken(this.user ? REFUSED : `handshake rejected: ${body.toString('latin1', 7)}`);
     } else if (name === 'PING') this.answer = Buffer.concat([this.answer, command('PONG', body.subarray(7, 23))]);
     else if (name === 'PONG' && body.toString('latin1', 5) === 'progress') this.hasReport = true;
+    else if (name === 'PONG' && body.toString('latin1', 5) === 'relaying') this.hasRelayReport = true;
   }
 }
 

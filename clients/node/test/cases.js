@@ -135,7 +135,8 @@ class Player {
     else if (step.close) machine.closed(machine.links.get(step.close), 'it has ended', this.now);
     else if (step.progress) {
       assert.ok(this.askedForProgress.has(step.progress));
-      machine.receive(machine.links.get(step.progress), Buffer.from('\x04\x0d\x04PONGprogress'), this.now);
+      const context = step.relaying ? 'relaying' : 'progress';
+      machine.receive(machine.links.get(step.progress), Buffer.from(`\x04\x0d\x04PONG${context}`), this.now);
     } else if (step.reply) {
       const records = step.records.map(([id, ...rest]) => encode([this.ids.get(id) ?? id, ...rest.map(real)]));
       const data = frame([SIGNATURE, ...records]);

@@ -150,7 +150,8 @@ class Player:
             machine.closed(machine.links[step["close"]], "it has ended", self.now)
         elif "progress" in step:
             assert step["progress"] in self.asked_for_progress, where
-            machine.receive(machine.links[step["progress"]], b"\x04\x0d\x04PONGprogress", self.now)
+            context = b"relaying" if step.get("relaying") else b"progress"
+            machine.receive(machine.links[step["progress"]], b"\x04\x0d\x04PONG" + context, self.now)
         elif "reply" in step:
             records = [[self.ids.get(record[0], record[0])] + [real(one) for one in record[1:]]
                        for record in step["records"]]

@@ -248,8 +248,7 @@ class Machine:
                 return
             was_open = frames.open
             messages = frames.feed(data)
-            if frames.take_progress():
-                link.progress_at = now
+            link.note_progress(*frames.take_progress(), now)
             if frames.answer:
                 link.out.append(frames.answer)
                 frames.answer = b""
@@ -614,7 +613,7 @@ class Machine:
     def _drop(self, link: Link, why: str) -> None:
         """Everything that it was to do is done by others."""
         was_open, link.state = link.state == OPEN, IDLE
-        link.out, link.progress_at = [], -NEVER
+        link.out, link.progress_at, link.carried_at = [], -NEVER, -NEVER
         queued, flying = link.queue, self._flying(link)
         link.queue, link.pushes, link.mixed = [], 0, False
         if self.on_invalidate:

@@ -169,10 +169,10 @@ class Request:
 def note_congestion(links: Iterable["Link"], requests: Iterable[Request]) -> None:
     """A client's connections usually share a network link. If that is slow, TCP can starve some while others advance."""
     slow = {request.link for request in requests
-            if request.state == FLYING and request.link and request.link.progress_at >= request.sent_at + SLOW_TRANSFER}
+            if request.state == FLYING and request.link and request.link.carried_at >= request.sent_at + SLOW_TRANSFER}
     for link in links:
         for other in slow - {link}:
-            link.congested_until = max(link.congested_until, other.progress_at + CONGESTION)
+            link.congested_until = max(link.congested_until, other.carried_at + CONGESTION)
 
 
 class Link:
@@ -191,7 +191,8 @@ class Link:
         self.since = 0.0        # When it began to connect
         self.reached = False    # The current attempt has made its TCP connection
         self.heard_at = 0.0
-        self.progress_at = -NEVER  # When a transfer on this connection last advanced
+        self.progress_at = -NEVER  # When a transfer that delays its replies last advanced, here or between members
+        self.carried_at = -NEVER  # When a transfer on this connection itself last advanced
         self.congested_until = -NEVER  # Until then, a slow transfer on another connection may starve this one
         self.shunned_until = 0.0
         self.shuns = 0
@@ -199,6 +200,12 @@ class Link:
         self.tells = False      # It owns partitions, and tells when keys change
         self.confirmed_at = 0.0  # When the latest tracked read that it has answered was sent
         self.transport: Any = None  # The front end's
+
+    def note_progress(self, is_carrying: bool, is_relaying: bool, now: float) -> None:
+        if is_carrying:
+            self.carried_at = now
+        if is_carrying or is_relaying:
+            self.progress_at = now
 
     def starved_until(self, since: float) -> float:
         """Until then, congestion explains why there is no reply to what was sent at this time."""

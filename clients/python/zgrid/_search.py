@@ -65,7 +65,7 @@ class Search:
         if router is None or asked_at == NEVER:
             return asked_at + LEARN_SILENCE
         #  During any transfer they get longer, because it takes time to tell whether it is slow.
-        wait = SILENCE if any(link.progress_at > asked_at for link in self.machine.links.values()) else LEARN_SILENCE
+        wait = SILENCE if any(link.carried_at > asked_at for link in self.machine.links.values()) else LEARN_SILENCE
         return max(asked_at + wait, router.progress_at + SILENCE, router.starved_until(asked_at))
 
     def begin(self, silent: bool) -> None:

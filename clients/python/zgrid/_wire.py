@@ -66,7 +66,8 @@ class Frames:
         self.parts: List[bytes] = []
         self.wanted = 0  # Bytes until the next frame is complete, if it is a long one
         self.answer = b""  # To be sent
-        self.has_report = False  # A progress report has arrived
+        self.has_report = False  # The server has reported an arriving upload
+        self.has_relay_report = False  # The server has reported a transfer between members
 
     def begin(self) -> bytes:
         """What a client sends first: ZMTP 3.0, its mechanism, and who it is."""
@@ -101,10 +102,11 @@ class Frames:
         del self.rest[:at]
         return messages
 
-    def take_progress(self) -> bool:
-        """Whether the bytes that were fed last show a transfer: they contain a progress report, or end within a message."""
-        has_report, self.has_report = self.has_report, False
-        return self.open and (has_report or bool(self.rest or self.parts))
+    def take_progress(self) -> Tuple[bool, bool]:
+        """Whether the bytes that were fed last show a transfer on this connection, and one between members."""
+        is_carrying, is_relaying = self.has_report or bool(self.rest or self.parts), self.has_relay_report
+        self.has_report = self.has_relay_report = False
+        return self.open and is_carrying, self.open and is_relaying
 
     def _next(self, at: int) -> Optional[Tuple[int, int, int]]:
         """Flags, beginning and end of the frame here; None: it is not complete."""
@@ -151,6 +153,8 @@ class Frames:
             self.answer += _command(b"PONG", body[7:23])
         elif body == b"\x04PONGprogress":
             self.has_report = True
+        elif body == b"\x04PONGrelaying":
+            self.has_relay_report = True
 
 
 BRACE = ord("{")  # Searching bytes for an int is several times faster than searching them for bytes.

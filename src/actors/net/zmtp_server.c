@@ -917,10 +917,8 @@ zmtp_server_relay_progress (zmtp_server_t *self)
 static bool
 s_has_progress (zmtp_server_t *self, conn_t *conn)
 {
-    if (conn->is_uploading) {
-        conn->is_uploading = false;
+    if (conn->is_uploading)
         return true;
-    }
     bool is_delayed = conn->passing >= S_PASSED_ON || self->relays_progress;
     bool is_working = is_delayed && self->config.is_working
                       && self->config.is_working (self->config.is_working_arg, s_route (conn));
@@ -936,10 +934,12 @@ s_report_progress (zmtp_server_t *self)
         conn_t *conn = s_at (self, place);
         if (!conn || !conn->zmtp.peer.wants_progress || !s_has_progress (self, conn))
             continue;
+        bool is_upload = conn->is_uploading && zmtp_conn_has_partial (&conn->zmtp);
+        conn->is_uploading = false;
         s_report_soon (self);
         if (conn->blocked) // Its client sees a reply arrive, or is not reading
             continue;
-        zmtp_report_progress (&conn->zmtp.peer, &conn->zmtp.out);
+        zmtp_report_progress (&conn->zmtp.peer, is_upload, &conn->zmtp.out);
         if (conn->zmtp.out.failed)
             s_break (self, conn);
         s_mark (self, conn);

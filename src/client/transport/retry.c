@@ -261,6 +261,12 @@ s_progress_at (const connection_t *connection)
     return connection->stream ? stream_progress_at (connection->stream) : 0;
 }
 
+static uint64_t
+s_carried_at (const connection_t *connection)
+{
+    return connection->stream ? stream_carried_at (connection->stream) : 0;
+}
+
 //  A client's connections usually share a network link. If that is slow, TCP can starve some of them while
 //  others advance.
 static void
@@ -271,10 +277,10 @@ s_note_congestion (zgrid_client_t *client)
         const client_request_t *item = s_pending (client, at);
         if (!item || item->state != ITEM_SENT || item->connection == noted || item->kind == ITEM_OF_SCOUT
             || item->waits || item_is_long_poll (item)
-            || s_progress_at (item->connection) < item->sent_at + S_SLOW_TRANSFER_MS)
+            || s_carried_at (item->connection) < item->sent_at + S_SLOW_TRANSFER_MS)
             continue;
         noted = item->connection;
-        uint64_t until = s_progress_at (noted) + S_CONGESTION_MS;
+        uint64_t until = s_carried_at (noted) + S_CONGESTION_MS;
         for (size_t index = 0; index < client->connection_count; index++) {
             connection_t *other = client->connections[index];
             if (other != noted && other->congested_until < until)
@@ -299,7 +305,7 @@ static bool
 s_has_transfer_since (const zgrid_client_t *client, uint64_t since)
 {
     for (size_t at = 0; at < client->connection_count; at++)
-        if (s_progress_at (client->connections[at]) > since)
+        if (s_carried_at (client->connections[at]) > since)
             return true;
     return false;
 }

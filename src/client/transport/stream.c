@@ -54,6 +54,7 @@ struct stream {
     bool was_busy;        // This connection's HELLO was answered with BUSY
     uint64_t last_open;   // The stream_number of the last connection that was open
     uint64_t progress_at; // See stream_progress_at
+    uint64_t carried_at;  // See stream_carried_at
     descriptor_t socket;
     uint64_t give_up_at; // The timeout of S_CONNECTS and S_VERIFIES
     uint64_t attempt;    // Counts descriptors
@@ -93,7 +94,7 @@ s_lose (stream_t *self)
     zmtp_conn_clear (&self->conn);
     self->state = S_WAITS;
     self->attempt++;
-    self->progress_at = 0;
+    self->progress_at = self->carried_at = 0;
     if (open)
         dialer_retry_at (&self->dialer, wait_clock ());
     else
@@ -640,6 +641,12 @@ stream_progress_at (const stream_t *self)
     return self->progress_at;
 }
 
+uint64_t
+stream_carried_at (const stream_t *self)
+{
+    return self->carried_at;
+}
+
 const char *
 stream_fault (const stream_t *self)
 {
@@ -743,10 +750,11 @@ s_read_message (stream_t *self, int wait_ms)
     for (bool has_read = false;; has_read = true) {
         bool is_complete = s_parse (self);
         bool is_partial = !is_complete && (self->frames_count || self->conn.in.size > self->conn.scanned);
-        bool has_report = self->conn.peer.has_progress;
-        self->conn.peer.has_progress = false;
-        if (has_report || (has_read && is_partial))
+        if (self->conn.peer.has_upload || (has_read && is_partial))
+            self->progress_at = self->carried_at = wait_clock ();
+        else if (self->conn.peer.has_progress)
             self->progress_at = wait_clock ();
+        self->conn.peer.has_progress = self->conn.peer.has_upload = false;
         if (is_complete)
             return true;
         //  A transfer can last for seconds, and must not keep the caller from its deadline.

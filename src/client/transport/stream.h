@@ -97,6 +97,10 @@ bool
 uint64_t
 stream_progress_at (const stream_t *self);
 
+//  The same, but only for data on this connection. Reports of a transfer between members do not count.
+uint64_t
+stream_carried_at (const stream_t *self);
+
 //  Why the last attempt to connect was refused; NULL: it was not.
 const char *
     stream_fault (const stream_t *self);

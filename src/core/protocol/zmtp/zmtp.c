@@ -34,6 +34,7 @@ static const uint8_t s_ready_with_key[] = "\5READY" S_KEY_GIVEN;
 
 #define S_PROGRESS_PING "\4PING\0\0progress"
 #define S_PROGRESS_PONG "\4PONGprogress"
+#define S_RELAYING_PONG "\4PONGrelaying"
 
 //  Socket types of ZMTP 2
 enum { S_OLD_PUB = 1, S_OLD_SUB = 2, S_OLD_REQ = 3, S_OLD_DEALER = 5, S_OLD_ROUTER = 6 };
@@ -486,16 +487,18 @@ zmtp_ask_for_progress (zmtp_t *self, buf_t *out)
 }
 
 void
-zmtp_report_progress (zmtp_t *self, buf_t *out)
+zmtp_report_progress (zmtp_t *self, bool is_upload, buf_t *out)
 {
-    s_write_open_command (self, out, bytes_str (S_PROGRESS_PONG));
+    s_write_open_command (self, out, bytes_str (is_upload ? S_PROGRESS_PONG : S_RELAYING_PONG));
 }
 
 bool
 zmtp_command (zmtp_t *self, bytes_t command, buf_t *out)
 {
     self->wants_progress |= bytes_equal (command, bytes_of (S_PROGRESS_PING, sizeof S_PROGRESS_PING - 1));
-    self->has_progress |= bytes_equal (command, bytes_str (S_PROGRESS_PONG));
+    self->has_upload |= bytes_equal (command, bytes_str (S_PROGRESS_PONG));
+    self->has_progress |= bytes_equal (command, bytes_str (S_PROGRESS_PONG))
+                          || bytes_equal (command, bytes_str (S_RELAYING_PONG));
     if (out && bytes_has_prefix (command, "\4PING") && command.size >= 7) {
         uint8_t pong[5 + 16] = "\4PONG";
         size_t context = command.size - 7 < 16 ? command.size - 7 : 16; // Behind its time to live

@@ -31,6 +31,7 @@ typedef struct {
     bool claims_member; // Server: the client says that it is a member of the cluster
     bool wants_progress; // Server: the client has asked for progress reports
     bool has_progress;   // Client: a progress report has arrived. The owner clears it
+    bool has_upload;     // The same for a report that an upload on this connection is arriving
     curve_t *curve; // Keys, or NULL; belongs to the owner
 } zmtp_t;
 
@@ -101,11 +102,12 @@ zmtp_command (zmtp_t *self, bytes_t command, buf_t *out);
 //  Progress reports tell a client that a late reply is delayed by a transfer, and is not lost. The client
 //  asks for them once on an open connection, with a PING that has a certain context. The server then repeats
 //  its PONG at this interval during a transfer. Older servers and ZeroMQ proxies answer only once.
+//  A report has another context if the transfer is between members, and is not an upload from this client.
 #define ZMTP_PROGRESS_MS 100
 void
 zmtp_ask_for_progress (zmtp_t *self, buf_t *out);
 void
-zmtp_report_progress (zmtp_t *self, buf_t *out);
+zmtp_report_progress (zmtp_t *self, bool is_upload, buf_t *out);
 
 //  The server no longer waits for the client's READY to learn whether it is a SUB: it is none. True if there
 //  is something to send.

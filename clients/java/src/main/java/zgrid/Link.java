@@ -28,7 +28,8 @@ final class Link {
     List<byte[]> out = new ArrayList<>();
     long since; // When it began to connect
     long heardAt;
-    long transferUntil = Long.MIN_VALUE; // Until then, a transfer on this connection explains missing replies
+    long transferUntil = Long.MIN_VALUE; // Until then, a transfer here or between members explains missing replies
+    long carriedAt = Long.MIN_VALUE; // When a transfer on this connection itself last advanced
     long congestedUntil = Long.MIN_VALUE; // Until then, a slow transfer on another connection may starve this one
     long shunnedUntil;
     int shuns;
@@ -46,16 +47,25 @@ final class Link {
         return heardAt > time && heardAt + Machine.SILENCE > transferUntil;
     }
 
+    void noteProgress(boolean isCarrying, boolean isRelaying, long now) {
+        if (isCarrying) carriedAt = now;
+        if (isCarrying || isRelaying) transferUntil = now + Machine.SILENCE;
+    }
+
+    void forgetTransfers() {
+        transferUntil = Long.MIN_VALUE;
+        carriedAt = Long.MIN_VALUE;
+    }
+
     /** A client's connections usually share a network link. If that is slow, TCP can starve some of them. */
     static void noteCongestion(Iterable<Link> links, Iterable<Request> requests) {
         Set<Link> slow = new HashSet<>();
         for (Request request : requests) {
-            if (request.state == Request.State.FLYING
-                && request.link.transferUntil >= request.sentAt + SLOW_TRANSFER + Machine.SILENCE)
+            if (request.state == Request.State.FLYING && request.link.carriedAt >= request.sentAt + SLOW_TRANSFER)
                 slow.add(request.link);
         }
         for (Link other : slow) {
-            long until = other.transferUntil - Machine.SILENCE + CONGESTION;
+            long until = other.carriedAt + CONGESTION;
             for (Link link : links) if (link != other) link.congestedUntil = Math.max(link.congestedUntil, until);
         }
     }
@@ -69,7 +79,7 @@ final class Link {
     /** When probes that were sent at this time are overdue. They wait behind a transfer, like any other request. */
     long probesOverdueAt(long askedAt, Collection<Link> links) {
         //  During any transfer they get longer, because it takes time to tell whether it is slow.
-        boolean hasTransfer = links.stream().anyMatch(link -> link.transferUntil > askedAt + Machine.SILENCE);
+        boolean hasTransfer = links.stream().anyMatch(link -> link.carriedAt > askedAt);
         long due = askedAt + (hasTransfer ? Machine.SILENCE : LEARN_SILENCE);
         return Math.max(due, Math.max(transferUntil, starvedUntil(askedAt)));
     }

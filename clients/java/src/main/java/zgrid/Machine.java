@@ -214,7 +214,7 @@ final class Machine {
                 if (Wire.isBody(data, 2)) replies(link, data, 5); // One short message: the usual case
             } else {
                 List<List<byte[]>> messages = frames.feed(data);
-                if (frames.takeProgress()) link.transferUntil = now + SILENCE;
+                link.noteProgress(frames.takeProgress(), frames.takeRelayReport(), now);
                 if (link.state == Link.State.CONNECTING && frames.open) frames.askForProgress();
                 byte[] answer = frames.answer();
                 if (answer.length > 0) {
@@ -574,7 +574,7 @@ final class Machine {
         link.out = new ArrayList<>();
         link.queue = new ArrayList<>();
         link.pushes = 0;
-        link.transferUntil = Long.MIN_VALUE;
+        link.forgetTransfers();
         onInvalidate.accept(null);
         if (router == link) {
             router = null;

@@ -100,7 +100,8 @@ final class Wire {
         private final String mechanism;
         boolean open;
         boolean greeted;
-        private boolean hasReport; // A progress report has arrived
+        private boolean hasReport; // The server has reported an arriving upload
+        private boolean hasRelayReport; // The server has reported a transfer between members
         private List<byte[]> rest = new ArrayList<>(); // Pieces that hold no whole frame
         private long size;
         private long wanted; // Bytes until the next frame is complete
@@ -139,11 +140,18 @@ final class Wire {
             say("PING", "\0\0progress");
         }
 
-        /** Whether the bytes that were fed last contain a progress report, or end within a message. */
+        /** Whether the bytes that were fed last report an upload, or end within a message. */
         boolean takeProgress() {
             boolean hasProgress = hasReport || open && !clean();
             hasReport = false;
             return hasProgress;
+        }
+
+        /** Whether they report a transfer between members. */
+        boolean takeRelayReport() {
+            boolean isRelaying = hasRelayReport;
+            hasRelayReport = false;
+            return isRelaying;
         }
 
         /** Nothing is incomplete. */
@@ -230,6 +238,7 @@ final class Wire {
                     : REFUSED);
             else if (name.equals("PING")) say("PONG", latin(body, 7, Math.min(23, body.length)));
             else if (name.equals("PONG") && latin(body, 5, body.length).equals("progress")) hasReport = true;
+            else if (name.equals("PONG") && latin(body, 5, body.length).equals("relaying")) hasRelayReport = true;
         }
     }
 }

@@ -367,7 +367,8 @@ public final class CasesTest {
             else if (step.get("close") != null) machine.closed(machine.links.get(step.get("close")), "it ended", now);
             else if (step.get("progress") instanceof String endpoint) {
                 check(askedForProgress.contains(endpoint), "the request for progress reports");
-                machine.receive(machine.links.get(endpoint), Wire.latin("\4\15\4PONGprogress"), now);
+                String context = step.get("relaying") != null ? "relaying" : "progress";
+                machine.receive(machine.links.get(endpoint), Wire.latin("\4\15\4PONG" + context), now);
             } else if (step.get("reply") != null) reply(machine.links.get(step.get("reply")), list(step.get("records")),
                 step.get("half") != null);
             else if (step.get("wait") != null) pass((Long) step.get("wait"));
