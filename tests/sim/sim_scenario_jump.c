@@ -237,8 +237,9 @@ s_late_disk_meets_rebuilt_replica (sim_t *sim)
     s_restart_and_put (sim, "c", STEP_MEMBERS);
     process_kill (sim->at[other], STEP_NEVER);
     step_run_for (sim, sim->plan.return_wait + 10000);
-    step_expect (sim, 'c', false);
+    //  The primary fails first, or the member that returns would get the partition back.
     process_kill (sim->at[late], STEP_NEVER);
+    process_start (sim, other);
     step_run_for (sim, 6000);
     disk_roll_back (sim->disks[late]);
     s_expect_saved (sim, 'c');

@@ -513,7 +513,7 @@ static const rollback_scenario_t s_scenarios[] = {
     { "partial_restart", s_partial_restart_does_not_wait, 2, 0 },
     { "links_since_start", s_links_fail_before_start, 2, 0 },
 };
-#define S_SEEDS 4
+#define S_SEEDS 8
 #define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])
 
 static const rollback_scenario_t *
