@@ -68,6 +68,7 @@ EXTRA_DIST += bench/README.md bench/run bench/clients bench/clients.mjs bench/Cl
     bench/harness/syncs.py bench/slow_sync.c \
     bench/round-trips bench/blocked-workers bench/harness/registry.py bench/registry/go.mod bench/registry/go.sum \
     bench/registry/main.go bench/registry/zgrid.go bench/registry/etcd.go bench/registry/etcd/main.go
+EXTRA_DIST += bench/harness/followers.py $(addprefix bench/registry/followers/,etcd.go main.go workloads.go zgrid.go)
 EXTRA_DIST += bench/harness/limit.py bench/harness/store_clusters.py bench/harness/stores.py \
     $(addprefix bench/stores/,go.mod go.sum etcd.go goredis.go main.go measure.go nats.go olric.go rueidis.go valkey.go zgrid.go)
 

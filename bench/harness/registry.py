@@ -30,7 +30,7 @@ RESIDENT = Unit ('MB', 1 << 20, 0, lower_is_better=True)
 
 
 @cache
-def _programs (build: str) -> str:
+def programs (build: str) -> str:
     """Builds the clients and the etcd server, and returns their directory."""
     directory = os.path.join (build, 'bench-registry', '')
     processes.output (['go', 'build', '-C', MODULE, '-mod=readonly', '-buildvcs=false', '-o', directory, './...'])
@@ -41,7 +41,7 @@ class Etcd:
     """Three members with default settings, which sync every write."""
 
     def __init__ (self, bench: Bench) -> None:
-        program = os.path.join (_programs (bench.options.build), 'etcd')
+        program = os.path.join (programs (bench.options.build), 'etcd')
         peers = {f'member{index}': f'http://127.0.0.1:{processes.free_port ()}' for index in range (3)}
         self.endpoints = {name: f'http://127.0.0.1:{processes.free_port ()}' for name in peers}
         self.processes = [processes.start ([
@@ -65,7 +65,7 @@ class Clients:
     """The program bench/registry. The keyword arguments are its options."""
 
     def __init__ (self, bench: Bench, cluster: servers.Zgrid | Etcd, **options: int) -> None:
-        command = [os.path.join (_programs (bench.options.build), 'registry'),
+        command = [os.path.join (programs (bench.options.build), 'registry'),
                    '-store', 'etcd' if isinstance (cluster, Etcd) else 'zgrid',
                    '-servers', ','.join (endpoint.partition ('://') [2] for endpoint in cluster.endpoints.values ()),
                    *(f'-{name}={value}' for name, value in options.items ())]
@@ -94,7 +94,7 @@ def _zgrid (bench: Bench) -> servers.Zgrid:
 
 def _measure (bench: Bench, start: Callable [[Bench], servers.Zgrid | Etcd], **options: int) -> dict [str, float]:
     """The servers' share of a core, their resident memory, and the clients' events and changes per second."""
-    _programs (bench.options.build)
+    programs (bench.options.build)
     cluster, started_at = start (bench), time.monotonic ()
     clients = Clients (bench, cluster, **options)
     #  A worker's first renewal opens a connection, which is a cost of starting and not of being idle.
@@ -158,7 +158,7 @@ def failures (bench: Bench) -> list [Line]:
 
     @cache
     def departed () -> int:
-        _programs (bench.options.build)
+        programs (bench.options.build)
         cluster = _zgrid (bench)
         clients = Clients (bench, cluster, workers=workers, followers=bench.size (FOLLOWERS), verify=True)
 

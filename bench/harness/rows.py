@@ -1,8 +1,8 @@
 #  rows: the names of all rows. A row is a group of lines that share their servers (see lines.py).
 #  SPDX-License-Identifier: MPL-2.0
-from . import (bad_input, bullmq, c_client, copies, cpu, datatypes, deployments, embedded, expiry, failover, fanout, gateway,
-               imports, instructions, limit, members, memory, monitoring, pipelines, registry, round_trips, scale, several_keys,
-               single, storage, stores, syncs, watch)
+from . import (bad_input, bullmq, c_client, copies, cpu, datatypes, deployments, embedded, expiry, failover, fanout, followers,
+               gateway, imports, instructions, limit, members, memory, monitoring, pipelines, registry, round_trips, scale,
+               several_keys, single, storage, stores, syncs, watch)
 from .rounds import Row
 
 DEPLOYMENTS: dict [str, Row] = {
@@ -32,13 +32,16 @@ COUNTS: dict [str, Row] = {'instructions': instructions.instructions, 'round-tri
 REGISTRY: dict [str, Row] = {
     'registry-idle': registry.idle, 'registry-changes': registry.changes, 'idle-watchers': registry.watchers,
     'registry-failures': registry.failures}
+FOLLOWERS: dict [str, Row] = {
+    'followers-small': followers.small, 'followers-delay': followers.delay, 'followers-changes': followers.changes,
+    'followers-bulk': followers.bulk, 'followers-owned': followers.owned, 'registry-changes': registry.changes}
 STORES: dict [str, Row] = {
     'stores-3-synced': stores.three_synced, 'stores-2-synced': stores.two_synced, 'stores-2-in-memory': stores.two_in_memory,
     'cluster-client': stores.cluster_client, 'limit': limit.limit}
 
 GROUPS = {'deployments': DEPLOYMENTS, 'basics': BASICS, 'extras': EXTRAS, 'collections': COLLECTIONS, 'counts': COUNTS,
-          'registry': REGISTRY, 'stores': STORES}
-ROWS = DEPLOYMENTS | BASICS | EXTRAS | COLLECTIONS | COUNTS | REGISTRY | STORES
+          'registry': REGISTRY, 'followers': FOLLOWERS, 'stores': STORES}
+ROWS = DEPLOYMENTS | BASICS | EXTRAS | COLLECTIONS | COUNTS | REGISTRY | FOLLOWERS | STORES
 
 #  The table of doc/benchmarks.md. It has the lines of each row whose labels contain one of these texts, or all of them.
 TABLE: dict [str, list [str]] = {
