@@ -329,6 +329,7 @@ typedef struct {
     uint64_t clock;           // Orders the arrivals of changes and the starts of rounds (watch_round.h)
     hash_table_t feeds;       // By map, filter and options
     timer_heap_t feed_timers; // Of the feeds that are running
+    uint64_t booked_until_us; // The end of the time that the feeds have booked for their replies
     uint64_t bytes;
     bool is_isolated; // See forward_set_isolated
     uint32_t polls;  // In flight; they have a separate limit, so that they cannot displace requests

@@ -12,6 +12,12 @@
 #define S_GATHER_MAX_MS 45
 #define S_GATHER_EACH_MS 5 // Each further watcher that gets changes adds this
 #define S_LEAD_MS 5        // The polls are sent this long before a crowd is woken
+//  The time that a change books if several watchers get it; see s_book_time. These are several times the
+//  real costs, so that most of the router's time is left for requests.
+#define S_BOOK_FEW_US 250    // For each further watcher of a few
+#define S_BOOK_CROWD_US 4000 // For a crowd,
+#define S_BOOK_EACH_US 40    // and for each watcher in it
+#define S_BURST_US 40000     // The router is short of time once it is booked further ahead than this
 //  Reading an unwanted change costs about as much as this many of its bytes. A prefix that waits alone
 //  for WATCH_PARK_MS costs as much as S_UNWANTED_EACH such changes.
 #define S_CHANGE_BYTES 4096
@@ -423,10 +429,22 @@ s_collect (forward_t *self, watch_feed_t *feed, uint64_t now)
     return has_room;
 }
 
-//  Tells the subscribers about the changes from number `from` on. Each reply has a fixed cost, so the more of
-//  them there are, the longer they gather changes. The first change after a pause is not delayed.
+//  Books the time that it takes to deliver changes one by one, and returns true if the router is short of it.
+//  Gathered changes count in full, or gathering would end as soon as it had any effect.
+static bool
+s_book_time (watchers_t *all, uint64_t changes, uint64_t crowd, uint64_t now)
+{
+    uint64_t now_us = now * 1000, start = all->booked_until_us > now_us ? all->booked_until_us : now_us;
+    uint64_t each = sooner ((crowd - 1) * S_BOOK_FEW_US, S_BOOK_CROWD_US + crowd * S_BOOK_EACH_US);
+    all->booked_until_us = sooner (start + changes * each, now_us + 3 * S_BURST_US);
+    return all->booked_until_us > now_us + S_BURST_US;
+}
+
+//  Tells the subscribers about the changes from number `from` on. Each reply has a fixed cost, so while the
+//  router is short of time, the more of them there are, the longer they gather changes. The first change
+//  after a pause is not delayed.
 static void
-s_announce (watch_feed_t *feed, uint64_t from, uint64_t now)
+s_announce (forward_t *self, watch_feed_t *feed, uint64_t from, uint64_t now)
 {
     watch_source_t *source;
     if (now > feed->wake_at) {
@@ -445,7 +463,9 @@ s_announce (watch_feed_t *feed, uint64_t from, uint64_t now)
         source->gather_at = source->gather_at > feed->wake_at ? source->gather_at : feed->wake_at;
         watch_reader_wake (&source->reader, source->gather_at);
     }
-    feed->gather_ms = feed->crowd ? sooner ((feed->crowd - 1) * S_GATHER_EACH_MS, S_GATHER_MAX_MS) : 0;
+    bool gathers = feed->crowd > 1
+                   && s_book_time (&self->watchers, feed->recent.end - from, feed->crowd, now);
+    feed->gather_ms = gathers ? sooner ((feed->crowd - 1) * S_GATHER_EACH_MS, S_GATHER_MAX_MS) : 0;
 }
 
 //  Polls are as costly as replies, so they follow the same rhythm, just ahead of each wake.
@@ -541,7 +561,7 @@ s_advance (forward_t *self, watch_feed_t *feed, uint64_t now)
     bool has_failed = !s_collect (self, feed, now) || reader->is_fatal || reader->has_paused;
     feed->summary = watch_reader_summary (reader);
     if (recent->end > from) {
-        s_announce (feed, from, now);
+        s_announce (self, feed, from, now);
         s_delay_polls (feed, (uint32_t) (recent->end - from), now);
     }
     s_trim (self, feed, now);

@@ -110,17 +110,17 @@ TEST (the_polls_end_with_the_last_watcher)
     ck_assert_uint_eq (forward_turn (s_forward, s_rig.moment.now), UINT64_MAX);
 }
 
-//  Returns the longest time from a write until a client has it. There is a write every 5 ms.
+//  Returns the longest time from a write until a client has it. There are 200 steps, each with some writes.
 static uint64_t
-s_longest_delay (unsigned clients, unsigned *replies)
+s_longest_delay (unsigned clients, unsigned writes, uint64_t step_ms, unsigned *replies)
 {
     uint64_t longest = 0;
     char now[24];
-    s_gather_crowd (clients, false);
     for (unsigned step = 0; step < 200; step++) {
         snprintf (now, sizeof now, "%llu", (unsigned long long) s_rig.moment.now);
-        s_write ("p", now);
-        s_run (5);
+        for (unsigned write = 0; write < writes; write++)
+            s_write ("p", now);
+        s_run (step_ms);
         for (unsigned client = 0; client < clients; client++)
             while (s_all[client].count) {
                 uint64_t delay = s_all[client].at
@@ -136,14 +136,37 @@ s_longest_delay (unsigned clients, unsigned *replies)
 TEST (a_busy_crowd_gathers_for_at_most_50_ms)
 {
     unsigned replies = 0;
-    ck_assert_uint_le (s_longest_delay (S_CLIENTS, &replies), 50);
+    s_gather_crowd (S_CLIENTS, false);
+    ck_assert_uint_le (s_longest_delay (S_CLIENTS, 2, 5, &replies), 50);
+    replies = 0; // The first changes were a burst, which is not gathered
+    ck_assert_uint_le (s_longest_delay (S_CLIENTS, 2, 5, &replies), 50);
     ck_assert_uint_le (replies, 25);
+}
+
+TEST (a_crowd_does_not_gather_while_the_router_has_time)
+{
+    unsigned replies = 0;
+    s_gather_crowd (S_CLIENTS, false);
+    ck_assert_uint_eq (s_longest_delay (S_CLIENTS, 1, 10, &replies), 0);
+    ck_assert_uint_eq (replies, 200);
+}
+
+TEST (a_crowd_stops_gathering_when_the_writes_slow_down)
+{
+    unsigned replies = 0;
+    s_gather_crowd (S_CLIENTS, false);
+    ck_assert_uint_ge (s_longest_delay (S_CLIENTS, 2, 5, &replies), 30);
+    replies = 0;
+    s_longest_delay (S_CLIENTS, 1, 10, &replies);
+    ck_assert_uint_ge (replies, 180);
+    ck_assert_uint_eq (s_longest_delay (S_CLIENTS, 1, 10, &replies), 0);
 }
 
 TEST (a_lone_watcher_does_not_gather_single_changes)
 {
     unsigned replies = 0;
-    ck_assert_uint_eq (s_longest_delay (1, &replies), 0);
+    s_gather_crowd (1, false);
+    ck_assert_uint_eq (s_longest_delay (1, 1, 5, &replies), 0);
 }
 
 TEST (a_slow_watcher_delays_nobody_and_misses_nothing)
@@ -165,9 +188,11 @@ TEST (a_slow_watcher_delays_nobody_and_misses_nothing)
 TEST (a_watcher_without_a_wait_sees_writes_that_the_crowd_is_still_gathering)
 {
     s_gather_crowd (S_CLIENTS, false);
-    s_write ("p", "1");
+    for (unsigned write = 0; write < 20; write++) // Enough to make the router short of time
+        s_write ("p", "1");
     s_run (0);
     s_write ("p", "2");
+    ck_assert_int_eq (s_wait (1), -1);
     ck_assert_int_eq (s_resume (0, s_all[0].cursor, 0, 20), ZGRID_OK);
     ck_assert_str_eq (s_all[0].changes, "put p=2");
 }
