@@ -58,10 +58,10 @@ JAVA_CLIENT = AsyncMap Call Callbacks Change Claim ClusterName Codec CommitBatch
     Wire Workers WriteBuffer ZgridException FollowOptions FollowedTable Follower KeptEntry \
     Decoded FollowBuilder FollowedRows KeepOptions Keeper LocalViews OwnedTable RowBacklog RowKeeper TableChange \
     TableCommit TableCopy Trie TrieMap ValueKeeper \
-    Background Credentials Notifier Retries Scheduler Threads
+    Background BulkCalls Credentials Notifier Retries Scheduler Threads
 JAVA_CLIENT_TESTS = Bank CasesTest Closer ConnectionChecks FeatureCases Features History JobChecks KeyOrderTest Kill \
     BackgroundChecks Lifecycle Registrant RegistryChecks Server Service TransactionChecks Worker \
-    TableChecks TableCommands TableLogicChecks
+    BulkChecks TableChecks TableCommands TableLogicChecks
 EXTRA_DIST += clients/java/README.md clients/java/checkstyle.xml clients/java/pom.xml \
     $(JAVA_CLIENT:%=clients/java/src/main/java/zgrid/%.java) \
     $(JAVA_CLIENT_TESTS:%=clients/java/src/test/java/zgrid/%.java)

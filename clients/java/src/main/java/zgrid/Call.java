@@ -5,6 +5,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import java.util.function.Function;
 
 /** One request, and what its reply means to the program: for threads that wait, and for futures. */
@@ -27,6 +28,10 @@ final class Call<T> {
 
     /** Cancelling the future gives the request up. */
     CompletableFuture<T> start(Sockets sockets) {
+        return start(sockets, sockets::run);
+    }
+
+    private CompletableFuture<T> start(Sockets sockets, Consumer<Request> send) {
         CompletableFuture<T> future = new CompletableFuture<>() {
             @Override
             public boolean cancel(boolean interrupt) {
@@ -39,7 +44,7 @@ final class Call<T> {
         else {
             request.asker = Thread.currentThread();
             request.listener = done -> finish(future);
-            sockets.run(request);
+            send.accept(request);
         }
         return future;
     }
@@ -66,7 +71,9 @@ final class Call<T> {
     /** Cancelling the future gives all of the requests up. */
     static <T, R> CompletableFuture<R> startAll(Sockets sockets, List<Call<T>> calls, Function<List<T>, R> combine) {
         List<CompletableFuture<T>> futures = new ArrayList<>(calls.size());
-        for (Call<T> call : calls) futures.add(call.start(sockets));
+        List<Request> requests = new ArrayList<>(calls.size());
+        for (Call<T> call : calls) futures.add(call.start(sockets, requests::add));
+        sockets.runBulk(requests);
         CompletableFuture<R> all = CompletableFuture.allOf(futures.toArray(CompletableFuture[]::new))
             .thenApply(none -> combine.apply(futures.stream().map(CompletableFuture::join).toList()));
         all.whenComplete((result, fault) -> {

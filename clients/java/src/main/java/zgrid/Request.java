@@ -40,6 +40,7 @@ final class Request {
     int batchMax = CommitBatch.MEMBERS_MAX; // The size limit of a batch that begins with it
     Request batch; // The unanswered request that carries this commit, or null
     List<Request> members; // The commits that this batch carries, or null
+    BulkCalls.Bulk bulk; // The large call that it belongs to, until BulkCalls has taken it
     long id;
     long sequence; // Its first ID, which keeps its place in the order when a new session changes the ID
     State state = State.QUEUED;

@@ -60,7 +60,9 @@ final class Sockets {
     private volatile String connectionFailure;
     private volatile boolean hasFailed;
     private volatile boolean damaged; // An OutOfMemoryError has interrupted the machine
+    private final BulkCalls bulkCalls = new BulkCalls(this::admit);
     private Request admitting; // It has left the inbox, but the machine may not know it yet
+    private Request asking; // Likewise, but it may come from a bulk call
     private long wakeAt; // When the thread looks at the clock by itself
     private long stepAt; // When the last step wanted the next one
     private volatile boolean idle; // No ordinary request is unanswered
@@ -105,6 +107,12 @@ final class Sockets {
         turn.recall();
         inbox.addAll(requests);
         submit();
+    }
+
+    /** Like run, but a large list is sent a window at a time. */
+    void runBulk(List<Request> requests) {
+        BulkCalls.mark(requests);
+        run(requests);
     }
 
     /** Like run, but leaves the sending to the reader, which may first have many other requests to encode. */
@@ -197,7 +205,7 @@ final class Sockets {
     void askAll(List<Request> requests) {
         for (Request request : requests) request.blocking = true;
         if (Thread.currentThread().isInterrupted()) requests.forEach(Sockets::interrupt);
-        else run(requests);
+        else runBulk(requests);
         //  The last one is the one that wakes this thread
         for (int at = requests.size() - 1; at >= 0; at--) await(requests.get(at), true);
     }
@@ -280,13 +288,11 @@ final class Sockets {
         long now = now();
         if (damaged) return;
         if (!inbox.isEmpty()) idle = false;
-        long bytes = busyBytes;
-        for (admitting = inbox.poll(); admitting != null; admitting = inbox.poll()) {
-            bytes += admitting.data.length;
-            machine.ask(admitting, now);
-        }
+        machine.now = now;
+        for (admitting = inbox.poll(); admitting != null; admitting = inbox.poll()) bulkCalls.add(admitting);
+        bulkCalls.feed(machine, now);
         idle = machine.open.isEmpty();
-        busyBytes = idle ? 0 : bytes;
+        if (idle) busyBytes = 0;
         machine.flush(now);
         if (machine.sends.isEmpty()) return;
         List<Link> links = machine.sends;
@@ -297,6 +303,13 @@ final class Sockets {
             link.out.clear();
             write(wire);
         }
+    }
+
+    private void admit(Request request) {
+        busyBytes += request.data.length;
+        asking = request;
+        machine.ask(request, machine.now);
+        asking = null;
     }
 
     private void write(Wire wire) {
@@ -359,6 +372,7 @@ final class Sockets {
         Set<Request> left = new LinkedHashSet<>(machine.finishing);
         for (Map<Long, Request> some : List.of(machine.open, machine.locks, machine.polls)) left.addAll(some.values());
         if (admitting != null) left.add(admitting);
+        if (asking != null) left.add(asking);
         machine.finished.forEach(left::remove);
         for (Request request : left) {
             request.state = Request.State.DONE;
@@ -373,7 +387,7 @@ final class Sockets {
         next.search.begin(true);
         if (closing) next.beginClose(now());
         machine = next;
-        admitting = null;
+        admitting = asking = null;
         damaged = false;
     }
 
@@ -522,7 +536,10 @@ final class Sockets {
         try {
             if (closed) return;
             send();
-            if (!damaged) machine.beginClose(now());
+            if (!damaged) {
+                bulkCalls.startAll();
+                machine.beginClose(now());
+            }
         } finally {
             lock.unlock();
         }
@@ -582,6 +599,7 @@ final class Sockets {
             machine.polls.clear();
             machine.open.clear();
             machine.locks.clear();
+            bulkCalls.drainTo(left);
             for (Request request = inbox.poll(); request != null; request = inbox.poll()) left.add(request);
             for (Request request : left) {
                 request.status = Status.CLOSED;

@@ -63,6 +63,7 @@ final class Lifecycle {
             checks.addAll(TableLogicChecks.ALL);
             checks.addAll(TableChecks.ALL);
             checks.addAll(BackgroundChecks.ALL);
+            checks.addAll(BulkChecks.ALL);
         }
         int failed = 0;
         for (Check one : checks) {
