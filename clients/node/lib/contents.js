@@ -4,7 +4,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
-const { createHash } = require('./builtins.js').crypto;
+const { createHash, hash: hashOnce } = require('./builtins.js').crypto;
 const { textOf } = require('./calls.js');
 const { Refused, S, TableTooLarge } = require('./errors.js');
 const { StagedMap } = require('./staged.js');
@@ -18,8 +18,11 @@ const { decodeChange } = require('./watch.js');
 
 const DIGEST_BYTES = 32;
 
+//  Node.js 20.12 added a function that needs no native object for each value, and is therefore much faster.
+const sha256 = hashOnce ? (data) => hashOnce('sha256', data, 'latin1') : (data) => createHash('sha256').update(data).digest('latin1');
+
 //  Values are compared by a digest of their bytes, so that the table does not hold large ones twice.
-const digestOf = (data) => (data.length < DIGEST_BYTES ? data.toString('latin1') : createHash('sha256').update(data).digest('latin1'));
+const digestOf = (data) => (data.length < DIGEST_BYTES ? data.toString('latin1') : sha256(data));
 
 function changeOf(before, after) {
   return { kind: after ? 'put' : 'delete', key: (after ?? before).key, value: after?.value, previous: before?.value };
