@@ -135,6 +135,7 @@ libzgrid_core_la_SOURCES += \
     src/core/redis/transactions/read_set.c src/core/redis/transactions/reservation.c \
     src/core/redis/transactions/transaction.c \
     src/core/router/fan_in.c src/core/router/forward.c src/core/router/forward_answer.c src/core/router/forward_attempt.c \
+    src/core/router/forward_scan.c \
     src/core/router/forward_batch.c src/core/router/forward_connection.c src/core/router/forward_group.c \
     src/core/router/forward_large.c src/core/router/forward_permission.c src/core/router/forward_record.c \
     src/core/router/forward_send.c src/core/router/forward_step.c src/core/router/forward_watch.c src/core/router/handoff.c \

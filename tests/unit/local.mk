@@ -288,6 +288,7 @@ CORE_TESTS += tests/unit/router/check_forward_large
 CORE_TESTS += tests/unit/router/check_forward_locks
 CORE_TESTS += tests/unit/router/check_forward_permission
 CORE_TESTS += tests/unit/router/check_forward_refusals
+CORE_TESTS += tests/unit/router/check_forward_scan
 CORE_TESTS += tests/unit/router/check_forward_sessions
 CORE_TESTS += tests/unit/router/check_forward_watch
 CORE_TESTS += tests/unit/router/check_member_request

@@ -9,6 +9,7 @@
 #include "protocol/op_options.h"
 #include "base/mem.h"
 #include "split.h"
+#include "storage/operations/scan_page.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Creation and destruction
@@ -362,6 +363,10 @@ s_aim_scan (const forward_t *self, forward_record_t *record, const options_t *op
     record->stride = record->kind == RECORD_PASS_THROUGH && cursor == 0 ? self->targets_count : scan.stride;
     record->by_partition = record->kind != RECORD_PASS_THROUGH || record->stride != self->targets_count;
     record->cursor = scan.cursor;
+    record->scan.count = (uint16_t) (options->given & OPT_count ? MIN (options->count, SCAN_COUNT_MAX)
+                                                                : SCAN_COUNT);
+    record->scan.has_values = options->given & OPT_withvalues;
+    record->scan.is_filtered = options->given & (OPT_match | OPT_regex | OPT_type | OPT_skipkept);
     return true;
 }
 

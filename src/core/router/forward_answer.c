@@ -130,10 +130,12 @@ s_finish (forward_t *self, forward_record_t *record, const reply_t *reply, bytes
         wire_reply_text (reply, why);
         bytes_t value = reply->value.kind == VALUE_BYTES ? reply->value.bytes : bytes_of (NULL, 0);
         record->done (self, record->owner, reply->status, value, why, now);
-    } else if (record->sum)
+    } else if (record->sum && record->sum->scan)
+        scan_answer (self, record, reply, now);
+    else if (record->sum)
         sum_answer (record->sum, record->partition, reply);
     else if (record->by_cursor) {
-        if (!s_page (self, record, reply, now))
+        if (!scan_extend (self, record, reply, now) && !s_page (self, record, reply, now))
             return;
     } else if (record->withdrawal == WITHDRAWAL_DENIED && reply->status == ZGRID_LOCKED)
         group_reply_error (record->group, record->client_id, ZGRID_DENIED,

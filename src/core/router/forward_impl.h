@@ -77,8 +77,12 @@ struct group {
     uint8_t envelope[];
 };
 
+typedef struct scan_fill scan_fill_t;
+
 //  SIZE and DESTROY over all partitions.
 typedef struct {
+    scan_fill_t *scan;                    // Set if the records fill a page of SCAN instead,
+    void (*note_failure) (scan_fill_t *); // with the function for one that ends without a reply
     group_t *group;
     uint64_t id;
     uint32_t pending;
@@ -233,6 +237,10 @@ struct forward_record {
     uint32_t unknown; // Sendings without a reply
     uint32_t key;     // Hash of the key; 0: the record concerns all keys of the partition
     uint16_t op;
+    struct {
+        uint16_t count;
+        bool has_values, is_filtered;
+    } scan; // The options of a SCAN through all partitions
 
     //  These follow from the request.
     uint8_t kind;           // record_kind_t
@@ -535,6 +543,14 @@ groups_turn (forward_t *self, uint64_t now);
 //  reply: NULL if the partition is missing. The last one completes the sum.
 void
 sum_answer (fanout_t *sum, uint32_t partition, const reply_t *reply);
+
+//  forward_scan.c: called with the reply to a SCAN through all partitions. Returns true if other records add
+//  the following partitions to its page, and reply in its place.
+bool
+scan_extend (forward_t *self, const forward_record_t *record, const reply_t *reply, uint64_t now);
+//  Takes the reply to one of those records.
+void
+scan_answer (forward_t *self, const forward_record_t *record, const reply_t *reply, uint64_t now);
 
 //  forward_record.c: allocates a copy of a record's fields, with room for its data. NULL without memory.
 forward_record_t *

@@ -17,6 +17,12 @@ split_scan (uint64_t cursor, uint32_t partitions, split_scan_t *scan)
 }
 
 uint64_t
+split_start (uint32_t partition)
+{
+    return ((uint64_t) partition + 1) << S_PARTITION_SHIFT;
+}
+
+uint64_t
 split_cursor (uint64_t cursor, uint32_t partition, uint64_t stride, uint32_t partitions)
 {
     if (cursor)

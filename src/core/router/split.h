@@ -19,6 +19,10 @@ typedef struct {
 bool
     split_scan (uint64_t cursor, uint32_t partitions, split_scan_t *scan);
 
+//  The cursor at which a partition starts, if partitions come in their order.
+uint64_t
+    split_start (uint32_t partition);
+
 //  The cursor for the reply, from storage's `cursor` for a page of that partition.
 uint64_t
     split_cursor (uint64_t cursor, uint32_t partition, uint64_t stride, uint32_t partitions);

@@ -334,7 +334,7 @@ TEST (an_ap_map_does_not_wait_for_a_connection)
 static uint32_t
 s_scan_all (const char *client, int64_t *sum)
 {
-    options_t options = { .given = OPT_cursor, .cursor = 0 };
+    options_t options = { .given = OPT_cursor | OPT_count, .cursor = 0, .count = 1 };
     uint64_t id = 100;
     *sum = 0;
     do {

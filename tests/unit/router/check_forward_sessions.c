@@ -275,7 +275,7 @@ TEST (a_scan_goes_through_all_partitions_and_skips_empty_ones)
 {
     net->numbers[2] = 1;
     net->numbers[7] = 1;
-    options_t options = { .given = OPT_cursor, .cursor = 0 };
+    options_t options = { .given = OPT_cursor | OPT_count, .cursor = 0, .count = 1 };
     owners_ask (net, "ann", 1, OP_SCAN, 0, 0, &options);
     owners_run (net);
     net_answered ("ann", 1, ZGRID_OK, 0);
