@@ -74,7 +74,7 @@ class Client {
     }
 
     enum { MAYBE = 9, TIMEOUT = 14, SESSION_EXPIRED = 15 }; //  Statuses 10 to 15 mean "not executed, try again".
-    std::string endpoints; //  Separated by commas
+    std::string endpoints;                                  //  Separated by commas
     zmq::context_t context;
     zmq::socket_t socket;
     msgpack::object_handle reply;
