@@ -331,9 +331,12 @@ s_execute (owners_t *self, const run_t *run)
 
 //  A page with the number of a partition, if it is not 0; pages without anything come before it.
 static void
-s_scan (const owners_t *self, const request_t *request, uint32_t partition, uint64_t cursor, buf_t *out)
+s_scan (const owners_t *self, const request_t *request, uint32_t partition, const options_t *options,
+        buf_t *out)
 {
-    uint32_t page_at = (uint32_t) cursor; // Behind the partition + 1
+    static uint8_t s_value[1 << 20];
+    bool has_values = options->given & OPT_withvalues;
+    uint32_t page_at = (uint32_t) options->cursor; // Behind the partition + 1
     bool last = page_at >= self->pages[partition];
     meta_t meta = { .given = META_cursor };
     meta.cursor = last ? 0 : (uint64_t) (partition + 1) << 33 | (page_at + 1);
@@ -341,7 +344,9 @@ s_scan (const owners_t *self, const request_t *request, uint32_t partition, uint
     bool found = last && self->numbers[partition];
     if (found)
         wire_add_uint (&page, (uint64_t) self->numbers[partition]);
-    wire_reply_array (out, request->id, found, buf_bytes (&page), &meta);
+    if (found && has_values)
+        wire_add_bytes (&page, bytes_of (s_value, self->value_sizes[partition]));
+    wire_reply_array (out, request->id, found ? 1U + has_values : 0, buf_bytes (&page), &meta);
     buf_clear (&page);
 }
 
@@ -429,7 +434,7 @@ s_serve (owners_t *self, const parcel_t *parcel, const request_t *request, buf_t
     if (request->op == OP_LOCK && self->locked && !known)
         s_park (self, &run, &options, parcel->mark);
     else if (request->op == OP_SCAN)
-        s_scan (self, request, run.partition, options.cursor, out);
+        s_scan (self, request, run.partition, &options, out);
     else
         wire_reply (out, request->id, ZGRID_OK, value_int (known ? *known : s_execute (self, &run)), 0, NULL);
 }

@@ -327,6 +327,12 @@ typedef struct {
     uint32_t count, sent_count, spare_count;
 } forward_batches_t;
 
+//  The state of forward_scan.c.
+typedef struct {
+    uint32_t value_reads;      // Parallel reads with values whose replies are awaited or kept
+    uint64_t serial_until[16]; // By the hash of a map: until then, its values are read partition by partition
+} forward_scans_t;
+
 //  The state of forward_watch.c and watch_feed.c.
 typedef struct watcher watcher_t;
 typedef struct {
@@ -376,6 +382,7 @@ struct forward {
     uint64_t last_serial; // Of a record or an item of a batch
     uint64_t last_number; // Last number of a group, mark or own id
     uint32_t count, waiting, large_count;
+    forward_scans_t scans;
     forward_batches_t batches;
     watchers_t watchers;
     watch_monitor_t monitor;

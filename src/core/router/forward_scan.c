@@ -16,7 +16,9 @@
 #define S_SIZES_MIN 4       // For fewer partitions, asking for sizes saves no round trip
 #define S_SIZES_FILTERED 16 // The first sizes after a filtered page, which does not show how dense the map is
 #define S_READS_MAX 128     // Partitions that are read in parallel,
-#define S_VALUE_READS_MAX 32               // or with values, when each reply may have a megabyte
+#define S_VALUE_READS_MAX 32 // or with values, when each reply may have a megabyte
+#define S_ROUTER_READS 64    // The most reads with values for all scans together, which limits their memory
+#define S_SERIAL_MS 60000    // How long a map is not read in parallel after that has wasted large values
 #define S_KEPT_BYTES (4 * SCAN_PAGE_BYTES) // Further replies are dropped, and read again for a later page
 
 typedef struct {
@@ -28,7 +30,8 @@ typedef struct {
 } s_part_t;
 
 struct scan_fill {
-    fanout_t sum;           // Its records point here, so that they are not counted in the client's window
+    fanout_t sum; // Its records point here, so that they are not counted in the client's window
+    forward_t *router;
     forward_record_t *read; // The model for the records that read a partition
     forward_record_t *size; // The same for those that ask for a size
     uint64_t until;         // A slow partition ends the page at this time, well before the client's deadline
@@ -36,6 +39,8 @@ struct scan_fill {
     uint32_t first, count;  // The partitions in `parts`
     uint32_t done, sized;   // How many of those are in the page, and how many were asked for their sizes
     uint32_t reads;         // How many were read so far
+    uint32_t value_reads;   // Its share of the router's
+    size_t received;        // Bytes of keys and values, whether or not they are in the page
     uint32_t examined;      // Entries that count against the option `count`
     uint32_t items;         // In `page`
     bool is_ended;          // The page takes nothing more, or a request has failed
@@ -148,7 +153,8 @@ s_ask_for_keys (forward_t *router, scan_fill_t *self)
     uint32_t room = s_page_room (self), most = S_READS_MAX;
     //  Until a value has been seen, few are read at a time, because each might fill the page.
     if (self->read->scan.has_values)
-        most = self->items ? S_VALUE_READS_MAX : MIN (1 + 3 * self->reads, S_VALUE_READS_MAX);
+        most = MIN (self->items ? S_VALUE_READS_MAX : MIN (1 + 3 * self->reads, S_VALUE_READS_MAX),
+                    S_ROUTER_READS - router->scans.value_reads);
     buf_reset (&self->replies);
     for (uint32_t at = self->done; at < self->sized && self->sum.pending < most; at++) {
         uint32_t entries = self->parts[at].entries;
@@ -158,15 +164,34 @@ s_ask_for_keys (forward_t *router, scan_fill_t *self)
             return;
         room -= entries;
         self->reads++;
+        self->value_reads += self->read->scan.has_values;
+        router->scans.value_reads += self->read->scan.has_values;
     }
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  Replies
 
+static uint64_t *
+s_serial_until (forward_t *router, const forward_record_t *record)
+{
+    mp_reader_t reader = mp_of (bytes_of (record->data, record->elements_size));
+    bytes_t map;
+    uint64_t hash = mp_skip (&reader) && mp_bytes (&reader, &map) ? hash_key (&router->secret, map) : 0;
+    return &router->scans.serial_until[hash % (sizeof router->scans.serial_until / sizeof (uint64_t))];
+}
+
+static void
+s_release_reads (scan_fill_t *self)
+{
+    self->router->scans.value_reads -= self->value_reads;
+    self->value_reads = 0;
+}
+
 static void
 s_destroy (scan_fill_t *self)
 {
+    s_release_reads (self);
     mem_free (self->read);
     mem_free (self->size);
     buf_clear (&self->sum.ignored);
@@ -201,6 +226,10 @@ static void
 s_continue (forward_t *router, scan_fill_t *self, uint64_t now)
 {
     s_extend_page (self);
+    s_release_reads (self);
+    //  Sizes count entries, so large values among small ones are only noticed when they do not fit.
+    if (self->received > self->page.size + SCAN_PAGE_BYTES / 2)
+        *s_serial_until (router, self->read) = now + S_SERIAL_MS;
     if (!self->is_ended && now < self->until) {
         if (self->done < self->sized)
             s_ask_for_keys (router, self);
@@ -237,6 +266,7 @@ static bool
 s_keep_keys (scan_fill_t *self, s_part_t *part, const reply_t *reply)
 {
     bytes_t rest;
+    self->received += reply->value.kind == VALUE_TREE ? reply->value.bytes.size : 0;
     if (self->replies.size >= S_KEPT_BYTES || !s_open_page (reply, &part->items, &rest, &part->cursor))
         return false;
     part->offset = (uint32_t) self->replies.size;
@@ -331,6 +361,9 @@ scan_extend (forward_t *router, const forward_record_t *record, const reply_t *r
         || (record->cursor && record->cursor != split_start (record->partition))
         || !s_open_page (reply, &items, &rest, &cursor) || cursor)
         return false;
+    if (record->scan.has_values
+        && (router->scans.value_reads == S_ROUTER_READS || now < *s_serial_until (router, record)))
+        return false;
     uint32_t keys = record->scan.has_values ? items / 2 : items;
     if (s_room (record->scan.count, keys, keys, rest.size) / (keys + 1) < S_SIZES_MIN)
         return false;
@@ -344,6 +377,8 @@ scan_extend (forward_t *router, const forward_record_t *record, const reply_t *r
     self->read = s_new_model (record, OP_SCAN);
     self->size = s_new_model (record, OP_SIZE);
     self->until = now + (record->deadline - now + 1) / 2;
+    self->router = router;
+    self->received = rest.size;
     self->first = first;
     self->count = count;
     self->examined = keys;

@@ -109,3 +109,40 @@ TEST (a_silent_member_ends_the_page_before_the_deadline)
     ck_assert_uint_eq (answer->cursor, s_start (1));
     net_all_gone ();
 }
+
+TEST (a_map_whose_large_values_were_wasted_is_read_partition_by_partition)
+{
+    options_t options = { .given = OPT_withvalues };
+    s_fill_all ();
+    for (uint32_t partition = 1; partition < OWNERS_PARTITIONS; partition++)
+        net->value_sizes[partition] = 600000;
+    owners_ask (net, "ann", 1, OP_SCAN, 0, 0, &options);
+    owners_run (net);
+    ck_assert_uint_eq (owners_answer (net, "ann", 1)->cursor, s_start (2));
+    uint32_t records = net->records;
+    owners_ask (net, "ann", 2, OP_SCAN, 0, 0, &options);
+    owners_run (net);
+    ck_assert_uint_eq (owners_answer (net, "ann", 2)->cursor, s_start (1));
+    ck_assert_uint_eq (net->records, records + 1);
+    net_all_gone ();
+}
+
+TEST (concurrent_scans_share_a_limit_for_reads_with_values)
+{
+    enum { SCANS = 30 };
+    options_t options = { .given = OPT_withvalues };
+    s_fill_all ();
+    for (uint64_t id = 1; id <= SCANS; id++)
+        owners_ask (net, "ann", id, OP_SCAN, 0, 0, &options);
+    owners_run (net);
+    uint32_t reads = 0;
+    for (uint64_t id = 1; id <= SCANS; id++)
+        reads += owners_answer (net, "ann", id)->count / 2 - 1;
+    //  Without the limit there would be 210. An early scan frees its share of the 64 for others.
+    ck_assert_uint_ge (reads, 64);
+    ck_assert_uint_lt (reads, 128);
+    owners_ask (net, "ann", SCANS + 1, OP_SCAN, 0, 0, &options);
+    owners_run (net);
+    ck_assert_uint_eq (owners_answer (net, "ann", SCANS + 1)->cursor, 0);
+    net_all_gone ();
+}
