@@ -150,7 +150,7 @@ def play(cell):
 
 def play_apart(cell, hold):
     environment = dict(os.environ, CELL=cell, HOLD="1" if hold else "")
-    del environment["CUTS"]  # So that it enters a network namespace of its own
+    del environment["CUTS"]  # So that it enters a separate network namespace
     done = subprocess.run([sys.executable, "-B", os.path.abspath(__file__)], env=environment, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True, timeout=300 * PATIENCE, check=False)
     say("%s: %s" % (cell, done.stdout.partition("result: ")[2].strip() if done.returncode == 0 else done.stdout))

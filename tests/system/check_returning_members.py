@@ -113,7 +113,7 @@ def pause():
         check(1000 < entries <= 1500, "the cache is not full: it has %d entries" % entries)
 
         site.nodes["n3"].pause()
-        wait("the others go on without n3", lambda: all("n3" not in row[3] for row in site.newest()["table"]), 20)
+        wait("the others continue without n3", lambda: all("n3" not in row[3] for row in site.newest()["table"]), 20)
         write(site, "n1", keys(b"visit", 24), b"new")
         site.nodes["n3"].resume()
         site.wait_settled(3)

@@ -462,7 +462,7 @@ TEST (a_vote_that_is_not_on_disk_is_not_given)
     grid_until (&s_grid, 5000, s_has_coordinator);
 }
 
-//  A member that takes two restarted voters for strangers sends them the view reduced to level 1, and dies.
+//  A member that does not recognize two restarted voters sends them the view reduced to level 1, and dies.
 TEST (a_restarted_voter_ignores_a_reduced_view)
 {
     grid_begin (&s_grid, 3);

@@ -1,7 +1,7 @@
 //  forced_quorum: prepares the partitions when an operator lets one member continue without the lost voters
 //  (replication 14, rule 28). For the files of the control plane only.
 //
-//  The lost members may have gone on by themselves, and may return. Their epochs and log numbers must then
+//  The lost members may have kept accepting writes, and may return. Their epochs and log numbers must then
 //  not be confused with the survivors', and they must not count as in sync.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef FORCED_QUORUM_H_INCLUDED

@@ -34,8 +34,8 @@ s_is_only_voter (const cluster_t *self, const view_t *view)
     return view_voters (view, voters) == 1 && voters[0] == self->id;
 }
 
-//  An only voter is a quorum by itself, so it would overrule the others even with an outdated disk. Only they
-//  can tell. A member without a data directory may be gone for good, and is not waited for.
+//  An only voter needs no other votes, so it would overrule the others even with an outdated disk. Only they
+//  can tell. A member without a data directory may never return, and is not waited for.
 static bool
 s_must_ask_members (const cluster_t *self, const view_t *view)
 {

@@ -16,7 +16,7 @@
 //  A probe spans several packets, so that a path which drops only full-sized packets fails the test.
 #define S_PADDING 4096
 #define S_SCRATCH_KEPT (64u << 10)
-#define S_CONNECTIONS 16    // So many connections may share a link of the speed PEER_SLOWEST_LINK
+#define S_CONNECTIONS 16    // This many connections may share a link of the speed PEER_SLOWEST_LINK
 #define S_EXCUSED_MAX 60000 // Milliseconds. The slowest link empties a full send queue within this time
 
 void

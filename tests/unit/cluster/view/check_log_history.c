@@ -100,7 +100,7 @@ s_compare_replicas (const log_t *one, const log_t *other)
     return s_compare (one, LOG_OF_REPLICA, &history);
 }
 
-//  ck_assert is too slow for so many pairs.
+//  ck_assert is too slow for this many pairs.
 #define S_REQUIRE(condition)                                                                                 \
     if (!(condition))                                                                                        \
     ck_abort_msg ("%s fails for logs %d and %d", #condition, (int) (one - s_logs), (int) (other - s_logs))
