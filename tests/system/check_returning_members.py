@@ -109,6 +109,9 @@ def pause():
         for batch in range(20):
             write(site, "n1", keys(b"photo%d-" % batch), value)
         site.wait_settled(3)
+        #  A member can be above its limit until the next tick, because other members' writes fill its replicas.
+        wait("every member is within its limit",
+             lambda: all(node.ask(5, "STATS").value["entries"] <= 1000 for node in site.living), 10)
         entries, received = int(site.tool("size")), total(site, "move_bytes_in")
         check(1000 < entries <= 1500, "the cache is not full: it has %d entries" % entries)
 
