@@ -286,6 +286,9 @@ s_intact_member_starts_slowly (sim_t *sim)
     process_start (sim, slow);
     for (uint32_t actor = 0; actor < SIM_ACTORS_MAX; actor++)
         sim->at[slow]->actors[actor].stalled_until = sim->now + 20000 * 1000;
+    //  The coordinator also waits if its last message from the member was an announcement. Each seed shifts
+    //  the announcements, so that the primary's first request for a fork sometimes follows a heartbeat.
+    step_run_for (sim, chance_below (&sim->chance.faults, 100));
     s_load_slowly (sim, slow, 20000);
     step_expect (sim, 'b', false);
 }
