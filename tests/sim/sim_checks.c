@@ -285,9 +285,7 @@ static void
 s_on_step (sim_t *sim, event_t *event)
 {
     trouble_observe (sim);
-    //  Nobody can know that a disk was rolled back until its member has compared logs with the others.
-    if (s_state.wants_victim
-        && checks_say_safe (sim, trouble_last () + (sim->plan.rollbacks ? SIM_SECOND : 0)))
+    if (s_state.wants_victim && checks_say_safe (sim, trouble_last ()))
         s_destroy_member (sim);
     if (s_state.probing_since)
         s_judge_probes (sim);

@@ -200,8 +200,7 @@ s_await_verdict (operator_t *self)
         disk_t *refused = sim->disks[self->member->slot];
         sim->disks[self->member->slot] = s_copy;
         s_copy = refused;
-    } else if (sim->now < self->step_began + 3 * SIM_SECOND || !operator_await_safe (self)) {
-        //  `safe` cannot know that a disk is behind until the logs have been compared.
+    } else if (!operator_await_safe (self)) {
         if (sim->now > self->step_began + 25 * SIM_SECOND)
             sim_fail (sim, "operator: a copy that was adopted twice is neither refused nor repaired");
         return false;

@@ -428,6 +428,9 @@ beacon_alarms_turn (beacon_t *self)
         return UINT64_MAX;
     uint64_t next = s_ask_to_stay (self);
     for (unsigned at = 0; at < ALARM_COUNT; at++) {
+        //  A quiet finding only makes `zgrid safe` wait, and is part of normal operation.
+        if (finding_info ((finding_kind_t) (ALARM_FIRST + at))->level == FINDING_QUIET)
+            continue;
         alarm_word_t word = alarm_report (&alarms->voices[at], &alarms->sum.list[at], self->now, &next);
         if (word == ALARM_HAPPENED)
             s_report (self, at);

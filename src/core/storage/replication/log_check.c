@@ -60,6 +60,12 @@ void
 log_check_begin (storage_t *self, partition_t *part)
 {
     s_set_state (part, LOG_UNCHECKED);
+    //  The view may count this replica as in sync although its disk was rolled back. Until that is ruled out,
+    //  `zgrid safe` must not let an operator remove the member that has the only complete replica.
+    if (!LEFT_OUT (unchecked_unsafe)) {
+        alarms_raise (&self->alarms, FINDING_UNCHECKED, 0, 0, bytes_str (""), self->cluster.now);
+        alarms_stand (&self->alarms, FINDING_UNCHECKED, true);
+    }
     loaded_deadlines_scan (self, part);
     if (part->commit == part->sequence && replica_is (part, REPLICA_LOADED)
         && replica_is (part, REPLICA_VERIFIED) && !LEFT_OUT (compare_contents))
@@ -70,6 +76,21 @@ void
 log_check_end (partition_t *part)
 {
     s_set_state (part, LOG_CHECKED);
+}
+
+bool
+log_check_review_alarm (storage_t *self)
+{
+    if (!self->alarms.list[FINDING_UNCHECKED - ALARM_FIRST].stands)
+        return false;
+    const view_t *view = self->cluster.view;
+    for (uint32_t local = 0; local < self->local_partitions; local++) {
+        const partition_t *part = &self->partitions[local];
+        if (replica_is_unchecked (part) && (!view || part_has (&view->parts[part->id], self->cluster.self)))
+            return true;
+    }
+    alarms_stand (&self->alarms, FINDING_UNCHECKED, false);
+    return false;
 }
 
 //  ------------------------------------------------------------------------------------------------

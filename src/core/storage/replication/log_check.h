@@ -14,6 +14,11 @@ log_check_begin (storage_t *self, partition_t *part);
 void
 log_check_end (partition_t *part);
 
+//  Ends the alarm that log_check_begin has raised, once every in-sync replica has been compared. Returns true
+//  until then.
+bool
+log_check_review_alarm (storage_t *self);
+
 //  Call before a row is applied. Returns true if the replica has to be a candidate instead of the primary.
 bool
 log_check_defers (storage_t *self, partition_t *part, const part_t *row);

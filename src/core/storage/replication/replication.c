@@ -374,6 +374,7 @@ storage_replicate (storage_t *self, uint64_t now)
     replica_late (self, now);
     link_monitor_tick (self, paused);
     busy = commit_waits_tick (self, paused) || busy;
+    busy = log_check_review_alarm (self) || busy;
     //  A copy's silence is measured in these intervals
     uint64_t idle = self->config.silence / 8;
     uint64_t next = busy ? S_TICK_MS : idle > self->config.resend ? idle : self->config.resend;
