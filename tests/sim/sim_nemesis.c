@@ -43,6 +43,14 @@ s_healthy (const sim_t *sim, const process_t *process)
     return !network_troubled (sim, process->slot);
 }
 
+//  After a blackout, a member without a disk may have the only copy of the writes that the others had not
+//  synced. Killing it before they have caught up would be a second fault that no design survives.
+static bool
+s_may_depend_on (const process_t *process, const process_t *victim)
+{
+    return !victim->disk && process->cluster && cluster_doubts (process->cluster);
+}
+
 //  In this state, whoever may still act on it, the cluster can do without the process.
 static bool
 s_survives (sim_t *sim, const view_t *state, const view_t *newest, const process_t *victim, bool copies)
@@ -57,6 +65,7 @@ s_survives (sim_t *sim, const view_t *state, const view_t *newest, const process
         uint32_t others = 0;
         for (unsigned rep = 0; rep < part->reps_count; rep++)
             others += part->reps[rep] != victim->id && s_healthy (sim, process_of (sim, part->reps[rep]))
+                      && !s_may_depend_on (process_of (sim, part->reps[rep]), victim)
                       && part_has (&newest->parts[partition], part->reps[rep]);
         if (others == 0)
             return false;
