@@ -252,8 +252,9 @@ s_two_forks (sim_t *sim)
 static void
 s_load_slowly (sim_t *sim, uint32_t slow, uint64_t milliseconds)
 {
+    const uint64_t interval = sim->plan.timing.detection / 8;
     buf_t body = BUF_INIT;
-    for (uint64_t passed = 0; passed < milliseconds; passed += 100) {
+    for (uint64_t passed = 0; passed < milliseconds; passed += interval) {
         for (uint32_t slot = 0; slot < STEP_MEMBERS; slot++) {
             if (slot == slow)
                 continue;
@@ -265,7 +266,7 @@ s_load_slowly (sim_t *sim, uint32_t slow, uint64_t milliseconds)
             peer_encode (&body, PEER_MESSAGE (LOADING, .has_more = false));
             cluster_receive (voter->cluster, buf_bytes (&body), process_local (voter));
         }
-        step_run_for (sim, 100);
+        step_run_for (sim, interval);
     }
     buf_clear (&body);
 }
@@ -278,17 +279,19 @@ s_intact_member_loads_slowly (sim_t *sim)
 }
 
 //  The member sends heartbeats, but its disk is so slow that it answers no primary for a long time.
+//  A long detection time puts several heartbeats between two announcements. Otherwise the coordinator would
+//  nearly always have an announcement that is newer than the last heartbeat, and wait for that reason.
 static void
 s_intact_member_starts_slowly (sim_t *sim)
 {
+    sim->plan.timing.detection = 4 * sim->plan.timing.lease;
+    step_stop_all (sim);
+    step_expect (sim, 'a', false);
     uint32_t slow = s_lose_last_write (sim, 0);
-    s_load_slowly (sim, slow, 5000);
+    s_load_slowly (sim, slow, 5 * sim->plan.timing.detection);
     process_start (sim, slow);
     for (uint32_t actor = 0; actor < SIM_ACTORS_MAX; actor++)
         sim->at[slow]->actors[actor].stalled_until = sim->now + 20000 * 1000;
-    //  The coordinator also waits if its last message from the member was an announcement. Each seed shifts
-    //  the announcements, so that the primary's first request for a fork sometimes follows a heartbeat.
-    step_run_for (sim, chance_below (&sim->chance.faults, 100));
     s_load_slowly (sim, slow, 20000);
     step_expect (sim, 'b', false);
 }

@@ -610,8 +610,11 @@ s_awaits_load (const cluster_t *self, const member_t *member, peer_t *peer)
     if (peer->liveness.heard && peer->liveness.heard_at > heard_at)
         heard_at = peer->liveness.heard_at;
     uint64_t silence = peer->liveness.lives_at >= peer->liveness.loading_at ? 1 : S_LOADING_SILENCE;
-    if (!is_ready && self->now - heard_at <= silence * self->config.timing.detection)
-        peer->coord.awaited_until = self->now + 2 * cluster_heartbeat (self);
+    //  The last announcement may already have set a later time, which must last until the next one.
+    uint64_t until = self->now + 2 * cluster_heartbeat (self);
+    if (!is_ready && self->now - heard_at <= silence * self->config.timing.detection
+        && until > peer->coord.awaited_until)
+        peer->coord.awaited_until = until;
     return self->now < peer->coord.awaited_until;
 }
 
