@@ -59,8 +59,7 @@ record_unavailable (forward_t *self, forward_record_t *record, bool hopeless, ui
         record->refused_since = now;
     bool certain = !record->write || record->unknown == 0;
     //  A watch retries its own polls, and must learn the reason before its client gives up.
-    bytes_t why = bytes_str (record->why ? record->why : "");
-    bool reports_disk = record->op == OP_POLL && bytes_strip_prefix (&why, "the disk ");
+    bool reports_disk = record->op == OP_POLL && status_unavailable_cause (record->why) == UNAVAILABLE_DISK;
     if (certain && (hopeless || reports_disk || now - record->refused_since >= self->config.patience)) {
         record_fail (self, record, ZGRID_UNAVAILABLE,
                      hopeless      ? "no replica of the partition is available"

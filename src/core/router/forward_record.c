@@ -697,13 +697,16 @@ s_may_announce (const forward_record_t *record)
 }
 
 //  After TIMEOUT or MAYBE, the records of a Redis connection that have waited for this one fail too. After
-//  UNAVAILABLE, those that may announce its data do, with the same error.
+//  UNAVAILABLE, those that may announce its data do, with the same error. If the whole partition is
+//  unavailable, so do all writes, because the gateway may close the connection instead of reporting the error.
+//  A later write must then not succeed alone when the partition returns.
 //  They end through their timers, because the caller may be walking through a list of them.
 static void
 s_cancel_dependents (forward_t *self, const forward_record_t *failed, unsigned status, const char *text,
                      uint64_t now)
 {
     bool cancels = (status == ZGRID_TIMEOUT || status == ZGRID_MAYBE) && !LEFT_OUT (order_cancels);
+    bool is_down = status_unavailable_cause (text) == UNAVAILABLE_PARTITION;
     for (forward_record_t *later = TAILQ_NEXT (failed, in_order); later;
          later = TAILQ_NEXT (later, in_order)) {
         if (!later->is_pipelined || !(later->state == RECORD_WAITING || later->key == failed->key))
@@ -711,7 +714,8 @@ s_cancel_dependents (forward_t *self, const forward_record_t *failed, unsigned s
         //  If each got a new deadline, a pipeline could take minutes to fail.
         later->keeps_deadline = true;
         later->is_behind = false;
-        bool is_refused = status == ZGRID_UNAVAILABLE && s_may_announce (later) && !LEFT_OUT (order_refusals);
+        bool is_refused = status == ZGRID_UNAVAILABLE && ((is_down && later->write) || s_may_announce (later))
+                          && !LEFT_OUT (order_refusals);
         if (is_refused) {
             mem_free (later->why);
             later->why = text ? mem_text (text) : NULL;

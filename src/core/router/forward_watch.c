@@ -518,10 +518,8 @@ s_reply_timeout (forward_t *self, watcher_t *watcher, uint64_t now)
 static bool
 s_lacks_disk_to_open (const watch_reader_t *reader)
 {
-    if (reader->phase != WATCH_OPENING || reader->failure != ZGRID_UNAVAILABLE)
-        return false;
-    bytes_t why = bytes_str (reader->why);
-    return bytes_strip_prefix (&why, "the disk ");
+    return reader->phase == WATCH_OPENING && reader->failure == ZGRID_UNAVAILABLE
+           && status_unavailable_cause (reader->why) == UNAVAILABLE_DISK;
 }
 
 //  An error would discard the changes that are arriving, and the next request would fetch them again.

@@ -67,14 +67,16 @@ TEST (a_timeout_at_the_gateways_deadline_cancels_the_records_that_waited)
     net_all_gone ();
 }
 
-TEST (a_refusal_cancels_the_push_that_waited_but_not_a_plain_write)
+TEST_LOOP (a_refusal_cancels_the_push_that_waited_and_a_plain_write_only_if_the_partition_is_down, 0, 3)
 {
+    static const char *const reasons[] = { NULL, "below min_sync", "the disk is full" };
     static const uint8_t push[] = { 0x92, 0xa5, 'R', 'P', 'U', 'S', 'H', 0xa1, 'x' };
     const value_t value = { .kind = VALUE_TREE, .bytes = bytes_of (push, sizeof push) };
     const bytes_t key = owners_other_key (4);
     buf_t body = BUF_INIT;
     net->refuse = ZGRID_UNAVAILABLE;
     net->refuse_count = UINT32_MAX;
+    net->refuse_why = reasons[_i];
     s_ask (1, OP_PUT);
     owners_pass (net, 500);
     wire_begin (&body);
@@ -88,8 +90,8 @@ TEST (a_refusal_cancels_the_push_that_waited_but_not_a_plain_write)
     owners_pass (net, 500);
     net_answered ("", S_ID (1), ZGRID_UNAVAILABLE, 0);
     net_answered ("", S_ID (2), ZGRID_UNAVAILABLE, 0);
-    net_answered ("", S_ID (3), ZGRID_OK, 3);
-    ck_assert_uint_eq (net->run_count, 1);
+    net_answered ("", S_ID (3), _i ? ZGRID_OK : ZGRID_UNAVAILABLE, _i ? 3 : 0);
+    ck_assert_uint_eq (net->run_count, _i != 0);
     net_all_gone ();
 }
 

@@ -102,8 +102,8 @@ order_finish (command_order_t *self, order_place_t *place)
     place->kind = ORDER_NONE;
 }
 
-//  Called before a request fails with TIMEOUT or MAYBE. Cancels the later commands that have been received
-//  but have not started.
+//  Called before a request fails with TIMEOUT or MAYBE, or ends its connection. Cancels the later commands
+//  that have been received but have not started.
 void
 order_note_timeout (redis_request_t *request);
 //  Called before a request fails with CLUSTERDOWN, NOREPLICAS or MISCONF. Cancels only those of the same

@@ -441,12 +441,20 @@ s_must_disconnect (const redis_request_t *request, const char *error)
            && s_has_code (error, "CLUSTERDOWN ");
 }
 
+//  The client gets no replies to its later commands, so it could not tell that they had run without this one.
+static void
+s_close_after (redis_request_t *request, redis_connection_state_t state)
+{
+    order_note_timeout (request);
+    redis_connection_close (request->connection, state);
+}
+
 bool
 request_fail (redis_request_t *request, const char *text)
 {
     info_count_errors (&request->gateway->error_codes, text, 1);
     if (s_must_disconnect (request, text))
-        redis_connection_close (request->connection, CONNECTION_DEAD);
+        s_close_after (request, CONNECTION_DEAD);
     else
         resp_write_error (request_writer (request), text);
     s_fail (request);
@@ -456,7 +464,7 @@ request_fail (redis_request_t *request, const char *text)
 void
 request_fail_and_close (redis_request_t *request, const char *text)
 {
-    redis_connection_close (request->connection, CONNECTION_REFUSED);
+    s_close_after (request, CONNECTION_REFUSED);
     request_fail (request, text);
 }
 
@@ -511,9 +519,8 @@ request_reply_int (redis_request_t *request, const reply_t *reply, uint64_t mark
 static const char *
 s_unavailable_code (const char *reason)
 {
-    if (strncmp (reason, "the disk ", strlen ("the disk ")) == 0)
-        return "MISCONF";
-    return strstr (reason, "min_sync") ? "NOREPLICAS" : NULL;
+    unavailable_cause_t cause = status_unavailable_cause (reason);
+    return cause == UNAVAILABLE_DISK ? "MISCONF" : cause == UNAVAILABLE_MIN_SYNC ? "NOREPLICAS" : NULL;
 }
 
 bool
