@@ -233,7 +233,8 @@ TEST_LOOP (progress_is_reported_on_request_and_only_during_a_transfer, 0, 2)
     s_receive ();
     s_reply_pending = true;
     //  The request may be on its way to another member, but not for longer than its size explains.
-    ck_assert_int_eq (s_is_reported (fd, "\4PONGrelaying"), _i);
+    for (int round = 0; round < 4; round++)
+        ck_assert_int_eq (s_is_reported (fd, "\4PONGrelaying"), _i);
     s_is_reported (fd, "\4PONG");
     ck_assert (!s_is_reported (fd, "\4PONG"));
 

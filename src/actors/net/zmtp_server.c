@@ -26,10 +26,10 @@
 #define S_HALVES 64
 #define S_RESERVE 8       // Fraction of the common limit reserved for replies to accepted requests
 #define S_FAREWELL_MS 100 // How long to wait for the client to close its end
-//  A request may cross a slow link three more times: to its primary, and from there to two backups. At
-//  10 Mbit/s, this many of its bytes do so between two progress reports.
-#define S_PASSED_ON (400 * ZMTP_PROGRESS_MS)
-#define S_PASSING_MAX (1200 * S_PASSED_ON) // Limits the reports after the last request to two minutes
+//  A request may be sent on three times (its primary, two backups), each time at a sixteenth of 10 Mbit/s.
+#define S_PASSED_ON (25 * ZMTP_PROGRESS_MS) // Bytes that get through between two progress reports
+#define S_PASSING_MIN 40000                 // Fewer bytes are cheap to resend, and get no reports
+#define S_PASSING_MAX (1200 * S_PASSED_ON)  // Limits the reports after the last request to two minutes
 
 typedef struct conn {
     server_conn_t base; // It has a deadline during its handshake
@@ -406,7 +406,7 @@ s_note_input (zmtp_server_t *self, conn_t *conn, size_t size, bool is_partial)
         return;
     conn->passing = (uint32_t) MIN (conn->passing + size, S_PASSING_MAX);
     conn->is_uploading |= is_partial;
-    if (conn->is_uploading || conn->passing >= S_PASSED_ON)
+    if (conn->is_uploading || conn->passing >= S_PASSING_MIN)
         s_report_soon (self);
 }
 
@@ -919,7 +919,7 @@ s_has_progress (zmtp_server_t *self, conn_t *conn)
 {
     if (conn->is_uploading)
         return true;
-    bool is_delayed = conn->passing >= S_PASSED_ON || self->relays_progress;
+    bool is_delayed = conn->passing >= S_PASSING_MIN || self->relays_progress;
     bool is_working = is_delayed && self->config.is_working
                       && self->config.is_working (self->config.is_working_arg, s_route (conn));
     conn->passing = is_working ? conn->passing - MIN (conn->passing, S_PASSED_ON) : 0;
