@@ -15,8 +15,10 @@ s_send (void *arg, node_id_t to, uint32_t actor, bytes_t body)
     copies_end_t *end = arg;
     copies_t *self = end->copies;
     assert (actor == 0 && to >= 1 && to <= (node_id_t) self->count);
-    if (self->cut[end->index][to - 1])
+    if (self->cut[end->index][to - 1]) {
+        self->cut_bytes += body.size;
         return;
+    }
     assert (self->message_count < COPIES_MESSAGES);
     copies_message_t *message = &self->messages[self->message_count++];
     *message = (copies_message_t) { end->index, (int) to - 1, malloc (body.size), body.size };

@@ -46,6 +46,7 @@ typedef struct copies {
     copies_message_t messages[COPIES_MESSAGES];
     size_t message_count;
     bool cut[COPIES_MAX][COPIES_MAX]; // From, to
+    size_t cut_bytes;                 // The total size of the messages that `cut` has dropped
     copies_reply_t replies[COPIES_REPLIES];
     size_t reply_count;
     unsigned asked[PEER_LIMIT]; // How often storage_port_t.ask was called, by what

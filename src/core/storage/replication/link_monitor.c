@@ -105,11 +105,17 @@ s_doubt (storage_t *self, node_id_t node, uint32_t actor)
         return NULL;
     link->needed_at = now;
     if (!link->failing_since) {
-        link->failing_since = link->probed_at = now;
+        link->failing_since = link->probed_at = link->measured_at = now;
         s_send_probe (self, PEER_PROBE, node, actor, now);
         link->traffic = s_measure (self, outbox);
     }
     return link;
+}
+
+static bool
+s_is_busy (const storage_t *self, const link_t *link)
+{
+    return link->moved_at && self->cluster.now - link->moved_at < self->config.silence;
 }
 
 bool
@@ -117,8 +123,7 @@ link_monitor_doubt (storage_t *self, node_id_t node, uint32_t actor)
 {
     s_doubt (self, node, actor);
     const outbox_t *outbox = link_monitor_outbox (self, node, actor);
-    return outbox && outbox->link.moved_at
-           && self->cluster.now - outbox->link.moved_at < self->config.silence;
+    return outbox && s_is_busy (self, &outbox->link);
 }
 
 //  Returns how many of the bytes that hold up the first probe or its answer have moved since the last call.
@@ -138,7 +143,8 @@ s_bytes_moved (const storage_t *self, outbox_t *outbox)
     uint64_t received = traffic.delivered >= before.queued && traffic.received > before.received
                             ? traffic.received - before.received
                             : 0;
-    uint64_t probes = 3 * S_PADDING; // Probes and their answers are not data
+    //  Probes and their answers are not data. Of the outgoing ones, only the first is ever counted.
+    uint64_t probes = (received ? 3 : 1) * S_PADDING;
     return sent + received > probes ? sent + received - probes : 0;
 }
 
@@ -181,10 +187,14 @@ s_tick_link (storage_t *self, outbox_t *outbox, uint64_t timeout)
         *link = (link_t) { .failing_since = 0 };
         return;
     }
-    if (now - link->probed_at >= interval / 2) {
-        link->probed_at = now;
-        s_send_probe (self, PEER_PROBE, outbox->node, outbox->actor, now);
+    if (now - link->measured_at >= interval / 2) {
+        link->measured_at = now;
         s_excuse_transfer (self, outbox);
+        //  Frequent probes from all storage actors would take much of a slow link away from the data.
+        if (!s_is_busy (self, link) || now - link->probed_at >= self->config.silence) {
+            link->probed_at = now;
+            s_send_probe (self, PEER_PROBE, outbox->node, outbox->actor, now);
+        }
     }
     link->relays = link->relays || now - link->failing_since >= timeout / 2;
     if (now - link->failing_since >= timeout && now - link->reported_at >= interval) {

@@ -14,10 +14,10 @@ typedef struct {
     uint64_t failing_since; // Probes have had no timely answer since then; 0: it is not being probed
     uint64_t needed_at;     // The last time when the link mattered
     uint64_t working_at;    // The last timely answer
-    uint64_t probed_at, reported_at;
+    uint64_t probed_at, measured_at, reported_at;
     uint64_t excused;       // Milliseconds by which moving data has postponed `failing_since`
     uint64_t moved_at;      // When it last did so
-    link_traffic_t traffic; // At the last probe, except that `queued` is where the first probe ends
+    link_traffic_t traffic; // At `measured_at`, except that `queued` is where the first probe ends
     bool relays;            // Messages pass through a third member
 } link_t;
 

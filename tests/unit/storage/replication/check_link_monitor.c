@@ -72,6 +72,7 @@ static const struct {
 } s_links[] = {
     { 4000000, 400, 0, true },  // The probe waits behind a large entry
     { 0, 400, 400, true },      // Its answer does
+    { 4000000, 125, 0, true },  // Ten connections share 10 Mbit/s
     { 4000000, 0, 0, false },   // Nothing moves
     { 4000000, 20, 0, false },  // Data only trickles
     { 4000000, 0, 400, false }, // Only the other direction works
@@ -105,6 +106,7 @@ TEST_LOOP (a_probe_may_wait_only_behind_data_that_moves, 0, sizeof s_links / siz
         copies_run (&s_copies, 8000);
         ck_assert_uint_lt (storage_partition_state (s_copies.storage[BACKUP], 0).last, last); // No relay
         ck_assert_uint_eq (s_copies.asked[PEER_LINK_DOWN] + s_copies.asked[PEER_RECONF], 0);
+        ck_assert_uint_lt (s_copies.cut_bytes, 16 * 4096);       // Probes leave the link to the data
         storage_measure_links (s_copies.storage[PRIMARY], NULL); // Now the transfer stops
     }
     copies_run (&s_copies, 1600);
