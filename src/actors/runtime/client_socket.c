@@ -33,6 +33,7 @@ struct client_socket {
     const char *door;
     const bytes_t *cluster;
     const lease_t *lease;
+    uint64_t lease_until, renewal_due_at; // See s_is_in_contact
     int linger;
     backpressure_t *flow;
     inflight_replies_t *large;
@@ -132,12 +133,24 @@ s_awaits_replies (const client_socket_t *self, bytes_t route)
     return !self->client_stats || (client && client->in_flight > 0);
 }
 
-//  A member without a lease may be cut off from the others, so it must not keep its clients waiting.
+//  A member whose lease is not being renewed may be cut off from the others, so it must not keep its clients
+//  waiting. Renewals are late on a slow link, so each may take half of the time that the last one has left.
+static bool
+s_is_in_contact (client_socket_t *self)
+{
+    uint64_t until = lease_end (self->lease), now = actor_boot ();
+    if (until != self->lease_until) {
+        self->lease_until = until;
+        self->renewal_due_at = until > now ? now + (until - now) / 2 : 0;
+    }
+    return now < self->renewal_due_at;
+}
+
 static bool
 s_is_working (void *arg, bytes_t route)
 {
-    const client_socket_t *self = arg;
-    return s_awaits_replies (self, route) && (!self->lease || lease_is_current (self->lease, actor_boot ()));
+    client_socket_t *self = arg;
+    return s_awaits_replies (self, route) && (!self->lease || s_is_in_contact (self));
 }
 
 //  Another thread may still be executing the requests that came before an oversized frame.
