@@ -157,6 +157,7 @@ s_start_storage (zgrid_node_t *self, uint32_t index, const char *endpoint, const
                                   .index = index,
                                   .node = self->id,
                                   .lease = &self->lease,
+                                  .congestion = &self->congestion,
                                   .time = &self->status.time,
                                   .info = &self->info,
                                   .logger = node_log_fn (self),

@@ -21,6 +21,7 @@
 #include "actors/router/router_actor.h"
 #include "storage/maps/budget.h"
 #include "client/transport/client_inner.h"
+#include "cluster/health/link_traffic.h"
 #include "host/bridge.h"
 #include "log.h"
 #include "node/settings/settings.h"
@@ -49,6 +50,7 @@ struct zgrid_node {
     node_keys_t *keys;  // NULL: connections are neither encrypted nor checked
     epochs_t *epochs;
     budgets_t *budgets;       // Limits shared by the storage actors
+    link_congestion_t congestion;
     _Atomic uint64_t barrier; // See storage_config_t.node_barrier
     storage_t *storages[NODE_ACTORS_MAX];
     actor_t *storage_actors[NODE_ACTORS_MAX];

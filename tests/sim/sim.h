@@ -242,6 +242,7 @@ struct process {
     struct gateways *gateways; // Its routers for Redis clients; NULL: it has none
     struct sim_pubsub *pubsub;
     struct budgets *budgets; // The limits that its storage actors share; NULL: each has its own
+    link_congestion_t congestion;
     _Atomic uint64_t commit_start;
     uint64_t router_wake;
     const view_t *view; // The newest its beacon showed

@@ -625,7 +625,7 @@ actor_join (actor_t *self)
                             .journal = s_journal,
                             .release = s_release };
     storage_join (self->storage, process->id, &process->lease, &port);
-    storage_measure_links (self->storage, s_link_traffic);
+    storage_measure_links (self->storage, s_link_traffic, &self->process->congestion);
     storage_watch (self->storage, check_committed, self);
 }
 

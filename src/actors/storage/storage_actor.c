@@ -150,7 +150,7 @@ s_join (storage_actor_t *self, const storage_actor_args_t *given, buf_t *why)
                             .journal = s_port_journal,
                             .release = storage_actor_release };
     storage_join (self->storage, given->node, given->lease, &port);
-    storage_measure_links (self->storage, s_link_traffic);
+    storage_measure_links (self->storage, s_link_traffic, given->congestion);
     return true;
 }
 

@@ -40,6 +40,7 @@
 #include "actors/redis/gateway_host.h"
 #include "actors/pubsub/pubsub_actor.h"
 #include "actors/rebalancer/rebalancer_actor.h"
+#include "cluster/health/link_traffic.h"
 #include "protocol/size_ceilings.h"
 
 //  Maximum size of messages between storage actors. Most are small (see storage_flush), but a value of an AP
@@ -67,6 +68,7 @@ typedef struct {
     uint32_t index; // Index of this storage actor
     node_id_t node; // This member
     const lease_t *lease; // Must outlive the actor
+    link_congestion_t *congestion; // Shared by all storage actors, and must outlive them; may be NULL
     cluster_time_t *time; // May be NULL
     const node_info_t *info; // Name, version, started; copied
     const char *journal_inproc; // The journal's ROUTER (journal_msg.h); NULL: nothing is kept on disk

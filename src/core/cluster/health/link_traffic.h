@@ -4,6 +4,8 @@
 #ifndef LINK_TRAFFIC_H_INCLUDED
 #define LINK_TRAFFIC_H_INCLUDED
 
+#include <stdatomic.h>
+
 #include "cluster/view/view.h"
 
 //  The counts start again with each new connection.
@@ -15,9 +17,16 @@ typedef struct {
 
 typedef link_traffic_t (link_traffic_fn) (void *arg, node_id_t node, uint32_t actor);
 
+//  A member's connections share its network link. If that is slow, TCP starves some of them for seconds while
+//  others advance, so its storage actors tell each other when they see a slow transfer.
+typedef struct {
+    _Atomic uint64_t until; // Until then, such a transfer explains that another connection stands still
+} link_congestion_t;
+
 //  The function gets the `arg` of the storage's port, and is called only for links that are being probed.
+//  `congestion` must outlive the storage. Either may be NULL.
 struct storage;
 void
-storage_measure_links (struct storage *self, link_traffic_fn *measure);
+storage_measure_links (struct storage *self, link_traffic_fn *measure, link_congestion_t *congestion);
 
 #endif

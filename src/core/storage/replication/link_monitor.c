@@ -16,13 +16,16 @@
 //  A probe spans several packets, so that a path which drops only full-sized packets fails the test.
 #define S_PADDING 4096
 #define S_SCRATCH_KEPT (64u << 10)
-#define S_CONNECTIONS 16    // This many connections may share a link of the speed PEER_SLOWEST_LINK
-#define S_EXCUSED_MAX 60000 // Milliseconds. The slowest link empties a full send queue within this time
+#define S_CONNECTIONS 16     // This many connections may share a link of the speed PEER_SLOWEST_LINK
+#define S_EXCUSED_MAX 60000  // Milliseconds. The slowest link empties a full send queue within this time
+#define S_CONGESTION_MS 2000 // How long after a slow transfer TCP may need to revive a starved connection
+#define S_STARVED_MAX 6000   // The longest standstill that other connections' transfers explain
 
 void
-storage_measure_links (storage_t *self, link_traffic_fn *measure)
+storage_measure_links (storage_t *self, link_traffic_fn *measure, link_congestion_t *congestion)
 {
     self->replication->measure_link = measure;
+    self->replication->congestion = congestion;
 }
 
 outbox_t *
@@ -148,12 +151,34 @@ s_bytes_moved (const storage_t *self, outbox_t *outbox)
     return sent + received > probes ? sent + received - probes : 0;
 }
 
+//  Returns the further time that a link is given while this member's network is congested. `earned` is what
+//  its own data has earned within the last `elapsed` milliseconds.
+static uint64_t
+s_allow_for_congestion (const storage_t *self, link_t *link, uint64_t earned, uint64_t elapsed)
+{
+    link_congestion_t *congestion = self->replication->congestion;
+    if (!congestion)
+        return 0;
+    if (earned >= elapsed) {
+        atomic_store (&congestion->until, self->cluster.now + S_CONGESTION_MS);
+        link->starved = 0;
+        return 0;
+    }
+    if (self->cluster.now >= atomic_load (&congestion->until))
+        return 0;
+    uint64_t allowed = sooner (elapsed - earned, S_STARVED_MAX - link->starved);
+    link->starved += allowed;
+    return allowed;
+}
+
 //  Each byte earns the time that it may take on the slowest link, so a link that only trickles still fails.
 static void
 s_excuse_transfer (const storage_t *self, outbox_t *outbox)
 {
     link_t *link = &outbox->link;
     uint64_t earned = s_bytes_moved (self, outbox) * S_CONNECTIONS / PEER_SLOWEST_LINK;
+    earned += s_allow_for_congestion (self, link, earned, self->cluster.now - link->measured_at);
+    link->measured_at = self->cluster.now;
     earned = sooner (earned, sooner (self->cluster.now - link->failing_since, S_EXCUSED_MAX - link->excused));
     link->failing_since += earned;
     link->excused += earned;
@@ -188,7 +213,6 @@ s_tick_link (storage_t *self, outbox_t *outbox, uint64_t timeout)
         return;
     }
     if (now - link->measured_at >= interval / 2) {
-        link->measured_at = now;
         s_excuse_transfer (self, outbox);
         //  Frequent probes from all storage actors would take much of a slow link away from the data.
         if (!s_is_busy (self, link) || now - link->probed_at >= self->config.silence) {

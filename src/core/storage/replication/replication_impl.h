@@ -17,6 +17,7 @@ typedef struct {
     uint64_t probed_at, measured_at, reported_at;
     uint64_t excused;       // Milliseconds by which moving data has postponed `failing_since`
     uint64_t moved_at;      // When it last did so
+    uint64_t starved;       // Milliseconds granted for congestion since the link's own data last kept up
     link_traffic_t traffic; // At `measured_at`, except that `queued` is where the first probe ends
     bool relays;            // Messages pass through a third member
 } link_t;
@@ -57,6 +58,7 @@ struct replication {
     buf_t link_message;     // Scratch buffer for probes and relayed bodies
     uint64_t late_messages; // Numbers the clients' messages that were settled without a read lease
     link_traffic_fn *measure_link; // NULL: traffic is not measured
+    link_congestion_t *congestion; // Shared by the member's storage actors; may be NULL
     //  Timers
     uint64_t replicated_at, replicate_at; // Times of the last and the next storage_replicate
     uint64_t commits_noted_at;            // When commit indexes were last written without entries

@@ -98,7 +98,7 @@ TEST_LOOP (a_probe_may_wait_only_behind_data_that_moves, 0, sizeof s_links / siz
 {
     s_link = _i;
     s_probed_since = 0;
-    storage_measure_links (s_copies.storage[PRIMARY], s_traffic);
+    storage_measure_links (s_copies.storage[PRIMARY], s_traffic, NULL);
     s_copies.cut[PRIMARY][BACKUP] = true;
     s_put (1);
     uint64_t last = storage_partition_state (s_copies.storage[PRIMARY], 0).last;
@@ -106,12 +106,40 @@ TEST_LOOP (a_probe_may_wait_only_behind_data_that_moves, 0, sizeof s_links / siz
         copies_run (&s_copies, 8000);
         ck_assert_uint_lt (storage_partition_state (s_copies.storage[BACKUP], 0).last, last); // No relay
         ck_assert_uint_eq (s_copies.asked[PEER_LINK_DOWN] + s_copies.asked[PEER_RECONF], 0);
-        ck_assert_uint_lt (s_copies.cut_bytes, 16 * 4096);       // Probes leave the link to the data
-        storage_measure_links (s_copies.storage[PRIMARY], NULL); // Now the transfer stops
+        ck_assert_uint_lt (s_copies.cut_bytes, 16 * 4096);             // Probes leave the link to the data
+        storage_measure_links (s_copies.storage[PRIMARY], NULL, NULL); // Now the transfer stops
     }
     copies_run (&s_copies, 1600);
     ck_assert_uint_eq (storage_partition_state (s_copies.storage[BACKUP], 0).last, last);
     ck_assert_uint_gt (s_copies.asked[PEER_LINK_DOWN], 0);
+}
+
+//  The link itself moves nothing. The other transfer ends after three seconds, or it goes on.
+TEST_LOOP (a_slow_transfer_of_another_actor_excuses_a_starved_link_for_a_while, 0, 2)
+{
+    link_congestion_t congestion = { _i ? UINT64_MAX : s_copies.now + 3000 };
+    storage_measure_links (s_copies.storage[PRIMARY], NULL, &congestion);
+    s_copies.cut[PRIMARY][BACKUP] = true;
+    s_put (1);
+    uint64_t last = storage_partition_state (s_copies.storage[PRIMARY], 0).last;
+    copies_run (&s_copies, _i ? 6000 : 3000);
+    ck_assert_uint_lt (storage_partition_state (s_copies.storage[BACKUP], 0).last, last);
+    ck_assert_uint_eq (s_copies.asked[PEER_LINK_DOWN] + s_copies.asked[PEER_RECONF], 0);
+    copies_run (&s_copies, 1800);
+    ck_assert_uint_eq (storage_partition_state (s_copies.storage[BACKUP], 0).last, last);
+    ck_assert_uint_gt (s_copies.asked[PEER_LINK_DOWN], 0);
+}
+
+TEST_LOOP (only_a_link_that_keeps_up_reports_congestion, 0, sizeof s_links / sizeof s_links[0])
+{
+    s_link = _i;
+    s_probed_since = 0;
+    link_congestion_t congestion = { 0 };
+    storage_measure_links (s_copies.storage[PRIMARY], s_traffic, &congestion);
+    s_copies.cut[PRIMARY][BACKUP] = true;
+    s_put (1);
+    copies_run (&s_copies, 4000);
+    ck_assert ((congestion.until > s_copies.now) == s_links[_i].is_healthy);
 }
 
 TEST_LOOP (a_failure_is_forgotten_when_either_member_returns, PRIMARY, THIRD)
