@@ -16,13 +16,21 @@ const { decodeChange } = require('./watch.js');
  * @typedef {{ key: string | Buffer, value: any, digest?: string, rows?: StagedMap, bytes: number, generation: number }} Entry
  */
 
-const DIGEST_BYTES = 32;
+const SHORT_VALUE = 256; // Up to this many bytes, a copy of a value is much cheaper than its hash.
+const STEP_ITEMS = 16; // Reading the clock after every small entry would take a tenth of the time.
 
 //  Node.js 20.12 added a function that needs no native object for each value, and is therefore much faster.
 const sha256 = hashOnce ? (data) => hashOnce('sha256', data, 'latin1') : (data) => createHash('sha256').update(data).digest('latin1');
 
-//  Values are compared by a digest of their bytes, so that the table does not hold large ones twice.
-const digestOf = (data) => (data.length < DIGEST_BYTES ? data.toString('latin1') : sha256(data));
+//  Values are compared by a digest of their bytes, so that the table does not hold large ones twice. A hash begins with a character
+//  that is not a byte, so it never equals a short value.
+const digestOf = (data) => (data.length <= SHORT_VALUE ? data.toString('latin1') : `\u0100${sha256(data)}`);
+
+//  An ASCII key or field is the same as its ID, so they share one string.
+function nameOf(id, bytes) {
+  for (let at = 0; at < bytes.length; at++) if (bytes[at] > 127) return textOf(bytes);
+  return id;
+}
 
 function changeOf(before, after) {
   return { kind: after ? 'put' : 'delete', key: (after ?? before).key, value: after?.value, previous: before?.value };
@@ -32,6 +40,7 @@ class TableCommit {
   isVisible = false;
   #entries;
   #table;
+  #stepItems = 0;
   #received = 0; // The bytes of all keys, fields and values, even those that later changes have overwritten
   /** @type {Set<StagedMap>} The rows of the hashes that this commit changes. */
   #hashes = new Set();
@@ -46,6 +55,7 @@ class TableCommit {
    * @param {object} table
    * @param {object} table.map
    * @param {{ maxEntries: number, maxBytes: number }} table.limits
+   * @param {boolean} table.reports Whether the program wants to know the differences.
    * @param {(fault: Error) => void} table.onProblem Called for each entry or row that is left out.
    */
   constructor(entries, isSnapshot, table) {
@@ -58,7 +68,8 @@ class TableCommit {
 
   /** @param {[string, Buffer, any][]} changes A part of a reply to CHANGES. */
   * stage(changes) {
-    for (const [kind, key, data] of changes) {
+    for (const change of changes) {
+      const { 0: kind, 1: key, 2: data } = change;
       const id = key.toString('latin1');
       this.#received += key.length;
       if (kind === 'rows') yield* this.#stageRows(id, key, data);
@@ -66,8 +77,12 @@ class TableCommit {
       const { size, bytes } = this.#entries.summaryAfter;
       if (size > this.#table.limits.maxEntries) throw this.#tooLarge('maxEntries');
       if (bytes > this.#table.limits.maxBytes) throw this.#tooLarge('maxBytes');
-      yield;
+      if (this.#endsStep(data)) yield;
     }
+  }
+
+  #endsStep(data) {
+    return ++this.#stepItems % STEP_ITEMS === 0 || data?.length > SHORT_VALUE;
   }
 
   /** Throws if the commit has grown so long that a new snapshot needs less memory than waiting for its end. */
@@ -81,13 +96,15 @@ class TableCommit {
   }
 
   //  Returns the visible entry or row if it has the same bytes, and undefined if they cannot be decoded.
-  #decode(visible, data, key, field = undefined) {
-    const [name, digest] = [field ?? key, digestOf(data)];
+  #decode(id, visible, data, key, field = undefined) {
+    const name = field ?? key;
+    const digest = digestOf(data);
     this.#received += data.length;
     if (visible?.digest === digest) return visible;
     try {
       const value = decodeChange(this.#table.map, key, data, field);
-      return { key: textOf(name), value, digest, bytes: name.length + data.length, generation: 0 };
+      //  ASCII text equals its digest, and then only one of the two strings is kept.
+      return { key: nameOf(id, name), value, digest: value === digest ? value : digest, bytes: name.length + data.length, generation: 0 };
     } catch (fault) {
       this.#table.onProblem(fault);
       return undefined;
@@ -96,17 +113,16 @@ class TableCommit {
 
   #stageValue(id, kind, key, data) {
     const visible = this.#entries.get(id);
-    const entry = kind === 'put' ? this.#decode(visible, data, key) : undefined;
+    const entry = kind === 'put' ? this.#decode(id, visible, data, key) : undefined;
     if (kind === 'collection') {
       const text = `key ${JSON.stringify(key.toString())} is left out of the table, because it holds a ${data}`;
       this.#table.onProblem(Object.assign(new Refused(text, S.WRONGTYPE), { key: textOf(key) }));
     }
     //  A removed hash keeps the rows that were last reported, which lets a callback undo what it has derived from them.
-    const { rows } = this.#entries.getStaged(id) ?? {};
+    const rows = this.#entries.stage(id, entry)?.rows;
     rows?.withdraw();
     if (rows !== visible?.rows) this.#hashes.delete(rows);
-    this.#entries.stage(id, entry);
-    if (this.isSnapshot || visible?.rows) return;
+    if (this.isSnapshot || visible?.rows || !this.#table.reports) return;
     this.#log.push([this.#lastLogged(id, visible), entry]);
     this.#logged.set(id, entry);
   }
@@ -125,11 +141,12 @@ class TableCommit {
     if (reset || !staged?.rows) rows.clear();
     Object.assign(rows.summaryAfter, { owned: Boolean(owned), loading: Boolean(loading) });
     for (let at = 0; at < words.length; at += 2) {
-      const [field, data] = [words[at], words[at + 1]];
+      const field = words[at];
+      const data = words[at + 1];
       const fieldId = field.toString('latin1');
       this.#received += field.length;
-      rows.stage(fieldId, data === null ? undefined : this.#decode(rows.get(fieldId), data, key, field));
-      yield;
+      rows.stage(fieldId, data === null ? undefined : this.#decode(fieldId, rows.get(fieldId), data, key, field));
+      if (this.#endsStep(data)) yield;
     }
     const value = known?.rows ? known.value : new FollowedRows(rows);
     this.#entries.stage(id, { key: textOf(key), value, rows, bytes: key.length + rows.summaryAfter.bytes, generation: 0 });
@@ -140,17 +157,21 @@ class TableCommit {
    * @param {(change: object, bytes: number) => void} report
    */
   * publish(report) {
+    this.isVisible = true;
+    if (this.#table.reports) yield* this.#report(report);
+    yield* this.settle();
+  }
+
+  * #report(report) {
     const compare = (before, after) => {
       if (before?.rows || before?.digest !== after?.digest) report(changeOf(before, after), (after ?? before).bytes);
     };
-    this.isVisible = true;
     for (const [before, after] of this.#log) yield compare(before, after);
-    for (const [id, before, after] of this.#entries.settle()) {
+    for (const [id, before, after] of this.#entries.settle(true)) {
       if (after?.rows) yield* this.#publishHash(this.#lastLogged(id, before), after, report);
       else compare(this.#lastLogged(id, before), after);
       yield;
     }
-    yield* this.settle();
   }
 
   //  A new hash is reported before its rows, and the end of a load after them.
@@ -159,7 +180,7 @@ class TableCommit {
     const [old, now] = [rows.summaryBefore, rows.summary];
     const isNew = previous?.rows !== rows;
     if (isNew) report(changeOf(previous, hash), previous?.bytes ?? 0);
-    for (const [, before, after] of rows.settle()) {
+    for (const [, before, after] of rows.settle(true)) {
       if (before?.digest !== after?.digest) {
         const { key: field, bytes } = after ?? before;
         report({ kind: after ? 'put' : 'delete', key, field, value: after?.value, previous: before?.value }, bytes);
@@ -171,9 +192,9 @@ class TableCommit {
 
   /** Frees whatever readers do not see. For a commit that was not published, that is all of it. */
   * settle() {
-    yield* this.#entries.settle();
+    yield* this.#entries.settle(false);
     for (const rows of this.#hashes) {
-      yield* rows.settle();
+      yield* rows.settle(false);
       yield;
     }
   }

@@ -133,6 +133,18 @@ function encoded() {
   return data;
 }
 
+const SHORT_TEXT = 12; // V8 would store a longer concatenation as a tree of its pieces.
+
+//  This is faster than a call into Node.js for a few characters. It returns '' unless they are all ASCII.
+function readAscii(data, from, to) {
+  let result = '';
+  for (let place = from; place < to; place++) {
+    if (data[place] > 127) return '';
+    result += String.fromCharCode(data[place]);
+  }
+  return result;
+}
+
 //  Takes a body apart. Buffers that it returns are parts of the body.
 class Decoder {
   constructor(data, start) {
@@ -163,7 +175,7 @@ class Decoder {
 
   text(size) {
     const from = this.take(size);
-    return this.data.toString('utf8', from, this.at);
+    return (size <= SHORT_TEXT && readAscii(this.data, from, this.at)) || this.data.toString('utf8', from, this.at);
   }
 
   bytes(size) {

@@ -28,6 +28,7 @@ class FollowedTable extends StagedView {
   #hasRows;
   #limits;
   #wantsCommits;
+  #wantsChanges;
   #background;
   #entries;
   /** @type {TableCommit | undefined} The commit or snapshot that has not ended yet. Readers see nothing of it. */
@@ -56,6 +57,7 @@ class FollowedTable extends StagedView {
     this.#hasRows = Boolean(rows);
     this.#limits = limits;
     this.#wantsCommits = Boolean(callbacks.onCommit);
+    this.#wantsChanges = Boolean(callbacks.onChange || callbacks.onCommit);
     this.#entries = entries;
     this.#background = new Background(map.grid, { subject: `the followed table of the map "${map.name}"`,
       states: ['synced', 'stale'], callbacks, close: async () => this.#release() });
@@ -195,7 +197,8 @@ class FollowedTable extends StagedView {
 
   #begin(isSnapshot) {
     const onProblem = (fault) => this.#background.stoppedBy || this.#background.report(fault);
-    this.#commit = new TableCommit(this.#entries, isSnapshot, { map: this.#map, limits: this.#limits, onProblem });
+    this.#commit = new TableCommit(this.#entries, isSnapshot,
+      { map: this.#map, limits: this.#limits, reports: this.#wantsChanges, onProblem });
   }
 
   * #apply(changes, ends) {

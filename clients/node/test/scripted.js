@@ -111,6 +111,24 @@ const checks = {
     assert.ok(turns > 3, 'the commit has blocked the event loop');
   },
 
+  async firstSnapshotIsAbandoned(grid) {
+    const { script, table } = follow(grid, { onCommit: undefined });
+    await script.changes([put('gone', 1), rows('h', ['gone', 1])], { snapshot: true, more: true, ends: [] });
+    (await script.next('CHANGES')).answer(S.CURSOR_EXPIRED);
+    await script.changes([put('a', 1), put('b', 1), rows('h', ['x', 1]), remove('b')], { snapshot: true, more: true, ends: [] });
+    same([table.size, table.has('a'), stateOf(table)], [0, false, {}]);
+    await script.commit(rows('h', ['y', 2], { reset: true }));
+    same([table.size, table.has('gone'), stateOf(table)], [2, false, { a: 1, h: { y: 2 } }]);
+  },
+
+  async valuesAreComparedByTheirBytes(grid) {
+    const { script, commits, table } = follow(grid);
+    for (const size of [1, 254, 255, 5000]) {
+      for (const last of 'aab') await script.commit(put('é', JSON.stringify(last.padStart(size))));
+      same([commits.splice(0), table.get('é')], [[['put é'], ['put é']], 'b'.padStart(size)]);
+    }
+  },
+
   async changesOfRows(grid) {
     let last;
     const { script, commits, errors, table } = follow(grid, { maxEntries: 1, onChange: (change) => (last = change) });
