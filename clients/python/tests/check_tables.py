@@ -68,6 +68,13 @@ class Drafts(unittest.TestCase):
         self.assertEqual(self.commit(self.rows(b"b", b"2"), put), [("put", "h", None, 5)])
         self.assertEqual((rows, self.commit(snapshot=True), self.contents.size), ({}, [("delete", "h", None, None)], 0))
 
+    def test_entries_are_reported_with_their_version_and_ttl(self) -> None:
+        for snapshot, value in (True, 1), (False, 2):
+            draft = CommitDraft(self.contents, snapshot)
+            draft.add(["put", b"k", b"%d" % value, 7, 1500, ""])
+            self.assertEqual(list(filter(None, draft.differences())), [("put", "k", value, 7, 1.5)])
+            self.contents.publish(draft.publish)
+
     def test_a_bad_row_is_left_out_and_reported_once(self) -> None:
         self.commit(self.rows(b"a", b"1", b"b", b"2"))
         self.assertEqual((self.commit(self.rows(b"a", b"{")), self.errors), ([("delete", "h", "a", None)], [("h", "a")]))

@@ -7,7 +7,6 @@ import threading
 from typing import Any, Callable, Dict, Generic, ItemsView, Iterator, KeysView, Mapping, Optional, TypeVar, Union, ValuesView
 
 from ._plans import GONE, Key, text_of
-from ._watches import Change
 from .codecs import Codec
 
 S = TypeVar("S")
@@ -26,7 +25,7 @@ class HashContents(Items[bytes]):
     owned = loading = False
 
 
-Stored = Union[Change, HashContents]
+Stored = Union[bytes, str, HashContents]  # An encoded value, the type of a collection that is left out, or a hash
 NO_HASH = HashContents()
 
 

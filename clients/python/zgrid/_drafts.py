@@ -2,15 +2,16 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
-from typing import Any, Dict, Generic, Iterable, Iterator, List, Optional, Sequence, Set, TypeVar
+from typing import Any, Dict, Generic, Iterator, List, Optional, Sequence, Set, Tuple, TypeVar
 
 from . import _plans as P
 from . import errors as E
 from ._contents import Contents, HashContents, Items, Rows, Stored
-from ._watches import Change, RowChange, change_of
+from ._watches import Change, RowChange, change_of, seconds_left
 from .codecs import Codec, decode
 
 S = TypeVar("S")
+Stamp = Tuple[int, int]  # The version and the TTL of a change, as the server has sent them
 Differences = Iterator[Optional[Change]]  # None stands for an unchanged item, so that the caller can pause in a long search.
 
 
@@ -127,40 +128,47 @@ class CommitDraft(Draft[Stored]):
 
     target: Contents
 
-    def __init__(self, target: Contents, replaces: bool) -> None:
+    def __init__(self, target: Contents, replaces: bool, is_reported: bool = True) -> None:
+        """Without is_reported, `differences` must not be called."""
         super().__init__(target, replaces)
+        self.is_reported = is_reported
         self.count = len(self.base)
         self.hashes: Dict[str, HashDraft] = {}
+        self.stamps: Dict[str, Stamp] = {}  # Of a snapshot's entries, until they are reported
         self.log: List[Change] = []
         self.log_errors: List[E.CodecError] = []
         self.log_size = 0
 
     def add(self, record: Sequence[Any]) -> None:
         """Takes one change as the server has sent it."""
-        change = change_of(record)
-        key, old = change.key, self.get(change.key)
-        was_visible = self.is_visible(key)
+        kind, key, key_size = record[0], P.text_of(record[1]), len(record[1])
+        old = self.get(key)
+        was_visible = old is not None and self.is_visible(key)
         if old is not None:
             self.count -= 1
-            self.size -= self._size_of(key, old)
-        if change.kind == "rows":
-            self._add_rows(change, old)
+            self.size -= key_size + self._size_of(key, old)
+        if kind == "rows":
+            self._add_rows(change_of(record), old)
         else:
             self.hashes.pop(key, None)
-            self._add_entry(change, old, was_visible)
-        new = self.get(key)
+            self._add_entry(kind, key, record[2], old if was_visible else None)
+        new = self.stored.get(key)
         if new is not None:
             self.count += 1
-            self.size += self._size_of(key, new)
+            self.size += key_size + self._size_of(key, new)
         self._check_limits()
-        if not (self.replaces or _is_same(old, new)):
-            self.log_size += len(key) + (len(new.value) if isinstance(new, Change) else 0)
-            self.log.extend(self._entry_differences(key, was_visible, change.version))
+        if self.replaces:
+            if self.is_reported:
+                self.stamps[key] = record[3], record[4]
+        elif not _is_same(old, new):
+            self.log_size += len(key) + (0 if new is None or isinstance(new, HashContents) else len(new))
+            if self.is_reported and (change := self._entry_difference(key, was_visible, (record[3], record[4]))):
+                self.log.append(change)
             if key in self.errors:
                 self.log_errors.append(_codec_error(self.errors[key], key))
 
     def _size_of(self, key: str, stored: Stored) -> int:
-        return len(P.bytes_of(key)) + (len(stored.value) if isinstance(stored, Change) else self.hashes.get(key, stored).size)
+        return self.hashes.get(key, stored).size if isinstance(stored, HashContents) else len(stored)
 
     def _check_limits(self) -> None:
         if self.count > self.target.max_entries:
@@ -175,20 +183,20 @@ class CommitDraft(Draft[Stored]):
         if self.log_size > self.target.max_bytes:
             raise E.TableTooLarge("an unfinished commit has more than %d bytes" % self.target.max_bytes)
 
-    def _add_entry(self, change: Change, old: Optional[Stored], was_visible: bool) -> None:
-        key = change.key
-        if change.kind == "collection":
-            hint = " without rows=True" if change.value == "hash" and not self.target.has_rows else ""
-            self.leave_out(key, change, "key %r: it holds a %s, which a table cannot follow%s" % (key, change.value, hint))
-        elif change.kind != "put":
+    def _add_entry(self, kind: str, key: str, data: Any, visible: Optional[Stored]) -> None:
+        if kind == "collection":
+            name = P.text_of(P.bytes_of(data))
+            hint = " without rows=True" if name == "hash" and not self.target.has_rows else ""
+            self.leave_out(key, name, "key %r: it holds a %s, which a table cannot follow%s" % (key, name, hint))
+        elif kind != "put":
             self.remove(key)
-        elif was_visible and _is_same(old, change):
-            self.put(key, change, self.values[key] if key in self.values else self.target.values[key])
+        elif visible is not None and _is_same(visible, data):
+            self.put(key, visible, self.values[key] if key in self.values else self.target.values[key])
         else:
             try:
-                self.put(key, change, decode(self.target.codec, change.value))
+                self.put(key, data, decode(self.target.codec, data))
             except E.CodecError as fault:
-                self.leave_out(key, change, "key %r: %s" % (key, fault))
+                self.leave_out(key, data, "key %r: %s" % (key, fault))
 
     def _add_rows(self, change: Change, old: Optional[Stored]) -> None:
         key, draft = change.key, self.hashes.get(change.key)
@@ -205,14 +213,12 @@ class CommitDraft(Draft[Stored]):
         self.hashes[key] = draft
         draft.add(change, self.target.codec)
 
-    def _entry_differences(self, key: str, was_visible: bool, version: int) -> Iterable[Change]:
-        """How to report a key whose entry has changed. The version is that of a removal."""
-        new = self.stored.get(key)
-        if isinstance(new, HashContents):
-            return [Change("put", key, self.values[key], self.hashes[key].version, self.hashes[key].ttl)]
-        if new and key in self.values:
-            return [new._replace(value=self.values[key])]
-        return [Change("delete", key, None, new.version if new else version, None)] if was_visible else []
+    def _entry_difference(self, key: str, was_visible: bool, stamp: Stamp) -> Optional[Change]:
+        """How to report a key whose entry has changed."""
+        version, ttl = stamp
+        if key in self.values:
+            return Change("put", key, self.values[key], version, seconds_left(ttl))
+        return Change("delete", key, None, version, None) if was_visible else None
 
     def differences(self) -> Differences:
         """Call it before `publish`, like new_errors."""
@@ -222,7 +228,8 @@ class CommitDraft(Draft[Stored]):
             for key in old.values:
                 yield None if key in self.stored else Change("delete", key, None, 0, None)
             for key, new in self.stored.items():
-                yield from [None] if _is_same(old.stored.get(key), new) else self._entry_differences(key, key in old.values, 0)
+                is_same = _is_same(old.stored.get(key), new)
+                yield None if is_same else self._entry_difference(key, key in old.values, self.stamps[key])
         for key, draft in self.hashes.items():
             yield from draft.differences(self.values[key])
 
@@ -244,9 +251,7 @@ class CommitDraft(Draft[Stored]):
 
 def _is_same(old: Optional[Stored], new: Optional[Stored]) -> bool:
     """Encoded values are compared, because decoded ones may have no equality, or the program may have modified them."""
-    if isinstance(old, Change) and isinstance(new, Change):
-        return old.kind == new.kind and bool(old.value == new.value)
-    return old is new
+    return type(old) is type(new) and old == new
 
 
 def _codec_error(why: str, key: str, field: Optional[str] = None) -> E.CodecError:

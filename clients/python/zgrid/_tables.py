@@ -223,16 +223,20 @@ class TableState(Background):
             self.round = SyncRound(secrets.randbits(53) or 1, self.requests, monotonic())
         self.watch.options["sync"] = self.round.id
 
+    def _new_draft(self, is_snapshot: bool) -> CommitDraft:
+        is_reported = self.callbacks["on_change"] is not None or self.callbacks["on_commit"] is not None
+        return CommitDraft(self.contents, is_snapshot, is_reported)
+
     async def _load_snapshot(self) -> None:
         """Readers see the old contents until the new ones are complete."""
-        draft = CommitDraft(self.contents, True)
+        draft = self._new_draft(True)
         while not self.watch.opened or self.watch.in_snapshot:
             await self._fetch(WAIT)
             await self._add(draft, self.watch.take_all(), Pacer(self.runtime))
         await self._commit(draft, Pacer(self.runtime))
 
     async def _follow(self) -> None:
-        draft, watch = CommitDraft(self.contents, False), self.watch
+        draft, watch = self._new_draft(False), self.watch
         while True:
             sent_at, wait = await self._fetch(0.0 if self.is_stale() else WAIT)
             records, received_at = watch.take_all(), monotonic()
@@ -240,7 +244,7 @@ class TableState(Background):
             for end in [len(records)] if watch.ends is None else watch.ends:  # Before release 0.7, a reply counts as a commit.
                 await self._add(draft, records[start:end], pacer)
                 await self._commit(draft, pacer)
-                draft, start = CommitDraft(self.contents, False), end
+                draft, start = self._new_draft(False), end
             await self._add(draft, records[start:], pacer)
             draft.check_backlog()
             is_proof = watch.reachable or not records
@@ -262,17 +266,19 @@ class TableState(Background):
     async def _commit(self, draft: CommitDraft, pacer: Pacer) -> None:
         """Shows the whole commit to readers, and then runs the callbacks."""
         changes, errors = [], list(draft.new_errors())
-        has_on_change, has_on_commit = (self.callbacks[name] is not None for name in ("on_change", "on_commit"))
-        for change in draft.differences() if has_on_change or has_on_commit else ():
+        for change in draft.differences() if draft.is_reported else ():
             if change:
                 changes.append(change)
             if pacer.is_due():
                 await pacer.pause()
         self.check_open()
         self.contents.publish(draft.publish)
-        await self._notify_each("on_change", changes if has_on_change else [], pacer)
-        await self._notify_each("on_commit", [changes] if changes else [], pacer)
-        await self._notify_each("on_error", errors, pacer)
+        if changes and self.callbacks["on_change"] is not None:
+            await self._notify_each("on_change", changes, pacer)
+        if changes and self.callbacks["on_commit"] is not None:
+            await self._notify_each("on_commit", [changes], pacer)
+        if errors:
+            await self._notify_each("on_error", errors, pacer)
 
     async def _notify_each(self, name: str, arguments: List[Any], pacer: Pacer) -> None:
         for argument in arguments:

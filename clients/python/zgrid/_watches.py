@@ -55,7 +55,11 @@ def change_of(record: Sequence[Any]) -> Change:
     kind, key, value, version, ttl = record[:5]
     if kind == "collection":
         value = P.text_of(P.bytes_of(value))
-    return Change(kind, P.text_of(key), value, version, ttl / 1000 if ttl > 0 else None)
+    return Change(kind, P.text_of(key), value, version, seconds_left(ttl))
+
+
+def seconds_left(ttl: int) -> Optional[float]:
+    return ttl / 1000 if ttl > 0 else None
 
 
 class WatchState:
