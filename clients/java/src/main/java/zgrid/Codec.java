@@ -88,6 +88,9 @@ public interface Codec<T> {
     }
 
     private static String textOf(byte[] data) throws CharacterCodingException {
+        //  The constructor is much faster than a decoder, but it replaces invalid bytes instead of rejecting them.
+        String text = new String(data, StandardCharsets.UTF_8);
+        if (text.indexOf('\uFFFD') < 0) return text;
         return StandardCharsets.UTF_8.newDecoder().decode(ByteBuffer.wrap(data)).toString();
     }
 

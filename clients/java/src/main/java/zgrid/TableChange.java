@@ -30,11 +30,7 @@ public final class TableChange<K, V> {
         this(kind, key, field, value, version, GridMap.FOREVER);
     }
 
-    TableChange(Change<K, V> change) {
-        this(change.kind(), change.key(), null, change.value(), change.version(), change.ttl());
-    }
-
-    private TableChange(Change.Kind kind, K key, K field, V value, long version, Duration ttl) {
+    TableChange(Change.Kind kind, K key, K field, V value, long version, Duration ttl) {
         this.kind = kind;
         this.key = key;
         this.field = field;

@@ -78,7 +78,8 @@ final class TableCommit<K, V> {
             }
             if (change == null) remove(key, Change.Kind.DELETE, version);
             else if (change.isRemoval()) remove(key, change.kind(), version);
-            else put(key, new Decoded<>(new TableChange<>(change), (byte[]) fields[2]));
+            else put(key, Decoded.of(operations.values(), change.key(), change.value(), (byte[]) fields[2], version,
+                change.ttl()));
         }
         if ((long) values.size() + hashes.size() > limits.maxEntries)
             throw tooLarge(limits.maxEntries + " entries", "maxEntries");
@@ -104,23 +105,25 @@ final class TableCommit<K, V> {
     }
 
     private void put(byte[] key, Decoded<K, V> value) {
-        if (value.hasSameValue(values.get(key))) return;
+        Decoded<K, V> old = values.get(key);
+        if (value.hasSameValue(old)) return;
         if (isComparedAtEnd(key)) touch(key);
-        else remember(value.put(), key.length + value.data().length);
-        store(key, value, null);
+        else if (history != null) remember(value.toPut(), sizeOf(key, value));
+        store(key, old, value, null);
     }
 
     private void remove(byte[] key, Change.Kind kind, long version) {
-        K name = nameOf(values.get(key), hashes.get(key));
-        if (values.get(key) == null && hashes.get(key) == null) return;
+        Decoded<K, V> old = values.get(key);
+        K name = nameOf(old, hashes.get(key));
+        if (old == null && hashes.get(key) == null) return;
         TableChange<K, V> removal = new TableChange<>(kind, name, null, null, version);
         if (isComparedAtEnd(key)) touch(key).removal = removal;
         else remember(removal, key.length);
-        store(key, null, null);
+        store(key, old, null, null);
     }
 
     private K nameOf(Decoded<K, V> value, FollowedRows<K, V> hash) {
-        return value != null ? value.put().key() : hash != null ? hash.head.key() : null;
+        return value != null ? value.name() : hash != null ? hash.head.key() : null;
     }
 
     private void applyRows(byte[] key, Map<?, ?> change, long version) {
@@ -139,7 +142,7 @@ final class TableCommit<K, V> {
             rows = rows.put(field, row, edit);
         }
         touch(key);
-        store(key, null, new FollowedRows<>(rows, operations.keys(), head, size));
+        store(key, values.get(key), null, new FollowedRows<>(rows, operations.keys(), head, size));
     }
 
     private K decodeKey(byte[] key) {
@@ -155,8 +158,8 @@ final class TableCommit<K, V> {
         try {
             K name = Operations.decode(operations.keys(), field);
             if (name == null) throw new ZgridException.CodecError("a field must not decode to null", null);
-            return new Decoded<>(new TableChange<>(Change.Kind.PUT, head.key(), name,
-                Operations.decode(operations.values(), data), head.version()), data);
+            return Decoded.of(operations.values(), name, Operations.decode(operations.values(), data), data,
+                head.version(), GridMap.FOREVER);
         } catch (ZgridException.CodecError fault) {
             throw new ZgridException.CodecError(fault.getMessage() + " (key " + Call.quote(key) + ", field "
                 + Call.quote(field) + ")", fault.getCause(), head.key());
@@ -164,12 +167,12 @@ final class TableCommit<K, V> {
     }
 
     private static long sizeOf(byte[] key, Decoded<?, ?> value) {
-        return value == null ? 0 : (long) key.length + value.data().length;
+        return value == null ? 0 : (long) key.length + value.size();
     }
 
-    private void store(byte[] key, Decoded<K, V> value, FollowedRows<K, V> hash) {
+    private void store(byte[] key, Decoded<K, V> oldValue, Decoded<K, V> value, FollowedRows<K, V> hash) {
         FollowedRows<K, V> oldHash = hashes.get(key);
-        bytes -= oldHash != null ? oldHash.bytes : sizeOf(key, values.get(key));
+        bytes -= oldHash != null ? oldHash.bytes : sizeOf(key, oldValue);
         bytes += hash != null ? hash.bytes : sizeOf(key, value);
         values = values.put(key, value, edit);
         hashes = hashes.put(key, hash, edit);
@@ -233,7 +236,7 @@ final class TableCommit<K, V> {
         FollowedRows<K, V> hash = hashes.get(key);
         if (hash != null) compareRows(oldHash, hash, changes);
         else if (value != null) {
-            if (!value.hasSameValue(oldValue)) changes.add(value.put());
+            if (!value.hasSameValue(oldValue)) changes.add(value.toPut());
         } else if (oldValue != null || oldHash != null)
             changes.add(removal != null ? removal
                 : new TableChange<>(Change.Kind.DELETE, nameOf(oldValue, oldHash), null, null, 0));
@@ -248,8 +251,8 @@ final class TableCommit<K, V> {
             Decoded<K, V> was = oldRows.get(field);
             Decoded<K, V> row = hash.trie.get(field);
             if (row == null)
-                changes.add(new TableChange<>(Change.Kind.DELETE, head.key(), was.put().field(), null, head.version()));
-            else if (!row.hasSameValue(was)) changes.add(row.put());
+                changes.add(new TableChange<>(Change.Kind.DELETE, head.key(), was.name(), null, head.version()));
+            else if (!row.hasSameValue(was)) changes.add(row.toRowPut(head.key()));
         });
     }
 }

@@ -62,12 +62,15 @@ final class Trie<T> {
     }
 
     /** Returns null if the key is absent. */
-    @SuppressWarnings("unchecked") // Only put creates values.
     T get(byte[] key) {
-        int hash = hashOf(key);
+        return root == null ? null : get(key, hashOf(key));
+    }
+
+    @SuppressWarnings("unchecked") // Only put creates values.
+    private T get(byte[] key, int hash) {
         Object node = root;
         for (int shift = 0; node instanceof Object[] branch; shift += BITS) node = branch[slotOf(hash, shift)];
-        return (T) find((Leaf) node, key);
+        return node instanceof Leaf chain && chain.hash == hash ? (T) find(chain, key) : null;
     }
 
     private static Object find(Leaf chain, byte[] key) {
@@ -77,9 +80,11 @@ final class Trie<T> {
 
     /** Sets a key, or removes it if the value is null. The trie retains the key's array. */
     Trie<T> put(byte[] key, T value, Edit edit) {
-        boolean existed = get(key) != null;
+        if (root == null && value == null) return this;
+        int hash = hashOf(key);
+        boolean existed = get(key, hash) != null;
         if (!existed && value == null) return this;
-        return new Trie<>(put(root, 0, new Leaf(key, hashOf(key), value, null), edit),
+        return new Trie<>(put(root, 0, new Leaf(key, hash, value, null), edit),
             size + (value == null ? -1 : existed ? 0 : 1));
     }
 
@@ -92,10 +97,14 @@ final class Trie<T> {
             return result;
         }
         Object[] branch = asBranch(node, shift);
-        if (branch == node && branch[WIDTH] != edit) branch = branch.clone();
-        branch[WIDTH] = edit;
+        //  Writing a reference is work for the garbage collector even if it is the same, so that is avoided.
+        if (branch[WIDTH] != edit) {
+            if (branch == node) branch = branch.clone();
+            branch[WIDTH] = edit;
+        }
         int slot = slotOf(change.hash, shift);
-        branch[slot] = put(branch[slot], shift + BITS, change, edit);
+        Object child = put(branch[slot], shift + BITS, change, edit);
+        if (child != branch[slot]) branch[slot] = child;
         return change.value == null ? collapse(branch) : branch;
     }
 

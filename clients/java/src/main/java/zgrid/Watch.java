@@ -90,7 +90,8 @@ public final class Watch<K, V> implements Iterable<Change<K, V>>, AutoCloseable 
     }
 
     static <K, V> Change<K, V> decode(Operations<K, V> operations, Object[] fields) {
-        Change.Kind kind = Change.Kind.valueOf(((String) fields[0]).toUpperCase(Locale.ROOT));
+        Change.Kind kind = "put".equals(fields[0]) ? Change.Kind.PUT
+            : Change.Kind.valueOf(((String) fields[0]).toUpperCase(Locale.ROOT));
         long ttl = fields[4] instanceof Long left ? left : -1;
         //  A read that follows must not return an older value
         operations.grid().near.forget(operations.name(), (byte[]) fields[1]);

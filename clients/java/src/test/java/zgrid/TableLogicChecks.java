@@ -18,7 +18,8 @@ import java.util.Set;
 /** The checks of the parts of tables that do no I/O. {@link Lifecycle} runs them. */
 final class TableLogicChecks {
     static final List<Lifecycle.Check> ALL = List.of(grid -> trie(), grid -> backlog(), TableLogicChecks::resets,
-        TableLogicChecks::changesOfType, TableLogicChecks::undecodableRows, TableLogicChecks::longCommit);
+        TableLogicChecks::changesOfType, TableLogicChecks::undecodableRows, TableLogicChecks::longCommit,
+        TableLogicChecks::equalValues);
 
     private TableLogicChecks() {
     }
@@ -119,7 +120,11 @@ final class TableLogicChecks {
         TableCopy<String, String> contents = new TableCopy<>(Codec.TEXT);
 
         Script(Grid grid) {
-            operations = grid.map("scripted", Codec.TEXT).operations;
+            this(grid, Codec.TEXT);
+        }
+
+        Script(Grid grid, Codec<String> values) {
+            operations = grid.map("scripted", values).operations;
         }
 
         List<String> run(boolean snapshot, Object[]... changes) {
@@ -180,6 +185,18 @@ final class TableLogicChecks {
         same(Map.of("b", "2"), table.contents.rows("w"));
         same(List.of("w", "w"), table.errors.stream().map(fault -> ((ZgridException.CodecError) fault).key()).toList());
         check(table.errors.get(0).getMessage().contains("field \"a\""), "the error does not name the field");
+    }
+
+    /** Text is compared as strings, and other values by their bytes. The replacement character is valid text. */
+    private static void equalValues(Grid grid) {
+        Codec<String> other = Codec.of("other", Codec.TEXT::encode, Codec.TEXT::decode);
+        for (Codec<String> codec : List.of(Codec.TEXT, other)) {
+            Script table = new Script(grid, codec);
+            same(List.of("PUT k=\ufffd"), table.run(true, change("put", "k", "\u00ef\u00bf\u00bd")));
+            same(List.of(), table.run(true, change("put", "k", "\u00ef\u00bf\u00bd")));
+            same(List.of("PUT k=abc"), table.run(true, change("put", "k", "abc")));
+            same(4L, table.contents.bytes);
+        }
     }
 
     /** A commit reports every change of a value, unless there are too many to remember. */
