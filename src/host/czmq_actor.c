@@ -22,6 +22,7 @@ static pthread_mutex_t s_first_actor = PTHREAD_MUTEX_INITIALIZER;
 static pthread_mutex_t s_creating = PTHREAD_MUTEX_INITIALIZER;
 static pthread_key_t s_thread_end;
 static _Atomic bool s_has_thread_end;
+static _Thread_local bool s_has_dropped; // A thread that is still reading must not see a gap
 
 //  Returns true if CZMQ's context has room for both ends of a pipe, which only opening two sockets can show.
 //  libzmq frees their slots on another thread, and closes their descriptors after that. Those are always
@@ -150,7 +151,6 @@ czmq_actor_await_room (zsock_t *pipe, int timeout_ms)
 void
 czmq_actor_send (zsock_t *pipe, const char *picture, ...)
 {
-    static _Thread_local bool s_has_dropped; // A thread that is still reading must not see a gap
     while (!s_has_dropped) {
         va_list arguments;
         va_start (arguments, picture);
@@ -160,6 +160,17 @@ czmq_actor_send (zsock_t *pipe, const char *picture, ...)
             return;
         s_has_dropped = !czmq_actor_await_room (pipe, -1);
     }
+}
+
+void
+czmq_actor_send_frames (zsock_t *pipe, const bytes_t *frames, size_t count)
+{
+    void *socket = zsock_resolve (pipe);
+    for (size_t at = 0; at < count && !s_has_dropped;)
+        if (zmq_send (socket, frames[at].data, frames[at].size, at + 1 < count ? ZMQ_SNDMORE : 0) >= 0)
+            at++;
+        else
+            s_has_dropped = !czmq_actor_await_room (pipe, -1);
 }
 
 zmsg_t *

@@ -48,6 +48,10 @@ czmq_actor_await_room (zsock_t *pipe, int timeout_ms);
 void
 czmq_actor_send (zsock_t *pipe, const char *picture, ...);
 
+//  The same for frames that are only bytes. It builds no zmsg_t, which matters for a message per row.
+void
+czmq_actor_send_frames (zsock_t *pipe, const bytes_t *frames, size_t count);
+
 //  Returns the next message, or NULL if none has arrived.
 zmsg_t *
 czmq_actor_receive (void *pipe);

@@ -18,20 +18,25 @@ typedef struct {
 static void
 s_send_change (const actor_task_t *task, const zgrid_table_change_t *change)
 {
-    zgrid_bytes_t key = change->key, field = change->field, value = change->value;
-    if (change->event == ZGRID_TABLE_DEL)
-        ACTOR_TASK_SEND (task, "sb", "DEL", key.data, key.size);
-    else if (change->event == ZGRID_TABLE_HASH)
-        ACTOR_TASK_SEND (task, "sbss", "HASH", key.data, key.size, change->owned ? "1" : "0",
-                         change->loading ? "1" : "0");
-    else if (change->event == ZGRID_TABLE_ROW_SET)
-        ACTOR_TASK_SEND (task, "sbbb", "ROW", key.data, key.size, field.data, field.size, value.data,
-                         value.size);
-    else if (change->event == ZGRID_TABLE_ROW_DEL)
-        ACTOR_TASK_SEND (task, "sbb", "DELROW", key.data, key.size, field.data, field.size);
-    else
-        ACTOR_TASK_SEND (task, "sbb", change->event == ZGRID_TABLE_SET ? "SET" : "SKIPPED", key.data,
-                         key.size, value.data, value.size);
+    static const char *const names[] = {
+        [ZGRID_TABLE_SET] = "SET",   [ZGRID_TABLE_DEL] = "DEL",     [ZGRID_TABLE_SKIPPED] = "SKIPPED",
+        [ZGRID_TABLE_HASH] = "HASH", [ZGRID_TABLE_ROW_SET] = "ROW", [ZGRID_TABLE_ROW_DEL] = "DELROW"
+    };
+    bytes_t frames[5];
+    size_t count = 0;
+    if (task->tag)
+        frames[count++] = czmq_bytes (task->tag);
+    frames[count++] = bytes_str (names[change->event]);
+    frames[count++] = request_bytes (change->key);
+    if (change->event == ZGRID_TABLE_ROW_SET || change->event == ZGRID_TABLE_ROW_DEL)
+        frames[count++] = request_bytes (change->field);
+    if (change->event == ZGRID_TABLE_HASH) {
+        frames[count++] = bytes_str (change->owned ? "1" : "0");
+        frames[count++] = bytes_str (change->loading ? "1" : "0");
+    } else if (change->event != ZGRID_TABLE_DEL && change->event != ZGRID_TABLE_ROW_DEL)
+        frames[count++] = request_bytes (change->value);
+    if (task->pipe)
+        czmq_actor_send_frames (task->pipe, frames, count);
 }
 
 static void
