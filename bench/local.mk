@@ -1,11 +1,14 @@
 #  SPDX-License-Identifier: MPL-2.0
 #  Not built by make all: `make bench-programs`, and `make bench` measures.
-EXTRA_PROGRAMS = bench-echo bench-fanout bench-hiredis bench-hits bench-load bench-local bench-minimal bench-misses \
-    bench-near bench-operations bench-scale bench-scan bench-small-tables bench-stream bench-watch
+EXTRA_PROGRAMS = bench-echo bench-fanout bench-followers bench-hiredis bench-hits bench-load bench-local bench-minimal \
+    bench-misses bench-near bench-operations bench-scale bench-scan bench-small-tables bench-stream bench-watch
 CLEANFILES += $(EXTRA_PROGRAMS)
 bench_echo_CPPFLAGS = $(ZMQ_CFLAGS)
 bench_echo_SOURCES = bench/echo.c
 bench_echo_LDADD = $(ZMQ_LIBS)
+bench_followers_CPPFLAGS = $(USER_CPPFLAGS) $(CZMQ_CFLAGS) $(ZMQ_CFLAGS)
+bench_followers_SOURCES = bench/followers/actor.c
+bench_followers_LDADD = libzgrid.la $(CZMQ_LIBS) $(ZMQ_LIBS)
 bench_hiredis_SOURCES = bench/hiredis.c
 bench_hiredis_LDADD = -lhiredis
 #  From inside the core, as tests see it
@@ -69,6 +72,7 @@ EXTRA_DIST += bench/README.md bench/run bench/clients bench/clients.mjs bench/Cl
     bench/round-trips bench/blocked-workers bench/harness/registry.py bench/registry/go.mod bench/registry/go.sum \
     bench/registry/main.go bench/registry/zgrid.go bench/registry/etcd.go bench/registry/etcd/main.go
 EXTRA_DIST += bench/harness/followers.py $(addprefix bench/registry/followers/,etcd.go main.go workloads.go zgrid.go)
+EXTRA_DIST += bench/harness/follower_clients.py $(addprefix bench/followers/,Followers.java followers.mjs followers.py)
 EXTRA_DIST += bench/harness/limit.py bench/harness/store_clusters.py bench/harness/stores.py \
     $(addprefix bench/stores/,go.mod go.sum etcd.go goredis.go main.go measure.go nats.go olric.go rueidis.go valkey.go zgrid.go)
 

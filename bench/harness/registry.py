@@ -30,10 +30,10 @@ RESIDENT = Unit ('MB', 1 << 20, 0, lower_is_better=True)
 
 
 @cache
-def programs (build: str) -> str:
-    """Builds the clients and the etcd server, and returns their directory."""
+def programs (build: str, packages: str = './...') -> str:
+    """Builds the clients and the etcd server, or only these packages, and returns their directory."""
     directory = os.path.join (build, 'bench-registry', '')
-    processes.output (['go', 'build', '-C', MODULE, '-mod=readonly', '-buildvcs=false', '-o', directory, './...'])
+    processes.output (['go', 'build', '-C', MODULE, '-mod=readonly', '-buildvcs=false', '-o', directory, packages])
     return directory
 
 

@@ -1,8 +1,8 @@
 #  rows: the names of all rows. A row is a group of lines that share their servers (see lines.py).
 #  SPDX-License-Identifier: MPL-2.0
-from . import (bad_input, bullmq, c_client, copies, cpu, datatypes, deployments, embedded, expiry, failover, fanout, followers,
-               gateway, imports, instructions, limit, members, memory, monitoring, pipelines, registry, round_trips, scale,
-               several_keys, single, storage, stores, syncs, watch)
+from . import (bad_input, bullmq, c_client, copies, cpu, datatypes, deployments, embedded, expiry, failover, fanout,
+               follower_clients, followers, gateway, imports, instructions, limit, members, memory, monitoring, pipelines,
+               registry, round_trips, scale, several_keys, single, storage, stores, syncs, watch)
 from .rounds import Row
 
 DEPLOYMENTS: dict [str, Row] = {
@@ -34,7 +34,8 @@ REGISTRY: dict [str, Row] = {
     'registry-failures': registry.failures}
 FOLLOWERS: dict [str, Row] = {
     'followers-small': followers.small, 'followers-delay': followers.delay, 'followers-changes': followers.changes,
-    'followers-bulk': followers.bulk, 'followers-owned': followers.owned, 'registry-changes': registry.changes}
+    'followers-bulk': followers.bulk, 'followers-owned': followers.owned, 'followers-clients': follower_clients.clients,
+    'registry-changes': registry.changes}
 STORES: dict [str, Row] = {
     'stores-3-synced': stores.three_synced, 'stores-2-synced': stores.two_synced, 'stores-2-in-memory': stores.two_in_memory,
     'cluster-client': stores.cluster_client, 'limit': limit.limit}

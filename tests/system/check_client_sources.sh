@@ -31,7 +31,8 @@ look_go ()
 look_java ()
 {
     command -v checkstyle && command -v java || return 77
-    checkstyle -c clients/java/checkstyle.xml clients/java/src/main examples/registry/Worker.java
+    checkstyle -c clients/java/checkstyle.xml clients/java/src/main examples/registry/Worker.java \
+        bench/followers/Followers.java
 }
 
 look_node ()
@@ -40,6 +41,8 @@ look_node ()
     "$packages/.bin/eslint" -c eslint.config.js . \
         && "$packages/.bin/eslint" -c eslint.config.js --stdin --stdin-filename worker.mjs \
             < ../../examples/registry/worker.mjs \
+        && "$packages/.bin/eslint" -c eslint.config.js --stdin --stdin-filename followers.mjs \
+            < ../../bench/followers/followers.mjs \
         && tsc --noEmit --strict --skipLibCheck --target es2022 --module nodenext \
             --typeRoots "$packages/@types" --types node test/types.ts
 }

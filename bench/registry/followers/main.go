@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Command followers times listing, following and owning rows, on zgrid or on etcd. It runs one workload against an empty
-// cluster, checks that every reader has exactly the rows that were written, and prints its figures as JSON.
+// map, checks that every reader has exactly the rows that were written, and prints its figures as JSON.
 package main
 
 import (
@@ -45,11 +45,13 @@ type table interface {
 var (
 	store     = flag.String("store", "zgrid", "zgrid or etcd")
 	servers   = flag.String("servers", "", "the members, as HOST:PORT,...")
-	workload  = flag.String("workload", "", "small, delay, changes, bulk or owned")
+	workload  = flag.String("workload", "", "small, delay, changes, bulk, snapshot or owned")
+	mapName   = flag.String("map", "rows", "the map (zgrid)")
 	rowCount  = flag.Int("rows", 10, "rows to write")
 	repeats   = flag.Int("repeats", 1, "samples of each time (small)")
 	followers = flag.Int("followers", 1, "clients that follow all rows (delay and changes)")
 	tasks     = flag.Int("tasks", 1, "goroutines that write (changes)")
+	warmups   = flag.Int("warmups", 0, "snapshots before the one that is measured (snapshot)")
 	pause     = flag.Duration("pause", 0, "the time between writes (delay)")
 
 	// With a deadline, zgrid's client does not apply its own timeout to bulk calls.
@@ -104,5 +106,5 @@ func main() {
 		log.Fatalf("unknown workload %q", *workload)
 	}
 	time.AfterFunc(patience, func() { log.Fatal("the workload has not finished after ", patience) })
-	check(json.NewEncoder(os.Stdout).Encode(run(makeRows(*rowCount))))
+	check(json.NewEncoder(os.Stdout).Encode(run()))
 }

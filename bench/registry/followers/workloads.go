@@ -3,17 +3,19 @@
 package main
 
 import (
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
-// figures are times in seconds, or rates per second.
+// figures are times in seconds, rates per second, or sizes in bytes.
 type figures = map[string]float64
 
-var workloads = map[string]func(all rows) figures{
-	"small": small, "delay": delay, "changes": changes, "bulk": bulk, "owned": owned,
+var workloads = map[string]func() figures{
+	"small": small, "delay": delay, "changes": changes, "bulk": bulk, "snapshot": snapshot, "owned": owned,
 }
 
 func timed(work func()) float64 {
@@ -50,7 +52,8 @@ func (f follower) awaitSize(size int) {
 }
 
 // small lists a few rows with one client, and then follows them with new clients.
-func small(all rows) figures {
+func small() figures {
+	all := makeRows(*rowCount)
 	reader := connect(0)
 	reader.putAll(all)
 	var listing, following []float64
@@ -73,7 +76,8 @@ func small(all rows) figures {
 }
 
 // delay writes one row at a time, and waits until the last follower has been told of it.
-func delay(all rows) figures {
+func delay() figures {
+	all := makeRows(*rowCount)
 	missing := map[string]*atomic.Int64{}
 	for key := range all {
 		missing[key] = new(atomic.Int64)
@@ -103,7 +107,8 @@ func delay(all rows) figures {
 }
 
 // changes writes each key only once, so that a store cannot skip a change that a later one has replaced.
-func changes(all rows) figures {
+func changes() figures {
+	all := makeRows(*rowCount)
 	var crowd []follower
 	for number := range *followers {
 		crowd = append(crowd, newFollower(number+1))
@@ -135,7 +140,8 @@ func changes(all rows) figures {
 }
 
 // bulk stores many rows, and then loads them into a new follower.
-func bulk(all rows) figures {
+func bulk() figures {
+	all := makeRows(*rowCount)
 	writer, reader := connectUsed(0), connectUsed(1)
 	var local table
 	storing := timed(func() { writer.putAll(all) })
@@ -144,8 +150,42 @@ func bulk(all rows) figures {
 	return figures{"store": storing, "follow": following}
 }
 
+func cpuSeconds() float64 {
+	var usage syscall.Rusage
+	check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano()).Seconds()
+}
+
+// memory returns the size of the live heap. Pooled buffers survive one collection, so it takes two.
+func memory() float64 {
+	runtime.GC()
+	runtime.GC()
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return float64(stats.HeapAlloc)
+}
+
+// snapshot follows the rows that bulk has stored. Its figures are per row: the CPU time until the table is synced, the
+// memory that the table then holds, and the memory of a plain map with the same rows.
+func snapshot() figures {
+	for range *warmups {
+		earlier := connect(1)
+		earlier.follow(nil)
+		earlier.close()
+	}
+	reader, count := connectUsed(1), float64(*rowCount)
+	before, began := memory(), cpuSeconds()
+	local := reader.follow(nil)
+	cpu, withTable := cpuSeconds()-began, memory()
+	all := makeRows(*rowCount)
+	withMap := memory()
+	verify(local.contents(), all)
+	return figures{"cpu": cpu / count, "memory": (withTable - before) / count, "map": (withMap - withTable) / count}
+}
+
 // owned adds rows that live as long as their owner, and then releases them, while another client follows.
-func owned(all rows) figures {
+func owned() figures {
+	all := makeRows(*rowCount)
 	owner, local := connectUsed(0), newFollower(1)
 	var release func()
 	owning := timed(func() {

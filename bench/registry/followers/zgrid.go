@@ -17,7 +17,7 @@ type zgridClient struct {
 func connectZgrid(address string) client {
 	grid, err := zgrid.Connect(background, "zgrid://"+address)
 	check(err)
-	return zgridClient{grid, zgrid.MapOf[string](grid, "rows")}
+	return zgridClient{grid, zgrid.MapOf[string](grid, *mapName)}
 }
 
 func (c zgridClient) ping() {
