@@ -472,14 +472,14 @@ static bool
 s_can_reply (const watcher_t *watcher, uint64_t now)
 {
     const watch_reader_t *reader = &watcher->source.reader;
-    if (watcher->commits.gate && reader->phase != WATCH_OPENING)
+    if (reader->phase == WATCH_OPENING)
+        return watch_source_summary (&watcher->source).opened;
+    if (watcher->commits.gate)
         return s_can_reply_with_commits (watcher, now);
     //  A request without a wait hears all primaries first, so that it finds out if its cursor has expired
     if (watch_source_has_changes (&watcher->source))
         return watcher->until > watcher->since || TAILQ_EMPTY (&reader->sent) || now >= watcher->deadline;
     watch_summary_t summary = watch_source_summary (&watcher->source);
-    if (reader->phase == WATCH_OPENING)
-        return summary.opened;
     if (reader->phase == WATCH_IN_SNAPSHOT)
         return !summary.in_snapshot || s_has_progress (watcher, now);
     bool completes_snapshot = watcher->omits_keys && !summary.omits_keys;

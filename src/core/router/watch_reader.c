@@ -134,6 +134,16 @@ s_are_valid (const watch_reader_t *reader, bytes_t items)
     return items.size == 0;
 }
 
+//  A poll that opens its partitions may go on with their snapshots. Those changes wait for the client's next
+//  request, but its first cursor needs the positions that precede them.
+static void
+s_take_openings (watch_reader_t *reader, poll_t *poll)
+{
+    watch_item_t item;
+    for (uint32_t at = 0; at < poll->count && watch_item_next (&poll->unread, &item); at++)
+        *watch_cursor_span (reader->cursor, item.span.partition) = item.span;
+}
+
 //  Returns false if the poll is finished, because it has no changes to deliver.
 static bool
 s_accept_items (forward_t *self, poll_t *poll, bytes_t items, uint64_t now)
@@ -162,6 +172,8 @@ s_accept_items (forward_t *self, poll_t *poll, bytes_t items, uint64_t now)
     }
     self->watchers.bytes += items.size;
     poll->unread = buf_bytes (&poll->items);
+    if (reader->phase == WATCH_OPENING)
+        s_take_openings (reader, poll);
     poll->answered_at = now;
     poll->arrival = ++self->watchers.clock;
     TAILQ_REMOVE (&reader->sent, poll, link);

@@ -238,6 +238,22 @@ TEST (a_snapshot_waits_for_the_rest_of_a_transaction)
     ck_assert (!s_got.snapshot);
 }
 
+//  The first cursor must precede the entries that were read ahead, because another router does not have them.
+TEST_LOOP (a_small_snapshot_is_read_while_the_watch_opens, 0, 2)
+{
+    s_open ("p", 0); // Starting the history takes polls of its own
+    s_put ("pa", "1");
+    s_polls = 0;
+    s_open ("p", OPT_snapshot);
+    ck_assert_str_eq (s_got.changes, "");
+    if (_i)
+        s_forget_watchers ();
+    ck_assert_int_eq (s_ask (0, 100), ZGRID_OK);
+    s_check_text ("pa=1|");
+    ck_assert (!s_got.snapshot && !s_got.more && s_got.reachable);
+    ck_assert_uint_eq (s_polls, _i ? 3 : 2);
+}
+
 TEST (a_crowd_shares_its_rounds)
 {
     for (s_client = 0; s_client < S_CLIENTS; s_client++) {

@@ -16,6 +16,7 @@
 //  From level 7, adding 2 asks for whole commits. A byte of further flags then precedes the key: 1 for the
 //  option `rows`, and 2 for a round (watch_round.h). With `rows`, each span of the request ends with row u64.
 //  If 128 is added to an item's kind, row u64, transaction u64, age u32 and flags u8 precede its key.
+//  If such a poll opens all its partitions for a snapshot, the start of the snapshot follows their items.
 //
 //  From level 5, adding 16 times a watch_sweep_t makes it a step of a sweep. Its key and its reply are then
 //  lists of map names, each preceded by its size (u8), and only the partitions of its spans matter.

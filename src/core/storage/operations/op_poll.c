@@ -35,6 +35,7 @@ typedef struct {
     uint8_t flags;           // For the changes that are being added
     bool answers;            // There is something to report, so the poll must not wait
     bool lacks_disk;         // The start of a history cannot be committed
+    uint32_t opened;         // Partitions in which it has opened a watch that begins with a snapshot
     partition_t *depends_on; // The snapshot has seen uncommitted writes of this partition
 } s_poll_t;
 
@@ -123,6 +124,12 @@ s_note_reader (const s_poll_t *self, const partition_t *part, map_history_t *his
         history->followed_until = history->held_until;
 }
 
+static history_position_t
+s_committed_end (const s_poll_t *self, const partition_t *part, const map_history_t *history)
+{
+    return history_position (history, history_count_upto (history, replica_visible (self->storage, part)));
+}
+
 static void
 s_open (s_poll_t *self, partition_t *part, watch_span_t *span)
 {
@@ -147,8 +154,9 @@ s_open (s_poll_t *self, partition_t *part, watch_span_t *span)
         s_add_status (self, span, WATCH_ITEM_RETRY);
         return;
     }
-    watch_span_advance (span, history_position (history, history_count_upto (history, visible)));
+    watch_span_advance (span, s_committed_end (self, part, history));
     s_add_status (self, span, WATCH_ITEM_END);
+    self->opened += span->in_snapshot != 0;
     self->answers = true;
 }
 
@@ -416,10 +424,7 @@ s_plan_entry (s_poll_t *self, const poll_rows_t *rows, uint32_t number, watch_sp
         return true;
     //  An owner can finish loads faster than they are read, so each batch reads a table only once.
     if (seq > span->batch_end)
-        span->batch_end = history_position (
-                              history,
-                              history_count_upto (history, replica_visible (self->storage, rows->part)))
-                              .seq;
+        span->batch_end = s_committed_end (self, rows->part, history).seq;
     if (reread != REREAD_LOAD || !poll_rows_changes_again (rows, number, span->batch_end, true))
         return false;
     //  The table lacks rows until the later load is read, so the changes before that must not clear
@@ -523,6 +528,23 @@ s_read_partition (s_poll_t *self, watch_span_t *span, bool moved)
                            self->out);
 }
 
+//  Saves the router a round trip by appending the start of the snapshot to the reply that opens a watch. The
+//  router keeps those changes until every partition is open, so none of this poll's may need another try.
+static void
+s_read_ahead (s_poll_t *self)
+{
+    const watch_poll_t *request = self->request;
+    if (!request->wants_commits || self->opened < request->count)
+        return;
+    for (uint32_t at = 0; at < request->count && !s_is_full (self); at++) {
+        watch_span_t span = watch_poll_span (request, at);
+        partition_t *part = replica_find (self->storage, span.partition);
+        watch_span_advance (&span,
+                            s_committed_end (self, part, replica_history (self->storage, part, self->map)));
+        s_read_partition (self, &span, false);
+    }
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Requests
 
@@ -602,6 +624,7 @@ op_poll (op_context_t *call)
                 resumed
                     && !history_position_equal (watch_span_position (&span), watch_span_position (&asked)));
         }
+        s_read_ahead (&poll);
     }
     if (poll.out->failed)
         call_refuse (call, ZGRID_NOMEM, "out of memory");
