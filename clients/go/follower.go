@@ -29,6 +29,7 @@ type follower[V any] struct {
 	feed      feed           // Only its cursor is used, because the changes go straight into commit
 	commit    tableCommit[V] // The changes since the last end of a commit
 	snapshot  *tableContents // Not nil while a snapshot is being read
+	ahead     *poll          // A request that was sent before the previous reply was applied, or nil
 	round     syncRound
 	probe     chan time.Time // Receives the start time of the running probe, or zero if it fails
 	reachedAt time.Time      // When all partitions were found reachable during the current check, or zero
@@ -42,15 +43,25 @@ type syncRound struct {
 	begun  time.Time
 }
 
+// poll is a CHANGES that has been sent.
+type poll struct {
+	*request
+	sent time.Time // Or the start of its round
+	wait int64
+}
+
 func (f *follower[V]) run() {
 	defer f.table.end()
 	defer func() { f.release(&f.feed) }()
+	defer f.dropAhead()
 	f.restart()
 	for f.life.Err() == nil {
 		err := f.step()
-		switch {
-		case err == nil:
+		if err == nil {
 			continue
+		}
+		f.dropAhead()
+		switch {
 		case errors.Is(err, ErrClosed) || f.life.Err() != nil:
 			return
 		case errors.Is(err, ErrCursorExpired):
@@ -85,26 +96,40 @@ func (f *follower[V]) restart() {
 	f.commit.reset()
 }
 
-// poll sends the next CHANGES and waits for its result. It returns nil if a request that may wait is overdue, or Sync has
-// interrupted it.
-func (f *follower[V]) poll(wait int64) *request {
-	flags, interrupt := append(make([]pair, 0, 3), pair{"commits", true}), f.table.wake
+// send starts the next CHANGES. When a check is due or Sync waits, it has no wait, because only then does the server ask
+// every partition again.
+func (f *follower[V]) send() *poll {
+	f.planSync()
+	next := &poll{sent: time.Now(), wait: min(max(0, f.table.health.timeLeft()-followQuietWait), followQuietWait).Milliseconds()}
+	flags := append(make([]pair, 0, 3), pair{"commits", true})
 	if f.withRows {
 		flags = append(flags, pair{"rows", true})
 	}
 	if f.round.id != 0 {
 		flags = append(flags, pair{"sync", f.round.id})
+		next.sent, next.wait = f.round.begun, 0
 	}
-	if wait == 0 {
-		interrupt = nil
+	next.request = f.feed.requestWithWait(next.wait, flags...)
+	next.wantsRaw = true
+	f.table.source.grid.sockets.start(next.request)
+	return next
+}
+
+func (f *follower[V]) dropAhead() {
+	if f.ahead != nil {
+		f.table.source.grid.sockets.abandon(f.life, f.ahead.request)
+		f.ahead = nil
 	}
-	r, sockets := f.feed.requestWithWait(wait, flags...), f.table.source.grid.sockets
-	r.wantsRaw = true
-	sockets.start(r)
+}
+
+// await waits for the result of a CHANGES. It returns nil if a request that may wait is overdue, or Sync has interrupted it.
+func (f *follower[V]) await(p *poll) *request {
+	r, sockets := p.request, f.table.source.grid.sockets
 	// The wait starts again whenever the client moves to another member, so the request could outlast the table's freshness.
 	var overdue <-chan time.Time
-	if wait > 0 {
-		overdue = time.After(time.Duration(wait)*time.Millisecond + followOverdue)
+	var interrupt <-chan struct{}
+	if p.wait > 0 {
+		overdue, interrupt = time.After(time.Duration(p.wait)*time.Millisecond+followOverdue), f.table.wake
 	}
 	for {
 		select {
@@ -149,16 +174,13 @@ func (f *follower[V]) release(open *feed) {
 	}
 }
 
-// step fetches and applies one reply. When a check is due or Sync waits, the request has no wait, because only then does
-// the server ask every partition again.
+// step fetches and applies one reply.
 func (f *follower[V]) step() error {
-	t := f.table
-	f.planSync()
-	sent, wait := time.Now(), min(max(0, t.health.timeLeft()-followQuietWait), followQuietWait).Milliseconds()
-	if f.round.id != 0 {
-		sent, wait = f.round.begun, 0
+	t, current := f.table, f.ahead
+	if f.ahead = nil; current == nil {
+		current = f.send()
 	}
-	r := f.poll(wait)
+	r, sent, wait := f.await(current), current.sent, current.wait
 	if r == nil {
 		return nil
 	}
@@ -167,11 +189,15 @@ func (f *follower[V]) step() error {
 		return err
 	}
 	received, wasInSnapshot := time.Now(), f.snapshot != nil
+	if reply.inSnapshot { // The server prepares the next part of the snapshot while this one is applied
+		f.ahead = f.send()
+	}
 	if err := f.apply(&reply); err != nil {
 		return fmt.Errorf("zgrid: cannot follow %.100q in %s: %w", f.prefix, t.source, err)
 	}
 	switch {
-	case wasInSnapshot || reply.behind || f.life.Err() != nil:
+	case reply.behind || f.life.Err() != nil:
+	case wasInSnapshot && (!reply.hasCommits || wait > 0): // Otherwise the end of a snapshot waits for all earlier writes
 	case reply.confirms() && wait > 0 && received.Sub(sent) < followProofAge:
 		f.confirm(received.Add(-followProofAge))
 	case reply.confirms():
@@ -232,16 +258,24 @@ func (f *follower[V]) runProbe(result chan<- time.Time) {
 }
 
 // apply makes each commit that ends in the reply visible, and keeps the remaining changes for the next reply.
-func (f *follower[V]) apply(reply *tableReply) error {
-	start := 0
-	for _, end := range reply.ends {
-		if err := f.collect(reply, end-start); err != nil || f.life.Err() != nil {
-			return err
+func (f *follower[V]) apply(reply *tableReply) (err error) {
+	start, ends := 0, reply.ends
+	applyCommits := func() {
+		for f.reporter.deliver(); len(ends) > 0; f.reporter.deliver() {
+			if err = f.collect(reply, ends[0]-start); err != nil || f.life.Err() != nil {
+				return
+			}
+			if err = f.endCommit(); err != nil {
+				return
+			}
+			start, ends = ends[0], ends[1:]
 		}
-		if err := f.endCommit(); err != nil {
-			return err
-		}
-		start = end
+	}
+	if len(ends) > 0 {
+		f.reporter.guard(applyCommits)
+	}
+	if len(ends) > 0 {
+		return err
 	}
 	if err := f.collect(reply, reply.count-start); err != nil {
 		return err
@@ -267,7 +301,7 @@ func (f *follower[V]) collect(reply *tableReply, count int) error {
 	return f.commit.apply(f.snapshot, f.limits)
 }
 
-// endCommit shows the open commit or the complete snapshot in the table, and then reports the differences.
+// endCommit shows the open commit or the complete snapshot in the table, and queues the differences for the callbacks.
 func (f *follower[V]) endCommit() error {
 	t := f.table
 	if old := t.contents; f.snapshot != nil {

@@ -14,11 +14,22 @@ type tableReporter[V any] struct {
 	life     context.Context
 	onChange func(TableChange[V])
 	onCommit func([]TableChange[V])
-	changes  []TableChange[V]
+	changes  []TableChange[V] // Queued for the callbacks
+	given    int              // How many of those onChange has been called for
+	running  callbackKind
 }
+
+type callbackKind uint8
+
+const (
+	noCallback callbackKind = iota
+	changeCallback
+	wholeCommitCallback
+)
 
 func (r *tableReporter[V]) hasCallback() bool { return r.onChange != nil || r.onCommit != nil }
 
+// reportCommit queues the differences that a commit has made. The caller must then deliver them.
 func (r *tableReporter[V]) reportCommit(edits []tableEdit[V]) {
 	for at := range edits {
 		switch edit := &edits[at]; edit.kind {
@@ -30,11 +41,14 @@ func (r *tableReporter[V]) reportCommit(edits []tableEdit[V]) {
 			r.compareFlags(edit.key, edit.oldFlags, edit.flags)
 		}
 	}
-	r.deliver()
 }
 
-// reportSnapshot reports the differences between the previous contents and a new snapshot as one commit.
+// reportSnapshot queues the differences between the previous contents and a new snapshot as one commit.
 func (r *tableReporter[V]) reportSnapshot(old, current *tableContents) {
+	if !r.hasCallback() { // Only errors are logged
+		old = &tableContents{values: valueSet{unreadable: old.values.unreadable}, hashes: old.hashes}
+		current = &tableContents{values: valueSet{unreadable: current.values.unreadable}, hashes: current.hashes}
+	}
 	reportIfRemoved := func(key string) {
 		if current.find(key) == (tableEntry{}) {
 			r.compareEntries(key, old.find(key), tableEntry{}, nil)
@@ -52,7 +66,6 @@ func (r *tableReporter[V]) reportSnapshot(old, current *tableContents) {
 	for key, hash := range current.hashes {
 		r.compareEntries(key, old.find(key), tableEntry{hash: hash}, nil)
 	}
-	r.deliver()
 }
 
 func (r *tableReporter[V]) compareEntries(key string, old, current tableEntry, decoded *V) {
@@ -130,34 +143,42 @@ func (r *tableReporter[V]) add(change TableChange[V], value tableValue, decoded 
 	}
 	// Only OnCommit needs all changes of a commit in memory together.
 	if r.changes = append(r.changes, change); r.onCommit == nil && len(r.changes) >= recycleMax/2 {
-		r.deliver()
+		r.guard(r.deliver)
 	}
 }
 
-// deliver calls onChange for each queued change, and then onCommit. After a panic, it continues with the next call.
-func (r *tableReporter[V]) deliver() {
-	changes, next := r.changes, 0
-	if len(changes) == 0 {
+// guard runs work that calls deliver. If a callback panics or ends its goroutine, the work is run again, and must continue
+// where it has stopped. Each run needs a goroutine, so the work should cover many commits.
+func (r *tableReporter[V]) guard(work func()) {
+	if !r.hasCallback() {
+		work()
 		return
 	}
-	for r.onChange != nil && next < len(changes) && r.life.Err() == nil {
-		cause := runCallback(func() {
-			for ; next < len(changes) && r.life.Err() == nil; next++ {
-				r.onChange(changes[next])
-			}
-		})
-		if cause != nil {
-			log.Printf("zgrid: the Follow callback panicked for the key %.100q: %v", changes[next].Key, cause)
-			next++
-		}
-	}
-	if r.onCommit == nil {
-		r.changes = recycle(changes)
-		return
-	}
-	if r.changes = nil; r.life.Err() == nil { // The program may keep the slice
-		if cause := runCallback(func() { r.onCommit(changes) }); cause != nil {
+	for cause := runCallback(work); cause != nil; cause = runCallback(work) {
+		switch r.running {
+		case changeCallback:
+			log.Printf("zgrid: the Follow callback panicked for the key %.100q: %v", r.changes[r.given-1].Key, cause)
+		case wholeCommitCallback:
 			log.Printf("zgrid: the OnCommit callback panicked: %v", cause)
+		default:
+			panic(cause)
 		}
+		r.running = noCallback
 	}
+}
+
+// deliver makes the remaining calls of onChange for the queued changes, and then calls onCommit. It must run under guard.
+func (r *tableReporter[V]) deliver() {
+	for r.onChange != nil && r.given < len(r.changes) && r.life.Err() == nil {
+		r.running, r.given = changeCallback, r.given+1
+		r.onChange(r.changes[r.given-1])
+	}
+	changes := r.changes
+	if r.given = 0; r.onCommit == nil {
+		r.changes = recycle(changes)
+	} else if r.changes = nil; len(changes) > 0 && r.life.Err() == nil { // The program may keep the slice
+		r.running = wholeCommitCallback
+		r.onCommit(changes)
+	}
+	r.running = noCallback
 }

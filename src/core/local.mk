@@ -142,6 +142,7 @@ libzgrid_core_la_SOURCES += \
     src/core/router/history_sweep.c src/core/router/member_request.c src/core/router/mode_guard.c src/core/router/split.c \
     src/core/router/transact.c src/core/router/transact_check.c src/core/router/watch_feed.c \
     src/core/router/watch_commits.c src/core/router/watch_monitor.c src/core/router/watch_reader.c \
+    src/core/router/watch_request.c \
     src/core/router/clients/backpressure.c src/core/router/clients/invalidation.c src/core/router/clients/push.c \
     src/core/router/pubsub/audience.c src/core/router/pubsub/backlog.c src/core/router/pubsub/pubsub.c \
     src/core/router/pubsub/pubsub_announcement.c \

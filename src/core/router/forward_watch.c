@@ -6,15 +6,12 @@
 //  with the same polls. This is only a cache: any router can rebuild a watcher from the cursor.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
-#include "base/text/utf8.h"
-#include "protocol/feature.h"
-#include "protocol/slot.h"
 #include "watch_commits.h"
 #include "watch_monitor.h"
+#include "watch_request.h"
 
 #define S_WATCHERS_MAX 16384
-#define S_TEXT_KEEP 2048 // A longer cursor is not kept while its request waits
-#define S_KEY_MAX 65536
+#define S_TEXT_KEEP 2048   // A longer cursor is not kept while its request waits
 #define S_IDLE_MS 5000     // How long a watcher is kept for the client's next request
 #define S_CONFIRM_MS 500   // On an isolated member, how long the primaries have to answer
 #define S_PROGRESS_MS 200  // A snapshot that finds no keys reports its progress after this time
@@ -678,149 +675,27 @@ forward_watch_clear (forward_t *self)
 //  Requests
 
 static unsigned
-s_refuse (const char **why, unsigned status, const char *text)
-{
-    *why = text;
-    return status;
-}
-
-static unsigned
-s_check_request (const forward_t *self, const request_t *request, const options_t *options, const char **why)
-{
-    if (self->view->level < FEATURE_WATCHES)
-        return s_refuse (why, ZGRID_BADOP, "watches need format level 3; run `zgrid upgrade finish`");
-    if (request->map.size == 0 || request->map.size > WIRE_MAP_NAME_MAX || !utf8_is_valid (request->map))
-        return s_refuse (why, ZGRID_MALFORMED, "a map name must be UTF-8 text of 1 to 255 bytes");
-    if (view_map (self->view, request->map)->mode == MAP_AP)
-        return s_refuse (why, ZGRID_NOT_IN_AP_MODE, "a map in AP mode cannot be watched");
-    if (request->key.size > S_KEY_MAX)
-        return s_refuse (why, ZGRID_TOOBIG, "the key is longer than limits.key_max");
-    if (request->value.kind != VALUE_NIL && request->value.kind != VALUE_BYTES)
-        return s_refuse (why, ZGRID_MALFORMED, "the value must be a cursor or nil");
-    if ((options->given & OPT_wait) && options->wait > WATCH_WAIT_MAX)
-        return s_refuse (why, ZGRID_MALFORMED, "wait must be at most 60,000 ms");
-    if ((options->given & OPT_count) && (options->count == 0 || options->count > WATCH_COUNT_MAX))
-        return s_refuse (why, ZGRID_MALFORMED, "count must be between 1 and 10,000");
-    if ((options->given & OPT_rows) && self->view->level < FEATURE_WHOLE_COMMITS)
-        return s_refuse (
-            why, ZGRID_BADOP,
-            "the option rows needs release 0.7; upgrade all members and run `zgrid upgrade finish`");
-    if ((options->given & OPT_rows) && (options->given & OPT_elements))
-        return s_refuse (why, ZGRID_MALFORMED, "the options rows and elements exclude each other");
-    return ZGRID_OK;
-}
-
-static watch_filter_t
-s_filter (const request_t *request, const options_t *options)
-{
-    bool is_key = request->has_key && !(options->given & OPT_prefix);
-    return (watch_filter_t) { is_key ? WATCH_KEY : WATCH_PREFIX,
-                              request->has_key ? request->key : bytes_of (NULL, 0) };
-}
-
-//  The partitions that a filter covers.
-static uint32_t
-s_first_partition (const forward_t *self, const watch_filter_t *filter, uint32_t *count)
-{
-    *count = filter->scope == WATCH_KEY ? 1 : self->view->partitions;
-    return filter->scope == WATCH_KEY ? slot_partition (slot_of_key (filter->key), self->view->partitions)
-                                      : 0;
-}
-
-static unsigned
-s_check_filter (const request_t *request, const options_t *options, const watch_filter_t *of_cursor,
-                const char **why)
-{
-    watch_filter_t filter = s_filter (request, options);
-    if (request->has_key && !watch_filter_equal (&filter, of_cursor))
-        return s_refuse (why, ZGRID_MALFORMED, "the cursor belongs to a watch of another key or prefix");
-    return ZGRID_OK;
-}
-
-static unsigned
-s_check_cursor (const forward_t *self, const request_t *request, const options_t *options,
-                const watch_cursor_t *cursor, const char **why)
-{
-    uint32_t count;
-    if (cursor->cluster != self->view->cluster)
-        return s_refuse (why, ZGRID_CLUSTER_MISMATCH,
-                         "the cursor is from another cluster; open a new watch with a snapshot");
-    if (cursor->map != watch_cursor_map_id (request->map))
-        return s_refuse (why, ZGRID_MALFORMED, "the cursor belongs to another map");
-    if (s_check_filter (request, options, &cursor->filter, why) != ZGRID_OK)
-        return ZGRID_MALFORMED;
-    if (s_first_partition (self, &cursor->filter, &count) != cursor->first || count != cursor->count)
-        return s_refuse (why, ZGRID_MALFORMED, "the cursor does not match the cluster's partitions");
-    return ZGRID_OK;
-}
-
-//  The caller frees the cursor and the buffer in `resume`, even after a failure.
-static unsigned
-s_make_cursor (const forward_t *self, const request_t *request, const options_t *options,
-               watch_cursor_t **cursor_p, watch_resume_t *resume, const char **why)
-{
-    if (request->value.kind == VALUE_BYTES) {
-        unsigned status = watch_cursor_decode_resume (request->value.bytes, cursor_p, resume);
-        if (status == ZGRID_MALFORMED)
-            return s_refuse (why, status, "the cursor is garbled or truncated");
-        return status ? status : s_check_cursor (self, request, options, *cursor_p, why);
-    }
-    watch_filter_t filter = s_filter (request, options);
-    uint32_t count, first = s_first_partition (self, &filter, &count);
-    *cursor_p = watch_cursor_new (self->view->cluster, watch_cursor_map_id (request->map), &filter, first,
-                                  count);
-    for (uint32_t at = 0; *cursor_p && at < count; at++)
-        (*cursor_p)->spans[at].in_snapshot = (options->given & OPT_snapshot) != 0;
-    return *cursor_p ? ZGRID_OK : ZGRID_NOMEM;
-}
-
-//  The options that the polls depend on. Those that the cluster's level lacks are ignored.
-static option_set_t
-s_poll_options (const forward_t *self, const options_t *options)
-{
-    unsigned level = self->view->level;
-    option_set_t given = options->given | (options->given & OPT_rows ? OPT_commits : 0);
-    return given
-           & ((level >= FEATURE_ELEMENT_CHANGES ? OPT_elements : 0)
-              | (level >= FEATURE_KEPT_ENTRIES ? OPT_skipkept : 0)
-              | (level >= FEATURE_WHOLE_COMMITS ? OPT_commits | OPT_rows : 0));
-}
-
-static unsigned
-s_check_resume (const forward_t *self, const watch_resume_t *resume, option_set_t options, const char **why)
-{
-    if (resume->flags && self->view->level < FEATURE_WHOLE_COMMITS)
-        return s_refuse (why, ZGRID_UNAVAILABLE,
-                         "this member has not learned yet that the upgrade is finished");
-    if (resume->flags && !(options & OPT_commits))
-        return s_refuse (why, ZGRID_MALFORMED,
-                         "the cursor belongs to a watch with the option commits or rows");
-    if (!(resume->flags & WATCH_RESUME_ROWS) != !(options & OPT_rows))
-        return s_refuse (why, ZGRID_MALFORMED,
-                         "give the option rows with all requests of a watch, or with none");
-    return ZGRID_OK;
-}
-
-static unsigned
 s_open_watcher (forward_t *self, const request_t *request, const options_t *options, uint64_t now,
                 watcher_t **watcher_p, const char **why)
 {
     bool opens = request->value.kind == VALUE_NIL;
     watch_cursor_t *cursor = NULL;
     watch_resume_t resume = { .flags = 0 };
-    option_set_t poll_options = s_poll_options (self, options);
+    option_set_t poll_options = watch_request_poll_options (self->view, options);
     *watcher_p = opens ? NULL : s_find_idle (self, request->map, request->value.bytes, poll_options);
     if (*watcher_p) {
-        unsigned status = s_check_filter (request, options, &(*watcher_p)->source.filter, why);
+        unsigned status = watch_request_check_filter (request, options, &(*watcher_p)->source.filter, why);
         if (status == ZGRID_OK)
             s_end_idling (self, *watcher_p);
         return status;
     }
-    if (!s_make_room (self, now))
-        return s_refuse (why, ZGRID_BUSY, "too many watches are open at this member");
-    unsigned status = s_make_cursor (self, request, options, &cursor, &resume, why);
+    if (!s_make_room (self, now)) {
+        *why = "too many watches are open at this member";
+        return ZGRID_BUSY;
+    }
+    unsigned status = watch_request_make_cursor (self->view, request, options, &cursor, &resume, why);
     if (status == ZGRID_OK && !opens)
-        status = s_check_resume (self, &resume, poll_options, why);
+        status = watch_request_check_resume (self->view, &resume, poll_options, why);
     watch_commits_t commits = { .gate = NULL };
     if (status == ZGRID_OK && (poll_options & OPT_commits)
         && !watch_commits_open (self, &commits, cursor, &resume, poll_options))
@@ -853,10 +728,12 @@ s_close (forward_t *self, group_t *group, const request_t *request, const option
 {
     static const uint8_t empty_array = 0x90;
     watch_cursor_t *cursor = NULL;
-    if (request->value.kind != VALUE_BYTES)
-        return s_refuse (why, ZGRID_MALFORMED, "release needs the watch's cursor");
+    if (request->value.kind != VALUE_BYTES) {
+        *why = "release needs the watch's cursor";
+        return ZGRID_MALFORMED;
+    }
     watch_resume_t resume = { .flags = 0 };
-    unsigned status = s_make_cursor (self, request, options, &cursor, &resume, why);
+    unsigned status = watch_request_make_cursor (self->view, request, options, &cursor, &resume, why);
     buf_clear (&resume.overtaken);
     if (status == ZGRID_OK) {
         watch_monitor_note_close (self, bytes_of (group->client->route, group->client->route_size),
@@ -908,7 +785,7 @@ forward_watch_request (forward_t *self, group_t *group, const request_t *request
 {
     const char *why = "out of memory";
     watcher_t *watcher = NULL;
-    unsigned status = s_check_request (self, request, options, &why);
+    unsigned status = watch_request_check (self->view, request, options, &why);
     if (status == ZGRID_OK)
         status = options->given & OPT_release ? s_close (self, group, request, options, now, &why)
                                               : s_open_watcher (self, request, options, now, &watcher, &why);
