@@ -348,7 +348,7 @@ typedef struct {
     bool is_isolated; // See forward_set_isolated
     uint32_t polls;  // In flight; they have a separate limit, so that they cannot displace requests
     uint16_t *spans; // Scratch space: two for each partition
-    buf_t scratch, text;
+    buf_t scratch, text, reply_cursor, reply_rest;
     history_sweep_t sweep;
 } watchers_t;
 

@@ -355,19 +355,10 @@ s_add_flag (buf_t *out, const char *name, bool value)
     s_add_code (out, value ? S_TRUE : S_FALSE);
 }
 
-//  The record is written in place, because the changes may be large.
+//  Appends what follows the changes in a reply.
 static void
-s_write_reply (const watcher_t *watcher, const buf_t *changes, const s_report_t *report)
+s_write_report (const watcher_t *watcher, const s_report_t *report, buf_t *out)
 {
-    buf_t *out = &watcher->group->replies;
-    size_t from = out->size;
-    wire_add_array (out, 5);
-    wire_add_uint (out, watcher->id);
-    wire_add_uint (out, ZGRID_OK);
-    wire_add_array (out, 3);
-    wire_add_str (out, buf_bytes (&watcher->text));
-    wire_add_array (out, report->count);
-    buf_add (out, changes->data, changes->size);
     wire_add_map (out, 2u + report->completes + report->is_reachable + (watcher->commits.gate != NULL));
     s_add_flag (out, "snapshot", report->is_incomplete);
     s_add_flag (out, "more", report->more);
@@ -380,6 +371,67 @@ s_write_reply (const watcher_t *watcher, const buf_t *changes, const s_report_t 
         wire_add_array (out, report->ends_count);
         buf_add (out, report->ends.data, report->ends.size);
     }
+}
+
+//  Everything that a subscriber's reply depends on, besides the feed's changes and the time.
+typedef struct {
+    const watch_feed_t *feed; // NULL if the reply cannot be shared
+    const watch_feed_t *home;
+    uint64_t next;
+    uint32_t most;
+    size_t base_size, marks_size;
+} s_position_t;
+
+static s_position_t
+s_position (const watcher_t *watcher)
+{
+    const watch_source_t *source = &watcher->source;
+    const commit_gate_t *gate = watcher->commits.gate;
+    if (!watch_source_has_company (source) || !source->has_changes || source->reader.cursor
+        || s_is_immediate (watcher) || watcher->omits_keys || (gate && !commit_gate_is_idle (gate)))
+        return (s_position_t) { .feed = NULL };
+    bool has_checkpoints = watcher->wants_checkpoints && !gate;
+    return (s_position_t) { .feed = source->feed,
+                            .home = source->home,
+                            .next = source->next,
+                            .most = source->reader.most,
+                            .base_size = has_checkpoints ? watcher->base_size : 0,
+                            .marks_size = has_checkpoints ? watcher->marks_size : SIZE_MAX };
+}
+
+//  An encoded reply, without the parts that belong to one request. A feed wakes its subscribers together, so
+//  those that were at the same position get copies of the first one's.
+typedef struct {
+    s_position_t from;
+    uint64_t next;        // The feed's first change after the reply
+    buf_t *cursor, *rest; // The rest is the changes and the report
+    uint32_t count;
+    bool more;
+    watch_summary_t summary;
+} s_reply_t;
+
+static bool
+s_can_copy (const s_reply_t *reply, const s_position_t *to)
+{
+    const s_position_t *from = &reply->from;
+    return from->feed && from->feed == to->feed && from->home == to->home && from->next == to->next
+           && from->most == to->most && from->base_size == to->base_size
+           && from->marks_size == to->marks_size;
+}
+
+//  The record is written in place, because the changes may be large.
+static void
+s_write_reply (const watcher_t *watcher, const s_reply_t *reply)
+{
+    buf_t *out = &watcher->group->replies;
+    size_t from = out->size;
+    wire_add_array (out, 5);
+    wire_add_uint (out, watcher->id);
+    wire_add_uint (out, ZGRID_OK);
+    wire_add_array (out, 3);
+    wire_add_str (out, buf_bytes (&watcher->text));
+    wire_add_array (out, reply->count);
+    buf_add (out, reply->rest->data, reply->rest->size);
     wire_add_uint (out, 0);
     s_add_code (out, S_NIL);
     wire_add_ignored (out, from, watcher->id, buf_bytes (&watcher->ignored));
@@ -398,38 +450,64 @@ s_share (forward_t *self, watcher_t *watcher, bool is_immediate, uint64_t now)
 }
 
 static void
-s_reply (forward_t *self, watcher_t *watcher, uint64_t now)
+s_send_reply (forward_t *self, watcher_t *watcher, const s_reply_t *reply, uint64_t now)
 {
     watch_source_t *source = &watcher->source;
     watch_phase_t phase = source->reader.phase;
-    buf_t *changes = &self->watchers.scratch;
+    if (reply->rest->failed || watcher->text.failed) {
+        s_reply_error (self, watcher, ZGRID_NOMEM, "out of memory", now);
+        return;
+    }
+    s_write_reply (watcher, reply);
+    self->stats.changes += reply->count;
+    source->gather_at = reply->more || phase == WATCH_IN_SNAPSHOT ? 0 : now + watch_gather_ms (reply->count);
+    source->reader.phase = reply->summary.in_snapshot ? WATCH_IN_SNAPSHOT : WATCH_FOLLOWING;
+    watcher->omits_keys = reply->summary.omits_keys;
+    s_share (self, watcher, s_is_immediate (watcher) && phase != WATCH_OPENING, now);
+    watch_monitor_note_reply (watcher->monitored, buf_bytes (&watcher->text),
+                              source->feed && reply->summary.checked && !reply->more, now);
+    s_end_request (self, watcher, true, now);
+}
+
+//  Encodes the watcher's reply into `reply`, and sends it. `from` is its position before it took any changes.
+static void
+s_reply (forward_t *self, watcher_t *watcher, const s_position_t *from, s_reply_t *reply, uint64_t now)
+{
+    watch_source_t *source = &watcher->source;
+    const commit_gate_t *gate = watcher->commits.gate;
     s_report_t report = { .count = 0 };
     if (!watch_source_begin_reply (source)) {
         s_reply_error (self, watcher, ZGRID_NOMEM, "out of memory", now);
         return;
     }
-    buf_reset (changes);
-    watch_summary_t summary = watcher->commits.gate ? s_report_commits (self, watcher, now, changes, &report)
-                                                    : s_report_changes (self, watcher, now, changes, &report);
+    buf_reset (reply->rest);
+    reply->summary = gate ? s_report_commits (self, watcher, now, reply->rest, &report)
+                          : s_report_changes (self, watcher, now, reply->rest, &report);
     s_keep_text (self, watcher);
     watch_source_end_reply (source);
-    bool has_failed = changes->failed || watcher->text.failed || report.ends.failed;
-    if (!has_failed)
-        s_write_reply (watcher, changes, &report);
+    s_write_report (watcher, &report, reply->rest);
+    reply->rest->failed |= report.ends.failed;
     buf_clear (&report.ends);
-    buf_trim (changes, 2 * WATCH_REPLY_BYTES);
-    if (has_failed) {
-        s_reply_error (self, watcher, ZGRID_NOMEM, "out of memory", now);
-        return;
-    }
-    self->stats.changes += report.count;
-    source->gather_at = report.more || phase == WATCH_IN_SNAPSHOT ? 0 : now + watch_gather_ms (report.count);
-    source->reader.phase = summary.in_snapshot ? WATCH_IN_SNAPSHOT : WATCH_FOLLOWING;
-    watcher->omits_keys = summary.omits_keys;
-    s_share (self, watcher, s_is_immediate (watcher) && phase != WATCH_OPENING, now);
-    watch_monitor_note_reply (watcher->monitored, buf_bytes (&watcher->text),
-                              source->feed && summary.checked && !report.more, now);
-    s_end_request (self, watcher, true, now);
+    reply->count = report.count;
+    reply->more = report.more;
+    reply->next = source->next;
+    //  A copy would leave out whatever this watcher still has in its source or its gate.
+    bool is_shared = from->feed && !source->has_changes && (!gate || commit_gate_is_idle (gate));
+    buf_reset (reply->cursor);
+    if (is_shared)
+        buf_add (reply->cursor, watcher->text.data, watcher->text.size);
+    is_shared = is_shared && !reply->cursor->failed && !watcher->text.failed;
+    reply->from = is_shared ? *from : (s_position_t) { .feed = NULL };
+    s_send_reply (self, watcher, reply, now);
+}
+
+static void
+s_copy_reply (forward_t *self, watcher_t *watcher, const s_reply_t *reply, uint64_t now)
+{
+    watch_cursor_keep_text (&watcher->text, buf_bytes (reply->cursor));
+    watch_source_end_copied_reply (&watcher->source, reply->next);
+    self->stats.copied_replies++;
+    s_send_reply (self, watcher, reply, now);
 }
 
 //  A snapshot that finds no keys still reports its progress.
@@ -531,8 +609,9 @@ s_extend_for_transfer (const forward_t *self, watcher_t *watcher, uint64_t now)
 }
 
 //  Replies to the watcher's request if possible. Otherwise it sends the missing polls, and sets the timer.
+//  `reply` is the last one that was encoded since the feeds have run.
 static void
-s_advance (forward_t *self, watcher_t *watcher, uint64_t now)
+s_advance (forward_t *self, watcher_t *watcher, s_reply_t *reply, uint64_t now)
 {
     watch_source_t *source = &watcher->source;
     watch_reader_t *reader = &source->reader;
@@ -546,6 +625,11 @@ s_advance (forward_t *self, watcher_t *watcher, uint64_t now)
         watcher->confirm_by = UINT64_MAX;
     if (!is_immediate && now < source->gather_at) {
         s_set_timer (watcher, source->gather_at);
+        return;
+    }
+    const s_position_t position = s_position (watcher);
+    if (s_can_copy (reply, &position)) {
+        s_copy_reply (self, watcher, reply, now);
         return;
     }
     if (!s_fill_gate (self, watcher, now)) {
@@ -563,7 +647,7 @@ s_advance (forward_t *self, watcher_t *watcher, uint64_t now)
     if (watcher->commits.gate && commit_gate_peek (watcher->commits.gate))
         next = sooner (next, watcher->since + S_PROGRESS_MS);
     if (replies)
-        s_reply (self, watcher, now);
+        s_reply (self, watcher, &position, reply, now);
     else if (now >= watcher->confirm_by)
         s_reply_error (self, watcher, ZGRID_UNAVAILABLE, STATUS_NO_QUORUM, now);
     else if (now >= watcher->deadline || s_lacks_disk_to_open (polling))
@@ -572,21 +656,31 @@ s_advance (forward_t *self, watcher_t *watcher, uint64_t now)
         s_set_timer (watcher, sooner (watch_reader_due_at (reader, now), next));
 }
 
+static void
+s_run_due_watchers (forward_t *self, uint64_t now)
+{
+    const timer_heap_t *timers = &self->watchers.timers;
+    s_reply_t reply = { .cursor = &self->watchers.reply_cursor, .rest = &self->watchers.reply_rest };
+    while (timers->count && timers->timers[0]->at <= now) {
+        watcher_t *watcher = s_watcher_at (self, 0);
+        if (watcher->group)
+            s_advance (self, watcher, &reply, now);
+        else {
+            s_end_idling (self, watcher);
+            s_free_watcher (self, watcher, now);
+        }
+    }
+    buf_trim (reply.rest, 2 * WATCH_REPLY_BYTES);
+}
+
 void
 forward_watch_turn (forward_t *self, uint64_t now)
 {
     const timer_heap_t *timers = &self->watchers.timers, *feed_timers = &self->watchers.feed_timers;
     do {
         watch_feeds_turn (self, now);
-        while (timers->count && timers->timers[0]->at <= now) {
-            watcher_t *watcher = s_watcher_at (self, 0);
-            if (watcher->group)
-                s_advance (self, watcher, now);
-            else {
-                s_end_idling (self, watcher);
-                s_free_watcher (self, watcher, now);
-            }
-        }
+        if (timers->count)
+            s_run_due_watchers (self, now);
     } while (feed_timers->count && feed_timers->timers[0]->at <= now); // A feed has started or become unused
     if (self->watchers.bytes >= WATCH_BYTES_MAX)
         s_make_room (self, now);
@@ -669,6 +763,8 @@ forward_watch_clear (forward_t *self)
     buf_clear (&self->watchers.text);
     mem_free (self->watchers.spans);
     buf_clear (&self->watchers.scratch);
+    buf_clear (&self->watchers.reply_cursor);
+    buf_clear (&self->watchers.reply_rest);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -383,6 +383,19 @@ watch_source_end_reply (watch_source_t *source)
 }
 
 void
+watch_source_end_copied_reply (watch_source_t *source, uint64_t next)
+{
+    s_find_changes (source, next);
+    watch_source_end_reply (source);
+}
+
+bool
+watch_source_has_company (const watch_source_t *source)
+{
+    return source->feed && source->home->watchers > 1;
+}
+
+void
 watch_source_end_taking (watch_source_t *source)
 {
     if (source->borrows_cursor)

@@ -69,6 +69,13 @@ watch_source_pop (watch_source_t *source, const watch_change_t *change);
 void
 watch_source_end_reply (watch_source_t *source);
 
+//  Ends a reply that was copied from another subscriber, and has its changes before number `next`.
+void
+watch_source_end_copied_reply (watch_source_t *source, uint64_t next);
+//  True if the source has subscribed to a feed, and another watcher has the same filter.
+bool
+watch_source_has_company (const watch_source_t *source);
+
 //  Ends the taking of changes, like the end of a reply, for a watcher that keeps them for a later one.
 void
 watch_source_end_taking (watch_source_t *source);

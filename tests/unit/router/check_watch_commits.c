@@ -269,6 +269,15 @@ TEST (a_crowd_shares_its_rounds)
     for (s_client = 0; s_client < S_CLIENTS; s_client++)
         ck_assert_str_eq (s_got.changes, "put p{a}=1 put p{b}=1");
     ck_assert_uint_lt (s_polls, S_CLIENTS);
+    //  Each gate has held the transaction, so only the next commit's reply is the same for all.
+    ck_assert_uint_eq (forward_stats (s_forward)->copied_replies, 0);
+    for (s_client = 0; s_client < S_CLIENTS; s_client++)
+        ck_assert_int_eq (s_ask (S_WAIT, 100), -1);
+    s_put ("p", "2");
+    s_run (100);
+    ck_assert_uint_eq (forward_stats (s_forward)->copied_replies, S_CLIENTS - 1);
+    s_describe_reply ();
+    s_check_text ("p=2|");
 }
 
 TEST (a_sync_ends_the_request_that_it_replaces)

@@ -79,6 +79,33 @@ TEST_LOOP (an_idle_crowd_polls_like_one_watcher, 0, 2)
     ck_assert (s_all[7].reachable && !s_all[7].more);
 }
 
+TEST (a_reply_is_encoded_once_for_those_that_would_get_the_same)
+{
+    s_gather_crowd (S_CLIENTS, false);
+    s_write ("p", "1");
+    s_run (0);
+    ck_assert_uint_eq (forward_stats (s_forward)->copied_replies, S_CLIENTS - 1);
+    //  The first client takes one change at a time, and the last one misses a turn.
+    ck_assert_int_eq (s_resume (0, s_all[0].cursor, S_WAIT, 1), -1);
+    for (unsigned client = 1; client < S_CLIENTS - 1; client++)
+        ck_assert_int_eq (s_wait (client), -1);
+    s_write ("p", "2");
+    s_write ("p", "3");
+    s_run (100);
+    ck_assert_str_eq (s_all[0].changes, "put p=2");
+    for (unsigned client = 1; client < S_CLIENTS - 1; client++) {
+        ck_assert_str_eq (s_all[client].changes, "put p=2 put p=3");
+        ck_assert_int_eq (s_wait (client), -1);
+    }
+    s_write ("p", "4");
+    s_run (100);
+    ck_assert_str_eq (s_all[S_CLIENTS - 2].changes, "put p=4");
+    ck_assert_int_eq (s_wait (0), ZGRID_OK);
+    ck_assert_str_eq (s_all[0].changes, "put p=3 put p=4");
+    ck_assert_int_eq (s_wait (S_CLIENTS - 1), ZGRID_OK);
+    ck_assert_str_eq (s_all[S_CLIENTS - 1].changes, "put p=2 put p=3 put p=4");
+}
+
 TEST_LOOP (the_waits_of_a_crowd_end_together_if_it_allows_early_replies, 0, 2)
 {
     uint64_t asked_at[S_CLIENTS];

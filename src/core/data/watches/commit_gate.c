@@ -365,6 +365,14 @@ commit_gate_state (const commit_gate_t *self)
 }
 
 bool
+commit_gate_is_idle (const commit_gate_t *self)
+{
+    return self->taken == self->added && !s_is_open (self) && self->syncing.state == S_OFF
+           && self->synced_at == UINT64_MAX && !(self->flags & (WATCH_RESUME_OPEN | WATCH_RESUME_SNAPSHOT))
+           && !self->overtaken.size;
+}
+
+bool
 commit_gate_is_overdue (const commit_gate_t *self, uint64_t now)
 {
     const watch_part_t *oldest = TAILQ_FIRST (&self->held.parts);

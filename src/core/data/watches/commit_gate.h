@@ -66,6 +66,10 @@ typedef struct {
 commit_gate_state_t
 commit_gate_state (const commit_gate_t *self);
 
+//  True if it has no parts and waits for nothing. All such gates turn the same changes into the same commits.
+bool
+commit_gate_is_idle (const commit_gate_t *self);
+
 //  True if it holds a change that is older than COMMIT_GATE_OVERDUE_MS.
 bool
 commit_gate_is_overdue (const commit_gate_t *self, uint64_t now);
