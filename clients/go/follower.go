@@ -195,9 +195,10 @@ func (f *follower[V]) step() error {
 	if err := f.apply(&reply); err != nil {
 		return fmt.Errorf("zgrid: cannot follow %.100q in %s: %w", f.prefix, t.source, err)
 	}
+	// With whole commits, a request without a wait catches up with all earlier writes, even while it ends a snapshot.
+	endsSynced := f.snapshot == nil && reply.hasCommits && wait == 0 && reply.confirms()
 	switch {
-	case reply.behind || f.life.Err() != nil:
-	case wasInSnapshot && (!reply.hasCommits || wait > 0): // Otherwise the end of a snapshot waits for all earlier writes
+	case wasInSnapshot && !endsSynced || reply.behind || f.life.Err() != nil:
 	case reply.confirms() && wait > 0 && received.Sub(sent) < followProofAge:
 		f.confirm(received.Add(-followProofAge))
 	case reply.confirms():

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -94,6 +95,48 @@ func TestCommitSpansReplies(t *testing.T) {
 	want(t, "c=7", next(), nil)
 	s.expect("CHANGES").changes(nil, putOf("b", "8"), putOf("c", "9")) // A server without commits
 	want(t, "b=8, c=9", next(), nil)
+}
+
+func TestSnapshotIsFetchedAheadAndItsEndSyncsTheTable(t *testing.T) {
+	s, decoding, proceed := newScript(t), make(chan int, 1), make(chan struct{})
+	table := must(MapOf[int](s.grid, "m", With(gatedCodec{decoding, proceed})).Follow("", nil))
+	s.expect("CHANGES").changes(map[string]any{"snapshot": true, "more": true, "ends": []any{}}, putOf("a", "1"))
+	receive(t, decoding)
+	rest := s.expect("CHANGES")
+	close(proceed)
+	rest.changes(map[string]any{"reachable": true, "ends": []any{1}}, expiryOf("b"))
+	s.expect("CHANGES")
+	want(t, []any{false, 1}, []any{table.Stale(), table.Len()}, nil)
+}
+
+// gatedCodec announces each value that it decodes, and waits for permission.
+type gatedCodec struct {
+	decoding chan<- int
+	proceed  <-chan struct{}
+}
+
+func (gatedCodec) Name() string                { return "gated" }
+func (gatedCodec) Marshal(any) ([]byte, error) { return nil, errors.ErrUnsupported }
+
+func (c gatedCodec) Unmarshal(data []byte, _ any) error {
+	c.decoding <- len(data)
+	<-c.proceed
+	return nil
+}
+
+func TestCommitsGoOnAfterACallbackEndsItsGoroutine(t *testing.T) {
+	s, seen := newScript(t), make(chan string, 10)
+	must(MapOf[int](s.grid, "m").Follow("", func(change TableChange[int]) {
+		seen <- change.Key
+		runtime.Goexit()
+	}, OnCommit(func([]TableChange[int]) {
+		seen <- "|"
+		runtime.Goexit()
+	})))
+	s.expect("CHANGES").changes(endsAt(0, 2, 3), putOf("a", "1"), putOf("b", "2"), putOf("c", "3"))
+	s.expect("CHANGES")
+	want(t, "ab|c|", receive(t, seen)+receive(t, seen)+receive(t, seen)+receive(t, seen)+receive(t, seen), nil)
+	want(t, 0, len(seen), nil)
 }
 
 func TestOnChangeSeesTheWholeCommit(t *testing.T) {
