@@ -698,8 +698,8 @@ s_may_announce (const forward_record_t *record)
 
 //  After TIMEOUT or MAYBE, the records of a Redis connection that have waited for this one fail too. After
 //  UNAVAILABLE, those that may announce its data do, with the same error. If the whole partition is
-//  unavailable, so do all writes, because the gateway may close the connection instead of reporting the error.
-//  A later write must then not succeed alone when the partition returns.
+//  unavailable, so do all writes, because the gateway may close the connection instead of reporting the
+//  error. A later write must then not succeed alone when the partition returns.
 //  They end through their timers, because the caller may be walking through a list of them.
 static void
 s_cancel_dependents (forward_t *self, const forward_record_t *failed, unsigned status, const char *text,

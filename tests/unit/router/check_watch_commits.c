@@ -46,7 +46,7 @@ s_describe_rows (mp_reader_t *reader)
 {
     uint32_t count;
     bytes_t name;
-    mp_token_t token;
+    mp_token_t token = { .integer = 0 };
     ck_assert (mp_map (reader, &count) && count == 4);
     while (mp_bytes (reader, &name) && mp_next (reader, &token) && token.kind == MP_BOOL)
         if (token.integer)
