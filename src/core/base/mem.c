@@ -26,12 +26,6 @@ s_refused (void)
 }
 
 void *
-mem_alloc (size_t size)
-{
-    return s_refused () ? NULL : malloc (size);
-}
-
-void *
 mem_alloc_zero (size_t count, size_t size)
 {
     return s_refused () ? NULL : calloc (count, size);
@@ -46,6 +40,12 @@ s_resize_huge (void *block, size_t size)
     if (resized)
         mem_enlarge_pages ((void *) ((uintptr_t) resized - lead), lead + size);
     return resized;
+}
+
+void *
+mem_alloc (size_t size)
+{
+    return s_refused () ? NULL : size < S_HUGE_MIN ? malloc (size) : s_resize_huge (NULL, size);
 }
 
 void *

@@ -267,14 +267,30 @@ pages_add_node (pages_t *self, bytes_t content)
     return s_create (self, (page_view_t) { .number = s_next_number (self) }, &content, 1, PAGE_ROOM);
 }
 
+static bool
+s_is_lasting (const pages_t *self, bytes_t part)
+{
+    bytes_t lasting = self->source.lasting;
+    uintptr_t offset = (uintptr_t) part.data - (uintptr_t) lasting.data;
+    return offset < lasting.size && part.size <= lasting.size - offset;
+}
+
 tree_page_t *
 pages_add_blob (pages_t *self, const bytes_t *parts, size_t count, const page_view_t *replaced)
 {
     size_t size = 0;
     for (size_t at = 0; at < count; at++)
         size += parts[at].size;
-    return s_create (self, replaced ? *replaced : (page_view_t) { .number = s_next_number (self) }, parts,
-                     count, size);
+    page_view_t view = replaced ? *replaced : (page_view_t) { .number = s_next_number (self) };
+    if (count != 1 || !s_is_lasting (self, parts[0]))
+        return s_create (self, view, parts, count, size);
+    self->memory += size; // The limit also bounds the log entry
+    tree_page_t *page = s_create (self, view, NULL, 0, 0);
+    if (page) {
+        page->view.data = parts[0].data;
+        page->view.size = size;
+    }
+    return page;
 }
 
 bool

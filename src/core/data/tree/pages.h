@@ -105,6 +105,7 @@ typedef struct {
     uint8_t id[PAGES_ID_SIZE]; // Used if the collection has none yet. Must be unique within the slot
     uint64_t seed;             // Used if the collection is new
     size_t memory_max;         // For all changed pages together
+    bytes_t lasting;           // Memory that outlives the changes, so a blob within it needs no copy
     int64_t *budget;           // Work that is left, in items read; below 0, commands fail. May be NULL
     bool allows_stale_index;   // All members can read HEAD_INDEX_STATE
     bool allows_groups;        // The cluster has FEATURE_CONSUMER_GROUPS

@@ -134,6 +134,7 @@ draft_begin (tree_draft_t *self, storage_t *storage, partition_t *part, bytes_t 
     source->read = s_read;
     source->note_subtree = NULL;
     source->arg = self;
+    source->lasting = s_nothing;
     source->budget = storage->sandbox.budget;
     source->is_rehearsal = storage->sandbox.read_node != NULL;
     uint64_t level = storage->sandbox.level ? *storage->sandbox.level : storage_level (storage);

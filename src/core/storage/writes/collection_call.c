@@ -47,6 +47,8 @@ call_prepare_command (op_context_t *call, collection_op_t *op)
     op->reply = &call->storage->commands->result;
     buf_trim (op->reply, COMMAND_BUFFER_KEEP);
     call_prepare_draft (call, op, &call->storage->companions->draft);
+    if (call->request->value.kind == VALUE_TREE) // This draft is stored or discarded during the request
+        op->pages->source.lasting = call->request->value.bytes;
 }
 
 //  A script that lacks a node will be repeated. Until then it continues as if the collection were empty, to

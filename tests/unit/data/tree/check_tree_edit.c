@@ -291,3 +291,27 @@ TEST_LOOP (many_changes_share_a_commit, 0, 2)
     s_count = 0;
     s_end ();
 }
+
+TEST (only_a_blob_within_lasting_memory_is_not_copied)
+{
+    static const uint8_t memory[3000];
+    const bytes_t inside = bytes_of (memory + 1000, 1000);
+    const bytes_t others[] = { bytes_of (memory + 999, 1000), bytes_of (memory + 1001, 1000) };
+    s_begin (1);
+    s_pages.source.lasting = inside;
+    const tree_page_t *blob = pages_add_blob (&s_pages, &inside, 1, NULL);
+    ck_assert (blob->view.data == inside.data && blob->view.size == inside.size);
+    for (size_t at = 0; at < 2; at++) {
+        blob = pages_add_blob (&s_pages, &others[at], 1, NULL);
+        ck_assert (blob->view.data == blob->bytes && blob->view.size == others[at].size);
+    }
+    blob = pages_add_blob (&s_pages, (const bytes_t[]) { inside, inside }, 2, NULL);
+    ck_assert (blob->view.data == blob->bytes && blob->view.size == 2 * inside.size);
+
+    //  It still counts toward the limit on changes.
+    s_pages.source.memory_max = s_pages.memory + inside.size - 1;
+    ck_assert_ptr_null (pages_add_blob (&s_pages, &inside, 1, NULL));
+    ck_assert_int_eq (s_pages.status, PAGES_TOO_LARGE);
+    free (s_nodes);
+    pages_clear (&s_pages);
+}
