@@ -13,6 +13,7 @@ EXTRA_DIST += tests/system/c_library_user.c
 #  The daemon and the tool
 TOOL_TESTS = tests/system/check_zgridd.sh tests/system/check_zgrid.sh tests/system/check_zgrid_cluster.sh tests/system/check_key_events.sh tests/system/check_stats.sh \
     tests/system/check_tools.py tests/system/check_files.py tests/system/check_keys.sh tests/system/check_one_port.py \
+    tests/system/check_crowds.py \
     tests/system/check_shell.py tests/system/check_zeromq.py tests/system/check_packages.sh tests/system/check_demo.py tests/system/check_cluster_keys.py tests/system/check_keys_on.py tests/system/check_strangers.py tests/system/check_users.py tests/system/check_tls.py \
     tests/system/check_subscribers.py
 dist_check_SCRIPTS += $(TOOL_TESTS)

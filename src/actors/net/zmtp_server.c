@@ -133,8 +133,7 @@ s_mark (zmtp_server_t *self, conn_t *conn)
     self->changed = conn;
 }
 
-//  It is closed at the end of the turn, so pointers to it stay valid until then.
-//  Returns false.
+//  It is closed at the end of the turn, so pointers to it stay valid until then. Returns false.
 static bool
 s_break (zmtp_server_t *self, conn_t *conn)
 {
@@ -682,11 +681,12 @@ s_handle_events (zmtp_server_t *self, conn_t *conn, uint32_t events)
         zmtp_conn_skip (&conn->zmtp);
 }
 
-bool
-zmtp_server_has_more (zmtp_server_t *self)
+zmtp_server_rest_t
+zmtp_server_rest (zmtp_server_t *self)
 {
     conn_t *conn = self->current;
-    return conn && !conn->broken && s_scan (self, conn, true);
+    bool has_bytes = conn && !conn->broken && zmtp_conn_has_partial (&conn->zmtp);
+    return !has_bytes ? ZMTP_REST_NONE : s_scan (self, conn, true) ? ZMTP_REST_MESSAGE : ZMTP_REST_PART;
 }
 
 bool

@@ -106,9 +106,11 @@ zmtp_server_source (zmtp_server_t *self);
 bool
 zmtp_server_receive (zmtp_server_t *self, multipart_t *message, uint64_t now);
 
-//  True if the next message is complete, and of the same connection as the last one, which stays valid.
-bool
-zmtp_server_has_more (zmtp_server_t *self);
+typedef enum { ZMTP_REST_NONE, ZMTP_REST_PART, ZMTP_REST_MESSAGE } zmtp_server_rest_t;
+
+//  Tells what has arrived behind the last message on its connection. That message stays valid.
+zmtp_server_rest_t
+zmtp_server_rest (zmtp_server_t *self);
 
 //  Stops reading a client's socket. Messages that were already read are still received.
 void

@@ -229,7 +229,7 @@ s_receive_client (router_t *self, bool plain)
     client_msg_t message;
     client_socket_step_t step = client_socket_receive (self->clients, plain, &message, self->now);
     if (step == CLIENT_SOCKET_TAKEN && plain)
-        router_handle_series (self, &message);
+        router_handle_plain (self, &message);
     else if (step == CLIENT_SOCKET_TAKEN)
         router_handle (self, &message);
     return step != CLIENT_SOCKET_EMPTY;

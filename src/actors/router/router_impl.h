@@ -71,7 +71,8 @@ typedef struct router {
     router_batch_t batches[VIEW_ACTORS_MAX];
     uint64_t batched, unflushed; // One bit for each that has a batch, and that needs storage_actor_flush
     buf_t with;                  // The WITH records of the present message, as request_t
-    buf_t series;                // The bodies of the present series
+    buf_t series;                // The bodies of the present series or crowd
+    uint64_t gather_at;          // No crowd is gathered before this time
     buf_t joined, unexecuted, single; // Bodies that router_execute.c builds
     storage_output_t output;
     uint64_t held;  // Executed messages of clients whose replies wait for a commit
@@ -106,9 +107,9 @@ typedef struct router {
 //  Executes a client's message if possible, and dispatches it otherwise. The gateway's have an empty route.
 void
 router_handle (router_t *self, const client_msg_t *message);
-//  The same for a message over TCP or ipc, together with those that were read with it.
+//  The same for a message over TCP or ipc, together with others that have arrived.
 void
-router_handle_series (router_t *self, client_msg_t *message);
+router_handle_plain (router_t *self, client_msg_t *message);
 
 //  router_dispatch.c
 

@@ -600,7 +600,13 @@ client_socket_audit (void *client_socket, const request_t *request)
 bool
 client_socket_has_more (client_socket_t *self)
 {
-    return zmtp_server_has_more (self->server);
+    return zmtp_server_rest (self->server) == ZMTP_REST_MESSAGE;
+}
+
+bool
+client_socket_is_consumed (client_socket_t *self)
+{
+    return zmtp_server_rest (self->server) == ZMTP_REST_NONE;
 }
 
 static backpressure_sent_t
@@ -612,6 +618,15 @@ s_send_frames (client_socket_t *self, bytes_t route, const bytes_t *frames, size
     return code == 0 ? BACKPRESSURE_SENT : code == EAGAIN ? BACKPRESSURE_FULL : BACKPRESSURE_GONE;
 }
 
+//  Most replies go to the sender of the present message, which saves a lookup.
+static inline client_stat_t *
+s_find_recipient (const client_socket_t *self, bytes_t route)
+{
+    if (self->sender && bytes_equal (bytes_of (self->sender->route, self->sender->route_size), route))
+        return self->sender;
+    return self->client_stats ? client_stats_find (self->client_stats, route) : NULL;
+}
+
 static backpressure_sent_t
 s_send (void *arg, bytes_t route, const bytes_t *frames, size_t count)
 {
@@ -621,7 +636,7 @@ s_send (void *arg, bytes_t route, const bytes_t *frames, size_t count)
     for (size_t at = 0; at < count && sent == BACKPRESSURE_SENT; at++)
         bytes += frames[at].size;
     self->counters->bytes_out += bytes;
-    client_stat_t *client = self->client_stats ? client_stats_find (self->client_stats, route) : NULL;
+    client_stat_t *client = s_find_recipient (self, route);
     if (client)
         client->bytes_out += bytes;
     return sent;
@@ -732,6 +747,12 @@ client_socket_records (client_socket_t *self, uint64_t records)
 {
     if (self->sender)
         self->sender->records += records;
+}
+
+void
+client_socket_select (client_socket_t *self, const client_stat_t *sender)
+{
+    self->sender = (client_stat_t *) (uintptr_t) sender;
 }
 
 void

@@ -121,9 +121,14 @@ typedef enum {
 client_socket_step_t
 client_socket_receive (client_socket_t *self, bool plain, client_msg_t *arrival, uint64_t now);
 
-//  As zmtp_server_has_more.
+//  True if the next message is complete, and of the same connection as the last one, which stays valid.
 bool
 client_socket_has_more (client_socket_t *self);
+
+//  True if nothing has arrived behind the last message on its connection. Otherwise the next
+//  client_socket_receive may close that connection for an oversized frame before the message is answered.
+bool
+client_socket_is_consumed (client_socket_t *self);
 
 //  Sends a reply with some records; queues it, or drops and counts it, if the client is slow. frames: body
 //  and attachments; envelope is sent before them.
@@ -172,6 +177,10 @@ client_socket_permits (void *arg, bytes_t route, uint32_t rights, bytes_t name, 
 //  For statistics: the number of records in the last message.
 void
 client_socket_records (client_socket_t *self, uint64_t records);
+
+//  For statistics: treats an earlier message of this turn, which had this sender, as the last one.
+void
+client_socket_select (client_socket_t *self, const client_stat_t *sender);
 
 //  Changes a client's number of requests in flight.
 void

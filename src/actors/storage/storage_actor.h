@@ -41,6 +41,7 @@
 #include "actors/pubsub/pubsub_actor.h"
 #include "actors/rebalancer/rebalancer_actor.h"
 #include "cluster/health/link_traffic.h"
+#include "monitoring/statistics/op_stats.h"
 #include "protocol/size_ceilings.h"
 
 //  Maximum size of messages between storage actors. Most are small (see storage_flush), but a value of an AP
@@ -99,6 +100,9 @@ typedef struct {
     bool stops;  // When the reply is full, the remaining records are left unexecuted instead of refused
     const bytes_t *before;
     size_t before_count;
+    //  The sender of each record, if they come from different clients. A delayed reply could not be divided
+    //  among them, so an actor whose replies may have to wait returns EXECUTE_BUSY.
+    const op_stats_client_t *clients;
 } reply_route_t;
 
 //  HELD: the reply follows after a commit. BUSY: nothing was executed, and the message has to be sent.

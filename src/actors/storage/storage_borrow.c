@@ -29,9 +29,12 @@ s_execute (storage_actor_t *self, bytes_t client, const client_msg_t *message, c
     if (self->op_stats) {
         op_stats_begin (self->op_stats, client);
         self->op_stats->sender = message->sender;
+        self->op_stats->clients = back->clients;
         self->op_stats->is_forwarded = back->way == REPLY_TO_ROUTER && client.size == 0;
     }
     execute_outcome_t outcome = storage_actor_execute (self, message, moment, back, output);
+    if (self->op_stats) // Resumed requests are executed without op_stats_begin
+        self->op_stats->clients = NULL;
     storage_actor_read_feed (self);
     storage_turn (self->storage, self->now);
     self->counters->borrowed += output->records;
@@ -50,7 +53,7 @@ storage_actor_execute_for_router (actor_t *actor, bytes_t client, const client_m
     storage_actor_t *self = actor_borrow (actor, S_ROUTER_WAIT_NS);
     if (!self)
         return outcome;
-    if (self->serving) {
+    if (self->serving && (!back->clients || storage_is_alone (self->storage))) {
         timestamps_t moment = s_read_clocks (self);
         outcome = s_execute (self, client, message, &moment, back, output);
         self->flush_due = true;

@@ -418,6 +418,7 @@ s_slow (storage_t *self, const request_batch_t *batch, const s_item_t *items, un
                                  .bytes_out = largest->bytes_out,
                                  .map = largest->request.map,
                                  .key = largest->request.key };
+    op_stats_choose_client (self->op_stats, batch->records - count + (size_t) (largest - items));
     op_stats_slow (self->op_stats, &record, took, group, batch->moment.wall);
 }
 

@@ -84,6 +84,7 @@ op_stats_begin (op_stats_t *self, bytes_t client)
     self->began = self->lapped = self->config.clock ();
     self->client = client;
     self->sender = NULL;
+    self->clients = NULL;
     self->is_forwarded = false;
 }
 

@@ -38,6 +38,11 @@ typedef struct {
 } op_tally_t;
 
 typedef struct {
+    bytes_t route;
+    const client_stat_t *sender; // NULL: unknown
+} op_stats_client_t;
+
+typedef struct {
     op_stats_config_t config;
     op_stats_op_t ops[OP_LIMIT];
     histogram_t *execute[OP_LIMIT]; // NULL: not used yet, or out of memory
@@ -55,6 +60,7 @@ typedef struct {
     //  The owner may set these after op_stats_begin.
     const client_stat_t *sender; // NULL: unknown
     bool is_forwarded;           // By a router, which logs slow requests itself
+    const op_stats_client_t *clients; // One for each record, if they come from different clients; or NULL
 } op_stats_t;
 
 //  Consecutive records of one operation in a group.
@@ -86,6 +92,16 @@ uint64_t
 //  Logs a slow record; sets its at, took, group and sender.
 void
     op_stats_slow (op_stats_t *self, slow_log_record_t *record, uint64_t took, uint32_t group, uint64_t wall);
+
+//  Makes op_stats_slow name the client that sent the record with this index.
+static inline void
+op_stats_choose_client (op_stats_t *self, size_t index)
+{
+    if (!self->clients)
+        return;
+    self->client = self->clients[index].route;
+    self->sender = self->clients[index].sender;
+}
 
 //  The reply to the message is being sent.
 void
