@@ -294,11 +294,13 @@ class Store:
             keys = [key for key in keys if options["type"] == (b"list" if entries[key].is_list else b"string")]
         if 35 in self.wrong:
             keys += keys[:1]
-        page = (
-            [part for key in keys for part in (key, None if entries[key].is_list else entries[key].value)]
-            if "withvalues" in options and 36 not in self.wrong
-            else keys
-        )
+        page = []
+        for key in keys:
+            page.append(key)
+            if "withvalues" in options and 36 not in self.wrong:
+                page.append(None if entries[key].is_list else entries[key].value)
+            if "withversions" in options:
+                page.append(entries[key].version)
         return OK, page, 0, {"cursor": at + 1 if at + 1 < len(ordered) else 0}
 
     def size(self, name, partitions):

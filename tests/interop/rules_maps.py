@@ -133,6 +133,14 @@ def globs(server):
         and len(found) == 2 * len(keys),
         "withvalues: %r" % found,
     )
+    versions = {key: peer.ask("GET", name, key).version for key in keys}
+    found = scan(peer, name, withversions=True)
+    check(sorted(zip(found[::2], found[1::2])) == sorted(versions.items()), "withversions: %r" % found)
+    found = scan(peer, name, withvalues=True, withversions=True)
+    check(
+        sorted(zip(found[::3], found[1::3], found[2::3])) == sorted((key, key + b"!", versions[key]) for key in keys),
+        "withvalues and withversions: %r" % found,
+    )
     for glob, wanted in (
         (b"*", keys),
         (b"ap*", [b"apple", b"apricot"]),

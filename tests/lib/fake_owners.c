@@ -335,18 +335,23 @@ s_scan (const owners_t *self, const request_t *request, uint32_t partition, cons
         buf_t *out)
 {
     static uint8_t s_value[1 << 20];
-    bool has_values = options->given & OPT_withvalues;
+    bool has_values = options->given & OPT_withvalues, has_versions = options->given & OPT_withversions;
     uint32_t page_at = (uint32_t) options->cursor; // Behind the partition + 1
     bool last = page_at >= self->pages[partition];
     meta_t meta = { .given = META_cursor };
     meta.cursor = last ? 0 : (uint64_t) (partition + 1) << 33 | (page_at + 1);
     buf_t page = BUF_INIT;
-    bool found = last && self->numbers[partition];
-    if (found)
+    uint32_t keys = !last            ? 0
+                    : self->is_dense ? (uint32_t) self->numbers[partition]
+                                     : !!self->numbers[partition];
+    for (uint32_t key = 0; key < keys; key++) {
         wire_add_uint (&page, (uint64_t) self->numbers[partition]);
-    if (found && has_values)
-        wire_add_bytes (&page, bytes_of (s_value, self->value_sizes[partition]));
-    wire_reply_array (out, request->id, found ? 1U + has_values : 0, buf_bytes (&page), &meta);
+        if (has_values)
+            wire_add_bytes (&page, bytes_of (s_value, self->value_sizes[partition]));
+        if (has_versions)
+            wire_add_uint (&page, 1);
+    }
+    wire_reply_array (out, request->id, keys * (1U + has_values + has_versions), buf_bytes (&page), &meta);
     buf_clear (&page);
 }
 

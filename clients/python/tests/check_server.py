@@ -143,6 +143,7 @@ def check_mapping(endpoint):
         newer = words.replace("a", "4", version=version)
         assert newer > version and words.entry("a") == ("4", newer)
         raises(zgrid.Conflict, lambda: words.replace("a", "5", version=version))
+        same("entries", {key: words.entry(key) for key in "abc"}, dict(words.entries()))
         del words["a"]
         raises(KeyError, lambda: words["a"])
         raises(KeyError, lambda: words.__delitem__("a"))

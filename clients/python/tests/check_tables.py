@@ -435,6 +435,14 @@ class OldServer(ServerCase):
             self.assertRaisesRegex(zgrid.ServerTooOld, "release 0.7", call, PATIENCE)
         self.assertEqual(len(index), 0)
 
+    def test_entries_reads_versions_key_by_key(self) -> None:
+        users = self.grid.map("users", codec="text")
+        users.update(ann="1", bob="2")
+        users.hash("all").set("ann", "3")
+        entries = dict(users.entries("a*"))
+        self.assertEqual(entries, {"ann": users.entry("ann"), "all": (None, self.grid.request("EXISTS", "users", "all").version)})
+        self.assertGreater(entries["all"].version, 0)
+
     def test_a_plain_table_and_sync_work(self) -> None:
         index = self.grid.map("index")
         with index.keep("a", 0) as me, index.follow() as table:

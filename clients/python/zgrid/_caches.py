@@ -36,7 +36,7 @@ def _request(grid: Grid, operation: str, *arguments: Any, **options: Any) -> Rep
 
 def scan_partition(map: Map, prefix: str, values: bool = False) -> Dict[str, Any]:
     """The keys with a prefix, which must contain a hash tag and no wildcards, each with its bytes or None. It scans only the
-    tag's partition, because Map.scan takes a round trip between servers for every partition."""
+    tag's partition, which takes fewer round trips between servers than Map.scan."""
     partition = slot_of(prefix.encode()) * _request(map._grid, "ROUTES").value["partitions"] // SLOTS
     entries: Dict[str, Any] = {}
     cursor = 0

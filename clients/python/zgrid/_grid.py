@@ -403,6 +403,19 @@ class Map(MutableMapping[Any, Any]):
             yield from items
             more = cursor != 0
 
+    def entries(self, match: Optional[Key] = None, *, regex: Optional[Key] = None) -> Iterator[Tuple[str, Entry]]:
+        """Like scan, but each key comes with its value and version. Before release 0.7, that takes a read of each key."""
+        cursor, more, has_versions = 0, True, True
+        while more:
+            page = self._run(self._plans.entry_page(cursor, match, regex)) if has_versions else None
+            if page is None:
+                has_versions = False
+                after, keys = self._run(self._plans.page(cursor, match, regex, False))
+                page = after, self._run(self._plans.entries([key for key, _ in keys])) if keys else []
+            cursor, items = page
+            yield from items
+            more = cursor != 0
+
     def watch(self, key: Optional[Key] = None, *, prefix: Optional[Key] = None, snapshot: bool = False,
               cursor: Optional[Key] = None) -> Watch:
         """Follows the changes of one key, of the keys with a prefix, or of the whole map. With snapshot, the existing

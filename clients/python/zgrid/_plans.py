@@ -393,12 +393,6 @@ class Plans:
     def page(self, cursor: int, match: Optional[Key], regex: Optional[Key],
              values: bool) -> Plan[Tuple[int, List[Tuple[str, Any]]]]:
         """A part of the map, and the cursor of the next one."""
-        options: Dict[str, Any] = {"cursor": cursor, "count": PAGE, "withvalues": values}
-        if match is not None:
-            options["match"] = bytes_of(match)
-        if regex is not None:
-            options["regex"] = bytes_of(regex)
-
         def result(requests: List[Request]) -> Tuple[int, List[Tuple[str, Any]]]:
             items = first(requests)
             after = (requests[0].meta or {}).get("cursor", 0)
@@ -406,7 +400,42 @@ class Plans:
                 return after, [(text_of(key), None) for key in items]
             return after, [(text_of(key), None if data is None else decode(self.codec, data))  # A collection has no data.
                            for key, data in zip(items[::2], items[1::2])]
-        return [Request(("SCAN", self.name, None, None, options))], result
+        return [self._scan(cursor, match, regex, withvalues=values)], result
+
+    def _scan(self, cursor: int, match: Optional[Key], regex: Optional[Key], **options: Any) -> Request:
+        options = {"cursor": cursor, "count": PAGE, **options}
+        if match is not None:
+            options["match"] = bytes_of(match)
+        if regex is not None:
+            options["regex"] = bytes_of(regex)
+        return Request(("SCAN", self.name, None, None, options))
+
+    def _entry_of(self, data: Optional[bytes], version: int) -> Entry:
+        return Entry(None if data is None else decode(self.codec, data), version)
+
+    def entry_page(self, cursor: int, match: Optional[Key],
+                   regex: Optional[Key]) -> Plan[Optional[Tuple[int, List[Tuple[str, Entry]]]]]:
+        """Like page, but with versions. The result is None if the servers are too old for that."""
+        def result(requests: List[Request]) -> Optional[Tuple[int, List[Tuple[str, Entry]]]]:
+            if requests[0].status in (E.MALFORMED, E.BADOP):  # If the cause is another option, a plain page reports it.
+                return None
+            items, meta = first(requests), requests[0].meta or {}
+            return meta.get("cursor", 0), [(text_of(key), self._entry_of(data, version))
+                                           for key, data, version in zip(items[::3], items[1::3], items[2::3])]
+        return [self._scan(cursor, match, regex, withvalues=True, withversions=True, must=["withversions"])], result
+
+    def entries(self, keys: List[str]) -> Plan[List[Tuple[str, Entry]]]:
+        """Reads what entry_page would return for these keys. GET refuses a collection, so EXISTS provides its version."""
+        def result(requests: List[Request]) -> List[Tuple[str, Entry]]:
+            entries = []
+            for key, read, probe in zip(keys, requests[::2], requests[1::2]):
+                if read.status == E.WRONGTYPE:
+                    if found([probe]):
+                        entries.append((key, Entry(None, probe.version)))
+                elif found([read]):
+                    entries.append((key, self._entry_of(read.value, read.version)))
+            return entries
+        return [self._read(op, key, None) for key in keys for op in ("GET", "EXISTS")], result
 
     def query(self, key: bytes, words: List[Any]) -> Plan[Any]:
         return [Request(("QUERY", self.name, key, words), slot_of(key))], first

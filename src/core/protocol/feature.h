@@ -18,6 +18,7 @@ enum {
     FEATURE_KEPT_FENCES = 7,    // HELD accepts the token of a kept entry
     FEATURE_WHOLE_COMMITS = 7,  // Histories name transactions, and CHANGES has `commits` and `rows`
     FEATURE_RESEND_PROBES = 7,  // SNAP_PROBE, SNAP_GAP, AP_PROBE and AP_DIGEST_PLEASE
+    FEATURE_SCAN_VERSIONS = 7,  // SCAN has the option `withversions`
     FEATURE_START_NONCE = 7, // A member's generation keeps the nonce with which it has asked to be listed
 };
 

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "forward_impl.h"
+#include "protocol/feature.h"
 #include "protocol/op_options.h"
 #include "base/mem.h"
 #include "split.h"
@@ -366,6 +367,7 @@ s_aim_scan (const forward_t *self, forward_record_t *record, const options_t *op
     record->scan.count = (uint16_t) (options->given & OPT_count ? MIN (options->count, SCAN_COUNT_MAX)
                                                                 : SCAN_COUNT);
     record->scan.has_values = options->given & OPT_withvalues;
+    record->scan.has_versions = options->given & OPT_withversions;
     record->scan.is_filtered = options->given & (OPT_match | OPT_regex | OPT_type | OPT_skipkept);
     return true;
 }
@@ -404,6 +406,14 @@ forward_record (forward_t *self, group_t *group, const request_t *request, const
         group_reply_error (group, request->id, ZGRID_MALFORMED, fault);
         return true;
     }
+    //  An older member would ignore the option, and its keys would be taken for versions.
+    if (request->op == OP_SCAN && (options->given & OPT_withversions)
+        && self->view->level < FEATURE_SCAN_VERSIONS) {
+        group_reply_error (
+            group, request->id, ZGRID_BADOP,
+            "the option withversions needs release 0.7; upgrade all members and run `zgrid upgrade finish`");
+        return true;
+    }
     if (request->op == OP_CHANGES) {
         forward_watch_request (self, group, request, options, now);
         return true;
@@ -419,7 +429,10 @@ forward_record (forward_t *self, group_t *group, const request_t *request, const
     bool is_merged = record && record->policy.blocks && record_merge_resend (self, record);
     if (record && record->by_cursor && !s_aim_scan (self, record, options))
         group_reply_error (group, request->id, ZGRID_MALFORMED, "invalid cursor");
-    else if (!is_merged && record && s_place (self, record))
+    else if (record && record->by_cursor && scan_continue_dense (self, record, now)) {
+        record_free (self, record);
+        return true;
+    } else if (!is_merged && record && s_place (self, record))
         return true;
     else if (!is_merged)
         s_busy (self, group, request->id);

@@ -83,7 +83,10 @@ record_moved (forward_t *self, forward_record_t *record, uint32_t target, uint64
         meta.given |= META_owner;
         meta.owner = bytes_str (owner);
     }
-    if (record->sum)
+    if (record->sum && record->sum->scan)
+        record->sum->note_failure (record->sum->scan, record->partition, ZGRID_UNAVAILABLE,
+                                   "the partition has moved");
+    else if (record->sum)
         sum_answer (record->sum, record->partition, NULL);
     else {
         wire_reply (&record->group->replies, record->client_id, ZGRID_MOVED, value_nil (), 0, &meta);

@@ -298,10 +298,6 @@ s_sum_reply (fanout_t *sum)
 void
 sum_answer (fanout_t *sum, uint32_t partition, const reply_t *reply)
 {
-    if (sum->scan) { // Its replies go to scan_answer.
-        sum->note_failure (sum->scan);
-        return;
-    }
     if (reply)
         meta_keep_ignored (reply->meta, &sum->ignored);
     if (!reply) {

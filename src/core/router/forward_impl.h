@@ -81,8 +81,9 @@ typedef struct scan_fill scan_fill_t;
 
 //  SIZE and DESTROY over all partitions.
 typedef struct {
-    scan_fill_t *scan;                    // Set if the records fill a page of SCAN instead,
-    void (*note_failure) (scan_fill_t *); // with the function for one that ends without a reply
+    //  Set if the records fill a page of SCAN instead, with the function for one that ends without a reply.
+    scan_fill_t *scan;
+    void (*note_failure) (scan_fill_t *, uint32_t partition, unsigned status, const char *text);
     group_t *group;
     uint64_t id;
     uint32_t pending;
@@ -239,7 +240,7 @@ struct forward_record {
     uint16_t op;
     struct {
         uint16_t count;
-        bool has_values, is_filtered;
+        bool has_values, has_versions, is_filtered;
     } scan; // The options of a SCAN through all partitions
 
     //  These follow from the request.
@@ -327,10 +328,18 @@ typedef struct {
     uint32_t count, sent_count, spare_count;
 } forward_batches_t;
 
+//  How many partitions the next page of a scan can probably hold, judging by its previous page.
+typedef struct {
+    uint64_t scan;    // A hash of the map, the options and the cursor
+    uint32_t entries; // The average for a partition
+    uint32_t partitions;
+} scan_forecast_t;
+
 //  The state of forward_scan.c.
 typedef struct {
-    uint32_t value_reads;      // Parallel reads with values whose replies are awaited or kept
+    uint32_t value_reads;      // Parallel reads of unknown size whose replies are awaited or kept
     uint64_t serial_until[16]; // By the hash of a map: until then, its values are read partition by partition
+    scan_forecast_t forecasts[64];
 } forward_scans_t;
 
 //  The state of forward_watch.c and watch_feed.c.
@@ -555,6 +564,10 @@ sum_answer (fanout_t *sum, uint32_t partition, const reply_t *reply);
 //  the following partitions to its page, and reply in its place.
 bool
 scan_extend (forward_t *self, const forward_record_t *record, const reply_t *reply, uint64_t now);
+//  Called before such a SCAN is placed. Returns true if it continues a dense map, and other records read its
+//  partition and the following ones in its place.
+bool
+scan_continue_dense (forward_t *self, const forward_record_t *record, uint64_t now);
 //  Takes the reply to one of those records.
 void
 scan_answer (forward_t *self, const forward_record_t *record, const reply_t *reply, uint64_t now);

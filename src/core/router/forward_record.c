@@ -740,6 +740,8 @@ record_fail (forward_t *self, forward_record_t *record, unsigned status, const c
     }
     if (record->done)
         record->done (self, record->owner, status, bytes_of (NULL, 0), text, now);
+    else if (record->sum && record->sum->scan)
+        record->sum->note_failure (record->sum->scan, record->partition, status, text);
     else if (record->sum)
         sum_answer (record->sum, record->partition, NULL);
     else

@@ -4,6 +4,9 @@
 //  partitions for their sizes, and then reads those that are not empty and fit into the page. The page ends
 //  before the first partition that has unread keys, so its cursor is the same as after a visit to each in
 //  turn, and is valid at members of any release.
+//
+//  In a dense map, the partitions have similar sizes. So the router remembers how many fit into a page, and
+//  reads that many as soon as the next page is requested, which then takes one round trip.
 //  SPDX-License-Identifier: MPL-2.0
 #include <sys/param.h>
 
@@ -19,6 +22,7 @@
 #define S_VALUE_READS_MAX 32 // or with values, when each reply may have a megabyte
 #define S_ROUTER_READS 64    // The most reads with values for all scans together, which limits their memory
 #define S_SERIAL_MS 60000    // How long a map is not read in parallel after that has wasted large values
+#define S_DENSE_MIN 8        // With fewer entries in a partition, its size says little about the next one's
 #define S_KEPT_BYTES (4 * SCAN_PAGE_BYTES) // Further replies are dropped, and read again for a later page
 
 typedef struct {
@@ -43,6 +47,8 @@ struct scan_fill {
     size_t received;        // Bytes of keys and values, whether or not they are in the page
     uint32_t examined;      // Entries that count against the option `count`
     uint32_t items;         // In `page`
+    bool is_dense;          // It follows a forecast, so the client's own partition is the first of `parts`
+    bool is_refused;        // That partition has failed, and the client has got the error
     bool is_ended;          // The page takes nothing more, or a request has failed
     buf_t page, replies;
     s_part_t parts[];
@@ -52,9 +58,56 @@ struct scan_fill {
 //  Planning
 
 static uint32_t
-s_keys (const scan_fill_t *self, uint32_t items)
+s_keys (const forward_record_t *record, uint32_t items)
 {
-    return self->read->scan.has_values ? items / 2 : items;
+    return items / (1U + record->scan.has_values + record->scan.has_versions);
+}
+
+static uint64_t
+s_hash_map (const forward_t *router, const forward_record_t *record)
+{
+    mp_reader_t reader = mp_of (bytes_of (record->data, record->elements_size));
+    bytes_t map;
+    return mp_skip (&reader) && mp_bytes (&reader, &map) ? hash_key (&router->secret, map) : 0;
+}
+
+//  Returns the place for the forecast of the page that starts at a partition, and sets *scan to its hash.
+static scan_forecast_t *
+s_find_forecast (forward_t *router, const forward_record_t *record, uint32_t partition, uint64_t *scan)
+{
+    uint64_t page = (uint64_t) partition << 32 | (uint64_t) record->scan.count << 2
+                    | (uint64_t) record->scan.has_values << 1 | record->scan.is_filtered;
+    *scan = hash_mix (s_hash_map (router, record) ^ page);
+    return &router->scans.forecasts[*scan % (sizeof router->scans.forecasts / sizeof (scan_forecast_t))];
+}
+
+//  Plans the page that starts at `next`, from the average entries and bytes of the partitions before it. It
+//  leaves a margin, because a partition that does not fit has to be read again.
+static void
+s_forecast (forward_t *router, const forward_record_t *record, uint32_t next, uint32_t entries, size_t bytes)
+{
+    if (entries < S_DENSE_MIN || next >= router->view->partitions)
+        return;
+    size_t partitions = MIN ((size_t) record->scan.count * 15 / 16 / entries,
+                             (size_t) SCAN_PAGE_BYTES * 15 / 16 / (bytes + 1));
+    uint64_t scan;
+    scan_forecast_t *forecast = s_find_forecast (router, record, next, &scan);
+    if (partitions > 1)
+        *forecast = (scan_forecast_t) { scan, entries, (uint32_t) partitions };
+}
+
+static void
+s_forecast_next_page (const scan_fill_t *self)
+{
+    uint64_t entries = 0, bytes = 0;
+    for (const s_part_t *part = self->parts; part < self->parts + self->done; part++) {
+        //  A filter hides how many entries were examined.
+        entries += self->read->scan.is_filtered ? part->entries : s_keys (self->read, part->items);
+        bytes += part->size;
+    }
+    if (self->done && !self->cursor)
+        s_forecast (self->router, self->read, self->first + self->done, (uint32_t) (entries / self->done),
+                    (size_t) (bytes / self->done));
 }
 
 //  Returns how many more entries fit into a page, judging by the size of the keys that it has.
@@ -69,7 +122,7 @@ s_room (uint32_t count, uint32_t examined, uint32_t keys, size_t bytes)
 static uint32_t
 s_page_room (const scan_fill_t *self)
 {
-    return s_room (self->read->scan.count, self->examined, s_keys (self, self->items), self->page.size);
+    return s_room (self->read->scan.count, self->examined, s_keys (self->read, self->items), self->page.size);
 }
 
 //  Moves the partitions that are empty or were read into the page, in their order.
@@ -82,7 +135,7 @@ s_extend_page (scan_fill_t *self)
             continue;
         if (!part->is_read)
             return;
-        bool fits = s_keys (self, self->items + part->items) <= self->read->scan.count
+        bool fits = s_keys (self->read, self->items + part->items) <= self->read->scan.count
                     && self->page.size + part->size <= SCAN_PAGE_BYTES;
         if (self->items && !fits) {
             self->is_ended = true;
@@ -118,7 +171,7 @@ s_place (forward_t *router, const forward_record_t *model, fanout_t *sum, uint64
     record->partition = position.partition;
     record->cursor = position.cursor;
     record->deadline = deadline;
-    record->arrived = sum ? 0 : model->arrived;
+    record->arrived = deadline == model->deadline ? model->arrived : 0;
     if (batches_make_way (router, record, record->partition) && record_place (router, record))
         return true;
     record_free (router, record);
@@ -129,8 +182,9 @@ s_place (forward_t *router, const forward_record_t *model, fanout_t *sum, uint64
 static bool
 s_ask (forward_t *router, scan_fill_t *self, const forward_record_t *model, uint32_t index)
 {
+    uint64_t deadline = self->is_dense && index == 0 ? model->deadline : self->until;
     bool is_placed = router->count < router->config.records_max / 2
-                     && s_place (router, model, &self->sum, split_start (self->first + index), self->until);
+                     && s_place (router, model, &self->sum, split_start (self->first + index), deadline);
     self->sum.pending += is_placed;
     return is_placed;
 }
@@ -175,9 +229,7 @@ s_ask_for_keys (forward_t *router, scan_fill_t *self)
 static uint64_t *
 s_serial_until (forward_t *router, const forward_record_t *record)
 {
-    mp_reader_t reader = mp_of (bytes_of (record->data, record->elements_size));
-    bytes_t map;
-    uint64_t hash = mp_skip (&reader) && mp_bytes (&reader, &map) ? hash_key (&router->secret, map) : 0;
+    uint64_t hash = s_hash_map (router, record);
     return &router->scans.serial_until[hash % (sizeof router->scans.serial_until / sizeof (uint64_t))];
 }
 
@@ -214,6 +266,8 @@ s_reply (scan_fill_t *self)
     meta_t meta = { .given = META_cursor | (self->sum.ignored.size ? META_ignored : 0),
                     .cursor = s_next_cursor (self),
                     .ignored = buf_bytes (&self->sum.ignored) };
+    if (self->is_refused)
+        return;
     if (self->page.failed)
         wire_reply_error (&group->replies, self->sum.id, ZGRID_NOMEM, "out of memory");
     else
@@ -230,7 +284,7 @@ s_continue (forward_t *router, scan_fill_t *self, uint64_t now)
     //  Sizes count entries, so large values among small ones are only noticed when they do not fit.
     if (self->received > self->page.size + SCAN_PAGE_BYTES / 2)
         *s_serial_until (router, self->read) = now + S_SERIAL_MS;
-    if (!self->is_ended && now < self->until) {
+    if (!self->is_dense && !self->is_ended && now < self->until) {
         if (self->done < self->sized)
             s_ask_for_keys (router, self);
         else
@@ -238,8 +292,9 @@ s_continue (forward_t *router, scan_fill_t *self, uint64_t now)
     }
     if (self->sum.pending)
         return;
+    s_forecast_next_page (self);
     uint64_t cursor = s_next_cursor (self);
-    bool is_skipped = self->items == 0 && cursor && now < self->read->skip_until
+    bool is_skipped = !self->is_dense && self->items == 0 && cursor && now < self->read->skip_until
                       && s_place (router, self->read, NULL, cursor, self->read->deadline);
     if (!is_skipped)
         s_reply (self);
@@ -267,7 +322,9 @@ s_keep_keys (scan_fill_t *self, s_part_t *part, const reply_t *reply)
 {
     bytes_t rest;
     self->received += reply->value.kind == VALUE_TREE ? reply->value.bytes.size : 0;
-    if (self->replies.size >= S_KEPT_BYTES || !s_open_page (reply, &part->items, &rest, &part->cursor))
+    bool is_needed = self->is_dense && part == self->parts; // Without it the page would make no progress.
+    if ((self->replies.size >= S_KEPT_BYTES && !is_needed)
+        || !s_open_page (reply, &part->items, &rest, &part->cursor))
         return false;
     part->offset = (uint32_t) self->replies.size;
     part->size = (uint32_t) rest.size;
@@ -276,13 +333,33 @@ s_keep_keys (scan_fill_t *self, s_part_t *part, const reply_t *reply)
     return part->is_read;
 }
 
+//  Takes the reply for the partition at the client's cursor. An error is the reply to the client's request.
+static void
+s_keep_first_keys (scan_fill_t *self, const reply_t *reply)
+{
+    meta_t meta;
+    meta_keep_ignored (reply->meta, &self->sum.ignored);
+    if (s_keep_keys (self, self->parts, reply))
+        return;
+    if (reply->status == ZGRID_OK)
+        group_reply_error (self->sum.group, self->sum.id, ZGRID_NOMEM, "out of memory");
+    else {
+        wire_reply (&self->sum.group->replies, self->sum.id, reply->status, reply->value, reply->version,
+                    meta_decode (reply->meta, &meta) ? &meta : NULL);
+        self->sum.group->said++;
+    }
+    self->is_refused = true;
+}
+
 //  An error ends the page before its partition. The next page starts there, and then reports it.
 void
 scan_answer (forward_t *router, const forward_record_t *record, const reply_t *reply, uint64_t now)
 {
     scan_fill_t *self = record->sum->scan;
     s_part_t *part = &self->parts[record->partition - self->first];
-    if (record->op == OP_SCAN)
+    if (self->is_dense && part == self->parts)
+        s_keep_first_keys (self, reply);
+    else if (record->op == OP_SCAN)
         self->is_ended |= !s_keep_keys (self, part, reply);
     else if (reply->status == ZGRID_OK && reply->value.kind == VALUE_INT)
         part->entries = (uint32_t) MIN ((uint64_t) reply->value.integer, UINT32_MAX);
@@ -292,8 +369,12 @@ scan_answer (forward_t *router, const forward_record_t *record, const reply_t *r
 
 //  A failure can occur during a walk through the records, so it must not add any.
 static void
-s_note_failure (scan_fill_t *self)
+s_note_failure (scan_fill_t *self, uint32_t partition, unsigned status, const char *text)
 {
+    if (self->is_dense && partition == self->first) {
+        group_reply_error (self->sum.group, self->sum.id, status, text);
+        self->is_refused = true;
+    }
     if (--self->sum.pending)
         return;
     s_extend_page (self);
@@ -349,27 +430,13 @@ s_may_extend (const forward_record_t *record)
            && !record->after && !record->group->step;
 }
 
-bool
-scan_extend (forward_t *router, const forward_record_t *record, const reply_t *reply, uint64_t now)
+//  Returns a page that covers `count` partitions from `first` on, or NULL without memory.
+static scan_fill_t *
+s_new (forward_t *router, const forward_record_t *record, uint32_t first, uint32_t count, uint64_t now)
 {
-    uint32_t items, first = record->partition + 1,
-                    count = MIN (router->view->partitions - first, S_PARTS_MAX);
-    uint64_t cursor;
-    bytes_t rest;
-    //  Only a partition that was read from its start to its end shows that the map is sparse.
-    if (count < S_SIZES_MIN || now >= record->deadline || !s_may_extend (record)
-        || (record->cursor && record->cursor != split_start (record->partition))
-        || !s_open_page (reply, &items, &rest, &cursor) || cursor)
-        return false;
-    if (record->scan.has_values
-        && (router->scans.value_reads == S_ROUTER_READS || now < *s_serial_until (router, record)))
-        return false;
-    uint32_t keys = record->scan.has_values ? items / 2 : items;
-    if (s_room (record->scan.count, keys, keys, rest.size) / (keys + 1) < S_SIZES_MIN)
-        return false;
     scan_fill_t *self = mem_alloc_zero (1, sizeof *self + count * sizeof (s_part_t));
     if (!self)
-        return false;
+        return NULL;
     self->sum = (fanout_t) {
         .group = record->group, .id = record->client_id, .partitions = router->view->partitions, .scan = self
     };
@@ -378,14 +445,72 @@ scan_extend (forward_t *router, const forward_record_t *record, const reply_t *r
     self->size = s_new_model (record, OP_SIZE);
     self->until = now + (record->deadline - now + 1) / 2;
     self->router = router;
-    self->received = rest.size;
     self->first = first;
     self->count = count;
+    if (self->read && self->size)
+        return self;
+    s_destroy (self);
+    return NULL;
+}
+
+bool
+scan_continue_dense (forward_t *router, const forward_record_t *record, uint64_t now)
+{
+    if (record->cursor != split_start (record->partition) || now >= record->deadline
+        || !s_may_extend (record))
+        return false;
+    uint64_t scan;
+    scan_forecast_t *forecast = s_find_forecast (router, record, record->partition, &scan);
+    if (forecast->scan != scan || now < *s_serial_until (router, record))
+        return false;
+    //  The forecast may be wrong, so even a read without values can return a megabyte.
+    uint32_t count = MIN (MIN (forecast->partitions, router->view->partitions - record->partition),
+                          MIN (S_VALUE_READS_MAX, S_ROUTER_READS - router->scans.value_reads));
+    scan_fill_t *self = count > 1 ? s_new (router, record, record->partition, count, now) : NULL;
+    if (!self)
+        return false;
+    self->is_dense = true;
+    while (self->sized < count && s_ask (router, self, self->read, self->sized))
+        self->parts[self->sized++].entries = forecast->entries;
+    *forecast = (scan_forecast_t) { 0 };
+    self->value_reads = self->sized;
+    router->scans.value_reads += self->sized;
+    if (self->sum.pending)
+        return true;
+    s_destroy (self);
+    return false;
+}
+
+bool
+scan_extend (forward_t *router, const forward_record_t *record, const reply_t *reply, uint64_t now)
+{
+    uint32_t items, first = record->partition + 1,
+                    count = MIN (router->view->partitions - first, S_PARTS_MAX);
+    uint64_t cursor;
+    bytes_t rest;
+    //  Only a partition that was read from its start to its end shows that the map is sparse.
+    if (now >= record->deadline || !s_may_extend (record)
+        || (record->cursor && record->cursor != split_start (record->partition))
+        || !s_open_page (reply, &items, &rest, &cursor) || cursor)
+        return false;
+    if (record->scan.has_values
+        && (router->scans.value_reads == S_ROUTER_READS || now < *s_serial_until (router, record)))
+        return false;
+    uint32_t keys = s_keys (record, items);
+    if (count < S_SIZES_MIN
+        || s_room (record->scan.count, keys, keys, rest.size) / (keys + 1) < S_SIZES_MIN) {
+        s_forecast (router, record, first, keys, rest.size);
+        return false;
+    }
+    scan_fill_t *self = s_new (router, record, first, count, now);
+    if (!self)
+        return false;
+    self->received = rest.size;
     self->examined = keys;
     self->items = items;
     buf_add (&self->page, rest.data, rest.size);
     meta_keep_ignored (reply->meta, &self->sum.ignored);
-    if (self->read && self->size && !self->page.failed)
+    if (!self->page.failed)
         s_ask_for_sizes (router, self);
     if (self->sum.pending)
         return true;

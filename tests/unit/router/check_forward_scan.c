@@ -146,3 +146,84 @@ TEST (concurrent_scans_share_a_limit_for_reads_with_values)
     ck_assert_uint_eq (owners_answer (net, "ann", SCANS + 1)->cursor, 0);
     net_all_gone ();
 }
+
+TEST (versions_do_not_count_as_keys)
+{
+    options_t options = { .given = OPT_withvalues | OPT_withversions | OPT_count, .count = 20 };
+    s_fill_all ();
+    owners_ask (net, "ann", 1, OP_SCAN, 0, 0, &options);
+    owners_run (net);
+    ck_assert_uint_eq (owners_answer (net, "ann", 1)->count, 3 * OWNERS_PARTITIONS);
+    options.count = 9;
+    owners_ask (net, "ann", 2, OP_SCAN, 0, 0, &options);
+    owners_run (net);
+    ck_assert_uint_gt (owners_answer (net, "ann", 2)->count, 3 * 4);
+}
+
+TEST (versions_are_refused_while_a_member_might_ignore_the_option)
+{
+    options_t options = { .given = OPT_withversions };
+    owners_destroy (&net);
+    net = owners_new (&(forward_config_t) { .records_max = 0 });
+    net->level = 6;
+    owners_publish (net);
+    owners_ask (net, "ann", 1, OP_SCAN, 0, 0, &options);
+    owners_run (net);
+    ck_assert_uint_eq (owners_answer (net, "ann", 1)->status, ZGRID_BADOP);
+    ck_assert_uint_eq (net->records, 0);
+    net_all_gone ();
+}
+
+//  Reads the first page of a map with ten keys in each partition. The second should have partitions 1 to 3.
+static void
+s_begin_dense_scan (void)
+{
+    net->is_dense = true;
+    for (uint32_t partition = 0; partition < OWNERS_PARTITIONS; partition++)
+        net->numbers[partition] = 10;
+    ck_assert_uint_eq (s_scan (1, 0, 35, 0)->cursor, s_start (1));
+}
+
+TEST (later_pages_of_a_dense_map_are_read_without_asking_for_sizes)
+{
+    s_begin_dense_scan ();
+    ck_assert_uint_eq (s_scan (2, s_start (1), 35, 0)->cursor, s_start (4));
+    ck_assert_uint_eq (s_scan (3, s_start (4), 35, 0)->cursor, s_start (7));
+    ck_assert_uint_eq (owners_answer (net, "ann", 3)->count, 30);
+    ck_assert_uint_eq (s_scan (4, s_start (7), 35, 0)->cursor, 0);
+    ck_assert_uint_eq (net->records, OWNERS_PARTITIONS);
+    net_all_gone ();
+}
+
+TEST (a_wrong_forecast_neither_overfills_a_page_nor_skips_keys)
+{
+    s_begin_dense_scan ();
+    net->numbers[3] = 30;
+    ck_assert_uint_eq (s_scan (2, s_start (1), 35, 0)->cursor, s_start (3));
+    ck_assert_uint_eq (owners_answer (net, "ann", 2)->count, 20);
+    net->pages[4] = 1;
+    ck_assert_uint_eq (s_scan (3, s_start (3), 35, 0)->cursor, s_start (4) | 1);
+    ck_assert_uint_eq (owners_answer (net, "ann", 3)->count, 30);
+    net_all_gone ();
+}
+
+TEST (an_error_at_the_cursor_of_a_dense_map_reaches_the_client)
+{
+    s_begin_dense_scan ();
+    net->refuse = ZGRID_TOOBIG;
+    net->refuse_count = 1;
+    net->refuse_partition = 1;
+    ck_assert_uint_eq (s_scan (2, s_start (1), 35, 0)->status, ZGRID_TOOBIG);
+    ck_assert_uint_eq (net->records, 4);
+    net_all_gone ();
+}
+
+TEST (the_partition_at_the_cursor_of_a_dense_map_has_the_whole_deadline)
+{
+    s_begin_dense_scan ();
+    net->dead[1] = true;
+    ck_assert_ptr_null (s_scan (2, s_start (1), 35, 4000));
+    owners_pass (net, 2000);
+    ck_assert_uint_ne (owners_answer (net, "ann", 2)->status, ZGRID_OK);
+    net_all_gone ();
+}

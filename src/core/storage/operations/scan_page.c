@@ -86,6 +86,10 @@ s_add_entry (scan_page_t *self, const entry_t *entry)
             wire_add_bytes (self->out, value);
         self->items++;
     }
+    if (self->filter.options->given & OPT_withversions) {
+        wire_add_uint (self->out, entry_version (entry));
+        self->items++;
+    }
 }
 
 //  Adds the entries from `position` on until the page is full. Returns the next position, or INDEX_END.
