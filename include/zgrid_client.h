@@ -604,9 +604,9 @@ typedef struct {
                        // fails with ZGRID_BADOP if a server does not support it, and with ZGRID_TOOBIG if
                        // it takes too long
     bool with_values;
-    uint32_t page;     // Approximate entries per request (0: 1,000; at most 10,000)
-    uint32_t parallel; // Partitions read in parallel (0: 16; at most 64). Each may take 1 MiB of memory
-                       // here, and the largest value
+    uint32_t page;     // Approximate entries per page (0: 1,000)
+    uint32_t parallel; // Pages per request (0: 16). A request covers at most 10,000 entries, and may take
+                       // 1 MiB of memory here, and the largest value
 } zgrid_iterator_options_t;
 
 #define ZGRID_ITERATOR_OPTIONS_INIT                                                                          \
@@ -623,7 +623,7 @@ zgrid_client_skip_kept (zgrid_client_t *self, bool skips);
 ZGRID_EXPORT zgrid_iterator_t *
 zgrid_iterator_open (zgrid_client_t *client, const char *map, const zgrid_iterator_options_t *options);
 
-//  match: glob pattern, or NULL. page: approximate entries per request (0: 1,000). The caller owns it. NULL
+//  match: glob pattern, or NULL. page: approximate entries per page (0: 1,000). The caller owns it. NULL
 //  if out of memory.
 ZGRID_EXPORT zgrid_iterator_t *
 zgrid_iterator_new (zgrid_client_t *client, const char *map, const char *match, bool with_values,

@@ -1,38 +1,27 @@
-//  iterator: iterates over the keys of a map. Several partitions are read in parallel, each by a lane; a lane
-//  that failed requests the same page again.
+//  iterator: iterates over the keys of a map, page by page. The router fills each page from several
+//  partitions. After a failure, the same page is requested again.
 //  SPDX-License-Identifier: MPL-2.0
 #include "client/transport/client_impl.h"
 
 #include "base/mem.h"
 
-#define S_LANES 16
-#define S_LANES_MAX 64
+#define S_PARALLEL 16
 #define S_PAGE 1000
-#define S_PAGE_MAX 10000
-
-typedef struct {
-    bool busy;          // Has an unfinished partition
-    bool answered;      // Its page has arrived and was not read yet
-    uint32_t partition; // PARTITION_NONE: all, through the router
-    uint64_t cursor;    // Of its next page
-} s_lane_t;
+#define S_COUNT_MAX 10000
 
 struct zgrid_iterator {
     zgrid_client_t *client;
     char *map;
     char *match, *regex; // NULL: no filter
     bool with_values;
-    uint32_t page;
-    uint32_t partitions; // 0: unknown, the router iterates over them
-    uint32_t next;       // Next partition without a lane
-    size_t parallel;     // Lanes in use
-    s_lane_t lanes[S_LANES_MAX];
-    batch_t batch; // A round: one page of each lane
+    uint32_t count;  // Entries that a request examines
+    uint64_t cursor; // Of the next page
+    bool is_last;    // The present page is the last one
+    batch_t batch;   // Unlike a plain call, it keeps its reply while the program makes other calls
     kept_t kept;
     mp_reader_t reader; // The rest of the present page
     uint32_t left;      // Remaining elements
     bool is_collection; // Of the last key that was returned
-    int failed;         // Status of a lane that failed, until it is returned
 };
 
 zgrid_iterator_t *
@@ -46,18 +35,16 @@ zgrid_iterator_open (zgrid_client_t *client, const char *map, const zgrid_iterat
         options = &s_usual;
     self->client = client;
     self->with_values = options->with_values;
-    self->page = options->page == 0 ? S_PAGE : options->page < S_PAGE_MAX ? options->page : S_PAGE_MAX;
-    self->parallel = options->parallel == 0            ? S_LANES
-                     : options->parallel < S_LANES_MAX ? options->parallel
-                                                       : S_LANES_MAX;
-    self->partitions = client->routes.partitions;
+    uint64_t count = (uint64_t) (options->page ? options->page : S_PAGE)
+                     * (options->parallel ? options->parallel : S_PARALLEL);
+    self->count = count < S_COUNT_MAX ? (uint32_t) count : S_COUNT_MAX;
     self->batch.with_entries = true;
     self->batch.kept = &self->kept;
     self->map = mem_text (map ? map : "");
     self->match = options->match ? mem_text (options->match) : NULL;
     self->regex = options->regex ? mem_text (options->regex) : NULL;
     if (!self->map || (options->match && !self->match) || (options->regex && !self->regex)
-        || !batch_reserve (&self->batch, self->parallel))
+        || !batch_reserve (&self->batch, 1))
         zgrid_iterator_destroy (&self);
     return self;
 }
@@ -118,45 +105,26 @@ s_sound (const zgrid_iterator_t *self, bytes_t page)
     return true;
 }
 
-//  Assigns partitions to idle lanes. True if there are pages to request.
-static bool
-s_assign (zgrid_iterator_t *self)
-{
-    bool any = false;
-    uint32_t end = self->partitions ? self->partitions : 1;
-    for (size_t at = 0; at < self->parallel; at++) {
-        s_lane_t *lane = &self->lanes[at];
-        if (!lane->busy && self->next < end) {
-            lane->partition = self->partitions ? self->next : PARTITION_NONE;
-            lane->busy = true;
-            lane->cursor = 0;
-            self->next++;
-        }
-        any = any || lane->busy;
-    }
-    return any;
-}
-
-static void
-s_read_entry (zgrid_iterator_t *self, s_lane_t *lane, const zgrid_entry_t *entry)
+static int
+s_open_page (zgrid_iterator_t *self, const zgrid_entry_t *entry)
 {
     int status = entry->status;
-    bool whole = status == ZGRID_OK;
     //  Without progress the iteration would never end
-    if (whole
+    if (status == ZGRID_OK
         && (!s_sound (self, request_bytes (entry->value))
-            || (lane->cursor && (uint64_t) entry->integer == lane->cursor)))
+            || (self->cursor && (uint64_t) entry->integer == self->cursor)))
         status = ZGRID_WRONGTYPE;
-    lane->answered = status == ZGRID_OK;
-    if (!lane->answered && self->failed == ZGRID_OK) {
-        self->failed = status;
-        client_fail (self->client, status, "SCAN", bytes_str (self->map), entry->error);
-    }
+    if (status != ZGRID_OK)
+        return client_fail (self->client, status, "SCAN", bytes_str (self->map), entry->error);
+    self->cursor = (uint64_t) entry->integer;
+    self->is_last = self->cursor == 0;
+    self->reader = mp_of (request_bytes (entry->value));
+    mp_array (&self->reader, &self->left);
+    return ZGRID_OK;
 }
 
-//  Requests the next page of every busy lane.
 static int
-s_round (zgrid_iterator_t *self)
+s_next_page (zgrid_iterator_t *self)
 {
     zgrid_client_t *client = self->client;
     options_t options;
@@ -170,45 +138,17 @@ s_round (zgrid_iterator_t *self)
     kept_release (&self->kept);
     batch_reset (&self->batch);
     options.given |= OPT_cursor | OPT_count | (self->match ? OPT_match : 0) | (self->regex ? OPT_regex : 0)
-                     | (self->with_values ? OPT_withvalues : 0) | (self->partitions ? OPT_partition : 0);
+                     | (self->with_values ? OPT_withvalues : 0);
     options.given |= client->skips_kept ? OPT_skipkept : 0;
-    options.count = self->page;
+    options.cursor = self->cursor;
+    options.count = self->count;
     options.match = bytes_str (self->match);
     options.regex = bytes_str (self->regex);
-    bytes_t map = bytes_str (self->map);
-    for (size_t at = 0; at < self->parallel; at++) {
-        s_lane_t *lane = &self->lanes[at];
-        options.cursor = lane->cursor;
-        options.partition = lane->partition;
-        client_request_t *item = lane->busy ? batch_add (&self->batch, client, at,
-                                                         &(record_t) { OP_SCAN, map, NULL, NULL, &options })
-                                            : batch_refuse (&self->batch, at, ZGRID_NOTFOUND);
-        if (!item)
-            return ZGRID_NOMEM;
-    }
+    if (!batch_add (&self->batch, client, 0,
+                    &(record_t) { OP_SCAN, bytes_str (self->map), NULL, NULL, &options }))
+        return ZGRID_NOMEM;
     batch_run (&self->batch, client, timeout_ms);
-    for (size_t at = 0; at < self->parallel; at++)
-        if (self->lanes[at].busy)
-            s_read_entry (self, &self->lanes[at], &self->batch.entries[at]);
-    return ZGRID_OK;
-}
-
-//  Continues with another page that has arrived. False: none.
-static bool
-s_turn_page (zgrid_iterator_t *self)
-{
-    for (size_t at = 0; at < self->parallel; at++) {
-        s_lane_t *lane = &self->lanes[at];
-        if (!lane->answered)
-            continue;
-        const zgrid_entry_t *entry = &self->batch.entries[at];
-        lane->answered = false;
-        lane->cursor = (uint64_t) entry->integer;
-        lane->busy = lane->cursor != 0;
-        self->reader = mp_of (request_bytes (entry->value));
-        return mp_array (&self->reader, &self->left);
-    }
-    return false;
+    return s_open_page (self, &self->batch.entries[0]);
 }
 
 int
@@ -216,16 +156,7 @@ zgrid_iterator_next (zgrid_iterator_t *self, zgrid_bytes_t *key, zgrid_bytes_t *
 {
     bytes_t bytes = { NULL, 0 };
     while (self->left == 0) {
-        if (s_turn_page (self))
-            continue;
-        if (self->failed != ZGRID_OK) {
-            int status = self->failed;
-            self->failed = ZGRID_OK;
-            return status;
-        }
-        if (!s_assign (self))
-            return ZGRID_NOTFOUND;
-        int status = s_round (self);
+        int status = self->is_last ? ZGRID_NOTFOUND : s_next_page (self);
         if (status != ZGRID_OK)
             return status;
     }

@@ -436,7 +436,7 @@ TEST (an_iterator_step_that_failed_may_be_repeated)
     }
 
     ck_assert_uint_eq (count, 50);
-    ck_assert_uint_eq (errors, 1);
+    ck_assert_uint_eq (errors, 3);
     zgrid_iterator_destroy (&iterator);
 }
 

@@ -604,8 +604,6 @@ s_ap_map (backup_t *self, const char *map)
 {
     ap_batch_t *batch = calloc (1, sizeof *batch);
     zgrid_iterator_options_t options = ZGRID_ITERATOR_OPTIONS_INIT;
-    options.page = BATCH_RECORDS;
-    options.parallel = TOOL_SCAN_LANES;
     zgrid_iterator_t *iterator = zgrid_iterator_open (self->tool->client, map, &options);
     bool good = batch && iterator;
     int status = ZGRID_OK;

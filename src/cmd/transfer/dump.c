@@ -336,8 +336,6 @@ COMMAND (dump, HELP_MAPS + 5, 0, 0, "[--format jsonl|csv|resp] [--mark-queues]",
         return tool_fail (tool, ZGRID_NOMEM, NULL);
     self->tool = tool;
     zgrid_iterator_options_t options = ZGRID_ITERATOR_OPTIONS_INIT;
-    options.page = BATCH_RECORDS;
-    options.parallel = TOOL_SCAN_LANES;
     self->iterator = zgrid_iterator_open (tool->client, tool->map, &options);
     self->pipeline = zgrid_pipeline_new (tool->client);
     progress_begin (&self->progress, "dumped", 0, tool->json);

@@ -239,8 +239,6 @@ target_scan (copy_target_t *self, const char *map, bool with_values, target_visi
 {
     zgrid_iterator_options_t options = ZGRID_ITERATOR_OPTIONS_INIT;
     options.with_values = with_values;
-    options.page = COPY_BATCH_ENTRIES;
-    options.parallel = with_values ? 0 : TOOL_SCAN_LANES; // Pages with values can be large
     zgrid_iterator_t *iterator = zgrid_iterator_open (self->client, map, &options);
     copy_batch_t batch = { .count = 0 };
     bool good = iterator || copy_out_of_memory (self->error);

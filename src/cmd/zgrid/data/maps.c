@@ -56,7 +56,6 @@ COMMAND (scan, HELP_MAPS + 1, 0, 1, "[MATCH] [--regex REGEX] [--values]", "List 
     options.match = match;
     options.regex = s_options.regex;
     options.with_values = s_options.values;
-    options.parallel = s_options.values ? 0 : TOOL_SCAN_LANES; // Pages with values can be large
     zgrid_iterator_t *iterator = zgrid_iterator_open (tool->client, tool->map, &options);
     if (!iterator)
         return tool_fail (tool, ZGRID_NOMEM, NULL);

@@ -6,7 +6,6 @@
 #include "cluster/view/view.h"
 #include "cmd/zgrid/command_line/tool.h"
 
-#define TOOL_SCAN_LANES 64 // The partitions whose keys an iterator lists in one round trip
 
 //  Requests the cluster's state: a map; doc/reference/protocol.md has the names. NULL: reported, and *code is
 //  the exit code. The caller owns it. A starting member does not know its cluster yet, so this waits for it
