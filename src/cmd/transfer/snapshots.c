@@ -10,7 +10,8 @@
 
 #include "cmd/zgrid/terminal/progress.h"
 
-#define PINGS 2 // The faster one counts
+#define ROUNDS 2  // Of probes. The faster one counts
+#define PROBES 16 // Enough partitions to reach most members
 
 //  The requests for one partition. Piece n is in futures[n % window.pieces].
 typedef struct {
@@ -19,15 +20,38 @@ typedef struct {
     uint64_t pieces, bytes; // Taken so far
 } s_transfer_t;
 
+//  Makes one round trip to several primaries at once, because they may be much farther away than the member
+//  that the client has connected to. Returns false if one of them did not answer.
+static bool
+s_probe (const snapshots_t *self, uint32_t partitions)
+{
+    zgrid_future_t *futures[PROBES];
+    const uint32_t count = MIN (partitions, PROBES);
+    zgrid_bytes_t value = zgrid_str ("probe");
+    bool is_answered = true;
+    for (uint32_t at = 0; at < count; at++) {
+        zgrid_bytes_t key = zgrid_str (self->keys[at * partitions / count]);
+        futures[at] = zgrid_client_call_future (self->client, "BARRIER", "backup", &key, &value, NULL);
+    }
+    for (uint32_t at = 0; at < count; at++) {
+        int status = futures[at] && zgrid_future_wait (futures[at], 0)
+                         ? zgrid_future_entry (futures[at])->status
+                         : ZGRID_NOMEM;
+        is_answered = is_answered && (status == ZGRID_OK || status == ZGRID_BADOP); // Before release 0.3
+        zgrid_future_destroy (&futures[at]);
+    }
+    return is_answered;
+}
+
 bool
 snapshots_open (snapshots_t *self, uint32_t partitions)
 {
-    for (unsigned ping = 0; ping < PINGS; ping++) {
+    for (unsigned round = 0; round < ROUNDS; round++) {
         double start = progress_now ();
-        if (zgrid_client_call (self->client, "PING", "backup", NULL, NULL, NULL, NULL) != ZGRID_OK)
+        if (!s_probe (self, partitions))
             break;
         double took = progress_now () - start;
-        self->round_trip = ping ? MIN (took, self->round_trip) : took;
+        self->round_trip = round ? MIN (took, self->round_trip) : took;
     }
     self->window = archive_window_make ((uint64_t) (self->round_trip * 1e6));
     self->queue = calloc (partitions, sizeof *self->queue);

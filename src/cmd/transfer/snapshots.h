@@ -26,7 +26,7 @@ typedef struct {
     uint32_t *queue, queued; // The partitions that are still to be read
     bool *is_large;          // By partition: it did not fit into a group
     archive_window_t window;
-    double round_trip; // In seconds
+    double round_trip; // To the farthest primary that was probed, in seconds
     double in_transit; // How much of the last group's time was spent in the network
     uint64_t received; // The bytes that the last group has passed on
     char error[256];   // Explains the last status; may be empty
