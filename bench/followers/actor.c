@@ -157,6 +157,13 @@ s_skip (client_t *self, int frames)
         (void) zmq_recv (zsock_resolve (self->actor), NULL, 0, 0);
 }
 
+//  Its pages have the same size as the Go client's.
+static void
+s_scan (client_t *self, const char *cursor)
+{
+    zstr_sendx (self->actor, "SCAN", "scan", s_map, cursor, "count", "1000", "withvalues", NULL);
+}
+
 //  Handles one message.
 static void
 s_receive (client_t *self)
@@ -172,7 +179,7 @@ s_receive (client_t *self)
         if (cursor && streq (cursor, "0"))
             self->replies++;
         else if (cursor)
-            zstr_sendx (self->actor, "SCAN", "scan", s_map, cursor, "withvalues", NULL);
+            s_scan (self, cursor);
         zstr_free (&cursor);
     } else if (streq (event, "OK") || streq (event, "NOTFOUND") || streq (event, "SYNCED")
                || streq (event, "UP") || streq (event, "STOPPED") || streq (event, "DEL"))
@@ -244,7 +251,7 @@ s_small (void)
     for (int at = 0; at < repeats; at++) {
         zhashx_purge (reader.rows);
         double began = s_now ();
-        zstr_sendx (reader.actor, "SCAN", "scan", s_map, "0", "withvalues", NULL);
+        s_scan (&reader, "0");
         s_await_reply (&reader);
         listing[at] = s_now () - began;
         s_verify (reader.rows);

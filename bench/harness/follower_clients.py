@@ -5,6 +5,7 @@
 import glob
 import itertools
 import os
+import subprocess
 import sys
 import time
 from functools import cache, partial
@@ -70,8 +71,14 @@ class Measurements:
     def _workload (self, client: str, **options: object) -> Figures:
         name = f'rows{next (self._numbers)}'
         figures = self._run (client, map=name, **options)
-        self._bench.ask (f'tcp://{self._cluster () [0]}', '--map', name, 'destroy', '--yes')
+        self._destroy (name)
         return figures
+
+    def _destroy (self, name: str) -> None:
+        command = [self._bench.program ('zgrid'), '-s', f'tcp://{self._cluster () [0]}', '--map', name, 'destroy', '--yes']
+        result = subprocess.run (command, capture_output=True, text=True, check=False)  # It always prints a warning
+        if result.returncode:
+            raise processes.Failed (f'cannot destroy the map {name}: {result.stderr}')
 
     def _fill_map (self, rows: int) -> str:
         self._run (GO, map='snapshot', workload='bulk', rows=rows)
