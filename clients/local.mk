@@ -77,6 +77,7 @@ GO_CLIENT = README.md bank_test.go cases_test.go codec.go commit.go contracts_te
     tx_hash.go tx_list.go tx_set.go tx_sorted_set.go job.go job_renewal.go service_test.go transaction_test.go \
     job_renewal_test.go frozen_linux_test.go health.go keep.go keeper.go keep_test.go table.go follower.go \
     table_test.go registrant_test.go background.go background_test.go channel.go kept_value.go local_codec.go own.go \
+    bulk.go bulk_test.go \
     own_test.go owned_rows.go owned_rows_test.go raw_value.go registrant_tables_test.go script_test.go table_commit.go \
     table_commit_test.go table_contents.go table_reply.go table_report.go table_view.go
 EXTRA_DIST += $(GO_CLIENT:%=clients/go/%)

@@ -110,7 +110,7 @@ type request struct {
 
 	named       []nearKey // The distinct keys of a TRANSACT's conditions and records
 	isRenewal   bool      // It extends the life of a kept entry, a lock or a job
-	continues   bool      // It begins a later part of a bulk call, which a closing client still accepts
+	continues   bool      // It is in a later part of a bulk call, which a closing client still accepts
 	optimistic  bool      // It may be in flight together with other such requests on its keys
 	urgent      bool      // It never waits for the client's other requests, because those may be waiting for a claim
 	chained     bool      // It is in the chains of its keys
@@ -118,6 +118,8 @@ type request struct {
 	wantsRaw    bool      // The value of its reply is a rawValue
 	parked      bool      // It is in flight with the option park
 	blockedKeys int       // The number of chains in which it still has to wait
+
+	bulk *bulkProgress // nil unless it belongs to a bulk call
 }
 
 func newRequest(kind kind, slot int, elements ...any) (*request, error) {
@@ -697,6 +699,9 @@ func (m *machine) finish(r *request, status Status, value any, version uint64, m
 	r.status, r.value, r.version, r.meta = status, value, version, meta
 	if r.link != nil {
 		r.tells, r.source = r.link.tells, r.link
+	}
+	if r.bulk != nil && (status == StatusOK || status == StatusNotFound) {
+		r.bulk.answeredAt = m.now
 	}
 	m.onDone(r)
 	if r.chained {

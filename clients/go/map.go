@@ -300,40 +300,11 @@ func (m *Map[V]) Touch(ctx context.Context, key string) (bool, error) {
 	return existed(err)
 }
 
-// many makes a request for each key and executes all at once. each gets those that have an entry.
-func (m *Map[V]) many(ctx context.Context, op string, keys []string, make func(key string) (*request, error),
-	each func(key string, r *request) error) error {
-	requests := []*request{}
-	for _, key := range keys {
-		r, err := make(key)
-		if err != nil {
-			return err
-		}
-		requests = append(requests, r)
-	}
-	if m.err != nil {
-		return m.err
-	}
-	if err := m.grid.sockets.runBulk(ctx, requests); err != nil {
-		return err
-	}
-	for at, r := range requests {
-		err := check(r, op, m.name, keys[at], StatusNotFound)
-		if err == nil && r.status == StatusOK {
-			err = each(keys[at], r)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // GetMany returns those that exist.
 func (m *Map[V]) GetMany(ctx context.Context, keys ...string) (map[string]V, error) {
 	values := make(map[string]V, len(keys))
-	err := m.many(ctx, "GET", keys, func(key string) (*request, error) {
-		return m.requestOf(read, "GET", key)
+	err := m.many(ctx, "GET", keys, func(at int) (*request, error) {
+		return m.requestOf(read, "GET", keys[at])
 	}, func(key string, r *request) (err error) {
 		values[key], err = m.decode(r.value)
 		return err
@@ -350,25 +321,27 @@ func (m *Map[V]) SetMany(ctx context.Context, values map[string]V, options ...Wr
 	if err != nil {
 		return err
 	}
-	keys := make([]string, 0, len(values))
-	for key := range values {
-		keys = append(keys, key)
+	keys, encoded := make([]string, 0, len(values)), make([][]byte, 0, len(values))
+	for key, value := range values {
+		data, err := encodeWith(m.options.codec, value)
+		if err != nil {
+			return err // Nothing is sent if any value is invalid
+		}
+		keys, encoded = append(keys, key), append(encoded, data)
 	}
 	m.forget(keys)
-	return m.many(ctx, "PUT", keys, func(key string) (*request, error) {
-		data, err := encodeWith(m.options.codec, values[key])
-		if err != nil {
-			return nil, err
-		}
-		return m.writeOf("PUT", key, data, pairs)
+	return m.many(ctx, "PUT", keys, func(at int) (*request, error) {
+		data := encoded[at]
+		encoded[at] = nil
+		return m.writeOf("PUT", keys[at], data, pairs)
 	}, func(string, *request) error { return nil })
 }
 
 // DeleteMany removes entries, and returns how many there were.
 func (m *Map[V]) DeleteMany(ctx context.Context, keys ...string) (count int, err error) {
 	m.forget(keys)
-	err = m.many(ctx, "DEL", keys, func(key string) (*request, error) {
-		return m.requestOf(write, "DEL", key)
+	err = m.many(ctx, "DEL", keys, func(at int) (*request, error) {
+		return m.requestOf(write, "DEL", keys[at])
 	}, func(string, *request) error {
 		count++
 		return nil

@@ -372,6 +372,9 @@ func (m *machine) look() {
 		if r.op == "CHANGES" && r.state == flying { // Its watch would only ask for the same changes again
 			r.deadline = max(r.deadline, min(r.link.transferUntil, r.sentAt+transferMax))
 		}
+		if r.bulk != nil {
+			r.deadline = max(r.deadline, r.bulk.answeredAt+m.timeout)
+		}
 		if r.deadline <= m.now || hopeless {
 			m.giveUp(r)
 			continue

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -21,7 +20,6 @@ const (
 	lateMin  = 10      // Milliseconds by which the timer must be late to suggest that the program was paused
 	graceMax = 50      // Milliseconds that the readers then get
 	timerMax = 1 << 36 // Milliseconds; a much longer delay would overflow a time.Duration
-	bulkPart = 1 << 14 // The most unanswered requests of one bulk call
 	notSent  = "the request was not sent"
 )
 
@@ -118,28 +116,6 @@ func (s *sockets) run(ctx context.Context, requests ...*request) error {
 	for _, r := range requests {
 		if r.status < 0 {
 			return ErrClosed
-		}
-	}
-	return nil
-}
-
-// runBulk is like run, but sends a part at a time, because the state machine's periodic work grows with its queue. It
-// stops after a part that meets an outage, so only the requests up to the first failure have a status.
-func (s *sockets) runBulk(ctx context.Context, requests []*request) error {
-	if len(requests) <= bulkPart {
-		return s.run(ctx, requests...)
-	}
-	s.addBulkCalls(1)
-	defer s.addBulkCalls(-1)
-	for part := range slices.Chunk(requests, bulkPart) {
-		part[0].continues = part[0] != requests[0]
-		if err := s.run(ctx, part...); err != nil {
-			return err
-		}
-		if slices.ContainsFunc(part, func(r *request) bool {
-			return r.misdirected || isTransient(check(r, r.op, r.table, r.key, StatusNotFound))
-		}) {
-			break
 		}
 	}
 	return nil

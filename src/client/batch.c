@@ -133,11 +133,14 @@ s_expire (batch_t *self, zgrid_client_t *client)
 }
 
 int
-batch_finish (batch_t *self, zgrid_client_t *client, uint64_t until)
+batch_finish (batch_t *self, zgrid_client_t *client, uint64_t until, uint32_t patience_ms)
 {
     client->batch_until = until;
     while (self->left) {
+        size_t left = self->left;
         wait_turn (client, until);
+        if (patience_ms && self->left < left)
+            client->batch_until = until = wait_clock () + patience_ms;
         if (self->left && wait_is_over (client, until))
             s_expire (self, client);
     }
@@ -151,7 +154,7 @@ batch_run (batch_t *self, zgrid_client_t *client, uint32_t timeout_ms)
 {
     uint64_t until = session_begin_call (client) + timeout_ms;
     batch_start (self, client, 0);
-    int status = batch_finish (self, client, until);
+    int status = batch_finish (self, client, until, 0);
     future_call (client);
     return status;
 }

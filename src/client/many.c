@@ -3,8 +3,9 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "client/transport/client_impl.h"
 
-#define S_ROUND 65536 // Records per round
-#define S_STRIDE 256  // Records between two checks of the sockets
+#define S_ROUND 65536            // Records per round
+#define S_ROUND_BYTES (16 << 20) // A round ends when its keys and values have this many bytes
+#define S_STRIDE 256             // Records between two checks of the sockets
 
 typedef struct {
     op_t op;
@@ -95,7 +96,7 @@ s_round (zgrid_client_t *self, s_many_t *many, size_t from, size_t count, uint32
     else {
         uint64_t until = session_begin_call (self) + timeout_ms;
         bool added = batch_reserve (batch, count) && s_start (self, many, from, count);
-        batch_finish (batch, self, until);
+        batch_finish (batch, self, until, timeout_ms);
         if (!added) {
             //  Records that were not added have no result yet
             size_t done = batch->count;
@@ -107,6 +108,16 @@ s_round (zgrid_client_t *self, s_many_t *many, size_t from, size_t count, uint32
         }
     }
     s_tally (many, batch->entries, count);
+}
+
+//  The number of records in the round that begins at `from`.
+static size_t
+s_round_length (const s_many_t *many, size_t from, size_t count)
+{
+    size_t end = from;
+    for (size_t bytes = 0; end < count && end - from < S_ROUND && bytes < S_ROUND_BYTES; end++)
+        bytes += many->keys[end].size + (many->values ? many->values[end].size : 0);
+    return end - from;
 }
 
 //  status: the result of client_enter.
@@ -123,8 +134,11 @@ s_run (zgrid_client_t *self, s_many_t *many, size_t count, const zgrid_options_t
                      "invalid arguments, or called from a future's callback");
         return ZGRID_PARTIAL;
     }
-    for (size_t from = 0; from < count; from += S_ROUND)
-        s_round (self, many, from, count - from < S_ROUND ? count - from : S_ROUND, timeout_ms);
+    for (size_t from = 0; from < count;) {
+        size_t length = s_round_length (many, from, count);
+        s_round (self, many, from, length, timeout_ms);
+        from += length;
+    }
     self->poked = true;
     client_forget (self);
     future_call (self);

@@ -143,6 +143,23 @@ TEST (more_than_one_round_is_one_call)
     free (entries);
 }
 
+TEST (large_values_are_encoded_a_round_at_a_time)
+{
+    enum { COUNT = 70, SIZE = 500000, ROUND = 34 }; // 34 of these values reach 16 MiB
+    char *large = calloc (1, SIZE + COUNT);
+    zgrid_bytes_t values[COUNT];
+    for (size_t at = 0; at < COUNT; at++)
+        values[at] = (zgrid_bytes_t) { large, SIZE + at };
+
+    ck_assert_int_eq (zgrid_client_mput (s_client, "map", s_keys, values, COUNT, NULL, NULL), ZGRID_OK);
+
+    ck_assert_uint_eq (s_client->many.room, ROUND);
+    ck_assert_int_eq (zgrid_client_mget (s_client, "map", s_keys, COUNT, s_entries), ZGRID_OK);
+    for (size_t at = 0; at < COUNT; at++)
+        ck_assert (s_shows (&s_entries[at], values[at]));
+    free (large);
+}
+
 TEST (a_pipeline_mixes_operations)
 {
     zgrid_pipeline_t *pipeline = zgrid_pipeline_new (s_client);

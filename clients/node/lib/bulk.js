@@ -10,11 +10,14 @@ const { keysOf } = require('./ordering.js');
 const { TimeSlice, fulfilledBy, isTransient } = require('./timing.js');
 
 const WINDOW = 16384; // The most unanswered entries of one call
+const WINDOW_BYTES = 16 << 20; // The next entry waits while the unanswered keys and values have this many bytes.
 const BLOCKING_SHARE = 1 / 6; // The share of the shortest lease for which a call may encode before it returns
 const STARTED = Symbol('started');
 
 //  Two binary keys may get the same text, which only starts an entry early.
 const textOf = (key) => (key instanceof Uint8Array ? Buffer.from(key).toString() : key);
+//  For a string this counts characters, which is close enough and needs no pass over it.
+const sizeOf = ({ key, value }) => key.length + (value?.length ?? 0);
 
 /**
  * @typedef {object} Plan
@@ -26,12 +29,15 @@ const textOf = (key) => (key instanceof Uint8Array ? Buffer.from(key).toString()
  */
 
 class BulkCall {
+  /** When an entry last succeeded. The timeout of the others begins again then, because replies may be of any size. */
+  answeredAt = -Infinity;
   #calls;
   #plan;
   #prepared;
   #results;
   #index; // Built only if another request uses the map meanwhile
   #unanswered = 0;
+  #unansweredBytes = 0;
   #failure; // The error of the first entry that has failed, and its position
   #cancelled = false;
   #wake;
@@ -59,35 +65,41 @@ class BulkCall {
       }
       for (let at = 0; at < keys.length && !this.#cancelled; at++) {
         this.#start(at);
-        if (this.#unanswered >= WINDOW) await this.#answered(WINDOW / 2);
+        if (this.#unanswered >= WINDOW || this.#unansweredBytes >= WINDOW_BYTES) await this.#answered(WINDOW / 2, WINDOW_BYTES / 2);
         if (slice.isOver) await slice.next();
       }
     } finally {
       this.#calls.remove(this);
     }
-    await this.#answered(0);
+    await this.#answered(0, 0);
     if (this.#failure) throw this.#failure.fault;
     return this.#results;
   }
 
-  #answered(left) {
+  #answered(left, bytesLeft) {
     return new Promise((resolve) => {
-      this.#wake = () => this.#unanswered <= left && resolve();
+      this.#wake = () => this.#unanswered <= left && this.#unansweredBytes <= bytesLeft && resolve();
       this.#wake();
     });
   }
 
   async #start(at) {
-    const prepared = this.#prepared[at];
+    let prepared = this.#prepared[at];
     if (prepared === STARTED || this.#cancelled) return;
     this.#prepared[at] = STARTED;
     this.#unanswered++;
+    let size = 0;
     try {
-      this.#results[at] = await this.#calls.sendFor(this, this.#plan.send, prepared ?? this.#plan.prepare(at));
+      prepared ??= this.#plan.prepare(at);
+      size = sizeOf(prepared);
+      this.#unansweredBytes += size;
+      this.#results[at] = await this.#calls.sendFor(this, this.#plan.send, prepared);
+      this.answeredAt = performance.now();
     } catch (fault) {
       this.fail(fault, at);
     }
     this.#unanswered--;
+    this.#unansweredBytes -= size;
     this.#wake?.();
   }
 

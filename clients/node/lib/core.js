@@ -671,6 +671,7 @@ class Machine {
       const transferUntil = request.state === FLYING ? request.link.progressAt + SILENCE : -Infinity;
       if (request.record[0] === 'CHANGES') // Its watch would only ask for the same changes again.
         request.deadline = Math.max(request.deadline, Math.min(transferUntil, request.sentAt + TRANSFER_MAX));
+      if (request.bulkCall) request.deadline = Math.max(request.deadline, request.bulkCall.answeredAt + (request.timeout || this.timeout));
       if (request.deadline <= this.now || denied) {
         this.giveUp(request);
         continue;

@@ -21,6 +21,7 @@ class Request {
     this.guard = null; // The session that it was sent under
     this.timeout = 0; // Milliseconds, or 0 for the client's timeout
     this.deadline = Infinity;
+    this.bulkCall = undefined; // The call whose other replies extend its deadline
     this.askedAt = this.sentAt = 0;
     this.losses = this.moves = this.refusals = 0;
     this.doubt = false; // An attempt without an answer may have been executed

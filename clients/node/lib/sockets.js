@@ -79,6 +79,7 @@ class Sockets {
       if (this.closed || !(request.givesBack || this.bulkCalls.sender)) this.throwIfCancelled();
       if (!request.unordered) this.bulkCalls.startEarlier(request.record);
       request.done = { resolve, reject };
+      request.bulkCall = this.bulkCalls.sender;
       this.machine.ask(request, performance.now());
       if (this.fresh.push(request) > 1) return;
       this.freshSince = this.machine.now;

@@ -7,6 +7,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import * as zgrid from '../index.js';
+import { Machine } from '../lib/core.js';
+import { Request } from '../lib/request.js';
 import { Server, rejects, runChecks, same, waitFor } from './harness.js';
 
 const rows = (count, value) => Array.from({ length: count }, (_, at) => [`row/${at}`, value]);
@@ -70,6 +72,34 @@ const checks = {
     const [read, deleted] = await Promise.all([map.get(last), map.deleteMany(['row/19998']), load, grid.close()]);
     const found = await other.map('bulk', { codec: 'text' }).getMany(rows(20000).map(([key]) => key));
     same([String(read), deleted, found.size, found.get('row/19997')], ['b', 1, 19999, 'a']);
+  },
+
+  async bulkCallsLimitTheirBytes(grid) {
+    const [map, { open }] = [grid.map('large', { codec: 'bytes' }), grid.sockets.machine];
+    let most = 0;
+    open.set = (id, request) => {
+      most = Math.max(most, open.size + 1);
+      return Map.prototype.set.call(open, id, request);
+    };
+    await map.setMany(rows(60, Buffer.alloc(1 << 20)));
+    delete open.set;
+    assert.ok(most >= 16 && most <= 17, `${most} requests were open at once`); // One may be the client's own.
+    same(await map.deleteMany(rows(60).map(([key]) => key)), 60);
+  },
+
+  async eachReplyRestartsTheTimeoutOfABulkCall(grid) {
+    const { machine } = grid.sockets;
+    const reading = grid.map('patient').getMany(['a', 'b']);
+    const requests = [...machine.open.values()].filter((request) => request.record[0] === 'GET');
+    await reading;
+    const { answeredAt } = requests[1].bulkCall;
+    const [replay, request] = [new Machine(['tcp://a:1'], 5000), new Request(['GET', 'patient', 'c'], 1)];
+    request.bulkCall = requests[0].bulkCall;
+    replay.ask(request, answeredAt - 4000);
+    replay.tick(answeredAt + 4999);
+    same(replay.finished.length, 0);
+    replay.tick(answeredAt + 5000);
+    same(replay.finished.length, 1);
   },
 
   async credentialsChange() {

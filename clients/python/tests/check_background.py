@@ -20,6 +20,7 @@ from typing import Any, Callable, Coroutine, List
 from unittest import mock
 
 from check_service import PATIENCE, ServerCase, wait, zgrid
+from zgrid import _core
 
 
 def run(main: Coroutine[Any, Any, None]) -> None:
@@ -201,6 +202,51 @@ class BulkCalls(ServerCase):
         data.set_many(self.rows)
         self.assertGreater(data.ttl("1499"), 0)
         self.assertEqual((data.get_many([*self.rows, "missing"]), data.delete_many(iter(self.rows))), (self.rows, 1500))
+
+    def test_large_values_are_sent_a_few_at_a_time(self) -> None:
+        async def main() -> None:
+            async with await zgrid.aio.connect(self.url, codec="json", timeout=PATIENCE) as grid:
+                data = grid.map("m")
+                self.assertEqual(await asyncio.gather(data.set_many(rows), data.get("9")), [None, rows["9"]])
+
+        def ask(machine: Any, call: Any, now: float) -> None:
+            if call.requests[0].record[0] == "PUT":
+                sizes.append(len(call.requests))
+            original(machine, call, now)
+
+        rows, sizes, original = {str(number): "x" * 997 for number in range(10)}, [], _core.Machine.ask
+        with mock.patch("zgrid._bulk.SLICE_BYTES", 4000), mock.patch.object(_core.Machine, "ask", ask):
+            self.grid.map("blocking").set_many(rows)
+            run(main())
+        self.assertEqual(sizes, [4, 4, 2] * 2)
+        self.assertEqual(self.grid.map("blocking").get_many(rows), rows)
+
+    def test_a_rejected_key_does_not_stop_later_slices(self) -> None:
+        data = self.grid.map("m")
+        self.assertRaises(zgrid.Refused, data.set_many, {"k" * 100_000: 0, **self.rows})
+        self.assertEqual(len(data), len(self.rows))
+
+    def test_an_outage_stops_later_slices(self) -> None:
+        data = self.grid.map("m").with_timeout(0.05)
+        self.kill()
+        with mock.patch.object(_core.Machine, "ask", autospec=True, side_effect=_core.Machine.ask) as ask:
+            self.assertRaises((zgrid.Unavailable, zgrid.Timeout, zgrid.Maybe), data.set_many, self.rows)
+        self.start()
+        self.assertEqual(ask.call_count, 1)
+
+    def test_each_reply_restarts_the_timeout(self) -> None:
+        machine = _core.Machine(["tcp://a:1"], 5)
+        requests, _ = self.grid.map("m")._plans.get_many(["a", "b", "c"], None)
+        machine.ask(_core.Call(requests), 0)
+        link = machine.router = _core.Link("tcp://a:1")
+        for request in requests:
+            request.link, request.state = link, _core.FLYING
+        machine.now = 4
+        machine._finish(requests[0], zgrid.errors.NOTFOUND, None, 0, None)
+        machine.tick(8.9)
+        self.assertEqual([request.status for request in requests[1:]], [-1, -1])
+        machine.tick(9)
+        self.assertEqual([request.state for request in requests], [_core.DONE] * 3)
 
     def test_other_tasks_run_but_keep_their_order(self) -> None:
         async def main() -> None:

@@ -86,6 +86,8 @@ class Machine:
         self.now = call.asked_at = now
         call.deadline = now + (call.requests[0].timeout or self.timeout)
         self.look_at = min(self.look_at, call.deadline, call.requests[0].limit)
+        if call.requests[0].is_bulk:
+            call.patience = call.deadline - now
         if call.requests[0].background:
             self.search.hurry()
         number, pack, opened, read_gate = self.last_id, self.pack, self.open, self.read_gate
@@ -495,6 +497,8 @@ class Machine:
                     if not call.left:
                         call.requests = ()  # No cycle for the garbage collector
                         self.finished.append(call)
+                    elif call.patience:
+                        call.deadline = self.now + call.patience
                 elif request.forsaken and status == E.OK:
                     self.give_back(request, self.now)
             else:
@@ -527,6 +531,8 @@ class Machine:
             if not call.left:
                 call.requests = ()
                 self.finished.append(call)
+            elif call.patience and status in (E.OK, E.NOTFOUND):
+                call.deadline = self.now + call.patience
         elif request.forsaken and status == E.OK:
             self.give_back(request, self.now)
 

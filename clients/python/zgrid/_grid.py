@@ -18,7 +18,7 @@ from ._background import ErrorCallback
 from ._blocking import KeptEntry, Observer, OwnedTable, Queue, Table, Watch
 from ._blocking_collections import Hash, List, Set, SortedSet
 from ._blocking_transactions import Transaction
-from ._bulk import DIRECT_MAX, Bulk
+from ._bulk import DIRECT_MAX, Bulk, fits_one_slice
 from ._commands import Run
 from ._commits import Record, commit
 from ._durations import Duration, seconds_of, time_after
@@ -305,8 +305,10 @@ class Map(MutableMapping[Any, Any]):
         """Stores all, each on its own, in one message for each server."""
         if len(values) > DIRECT_MAX:
             complete(Bulk(self._grid._runtime, self._run_async, self._plans).set_many(values, ttl, self._fence(fence)))
+        elif fits_one_slice(plan := self._plans.set_many(values, ttl, self._fence(fence))):
+            self._run(plan)
         else:
-            self._run(self._plans.set_many(values, ttl, self._fence(fence)))
+            complete(Bulk(self._grid._runtime, self._run_async, self._plans).set_planned(plan, ttl, self._fence(fence)))
 
     def update(self, *values: Any, **more: Any) -> None:
         self.set_many(dict(*values, **more))

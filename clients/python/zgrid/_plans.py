@@ -254,7 +254,7 @@ class Plans:
                     raise failure(request)
             return values
         name, more = self.name, () if fence is None else (None, {"fence": fence})
-        return [Request(("GET", name, data) + more, slot) for data, slot in names_of(names)], result
+        return as_bulk([Request(("GET", name, data) + more, slot) for data, slot in names_of(names)]), result
 
     def entry(self, key: Key, fence: Optional[int]) -> Plan[Entry]:
         def result(requests: List[Request]) -> Entry:
@@ -302,8 +302,8 @@ class Plans:
             stored = list(map(codec.encode, values.values()))
         except Exception:
             stored = [encode(codec, value) for value in values.values()]  # Says what is wrong
-        return [Request(("PUT", name, data, value) + more, slot, WRITE)
-                for (data, slot), value in zip(keys, stored)], all_done
+        return as_bulk([Request(("PUT", name, data, value) + more, slot, WRITE)
+                        for (data, slot), value in zip(keys, stored)]), all_done
 
     def stores_none(self) -> bool:
         try:
@@ -337,7 +337,7 @@ class Plans:
     def delete_many(self, keys: List[Key], fence: Optional[int]) -> Plan[int]:
         def result(requests: List[Request]) -> int:
             return sum(found([request]) for request in requests)
-        return [self._write("DEL", key, None, fence) for key in keys], result
+        return as_bulk([self._write("DEL", key, None, fence) for key in keys]), result
 
     def pop(self, key: Key, default: Any, fence: Optional[int]) -> Plan[Any]:
         return [self._write("GETDEL", key, None, fence)], self.get(key, default)[1]
@@ -470,6 +470,13 @@ class Plans:
     def wait(self, key: bytes, wait_ms: int) -> Plan[bool]:
         """The result is whether the key came to exist in time."""
         return [Request(("WAIT", self.name, key, None, {"wait": wait_ms}), slot_of(key), POLLS)], found
+
+
+def as_bulk(requests: List[Request]) -> List[Request]:
+    """Lets the requests take as long as replies keep coming, because nobody knows beforehand how large those are."""
+    if requests:
+        requests[0].is_bulk = True
+    return requests
 
 
 def all_done(requests: List[Request]) -> None:

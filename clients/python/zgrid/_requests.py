@@ -25,11 +25,12 @@ UNORDERED_LANE = -3  # Unordered requests wait here for their retries, so that t
 class Call:
     """Requests that one caller waits for together."""
 
-    __slots__ = ("requests", "left", "waiter", "asked_at", "deadline")
+    __slots__ = ("requests", "left", "waiter", "asked_at", "deadline", "patience")
 
     def __init__(self, requests: Sequence["Request"], waiter: Any = None) -> None:
         self.requests, self.left, self.waiter = requests, len(requests), waiter
         self.asked_at = self.deadline = NEVER
+        self.patience = 0.0  # Seconds that a bulk call may still take after each of its replies
 
 
 class Request:
@@ -58,6 +59,7 @@ class Request:
     optimistic = False  # It is a read or a conditional commit of `transact`, which retries after a conflict
     unordered = False   # It neither waits for the client's other requests nor holds them back
     background = False  # It belongs to background work, which needs to learn early why there is no connection
+    is_bulk = False     # It is the first request of a call whose timeout begins again with each reply
     has_turn = False    # It begins a slice of a bulk call, which later calls are waiting for
     reserves = False    # It is never sent, and only reserves a turn in the TransactionGate
     blocks_writes = False  # It is a read that the ReadGate has counted

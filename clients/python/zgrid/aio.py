@@ -21,7 +21,7 @@ from ._async_transactions import (Transaction, TransactionHash, TransactionList,
                                   TransactionSet, TransactionSortedSet)
 from ._attempts import Attempt
 from ._background import ErrorCallback
-from ._bulk import DIRECT_MAX, Bulk
+from ._bulk import DIRECT_MAX, Bulk, fits_one_slice
 from ._commits import Record, commit
 from ._durations import Duration, seconds_of, time_after
 from ._elections import Candidate, Leader, ObserverState, leader
@@ -295,8 +295,10 @@ class Map:
         """Stores all, each on its own, in one message for each server."""
         if len(values) > DIRECT_MAX:
             await Bulk(self._grid._runtime, self._run, self._plans).set_many(values, ttl, self._fence(fence))
+        elif fits_one_slice(plan := self._plans.set_many(values, ttl, self._fence(fence))):
+            await self._run(plan)
         else:
-            await self._run(self._plans.set_many(values, ttl, self._fence(fence)))
+            await Bulk(self._grid._runtime, self._run, self._plans).set_planned(plan, ttl, self._fence(fence))
 
     async def update(self, *values: Any, **more: Any) -> None:
         await self.set_many(dict(*values, **more))

@@ -59,9 +59,10 @@ client_request_t *
 void
     batch_start (batch_t *self, zgrid_client_t *client, size_t from);
 
-//  Waits for all. Returns ZGRID_OK or ZGRID_PARTIAL.
+//  Waits for all. Unless patience_ms is 0, each finished record moves the deadline to that long afterwards.
+//  Returns ZGRID_OK or ZGRID_PARTIAL.
 int
-    batch_finish (batch_t *self, zgrid_client_t *client, uint64_t until);
+    batch_finish (batch_t *self, zgrid_client_t *client, uint64_t until, uint32_t patience_ms);
 
 //  Starts and waits, and calls the functions of futures that finished meanwhile.
 int

@@ -20,6 +20,11 @@ final class BulkCalls {
     private static final Set<Integer> OUTAGE = Set.of(Status.MAYBE, Status.TRYAGAIN, Status.BUSY, Status.UNAVAILABLE,
         Status.TIMEOUT, Status.CLUSTER_MISMATCH);
 
+    /** The timeout of a call's requests begins again with each reply, because replies may be of any size. */
+    static final class Progress {
+        long answeredAt = Long.MIN_VALUE;
+    }
+
     /** The requests of one call. */
     static final class Bulk {
         private final List<Request> requests = new ArrayList<>();
@@ -56,10 +61,14 @@ final class BulkCalls {
         this.ask = ask;
     }
 
-    /** Marks the requests as one bulk call, unless they fit into a window. Any thread may call this. */
+    /** Marks the requests as one call, which is paced unless it fits into a window. Any thread may call this. */
     static void mark(List<Request> requests) {
         long bytes = 0;
-        for (Request request : requests) bytes += request.data.length;
+        Progress progress = new Progress();
+        for (Request request : requests) {
+            request.progress = progress;
+            bytes += request.data.length;
+        }
         if (requests.size() <= WINDOW && bytes <= WINDOW_BYTES) return;
         Bulk bulk = new Bulk();
         for (Request request : requests) request.bulk = bulk;

@@ -445,12 +445,14 @@ final class Machine {
         finishing.remove(finishing.size() - 1);
     }
 
-    private void complete(Request request, int status) {
+    void complete(Request request, int status) {
         land(request);
         request.state = State.DONE;
         known(request).remove(request.id);
         request.status = status;
         request.level = level;
+        if (request.progress != null && (status == Status.OK || status == Status.NOTFOUND))
+            request.progress.answeredAt = now;
         onDone.accept(request);
         if (request.members != null) {
             finishBatch(request);
@@ -715,6 +717,7 @@ final class Machine {
             long transferUntil = request.state == State.FLYING ? request.link.transferUntil : Long.MIN_VALUE;
             if (request.poll && "CHANGES".equals(request.record[0])) // Its watch would ask for the same changes again
                 request.deadline = Math.max(request.deadline, Math.min(transferUntil, request.sentAt + TRANSFER_MAX));
+            if (request.progress != null) extendForProgress(request);
             if (request.deadline <= now || denied) {
                 giveUp(request);
                 continue;
@@ -778,6 +781,11 @@ final class Machine {
         } else if (link != router) shun(link);
         else if (askedAt == NEVER && !search.active) learnSoon(); // It shows whether it is alive
         return now + SILENCE;
+    }
+
+    private void extendForProgress(Request request) {
+        long extended = request.progress.answeredAt + (request.timeout > 0 ? request.timeout : timeout);
+        request.deadline = Math.max(request.deadline, Math.min(request.notAfter, extended));
     }
 
     /** Its deadline has come, or nobody waits for it. */

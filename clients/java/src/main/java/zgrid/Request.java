@@ -41,6 +41,7 @@ final class Request {
     Request batch; // The unanswered request that carries this commit, or null
     List<Request> members; // The commits that this batch carries, or null
     BulkCalls.Bulk bulk; // The large call that it belongs to, until BulkCalls has taken it
+    BulkCalls.Progress progress; // Shared by the requests of a call with several keys
     long id;
     long sequence; // Its first ID, which keeps its place in the order when a new session changes the ID
     State state = State.QUEUED;

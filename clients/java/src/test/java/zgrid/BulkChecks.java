@@ -14,7 +14,8 @@ import java.util.concurrent.atomic.AtomicInteger;
 
 /** The checks of calls that are larger than the window of {@link BulkCalls}. */
 final class BulkChecks {
-    static final List<Lifecycle.Check> ALL = List.of(BulkChecks::bounded, BulkChecks::ordered, grid -> outage());
+    static final List<Lifecycle.Check> ALL = List.of(BulkChecks::bounded, BulkChecks::ordered, grid -> outage(),
+        grid -> patient());
     private static final int SIZE = 3 * BulkCalls.WINDOW;
 
     private BulkChecks() {
@@ -54,6 +55,21 @@ final class BulkChecks {
         same("third", map.get(last));
         same("second", map.get("k" + (SIZE - 2)));
         map.clear();
+    }
+
+    /** Each reply restarts the timeout of the call's other requests. */
+    private static void patient() {
+        Machine machine = new Machine(List.of("tcp://a:1"), 1000, Credentials.NONE);
+        List<Request> requests = List.of(new Request(Request.Kind.READ, 1, "GET", "m", "a"),
+            new Request(Request.Kind.READ, 2, "GET", "m", "b"));
+        BulkCalls.mark(requests);
+        requests.forEach(request -> machine.ask(request, 0));
+        machine.tick(800);
+        machine.complete(requests.get(0), Status.NOTFOUND);
+        machine.tick(1799);
+        same(1, machine.finished.size());
+        machine.tick(1800);
+        same(2, machine.finished.size());
     }
 
     /** Without a server, a call ends after one timeout, and another caller does not wait for it. */
