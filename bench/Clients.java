@@ -9,12 +9,15 @@ import io.lettuce.core.codec.ByteArrayCodec;
 import io.lettuce.core.codec.RedisCodec;
 import io.lettuce.core.codec.StringCodec;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
-import java.util.concurrent.Callable;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.stream.IntStream;
 import redis.clients.jedis.Jedis;
 import zgrid.AsyncMap;
 import zgrid.Grid;
@@ -29,6 +32,10 @@ public final class Clients {
 
     private interface Run {
         void run() throws Exception;
+    }
+
+    private interface Meter {
+        double cost(Run run) throws Exception;
     }
 
     /** Microseconds for each of so many requests. */
@@ -90,43 +97,55 @@ public final class Clients {
         return took.stream().map(figure).sorted().toList().get(took.size() / 2);
     }
 
-    private static void compare(String what, Run ours, Run theirs) throws Exception {
-        compare(what, 1.0, () -> cost(COUNT, ours), () -> cost(COUNT, theirs));
+    private static void compare(String what, Run ours, Map<String, Run> peers) throws Exception {
+        compare(what, 1.0, run -> cost(COUNT, run), ours, peers);
     }
 
-    private static void compare(String what, double wanted, Callable<Double> ours, Callable<Double> theirs)
+    /** Prints a line of the table for the peer that costs least. */
+    private static void compare(String what, double wanted, Meter meter, Run ours, Map<String, Run> peers)
         throws Exception {
+        List<String> names = List.copyOf(peers.keySet());
         List<double[]> took = new ArrayList<>();
         for (int round = -3; round < ROUNDS; round++) { // The first ones are for the compiler
-            double[] pair = {ours.call(), theirs.call()};
-            if (round >= 0) took.add(pair);
+            double[] costs = new double[1 + names.size()];
+            costs[0] = meter.cost(ours);
+            for (int at = 1; at < costs.length; at++) costs[at] = meter.cost(peers.get(names.get(at - 1)));
+            if (round >= 0) took.add(costs);
         }
-        double ratio = median(took, pair -> pair[1] / pair[0]);
-        System.out.printf("%-20s %9.0f µs %9.0f µs %10.2f %8.2f%n", what, median(took, pair -> pair[0]),
-            median(took, pair -> pair[1]), ratio, wanted);
+        int best = IntStream.rangeClosed(1, names.size()).boxed()
+            .min(Comparator.comparing(at -> median(took, costs -> costs[at]))).orElseThrow();
+        double ratio = median(took, costs -> costs[best] / costs[0]);
+        System.out.printf("%-20s %9.1f µs %9.1f µs %10.2f %8.2f  %s%n", what, median(took, costs -> costs[0]),
+            median(took, costs -> costs[best]), ratio, wanted, names.get(best - 1));
         if (ratio < wanted) missed++;
     }
 
     public static void main(String[] arguments) throws Exception {
         RedisClient redis = RedisClient.create("redis://127.0.0.1:" + arguments[1]);
-        try (Grid grid = Grid.connect(arguments[0]); Jedis jedis = new Jedis("127.0.0.1", Integer.parseInt(arguments[1]));
-            StatefulRedisConnection<String, byte[]> store =
-                redis.connect(RedisCodec.of(StringCodec.UTF8, ByteArrayCodec.INSTANCE))) {
+        int port = Integer.parseInt(arguments[1]);
+        Map<String, Jedis> connections = new ConcurrentHashMap<>(); // Each thread has its own key and connection.
+        Function<String, Jedis> jedis = key -> connections.computeIfAbsent(key, unused -> new Jedis("127.0.0.1", port));
+        try (Grid grid = Grid.connect(arguments[0]); StatefulRedisConnection<String, byte[]> store =
+            redis.connect(RedisCodec.of(StringCodec.UTF8, ByteArrayCodec.INSTANCE))) {
             GridMap<String, byte[]> entries = grid.map("bench");
             AsyncMap<String, byte[]> futures = entries.async();
-            compare("CPU per GET (Jedis)", 1 / 1.3, () -> cpuCost(threads(1, entries::get)),
-                () -> cpuCost(threads(1, key -> jedis.get(key.getBytes()))));
+            Consumer<String> jedisGet = key -> jedis.apply(key).get(key.getBytes());
+            compare("CPU per GET", 1 / 1.3, Clients::cpuCost, threads(1, entries::get),
+                Map.of("Jedis", threads(1, jedisGet)));
             for (int tasks : new int[] {1, 50}) {
                 String name = tasks == 1 ? "one %s at a time" : tasks + " threads, %s";
                 compare(name.formatted("PUT"), threads(tasks, key -> entries.set(key, VALUE)),
-                    threads(tasks, key -> store.sync().set(key, VALUE)));
+                    Map.of("Lettuce", threads(tasks, key -> store.sync().set(key, VALUE)),
+                        "Jedis", threads(tasks, key -> jedis.apply(key).set(key.getBytes(), VALUE))));
                 compare(name.formatted("GET"), threads(tasks, entries::get),
-                    threads(tasks, key -> store.sync().get(key)));
+                    Map.of("Lettuce", threads(tasks, key -> store.sync().get(key)), "Jedis", threads(tasks, jedisGet)));
             }
             compare("50 futures, PUT", futures(50, key -> futures.set(key, VALUE)),
-                futures(50, key -> store.async().set(key, VALUE)));
-            compare("50 futures, GET", futures(50, futures::get), futures(50, key -> store.async().get(key)));
+                Map.of("Lettuce", futures(50, key -> store.async().set(key, VALUE))));
+            compare("50 futures, GET", futures(50, futures::get),
+                Map.of("Lettuce", futures(50, key -> store.async().get(key))));
         }
+        connections.values().forEach(Jedis::close);
         redis.shutdown();
         System.exit(missed > 0 ? 1 : 0);
     }
