@@ -83,11 +83,9 @@ class Machine:
 
     def ask(self, call: Call, now: float) -> None:
         """Takes new requests. flush sends them."""
-        self.now = call.asked_at = now
-        call.deadline = now + (call.requests[0].timeout or self.timeout)
+        self.now = now
+        call.begin(now, call.requests[0].timeout or self.timeout)
         self.look_at = min(self.look_at, call.deadline, call.requests[0].limit)
-        if call.requests[0].is_bulk:
-            call.patience = call.deadline - now
         if call.requests[0].background:
             self.search.hurry()
         number, pack, opened, read_gate = self.last_id, self.pack, self.open, self.read_gate

@@ -32,6 +32,11 @@ class Call:
         self.asked_at = self.deadline = NEVER
         self.patience = 0.0  # Seconds that a bulk call may still take after each of its replies
 
+    def begin(self, now: float, timeout: float) -> None:
+        self.asked_at, self.deadline = now, now + timeout
+        if self.requests[0].is_bulk:
+            self.patience = timeout
+
 
 class Request:
     """One record and its state. The class has the values that most requests never change."""

@@ -23,6 +23,10 @@ final class BulkCalls {
     /** The timeout of a call's requests begins again with each reply, because replies may be of any size. */
     static final class Progress {
         long answeredAt = Long.MIN_VALUE;
+
+        void note(int status, long now) {
+            if (status == Status.OK || status == Status.NOTFOUND) answeredAt = now;
+        }
     }
 
     /** The requests of one call. */

@@ -451,8 +451,7 @@ final class Machine {
         known(request).remove(request.id);
         request.status = status;
         request.level = level;
-        if (request.progress != null && (status == Status.OK || status == Status.NOTFOUND))
-            request.progress.answeredAt = now;
+        if (request.progress != null) request.progress.note(status, now);
         onDone.accept(request);
         if (request.members != null) {
             finishBatch(request);
@@ -715,9 +714,7 @@ final class Machine {
         for (Request request : all) {
             if (request.state == State.DONE) continue;
             long transferUntil = request.state == State.FLYING ? request.link.transferUntil : Long.MIN_VALUE;
-            if (request.poll && "CHANGES".equals(request.record[0])) // Its watch would ask for the same changes again
-                request.deadline = Math.max(request.deadline, Math.min(transferUntil, request.sentAt + TRANSFER_MAX));
-            if (request.progress != null) extendForProgress(request);
+            request.extendDeadline(Math.min(transferUntil, request.sentAt + TRANSFER_MAX), timeout);
             if (request.deadline <= now || denied) {
                 giveUp(request);
                 continue;
@@ -781,11 +778,6 @@ final class Machine {
         } else if (link != router) shun(link);
         else if (askedAt == NEVER && !search.active) learnSoon(); // It shows whether it is alive
         return now + SILENCE;
-    }
-
-    private void extendForProgress(Request request) {
-        long extended = request.progress.answeredAt + (request.timeout > 0 ? request.timeout : timeout);
-        request.deadline = Math.max(request.deadline, Math.min(request.notAfter, extended));
     }
 
     /** Its deadline has come, or nobody waits for it. */

@@ -193,4 +193,13 @@ final class Request {
         while (!told && !Thread.currentThread().isInterrupted()) LockSupport.park(this);
         waiter = null;
     }
+
+    /** Gives it more time if it is a CHANGES during a transfer, or if its bulk call is still getting replies. */
+    void extendDeadline(long transferUntil, long clientTimeout) {
+        if (poll && "CHANGES".equals(record[0])) // Its watch would ask for the same changes again
+            deadline = Math.max(deadline, transferUntil);
+        if (progress == null) return;
+        long extended = progress.answeredAt + (timeout > 0 ? timeout : clientTimeout);
+        deadline = Math.max(deadline, Math.min(notAfter, extended));
+    }
 }
