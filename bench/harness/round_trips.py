@@ -11,10 +11,10 @@ from .lines import Line, Unit, field
 ROUND_TRIPS = Unit ('round trips', digits=0, lower_is_better=True)
 LABELS = {'multi': '20 pipelined MULTI on two keys', 'script': '20 pipelined scripts on two keys',
           'publish': '20 pipelined SET and PUBLISH', 'rename': '20 pipelined RENAME', 'hash': '20 pipelined HGET and HSET',
-          'keys': 'KEYS of ten keys', 'scan': 'a whole SCAN of ten keys', 'backup': 'a backup of ten keys'}
+          'keys': 'KEYS of ten keys', 'scan': 'a whole SCAN of ten keys', 'backup': 'a backup of 30 MB'}
 #  By number of partitions
 TARGETS = {1: {'multi': 2, 'publish': 2, 'rename': 2, 'hash': 2},
-           271: {'multi': 16, 'script': 16, 'keys': 6, 'scan': 6, 'backup': 40}}
+           271: {'multi': 16, 'script': 16, 'keys': 6, 'scan': 6, 'backup': 60}}
 
 
 def round_trips (bench: Bench) -> list [Line]:
