@@ -13,7 +13,11 @@ import (
 	"time"
 )
 
-const scanPage = 1000 // Entries that a SCAN looks at
+// The entries that a SCAN looks at. Later pages are larger, so that the router reads several partitions for each.
+const (
+	scanFirstPage = 1000
+	scanPage      = 10000
+)
 
 // Map is a map in the cluster, with values of one type. Keys are strings of any bytes.
 type Map[V any] struct {
@@ -406,8 +410,8 @@ func (m *Map[V]) scan(ctx context.Context, match string, values bool, each func(
 		each("", nil, m.err)
 		return
 	}
-	for cursor := any(0); ; {
-		options := []pair{{"cursor", cursor}, {"count", scanPage}, {"withvalues", values}}
+	for cursor, count := any(0), scanFirstPage; ; count = scanPage {
+		options := []pair{{"cursor", cursor}, {"count", count}, {"withvalues", values}}
 		if match != "" {
 			options = append(options, pair{"match", bin(match)})
 		}

@@ -32,7 +32,8 @@ const { transact } = require('./transactions.js');
 const { Watch } = require('./watch.js');
 const { slotOf } = require('./wire.js');
 
-const PAGE = 1000; // Entries that a SCAN looks at
+const FIRST_PAGE = 1000; // Entries that a SCAN looks at
+const PAGE = 10000; // Later pages are larger, so that the router reads several partitions for each.
 const RELEASE_TIME = 1000; // Milliseconds that close still has for releasing locks if other requests use up its timeout
 const DEFAULT_MAP = 'default'; // Database 0 for Redis clients
 const WHOLE = new Set(('SCAN SIZE DESTROY HELLO ROUTES PING STATS CLUSTER ADMIN PUBLISH CHANNELS NUMSUB '
@@ -534,7 +535,7 @@ class GridMap {
     if (match instanceof RegExp || regex instanceof RegExp) throw new TypeError('match and regex must be strings');
     let cursor = 0;
     do {
-      const options = { cursor, count: PAGE, withvalues: values, match, regex };
+      const options = { cursor, count: cursor ? PAGE : FIRST_PAGE, withvalues: values, match, regex };
       const { value: items, meta } = check(await this.run(new Request(['SCAN', this.name, null, null, options])));
       cursor = meta?.cursor ?? 0;
       for (let at = 0; at < items.length; at += values ? 2 : 1) // The value of a collection is null.

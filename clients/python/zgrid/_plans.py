@@ -21,6 +21,7 @@ Taken = Tuple[str, bytes, int, Optional[Key]]  # A job's receipt, data, number o
 MISSING: Any = object()  # No default was given
 GONE: Any = object()     # There is no entry any more
 PAGE = 1000          # Entries that a SCAN looks at
+LATER_PAGE = 10_000  # Later pages of a map are larger, so that the router reads several partitions for each.
 WAIT_MAX = 60000     # Milliseconds of one LOCK
 QUEUE_WAIT = 2000    # The longest time in milliseconds for which a server holds a WAIT
 DEFAULT_MAP = "default"  # Database 0 for Redis clients
@@ -403,7 +404,7 @@ class Plans:
         return [self._scan(cursor, match, regex, withvalues=values)], result
 
     def _scan(self, cursor: int, match: Optional[Key], regex: Optional[Key], **options: Any) -> Request:
-        options = {"cursor": cursor, "count": PAGE, **options}
+        options = {"cursor": cursor, "count": LATER_PAGE if cursor else PAGE, **options}
         if match is not None:
             options["match"] = bytes_of(match)
         if regex is not None:

@@ -8,7 +8,8 @@ import zgrid.Request.Kind;
 
 /** Entries of a map, page by page. */
 final class Scan<K, V> implements Iterator<Map.Entry<K, V>> {
-    private static final long PAGE = 1000; // Entries that a SCAN looks at
+    private static final long FIRST_PAGE = 1000; // Entries that a SCAN looks at
+    private static final long PAGE = 10000; // Later pages are larger, so that the router reads several partitions
 
     private final GridMap<K, V> map;
     private final Operations<K, V> operations;
@@ -17,6 +18,7 @@ final class Scan<K, V> implements Iterator<Map.Entry<K, V>> {
     private Object[] items = {};
     private int at;
     private Object cursor = 0L;
+    private long count = FIRST_PAGE;
     private boolean last;
     private Entry current;
 
@@ -52,8 +54,9 @@ final class Scan<K, V> implements Iterator<Map.Entry<K, V>> {
     }
 
     private void page() {
-        Map<String, Object> options = Pack.options("cursor", cursor, "count", PAGE, "withvalues", withValues,
+        Map<String, Object> options = Pack.options("cursor", cursor, "count", count, "withvalues", withValues,
             "match", match);
+        count = PAGE;
         Request request = operations.request(Kind.READ, -1, "SCAN", operations.name(), null, null, options);
         Request reply = new Call<>(request, Call::check).get(operations.grid().sockets);
         items = (Object[]) reply.value;
