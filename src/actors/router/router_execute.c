@@ -309,6 +309,8 @@ typedef struct {
     uint8_t route[CONN_ID_SIZE];
 } s_crowd_message_t;
 
+_Static_assert(S_SERIES_MAX < CLIENT_STATS_RECENT, "a crowd must not outlive its rows of statistics");
+
 //  False for records that need to know their client, may wait for the journal, or affect later records.
 static bool
 s_may_join_crowd (const request_t *request)

@@ -10,13 +10,15 @@
 
 typedef struct {
     hash_link_t link;
+    uint64_t touched; // The number of its last touch
     client_stat_t stat;
 } s_client_t;
 
 struct client_stats {
     uint32_t most, count;
-    uint32_t hand;       // Next candidate for eviction
-    uint32_t last;       // Result of the last search: messages of one client often come in a row
+    uint32_t hand; // Next candidate for eviction
+    uint32_t last; // Result of the last search: messages of one client often come in a row
+    uint64_t touches;
     s_client_t *clients; // 0 … count - 1
     //  Routing ids are assigned by this process or its members, so clients cannot make them collide.
     hash_table_t by_route;
@@ -79,13 +81,16 @@ s_link (client_stats_t *self, uint32_t at)
     hash_table_add (&self->by_route, link);
 }
 
-//  Selects a client without requests in flight; after some tries, any client.
+//  Selects a client without requests in flight; after some tries, any client. One that was touched recently is
+//  never selected, because its message may still be waiting in a batch that points to its row.
 static uint32_t
 s_choose_victim (client_stats_t *self)
 {
+    uint64_t recent = self->most > CLIENT_STATS_RECENT ? CLIENT_STATS_RECENT : 0;
     for (unsigned tries = 0;; tries++) {
         self->hand = (self->hand + 1) % self->count;
-        if (self->clients[self->hand].stat.in_flight == 0 || tries == 16)
+        const s_client_t *client = &self->clients[self->hand];
+        if (self->touches - client->touched >= recent && (client->stat.in_flight == 0 || tries >= 16))
             break;
     }
     hash_table_remove (&self->by_route, &self->clients[self->hand].link);
@@ -107,8 +112,10 @@ client_stats_touch (client_stats_t *self, bytes_t route, uint64_t now)
         s_link (self, at);
         self->last = at;
     }
-    if (client)
+    if (client) {
         client->last = now;
+        self->clients[self->last].touched = ++self->touches;
+    }
     return client;
 }
 

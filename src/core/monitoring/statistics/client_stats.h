@@ -22,6 +22,8 @@ typedef struct {
     bool is_member;               // It has authenticated as another member
 } client_stat_t;
 
+#define CLIENT_STATS_RECENT 128 // In a larger table, a row outlasts this many further touches
+
 typedef struct client_stats client_stats_t;
 
 //  most: maximum number of clients. NULL if out of memory. The caller owns it.

@@ -105,3 +105,19 @@ TEST (without_memory_there_is_no_table)
         ck_assert_ptr_null (client_stats);
     }
 }
+
+//  Known clients are touched just ahead of the eviction hand, so each would be the next victim.
+TEST (a_row_that_was_touched_recently_is_not_given_to_another_client)
+{
+    const uint32_t most = 4 * CLIENT_STATS_RECENT;
+    const client_stat_t *rows[CLIENT_STATS_RECENT / 2];
+    s_guests = client_stats_new (most);
+    for (uint32_t number = 0; number < most; number++)
+        s_message (number, 0);
+    for (uint32_t number = 0; number < CLIENT_STATS_RECENT / 2; number++)
+        rows[number] = s_message (number, 0);
+    for (uint32_t number = 0; number < CLIENT_STATS_RECENT / 2; number++)
+        s_message (most + number, 0);
+    for (uint32_t number = 0; number < CLIENT_STATS_RECENT / 2; number++)
+        ck_assert_ptr_eq (client_stats_find (s_guests, s_route (number)), rows[number]);
+}
