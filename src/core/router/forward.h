@@ -277,7 +277,7 @@ typedef struct {
     uint64_t bytes;    // Present size
     uint64_t watchers; // Present number
     uint64_t changes;  // Delivered to watchers
-    uint64_t copied_replies; // Replies to watchers that needed no encoding of their own
+    uint64_t copied_replies; // Replies to watchers that were copied instead of encoded
     uint64_t expired_cursors;
 } forward_stats_t;
 const forward_stats_t *

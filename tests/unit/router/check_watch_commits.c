@@ -241,7 +241,7 @@ TEST (a_snapshot_waits_for_the_rest_of_a_transaction)
 //  The first cursor must precede the entries that were read ahead, because another router does not have them.
 TEST_LOOP (a_small_snapshot_is_read_while_the_watch_opens, 0, 2)
 {
-    s_open ("p", 0); // Starting the history takes polls of its own
+    s_open ("p", 0); // Starting the history takes further polls
     s_put ("pa", "1");
     s_polls = 0;
     s_open ("p", OPT_snapshot);
