@@ -81,8 +81,8 @@ s_link (client_stats_t *self, uint32_t at)
     hash_table_add (&self->by_route, link);
 }
 
-//  Selects a client without requests in flight; after some tries, any client. One that was touched recently is
-//  never selected, because its message may still be waiting in a batch that points to its row.
+//  Selects a client without requests in flight; after some tries, any client. One that was touched recently
+//  is never selected, because its message may still be waiting in a batch that points to its row.
 static uint32_t
 s_choose_victim (client_stats_t *self)
 {
