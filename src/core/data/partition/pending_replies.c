@@ -185,13 +185,27 @@ pending_replies_next (const pending_reply_t *self)
     return self->next;
 }
 
-bool
+static bool
+s_is_all_done (const pending_reply_t *self)
+{
+    uint32_t item = 0;
+    while (item < self->item_count && self->items[item].state == PENDING_REPLIES_DONE)
+        item++;
+    return item == self->item_count;
+}
+
+bytes_t
 pending_replies_build (pending_reply_t *self, pending_replies_replace_fn *replace, void *arg, buf_t *out)
 {
     const uint8_t *body = s_body (self);
-    size_t begin = out->size;
+    self->ready = false;
+    if (!self->begun && s_is_all_done (self)) { // The usual case needs no copy of a body that may be huge
+        for (uint32_t item = 0; item < self->item_count; item++)
+            self->items[item].state = PENDING_REPLIES_SENT;
+        self->begun = true;
+        return bytes_of (body, self->body_size);
+    }
     wire_begin (out);
-    size_t empty = out->size;
     uint32_t at = WIRE_SIGNATURE_SIZE;
     for (uint32_t item = 0; item < self->item_count; item++) {
         s_item_t *it = &self->items[item];
@@ -208,11 +222,7 @@ pending_replies_build (pending_reply_t *self, pending_replies_replace_fn *replac
     if (!self->begun)
         buf_add (out, body + at, self->body_size - at);
     self->begun = true;
-    self->ready = false;
-    if (out->size > empty)
-        return true;
-    out->size = begin;
-    return false;
+    return out->size > WIRE_SIGNATURE_SIZE && !out->failed ? buf_bytes (out) : bytes_of (NULL, 0);
 }
 
 size_t

@@ -95,9 +95,10 @@ pending_reply_t *
     pending_replies_next (const pending_reply_t *self);
 
 //  Builds a message of all records that can be sent now: those that do not wait, committed ones, and
-//  replacements, which `replace` appends. Each record is sent once. False: nothing to send.
+//  replacements, which `replace` appends. Each record is sent once. The message is in the empty buffer `out`
+//  or in the reply itself, and is empty if there is nothing to send.
 typedef void (pending_replies_replace_fn) (void *arg, const reply_dep_t *mark, buf_t *out);
-bool
+bytes_t
     pending_replies_build (pending_reply_t *self, pending_replies_replace_fn *replace, void *arg, buf_t *out);
 
 //  The frames in front of the body (the envelope). frames: room for PENDING_REPLIES_FRAMES_MAX; they point

@@ -28,8 +28,8 @@ s_send (storage_t *self, pending_reply_t *reply)
     bytes_t before[PENDING_REPLIES_FRAMES_MAX];
     size_t count = pending_replies_before (reply, before);
     buf_reset (&self->replies.body);
-    if (pending_replies_build (reply, s_replace, self, &self->replies.body) && !self->replies.body.failed) {
-        bytes_t frame = buf_bytes (&self->replies.body);
+    bytes_t frame = pending_replies_build (reply, s_replace, self, &self->replies.body);
+    if (frame.size) {
         unsigned tag = pending_replies_tag (reply)
                        | (pending_replies_is_partial (reply) ? STORAGE_PARTIAL : 0);
         self->cluster.port.release (self->cluster.port.arg, tag, before, count, &frame, 1,
