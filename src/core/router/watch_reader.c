@@ -134,7 +134,7 @@ s_are_valid (const watch_reader_t *reader, bytes_t items)
     return items.size == 0;
 }
 
-//  A poll that opens its partitions may go on with their snapshots. Those changes wait for the client's next
+//  A poll that opens its partitions may also read their snapshots. Those changes wait for the client's next
 //  request, but its first cursor needs the positions that precede them.
 static void
 s_take_openings (watch_reader_t *reader, poll_t *poll)

@@ -114,7 +114,7 @@ TEST_LOOP (a_probe_may_wait_only_behind_data_that_moves, 0, sizeof s_links / siz
     ck_assert_uint_gt (s_copies.asked[PEER_LINK_DOWN], 0);
 }
 
-//  The link itself moves nothing. The other transfer ends after three seconds, or it goes on.
+//  The link itself moves nothing. The other transfer ends after three seconds, or never.
 TEST_LOOP (a_slow_transfer_of_another_actor_excuses_a_starved_link_for_a_while, 0, 2)
 {
     link_congestion_t congestion = { _i ? UINT64_MAX : s_copies.now + 3000 };
