@@ -187,7 +187,7 @@ func (m *machine) trim() {
 		needed[r.link] = true
 	}
 	for endpoint, link := range m.links {
-		if needed[link] || m.search.asked[link] {
+		if needed[link] || m.search.needs(link) {
 			continue
 		}
 		for _, question := range all(&m.questions) {

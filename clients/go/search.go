@@ -19,6 +19,8 @@ const (
 	searchPause = 250 // For an answer; doubled with each cycle, up to eight times
 	searchGroup = 3
 	renewalWait = 1000 // An unanswered renewal starts a search after this long
+
+	searchLinger = 10000 // Connections to candidates outlast a search that has found nobody by this long
 )
 
 type found struct {
@@ -44,6 +46,8 @@ type search struct {
 	causes     map[string]string
 	mismatched map[string]bool // The endpoints at which a cluster with another name is answering
 
+	lingersUntil int64
+
 	failure atomic.Pointer[Error] // Why there is no router. Background work reads it without the mutex
 }
 
@@ -63,6 +67,12 @@ func (s *search) begin(silent bool) {
 func (s *search) end() {
 	s.active, s.silent, s.due = false, false, never
 	clear(s.asked)
+}
+
+// needs reports whether a link must stay. A handshake can take longer than a search, and if its connection were closed,
+// every later search would fail too.
+func (s *search) needs(link *link) bool {
+	return s.asked[link] || s.machine.now < s.lingersUntil && slices.Contains(s.candidates(), link.endpoint)
 }
 
 // candidates are two learned ones, one of the program's, and so on, each once.
@@ -132,6 +142,7 @@ func (s *search) endCycle() {
 		s.take(s.foreign, true)
 	} else if !s.silent {
 		s.end() // Nobody is better than the present one
+		s.lingersUntil = s.machine.now + searchLinger
 	} else {
 		s.left = s.candidates()
 	}
@@ -183,6 +194,7 @@ func (s *search) answer(from *link, answer *request) {
 
 func (s *search) take(one *found, anew bool) {
 	s.end()
+	s.lingersUntil = 0
 	s.machine.cluster.id = one.hello.cluster
 	s.failure.Store(nil)
 	clear(s.causes)

@@ -905,9 +905,10 @@ class Machine {
 
   //  Closes links that nothing needs.
   trim() {
-    const needed = new Set([...this.owners, this.router, ...this.search.asked]);
+    const needed = new Set([...this.owners, this.router]);
     for (const [endpoint, link] of this.links) {
-      if (needed.has(link) || [...link.queue, ...this.flyingAt(link)].some((one) => !one.then)) continue;
+      if (needed.has(link) || this.search.needs(link)) continue;
+      if ([...link.queue, ...this.flyingAt(link)].some((one) => !one.then)) continue;
       for (const question of this.questions.values()) if (question.link === link) this.questions.delete(question.id);
       link.queue = []; // Else flush would connect it again, and nobody would close it
       this.links.delete(endpoint);

@@ -12,6 +12,7 @@ const { REFUSED } = require('./wire.js');
 const PAUSE = 250; // For an answer; doubled with each cycle, up to eight times
 const GROUP = 3;
 const RENEWAL_WAIT = 1000; // An unanswered renewal starts a search after this long.
+const LINGER = 10000; // Connections to candidates outlast a search that has found nobody by this long.
 
 class Search {
   constructor(machine, configured) {
@@ -21,6 +22,7 @@ class Search {
     this.active = this.silent = false;
     this.due = Infinity;
     this.begunAt = -Infinity; // When the last search began although the router was answering
+    this.lingersUntil = -Infinity;
     this.cluster = null;
     this.asked = new Set();
     this.left = []; // Of this cycle
@@ -46,6 +48,11 @@ class Search {
     this.active = this.silent = false;
     this.due = Infinity;
     this.asked = new Set();
+  }
+
+  //  A handshake can take longer than a search. If its connection were closed, every later search would fail too.
+  needs(link) {
+    return this.asked.has(link) || (this.machine.now < this.lingersUntil && this.candidates().includes(link.endpoint));
   }
 
   //  Two learned ones, one of the program's, and so on, each once.
@@ -84,8 +91,10 @@ class Search {
     this.cycle++;
     const enough = this.machine.router ? 16 : Math.min(this.candidates().length, 2);
     if (this.foreign && this.barren >= enough) this.take(this.foreign, true);
-    else if (!this.silent) this.end(); // Nobody is better than the present one
-    else {
+    else if (!this.silent) {
+      this.end(); // Nobody is better than the present one
+      this.lingersUntil = this.machine.now + LINGER;
+    } else {
       this.machine.onConnected(false);
       this.left = this.candidates();
     }
@@ -113,6 +122,7 @@ class Search {
   take({ link, hello }, anew) {
     this.end();
     this.cluster = hello.cluster;
+    this.lingersUntil = -Infinity;
     this.causes.clear();
     this.mismatches.clear();
     this.machine.settle(link, hello, anew);

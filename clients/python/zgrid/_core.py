@@ -951,9 +951,9 @@ class Machine:
 
     def trim(self) -> None:
         """Closes links that nothing needs."""
-        needed = set(self.owners) | {self.router} | self.search.asked
+        needed = set(self.owners) | {self.router}
         for endpoint, link in list(self.links.items()):
-            if link not in needed and all(one.then for one in link.queue + self._flying(link)):
+            if link not in needed and not self.search.needs(link) and all(one.then for one in link.queue + self._flying(link)):
                 for question in [one for one in self.questions.values() if one.link is link]:
                     del self.questions[question.id]
                 link.queue = []  # Else flush would connect it again, and nobody would close it

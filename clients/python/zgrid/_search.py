@@ -25,6 +25,7 @@ GROUP = 3
 RENEWAL_WAIT = 1.0  # An unanswered renewal starts a search after this long
 EAGER_PAUSE = 0.5   # Seconds between two attempts to reconnect for renewals
 PATIENCE = 5.0      # Seconds for which background work waits for a connection, if its timeout is longer
+LINGER = 10.0       # Seconds for which connections to candidates outlast a search that has found nobody
 OBSTACLES = HANDSHAKE_FAILED, SHORTAGE
 
 
@@ -35,6 +36,7 @@ class Search:
         self.active = self.silent = False
         self.due = NEVER
         self.begun_at = -NEVER            # When the last search began although the router was answering
+        self.lingers_until = -NEVER
         self.cluster: Optional[str] = None
         self.asked: Set[Optional["Link"]] = set()
         self.left: List[str] = []         # Of this cycle
@@ -82,6 +84,10 @@ class Search:
         self.active = self.silent = False
         self.due, self.asked = NEVER, set()
 
+    def needs(self, link: "Link") -> bool:
+        """A handshake can take longer than a search. If its connection were closed, every later search would fail too."""
+        return link in self.asked or (self.machine.now < self.lingers_until and link.endpoint in self._candidates())
+
     def _candidates(self) -> List[str]:
         """Two learned ones, one of the program's, and so on, each once."""
         learned, own, order = list(self.routers), list(self.configured), []
@@ -120,6 +126,7 @@ class Search:
             self._take(self.foreign, True)
         elif not self.silent:
             self.end()  # Nobody is better than the present one
+            self.lingers_until = self.machine.now + LINGER
         else:
             self.machine.on_connected(False)
             self.left = self._candidates()
@@ -151,7 +158,7 @@ class Search:
     def _take(self, found: Tuple["Link", Dict[str, Any]], anew: bool) -> None:
         link, hello = found
         self.end()
-        self.cluster = hello["cluster"]
+        self.cluster, self.lingers_until = hello["cluster"], -NEVER
         self.causes.clear()
         self.machine.settle(link, hello, anew)
 

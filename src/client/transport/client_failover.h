@@ -36,6 +36,7 @@ typedef struct {
     uint8_t barren;             // Consecutive cycles without such an answer
     uint8_t cycles;             // Complete cycles since a router answered
     uint8_t doublings;
+    uint64_t lingers_until;              // Connections to candidates stay open until this time
     uint64_t refused_from, refused_last; // 0: no refusal
 } scouting_t;
 

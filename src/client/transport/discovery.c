@@ -539,6 +539,7 @@ learn_from (zgrid_client_t *client, connection_t *other)
         connection_set_state (other, CONNECTION_USED);
     other->doubt_until = 0;
     client->counters.failovers += other != before;
+    client->scouting.lingers_until = 0;
     client->trim = true;
     s_give_up (client);
     s_start (client, wait_clock ());
@@ -553,6 +554,7 @@ learn_from (zgrid_client_t *client, connection_t *other)
 #define S_NAME_MAX 256
 #define S_REFUSED_MS 1000u // After refusals for so long the client looks for a better router
 #define S_GAP_MS 1500u     // Refusals before such a gap do not count
+#define S_LINGER_MS 10000u // Connections to candidates outlast a search that has found nobody by this long
 #define S_DOUBLINGS 3u
 #define S_BARREN 2 // Cycles without an answer of the cluster, after which it is gone: another cluster has…
 #define S_BARREN_SILENT 16 // …the router's endpoint; otherwise the router may just be slow
@@ -831,5 +833,6 @@ scout_turn (zgrid_client_t *client, uint64_t now)
         self->best = NULL;
     } else if (router->state == CONNECTION_FOREIGN || (silent && client->pending.used)) {
         s_round (client, now);
-    }
+    } else if (!self->silent)
+        self->lingers_until = now + S_LINGER_MS;
 }

@@ -267,11 +267,12 @@ s_named (const routes_t *routes, const connection_t *connection)
     return false;
 }
 
-//  A search needs to remember that an endpoint belongs to another cluster only while it is a candidate.
+//  A search needs to remember that a candidate belongs to another cluster. It also needs the connections of
+//  the last search that found nobody, because a handshake can take longer than each search.
 static bool
-s_is_foreign_candidate (const zgrid_client_t *client, const connection_t *connection)
+s_is_needed_candidate (const zgrid_client_t *client, const connection_t *connection)
 {
-    return connection->state == CONNECTION_FOREIGN
+    return (connection->state == CONNECTION_FOREIGN || wait_clock () < client->scouting.lingers_until)
            && ((client->endpoints && strstr (client->endpoints, connection->endpoint))
                || s_lists (client->routes.routers, connection->endpoint));
 }
@@ -285,7 +286,7 @@ routes_trim (zgrid_client_t *client)
         connection_t *connection = client->connections[at];
         //  An unsent message does not count, because its requests have ended or gone elsewhere.
         bool idle = connection->queued + connection->flying == 0;
-        if (idle && !s_is_foreign_candidate (client, connection) && connection != client->scouting.best
+        if (idle && !s_is_needed_candidate (client, connection) && connection != client->scouting.best
             && !s_named (&client->routes, connection)) {
             if (client->cached)
                 near_cache_left (client, connection);

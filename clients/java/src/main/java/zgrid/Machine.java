@@ -940,9 +940,8 @@ final class Machine {
     void trim() {
         Set<Link> needed = new HashSet<>(Arrays.asList(owners));
         needed.add(router);
-        needed.addAll(search.asked);
         for (Link link : List.copyOf(links.values())) {
-            if (needed.contains(link) || link.queue.stream().anyMatch(one -> one.then == null)
+            if (needed.contains(link) || search.needs(link) || link.queue.stream().anyMatch(one -> one.then == null)
                 || flyingAt(link).stream().anyMatch(one -> one.then == null)) continue;
             questions.values().removeIf(question -> question.link == link);
             link.queue.clear(); // Else flush would connect it again, and nobody would close it

@@ -22,6 +22,7 @@ final class Search {
     private static final int PAUSE = 250; // For an answer; doubled with each cycle, up to eight times
     private static final int GROUP = 3;
     private static final int RENEWAL_WAIT = 1000; // An unanswered renewal starts a search after this long
+    private static final int LINGER = 10_000; // How long connections outlast a search that has found nobody
 
     /** A server that has answered. */
     private record Found(Link link, Map<?, ?> hello) {
@@ -40,6 +41,7 @@ final class Search {
     private volatile List<String> routers = List.of(); // Learned
     private boolean silent;
     private long begunAt = -Machine.NEVER; // When the last search began although the router was answering
+    private long lingersUntil = -Machine.NEVER;
     private volatile Object cluster;
     private List<String> left = new ArrayList<>(); // Of this cycle
     private int cycle;
@@ -86,6 +88,11 @@ final class Search {
         asked = new HashSet<>();
     }
 
+    /** A handshake can take longer than a search. If its connection were closed, every later search would fail too. */
+    boolean needs(Link link) {
+        return asked.contains(link) || machine.now < lingersUntil && candidates().contains(link.endpoint);
+    }
+
     /** Two learned ones, one of the program's, and so on, each once. */
     private List<String> candidates() {
         Set<String> order = new LinkedHashSet<>();
@@ -126,8 +133,10 @@ final class Search {
         cycle++;
         int enough = machine.router != null ? 16 : Math.min(candidates().size(), 2);
         if (foreign != null && barren >= enough) take(foreign, true);
-        else if (!silent) end(); // Nobody is better than the present one
-        else left = candidates();
+        else if (!silent) {
+            end(); // Nobody is better than the present one
+            lingersUntil = machine.now + LINGER;
+        } else left = candidates();
     }
 
     private void answer(Link link, Request reply) {
@@ -154,6 +163,7 @@ final class Search {
     private void take(Found found, boolean anew) {
         end();
         cluster = found.hello.get("cluster");
+        lingersUntil = -Machine.NEVER;
         causes.clear();
         machine.settle(found.link, found.hello, anew);
     }
