@@ -156,67 +156,66 @@ libzgrid_core_la_SOURCES += \
     src/core/router/transactions/commit_send.c src/core/router/transactions/committer.c \
     src/core/router/transactions/committer_queue.c src/core/router/transactions/contention.c \
     src/core/router/transactions/resolver.c \
-    src/core/storage/holder_report.c \
-    src/core/storage/execute.c src/core/storage/intent_monitor.c src/core/storage/kept_lapses.c src/core/storage/resume.c \
-    src/core/storage/storage.c src/core/storage/storage_housekeeping.c src/core/storage/storage_reader.c \
-    src/core/storage/storage_stats.c src/core/storage/table_limits.c \
-    src/core/storage/commit/barrier.c src/core/storage/commit/claims.c src/core/storage/commit/companion_due.c \
-    src/core/storage/commit/draft.c src/core/storage/commit/fence_expiry.c src/core/storage/commit/held_replies.c \
-    src/core/storage/commit/intents.c src/core/storage/commit/job_lease.c src/core/storage/commit/log_journal.c \
-    src/core/storage/commit/min_sync.c src/core/storage/commit/past_versions.c src/core/storage/commit/replica_intents.c \
-    src/core/storage/commit/replica_lock.c src/core/storage/commit/replicated_log.c src/core/storage/commit/write_set.c \
-    src/core/storage/feeds/archive.c src/core/storage/feeds/change_feed.c src/core/storage/feeds/history_budget.c \
-    src/core/storage/feeds/key_event.c src/core/storage/feeds/log_tail.c src/core/storage/feeds/poll_wait.c \
-    src/core/storage/feeds/entry_walk.c \
-    src/core/storage/feeds/range_sums.c src/core/storage/feeds/replica_feed.c src/core/storage/feeds/replica_history.c \
-    src/core/storage/feeds/slice_digest.c src/core/storage/feeds/snapshot_reader.c \
-    src/core/storage/limits/companion_sweep.c src/core/storage/limits/eviction.c src/core/storage/limits/eviction_debt.c \
-    src/core/storage/limits/expiring_room.c src/core/storage/limits/followed_maps.c \
-    src/core/storage/limits/footprint.c src/core/storage/limits/map_review.c \
-    src/core/storage/limits/map_limits.c src/core/storage/limits/reduction.c \
-    src/core/storage/limits/metadata_memory.c src/core/storage/limits/replica_room.c \
-    src/core/storage/limits/request_limits.c src/core/storage/limits/sessions.c src/core/storage/limits/storage_limits.c \
-    src/core/storage/limits/storage_maps.c \
-    src/core/storage/maps/ap.c src/core/storage/maps/ap_disk.c src/core/storage/maps/ap_maps.c \
-    src/core/storage/maps/ap_record.c src/core/storage/maps/ap_sync.c src/core/storage/maps/ap_tombstones.c \
-    src/core/storage/maps/ap_writers.c \
-    src/core/storage/maps/ap_verify.c src/core/storage/maps/budget.c src/core/storage/maps/cache_exemption.c \
-    src/core/storage/maps/holders.c src/core/storage/maps/lapse_log.c \
-    src/core/storage/maps/call.c src/core/storage/maps/election_reserve.c src/core/storage/maps/kept_count.c \
-    src/core/storage/maps/last_publications.c src/core/storage/maps/missing_keys.c src/core/storage/maps/parking.c \
-    src/core/storage/maps/scan_filter.c \
+    src/core/storage/execute.c src/core/storage/holder_report.c src/core/storage/intent_monitor.c \
+    src/core/storage/kept_lapses.c src/core/storage/resume.c src/core/storage/storage.c \
+    src/core/storage/storage_housekeeping.c src/core/storage/storage_reader.c src/core/storage/storage_stats.c \
+    src/core/storage/table_limits.c \
+    src/core/storage/ap/ap.c src/core/storage/ap/ap_disk.c src/core/storage/ap/ap_maps.c src/core/storage/ap/ap_record.c \
+    src/core/storage/ap/ap_sync.c src/core/storage/ap/ap_tombstones.c src/core/storage/ap/ap_verify.c \
+    src/core/storage/ap/ap_writers.c \
+    src/core/storage/commit/barrier.c src/core/storage/commit/fence_expiry.c src/core/storage/commit/held_replies.c \
+    src/core/storage/commit/intents.c src/core/storage/commit/log_journal.c src/core/storage/commit/min_sync.c \
+    src/core/storage/commit/replica_intents.c src/core/storage/commit/replica_lock.c \
+    src/core/storage/commit/replicated_log.c src/core/storage/commit/write_set.c \
+    src/core/storage/companions/companion_due.c src/core/storage/companions/draft.c \
+    src/core/storage/companions/job_lease.c src/core/storage/companions/past_versions.c \
+    src/core/storage/feeds/archive.c src/core/storage/feeds/change_feed.c src/core/storage/feeds/entry_walk.c \
+    src/core/storage/feeds/history_budget.c src/core/storage/feeds/key_event.c src/core/storage/feeds/log_tail.c \
+    src/core/storage/feeds/poll_wait.c src/core/storage/feeds/range_sums.c src/core/storage/feeds/replica_feed.c \
+    src/core/storage/feeds/replica_history.c src/core/storage/feeds/slice_digest.c \
+    src/core/storage/feeds/snapshot_reader.c \
+    src/core/storage/gate/claims.c src/core/storage/gate/tickets.c \
+    src/core/storage/limits/companion_sweep.c src/core/storage/limits/election_reserve.c \
+    src/core/storage/limits/eviction.c src/core/storage/limits/eviction_debt.c src/core/storage/limits/expiring_room.c \
+    src/core/storage/limits/followed_maps.c src/core/storage/limits/footprint.c src/core/storage/limits/map_limits.c \
+    src/core/storage/limits/map_review.c src/core/storage/limits/metadata_memory.c src/core/storage/limits/reduction.c \
+    src/core/storage/limits/removal.c src/core/storage/limits/replica_room.c src/core/storage/limits/request_limits.c \
+    src/core/storage/limits/sessions.c src/core/storage/limits/storage_limits.c src/core/storage/limits/storage_maps.c \
+    src/core/storage/maps/budget.c src/core/storage/maps/cache_exemption.c src/core/storage/maps/kept_count.c \
+    src/core/storage/maps/last_publications.c src/core/storage/maps/missing_keys.c src/core/storage/maps/scan_filter.c \
     src/core/storage/operations/ap_execute.c src/core/storage/operations/exec_guards.c \
     src/core/storage/operations/exec_room.c src/core/storage/operations/history_end.c \
     src/core/storage/operations/in_place.c src/core/storage/operations/in_place_exec.c \
     src/core/storage/operations/in_place_ops.c src/core/storage/operations/in_place_scope.c \
     src/core/storage/operations/op_archive.c src/core/storage/operations/op_bye.c \
-    src/core/storage/operations/op_collection.c src/core/storage/operations/op_copy.c src/core/storage/operations/op_exec.c \
-    src/core/storage/operations/op_keep.c src/core/storage/operations/op_key.c src/core/storage/operations/op_lock.c \
-    src/core/storage/operations/op_own.c \
-    src/core/storage/operations/op_number.c src/core/storage/operations/op_outcome.c src/core/storage/operations/op_poll.c \
-    src/core/storage/operations/poll_round.c src/core/storage/operations/poll_rows.c \
-    src/core/storage/operations/op_scan.c src/core/storage/operations/op_sequence.c src/core/storage/replication/op_verify.c \
-    src/core/storage/operations/scan_page.c src/core/storage/operations/script_clock.c \
-    src/core/storage/queues/consumer_attempts.c \
-    src/core/storage/queues/dead_letter.c src/core/storage/queues/exec_jobs.c src/core/storage/queues/job_grace.c \
-    src/core/storage/queues/job_schedule.c src/core/storage/queues/op_jobs.c src/core/storage/queues/op_queue.c \
-    src/core/storage/queues/op_wait.c src/core/storage/queues/queue_mark.c src/core/storage/queues/queue_report.c \
-    src/core/storage/queues/queue_tracker.c src/core/storage/queues/tickets.c \
-    src/core/storage/replication/apply_committed.c src/core/storage/replication/settle_replies.c \
-    src/core/storage/replication/apply.c src/core/storage/replication/backup.c \
-    src/core/storage/replication/commit_waits.c src/core/storage/replication/contents_check.c \
-    src/core/storage/replication/diverged.c src/core/storage/replication/former_replicas.c \
-    src/core/storage/replication/learner.c src/core/storage/replication/link_monitor.c \
-    src/core/storage/replication/loaded_deadlines.c src/core/storage/replication/log_check.c \
-    src/core/storage/replication/log_jump.c src/core/storage/replication/log_range.c \
-    src/core/storage/replication/log_times.c src/core/storage/replication/outbox.c src/core/storage/replication/primary.c \
+    src/core/storage/operations/op_collection.c src/core/storage/operations/op_copy.c \
+    src/core/storage/operations/op_exec.c src/core/storage/operations/op_keep.c src/core/storage/operations/op_key.c \
+    src/core/storage/operations/op_lock.c src/core/storage/operations/op_number.c src/core/storage/operations/op_outcome.c \
+    src/core/storage/operations/op_own.c src/core/storage/operations/op_poll.c src/core/storage/operations/op_scan.c \
+    src/core/storage/operations/op_sequence.c src/core/storage/operations/poll_round.c \
+    src/core/storage/operations/poll_rows.c src/core/storage/operations/scan_page.c \
+    src/core/storage/operations/script_clock.c \
+    src/core/storage/queues/consumer_attempts.c src/core/storage/queues/dead_letter.c src/core/storage/queues/exec_jobs.c \
+    src/core/storage/queues/job_grace.c src/core/storage/queues/job_schedule.c src/core/storage/queues/op_jobs.c \
+    src/core/storage/queues/op_queue.c src/core/storage/queues/op_wait.c src/core/storage/queues/queue_mark.c \
+    src/core/storage/queues/queue_report.c src/core/storage/queues/queue_tracker.c \
+    src/core/storage/replication/apply.c src/core/storage/replication/apply_committed.c \
+    src/core/storage/replication/backup.c src/core/storage/replication/commit_waits.c \
+    src/core/storage/replication/contents_check.c src/core/storage/replication/diverged.c \
+    src/core/storage/replication/former_replicas.c src/core/storage/replication/learner.c \
+    src/core/storage/replication/link_monitor.c src/core/storage/replication/loaded_deadlines.c \
+    src/core/storage/replication/log_check.c src/core/storage/replication/log_jump.c \
+    src/core/storage/replication/log_range.c src/core/storage/replication/log_times.c \
+    src/core/storage/replication/op_verify.c src/core/storage/replication/outbox.c src/core/storage/replication/primary.c \
     src/core/storage/replication/replica.c src/core/storage/replication/replica_ap.c \
     src/core/storage/replication/replica_journal.c src/core/storage/replication/replica_migration.c \
     src/core/storage/replication/replica_restore.c src/core/storage/replication/replica_view.c \
     src/core/storage/replication/replication.c src/core/storage/replication/resync_base.c \
-    src/core/storage/replication/snapshot_sender.c \
+    src/core/storage/replication/settle_replies.c src/core/storage/replication/snapshot_sender.c \
     src/core/storage/replication/verifier.c src/core/storage/replication/verifier_backup.c \
     src/core/storage/replication/verifier_pass.c src/core/storage/replication/verifier_repair.c \
+    src/core/storage/requests/call.c src/core/storage/requests/holders.c src/core/storage/requests/lapse_log.c \
+    src/core/storage/requests/parking.c \
     src/core/storage/writes/collection_call.c src/core/storage/writes/entry_ttl.c src/core/storage/writes/load_ticket.c \
     src/core/storage/writes/op_context.c src/core/storage/writes/string_write.c src/core/storage/writes/watch_notes.c
 #  The page for browsers, as C source

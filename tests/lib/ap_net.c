@@ -5,7 +5,7 @@
 #include <assert.h>
 
 #include "block.h"
-#include "storage/maps/ap_impl.h"
+#include "storage/ap/ap_impl.h"
 #include "inspect.h"
 #include "test.h"
 #include "protocol/slot.h"

@@ -4,7 +4,7 @@
 #ifndef AP_NET_H_INCLUDED
 #define AP_NET_H_INCLUDED
 
-#include "storage/maps/ap.h"
+#include "storage/ap/ap.h"
 #include "data/journal_files/journal_block.h"
 
 #define AP_NODES 4

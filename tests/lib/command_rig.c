@@ -8,7 +8,7 @@
 #include "data/collections/collection.h"
 #include "storage/maps/map.h"
 #include "test.h"
-#include "storage/commit/draft.h"
+#include "storage/companions/draft.h"
 
 #define S_LINE_MAX 4096
 #define S_WORD_MAX 200000

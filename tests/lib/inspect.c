@@ -4,7 +4,8 @@
 
 #include <assert.h>
 
-#include "storage/maps/ap.h"
+#include "protocol/companion_name.h"
+#include "storage/ap/ap.h"
 #include "storage/replication/replica.h"
 #include "storage/maps/cache_exemption.h"
 #include "storage/maps/map.h"

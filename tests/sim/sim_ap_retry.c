@@ -9,7 +9,7 @@
 
 #include "protocol/slot.h"
 #include "protocol/status.h"
-#include "storage/maps/ap_writers.h"
+#include "storage/ap/ap_writers.h"
 
 #define S_KEYS 100
 #define S_WORK_MAX (10 * SIM_SECOND)

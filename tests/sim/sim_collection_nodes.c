@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "data/tree/tree.h"
+#include "storage/companions/draft.h"
 #include "storage/replication/replica.h"
 #include "sim.h"
 #include "sim_collection_model.h"

@@ -10,7 +10,7 @@
 #include "protocol/companion_name.h"
 #include "protocol/feature.h"
 #include "protocol/status.h"
-#include "storage/maps/call.h"
+#include "storage/requests/call.h"
 
 #define S_TABLES 4
 #define S_CLIENTS (S_TABLES + 1) // The last one is the leader. A reply's ID modulo this tells whose it is

@@ -168,17 +168,17 @@ CORE_TESTS += tests/unit/monitoring/http/check_http_parser
 CORE_TESTS += tests/unit/monitoring/http/check_site
 CORE_TESTS += tests/unit/monitoring/http/check_visitor
 
-CORE_TESTS += tests/unit/storage/maps/check_ap
-CORE_TESTS += tests/unit/storage/maps/check_ap_disk
-CORE_TESTS += tests/unit/storage/maps/check_ap_moves
-CORE_TESTS += tests/unit/storage/maps/check_ap_writers
+CORE_TESTS += tests/unit/storage/ap/check_ap
+CORE_TESTS += tests/unit/storage/ap/check_ap_disk
+CORE_TESTS += tests/unit/storage/ap/check_ap_moves
+CORE_TESTS += tests/unit/storage/ap/check_ap_writers
 CORE_TESTS += tests/unit/storage/maps/check_budget
-CORE_TESTS += tests/unit/storage/maps/check_election_reserve
-CORE_TESTS += tests/unit/storage/maps/check_intent_waiters
+CORE_TESTS += tests/unit/storage/limits/check_election_reserve
+CORE_TESTS += tests/unit/storage/requests/check_intent_waiters
 CORE_TESTS += tests/unit/storage/maps/check_missing_keys
-CORE_TESTS += tests/unit/storage/maps/check_parking
-CORE_TESTS += tests/unit/storage/maps/check_lapse_log
-CORE_TESTS += tests/unit/storage/maps/check_holders
+CORE_TESTS += tests/unit/storage/requests/check_parking
+CORE_TESTS += tests/unit/storage/requests/check_lapse_log
+CORE_TESTS += tests/unit/storage/requests/check_holders
 CORE_TESTS += tests/unit/storage/maps/check_scan_filter
 
 CORE_TESTS += tests/unit/storage/feeds/check_change_feed
@@ -190,7 +190,7 @@ CORE_TESTS += tests/unit/storage/feeds/check_replica_history
 CORE_TESTS += tests/unit/storage/commit/check_barrier
 CORE_TESTS += tests/unit/storage/commit/check_fence_expiry
 CORE_TESTS += tests/unit/storage/commit/check_min_sync
-CORE_TESTS += tests/unit/storage/commit/check_past_versions
+CORE_TESTS += tests/unit/storage/companions/check_past_versions
 CORE_TESTS += tests/unit/storage/commit/check_replica_intents
 CORE_TESTS += tests/unit/storage/commit/check_write_set
 

@@ -6,7 +6,7 @@
 #include "host/threads.h"
 #include "storage/operations/in_place.h"
 #include "base/mem.h"
-#include "storage/maps/parking.h"
+#include "storage/requests/parking.h"
 #include "monitoring/statistics/stats.h"
 
 #define S_TICK_MAX_MS 450   // An empty actor may get a kept entry, which has to lapse within half a second

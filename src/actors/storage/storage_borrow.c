@@ -4,7 +4,7 @@
 
 #include "storage/operations/in_place.h"
 #include "monitoring/statistics/stats.h"
-#include "storage/maps/parking.h"
+#include "storage/requests/parking.h"
 
 #define S_ROUTER_WAIT_NS 1000000 // After this time, a router sends a message instead
 #define S_HOST_WAIT_NS 100000    // The same for an embedded client

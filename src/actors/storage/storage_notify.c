@@ -6,7 +6,7 @@
 #include "storage_actor_impl.h"
 #include "storage/feeds/replica_feed.h"
 #include "monitoring/statistics/stats.h"
-#include "storage/maps/parking.h"
+#include "storage/requests/parking.h"
 
 #define S_FEED_BYTES (4u << 20) // Changes caused by one message
 #define S_PUBLISH_BYTES 65536u  // Approximate size of a message with events

@@ -8,7 +8,7 @@
 #include "data/collections/collection.h"
 #include "data/partition/intent.h"
 #include "data/backup_files/snapshot_chunk.h"
-#include "storage/commit/draft.h"
+#include "storage/companions/draft.h"
 #include "data/entries/entry.h"
 #include "cmd/zgrid/queries/all_stats.h"
 #include "cmd/zgrid/queries/cluster.h"

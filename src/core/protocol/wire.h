@@ -304,7 +304,7 @@ enum {
     META_attempts = 1u << 13,
     META_reason = 1u << 14,
     META_clock = 1u << 16,
-    META_claimed = 1u << 15, // LOCKED: another transaction has claimed a key (storage/commit/claims.h)
+    META_claimed = 1u << 15, // LOCKED: another transaction has claimed a key (storage/gate/claims.h)
     META_park = 1u << 12 // TRYAGAIN: the request may be repeated at once with the option `park`
 };
 

@@ -6,7 +6,7 @@
 #include "data/locks/keep_record.h"
 #include "monitoring/statistics/stats.h"
 #include "storage/commit/replicated_log.h"
-#include "storage/maps/holders.h"
+#include "storage/requests/holders.h"
 #include "storage/maps/kept_count.h"
 #include "housekeeping_impl.h"
 

@@ -4,7 +4,7 @@
 #include "data/locks/keep_record.h"
 #include "storage/commit/replica_lock.h"
 #include "storage/commit/replicated_log.h"
-#include "storage/maps/lapse_log.h"
+#include "storage/requests/lapse_log.h"
 #include "housekeeping_impl.h"
 
 #define S_TICK_MS 200    // An outage that is shorter than this may go unnoticed

@@ -1,4 +1,4 @@
-//  resume: executes the requests that have waited (storage/maps/parking.h).
+//  resume: executes the requests that have waited (storage/requests/parking.h).
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage/writes/command_buffers.h"
 #include "storage/feeds/poll_wait.h"

@@ -10,16 +10,16 @@
 #include "storage/writes/command_buffers.h"
 #include "storage/feeds/archive.h"
 #include "storage/feeds/poll_wait.h"
-#include "storage/commit/companions.h"
-#include "storage/maps/ap.h"
+#include "storage/companions/companions.h"
+#include "storage/ap/ap.h"
 #include "storage/limits/storage_limits.h"
 #include "storage/limits/storage_maps.h"
-#include "storage/commit/replicated_log.h"
+#include "storage/limits/removal.h"
 #include "storage/queues/job_grace.h"
 #include "storage/queues/job_schedule.h"
 #include "storage/queues/queue_tracker.h"
 #include "monitoring/statistics/stats.h"
-#include "storage/commit/claims.h"
+#include "storage/gate/claims.h"
 #include "storage/commit/write_set.h"
 #include "housekeeping_impl.h"
 #include "data/entries/slab_prepare.h"
@@ -54,6 +54,7 @@ s_lay_out (storage_t *self, uint8_t *block)
     self->stats = s_carve (block, &used, sizeof *self->stats);
     self->capture = s_carve (block, &used, capture_state_size);
     self->transactions = s_carve (block, &used, transactions_state_size);
+    self->claims = s_carve (block, &used, claims_state_size);
     self->write_set = s_carve (block, &used, sizeof *self->write_set);
     self->companions = s_carve (block, &used, sizeof *self->companions);
     self->limits = s_carve (block, &used, limits_state_size);

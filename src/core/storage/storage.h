@@ -52,7 +52,7 @@ storage_drop_copies (storage_t *self, bool all);
 //  the next call; UINT64_MAX: after the next event.
 uint64_t
 storage_resume (storage_t *self, uint64_t now);
-//  Executes one of them on behalf of storage/maps/parking.h.
+//  Executes one of them on behalf of storage/requests/parking.h.
 void
 storage_execute_parked (storage_t *self, struct parked *parked, uint64_t now);
 

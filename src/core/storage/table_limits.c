@@ -5,7 +5,7 @@
 #include "storage/limits/storage_limits.h"
 #include "storage/queues/queue_tracker.h"
 #include "monitoring/statistics/stats.h"
-#include "storage/maps/parking.h"
+#include "storage/requests/parking.h"
 #include "housekeeping_impl.h"
 
 #define S_INTERVAL_MS 1000

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "cmd/transfer/copy/archive_collections.h"
 #include "lib/test.h"
-#include "storage/commit/job_lease.h"
+#include "storage/companions/job_lease.h"
 
 static archive_collections_t s_collections;
 static copy_error_t s_error;

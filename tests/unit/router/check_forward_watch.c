@@ -3,7 +3,7 @@
 #include "protocol/feature.h"
 #include "router/watch_monitor.h"
 #include "monitoring/statistics/stats.h"
-#include "storage/maps/parking.h"
+#include "storage/requests/parking.h"
 #include "lib/watch_rig.h"
 
 static void

@@ -4,7 +4,7 @@
 
 #include "protocol/feature.h"
 #include "lib/transact_rig.h"
-#include "storage/commit/claims.h"
+#include "storage/gate/claims.h"
 
 #define S_MANY 100
 

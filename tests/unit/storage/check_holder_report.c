@@ -7,7 +7,7 @@
 #include "protocol/feature.h"
 #include "protocol/security/users.h"
 #include "storage/holder_report.h"
-#include "storage/maps/lapse_log.h"
+#include "storage/requests/lapse_log.h"
 
 #define S_ANN "ann 10.0.0.1"
 

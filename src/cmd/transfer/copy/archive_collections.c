@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "storage/commit/job_lease.h"
+#include "storage/companions/job_lease.h"
 
 typedef struct {
     job_lease_t lease;

@@ -2,7 +2,7 @@
 //  when the target takes over. They are entries of MIRROR_STATE_MAP:
 //
 //      key   = 0xff, the hash tag of the queue's slot, the map, 0, a hash of the queue's key u64, the receipt
-//      value = the lease as a server stores it (storage/commit/job_lease.h), the version of the TAKE u64
+//      value = the lease as a server stores it (storage/companions/job_lease.h), the version of the TAKE u64
 //
 //  The hash tag lets one EXEC move a job from here to its queue. The value is empty if the job is too large
 //  to copy. An empty entry without a hash and a receipt says that the source reports all of its leases.
@@ -10,7 +10,7 @@
 #ifndef ZGRID_MIRROR_JOBS_H_INCLUDED
 #define ZGRID_MIRROR_JOBS_H_INCLUDED
 
-#include "storage/commit/job_lease.h"
+#include "storage/companions/job_lease.h"
 #include "cmd/transfer/target.h"
 
 //  Returns true for the key of such an entry.

@@ -46,7 +46,7 @@ job_tag (uint64_t attempts, uint64_t order)
     return (attempts < JOB_ATTEMPTS_MAX ? attempts : JOB_ATTEMPTS_MAX) << JOB_ORDER_BITS | job_order (order);
 }
 
-//  A lease (storage/commit/job_lease.h) with both bits holds a single job and its reason. No batch has
+//  A lease (storage/companions/job_lease.h) with both bits holds a single job and its reason. No batch has
 //  attempts.
 #define LEASE_HAS_REASON (LEASE_HAS_ATTEMPTS | LEASE_IS_BATCH)
 

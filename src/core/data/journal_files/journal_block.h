@@ -43,7 +43,7 @@ typedef enum {
     JOURNAL_WHOLE = 8,   // The snapshot is complete; in the log: the learner has joined
     JOURNAL_SNAPSHOT =
         11, // The snapshot `number` counts; body: position from which the log is needed, u64, or JOURNAL_NONE
-    //  Of a map in ap mode: its name, then what journal_ap_t says (storage/maps/ap_disk.c)
+    //  Of a map in ap mode: its name, then what journal_ap_t says (storage/ap/ap_disk.c)
     JOURNAL_AP = 12,
     JOURNAL_ACCEPTED = 14, // An operator has accepted damage before position `number`
     JOURNAL_JUMP = 17,     // The log is committed up to its end at `commit`, and continues after `number`;

@@ -139,7 +139,7 @@ bool
 bool
 intent_is_push (const request_t *record);
 
-//  The message of a LOCKED that refuses a preparation because of a claim (storage/commit/claims.h). Routers
+//  The message of a LOCKED that refuses a preparation because of a claim (storage/gate/claims.h). Routers
 //  of release 0.5 compare this text, and its primaries send no other sign of a claim.
 #define INTENT_KEY_IS_CLAIMED "another transaction has claimed a key"
 

@@ -67,7 +67,7 @@ enum {
 #define PAGES_TAG_SIZE 4
 #define PAGES_KEY_SIZE (PAGES_TAG_SIZE + PAGES_ID_SIZE + PAGES_NUMBER_SIZE)
 #define LEASE_KEY_SIZE (PAGES_TAG_SIZE + sizeof (uint64_t)) // Leases share the companion with nodes
-#define LEASE_HAS_ATTEMPTS 0x80 // In the first byte of a lease (storage/commit/job_lease.h)
+#define LEASE_HAS_ATTEMPTS 0x80 // In the first byte of a lease (storage/companions/job_lease.h)
 #define LEASE_IS_BATCH 0x40     // In the same byte
 #define PAGE_SIZE_MAX 2007      // With its key and the entry's header, a node then fills a block of 2 KiB
 #define PAGE_ROOM 2560          // A node may exceed the maximum by one item until it is split

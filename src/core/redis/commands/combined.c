@@ -27,7 +27,7 @@ s_call (redis_request_t *request, collection_command_id_t command, bytes_t key, 
         uint32_t count, reply_t *reply)
 {
     //  A blocking move has waited for its turn, and must not yield to its own ticket
-    //  (storage/queues/tickets.h).
+    //  (storage/gate/tickets.h).
     static const options_t ticket = { .given = OPT_ticket };
     bool has_ticket = request_command (request)->flags & COMMAND_BLOCKING
                       && request_has_feature (request, FEATURE_TICKETS);

@@ -69,7 +69,7 @@ typedef struct {
     commit_mode_t mode;
     bool is_native;   // As in intent_t. It fails with LOCKED if another transaction has claimed a key
     bool defers; // It is not native, and waits for claims during the first half of its time
-    uint64_t ticket;  // See storage/commit/claims.h
+    uint64_t ticket;  // See storage/gate/claims.h
     option_set_t options; // OPT_fence, OPT_acks, OPT_oversize and OPT_ticket, for the steps that prepare it
     uint64_t fence;       // Checked for the key of each record when it is prepared
     bool may_probe;       // The cluster has FEATURE_MISSING_KEY_VERSIONS

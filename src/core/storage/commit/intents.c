@@ -9,7 +9,7 @@
 
 #include "base/fault_rules.h"
 #include "monitoring/statistics/stats.h"
-#include "storage/maps/parking.h"
+#include "storage/requests/parking.h"
 #include "transactions_impl.h"
 
 const size_t transactions_state_size = sizeof (struct transactions);

@@ -3,7 +3,7 @@
 #ifndef INTENTS_H_INCLUDED
 #define INTENTS_H_INCLUDED
 
-#include "storage/maps/call.h"
+#include "storage/requests/call.h"
 
 #define INTENTS_RETRY_MS 2 // A transaction takes about a millisecond
 

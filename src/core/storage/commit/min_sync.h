@@ -4,7 +4,7 @@
 #ifndef MIN_SYNC_H_INCLUDED
 #define MIN_SYNC_H_INCLUDED
 
-#include "storage/maps/call.h"
+#include "storage/requests/call.h"
 
 //  True if the partition has enough in-sync replicas for the map. A standalone node has one.
 static inline bool

@@ -3,7 +3,7 @@
 #ifndef REPLICA_LOCK_H_INCLUDED
 #define REPLICA_LOCK_H_INCLUDED
 
-#include "storage/maps/call.h"
+#include "storage/requests/call.h"
 
 //  Writes the reply to a LOCK that was granted.
 void

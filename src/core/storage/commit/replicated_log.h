@@ -4,8 +4,7 @@
 #ifndef REPLICATED_LOG_H_INCLUDED
 #define REPLICATED_LOG_H_INCLUDED
 
-#include "draft.h"
-#include "storage/maps/call.h"
+#include "storage/requests/call.h"
 
 #define REPLICA_GATHER_MS 2    // Entries wait so long for the journal, if no reply waits for them,
 #define REPLICA_GATHER_BYTES 32768 // or until a partition has this many bytes
@@ -43,12 +42,6 @@ log_range_is_exhausted (const partition_t *part)
 //  Appends a log entry with one change that has no key, or with none. Returns false if memory runs out.
 bool
 replica_append (storage_t *self, partition_t *part, const change_t *change);
-//  Removes an entry without a request, and counts the reason. False: it must stay for now.
-bool
-replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reason, uint64_t now);
-//  Writes the nodes of a draft in a separate log entry. False: out of memory.
-bool
-replica_write_draft (storage_t *self, tree_draft_t *draft, uint64_t now);
 //  Starts or ends the history of a map with a log entry; an empty name ends all. False: out of memory.
 bool
 replica_log_watch (storage_t *self, partition_t *part, bytes_t map, bool starts, uint64_t now);

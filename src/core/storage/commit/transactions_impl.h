@@ -4,16 +4,9 @@
 #define TRANSACTIONS_IMPL_H_INCLUDED
 
 #include "data/partition/partition.h"
-#include "claims.h"
-
-typedef struct {
-    hash_table_t keys;
-    TAILQ_HEAD (, claim) by_use; // The least recently requested first
-} claims_t;
 
 struct transactions {
     room_t promised;            // The sum over the partitions' lock indexes
-    claims_t claims;
     uint64_t locks_at; // No lock timer ends earlier
     buf_t lock_result; // The result for the session of a lock's waiter
 };

@@ -4,7 +4,7 @@
 #ifndef POLL_WAIT_H_INCLUDED
 #define POLL_WAIT_H_INCLUDED
 
-#include "storage/maps/parking.h"
+#include "storage/requests/parking.h"
 #include "data/watches/watch_poll.h"
 
 //  Parks the call for its option `wait`, or replies BUSY.

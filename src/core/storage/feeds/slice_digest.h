@@ -5,7 +5,7 @@
 #ifndef SLICE_DIGEST_H_INCLUDED
 #define SLICE_DIGEST_H_INCLUDED
 
-#include "storage/maps/ap_verify.h"
+#include "storage/ap/ap_verify.h"
 #include "data/partition/partition.h"
 
 #define SLICE_BITS_MAX 32

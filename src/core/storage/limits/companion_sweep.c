@@ -5,9 +5,9 @@
 #include <stdlib.h>
 
 #include "data/tree/garbage.h"
-#include "storage/commit/companions.h"
-#include "storage/commit/job_lease.h"
-#include "storage/commit/replicated_log.h"
+#include "storage/companions/companions.h"
+#include "storage/companions/job_lease.h"
+#include "removal.h"
 
 #define S_NODES_PER_STEP 32  // Takes about as long as a request, so that no client notices
 #define S_BACKLOG_PER_STEP 4 // A tick takes one more step for this many waiting collections

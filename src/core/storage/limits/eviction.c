@@ -1,7 +1,7 @@
 //  eviction: see eviction.h.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
-#include "storage/commit/replicated_log.h"
+#include "removal.h"
 #include "limits_impl.h"
 
 #define S_SAMPLE 16  // Minimum number of entries sampled per eviction

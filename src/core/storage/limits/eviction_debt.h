@@ -5,7 +5,7 @@
 #define EVICTION_DEBT_H_INCLUDED
 
 #include "storage/maps/budget.h"
-#include "storage/maps/call.h"
+#include "storage/requests/call.h"
 
 #define EVICTION_DEBT_REFUSAL "still evicting entries to make up for earlier writes"
 #define EVICTION_DEBT_PATIENCE_MS 2000 // A debt that does not shrink for this long is an ordinary excess

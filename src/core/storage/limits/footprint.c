@@ -5,7 +5,7 @@
 #include "protocol/feature.h"
 #include "cluster/view/sizes.h"
 #include "protocol/companion_name.h"
-#include "storage/maps/ap.h"
+#include "storage/ap/ap.h"
 #include "storage/maps/kept_count.h"
 #include "limits_impl.h"
 

@@ -5,7 +5,7 @@
 #define REQUEST_LIMITS_H_INCLUDED
 
 #include "storage/maps/accepted_sizes.h"
-#include "storage/maps/call.h"
+#include "storage/requests/call.h"
 
 //  For a key that exceeds limits.key_max: true if the request cannot create it, or must not be refused.
 bool

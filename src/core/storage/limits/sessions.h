@@ -3,7 +3,7 @@
 #ifndef SESSIONS_H_INCLUDED
 #define SESSIONS_H_INCLUDED
 
-#include "storage/maps/call.h"
+#include "storage/requests/call.h"
 
 //  True if the era of this session allows new requests.
 bool

@@ -5,7 +5,7 @@
 #include "base/fault_rules.h"
 #include "base/mem.h"
 #include "protocol/feature.h"
-#include "storage/maps/ap.h"
+#include "storage/ap/ap.h"
 #include "storage/commit/intents.h"
 #include "companion_sweep.h"
 #include "expiring_room.h"

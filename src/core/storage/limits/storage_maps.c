@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "data/partition/intent.h"
-#include "storage/commit/replicated_log.h"
+#include "removal.h"
 #include "monitoring/statistics/stats.h"
 #include "limits_impl.h"
 #include "storage_limits.h"

@@ -3,7 +3,7 @@
 #ifndef STORAGE_MAPS_H_INCLUDED
 #define STORAGE_MAPS_H_INCLUDED
 
-#include "storage/maps/call.h"
+#include "storage/requests/call.h"
 
 //  Creates a map. NULL: too many (status TOOBIG) or no memory (NOMEM). At the limit an empty map gives up its
 //  name: earlier pointers to maps may then be outdated (maps_gone), but stay readable until the next turn.

@@ -2,9 +2,22 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "cache_exemption.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "data/partition/partition.h"
 #include "protocol/companion_name.h"
 #include "protocol/wire.h"
-#include "election_reserve.h"
+
+bool
+election_names_holder (const lock_t *lock, bytes_t value)
+{
+    if (!lock || !lock->token)
+        return false;
+    char prefix[24];
+    size_t size = (size_t) snprintf (prefix, sizeof prefix, "%" PRIu64 " ", lock->token);
+    return value.size >= size && memcmp (value.data, prefix, size) == 0;
+}
 
 //  A leader holds the lock with the entry's name, and stores "TOKEN IDENTITY" with the lease as its TTL.
 static bool

@@ -8,6 +8,7 @@
 
 #include "data/tree/pages.h"
 #include "data/locks/keep_record.h"
+#include "data/locks/lock.h"
 #include "data/entries/entry.h"
 
 struct partition;
@@ -39,6 +40,10 @@ entry_is_kept (const struct partition *part, bytes_t map, const entry_t *entry);
 //  True if backups omit this key of a map or companion, because it is a node of an owned table.
 bool
 key_is_table_node (bytes_t map, bytes_t key);
+
+//  True if the lock, which may be NULL, is held, and the value is "TOKEN IDENTITY" with the holder's token.
+bool
+election_names_holder (const lock_t *lock, bytes_t value);
 
 //  An exempt entry still expires if it has a TTL.
 bool

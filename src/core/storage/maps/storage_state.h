@@ -13,7 +13,7 @@
 #include "missing_keys.h"
 #include "scan_filter.h"
 
-//  What a parked request waits for (storage/maps/parking.h).
+//  What a parked request waits for (storage/requests/parking.h).
 typedef enum {
     WAIT_KEY,         // A change of its key
     WAIT_TICKET,      // Its turn among the clients that are blocked on a key
@@ -69,7 +69,7 @@ struct storage {
     //  These let a request skip the features that are not in use.
     uint32_t waiting[WAIT_KINDS]; // How many are in a line
     bool feeding; // storage/feeds/replica_feed.h
-    bool has_claims; // storage/commit/claims.h
+    bool has_claims; // storage/gate/claims.h
     struct archive *archive; // storage/feeds/archive.h; NULL: no backup is being made
     struct {
         uint64_t id, until;
@@ -79,6 +79,7 @@ struct storage {
     struct parking *parking;
     struct capture *capture;
     struct transactions *transactions;
+    struct claims *claims;
     struct write_set *write_set;
     struct companions *companions;
     struct limits *limits;
@@ -89,7 +90,8 @@ struct storage {
 };
 
 //  The sizes of the private states, which storage_new allocates and fills with zeros.
-extern const size_t capture_state_size, transactions_state_size, limits_state_size, queues_state_size,
+extern const size_t capture_state_size, transactions_state_size, claims_state_size, limits_state_size,
+    queues_state_size,
     replication_state_size;
 
 //  The cluster's format level; the newest one before the first view.

@@ -127,7 +127,7 @@ typedef struct {
     size_t before_count;
     uint32_t delayed_connection; // The upper half of the last in-order ID that has to be sent again, or 0
     uint64_t parked; // Number of records with delayed replies
-    struct parked *resumed; // If not NULL, the batch holds only this request (storage/maps/parking.h)
+    struct parked *resumed; // If not NULL, the batch holds only this request (storage/requests/parking.h)
     struct in_place *spanning; // If not NULL, an EXEC is given to in_place_exec
     //  Called before each request that audit_covers. NULL: nobody is told
     void (*audit) (void *audit_arg, const request_t *request);

@@ -4,7 +4,7 @@
 #include "ap_execute.h"
 
 #include "storage/writes/op_context.h"
-#include "storage/maps/ap_impl.h"
+#include "storage/ap/ap_impl.h"
 #include "storage/limits/eviction_debt.h"
 #include "scan_page.h"
 #include "monitoring/statistics/stats.h"

@@ -3,8 +3,8 @@
 #ifndef AP_EXECUTE_H_INCLUDED
 #define AP_EXECUTE_H_INCLUDED
 
-#include "storage/maps/ap.h"
-#include "storage/maps/call.h"
+#include "storage/ap/ap.h"
+#include "storage/requests/call.h"
 
 //  Executes the record and appends its reply. Returns the reply's status; ZGRID_MOVED if this member has no
 //  replica of the partition: then the caller must reply.

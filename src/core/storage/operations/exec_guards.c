@@ -1,6 +1,6 @@
 //  exec_guards: see operations.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "storage/commit/claims.h"
+#include "storage/gate/claims.h"
 #include "operations.h"
 
 static bool

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "history_end.h"
 
+#include "storage/companions/draft.h"
 #include "storage/feeds/poll_wait.h"
 #include "storage/feeds/replica_history.h"
 #include "storage/commit/replicated_log.h"

@@ -2,9 +2,9 @@
 //  its nodes are copied and logged once for the whole run.
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage/limits/storage_maps.h"
-#include "storage/queues/tickets.h"
+#include "storage/gate/tickets.h"
 #include "storage/writes/entry_ttl.h"
-#include "storage/commit/claims.h"
+#include "storage/gate/claims.h"
 #include "storage/commit/intents.h"
 #include "storage/commit/write_set.h"
 #include "protocol/wire_impl.h"

@@ -7,7 +7,7 @@
 #include "data/collections/job_list.h"
 #include "data/collections/string_commands.h"
 #include "data/tree/tree.h"
-#include "storage/commit/companions.h"
+#include "storage/companions/companions.h"
 #include "storage/limits/request_limits.h"
 #include "storage/limits/storage_maps.h"
 #include "storage/queues/job_schedule.h"

@@ -15,7 +15,7 @@
 #include "storage/commit/intents.h"
 #include "storage/maps/cache_exemption.h"
 #include "storage/maps/kept_count.h"
-#include "storage/maps/lapse_log.h"
+#include "storage/requests/lapse_log.h"
 #include "operations.h"
 
 #define S_TTL_DEFAULT 10000

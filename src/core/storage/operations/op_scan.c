@@ -9,11 +9,11 @@
 #include "storage/commit/min_sync.h"
 #include "storage/commit/replica_lock.h"
 #include "storage/maps/kept_count.h"
-#include "storage/maps/lapse_log.h"
+#include "storage/requests/lapse_log.h"
 #include "scan_page.h"
 #include "monitoring/statistics/stats.h"
 #include "storage/commit/intents.h"
-#include "storage/maps/parking.h"
+#include "storage/requests/parking.h"
 
 //  The source of a page's entries.
 typedef struct {

@@ -3,7 +3,7 @@
 #include "poll_rows.h"
 
 #include "data/collections/collection.h"
-#include "storage/commit/companions.h"
+#include "storage/companions/companions.h"
 #include "storage/maps/map.h"
 
 #define S_PIECE_ROWS 1000

@@ -8,7 +8,7 @@
 #define DEAD_LETTER_H_INCLUDED
 
 #include "data/collections/job_list.h"
-#include "storage/commit/job_lease.h"
+#include "storage/companions/job_lease.h"
 
 //  Replaces the value [receipt, reason] of an ACK by the receipt. A long reason is truncated.
 bool

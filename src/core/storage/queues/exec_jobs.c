@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "exec_jobs.h"
 
-#include "storage/commit/job_lease.h"
+#include "storage/companions/job_lease.h"
 #include "job_schedule.h"
 
 static bool

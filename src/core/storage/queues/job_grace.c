@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "job_grace.h"
 
-#include "storage/commit/job_lease.h"
+#include "storage/companions/job_lease.h"
 #include "storage/commit/replicated_log.h"
 #include "queues_impl.h"
 

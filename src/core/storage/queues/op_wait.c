@@ -3,7 +3,7 @@
 #include "op_wait.h"
 
 #include "job_schedule.h"
-#include "tickets.h"
+#include "storage/gate/tickets.h"
 
 #define S_RECHECK_MS 10
 #define S_SKIPPED_MAX 64 // Behind more Redis clients, a worker finds a due job only with its next WAIT

@@ -3,8 +3,8 @@
 #include "queue_mark.h"
 
 #include "data/tree/tree.h"
-#include "storage/commit/companions.h"
-#include "storage/commit/job_lease.h"
+#include "storage/companions/companions.h"
+#include "storage/companions/job_lease.h"
 #include "storage/limits/storage_limits.h"
 #include "storage/limits/storage_maps.h"
 #include "storage/writes/entry_ttl.h"

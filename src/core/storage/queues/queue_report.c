@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "data/collections/consumer_group.h"
 #include "data/collections/job_list.h"
-#include "storage/commit/companions.h"
+#include "storage/companions/companions.h"
 #include "storage/limits/storage_maps.h"
 #include "protocol/queue_keys.h"
 #include "queue_tracker.h"

@@ -3,8 +3,8 @@
 #include "queue_tracker.h"
 
 #include "base/mem.h"
-#include "storage/commit/draft.h"
-#include "storage/commit/job_lease.h"
+#include "storage/companions/draft.h"
+#include "storage/companions/job_lease.h"
 #include "protocol/queue_keys.h"
 #include "op_wait.h"
 #include "queues_impl.h"

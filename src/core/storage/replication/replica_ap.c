@@ -1,7 +1,7 @@
 //  replica_ap: connects the maps in ap mode with the rest of a storage: with other members, with the node's
 //  limits, and with the disk.
 //  SPDX-License-Identifier: MPL-2.0
-#include "storage/maps/ap.h"
+#include "storage/ap/ap.h"
 #include "storage/limits/storage_limits.h"
 #include "storage/commit/held_replies.h"
 #include "replica.h"

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "storage/feeds/snapshot_reader.h"
 #include "protocol/feature.h"
-#include "storage/maps/ap.h"
+#include "storage/ap/ap.h"
 #include "cluster/health/disk_watch.h"
 #include "data/journal_files/journal_block.h"
 #include "storage/limits/storage_maps.h"

@@ -3,7 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage/feeds/poll_wait.h"
 #include "storage/feeds/replica_feed.h"
-#include "storage/maps/ap.h"
+#include "storage/ap/ap.h"
 #include "storage/limits/storage_limits.h"
 #include "storage/limits/storage_maps.h"
 #include "storage/commit/held_replies.h"

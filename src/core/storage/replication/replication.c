@@ -3,7 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "storage/feeds/replica_feed.h"
-#include "storage/maps/ap.h"
+#include "storage/ap/ap.h"
 #include "storage/limits/replica_room.h"
 #include "storage/limits/storage_limits.h"
 #include "storage/commit/barrier.h"

@@ -3,7 +3,7 @@
 #include "collection_call.h"
 
 #include "storage/commit/min_sync.h"
-#include "storage/commit/companions.h"
+#include "storage/companions/companions.h"
 #include "storage/limits/storage_maps.h"
 #include "storage/maps/accepted_sizes.h"
 #include "monitoring/statistics/stats.h"

@@ -7,7 +7,7 @@
 #ifndef ENTRY_TTL_H_INCLUDED
 #define ENTRY_TTL_H_INCLUDED
 
-#include "storage/maps/call.h"
+#include "storage/requests/call.h"
 
 typedef enum { TTL_FROM_OPTIONS, TTL_FROM_ENTRY, TTL_FROM_MAP } ttl_source_t;
 

@@ -3,8 +3,8 @@
 #ifndef OP_CONTEXT_H_INCLUDED
 #define OP_CONTEXT_H_INCLUDED
 
-#include "storage/commit/draft.h"
-#include "storage/maps/call.h"
+#include "storage/companions/draft.h"
+#include "storage/requests/call.h"
 
 //  Stores the value at the call's place with the next version, *version_p. If the deadline is `past`, removes
 //  the entry instead. False, and replied, if the value is too large or memory is short.

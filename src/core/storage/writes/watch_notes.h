@@ -7,7 +7,7 @@
 #ifndef WATCH_NOTES_H_INCLUDED
 #define WATCH_NOTES_H_INCLUDED
 
-#include "storage/commit/job_lease.h"
+#include "storage/companions/job_lease.h"
 #include "op_context.h"
 
 //  True if the map is watched in the call's partition, and all members can read notes.

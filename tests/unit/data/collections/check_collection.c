@@ -10,9 +10,9 @@
 #include "lib/test.h"
 #include "storage/maps/map.h"
 #include "storage/limits/storage_maps.h"
-#include "storage/commit/draft.h"
+#include "storage/companions/draft.h"
 #include "monitoring/statistics/stats.h"
-#include "storage/commit/companions.h"
+#include "storage/companions/companions.h"
 
 #define S_COMMANDS 16
 

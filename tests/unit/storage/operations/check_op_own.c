@@ -9,7 +9,7 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "protocol/feature.h"
-#include "storage/maps/call.h"
+#include "storage/requests/call.h"
 
 static rig_t s_rig;
 static buf_t s_words;

@@ -6,7 +6,7 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "storage/queues/job_grace.h"
-#include "storage/commit/job_lease.h"
+#include "storage/companions/job_lease.h"
 
 #define S_LEASE_MS 500
 

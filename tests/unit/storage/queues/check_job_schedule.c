@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "lib/command_rig.h"
 #include "lib/test.h"
-#include "storage/commit/job_lease.h"
+#include "storage/companions/job_lease.h"
 #include "protocol/queue_keys.h"
 #include "protocol/slot.h"
 

@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "lib/command_rig.h"
 #include "lib/test.h"
-#include "storage/commit/job_lease.h"
+#include "storage/companions/job_lease.h"
 #include "monitoring/statistics/stats.h"
 
 typedef struct {

@@ -5,7 +5,7 @@
 
 #include "lib/command_rig.h"
 #include "lib/test.h"
-#include "storage/commit/job_lease.h"
+#include "storage/companions/job_lease.h"
 #include "storage/limits/storage_maps.h"
 
 #define S_TTL 4000

@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "data/partition/session_id.h"
 #include "monitoring/statistics/stats.h"
-#include "storage/maps/parking.h"
+#include "storage/requests/parking.h"
 
 #define WAITS 999
 

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
-#include "storage/maps/ap_impl.h"
+#include "storage/ap/ap_impl.h"
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"

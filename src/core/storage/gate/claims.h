@@ -7,9 +7,6 @@
 #ifndef CLAIMS_H_INCLUDED
 #define CLAIMS_H_INCLUDED
 
-#include <sys/queue.h>
-
-#include "base/hash_table.h"
 #include "storage/maps/storage_types.h"
 #include "protocol/wire.h"
 

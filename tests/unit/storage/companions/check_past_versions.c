@@ -5,8 +5,8 @@
 #include "lib/command_rig.h"
 #include "lib/test.h"
 #include "storage/maps/storage_state.h"
-#include "storage/commit/past_versions.h"
-#include "storage/commit/companions.h"
+#include "storage/companions/past_versions.h"
+#include "storage/companions/companions.h"
 
 static rig_t s_rig;
 

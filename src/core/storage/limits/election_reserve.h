@@ -4,15 +4,10 @@
 #ifndef ELECTION_RESERVE_H_INCLUDED
 #define ELECTION_RESERVE_H_INCLUDED
 
-#include "data/locks/lock.h"
-#include "call.h"
+#include "storage/requests/call.h"
 
 #define ELECTION_RESERVE (4U << 20) // Bytes per storage actor
 #define ELECTION_VALUE_MAX 4096     // Larger values count as ordinary data
-
-//  True if the lock, which may be NULL, is held, and the value is "TOKEN IDENTITY" with the holder's token.
-bool
-election_names_holder (const lock_t *lock, bytes_t value);
 
 //  True if the holder of a lock is storing such a value under the lock's name, with a TTL and a fence.
 bool

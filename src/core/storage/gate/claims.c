@@ -2,10 +2,12 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "claims.h"
 
+#include <sys/queue.h>
+
+#include "base/hash_table.h"
 #include "base/mem.h"
 #include "data/partition/intent.h"
-#include "intents.h"
-#include "transactions_impl.h"
+#include "storage/commit/intents.h"
 
 #define S_KEYS_MAX 16384
 #define S_LINE_MAX 64   // Younger claimants keep trying until they get a place
@@ -34,6 +36,13 @@ typedef struct claim {
     uint32_t count, capacity;
 } claim_t;
 
+typedef struct claims {
+    hash_table_t keys;
+    TAILQ_HEAD (, claim) by_use; // The least recently requested first
+} claims_t;
+
+const size_t claims_state_size = sizeof (claims_t);
+
 static void
 s_free (void *arg)
 {
@@ -45,7 +54,7 @@ s_free (void *arg)
 void
 claims_clear (storage_t *storage)
 {
-    hash_table_clear (&storage->transactions->claims.keys, s_free);
+    hash_table_clear (&storage->claims->keys, s_free);
 }
 
 static void
@@ -69,7 +78,7 @@ s_hash (const op_context_t *call, const request_t *record)
 static claim_t *
 s_find (const op_context_t *call, const request_t *record)
 {
-    claims_t *self = &call->storage->transactions->claims;
+    claims_t *self = call->storage->claims;
     s_forget_unused (self, call->moment.now);
     call->storage->has_claims = self->keys.count > 0;
     return (claim_t *) hash_table_find (&self->keys, s_hash (call, record));
@@ -79,7 +88,7 @@ s_find (const op_context_t *call, const request_t *record)
 static claim_t *
 s_use (const op_context_t *call)
 {
-    claims_t *self = &call->storage->transactions->claims;
+    claims_t *self = call->storage->claims;
     claim_t *claim = s_find (call, call->request);
     if (!self->keys.count)
         TAILQ_INIT (&self->by_use);

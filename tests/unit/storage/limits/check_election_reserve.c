@@ -5,7 +5,7 @@
 
 #include "lib/rig.h"
 #include "lib/test.h"
-#include "storage/maps/election_reserve.h"
+#include "storage/limits/election_reserve.h"
 #include "monitoring/statistics/stats.h"
 
 #define LIMIT (2U << 20)

@@ -5,7 +5,7 @@
 
 #include "data/collections/collection.h"
 #include "data/partition/log_entry.h"
-#include "map.h"
+#include "storage/maps/map.h"
 
 //  A record being executed.
 typedef struct op_context {

@@ -9,8 +9,8 @@
 #define AP_H_INCLUDED
 
 #include "cluster/membership/peer.h"
-#include "scan_filter.h"
-#include "storage_types.h"
+#include "storage/maps/scan_filter.h"
+#include "storage/maps/storage_types.h"
 
 typedef struct ap ap_t;
 

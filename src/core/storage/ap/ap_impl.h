@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "data/journal_files/journal_block.h"
-#include "map_use.h"
+#include "storage/maps/map_use.h"
 #include "data/entries/access_clock.h"
 #include "protocol/slot.h"
 #include "protocol/status.h"

@@ -5,7 +5,14 @@
 #ifndef TICKETS_H_INCLUDED
 #define TICKETS_H_INCLUDED
 
-#include "op_wait.h"
+#include "storage/requests/parking.h"
+
+//  The start of the state of every parked WAIT, for the statistics of queues.
+typedef struct {
+    uint32_t clients; // A gateway shares one WAIT among the readers of a stream
+    bool pops_list;   // It waits for an element of a list
+    bool takes;       // It will send a native TAKE, which also finds delayed jobs
+} key_waiter_t;
 
 //  Parks a WAIT with the ticket that it names. Returns NULL if there is no room.
 parked_t *

@@ -15,7 +15,7 @@
 #define JOB_LEASE_H_INCLUDED
 
 #include "protocol/companion_name.h"
-#include "storage/maps/call.h"
+#include "storage/requests/call.h"
 
 #define LEASE_RECEIPT_DIGITS 16
 #define LEASE_SCORE_SIZE 32

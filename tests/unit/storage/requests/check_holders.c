@@ -3,7 +3,7 @@
 #include "lib/test.h"
 #include "protocol/feature.h"
 #include "protocol/security/users.h"
-#include "storage/maps/holders.h"
+#include "storage/requests/holders.h"
 
 TEST_CASE ("holders", .timeout = TEST_TIMEOUT);
 

@@ -3,7 +3,7 @@
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
-#include "storage/maps/parking.h"
+#include "storage/requests/parking.h"
 
 static copies_t s_copies;
 

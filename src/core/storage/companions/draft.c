@@ -8,7 +8,7 @@
 #include "data/tree/garbage.h"
 #include "storage/maps/accepted_sizes.h"
 #include "storage/maps/map.h"
-#include "write_set.h"
+#include "storage/commit/write_set.h"
 #include "companions.h"
 
 #define S_FREED_AT_ONCE 8         // Nodes that the removal of a head frees itself

@@ -2,18 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "election_reserve.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-
-bool
-election_names_holder (const lock_t *lock, bytes_t value)
-{
-    if (!lock || !lock->token)
-        return false;
-    char prefix[24];
-    size_t size = (size_t) snprintf (prefix, sizeof prefix, "%" PRIu64 " ", lock->token);
-    return value.size >= size && memcmp (value.data, prefix, size) == 0;
-}
+#include "storage/maps/cache_exemption.h"
 
 //  Returns the election's lock, or NULL if the request is not an announcement.
 static lock_t *

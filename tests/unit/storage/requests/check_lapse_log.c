@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "lib/test.h"
 #include "protocol/security/users.h"
-#include "storage/maps/lapse_log.h"
+#include "storage/requests/lapse_log.h"
 
 TEST_CASE ("lapse_log", .timeout = TEST_TIMEOUT);
 
