@@ -54,9 +54,9 @@ typedef enum { FOR_CLIENTS, FOR_OPERATORS, FOR_MEMBERS } audience_t;
 static audience_t
 s_audience (unsigned op)
 {
-    if (op_info (op)->traits & TRAIT_INTERNAL)
+    if (op_has_trait (op, TRAIT_INTERNAL))
         return FOR_MEMBERS;
-    if (op_info (op)->traits & TRAIT_OPERATOR)
+    if (op_has_trait (op, TRAIT_OPERATOR))
         return FOR_OPERATORS;
     return FOR_CLIENTS;
 }

@@ -47,7 +47,7 @@ s_add (zgrid_pipeline_t *self, record_t record, const zgrid_options_t *given, in
     if (index == batch->room && !batch_reserve (batch, index ? index + 1 : S_ROOM_FIRST))
         return -1;
     options_t options;
-    bool waits = record.op == OP_LOCK || op_waits_for_key (record.op);
+    bool waits = record.op == OP_LOCK || op_has_trait (record.op, TRAIT_WAITS);
     bool skips_kept = record.op == OP_DEL && self->client->skips_kept;
     //  Most replies have no metadata, and decoding takes time
     if (status == ZGRID_OK

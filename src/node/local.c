@@ -119,23 +119,9 @@ local_read (local_t *self, bytes_t map, const bytes_t *keys, size_t count, buf_t
 static bool
 s_is_small (const request_t *request)
 {
-    switch (request->op) {
-        case OP_LOCK:
-        case OP_TRYLOCK:
-        case OP_UNLOCK:
-        case OP_LEASE:
-        case OP_REVOKE:
-        case OP_RENAME:
-        case OP_COPY:
-        case OP_BACKUP: // Their keys stand for partitions
-        case OP_RESTORE:
-        case OP_BARRIER:
-        case OP_VERIFY:
-            return false;
-        default:
-            return !request->faulty && request->has_key && op_info (request->op)->routing == ROUTING_KEY
-                   && request->value.kind != VALUE_ATTACHED && !op_waits_for_key (request->op);
-    }
+    return !request->faulty && request->has_key && op_info (request->op)->routing == ROUTING_KEY
+           && request->value.kind != VALUE_ATTACHED
+           && !op_has_trait (request->op, TRAIT_LOCK | TRAIT_COPIES | TRAIT_ARCHIVE | TRAIT_WAITS);
 }
 
 //  How many records it stands for.

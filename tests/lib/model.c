@@ -227,7 +227,8 @@ s_compare (model_t *self, const rig_request_t *ask, const expected_t *expected, 
 static bool
 s_may_create_key (op_t op)
 {
-    return op == OP_PUT || op == OP_GETPUT || op == OP_CAS || op == OP_APPEND || op_is_increment (op);
+    return op == OP_PUT || op == OP_GETPUT || op == OP_CAS || op == OP_APPEND
+           || op_has_trait (op, TRAIT_INCREMENTS);
 }
 
 const char *

@@ -179,7 +179,7 @@ s_forward (router_t *self, group_t *group, const client_msg_t *arrival, const re
 {
     origin_room_t room;
     options_t with_origin;
-    if (op_needs_origin (request->op)) {
+    if (op_has_trait (request->op, TRAIT_ORIGIN)) {
         bytes_t claimed = options->given & OPT_origin ? options->origin : bytes_of (NULL, 0);
         with_origin = *options;
         with_origin.given |= OPT_origin;
@@ -201,7 +201,7 @@ s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const r
         router_refuse_in_group (self, group, request->id, status, why);
         return true;
     }
-    if (audit_covers (request->op) && arrival->route.size) // The gateway logs its own commands
+    if (op_has_trait (request->op, TRAIT_AUDITED) && arrival->route.size) // The gateway logs its own commands
         client_socket_audit (self->clients, request);
     if (options.given & OPT_announce)
         client_socket_announce (self->clients, arrival->route);

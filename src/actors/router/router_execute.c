@@ -31,7 +31,7 @@ s_is_quick (const request_t *request)
     options_t options;
     const char *why;
     if (request->faulty || !request->has_key || op_info (request->op)->routing != ROUTING_KEY
-        || op_is_archive (request->op) || op_waits_for_key (request->op) || audit_covers (request->op))
+        || op_has_trait (request->op, TRAIT_ARCHIVE | TRAIT_WAITS | TRAIT_AUDITED))
         return false;
     //  It may be parked, or change its connection. Searching is cheaper than decoding, and a false match
     //  only takes the longer way.
@@ -39,7 +39,7 @@ s_is_quick (const request_t *request)
         && (memmem (request->options.data, request->options.size, "yield", strlen ("yield"))
             || memmem (request->options.data, request->options.size, "announce", strlen ("announce"))))
         return false;
-    if (request->op == OP_EXEC || request->op == OP_PREVIEW)
+    if (op_has_trait (request->op, TRAIT_RECORDS))
         return request->value.bytes.size <= S_EXEC_MAX;
     return request->op != OP_LOCK
            || (options_decode (request->options, &options, &why) && options.given & OPT_wait
@@ -315,7 +315,7 @@ _Static_assert(S_SERIES_MAX < CLIENT_STATS_RECENT, "a crowd must not outlive its
 static bool
 s_may_join_crowd (const request_t *request)
 {
-    return !op_needs_origin (request->op) && request->op != OP_EXEC && request->op != OP_RUN
+    return !op_has_trait (request->op, TRAIT_ORIGIN) && request->op != OP_EXEC && request->op != OP_RUN
            && !wire_id_is_in_order (request->id) && !bytes_equal (request->map, intent_map ());
 }
 

@@ -214,7 +214,7 @@ client_socket_wants_turn (const client_socket_t *self);
 bool
 client_socket_is_idle (const client_socket_t *self);
 
-//  Logs a request of the last received message, which audit_covers. Requests from inside the process are not
+//  Logs a request of the last received message that is audited. Requests from inside the process are not
 //  logged, because the gateway logs its own commands. Neither are those that another member has forwarded.
 void
     client_socket_audit (void *client_socket, const request_t *request);

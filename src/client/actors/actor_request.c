@@ -263,8 +263,7 @@ s_parse_value (parser_t *self, op_t op, bool pushes)
         queue_encode_command (&self->words, "RPUSH", &given, 1);
         return s_words (self);
     }
-    if (op != OP_PUT && op != OP_GETPUT && op != OP_CAS && op != OP_APPEND && op != OP_SETRANGE
-        && op != OP_PUBLISH)
+    if ((!op_has_trait (op, TRAIT_STORES) || op_has_trait (op, TRAIT_INCREMENTS)) && op != OP_PUBLISH)
         s_require (self, request_parse_value (op, frame.size ? &given : NULL, &value) == ZGRID_OK,
                    "the value must be encoded in MessagePack");
     return value;

@@ -98,7 +98,8 @@ s_stop (client_actor_t *self)
     czmq_actor_stopping ();
     for (actor_request_t *request = LIST_FIRST (&self->requests), *next; request; request = next) {
         next = LIST_NEXT (request, place);
-        if (request->form.op == OP_LOCK || op_waits_for_key (request->form.op) || request->form.op == OP_TAKE)
+        if (request->form.op == OP_LOCK || op_has_trait (request->form.op, TRAIT_WAITS)
+            || request->form.op == OP_TAKE)
             s_forget (request);
     }
 }

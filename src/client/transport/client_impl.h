@@ -212,7 +212,7 @@ connection_set_state (connection_t *self, connection_state_t state)
 static inline bool
 item_is_long_poll (const client_request_t *self)
 {
-    return self->op == OP_CHANGES || op_waits_for_key (self->op) || (self->op == OP_TRANSACT && self->waits);
+    return self->op == OP_CHANGES || op_has_trait (self->op, TRAIT_WAITS) || (self->op == OP_TRANSACT && self->waits);
 }
 
 //  Overrides how a new request is ordered. ORDER_SHARED keeps the default for its operation.
@@ -680,7 +680,7 @@ static inline bool
 op_keeps_order (unsigned op)
 {
     const op_info_t *info = op_info (op);
-    return info->routing == ROUTING_KEY && info->rights != RIGHT_LOCK && !op_waits_for_key (op);
+    return info->routing == ROUTING_KEY && info->rights != RIGHT_LOCK && !op_has_trait (op, TRAIT_WAITS);
 }
 
 //  Returns how often the job in such a result has been delivered.

@@ -269,8 +269,7 @@ near_cache_started (zgrid_client_t *client, client_request_t *item)
     cache_t *cache = client->cached->cache;
     if (!item->writes && !item->stamp)
         return;
-    if (item->op == OP_EXEC || item->op == OP_RENAME || item->op == OP_COPY) { // They affect more keys than
-                                                                               // the record names
+    if (item->op == OP_EXEC || op_has_trait (item->op, TRAIT_COPIES)) { // They change further keys
         near_cache_forget (client);
         return;
     }

@@ -73,7 +73,7 @@ s_hash_keys (const client_request_t *item, buf_t *hashes)
         s_add_hash (hashes, request.map, request.key);
     if ((item->op == OP_TRANSACT || item->op == OP_EXEC) && request.value.kind == VALUE_TREE)
         s_hash_transaction (request.value.bytes, hashes);
-    if ((item->op == OP_RENAME || item->op == OP_COPY) && request.value.kind == VALUE_BYTES
+    if (op_has_trait (item->op, TRAIT_COPIES) && request.value.kind == VALUE_BYTES
         && options_decode (request.options, &options, &why))
         s_add_hash (hashes, options.given & OPT_into ? options.into : request.map, request.value.bytes);
 }

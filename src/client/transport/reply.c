@@ -518,7 +518,8 @@ s_may_park (const zgrid_client_t *client, const client_request_t *item)
     uint64_t until = client->batch_until;
     if (item->kind == ITEM_OF_FUTURE)
         (void) future_client ((const zgrid_future_t *) item, &until);
-    return (item->in_run || op_waits_for_key (item->op)) && item->connection != client->connections[0]
+    return (item->in_run || op_has_trait (item->op, TRAIT_WAITS))
+           && item->connection != client->connections[0]
            && wait_clock () + UINT64_C (4) * WIRE_PARK_MS < until;
 }
 

@@ -125,11 +125,11 @@ request_options (const zgrid_client_t *client, const zgrid_options_t *given, opt
 void
 request_wait (const zgrid_client_t *client, op_t op, options_t *options, uint32_t *timeout_ms)
 {
-    if (op != OP_LOCK && !op_waits_for_key (op))
+    if (op != OP_LOCK && !op_has_trait (op, TRAIT_WAITS))
         return;
     if (!(options->given & OPT_wait))
         options->wait = *timeout_ms < LOCK_WAIT_MAX ? *timeout_ms : LOCK_WAIT_MAX;
-    if (op_waits_for_key (op) && options->wait > CLIENT_KEY_WAIT_MS)
+    if (op_has_trait (op, TRAIT_WAITS) && options->wait > CLIENT_KEY_WAIT_MS)
         options->wait = CLIENT_KEY_WAIT_MS;
     uint64_t within = options->wait + client->timeout_ms;
     if (options->wait <= LOCK_WAIT_MAX && *timeout_ms < within)
@@ -142,8 +142,8 @@ int
 request_parse_value (op_t op, const zgrid_bytes_t *given, value_t *value)
 {
     *value = given ? value_bytes (request_bytes (*given)) : value_nil ();
-    bool takes_array = op == OP_ADMIN || op == OP_EXEC || op == OP_TRANSACT || op == OP_NUMSUB
-                       || op == OP_QUERY || op == OP_UPDATE || op == OP_PREVIEW;
+    bool takes_array = op_has_trait (op, TRAIT_RECORDS | TRAIT_COLLECTION) || op == OP_ADMIN
+                       || op == OP_NUMSUB;
     if (!given || !takes_array)
         return ZGRID_OK;
     if (!given->data)
@@ -290,8 +290,7 @@ s_classify (const zgrid_client_t *client, const record_t *record, client_request
     item->renewal_at = s_is_renewal (record) ? wait_clock () : 0;
     item->guarded = item->writes && item->slot != SLOT_NONE && !item->routed;
     item->in_run = record->key && !item->routed && op_keeps_order (record->op);
-    if (record->op == OP_TRANSACT || record->op == OP_EXEC || record->op == OP_RENAME
-        || record->op == OP_COPY)
+    if (record->op == OP_TRANSACT || record->op == OP_EXEC || op_has_trait (record->op, TRAIT_COPIES))
         item->order = ORDER_EXCLUSIVE;
     if (record->op == OP_TRANSACT)
         s_classify_transaction (record, item);

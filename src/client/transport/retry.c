@@ -359,9 +359,9 @@ s_may_wait (const client_request_t *item)
 static bool
 s_has_outlasted_wait (const zgrid_client_t *client, const client_request_t *item, uint64_t now)
 {
-    return op_waits_for_key (item->op) && item->connection != client->connections[0] && item->sends == 1
-           && !item->tries && !item->moves && now >= item->wait_until + CLIENT_SILENCE_MS && s_unheard (item)
-           && now >= s_delayed_until (item->connection, item->wait_until);
+    return op_has_trait (item->op, TRAIT_WAITS) && item->connection != client->connections[0]
+           && item->sends == 1 && !item->tries && !item->moves && now >= item->wait_until + CLIENT_SILENCE_MS
+           && s_unheard (item) && now >= s_delayed_until (item->connection, item->wait_until);
 }
 
 static bool
@@ -401,7 +401,7 @@ s_resend (zgrid_client_t *client, uint64_t now)
         if (!item || item->state != ITEM_SENT || item->kind == ITEM_OF_SCOUT || !retry_safe (client, item))
             continue;
         //  A WAIT leaves a primary that is being avoided, even if the routes still name it.
-        bool is_stranded = op_waits_for_key (item->op) && item->connection->doubt_until
+        bool is_stranded = op_has_trait (item->op, TRAIT_WAITS) && item->connection->doubt_until
                            && s_target (client, item) != item->connection;
         if (is_stranded || s_overdue (client, item, now)) {
             bool silence = !item->waits && s_unheard (item) && s_target (client, item) == item->connection;
@@ -419,7 +419,7 @@ s_resend (zgrid_client_t *client, uint64_t now)
             look = now + CLIENT_SILENCE_MS; // Each look also checks whether the congestion continues.
         if (item_is_long_poll (item))
             look = now + (s_is_cut_off (item) ? CLIENT_BACKOFF_MS : CLIENT_SILENCE_MS);
-        if (op_waits_for_key (item->op) && now >= item->wait_until
+        if (op_has_trait (item->op, TRAIT_WAITS) && now >= item->wait_until
             && now < item->wait_until + CLIENT_SILENCE_MS)
             look = item->wait_until + CLIENT_SILENCE_MS;
         client->look_at = look < client->look_at ? look : client->look_at;

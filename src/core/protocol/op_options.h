@@ -28,20 +28,6 @@ extern const op_options_t op_options[OP_LIMIT];
 bool
 op_options_ignore (unsigned op, options_t *options, option_set_t unused, const char **why);
 
-static inline bool
-op_is_increment (unsigned op)
-{
-    return op == OP_INCR || op == OP_DECR || op == OP_INCRBYFLOAT;
-}
-
-//  True if the primary may record who has sent this operation (origin.h).
-static inline bool
-op_needs_origin (unsigned op)
-{
-    return op == OP_LOCK || op == OP_TRYLOCK || op == OP_LEASE || op == OP_KEEP || op == OP_RENEW
-           || op == OP_OWN;
-}
-
 //  The further options of a gateway's request. Native clients do not have them.
 static inline option_set_t
 op_options_of_gateway (unsigned op, option_set_t given)

@@ -11,6 +11,7 @@
 
 #include "base/buf.h"
 #include "base/msgpack_reader.h"
+#include "op_trait.h"
 #include "released_features.h"
 #include "right.h"
 
@@ -46,20 +47,13 @@ typedef enum { ROUTING_KEY, ROUTING_PART, ROUTING_NODE } routing_t;
 //  Type of the value in a reply with status OK.
 typedef enum { ANSWER_ANY, ANSWER_BYTES, ANSWER_BYTES_OR_NIL, ANSWER_INT, ANSWER_TREE } answer_kind_t;
 
-enum {
-    TRAIT_WAITS = 1,    // It may wait for a change of its key
-    TRAIT_STRING = 2,   // It rejects a collection with WRONGTYPE, whatever its options are
-    TRAIT_OPERATOR = 4, // It is documented for operators
-    TRAIT_INTERNAL = 8  // Only members send it
-};
-
 typedef struct {
     const char *name; // NULL for unused numbers
     size_t name_size;
     routing_t routing;
     bool writes;
     bool repeatable;
-    uint8_t traits;
+    uint32_t traits; // TRAIT_… bits
     answer_kind_t answer;
     uint32_t rights; // RIGHT_… bits
     const char *arguments, *reply, *statuses, *purpose;
@@ -74,19 +68,11 @@ op_info (unsigned op)
     return &op_infos[op < OP_LIMIT ? op : OP_NONE];
 }
 
-//  These operations may wait for a change of their key. Clients and routers therefore send them alone, give
-//  them more time, and let other requests overtake them.
+//  True if the operation has any of these traits.
 static inline bool
-op_waits_for_key (unsigned op)
+op_has_trait (unsigned op, uint32_t traits)
 {
-    return op_info (op)->traits & TRAIT_WAITS;
-}
-
-//  They name a partition by any of its keys.
-static inline bool
-op_is_archive (unsigned op)
-{
-    return op == OP_BACKUP || op == OP_RESTORE || op == OP_BARRIER || op == OP_VERIFY;
+    return op_info (op)->traits & traits;
 }
 
 //  OP_NONE if unknown.

@@ -318,7 +318,7 @@ s_is_simple (const forward_t *self, const group_t *group, const request_t *reque
         || request->raw.size > S_REQUEST_MAX || request->value.kind == VALUE_ATTACHED)
         return false;
     if (op_info (op)->routing != ROUTING_KEY || op == OP_LOCK || op == OP_EXEC || op == OP_RUN
-        || op == OP_REVOKE || op_waits_for_key (op) || op_is_archive (op))
+        || op == OP_REVOKE || op_has_trait (op, TRAIT_WAITS | TRAIT_ARCHIVE))
         return false;
     if (!group->client->route_size && wire_id_is_in_order (request->id))
         return false;

@@ -112,11 +112,12 @@ record_set_times (const forward_t *self, const group_t *group, const options_t *
     uint64_t wait = within < LOCK_WAIT_MAX ? within : LOCK_WAIT_MAX;
     if (options->given & OPT_wait)
         wait = options->wait;
-    if (op_waits_for_key (record->op))
+    if (op_has_trait (record->op, TRAIT_WAITS))
         wait = sooner (options->given & OPT_wait ? wait : WIRE_WAIT_MAX,
                        options->given & (OPT_ticket | OPT_plain) ? WIRE_GATEWAY_WAIT_MAX : WIRE_WAIT_MAX);
     //  A POLL arrives here only if another router has relayed it.
-    bool parks = op_waits_for_key (record->op) || (record->op == OP_POLL && (options->given & OPT_wait));
+    bool parks = op_has_trait (record->op, TRAIT_WAITS)
+                 || (record->op == OP_POLL && (options->given & OPT_wait));
     bool blocks = (record->op == OP_LOCK || parks) && wait > 0 && wait <= LOCK_WAIT_MAX;
     record->mark = parks && blocks ? FORWARD_PARKED : 0;
     if (blocks && within < wait + WAIT_SLACK_MS)
@@ -186,7 +187,7 @@ s_insert_value (uint8_t *to, bytes_t value)
 static void
 s_add_origin (const forward_t *self, const options_t *options, forward_record_t *record, buf_t *pairs)
 {
-    if (!(options->given & OPT_origin) || !op_needs_origin (record->op)
+    if (!(options->given & OPT_origin) || !op_has_trait (record->op, TRAIT_ORIGIN)
         || self->view->level < FEATURE_HOLDERS)
         return;
     size_t before = pairs->size;
@@ -202,18 +203,20 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
 {
     const op_info_t *info = op_info (request->op);
     bool whole = info->routing == ROUTING_PART && !(options->given & OPT_partition);
-    forward_record_t made = { .group = group,
-                              .client_id = request->id,
-                              .op = (uint16_t) request->op,
-                              .write = info->writes,
-                              .returns_old = options->given & OPT_get || request->op == OP_GETPUT
-                                             || request->op == OP_GETDEL || request->op == OP_CAS,
-                              .served_by = (uint8_t) s_served_by (self, request, options, info->writes),
-                              .path = options->given & OPT_fwd       ? PATH_LOCAL
-                                      : options->given & OPT_relayed ? PATH_DIRECT
-                                                                     : PATH_ANY,
-                              .slow = info->routing == ROUTING_PART || op_is_archive (request->op),
-                              .by_cursor = whole && request->op == OP_SCAN };
+    forward_record_t made = {
+        .group = group,
+        .client_id = request->id,
+        .op = (uint16_t) request->op,
+        .write = info->writes,
+        .returns_old = options->given & OPT_get
+                       || (op_has_trait (request->op, TRAIT_SHOWS) && op_info (request->op)->writes),
+        .served_by = (uint8_t) s_served_by (self, request, options, info->writes),
+        .path = options->given & OPT_fwd       ? PATH_LOCAL
+                : options->given & OPT_relayed ? PATH_DIRECT
+                                               : PATH_ANY,
+        .slow = info->routing == ROUTING_PART || op_has_trait (request->op, TRAIT_ARCHIVE),
+        .by_cursor = whole && request->op == OP_SCAN
+    };
     bool blocks = record_set_times (self, group, options, now, &made);
     record_set_kind (&made, s_kind (self, group, request, info, blocks));
     made.is_pipelined = made.kind == RECORD_ORDINARY && !group->client->route_size

@@ -167,7 +167,9 @@ s_send_time (const forward_t *self, const forward_record_t *record)
 static void
 s_encode (const forward_t *self, const forward_record_t *record, bool relayed, uint64_t now, buf_t *out)
 {
-    bool marked = !relayed && audit_covers (record->op); // So that the owner does not log it a second time
+    bool marked = !relayed
+                  && op_has_trait (record->op,
+                                   TRAIT_AUDITED); // So that the owner does not log it a second time
     bool has_session = record->write && record->session_owner != SESSION_OWNER_NONE;
     bool parks = record_may_park (record, now);
     uint32_t pairs = record->pair_count + record->by_partition + record->by_cursor + relayed + marked + parks;

@@ -207,11 +207,11 @@ s_execute_key (op_context_t *call, s_item_t *item)
     if ((self->config.durable == DURABLE_LATER && !replica_admit_step (call)) || !call_admit (call))
         return;
     ++*(op_info (item->request.op)->writes ? &call->partition->writes : &call->partition->reads);
-    if (op_is_lock (item->request.op) || item->request.op == OP_HELD) {
+    if (op_has_trait (item->request.op, TRAIT_LOCK) || item->request.op == OP_HELD) {
         lock_operation (call, s_handlers[item->request.op]);
         return;
     }
-    if (item->request.op == OP_EXEC || item->request.op == OP_PREVIEW) {
+    if (op_has_trait (item->request.op, TRAIT_RECORDS)) {
         call->handlers = s_handlers;
         if (call->batch->spanning)
             in_place_exec (call->batch->spanning, call);
@@ -219,7 +219,7 @@ s_execute_key (op_context_t *call, s_item_t *item)
             exec_operation (call, s_handlers);
         return;
     }
-    if (op_is_archive (item->request.op) || item->request.op == OP_RUN) {
+    if (op_has_trait (item->request.op, TRAIT_ARCHIVE) || item->request.op == OP_RUN) {
         call->handlers = s_handlers;
         s_handlers[item->request.op](call);
         call_finish (call);
@@ -287,7 +287,7 @@ s_perform (op_context_t *call, s_item_t *item)
         call_refuse (call, ZGRID_DENIED, MAP_PROTECTED_ERROR);
         return;
     }
-    if (self->ap && !op_is_archive (item->request.op) && item->request.op != OP_POLL
+    if (self->ap && !op_has_trait (item->request.op, TRAIT_ARCHIVE) && item->request.op != OP_POLL
         && item->request.op != OP_BYE && ap_try_execute (self->ap, self->cluster.view, call))
         return;
     if (info->routing == ROUTING_KEY) {
@@ -387,7 +387,7 @@ s_sample (storage_t *self, const s_item_t *item, uint64_t now)
 {
     const request_t *request = &item->request;
     if (request->faulty || item->status == ZGRID_MALFORMED || !request->has_key
-        || op_info (request->op)->routing != ROUTING_KEY || op_is_archive (request->op)
+        || op_info (request->op)->routing != ROUTING_KEY || op_has_trait (request->op, TRAIT_ARCHIVE)
         || request->op == OP_RUN)
         return;
     storage_sample_key (self, request->map, request->key, op_info (request->op)->writes, now);
@@ -463,7 +463,7 @@ s_execute_group (storage_t *self, request_batch_t *batch, s_item_t *items, unsig
             s_count (self, batch, items + counted, at - counted);
             counted = at;
         }
-        if (audit_covers (items[at].request.op) && batch->audit)
+        if (op_has_trait (items[at].request.op, TRAIT_AUDITED) && batch->audit)
             batch->audit (batch->audit_arg, &items[at].request);
         s_execute (self, batch, &items[at], out);
         if (alone) {

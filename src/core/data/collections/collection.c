@@ -52,8 +52,7 @@ collection_may_lose_elements (unsigned op, value_t value)
         return command->access & ACCESS_REMOVES;
     if (op == OP_EXPIRE || op == OP_PEXPIRE)
         return value.kind != VALUE_INT || value.integer <= 0;
-    return op == OP_DEL || op == OP_PUT || op == OP_RENAME || op == OP_COPY || op == OP_EXPIREAT
-           || op == OP_PEXPIREAT;
+    return op_has_trait (op, TRAIT_EMPTIES);
 }
 
 //  Celery pops a job, and then stores it in this hash through another connection. If that is refused, the

@@ -97,7 +97,7 @@ intent_keys_of (const request_t *record, bytes_t keys[2])
     keys[1] = record->value.bytes;
     if (record->op == OP_HELD || record->op == OP_CLAIM)
         return 0;
-    return (record->op == OP_RENAME || record->op == OP_COPY) && record->value.kind == VALUE_BYTES ? 2 : 1;
+    return op_has_trait (record->op, TRAIT_COPIES) && record->value.kind == VALUE_BYTES ? 2 : 1;
 }
 
 uint32_t *

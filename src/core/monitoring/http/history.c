@@ -52,7 +52,7 @@ s_read (bytes_t latency, s_sum_t *sum)
         const cell_t *cells = stats_table_row (table, row);
         const histogram_t *answer = cells[CELL_latency_answer].histogram;
         op_t op = op_find (cells[CELL_latency_op].bytes);
-        if (!answer || op == OP_NONE || op == OP_LOCK || op_waits_for_key (op)
+        if (!answer || op == OP_NONE || op == OP_LOCK || op_has_trait (op, TRAIT_WAITS)
             || op_info (op)->routing != ROUTING_KEY)
             continue;
         *(op_info (op)->writes ? &sum->writes : &sum->reads) += answer->count;

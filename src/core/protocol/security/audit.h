@@ -30,14 +30,7 @@ typedef struct {
     } slots[AUDIT_SERIES_MAX];
 } audit_series_t;
 
-static inline bool
-audit_covers (unsigned op)
-{
-    return op == OP_DESTROY || op == OP_ADMIN || op == OP_BACKUP || op == OP_RESTORE || op == OP_VERIFY
-           || op == OP_REVOKE;
-}
-
-//  Describes a native request that audit_covers. Values and the keys of entries are left out.
+//  Describes a native request with TRAIT_AUDITED. Values and the keys of entries are left out.
 void
     audit_describe_request (const request_t *request, audit_action_t *action);
 

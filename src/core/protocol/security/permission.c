@@ -156,8 +156,7 @@ s_check_exec (const user_t *user, const request_t *request, bool has_fence, deni
     if (!mp_array (&reader, &count))
         return s_malformed (denial, why);
     while (count--) {
-        if (wire_next_request (&reader, &inner) != WIRE_RECORD || inner.op == OP_EXEC
-            || inner.op == OP_TRANSACT || inner.op == OP_PREVIEW)
+        if (wire_next_request (&reader, &inner) != WIRE_RECORD || op_has_trait (inner.op, TRAIT_RECORDS))
             return s_malformed (denial, why);
         if (!permission_check (user, &inner, denial))
             return false;

@@ -137,8 +137,8 @@ s_repeat_expire (rehearsal_t *self, const request_t *request)
     op_t op = request->op;
     options_t options;
     const char *why;
-    if ((op != OP_EXPIRE && op != OP_PEXPIRE && op != OP_EXPIREAT && op != OP_PEXPIREAT)
-        || !options_decode (request->options, &options, &why) || !(options.given & conditions))
+    if (!op_has_trait (op, TRAIT_EXPIRES) || !options_decode (request->options, &options, &why)
+        || !(options.given & conditions))
         return false;
     options.given &= ~conditions;
     const grid_request_t record = { op, request->map, request->key, true, request->value, &options };
@@ -155,7 +155,7 @@ s_repeat (rehearsal_t *self, const request_t *request)
     uint32_t parts;
     if (s_repeat_expire (self, request))
         return;
-    if ((request->op == OP_RENAME || request->op == OP_COPY)
+    if (op_has_trait (request->op, TRAIT_COPIES)
         && slot_of_key (request->key) != slot_of_key (request->value.bytes))
         s_repeat_move (self, request);
     else if (request->op != OP_EXEC)
@@ -172,7 +172,7 @@ s_deletes_missing_key (const rehearsal_t *self, const request_t *request, const 
 {
     if (reply->status != ZGRID_NOTFOUND || self->script->changes->records_count >= S_REVOCATIONS_MAX)
         return false;
-    if (request->op >= OP_EXPIRE && request->op <= OP_PEXPIREAT) {
+    if (op_has_trait (request->op, TRAIT_EXPIRES)) {
         uint64_t wall = self->script->moment.wall;
         uint64_t now = request->op == OP_PEXPIREAT ? wall : request->op == OP_EXPIREAT ? wall / 1000 : 0;
         return request->value.kind == VALUE_INT && request->value.integer <= (int64_t) now;
@@ -203,11 +203,11 @@ s_note_access (const rehearsal_t *self, const request_t *request, const reply_t 
     bool is_read = op == OP_GET || op == OP_TOUCH || op == OP_QUERY;
     bool is_repeated = op_info (op)->writes && reply->status == ZGRID_OK && op != OP_COPY
                        && (op != OP_UPDATE || reply->version);
-    if (is_repeated && operation_uses_entry (op))
+    if (is_repeated && op_has_trait (op, TRAIT_ENTRY))
         s_raise_access (self, database, request->key, KEY_WRITTEN);
     else if (is_read ? reply->status == ZGRID_OK : write_counts_as_access (op, options.given))
         s_raise_access (self, database, request->key, KEY_ACCESSED);
-    if ((op == OP_RENAME || op == OP_COPY) && reply->status == ZGRID_EXISTS)
+    if (op_has_trait (op, TRAIT_COPIES) && reply->status == ZGRID_EXISTS)
         s_raise_access (self, options.given & OPT_into ? self->destination : database, request->value.bytes,
                         KEY_ACCESSED);
 }

@@ -83,7 +83,7 @@ s_want_node (rehearsal_t *self, bytes_t body)
     request_t request;
     bool found = false;
     for ((void) wire_open (body, &reader); !found && wire_next_request (&reader, &request) == WIRE_RECORD;)
-        if ((request.op == OP_QUERY || request.op == OP_UPDATE)
+        if (op_has_trait (request.op, TRAIT_COLLECTION)
             && collection_command_of (request.value) != &collection_commands[COLLECTION_PACK]) {
             command = request.value.bytes;
             found = bytes_equal (request.key, buf_bytes (&key->name));

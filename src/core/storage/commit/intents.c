@@ -103,8 +103,7 @@ intents_admit (op_context_t *call, bytes_t key)
     //  These get only a hint, and must keep their place in line.
     if (call->request->op == OP_WAIT && (call->options.given & OPT_ticket || call_resumed (call, WAIT_KEY)))
         return true;
-    //  A renewal changes no data. If it had to wait, a live owner's entry could lapse in the meantime.
-    if (call->request->op == OP_RENEW)
+    if (op_has_trait (call->request->op, TRAIT_PASSES_LOCKS))
         return true;
     if (call->stale || (writes ? LEFT_OUT (intent_writes) : LEFT_OUT (intent_reads)))
         return true;

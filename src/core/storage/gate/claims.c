@@ -207,8 +207,8 @@ claims_grant (op_context_t *call, const request_t *record)
 bool
 claims_delay (op_context_t *call, const request_t *record, uint64_t ticket)
 {
-    //  A job could lose its lease while its ACK waits.
-    claim_t *claim = op_info (record->op)->writes && record->op != OP_ACK ? s_find (call, record) : NULL;
+    bool yields = op_info (record->op)->writes && !op_has_trait (record->op, TRAIT_PASSES_CLAIMS);
+    claim_t *claim = yields ? s_find (call, record) : NULL;
     if (!claim || call->moment.now >= claim->until || claim->holder.ticket == ticket)
         return false;
     claim->has_delayed = true;

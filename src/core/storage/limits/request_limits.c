@@ -13,24 +13,10 @@
 static bool
 s_may_create_key (const request_t *request)
 {
-    switch (request->op) {
-        case OP_PUT:
-        case OP_GETPUT:
-        case OP_CAS:
-        case OP_APPEND:
-        case OP_SETRANGE:
-        case OP_LOCK:
-        case OP_TRYLOCK:
-        case OP_KEEP:
-        case OP_OWN:
-            return true;
-        case OP_UPDATE: {
-            const collection_command_t *command = collection_command_of (request->value);
-            return !command || command->access & ACCESS_ADDS;
-        }
-        default:
-            return op_is_increment (request->op);
-    }
+    if (request->op != OP_UPDATE)
+        return op_has_trait (request->op, TRAIT_STORES | TRAIT_ACQUIRES);
+    const collection_command_t *command = collection_command_of (request->value);
+    return !command || command->access & ACCESS_ADDS;
 }
 
 static bool
@@ -78,7 +64,7 @@ bool
 request_limits_excuse_value (const op_context_t *call, uint64_t size)
 {
     const request_t *request = call->request;
-    bool is_stored = request->op == OP_RENAME || request->op == OP_COPY
+    bool is_stored = op_has_trait (request->op, TRAIT_COPIES)
                      || (request->op == OP_UPDATE && !s_may_create_key (request));
     return s_only_removes (request)
            || (size <= accepted_value_max (call->storage)

@@ -26,24 +26,12 @@ sessions_is_current (const op_context_t *call, const uint8_t session[SESSION_SIZ
 static bool
 s_only_stores (const request_t *request)
 {
-    switch (request->op) {
-        case OP_PUT:
-        case OP_GETPUT:
-        case OP_CAS:
-        case OP_INCR:
-        case OP_DECR:
-        case OP_INCRBYFLOAT:
-        case OP_APPEND:
-        case OP_SETRANGE:
-        case OP_COPY:
-            return !bytes_equal (request->map, intent_map ());
-        case OP_UPDATE: {
-            const collection_command_t *command = collection_command_of (request->value);
-            return command && !(command->access & ACCESS_REMOVES);
-        }
-        default:
-            return false;
+    if (request->op == OP_UPDATE) {
+        const collection_command_t *command = collection_command_of (request->value);
+        return command && !(command->access & ACCESS_REMOVES);
     }
+    return (op_has_trait (request->op, TRAIT_STORES) || request->op == OP_COPY)
+           && !bytes_equal (request->map, intent_map ());
 }
 
 static bool

@@ -129,7 +129,7 @@ typedef struct {
     uint64_t parked; // Number of records with delayed replies
     struct parked *resumed; // If not NULL, the batch holds only this request (storage/requests/parking.h)
     struct in_place *spanning; // If not NULL, an EXEC is given to in_place_exec
-    //  Called before each request that audit_covers. NULL: nobody is told
+    //  Called before each request with TRAIT_AUDITED. NULL: nobody is told
     void (*audit) (void *audit_arg, const request_t *request);
     void *audit_arg;
     origin_fn *origin; // NULL if the sender is unknown

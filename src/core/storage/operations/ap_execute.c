@@ -564,7 +564,7 @@ ap_try_execute (ap_t *self, const view_t *view, struct op_context *call)
         return true;
     }
     //  Removals bypass the journal's own check, so that they can use the reserve of a full disk
-    if ((request->op == OP_DEL || request->op == OP_DESTROY) && call_is_halted (call)) {
+    if (op_has_trait (request->op, TRAIT_DELETES) && call_is_halted (call)) {
         call_refuse_halt (call);
         return true;
     }

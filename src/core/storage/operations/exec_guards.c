@@ -25,7 +25,8 @@ exec_check_guards (op_context_t *call, const exec_item_t *records, uint32_t coun
     if (call->decided)
         return call_reserve_outcomes (call, records, count);
     for (uint32_t at = 0; at < count; at++)
-        if (op_is_guard (records[at].request.op) && !s_check (call, &records[at].request, &retry))
+        if (op_has_trait (records[at].request.op, TRAIT_GUARD)
+            && !s_check (call, &records[at].request, &retry))
             return false;
     //  The keys of a partition are claimed together, so that two claimants cannot wait for each other.
     if (retry)

@@ -100,24 +100,13 @@ s_room_of (op_context_t *call, const request_t *request)
     size_t present = call->place.entry ? entry_value (call->place.entry).size : 0;
     size_t taken = call->place.entry ? slab_block_size (entry_size (call->place.entry)) : 0;
     size_t size = s_value_size (request);
-    switch (request->op) {
-        case OP_RENAME:
-        case OP_COPY:
-            size = present;
-            taken = 0;
-            break;
-        case OP_UPDATE:
-            return s_room_of_update (call, request);
-        case OP_PUT:
-        case OP_GETPUT:
-        case OP_CAS:
-        case OP_INCR:
-        case OP_DECR:
-        case OP_INCRBYFLOAT:
-            break;
-        default:
-            return room;
-    }
+    if (request->op == OP_UPDATE)
+        return s_room_of_update (call, request);
+    if (op_has_trait (request->op, TRAIT_COPIES)) {
+        size = present;
+        taken = 0;
+    } else if (!op_has_trait (request->op, TRAIT_STORES))
+        return room;
     size_t needed = slab_block_size (entry_size_for (request->key.size, size));
     room.entries = taken ? 0 : 1;
     room.bytes = needed > taken ? needed - taken : 0;

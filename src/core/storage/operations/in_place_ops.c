@@ -402,7 +402,7 @@ s_adds (op_t op, const value_t *value)
 {
     if (op == OP_UPDATE)
         return !collection_may_lose_elements (op, *value);
-    return op != OP_DEL && op != OP_GETDEL && !(op >= OP_EXPIRE && op <= OP_TOUCH);
+    return op_has_trait (op, TRAIT_STORES | TRAIT_COPIES);
 }
 
 //  True if the operation may meet a pending TTL (entry_ttl.h). Only a sandbox can tell that from an explicit
@@ -411,8 +411,7 @@ static bool
 s_reveals_default_ttl (const op_context_t *call, op_t op, option_set_t options)
 {
     const entry_t *entry = call->place.entry;
-    bool is_conditional = op >= OP_EXPIRE && op <= OP_PEXPIREAT
-                          && options & (OPT_nx | OPT_xx | OPT_gt | OPT_lt);
+    bool is_conditional = op_has_trait (op, TRAIT_EXPIRES) && options & (OPT_nx | OPT_xx | OPT_gt | OPT_lt);
     return (is_conditional || op == OP_TTL || op == OP_PERSIST) && entry
            && entry_version (entry) == call->group_version && entry_deadline (entry)
            && entry_deadline (entry) == call_usual_deadline (call);
@@ -452,10 +451,10 @@ in_place_operation (in_place_t *self, op_t op, bytes_t key, const value_t *value
                     reply_t *reply)
 {
     option_set_t given = options ? options->given : 0;
-    if (!s_begin_operation (self) || !operation_uses_entry (op) || given & OPT_into)
+    if (!s_begin_operation (self) || !op_has_trait (op, TRAIT_ENTRY) || given & OPT_into)
         return in_place_give_up (self, IN_PLACE_DECLINED);
-    op_context_t *call = op == OP_RENAME || op == OP_COPY ? s_prepare_both (self, op, key, value)
-                                                          : s_prepare (self, op, key, value, given);
+    op_context_t *call = op_has_trait (op, TRAIT_COPIES) ? s_prepare_both (self, op, key, value)
+                                                         : s_prepare (self, op, key, value, given);
     if (!call)
         return false;
     if (s_reveals_default_ttl (call, op, given))

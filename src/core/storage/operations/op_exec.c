@@ -174,15 +174,6 @@ s_read (s_exec_t *self)
     return true;
 }
 
-static bool
-s_may_be_part (unsigned op)
-{
-    return op_info (op)->routing == ROUTING_KEY && !op_is_lock (op) && !op_is_archive (op) && op != OP_EXEC
-           && op != OP_TAKE && op != OP_ACK && !op_waits_for_key (op) && op != OP_JOBS && op != OP_RUN
-           && op != OP_REQUEUE && op != OP_PREVIEW && op != OP_KEEP && op != OP_RENEW && op != OP_UNKEEP
-           && op != OP_OWN;
-}
-
 bool
 exec_check_place (op_context_t *call, const request_t *request)
 {
@@ -226,12 +217,11 @@ s_check_record (op_context_t *call, const request_t *request)
     if (request->faulty)
         return s_refuse (call, request->faulty, request->fault);
     bool is_ack = request->op == OP_ACK && bytes_equal (call->request->map, intent_map ()); // From TRANSACT
-    if (!s_may_be_part (request->op) && !is_ack)
+    if (!op_has_trait (request->op, TRAITS_IN_EXEC) && !is_ack)
         return s_refuse (call, ZGRID_MALFORMED, "EXEC may contain only single-key operations on entries");
     if (!request->has_key)
         return s_refuse (call, ZGRID_MALFORMED, "the key is missing");
-    if ((request->op == OP_QUERY || request->op == OP_UPDATE)
-        && storage_level (call->storage) < COLLECTION_LEVEL)
+    if (op_has_trait (request->op, TRAIT_COLLECTION) && storage_level (call->storage) < COLLECTION_LEVEL)
         return s_refuse (call, ZGRID_BADOP, COLLECTION_TOO_EARLY);
     if (request->value.kind == VALUE_ATTACHED)
         return s_refuse (call, ZGRID_MALFORMED, "values inside EXEC cannot be attachments");
@@ -254,7 +244,7 @@ s_check (s_exec_t *self)
         if ((at >= self->conditions && at < records && !s_check_record (call, request))
             || !exec_check_place (call, request))
             return false;
-        self->has_guards = self->has_guards || op_is_guard (request->op);
+        self->has_guards = self->has_guards || op_has_trait (request->op, TRAIT_GUARD);
     }
     return true;
 }
@@ -314,7 +304,7 @@ s_pass_fence (const s_exec_t *self)
         options_t options;
         const char *why;
         bytes_t keys[2];
-        if (bytes_equal (record->map, intent_map ()) || op_is_guard (record->op))
+        if (bytes_equal (record->map, intent_map ()) || op_has_trait (record->op, TRAIT_GUARD))
             continue;
         if (record->op != OP_COPY && !call_fence_key (call, record->map, record->key))
             return false;
@@ -378,7 +368,7 @@ s_may_create (const request_t *record)
 {
     const collection_command_t *command = record->op == OP_UPDATE ? collection_command_of (record->value)
                                                                   : NULL;
-    return record->op == OP_PUT || op_is_increment (record->op) || (command && command->access & ACCESS_ADDS);
+    return op_has_trait (record->op, TRAIT_STORES) || (command && command->access & ACCESS_ADDS);
 }
 
 //  Creates the maps that a transaction will write to, because limits.maps must not refuse only some of its
@@ -402,21 +392,6 @@ s_make_maps (s_exec_t *self)
     return held == records;
 }
 
-//  True if the operation returns the present value.
-static bool
-s_shows (const request_t *request)
-{
-    switch (request->op) {
-        case OP_GET:
-        case OP_GETPUT:
-        case OP_GETDEL:
-        case OP_CAS:
-            return true;
-        default:
-            return false;
-    }
-}
-
 //  Checks that the present values fit into one reply. False: replied. Later records that store more are
 //  refused one by one.
 static bool
@@ -426,7 +401,7 @@ s_fits_reply (s_exec_t *self)
     uint64_t sum = 0;
     for (uint32_t at = 0; !call->decided && at < self->records + self->later; at++) {
         const request_t *request = &self->items[self->conditions + at].request;
-        if (!s_shows (request))
+        if (!op_has_trait (request->op, TRAIT_SHOWS))
             continue;
         removal_t reason;
         call_turn_to (call, request);
@@ -614,7 +589,8 @@ s_try (s_exec_t *self, const exec_item_t *records, uint32_t count, buf_t *reply)
 static bool
 s_may_fail (const request_t *record)
 {
-    return op_is_increment (record->op) || (record->op == OP_UPDATE && !intent_is_push (record));
+    return op_has_trait (record->op, TRAIT_INCREMENTS)
+           || (record->op == OP_UPDATE && !intent_is_push (record));
 }
 
 //  The intent locks its keys, so records that succeed now will also succeed after the decision.

@@ -85,8 +85,7 @@ s_needs_string (const op_context_t *call)
         case OP_DEL:
             return entry_is_collection (call->place.entry) && call->options.given & (OPT_get | OPT_ifeq);
         default:
-            return entry_is_collection (call->place.entry)
-                   && op_info (call->request->op)->traits & TRAIT_STRING;
+            return entry_is_collection (call->place.entry) && op_has_trait (call->request->op, TRAIT_STRING);
     }
 }
 
@@ -106,7 +105,7 @@ s_would_detach_rows (const op_context_t *call)
 {
     unsigned op = call->request->op;
     return entry_is_owned_table (call->place.entry)
-           && ((op >= OP_EXPIRE && op <= OP_PERSIST) || op == OP_RENAME || op == OP_COPY)
+           && (op_has_trait (op, TRAIT_EXPIRES | TRAIT_COPIES) || op == OP_PERSIST)
            && !LEFT_OUT (own_protected);
 }
 

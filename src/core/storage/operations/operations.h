@@ -9,14 +9,6 @@
 void
 call_dispatch (op_context_t *call, op_fn *handler);
 
-//  True if the operation works on its key's entry, rather than on a lock, a lease or several records.
-static inline bool
-operation_uses_entry (unsigned op)
-{
-    return (op >= OP_GET && op <= OP_APPEND) || op == OP_SETRANGE || op == OP_RENAME || op == OP_COPY
-           || op == OP_IDLE || op == OP_QUERY || op == OP_UPDATE;
-}
-
 //  True for a write that restarts the idle timer even if it changes nothing. A conditional one does not, or
 //  clients that poll for a lock with `nx` would keep the entry of a dead holder from becoming idle.
 static inline bool
@@ -24,7 +16,7 @@ write_counts_as_access (unsigned op, option_set_t given)
 {
     bool is_conditional = (op == OP_PUT || op == OP_CAS || op == OP_DEL)
                           && given & (OPT_nx | OPT_ifversion | OPT_ifeq);
-    return operation_uses_entry (op) && op_info (op)->writes && !is_conditional;
+    return op_has_trait (op, TRAIT_ENTRY) && op_info (op)->writes && !is_conditional;
 }
 
 //  op_exec.c: checks that another map and key belong to the call's partition. False: replied.
@@ -61,11 +53,6 @@ call_renew_by_keep (op_context_t *call);
 
 //  exec_guards.c: the records that decide whether an EXEC may run at all: HELD, OUTCOME and CLAIM. All these
 //  functions return false after replying.
-static inline bool
-op_is_guard (unsigned op)
-{
-    return op == OP_HELD || op == OP_OUTCOME || op == OP_CLAIM;
-}
 
 //  Checks the guards among the records. It may add log entries, so no write set may be open.
 bool

@@ -152,12 +152,6 @@ call_missing_id (const op_context_t *call);
 #include "protocol/op.def"
 #undef OP
 
-static inline bool
-op_is_lock (unsigned op)
-{
-    return (op >= OP_LOCK && op <= OP_LEASE) || op == OP_REVOKE;
-}
-
 //  Adds a use of a key to the statistics of hot keys.
 void
 storage_sample_key (storage_t *self, bytes_t map, bytes_t key, bool writes, uint64_t now);

@@ -234,7 +234,7 @@ s_copy_request (const op_context_t *call, const wait_for_t *wait)
     const request_batch_t *batch = call->batch;
     const request_t *request = call->request;
     wait_kind_t kind = wait->rules->kind;
-    bool has_attachment = batch->attachment_count && !op_waits_for_key (request->op)
+    bool has_attachment = batch->attachment_count && !op_has_trait (request->op, TRAIT_WAITS)
                           && request->op != OP_POLL;
     //  A KEEP or OWN needs its message to find out who has sent it.
     bool needs_message = batch->options || has_attachment || call->options.given & OPT_track

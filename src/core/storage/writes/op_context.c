@@ -267,7 +267,7 @@ s_needs_confirmation (const op_context_t *call)
 {
     const storage_t *self = call->storage;
     return (self->config.confirms_reads || (self->logs.halt && s_option_is (call, "confirm")))
-           && !op_is_archive (call->request->op) && call->request->op != OP_POLL;
+           && !op_has_trait (call->request->op, TRAIT_ARCHIVE) && call->request->op != OP_POLL;
 }
 
 static void
@@ -402,7 +402,7 @@ call_is_halted (const op_context_t *call)
     if (call->decided) // Until its intent has ended, the keys of a transaction cannot be removed either
         return false;
     //  Any other transaction is rejected, because it must not be executed in part
-    return call->grouped || (op != OP_DEL && op != OP_GETDEL && op != OP_DESTROY);
+    return call->grouped || !op_has_trait (op, TRAIT_DELETES);
 }
 
 static bool
