@@ -174,7 +174,7 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/feeds/poll_wait.c src/core/storage/feeds/range_sums.c src/core/storage/feeds/replica_feed.c \
     src/core/storage/feeds/replica_history.c src/core/storage/feeds/slice_digest.c \
     src/core/storage/feeds/snapshot_reader.c \
-    src/core/storage/gate/claims.c src/core/storage/gate/tickets.c \
+    src/core/storage/gate/claims.c src/core/storage/gate/gate.c src/core/storage/gate/tickets.c \
     src/core/storage/limits/companion_sweep.c src/core/storage/limits/election_reserve.c \
     src/core/storage/limits/eviction.c src/core/storage/limits/eviction_debt.c src/core/storage/limits/expiring_room.c \
     src/core/storage/limits/followed_maps.c src/core/storage/limits/footprint.c src/core/storage/limits/map_limits.c \

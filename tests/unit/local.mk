@@ -187,6 +187,7 @@ CORE_TESTS += tests/unit/storage/feeds/check_log_tail
 CORE_TESTS += tests/unit/storage/feeds/check_range_sums
 CORE_TESTS += tests/unit/storage/feeds/check_replica_history
 
+CORE_TESTS += tests/unit/storage/gate/check_gate
 CORE_TESTS += tests/unit/storage/commit/check_barrier
 CORE_TESTS += tests/unit/storage/commit/check_fence_expiry
 CORE_TESTS += tests/unit/storage/commit/check_min_sync

@@ -212,7 +212,8 @@ connection_set_state (connection_t *self, connection_state_t state)
 static inline bool
 item_is_long_poll (const client_request_t *self)
 {
-    return self->op == OP_CHANGES || op_has_trait (self->op, TRAIT_WAITS) || (self->op == OP_TRANSACT && self->waits);
+    return self->op == OP_CHANGES || op_has_trait (self->op, TRAIT_WAITS)
+           || (self->op == OP_TRANSACT && self->waits);
 }
 
 //  Overrides how a new request is ordered. ORDER_SHARED keeps the default for its operation.

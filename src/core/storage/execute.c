@@ -13,14 +13,12 @@
 #include "data/partition/intent.h"
 #include "storage/limits/request_limits.h"
 #include "storage/commit/barrier.h"
-#include "storage/limits/removal.h"
+#include "storage/commit/replicated_log.h"
 #include "storage/operations/ap_execute.h"
 #include "storage/operations/in_place.h"
 #include "storage/operations/operations.h"
-#include "storage/gate/tickets.h"
-#include "protocol/security/audit.h"
+#include "storage/gate/gate.h"
 #include "monitoring/statistics/stats.h"
-#include "storage/gate/claims.h"
 #include "storage/commit/intents.h"
 #include "protocol/op_options.h"
 #include "protocol/slot.h"
@@ -167,22 +165,17 @@ s_check (op_context_t *call)
     return true;
 }
 
-//  Looks up the key. An expired entry is removed first, with a log entry of its own; its absence is reported
-//  only when that is committed (replication 6). False, and replied, if it cannot be removed.
+//  Looks up the key and passes the gate. Returns false after replying or parking the request.
 static bool
-s_find (op_context_t *call, uint64_t hash, const index_hint_t *hint)
+s_enter (op_context_t *call, uint64_t hash, const index_hint_t *hint)
 {
     call->place = (lookup_t) { call->request->key, hash, NULL, NULL };
     if (call->store)
         call->place = store_find_hinted (call->store, hash, call->request->key, hint);
-    removal_t reason;
-    if (call->place.entry && call_is_over (call, &reason)) {
-        if (call->stale) // A backup treats it as absent
-            call->place = (lookup_t) { call->request->key, hash, NULL, NULL };
-        else if (!replica_remove (call->storage, call->store, &call->place, reason, call->moment.now)) {
-            call->storage->stats->busy++;
-            return call_refuse (call, ZGRID_BUSY, "the partition's other copies are behind");
-        }
+    if (!gate_is_open (call) && !gate_admit_request (call)) {
+        if (call->status == ZGRID_NOTFOUND) // This answer is final, so the session records it
+            call_finish (call);
+        return false;
     }
     call->saw = call->place.entry             ? entry_version (call->place.entry)
                 : LEFT_OUT (absent_committed) ? 0
@@ -225,19 +218,8 @@ s_execute_key (op_context_t *call, s_item_t *item)
         call_finish (call);
         return;
     }
-    if (self->intents && !intents_admit (call, item->request.key))
-        return;
-    if (self->has_claims && claims_delay (call, &item->request, 0)) {
-        intents_wait (call);
-        return;
-    }
-    if (self->waiting[WAIT_TICKET] && !tickets_admit (call)) {
-        if (call->status == ZGRID_NOTFOUND)
-            call_finish (call);
-        return;
-    }
     //  The hint belongs to the store of the group's beginning
-    if (!s_find (call, item->hash, call->store == item->store ? &item->hint : NULL))
+    if (!s_enter (call, item->hash, call->store == item->store ? &item->hint : NULL))
         return;
     if (!(call->options.given & OPT_fence) || call_fence (call))
         call_dispatch (call, s_handlers[item->request.op]);

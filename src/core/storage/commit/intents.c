@@ -71,7 +71,7 @@ intents_publish (storage_t *self, partition_t *part)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  Single keys
+//  Locked keys
 
 bool
 intents_conflict (storage_t *self, partition_t *part, const intent_conflict_t *conflict)
@@ -97,43 +97,9 @@ intents_pin (storage_t *self, partition_t *part, bytes_t map, bytes_t key)
 }
 
 bool
-intents_admit (op_context_t *call, bytes_t key)
-{
-    bool writes = op_info (call->request->op)->writes;
-    //  These get only a hint, and must keep their place in line.
-    if (call->request->op == OP_WAIT && (call->options.given & OPT_ticket || call_resumed (call, WAIT_KEY)))
-        return true;
-    if (op_has_trait (call->request->op, TRAIT_PASSES_LOCKS))
-        return true;
-    if (call->stale || (writes ? LEFT_OUT (intent_writes) : LEFT_OUT (intent_reads)))
-        return true;
-    return intents_allow (call, NULL, &key, 1) || intents_wait (call);
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  The keys of an EXEC
-
-bool
 intents_any (const op_context_t *call)
 {
     return s_store (call->storage, call->partition) != NULL;
-}
-
-bool
-intents_allow (op_context_t *call, const bytes_t *own, const bytes_t *keys, uint32_t count)
-{
-    if (!intents_any (call))
-        return true;
-    const lock_index_t *index = intents_index (call->storage, call->partition);
-    intent_conflict_t *conflict = &call->conflict;
-    for (unsigned at = 0; at < 2; at++)
-        conflict->own[at] = own ? lock_index_holder (own[at]) : 0;
-    for (uint32_t at = 0; at < count && !LEFT_OUT (intent_keys); at++) {
-        conflict->key_hash = lock_index_hash (&call->storage->secret, keys[at]);
-        if (lock_index_conflicts (index, conflict->key_hash, conflict->own))
-            return false;
-    }
-    return true;
 }
 
 bool
@@ -173,39 +139,6 @@ room_t
 intents_promised (const storage_t *self)
 {
     return self->transactions->promised;
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  Waiting for a locked key
-
-static void
-s_resume_unlocked (storage_t *self, wait_line_t *line, uint64_t now)
-{
-    for (parked_t *parked = TAILQ_FIRST (&line->requests), *next; parked; parked = next) {
-        next = TAILQ_NEXT (parked, in_line);
-        if (!intents_conflict (self, parked->part, (void *) parked->state))
-            (void) parking_resume (self, parked, now);
-    }
-}
-
-//  A sender accepts the offer to park at once, so the offer is not repeated when parking has failed.
-bool
-intents_wait (op_context_t *call)
-{
-    static const wait_rules_t rules = { WAIT_TRANSACTION, .serve = s_resume_unlocked };
-    const wait_for_t wait = { &rules, call->partition->id, WIRE_PARK_MS, sizeof call->conflict };
-    bool asks = call->options.given & (OPT_park | OPT_yield) && !call->batch->resumed;
-    parked_t *parked = asks && call_can_wait (call, WAIT_TRANSACTION) ? call_wait (call, &wait) : NULL;
-    call->status = ZGRID_TRYAGAIN;
-    if (parked) {
-        memcpy (parked->state, &call->conflict, sizeof call->conflict);
-        return false;
-    }
-    bool offers = !asks && storage_level (call->storage) >= FEATURE_PARKING;
-    meta_t meta = { .given = META_retry | (offers ? META_park : 0), .retry = INTENTS_RETRY_MS };
-    call->storage->stats->tryagain++;
-    wire_reply (call->out, call->request->id, ZGRID_TRYAGAIN, value_nil (), 0, &meta);
-    return false;
 }
 
 void

@@ -13,11 +13,7 @@ const lock_index_t *
 //  True if the call's partition has intents.
 bool
     intents_any (const op_context_t *call);
-//  True if an EXEC may use these keys. own: the key of the intent that it ends or prepares, and that of the
-//  reservation that it takes over; each may be empty, or `own` NULL.
-bool
-    intents_allow (op_context_t *call, const bytes_t *own, const bytes_t *keys, uint32_t count);
-//  True if a conflict that intents_allow has found still exists.
+//  True if an intent other than the conflict's own ones locks its key.
 bool
     intents_conflict (storage_t *self, partition_t *part, const intent_conflict_t *conflict);
 //  Answers an EXEC that may not: TRYAGAIN, or LOCKED for one that must not wait. Returns false.
@@ -32,9 +28,6 @@ bool
 //  Frees the index of a partition that is not served to local readers, and so would not keep it current.
 void
     intents_forget (storage_t *self, partition_t *part);
-//  True if a single record may read or change this key. False: replied.
-bool
-    intents_admit (op_context_t *call, bytes_t key);
 //  True if DESTROY may empty its map in `count` local partitions from `first` on. False: replied.
 bool
     intents_admit_destroy (op_context_t *call, uint32_t first, uint32_t count);
@@ -59,10 +52,6 @@ intents_drain (partition_t *part, uint64_t now);
 room_t
 intents_promised (const storage_t *self);
 
-//  For a request that has met call->conflict: parks it if its sender has asked for that (ADR 103), and
-//  otherwise replies TRYAGAIN. Returns false.
-bool
-intents_wait (op_context_t *call);
 //  Lets the partition's parked requests run, in order of arrival, if their keys are free.
 void
 intents_wake (storage_t *self, const partition_t *part);

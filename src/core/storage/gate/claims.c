@@ -205,14 +205,12 @@ claims_grant (op_context_t *call, const request_t *record)
 }
 
 bool
-claims_delay (op_context_t *call, const request_t *record, uint64_t ticket)
+claims_delay (op_context_t *call, uint64_t ticket)
 {
-    bool yields = op_info (record->op)->writes && !op_has_trait (record->op, TRAIT_PASSES_CLAIMS);
-    claim_t *claim = yields ? s_find (call, record) : NULL;
+    claim_t *claim = s_find (call, call->request);
     if (!claim || call->moment.now >= claim->until || claim->holder.ticket == ticket)
         return false;
     claim->has_delayed = true;
-    call->conflict = (intent_conflict_t) { 0 };
     return true;
 }
 

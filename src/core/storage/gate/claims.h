@@ -26,9 +26,9 @@ claims_request (struct op_context *call, uint64_t *retry);
 void
 claims_grant (struct op_context *call, const request_t *record);
 
-//  True if the record has to wait for another ticket's claim. Prepares the call for intents_wait.
+//  True if a write to the call's key has to wait for another ticket's claim.
 bool
-claims_delay (struct op_context *call, const request_t *record, uint64_t ticket);
+claims_delay (struct op_context *call, uint64_t ticket);
 
 //  Answers a preparation that must not wait for a claim with LOCKED. Returns false.
 bool

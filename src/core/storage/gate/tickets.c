@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "tickets.h"
 
-#include "data/partition/intent.h"
 #include "storage/commit/intents.h"
 
 #define S_ORDER_MS 10   // How long a ticket with an element waits for those of other gateways before it
@@ -156,65 +155,48 @@ tickets_have_line (const op_context_t *call)
            || parking_find_line (call->storage, &s_rules[1], topic);
 }
 
-//  Finds the line for which the key holds elements, or returns NULL.
+//  ------------------------------------------------------------------------------------------------
+//  Other requests
+
+//  Finds the line for which the call's key holds elements, or returns NULL.
 static ticket_line_t *
-s_find_supplied (storage_t *storage, bytes_t map, bytes_t key, uint32_t *elements)
+s_find_supplied (const op_context_t *call, uint32_t *elements)
 {
-    uint64_t topic = parking_key_topic (storage, map, key);
+    uint64_t topic = parking_key_topic (call->storage, call->request->map, call->request->key);
     for (size_t at = 0; at < sizeof s_rules / sizeof s_rules[0]; at++) {
-        wait_line_t *line = parking_find_line (storage, &s_rules[at], topic);
-        *elements = line ? s_elements (storage, line) : 0;
+        wait_line_t *line = parking_find_line (call->storage, &s_rules[at], topic);
+        *elements = line ? s_elements (call->storage, line) : 0;
         if (*elements)
             return (void *) line->state;
     }
     return NULL;
 }
 
-//  ------------------------------------------------------------------------------------------------
-//  Other requests
-
 bool
-tickets_delay (op_context_t *call, const request_t *record, bool holds_locks)
+tickets_are_supplied (const op_context_t *call)
 {
-    bytes_t keys[2];
-    options_t options;
-    const char *why;
     uint32_t elements;
-    for (uint32_t at = 0, count = intent_keys_of (record, keys); at < count; at++) {
-        ticket_line_t *line = s_find_supplied (call->storage, record->map, keys[at], &elements);
-        if (!line || (holds_locks && line->moves) || !collection_may_lose_elements (record->op, record->value)
-            || (options_decode (record->options, &options, &why) && options.given & OPT_ticket))
-            continue;
-        if (!line->delays_until)
-            line->delays_until = call->moment.now + S_DELAY_MS;
-        call->conflict = (intent_conflict_t) { 0 };
-        if (call->moment.now < line->delays_until)
-            return true;
-    }
-    return false;
+    return s_find_supplied (call, &elements) != NULL;
 }
 
-//  A blocking command that has not waited yet sees only the elements that the line does not need.
-static bool
-s_admit_newcomer (op_context_t *call)
+bool
+tickets_delay (op_context_t *call, bool holds_locks)
 {
     uint32_t elements;
-    const ticket_line_t *line = s_find_supplied (call->storage, call->request->map, call->request->key,
-                                                 &elements);
-    if (!line || line->wanted + s_wanted (&call->options) <= elements)
+    ticket_line_t *line = s_find_supplied (call, &elements);
+    if (!line || (holds_locks && line->moves))
+        return false;
+    if (!line->delays_until)
+        line->delays_until = call->moment.now + S_DELAY_MS;
+    return call->moment.now < line->delays_until;
+}
+
+bool
+tickets_take_turn (op_context_t *call)
+{
+    uint32_t elements;
+    if (tickets_remove (call))
         return true;
-    call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
-    return false;
-}
-
-//  On a standalone node no router keeps a pipeline in order, so the sender has to allow a delay.
-bool
-tickets_admit (op_context_t *call)
-{
-    if (call->options.given & OPT_ticket)
-        return call->request->op == OP_WAIT || tickets_remove (call) || s_admit_newcomer (call);
-    const view_t *view = call->storage->cluster.view;
-    bool may_wait = (view && view->members_count > 1) || call->options.given & OPT_yield;
-    return !may_wait || !op_info (call->request->op)->writes || !tickets_delay (call, call->request, false)
-           || intents_wait (call);
+    const ticket_line_t *line = s_find_supplied (call, &elements);
+    return !line || line->wanted + s_wanted (&call->options) <= elements;
 }

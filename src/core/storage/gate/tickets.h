@@ -26,12 +26,16 @@ tickets_remove (op_context_t *call);
 //  True if clients may be blocked on the call's key.
 bool
 tickets_have_line (const op_context_t *call);
-//  Checks whether a request for a single key may be executed now. Returns false after replying or parking.
+//  True if the call's key holds elements for blocked clients.
 bool
-tickets_admit (op_context_t *call);
-//  True if a record of a transaction or script has to wait for blocked clients. One that holds locks in
-//  other partitions does not wait for a move, whose destination it may have locked.
+tickets_are_supplied (const op_context_t *call);
+//  True if a request that could remove those elements has to wait. One that holds locks in other partitions
+//  does not wait for a move, whose destination it may have locked.
 bool
-tickets_delay (op_context_t *call, const request_t *record, bool holds_locks);
+tickets_delay (op_context_t *call, bool holds_locks);
+//  True if the pop of a blocking command may run, which uses up its ticket. One that has not waited yet may
+//  take only the elements that the line does not need.
+bool
+tickets_take_turn (op_context_t *call);
 
 #endif

@@ -5,6 +5,7 @@
 #include "storage/limits/storage_limits.h"
 #include "monitoring/statistics/stats.h"
 #include "storage/commit/intents.h"
+#include "storage/gate/gate.h"
 #include "storage/commit/write_set.h"
 #include "protocol/slot.h"
 #include "in_place_impl.h"
@@ -223,7 +224,7 @@ s_reply (const in_place_t *self, value_t answer)
     if (is_done)
         call_answer (call, ZGRID_OK, answer, call->group_version);
     else if (self->outcome == IN_PLACE_REFUSED && self->refusal == ZGRID_TRYAGAIN)
-        intents_wait (call);
+        gate_wait (call);
     else if (self->outcome == IN_PLACE_REFUSED)
         call_refuse (call, self->refusal, self->error);
 }

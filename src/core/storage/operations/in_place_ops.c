@@ -4,8 +4,7 @@
 #include "storage/limits/storage_maps.h"
 #include "storage/gate/tickets.h"
 #include "storage/writes/entry_ttl.h"
-#include "storage/gate/claims.h"
-#include "storage/commit/intents.h"
+#include "storage/gate/gate.h"
 #include "storage/commit/write_set.h"
 #include "protocol/wire_impl.h"
 #include "in_place_impl.h"
@@ -114,17 +113,10 @@ s_look_up (in_place_t *self, op_t op, bytes_t key)
     return call;
 }
 
-//  A request can be parked only at its own partition.
 static bool
-s_wait (in_place_t *self, const op_context_t *call)
+s_expire (void *arg, op_context_t *call, removal_t reason)
 {
-    return call->partition == self->home ? in_place_refuse (self, ZGRID_TRYAGAIN, "")
-                                         : in_place_give_up (self, IN_PLACE_DECLINED);
-}
-
-static bool
-s_expire (in_place_t *self, op_context_t *call, removal_t reason)
-{
+    in_place_t *self = arg;
     in_place_actor_t *actor = s_actor (self, call);
     in_place_prepare_write (self, call);
     call->storage->write_set->reason = reason;
@@ -133,46 +125,6 @@ s_expire (in_place_t *self, op_context_t *call, removal_t reason)
     ++*(reason == REMOVAL_IDLE ? &actor->idled : &actor->expired);
     return is_removed || s_fail (self);
 }
-
-static void
-s_count_use (const in_place_t *self, storage_t *storage, partition_t *part, bytes_t key, bool writes)
-{
-    ++*(writes ? &part->writes : &part->reads);
-    if (storage->op_stats && op_stats_sample (storage->op_stats, 1))
-        storage_sample_key (storage, self->request.map, key, writes, storage->cluster.now);
-}
-
-//  Does for the key at the call's place what the storage does before it executes a single request.
-static bool
-s_admit (in_place_t *self, op_context_t *call, bool writes)
-{
-    bytes_t key = self->request.key;
-    removal_t reason;
-    if (key.size > call->storage->config.key_max || !s_count_bytes (self, key.size))
-        return in_place_give_up (self, IN_PLACE_DECLINED);
-    if (writes && self->only_reads)
-        return in_place_give_up (self, IN_PLACE_WRITES);
-    if (call->storage->intents && !intents_allow (call, NULL, &key, 1))
-        return s_wait (self, call);
-    if (writes && call->storage->has_claims && claims_delay (call, &self->request, 0))
-        return s_wait (self, call);
-    if (call->place.entry && call_is_over (call, &reason) && !s_expire (self, call, reason))
-        return false;
-    uint64_t saw = call->place.entry ? entry_version (call->place.entry) : call->partition->removed;
-    self->saw = saw > self->saw ? saw : self->saw;
-    if (self->publication.size && call->place.hash != self->last_key_hash) {
-        self->last_key_hash = call->place.hash;
-        buf_add (&self->unsequenced_keys, &key.size, sizeof key.size);
-        buf_add (&self->unsequenced_keys, key.data, key.size);
-    }
-    s_count_use (self, call->storage, call->partition, key, writes);
-    if (writes)
-        in_place_prepare_write (self, call);
-    return true;
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  Blocked clients
 
 void
 in_place_next_command (in_place_t *self)
@@ -187,26 +139,78 @@ s_is_awaited (const op_context_t *call)
     return call->storage->waiting[WAIT_TICKET] && tickets_have_line (call);
 }
 
-//  Call before a write to an awaited key. Blocked clients have a claim on the elements that were there
-//  before a script or transaction, but not on those that it adds and removes again.
+//  Blocked clients come first for the elements that were there before a script or transaction, but not for
+//  those that it adds and removes again. So a run remembers the awaited keys that it has found empty.
 static bool
-s_respect_tickets (in_place_t *self, op_context_t *call, bool removes)
+s_was_empty (const in_place_t *self, const op_context_t *call)
 {
     for (uint32_t at = 0; at < self->awaited_count; at++)
         if (self->awaited[at] == call->place.hash)
             return true;
-    if (!call->place.entry) {
-        if (self->awaited_count == IN_PLACE_AWAITED_KEYS)
-            return in_place_give_up (self, IN_PLACE_DECLINED);
-        self->awaited[self->awaited_count++] = call->place.hash;
-        return true;
+    return false;
+}
+
+static bool
+s_note_empty (in_place_t *self, const op_context_t *call)
+{
+    if (self->awaited_count == IN_PLACE_AWAITED_KEYS)
+        return in_place_give_up (self, IN_PLACE_DECLINED);
+    self->awaited[self->awaited_count++] = call->place.hash;
+    return true;
+}
+
+//  A run can be parked only at its own partition. A pipeline may itself have supplied the blocked clients, so
+//  its commands are executed one by one instead.
+static bool
+s_pass_gate (in_place_t *self, op_context_t *call, const collection_command_t *command, option_set_t options)
+{
+    bool was_empty = s_was_empty (self, call);
+    const gate_access_t access = { .exempt = was_empty || options & OPT_ticket ? KEY_AWAITED : 0,
+                                   .command = command,
+                                   .expire = s_expire,
+                                   .arg = self };
+    gate_verdict_t verdict = gate_admit (call, &access);
+    if (verdict.action == GATE_REFUSE) // s_expire has ended the run
+        return false;
+    if (verdict.action == GATE_WAIT)
+        return call->partition == self->home && !(verdict.obstacle == KEY_AWAITED && self->job->is_pipeline)
+                   ? in_place_refuse (self, ZGRID_TRYAGAIN, "")
+                   : in_place_give_up (self, IN_PLACE_DECLINED);
+    return was_empty || call->place.entry || !op_info (self->request.op)->writes || !s_is_awaited (call)
+           || s_note_empty (self, call);
+}
+
+static void
+s_count_use (const in_place_t *self, storage_t *storage, partition_t *part, bytes_t key, bool writes)
+{
+    ++*(writes ? &part->writes : &part->reads);
+    if (storage->op_stats && op_stats_sample (storage->op_stats, 1))
+        storage_sample_key (storage, self->request.map, key, writes, storage->cluster.now);
+}
+
+//  Does for the key at the call's place what the storage does before it executes a single request.
+static bool
+s_admit (in_place_t *self, op_context_t *call, bool writes, const collection_command_t *command,
+         option_set_t options)
+{
+    bytes_t key = self->request.key;
+    if (key.size > call->storage->config.key_max || !s_count_bytes (self, key.size))
+        return in_place_give_up (self, IN_PLACE_DECLINED);
+    if (writes && self->only_reads)
+        return in_place_give_up (self, IN_PLACE_WRITES);
+    if (!gate_is_open (call) && !s_pass_gate (self, call, command, options))
+        return false;
+    uint64_t saw = call->place.entry ? entry_version (call->place.entry) : call->partition->removed;
+    self->saw = saw > self->saw ? saw : self->saw;
+    if (self->publication.size && call->place.hash != self->last_key_hash) {
+        self->last_key_hash = call->place.hash;
+        buf_add (&self->unsequenced_keys, &key.size, sizeof key.size);
+        buf_add (&self->unsequenced_keys, key.data, key.size);
     }
-    const request_t removal = {
-        .op = OP_DEL, .map = self->request.map, .key = self->request.key, .has_key = true
-    };
-    if (!removes || !tickets_delay (call, &removal, false))
-        return true;
-    return self->job->is_pipeline ? in_place_give_up (self, IN_PLACE_DECLINED) : s_wait (self, call);
+    s_count_use (self, call->storage, call->partition, key, writes);
+    if (writes)
+        in_place_prepare_write (self, call);
+    return true;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -331,9 +335,7 @@ s_begin_draft (in_place_t *self, bytes_t key, reply_t *reply)
     collection_op_t *op = &spare->op;
     bool writes = op->command->access != ACCESS_READS, is_running;
     op_context_t *call = s_look_up (self, writes ? OP_UPDATE : OP_QUERY, key);
-    if (!call || !s_admit (self, call, writes)
-        || (writes && s_is_awaited (call)
-            && !s_respect_tickets (self, call, op->command->access & ACCESS_REMOVES)))
+    if (!call || !s_admit (self, call, writes, op->command, 0))
         return false;
     if (!call_begin_draft (call, op, &spare->draft))
         is_running = s_read_reply (self, reply);
@@ -425,13 +427,8 @@ s_prepare (in_place_t *self, op_t op, bytes_t key, const value_t *value, option_
     if (position < self->open_count && !s_close_draft (self, position))
         return NULL;
     op_context_t *call = s_look_up (self, op, key);
-    if (!call || !s_admit (self, call, writes))
-        return NULL;
-    if (writes && s_is_awaited (call)
-        && !s_respect_tickets (self, call,
-                               !(options & OPT_ticket) && collection_may_lose_elements (op, *value)))
-        return NULL;
-    return call;
+    self->request.value = *value;
+    return call && s_admit (self, call, writes, NULL, options) ? call : NULL;
 }
 
 //  RENAME and COPY find their destination themselves, and need it in the partition of the source.
@@ -461,7 +458,6 @@ in_place_operation (in_place_t *self, op_t op, bytes_t key, const value_t *value
         return in_place_give_up (self, IN_PLACE_DECLINED);
     if (given)
         call->options = *options;
-    self->request.value = *value;
     call->decoded = reply;
     call_dispatch (call, call->handlers[op]);
     call->decoded = NULL;

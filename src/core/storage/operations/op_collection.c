@@ -8,6 +8,7 @@
 #include "data/collections/string_commands.h"
 #include "data/tree/tree.h"
 #include "storage/companions/companions.h"
+#include "storage/gate/gate.h"
 #include "storage/limits/request_limits.h"
 #include "storage/limits/storage_maps.h"
 #include "storage/queues/job_schedule.h"
@@ -244,7 +245,7 @@ s_turn_to_schedule (op_context_t *call, collection_op_t *op, request_t *schedule
     op->due = call->moment.wall + call->options.delay;
     op->tag = 0;
     op_wait_reschedule (call);
-    return job_schedule_request (call, call->request, schedule) && job_turn_to_related (call, schedule);
+    return job_schedule_request (call, call->request, schedule) && gate_turn_to (call, schedule);
 }
 
 void

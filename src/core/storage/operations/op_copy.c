@@ -6,6 +6,7 @@
 #include "storage/writes/entry_ttl.h"
 #include "storage/commit/intents.h"
 #include "storage/commit/write_set.h"
+#include "storage/gate/gate.h"
 #include "protocol/slot.h"
 #include "operations.h"
 
@@ -23,12 +24,10 @@ s_new_name (op_context_t *call, request_t *renamed)
     return exec_check_place (call, &put);
 }
 
-//  An expired entry may be at the new key: it is replaced.
 static bool
 s_is_taken (op_context_t *call)
 {
-    removal_t reason;
-    bool taken = call->place.entry && !call_is_over (call, &reason);
+    bool taken = call->place.entry != NULL;
     uint64_t saw = taken ? entry_version (call->place.entry) : call->partition->removed;
     call->saw = saw > call->saw ? saw : call->saw;
     if (taken && call_has_idle_timer (call))
@@ -125,9 +124,10 @@ op_copy (op_context_t *call)
     const request_t source = *call->request;
     const request_t *asked = call->request;
     request_t renamed;
-    if (!s_new_name (call, &renamed)
-        || (!call->grouped && call->storage->intents && !intents_admit (call, renamed.key))
-        || ((call->options.given & OPT_fence) && !call_fence_key (call, renamed.map, renamed.key)))
+    if (!s_new_name (call, &renamed) || !gate_turn_to (call, &renamed))
+        return;
+    call_turn_to (call, asked);
+    if ((call->options.given & OPT_fence) && !call_fence_key (call, renamed.map, renamed.key))
         return;
     if (!call->place.entry) {
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);

@@ -10,9 +10,9 @@
 #include "storage/limits/request_limits.h"
 #include "storage/limits/storage_limits.h"
 #include "storage/limits/storage_maps.h"
-#include "storage/limits/removal.h"
+#include "storage/commit/replicated_log.h"
 #include "storage/queues/exec_jobs.h"
-#include "storage/gate/tickets.h"
+#include "storage/gate/gate.h"
 #include "monitoring/statistics/stats.h"
 #include "storage/gate/claims.h"
 #include "storage/commit/intents.h"
@@ -249,50 +249,24 @@ s_check (s_exec_t *self)
     return true;
 }
 
-//  A transaction that has locked its keys already does not yield, because the blocked clients wait for it.
-static bool
-s_yields_to_tickets (const s_exec_t *self)
-{
-    op_context_t *call = self->call;
-    if (!call->storage->waiting[WAIT_TICKET] || call->decided || self->reservation.size || self->is_slice)
-        return false;
-    for (uint32_t at = 0; at < self->records + self->later; at++)
-        if (tickets_delay (call, &self->items[self->conditions + at].request,
-                           self->later && !(self->patient && self->at_home)))
-            return true;
-    return false;
-}
-
-//  Checks that no other transaction has prepared something with these keys. False: replied.
-static bool
-s_is_free (s_exec_t *self)
-{
-    op_context_t *call = self->call;
-    uint32_t items = self->conditions + self->records + self->later + self->later_conditions, count = 0;
-    if (s_yields_to_tickets (self))
-        return intents_wait (call);
-    bool prepares = self->later || self->later_conditions;
-    //  A transaction that holds other intents must release them, because the DESTROY may wait for those too
-    if (prepares && !self->reservation.size && call->moment.now < call->partition->primary.drain_until)
-        return intents_refuse (call, self->patient && self->at_home);
-    if (!intents_any (call))
-        return true;
-    bytes_t *keys = mem_alloc ((2 * items + 1) * sizeof (bytes_t));
-    if (!keys)
-        return s_refuse (call, ZGRID_NOMEM, "out of memory");
-    for (uint32_t at = 0; at < items; at++)
-        count += intent_keys_of (&self->items[at].request, keys + count);
-    bytes_t own[2] = { self->writes_intent ? self->items[self->conditions].request.key : bytes_of (NULL, 0),
-                       self->reservation };
-    bool allowed = intents_allow (call, own, keys, count);
-    mem_free (keys);
-    //  Waiting while holding a reservation could deadlock
-    bool waits = !self->reservation.size && (self->patient || !prepares);
-    return allowed || (waits ? intents_wait (call) : intents_refuse (call, false));
-}
-
 //  ------------------------------------------------------------------------------------------------
 //  Preparations
+
+//  Describes the second key of a RENAME or COPY. Returns false for other records.
+static bool
+s_destination (const request_t *record, request_t *destination)
+{
+    options_t options;
+    const char *why;
+    bytes_t keys[2];
+    if (intent_keys_of (record, keys) < 2 || !options_decode (record->options, &options, &why))
+        return false;
+    *destination = *record;
+    destination->key = keys[1];
+    if (options.given & OPT_into)
+        destination->map = options.into;
+    return true;
+}
 
 //  The fence applies to the key of each record. Returns false after replying.
 static bool
@@ -301,38 +275,13 @@ s_pass_fence (const s_exec_t *self)
     op_context_t *call = self->call;
     for (uint32_t at = 0; call->options.given & OPT_fence && at < self->records + self->later; at++) {
         const request_t *record = &self->items[self->conditions + at].request;
-        options_t options;
-        const char *why;
-        bytes_t keys[2];
+        request_t destination;
         if (bytes_equal (record->map, intent_map ()) || op_has_trait (record->op, TRAIT_GUARD))
             continue;
         if (record->op != OP_COPY && !call_fence_key (call, record->map, record->key))
             return false;
-        if (intent_keys_of (record, keys) == 2 && options_decode (record->options, &options, &why)
-            && !call_fence_key (call, options.given & OPT_into ? options.into : record->map, keys[1]))
+        if (s_destination (record, &destination) && !call_fence_key (call, destination.map, destination.key))
             return false;
-    }
-    return true;
-}
-
-//  Removes expired entries. A transaction that is decided sees its keys as they were when it was prepared,
-//  even if they have expired since, and so does one that has locked them. False: one could not be
-//  removed, and replied.
-static bool
-s_expire (s_exec_t *self)
-{
-    op_context_t *call = self->call;
-    removal_t reason;
-    if (call->decided && !LEFT_OUT (intent_expiry))
-        return true;
-    for (uint32_t at = 0; at < self->conditions + self->records + self->later; at++) {
-        call_turn_to (call, &self->items[at].request);
-        if (call->place.entry && call_is_over (call, &reason)
-            && !intents_lock (call->storage, call->partition, call->place.key)
-            && !replica_remove (call->storage, call->store, &call->place, reason, call->moment.now)) {
-            call->request = self->asked;
-            return s_refuse (call, ZGRID_BUSY, "the partition's other copies are behind");
-        }
     }
     return true;
 }
@@ -403,9 +352,8 @@ s_fits_reply (s_exec_t *self)
         const request_t *request = &self->items[self->conditions + at].request;
         if (!op_has_trait (request->op, TRAIT_SHOWS))
             continue;
-        removal_t reason;
         call_turn_to (call, request);
-        sum += call->place.entry && !call_is_over (call, &reason) ? entry_value (call->place.entry).size : 0;
+        sum += call->place.entry ? entry_value (call->place.entry).size : 0;
     }
     call->request = self->asked;
     return sum <= accepted_replies_max (call->storage)
@@ -630,28 +578,119 @@ s_preview (s_exec_t *self)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  The request as a whole
+//  The gate
 
-//  A request that holds locks elsewhere must not wait for a claim, because the claimant may need them. It
-//  releases them and then waits with a PREVIEW. One that cannot do so, or has waited long enough, comes
-//  without a ticket and passes. Returns false after replying.
+//  A transaction whose conditions fail learns that at once, so that it can get in line for a claim itself. A
+//  preparation that cannot wait for a claim, or has waited long enough, comes without a ticket and passes.
 static bool
-s_respect_claims (const s_exec_t *self)
+s_yields_to_claims (s_exec_t *self)
 {
     op_context_t *call = self->call;
     bool is_read = self->asked->op == OP_PREVIEW && !bytes_equal (self->asked->map, intent_map ());
     if (!call->storage->has_claims || is_read || (self->writes_intent && !(call->options.given & OPT_ticket)))
-        return true;
-    uint64_t ticket = call->options.given & OPT_ticket ? call->options.ticket : 0;
-    const exec_item_t *end = self->items + self->conditions + self->records + self->later;
-    for (const exec_item_t *item = self->items + self->conditions; item < end; item++)
-        if (claims_delay (call, &item->request, ticket))
-            return self->writes_intent ? claims_refuse (call) : intents_wait (call);
-    for (const exec_item_t *item = self->items; ticket && self->asked->op == OP_EXEC && item < end; item++)
-        if (item < self->items + self->conditions || op_info (item->request.op)->writes)
-            claims_end (call, &item->request, ticket);
+        return false;
+    uint64_t saw = call->saw;
+    bool holds = s_holds (self);
+    call->saw = saw;
+    return holds;
+}
+
+static gate_access_t
+s_access (s_exec_t *self)
+{
+    op_context_t *call = self->call;
+    bytes_t intent = self->writes_intent ? self->items[self->conditions].request.key : bytes_of (NULL, 0);
+    gate_access_t access = {
+        .own_intents = { lock_index_holder (intent), lock_index_holder (self->reservation) },
+        .claim_ticket = call->options.given & OPT_ticket ? call->options.ticket : 0,
+        .is_transaction = true,
+        .holds_locks = self->later && !(self->patient && self->at_home),
+    };
+    if (!s_yields_to_claims (self))
+        access.exempt |= KEY_CLAIMED;
+    //  Its keys are locked already, so the blocked clients are the ones who wait.
+    if (call->decided || self->reservation.size || self->is_slice)
+        access.exempt |= KEY_AWAITED;
+    //  It has to see its keys as they were when it was prepared, even if they have expired since.
+    if (call->decided && !LEFT_OUT (intent_expiry))
+        access.exempt |= KEY_EXPIRED;
+    return access;
+}
+
+//  A destination has not been checked yet, so it may name a companion, whose entries are not for requests.
+static gate_verdict_t
+s_admit_key (op_context_t *call, const request_t *request, const gate_access_t *access)
+{
+    if (is_companion (request->map))
+        return (gate_verdict_t) { GATE_PASS, KEY_FREE };
+    if (access->exempt & KEY_EXPIRED)
+        call->request = request;
+    else
+        call_turn_to (call, request);
+    return gate_admit (call, access);
+}
+
+static bool
+s_prepares (const s_exec_t *self)
+{
+    return self->later || self->later_conditions;
+}
+
+//  Waiting while holding locks elsewhere could deadlock. Such a transaction gets LOCKED instead, and its
+//  router releases those locks before it waits and tries again. Returns false.
+static bool
+s_stop (const s_exec_t *self, gate_verdict_t verdict)
+{
+    op_context_t *call = self->call;
+    call->request = self->asked;
+    if (verdict.obstacle == KEY_LOCKED && (self->reservation.size || (s_prepares (self) && !self->patient)))
+        return intents_refuse (call, false);
+    if (verdict.obstacle == KEY_CLAIMED && self->writes_intent)
+        return claims_refuse (call);
+    return gate_obey (call, verdict);
+}
+
+//  Returns false after replying or parking the request.
+static bool
+s_pass_gate (s_exec_t *self)
+{
+    op_context_t *call = self->call;
+    //  A transaction that holds other intents must release them, because the DESTROY may wait for those too
+    if (s_prepares (self) && !self->reservation.size
+        && call->moment.now < call->partition->primary.drain_until)
+        return intents_refuse (call, self->patient && self->at_home);
+    gate_access_t access = s_access (self);
+    uint32_t executed = self->conditions + self->records + self->later;
+    for (uint32_t at = 0; at < executed + self->later_conditions; at++) {
+        const request_t *request = &self->items[at].request;
+        request_t destination;
+        if (at == executed) // The intent only locks these keys
+            access.exempt |= KEY_EXPIRED;
+        gate_verdict_t verdict = s_admit_key (call, request, &access);
+        if (verdict.action == GATE_PASS && s_destination (request, &destination))
+            verdict = s_admit_key (call, &destination, &access);
+        if (verdict.action != GATE_PASS)
+            return s_stop (self, verdict);
+    }
+    call->request = self->asked;
     return true;
 }
+
+//  A transaction that is about to commit has had its turn.
+static void
+s_end_claims (const s_exec_t *self)
+{
+    op_context_t *call = self->call;
+    if (!call->storage->has_claims || !(call->options.given & OPT_ticket) || self->asked->op != OP_EXEC)
+        return;
+    const exec_item_t *records = self->items + self->conditions;
+    for (const exec_item_t *item = self->items; item < records + self->records + self->later; item++)
+        if (item < records || op_info (item->request.op)->writes)
+            claims_end (call, &item->request, call->options.ticket);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The request as a whole
 
 static void
 s_perform (s_exec_t *self, uint64_t result)
@@ -688,9 +727,9 @@ s_exec (s_exec_t *self)
     if (call->moves_oversize) // The values may come from another partition
         accepted_note_value (call->storage, self->asked->value.bytes.size);
     const exec_item_t *records = self->items + self->conditions;
-    if (!s_is_free (self)
+    if (!s_pass_gate (self)
         || (self->has_guards && !exec_check_guards (call, records, self->records + self->later))
-        || !s_pass_fence (self) || !s_expire (self) || !s_fits_reply (self)
+        || !s_pass_fence (self) || !s_fits_reply (self)
         || (self->asked->op == OP_EXEC && (!s_make_room (self) || !s_make_maps (self))))
         return;
     call->before = call->partition->sequence;
@@ -706,8 +745,10 @@ s_exec (s_exec_t *self)
         call_refuse (call, ZGRID_TIMEOUT, "the transaction took too long and was aborted");
     else if (!holds)
         call_answer (call, ZGRID_MISMATCH, value_nil (), 0);
-    else if (s_respect_claims (self))
+    else {
+        s_end_claims (self);
         s_perform (self, self->brief ? options.result : 0);
+    }
     call->options = options;
 }
 

@@ -6,7 +6,7 @@
 #include "storage/writes/collection_call.h"
 #include "protocol/feature.h"
 #include "storage/limits/storage_limits.h"
-#include "storage/commit/intents.h"
+#include "storage/gate/gate.h"
 #include "storage/commit/write_set.h"
 #include "job_schedule.h"
 
@@ -104,11 +104,9 @@ dead_letter_list (op_context_t *call, bytes_t *letters)
     int64_t first = 0;
     if (!call_number (queue->value, &first) || first < 0)
         return call_malformed (call, "the value must be nil or the index of the first dead letter");
-    if (!job_related_request (call, queue, QUEUE_DEAD, &dead) || !intents_admit (call, dead.key))
+    if (!job_related_request (call, queue, QUEUE_DEAD, &dead) || !gate_turn_to (call, &dead))
         return false;
-    call_turn_to (call, &dead);
-    bool has_expired = call->place.entry && entry_expired (call->place.entry, call->moment.now);
-    const job_range_t range = { (uint64_t) first, has_expired ? 0 : UINT64_MAX };
+    const job_range_t range = { (uint64_t) first, UINT64_MAX };
     bool is_read = s_read_range (call, JOB_LIST_DEAD, range, letters);
     call_turn_to (call, queue);
     return is_read;
@@ -151,10 +149,10 @@ op_requeue (op_context_t *call)
         return;
     }
     if (!call_has_dead_reasons (call) || !s_check_type (call) || !call_has_collections (call)
-        || !job_related_request (call, queue, QUEUE_DEAD, &dead) || !intents_admit (call, dead.key))
+        || !job_related_request (call, queue, QUEUE_DEAD, &dead) || !gate_turn_to (call, &dead))
         return;
     call->saw = call->partition->sequence;
-    if (job_turn_to_related (call, &dead) && s_check_type (call)) {
+    if (s_check_type (call)) {
         call->frees = call->keeps_result = true;
         write_set_begin (call);
         s_requeue (call, &dead, queue);

@@ -6,7 +6,7 @@
 #include "protocol/feature.h"
 #include "data/collections/job_list.h"
 #include "storage/companions/companions.h"
-#include "storage/limits/removal.h"
+#include "storage/commit/replicated_log.h"
 #include "protocol/size_ceilings.h"
 #include "queue_mark.h"
 #include "queues_impl.h"
@@ -43,19 +43,6 @@ job_related_request (op_context_t *call, const request_t *queue, const char *suf
     //  limits.key_max applies to the queue's own name, and its jobs must outlive a reduction of that limit.
     return key->size <= KEY_CEILING
            || call_too_big (call, "queue name with its suffix", key->size, "limits.key_max", KEY_CEILING);
-}
-
-bool
-job_turn_to_related (op_context_t *call, const request_t *related)
-{
-    removal_t reason;
-    call_turn_to (call, related);
-    if (call->grouped || !call->place.entry || !call_is_over (call, &reason))
-        return true;
-    if (!replica_remove (call->storage, call->store, &call->place, reason, call->moment.now))
-        return call_refuse (call, ZGRID_BUSY, "the partition's replicas are lagging");
-    call->saw = call->before = call->partition->sequence;
-    return true;
 }
 
 bool

@@ -23,10 +23,6 @@ call_has_dead_reasons (op_context_t *call);
 bool
 job_related_request (op_context_t *call, const request_t *queue, const char *suffix, request_t *related);
 
-//  Turns the call to that key, and removes its entry if it has expired. Grouped calls cannot do the latter.
-bool
-job_turn_to_related (op_context_t *call, const request_t *related);
-
 //  Checks the option delay, and makes the request for the schedule.
 bool
 job_schedule_request (op_context_t *call, const request_t *queue, request_t *schedule);

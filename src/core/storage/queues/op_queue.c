@@ -8,7 +8,7 @@
 #include "data/collections/job_list.h"
 #include "storage/limits/storage_maps.h"
 #include "monitoring/statistics/stats.h"
-#include "storage/commit/intents.h"
+#include "storage/gate/gate.h"
 #include "storage/commit/write_set.h"
 #include "dead_letter.h"
 #include "job_schedule.h"
@@ -208,7 +208,7 @@ s_plan_dead_letter (op_context_t *call, const request_t *queue, job_return_t *pl
     if (!job_related_request (call, queue, QUEUE_DEAD, &plan->list))
         return false;
     call_turn_to (call, queue);
-    if (!intents_admit (call, plan->list.key) || !job_turn_to_related (call, &plan->list))
+    if (!gate_turn_to (call, &plan->list))
         return false;
     plan->op.command = &job_commands[JOB_BURY];
     plan->event = COLLECTION_RPUSH;
@@ -227,7 +227,7 @@ s_plan_delay (op_context_t *call, const request_t *queue, job_return_t *plan)
     plan->event = COLLECTION_RPUSH;
     call_turn_to (call, queue);
     op_wait_reschedule (call);
-    return job_schedule_request (call, queue, &plan->list) && job_turn_to_related (call, &plan->list)
+    return job_schedule_request (call, queue, &plan->list) && gate_turn_to (call, &plan->list)
            && (call_may_hold_jobs (call) || call_refuse (call, ZGRID_WRONGTYPE, COLLECTION_WRONG_TYPE));
 }
 
