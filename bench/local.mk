@@ -42,7 +42,7 @@ bench_stream_SOURCES = bench/stream.c
 bench_stream_LDADD = libzgrid-inner.la $(CZMQ_LIBS) $(ZMQ_LIBS)
 #  The cluster simulator; scale.c explains the wrapped functions
 bench_scale_CPPFLAGS = $(SIM_CPPFLAGS)
-bench_scale_SOURCES = bench/scale.c tests/sim/sim_large.c tests/sim/sim_kernel.c
+bench_scale_SOURCES = bench/scale.c tests/sim/sim_chance.c tests/sim/sim_large.c tests/sim/sim_kernel.c
 bench_scale_LDADD = libzgrid-core.la -lm
 bench_scale_LDFLAGS = -Wl,--wrap=edition_of -Wl,--wrap=deltas_edition
 bench_scan_CPPFLAGS = $(USER_CPPFLAGS)
