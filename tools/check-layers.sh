@@ -123,6 +123,11 @@ if files_that_reach gateway_parts.h | grep -E '^src/core/redis/(commands|control
     failed=1
 fi
 
+if files_that_reach log_progress.h | grep -vE '^src/core/storage/(commit|replication)/'; then
+    echo "these files reach log_progress.h, which only storage/commit and storage/replication may see"
+    failed=1
+fi
+
 if [ -f $shared ]; then
     $NM -D --defined-only $shared | awk '{ print $NF }' | sed 's/@.*//' > check-layers.shown
     if ! grep -q '^zgrid_' check-layers.shown; then

@@ -35,7 +35,7 @@ storage_partition_state (storage_t *self, uint32_t partition)
                                  .tenure_start = part->tenure_start,
                                  .sealed = primary_is_sealed (&part->primary),
                                  .move = part->primary.move.state,
-                                 .complete = replica_learn_complete (&part->follower),
+                                 .complete = replica_learn_complete (part),
                                  .leftover = replica_state_is_leftover (part->state),
                                  .log_bytes = oplog_size (&part->log),
                                  .waiting = part->waits.count,

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "storage/maps/storage_state.h"
 #include "protocol/slot.h"
+#include "storage/replication/replica.h"
 
 #define S_STEP 400000 // Microseconds
 #define S_KEYS 2
@@ -76,7 +77,7 @@ static bool
 s_has_many_parts (const storage_t *storage)
 {
     for (uint32_t local = 0; local < storage->local_partitions; local++)
-        if (storage->partitions[local].follower.partial.size > S_VALUE_HIGH / 2)
+        if (storage->partitions[local].following->partial.size > S_VALUE_HIGH / 2)
             return true;
     return false;
 }

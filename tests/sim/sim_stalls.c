@@ -18,7 +18,7 @@ stalls_check (const process_t *process)
     for (uint32_t id = 0; process->actors_count && id < process->sim->plan.partitions; id++) {
         const partition_t *part = replica_find (process->actors[id % process->actors_count].storage, id);
         for (unsigned at = 0; at < part->primary.others_count; at++) {
-            const copy_t *copy = &part->primary.others[at];
+            const copy_t *copy = &part->copies->others[at];
             if (copy->stall.stalled >= S_STALL_MS)
                 sim_fail (process->sim,
                           "a backup of p%" PRIu32 " is stuck: it has acknowledged %" PRIu64
@@ -48,7 +48,7 @@ s_miscount (sim_t *sim, uint32_t partition)
     process_t *primary = process_of (sim, check_newest (sim)->parts[partition].primary);
     partition_t *part = replica_find (primary->actors[partition % primary->actors_count].storage, partition);
     assert (part);
-    copy_t *copy = part->primary.others;
+    copy_t *copy = part->copies->others;
     network_cut (sim, primary->slot, process_of (sim, copy->id)->slot);
     s_write (sim, partition);
     copy->ack = copy->sent = part->sequence;

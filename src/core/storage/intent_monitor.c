@@ -32,7 +32,7 @@ static bool
 s_is_orphan (const sweep_t *sweep, const open_intent_t *intent, const member_t *owner)
 {
     if (!owner || member_starts (owner) != intent->owner_starts
-        || intent->version <= sweep->part->journal.last_before_start)
+        || intent->version <= sweep->part->last_before_start)
         return true;
     return owner->status == MEMBER_SUSPECT
            && (!owner->quarantined || sweep->now >= intent->seen_at + S_QUARANTINED_MS);

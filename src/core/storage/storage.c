@@ -65,6 +65,34 @@ s_lay_out (storage_t *self, uint8_t *block)
     return used;
 }
 
+//  Places the layers' states of one partition at `block`, and returns their size.
+static size_t
+s_lay_out_partition (partition_t *part, uint8_t *block)
+{
+    size_t used = 0;
+    part->capture = s_carve (block, &used, partition_capture_size);
+    part->transactions = s_carve (block, &used, partition_transactions_size);
+    part->queues = s_carve (block, &used, partition_queues_size);
+    part->journal = s_carve (block, &used, replica_journal_size);
+    part->copies = s_carve (block, &used, replica_copies_size);
+    part->leading = s_carve (block, &used, replica_leading_size);
+    part->following = s_carve (block, &used, replica_following_size);
+    part->recovery = s_carve (block, &used, replica_recovery_size);
+    return used;
+}
+
+//  Allocates an array of partitions, followed by their states. Returns NULL if memory runs out.
+static partition_t *
+s_new_partitions (uint32_t count)
+{
+    size_t used = 0;
+    (void) s_carve (NULL, &used, count * sizeof (partition_t));
+    partition_t *parts = mem_alloc_zero (1, used + count * s_lay_out_partition (&(partition_t) { 0 }, NULL));
+    for (uint32_t at = 0; parts && at < count; at++)
+        used += s_lay_out_partition (&parts[at], (uint8_t *) parts + used);
+    return parts;
+}
+
 //  The memory of owned tables is counted exactly, so the estimate for the rest leaves out their rows.
 static size_t
 s_evictable_node_elements (bytes_t head)
@@ -105,7 +133,7 @@ storage_new (const storage_config_t *config, epochs_t *epochs)
     self->pool.heap = slab_new ();
     self->pool.tables = slab_new ();
     self->pool.reclaim = reclaim_new (epochs);
-    self->partitions = mem_alloc_zero (self->local_partitions + 1, sizeof (partition_t)); // See replica_ap.c
+    self->partitions = s_new_partitions (self->local_partitions + 1); // replica_ap.c uses the last one
     self->words = mem_alloc_zero (self->local_partitions + 1, sizeof (read_guard_t));
     self->logs.dirty = mem_alloc (self->local_partitions * sizeof (uint32_t));
     self->tallies = self->pool.tallies = mem_alloc_zero (self->local_partitions + 1, sizeof (store_tally_t));
@@ -115,8 +143,7 @@ storage_new (const storage_config_t *config, epochs_t *epochs)
                                                                : HISTORY_BYTES_DEFAULT);
     if (!has_histories || !parking_open (self, storage_execute_parked) || !self->pool.heap
         || !self->pool.tables || !self->pool.reclaim || !self->partitions || !self->words || !self->logs.dirty
-        || !self->tallies || !replication_open (self)
-        || (config->op_stats && (!self->op_stats || !queue_tracker_open (self)))) {
+        || !self->tallies || (config->op_stats && (!self->op_stats || !queue_tracker_open (self)))) {
         storage_destroy (&self);
         return NULL;
     }

@@ -3,12 +3,25 @@
 #include "barrier.h"
 
 #include "replicated_log.h"
+#include "transactions_impl.h"
 
 bool
 barrier_covers (const partition_t *part, uint64_t id)
 {
-    return part->role == ROLE_PRIMARY && part->primary.barrier.id == id
-           && part->primary.barrier.tenure == part->tenure;
+    return part->role == ROLE_PRIMARY && part->transactions->barrier.id == id
+           && part->transactions->barrier.tenure == part->tenure;
+}
+
+uint64_t
+barrier_position (const partition_t *part)
+{
+    return part->transactions->barrier.position;
+}
+
+bool
+barrier_is_holding (const partition_t *part)
+{
+    return part->transactions->barrier.holds;
 }
 
 static void
@@ -18,7 +31,7 @@ s_end_hold (storage_t *self, uint64_t now)
         return;
     self->logs.barrier.until = 0;
     for (uint32_t local = 0; local < self->local_partitions; local++) {
-        self->partitions[local].primary.barrier.holds = false;
+        self->partitions[local].transactions->barrier.holds = false;
         replica_advance (self, &self->partitions[local], now);
     }
 }
@@ -29,10 +42,10 @@ s_record_positions (storage_t *self, uint64_t id)
     self->logs.barrier = (barrier_t) { .id = id };
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         partition_t *part = &self->partitions[local];
-        part->primary.barrier = (barrier_position_t) { .id = part->role == ROLE_PRIMARY ? id : 0,
-                                                       .tenure = part->tenure,
-                                                       .position = part->sequence,
-                                                       .holds = self->cluster.waits };
+        part->transactions->barrier = (barrier_position_t) { .id = part->role == ROLE_PRIMARY ? id : 0,
+                                                             .tenure = part->tenure,
+                                                             .position = part->sequence,
+                                                             .holds = self->cluster.waits };
     }
 }
 
@@ -60,8 +73,8 @@ barrier_release (storage_t *self, uint64_t id, uint64_t now)
     //  standalone node no longer tracks its commits.
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         partition_t *part = &self->partitions[local];
-        if (part->commit > part->primary.barrier.position || !self->cluster.waits)
-            part->primary.barrier.id = 0;
+        if (part->commit > part->transactions->barrier.position || !self->cluster.waits)
+            part->transactions->barrier.id = 0;
     }
     s_end_hold (self, now);
 }

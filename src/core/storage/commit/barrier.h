@@ -29,6 +29,14 @@ barrier_release (storage_t *self, uint64_t id, uint64_t now);
 bool
 barrier_covers (const partition_t *part, uint64_t id);
 
+//  The partition's position in the barrier that covers it.
+uint64_t
+barrier_position (const partition_t *part);
+
+//  True while a barrier keeps the partition from committing new entries.
+bool
+barrier_is_holding (const partition_t *part);
+
 //  Ends a hold that has lasted too long. Returns the milliseconds until that is due, or UINT64_MAX.
 uint64_t
 barrier_tick (storage_t *self, uint64_t now);

@@ -28,7 +28,7 @@ fence_expiry_check (const storage_t *storage, partition_t *part, lock_t *lock, b
     *change = (lock_change_t) { .kind = LOCK_FENCE, .map = lock_map (lock), .key = lock_key (lock) };
     if (!has_entry && lock->fence_idle) {
         wait = lock->fence_ends - sooner (lock->fence_ends, locks_time (&part->locks, now));
-        if (!wait && part->primary.sender) // A learner would have to keep the removal in its bounded queue
+        if (!wait && part->primary.snapshot) // A learner would have to keep the removal in its bounded queue
             wait = LOCK_FLOOR_STEP;
     } else if (!lock->fence_ends && (has_entry || storage_level (storage) < FEATURE_MANY_FENCES)) {
         lock->fence_idle = !has_entry; // At older format levels, only this member measures the hour

@@ -13,6 +13,7 @@
 #include "transactions_impl.h"
 
 const size_t transactions_state_size = sizeof (struct transactions);
+const size_t partition_transactions_size = sizeof (struct partition_transactions);
 
 #define S_DRAIN_MS 50 // How long a waiting request keeps new transactions out; it is retried much sooner
 
@@ -116,7 +117,13 @@ intents_refuse (op_context_t *call, bool patient)
 void
 intents_drain (partition_t *part, uint64_t now)
 {
-    part->primary.drain_until = now + S_DRAIN_MS;
+    part->transactions->drain_until = now + S_DRAIN_MS;
+}
+
+bool
+intents_are_draining (const partition_t *part, uint64_t now)
+{
+    return now < part->transactions->drain_until;
 }
 
 bool

@@ -47,6 +47,9 @@ call_lock_readers (op_context_t *call)
 //  Briefly keeps new transactions from being prepared, for a request that waits for the present ones to end.
 void
 intents_drain (partition_t *part, uint64_t now);
+//  True while that lasts.
+bool
+intents_are_draining (const partition_t *part, uint64_t now);
 
 //  The room that prepared transactions have been promised.
 room_t

@@ -5,14 +5,15 @@
 #include "storage/feeds/replica_feed.h"
 #include "data/backup_files/snapshot_chunk.h"
 #include "data/journal_files/journal_block.h"
+#include "log_progress.h"
 #include "replicated_log.h"
 
 //  A reset and a snapshot never overlap: the snapshot would bring back the data that the reset discards.
 void
-replica_set_disk_state (replica_journal_t *self, replica_disk_state_t next)
+replica_set_disk_state (partition_t *part, replica_disk_state_t next)
 {
-    assert (self->state == DISK_APPENDING || next == DISK_APPENDING || next == self->state);
-    self->state = (uint8_t) next;
+    assert (part->disk_state == DISK_APPENDING || next == DISK_APPENDING || next == part->disk_state);
+    part->disk_state = (uint8_t) next;
 }
 
 //  Completes records that were added behind an offset. False: out of memory, and they are not there.
@@ -32,15 +33,15 @@ s_add_begin (partition_t *part, buf_t *out)
     size_t before = out->size;
     journal_record_t record = { .partition = (uint16_t) part->id,
                                 .what = JOURNAL_BEGINS,
-                                .number = part->journal.written,
-                                .count = part->journal.reset };
-    if (part->journal.state != DISK_RESET_DUE)
+                                .number = part->journal->written,
+                                .count = part->journal->reset };
+    if (part->disk_state != DISK_RESET_DUE)
         return true;
     journal_record_end (out, journal_record_begin (&record, out));
     if (!s_added (out, before))
         return false;
-    replica_set_disk_state (&part->journal, DISK_APPENDING);
-    part->journal.stored = part->journal.reset != JOURNAL_BEGINS_GONE;
+    replica_set_disk_state (part, DISK_APPENDING);
+    part->journal->stored = part->journal->reset != JOURNAL_BEGINS_GONE;
     return true;
 }
 
@@ -71,12 +72,12 @@ s_add_entries (storage_t *self, partition_t *part, buf_t *out)
     bytes_t slice;
     if (!s_add_begin (part, out))
         return false;
-    if (part->journal.written >= last)
+    if (part->journal->written >= last)
         return true;
-    uint32_t count = oplog_slice (&part->log, part->journal.written + 1, SIZE_MAX, &slice);
+    uint32_t count = oplog_slice (&part->log, part->journal->written + 1, SIZE_MAX, &slice);
     journal_record_t record = { .partition = (uint16_t) part->id,
                                 .what = JOURNAL_ENTRIES,
-                                .number = part->journal.written + 1,
+                                .number = part->journal->written + 1,
                                 .commit = self->cluster.waits ? s_known_commit (part) : last,
                                 .tenure = (uint32_t) s_log_tenure (part),
                                 .count = count };
@@ -85,21 +86,21 @@ s_add_entries (storage_t *self, partition_t *part, buf_t *out)
     journal_record_end (out, begin);
     //  An empty record makes the journal sync: before a learner counts (durability 7), and for a sync point
     if ((part->role == ROLE_LEARNER && self->config.durable == DURABLE_LATER)
-        || (self->config.member && part->journal.sync_last > part->journal.written)) {
+        || (self->config.member && part->journal->sync_last > part->journal->written)) {
         record.number += count;
         record.count = 0;
         journal_record_end (out, journal_record_begin (&record, out));
     }
-    bool joined = part->journal.unjoined && part->role != ROLE_LEARNER;
+    bool joined = part->journal->unjoined && part->role != ROLE_LEARNER;
     if (joined)
         journal_record_end (
             out, journal_record_begin (
                      &(journal_record_t) { .partition = record.partition, .what = JOURNAL_WHOLE }, out));
     if (!s_added (out, before))
         return false;
-    part->journal.unjoined = part->journal.unjoined && !joined;
-    part->journal.commit = record.commit;
-    part->journal.tenure = record.tenure;
+    part->journal->unjoined = part->journal->unjoined && !joined;
+    part->journal->commit = record.commit;
+    part->journal->tenure = record.tenure;
     return true;
 }
 
@@ -109,14 +110,14 @@ s_written (storage_t *self, partition_t *part, buf_t *pending)
     uint64_t last = oplog_last (&part->log);
     unsynced_entries_t item = { self->logs.batch, (uint32_t) (part - self->partitions), last };
     if (self->cluster.waits) {
-        part->journal.written = last;
+        part->journal->written = last;
         if (pending)
             buf_add (pending, &item, sizeof item); // Reserved
         return;
     }
-    for (uint64_t seq = part->journal.written + 1; self->feeding && seq <= last; seq++)
+    for (uint64_t seq = part->journal->written + 1; self->feeding && seq <= last; seq++)
         replica_feed_entry (self, part, seq, oplog_entry (&part->log, seq));
-    part->journal.written = last;
+    part->journal->written = last;
     oplog_drop (&part->log, last);
 }
 
@@ -124,8 +125,8 @@ s_written (storage_t *self, partition_t *part, buf_t *pending)
 static bool
 s_is_due (const storage_t *self, const partition_t *part)
 {
-    return part->journal.state == DISK_RESET_DUE
-           || (part->journal.written < oplog_last (&part->log)
+    return part->disk_state == DISK_RESET_DUE
+           || (part->journal->written < oplog_last (&part->log)
                && (part->role == ROLE_PRIMARY || (self->config.member && part->role != ROLE_NONE)));
 }
 
@@ -156,21 +157,21 @@ s_write_commit (storage_t *self, partition_t *part)
     journal_record_t record = { .partition = (uint16_t) part->id,
                                 .what = JOURNAL_ENTRIES,
                                 .commit = part->commit,
-                                .tenure = (uint32_t) part->journal.tenure };
+                                .tenure = (uint32_t) part->journal->tenure };
     buf_t *out = self->cluster.port.journal (self->cluster.port.arg, ++self->logs.batch);
     size_t before = out->size;
     journal_record_end (out, journal_record_begin (&record, out));
     if (s_added (out, before))
-        part->journal.commit = part->commit;
+        part->journal->commit = part->commit;
 }
 
 //  Durability 21: else a returned copy would not count its last writes, although nothing has changed since.
 bool
 replica_write_commit (storage_t *self, partition_t *part)
 {
-    if (part->journal.commit >= part->commit || part->journal.written != part->commit
-        || (part->role != ROLE_PRIMARY && part->role != ROLE_BACKUP) || !part->journal.stored
-        || part->journal.state == DISK_RESET_DUE || !replica_is (part, REPLICA_VERIFIED) || self->logs.halt)
+    if (part->journal->commit >= part->commit || part->journal->written != part->commit
+        || (part->role != ROLE_PRIMARY && part->role != ROLE_BACKUP) || !part->journal->stored
+        || part->disk_state == DISK_RESET_DUE || !replica_is (part, REPLICA_VERIFIED) || self->logs.halt)
         return false;
     s_write_commit (self, part);
     return true;
@@ -184,11 +185,11 @@ replica_write_all (storage_t *self, partition_t *part)
         return false;
     if (s_is_due (self, part))
         replica_write (self, &local, 1);
-    if (part->journal.state == DISK_RESET_DUE || part->journal.written < part->commit)
+    if (part->disk_state == DISK_RESET_DUE || part->journal->written < part->commit)
         return false;
-    if (part->journal.commit < part->commit)
+    if (part->journal->commit < part->commit)
         s_write_commit (self, part);
-    return part->journal.commit == part->commit;
+    return part->journal->commit == part->commit;
 }
 
 journal_what_t
@@ -217,7 +218,7 @@ replica_write_piece (storage_t *self, partition_t *part, uint64_t flags, bytes_t
     if (!s_added (out, before))
         return 0;
     buf_add (&self->logs.unsynced, &item, sizeof item);
-    part->journal.unjoined = true;
+    part->journal->unjoined = true;
     return item.batch;
 }
 
@@ -226,7 +227,7 @@ replica_unsynced (storage_t *self)
 {
     for (uint32_t at = self->logs.dirty_count; at-- > 0;) {
         partition_t *part = &self->partitions[self->logs.dirty[at]];
-        if (part->journal.written < part->sequence)
+        if (part->journal->written < part->sequence)
             return part;
     }
     unsynced_entries_t last;

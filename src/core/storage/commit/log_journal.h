@@ -15,7 +15,7 @@ typedef struct {
 } unsynced_entries_t;
 
 void
-replica_set_disk_state (replica_journal_t *self, replica_disk_state_t next);
+replica_set_disk_state (partition_t *part, replica_disk_state_t next);
 //  Gives the partitions' new log entries to the journal.
 void
 replica_write (storage_t *self, const uint32_t *locals, uint32_t count);

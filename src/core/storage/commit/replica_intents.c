@@ -12,6 +12,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "data/partition/intent.h"
 #include "log_journal.h"
+#include "log_progress.h"
 #include "replicated_log.h"
 
 //  The change of the intent is the first one in the entry of a step.
@@ -36,9 +37,9 @@ replica_note_sync_point (partition_t *part)
     uint64_t seq = oplog_last (&part->log);
     if (!s_is_sync_point (oplog_entry (&part->log, seq)))
         return;
-    if (part->journal.sync_last <= part->journal.synced || part->journal.sync_first > seq)
-        part->journal.sync_first = seq;
-    part->journal.sync_last = seq;
+    if (part->journal->sync_last <= part->journal->synced || part->journal->sync_first > seq)
+        part->journal->sync_first = seq;
+    part->journal->sync_last = seq;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -63,11 +64,11 @@ replica_order_step (op_context_t *call)
     partition_t *part = call->partition;
     if (self->logs.halt == HALT_FAILED || !bytes_equal (call->request->map, intent_map ()))
         return false;
-    if (part->journal.sync_last > part->journal.written) {
+    if (part->journal->sync_last > part->journal->written) {
         uint32_t local = (uint32_t) (part - self->partitions);
         replica_write (self, &local, 1);
         //  Without memory the entry goes into the next batch
-        self->logs.step_batch = self->logs.batch + (part->journal.sync_last > part->journal.written);
+        self->logs.step_batch = self->logs.batch + (part->journal->sync_last > part->journal->written);
     }
     return storage_awaits_journal (self);
 }

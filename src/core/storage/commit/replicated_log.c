@@ -8,6 +8,8 @@
 #include "monitoring/statistics/stats.h"
 #include "storage/requests/parking.h"
 #include "held_replies.h"
+#include "log_progress.h"
+#include "transactions_impl.h"
 
 //  A lease counts only if it belongs to the generation of this actor's view (replication 4).
 static uint64_t
@@ -93,7 +95,7 @@ s_majority (const partition_t *part)
     uint64_t acks[VIEW_REPS_MAX] = { part->sequence };
     unsigned count = 1;
     for (unsigned at = 0; at < part->primary.others_count; at++) {
-        uint64_t ack = copy_is_streaming (&part->primary.others[at]) ? part->primary.others[at].ack : 0;
+        uint64_t ack = copy_is_streaming (&part->copies->others[at]) ? part->copies->others[at].ack : 0;
         unsigned place = count++;
         for (; place && acks[place - 1] < ack; place--)
             acks[place] = acks[place - 1];
@@ -108,21 +110,21 @@ static uint64_t
 s_commit (const storage_t *self, const partition_t *part, uint64_t now)
 {
     uint64_t commit = part->sequence;
-    if (self->config.durable == DURABLE_ALWAYS && part->journal.synced < commit && !LEFT_OUT (ack_synced))
-        commit = part->journal.synced;
-    uint64_t limit = replica_sync_limit (&self->config, &part->journal);
+    if (self->config.durable == DURABLE_ALWAYS && part->journal->synced < commit && !LEFT_OUT (ack_synced))
+        commit = part->journal->synced;
+    uint64_t limit = replica_sync_limit (&self->config, part->journal);
     commit = limit < commit ? limit : commit;
     if (LEFT_OUT (commit_all))
         return commit;
     if (LEFT_OUT (promote_in_sync_all))
         return s_majority (part);
     for (unsigned at = 0; at < part->primary.others_count; at++) {
-        const copy_t *copy = &part->primary.others[at];
+        const copy_t *copy = &part->copies->others[at];
         uint64_t ack = copy_is_streaming (copy) || LEFT_OUT (ack_epoch) ? copy->ack : 0;
         commit = ack < commit ? ack : commit;
     }
     if (part->primary.move.state == MOVE_JOINT && !LEFT_OUT (join_counts))
-        commit = part->primary.learner.ack < commit ? part->primary.learner.ack : commit;
+        commit = part->copies->learner.ack < commit ? part->copies->learner.ack : commit;
     //  A single copy commits immediately, but only with a lease, and not while its standby may be elected
     if (part->primary.others_count == 0
         && (!replica_lease (self, now) || !HOLDS (standby_blocks, !part->standby)))
@@ -141,7 +143,7 @@ static bool
 s_backlog_is_full (const storage_t *self, const partition_t *part, uint64_t records)
 {
     uint64_t bytes = oplog_size (&part->log);
-    if (part->primary.misses_replica && records <= self->config.log_records / S_BACKLOG_MISSED
+    if (part->copies->misses_replica && records <= self->config.log_records / S_BACKLOG_MISSED
         && bytes <= sooner (self->config.log_bytes / S_BACKLOG_MISSED,
                             S_BACKLOGS_MAX / self->config.partitions))
         return false;
@@ -155,7 +157,7 @@ s_drop (const storage_t *self, partition_t *part, uint64_t upto)
 {
     oplog_t *log = &part->log;
     uint64_t extra = upto > log->base ? upto - log->base : 0;
-    if (!(self->config.member || part->primary.misses_replica) || self->cluster.restoring)
+    if (!(self->config.member || part->copies->misses_replica) || self->cluster.restoring)
         oplog_drop (log, upto);
     else if (s_backlog_is_full (self, part, extra))
         oplog_drop (log, log->base + (extra + 1) / 2);
@@ -166,23 +168,23 @@ static void
 s_trim (const storage_t *self, partition_t *part)
 {
     uint64_t upto = part->commit;
-    if (part->primary.sender && part->primary.move.state == MOVE_LEARNER) // It may need what there is
+    if (part->primary.snapshot && part->primary.move.state == MOVE_LEARNER) // It may need what there is
         return;
-    if (part->primary.sender && part->primary.learner.ack < upto)
-        upto = part->primary.learner.ack;
-    if (self->config.member && part->journal.written < upto) // Written again after a snapshot (storage_cut)
-        upto = part->journal.written;
+    if (part->primary.snapshot && part->copies->learner.ack < upto)
+        upto = part->copies->learner.ack;
+    if (self->config.member && part->journal->written < upto) // Written again after a snapshot (storage_cut)
+        upto = part->journal->written;
     s_drop (self, part, upto);
 }
 
 //  True if every replica that could become the primary has acknowledged that entry.
 static bool
-s_is_on_all_successors (const replica_primary_t *primary, uint64_t seq)
+s_is_on_all_successors (const partition_t *part, uint64_t seq)
 {
-    for (unsigned at = 0; at < primary->others_count; at++)
-        if (!copy_is_streaming (&primary->others[at]) || primary->others[at].ack < seq)
+    for (unsigned at = 0; at < part->primary.others_count; at++)
+        if (!copy_is_streaming (&part->copies->others[at]) || part->copies->others[at].ack < seq)
             return false;
-    return primary->move.state != MOVE_JOINT || primary->learner.ack >= seq;
+    return part->primary.move.state != MOVE_JOINT || part->copies->learner.ack >= seq;
 }
 
 void
@@ -191,12 +193,12 @@ replica_advance (storage_t *self, partition_t *part, uint64_t now)
     if (part->role != ROLE_PRIMARY || (self->config.durable && !self->cluster.waits)) // As replica_write
         return;
     uint64_t commit = s_commit (self, part, now);
-    const barrier_position_t *barrier = &part->primary.barrier;
+    const barrier_position_t *barrier = &part->transactions->barrier;
     if (barrier->holds && barrier->tenure == part->tenure && commit > barrier->position)
         commit = barrier->position;
     if (commit > part->commit) {
         //  The commit index never passes the last entry (I5), and no failover can lose a commit (I4).
-        assert_costly (commit <= part->sequence && s_is_on_all_successors (&part->primary, commit));
+        assert_costly (commit <= part->sequence && s_is_on_all_successors (part, commit));
         for (uint64_t seq = part->commit + 1; self->feeding && seq <= commit; seq++)
             if (seq > part->log.base && seq <= oplog_last (&part->log))
                 replica_feed_entry (self, part, seq, oplog_entry (&part->log, seq));

@@ -69,13 +69,4 @@ replica_admit_step (struct op_context *call);
 bool
 replica_order_step (struct op_context *call);
 
-//  The last entry that a member may acknowledge or commit before its next sync; UINT64_MAX: any.
-static inline uint64_t
-replica_sync_limit (const storage_config_t *config, const replica_journal_t *journal)
-{
-    if (!config->member || journal->sync_last <= journal->synced)
-        return UINT64_MAX;
-    return journal->synced >= journal->sync_first ? journal->synced : journal->sync_first - 1;
-}
-
 #endif

@@ -21,4 +21,10 @@ struct capture {
     } refresh;
 };
 
+//  How far an earlier primary has published the partition's changes.
+struct partition_capture {
+    uint64_t reported;       // Up to here certainly, so they are not published again
+    uint64_t maybe_reported; // Up to here possibly, so they are marked as repeats
+};
+
 #endif

@@ -11,6 +11,7 @@
 #include "capture_impl.h"
 
 const size_t capture_state_size = sizeof (struct capture);
+const size_t partition_capture_size = sizeof (struct partition_capture);
 
 bool
 replica_feed_is_wanted (const storage_t *self)
@@ -46,7 +47,7 @@ replica_feed_entry (storage_t *self, const partition_t *part, uint64_t seq, byte
 {
     log_entry_t decoded;
     change_t change;
-    if (seq <= part->primary.reported || !replica_feed_is_wanted (self) || !log_entry_open (entry, &decoded))
+    if (seq <= part->capture->reported || !replica_feed_is_wanted (self) || !log_entry_open (entry, &decoded))
         return;
     while (log_entry_next (&decoded, &change)) {
         if (change.kind > CHANGE_DESTROY && change.kind != CHANGE_PATCH && change.kind != CHANGE_STRING_PATCH)
@@ -58,11 +59,23 @@ replica_feed_entry (storage_t *self, const partition_t *part, uint64_t seq, byte
                       (change_feed_change_t) { .kind = (uint8_t) kind,
                                                .reason = (uint8_t) change.reason,
                                                .cause = change.cause,
-                                               .repeat = seq <= part->primary.maybe_reported,
+                                               .repeat = seq <= part->capture->maybe_reported,
                                                .version = seq,
                                                .map = change.map,
                                                .key = change.key });
     }
+}
+
+void
+replica_feed_skip (partition_t *part, uint64_t seq)
+{
+    part->capture->reported = seq;
+}
+
+void
+replica_feed_mark_repeats (partition_t *part, uint64_t seq)
+{
+    part->capture->maybe_reported = seq;
 }
 
 void
@@ -89,7 +102,7 @@ replica_feed_view (storage_t *self)
     //  Changes that are being gathered for the journal came before that
     for (uint32_t at = 0; !was_wanted && self->logs.gather_until && at < self->logs.dirty_count; at++) {
         partition_t *part = &self->partitions[self->logs.dirty[at]];
-        part->primary.reported = part->sequence;
+        part->capture->reported = part->sequence;
     }
     self->feeding = self->capture->feed && (wanted || tracked);
     self->capture->feed_only_tracking = !wanted;

@@ -20,6 +20,13 @@ replica_feed_gone (storage_t *self, const partition_t *part);
 void
 replica_feed_view (storage_t *self);
 
+//  Tells a new primary that its predecessor has reported the changes up to that log entry.
+void
+replica_feed_skip (partition_t *part, uint64_t seq);
+//  Tells it that the changes up to that log entry may have been reported.
+void
+replica_feed_mark_repeats (partition_t *part, uint64_t seq);
+
 //  True if anybody waits for reports of changes. Ask only after readers can see the change, or a client could
 //  subscribe and cache the old value in between.
 bool

@@ -487,8 +487,8 @@ snapshot_reader_again (snapshot_reader_t *self, storage_t *storage, partition_t 
 bool
 replica_snapshot_needs_value (const storage_t *self, const partition_t *part, uint64_t version)
 {
-    if (part->journal.state == DISK_CHECKPOINTING && !self->config.member && version <= self->logs.cut->base)
+    if (part->disk_state == DISK_CHECKPOINTING && !self->config.member && version <= self->logs.cut->base)
         return true;
-    return part->primary.sender && part->primary.move.state <= MOVE_SNAPSHOT
+    return part->primary.snapshot && part->primary.move.state <= MOVE_SNAPSHOT
            && version <= part->primary.snapshot->base;
 }

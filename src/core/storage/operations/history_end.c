@@ -22,7 +22,7 @@ s_histories_of (storage_t *self, const partition_t *part)
 static bool
 s_can_end (const storage_t *self, const partition_t *part)
 {
-    return replica_serves (self, part) && !part->primary.sender && !self->logs.halt
+    return replica_serves (self, part) && !part->primary.snapshot && !self->logs.halt
            && !self->cluster.restoring && !replica_full (self, part);
 }
 

@@ -168,7 +168,7 @@ s_list_positions (op_context_t *call, uint64_t id)
     for (const partition_t *part = self->partitions; part < end; part++)
         if (s_is_listed (part, id)) {
             wire_add_uint (&tree, part->id);
-            wire_add_uint (&tree, id ? part->primary.barrier.position : part->sequence);
+            wire_add_uint (&tree, id ? barrier_position (part) : part->sequence);
         }
     call_answer_tree (call, &tree);
     buf_clear (&tree);
@@ -183,7 +183,7 @@ s_release (op_context_t *call, uint64_t id)
         call_refuse (call, ZGRID_MISMATCH, "the barrier timed out, or the partition has another primary");
         return;
     }
-    call->saw = call->partition->primary.barrier.position;
+    call->saw = barrier_position (call->partition);
     call_answer (call, ZGRID_OK, value_nil (), call->saw);
 }
 

@@ -657,7 +657,7 @@ s_pass_gate (s_exec_t *self)
     op_context_t *call = self->call;
     //  A transaction that holds other intents must release them, because the DESTROY may wait for those too
     if (s_prepares (self) && !self->reservation.size
-        && call->moment.now < call->partition->primary.drain_until)
+        && intents_are_draining (call->partition, call->moment.now))
         return intents_refuse (call, self->patient && self->at_home);
     gate_access_t access = s_access (self);
     uint32_t executed = self->conditions + self->records + self->later;

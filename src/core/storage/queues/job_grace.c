@@ -28,8 +28,8 @@ job_grace_tick (storage_t *storage, uint64_t now)
         return;
     for (uint32_t local = 0; local < storage->local_partitions; local++) {
         partition_t *part = &storage->partitions[local];
-        part->primary.outage_at = now;
-        part->primary.outage_sequence = part->sequence;
+        part->queues->outage_at = now;
+        part->queues->outage_sequence = part->sequence;
     }
 }
 
@@ -46,8 +46,8 @@ s_lacked_replicas (const storage_t *storage, partition_t *part, const store_t *c
     const view_t *view = storage->cluster.view;
     unsigned needed = view ? view_map (view, companion_owner (map_name (companion->map)))->min_sync : 1;
     if (part->primary.others_count + 1u < needed)
-        part->primary.below_min_sync_at = now;
-    return needed > 1 && s_is_recent (part->primary.below_min_sync_at, now);
+        part->queues->below_min_sync_at = now;
+    return needed > 1 && s_is_recent (part->queues->below_min_sync_at, now);
 }
 
 //  A lease that was granted or extended after the outage has a later version, and ends on time.
@@ -55,12 +55,12 @@ bool
 job_grace_holds (storage_t *storage, const store_t *companion, const entry_t *entry, uint64_t now)
 {
     partition_t *part = &storage->partitions[companion->partition];
-    const replica_primary_t *primary = &part->primary;
+    const struct partition_queues *state = part->queues;
     bytes_t key = entry_key (entry);
     uint64_t version = entry_version (entry);
     if (part->role != ROLE_PRIMARY || (key.size != LEASE_KEY_SIZE && !lease_is_placeholder_key (key)))
         return false;
     return s_lacked_replicas (storage, part, companion, now)
-           || (version <= part->tenure_start && s_is_recent (primary->since, now))
-           || (version <= primary->outage_sequence && s_is_recent (primary->outage_at, now));
+           || (version <= part->tenure_start && s_is_recent (part->primary.since, now))
+           || (version <= state->outage_sequence && s_is_recent (state->outage_at, now));
 }

@@ -10,6 +10,7 @@
 #include "queues_impl.h"
 
 const size_t queues_state_size = sizeof (struct queues);
+const size_t partition_queues_size = sizeof (struct partition_queues);
 
 #define S_WAITERS_MAX 16384 // That one report counts
 #define S_MARGIN_SHARE 8    // A newcomer must be larger by this share, or equals would displace each other

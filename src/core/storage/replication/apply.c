@@ -79,11 +79,11 @@ s_is_before (const entry_t *entry, uint64_t seq)
 static bool
 s_needs_tombstone (const partition_t *part, const change_t *change, const entry_t *entry)
 {
-    if (!part->follower.receiver)
+    if (!part->following->receiver)
         return false;
     if (!is_companion (change->map))
         return change->kind == CHANGE_REMOVE;
-    return change->cause != LOG_CAUSE_CREATED && !replica_learn_is_recent (&part->follower, entry);
+    return change->cause != LOG_CAUSE_CREATED && !replica_learn_is_recent (part, entry);
 }
 
 static bool
@@ -229,9 +229,9 @@ s_destroy (storage_t *self, partition_t *part, map_t *map, uint64_t seq)
 {
     uint32_t local = s_local (self, part);
     store_t *store = map_store (map, local);
-    if (part->follower.receiver && !replica_learn_destroyed (self, part, map, seq))
+    if (part->following->receiver && !replica_learn_destroyed (self, part, map, seq))
         return false;
-    if (replica_learn_newer (&part->follower, seq)) {
+    if (replica_learn_newer (part, seq)) {
         s_old_t old = { store, seq };
         for (uint64_t at = 0; store && at < INDEX_END;)
             at = index_visit (&store->index, at, s_remove_old, &old);

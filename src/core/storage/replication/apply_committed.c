@@ -15,8 +15,8 @@ static void
 s_drop_applied (const storage_t *self, partition_t *part)
 {
     uint64_t upto = part->commit;
-    if (self->config.member && part->journal.written < upto)
-        upto = part->journal.written;
+    if (self->config.member && part->journal->written < upto)
+        upto = part->journal->written;
     if (part->role != ROLE_PRIMARY)
         oplog_drop (&part->log, upto);
 }
@@ -37,7 +37,7 @@ replica_apply (storage_t *self, partition_t *part, uint64_t upto, uint64_t now)
             break;
         }
         part->commit = seq;
-        if (seq == part->follower.digest_at)
+        if (seq == part->following->digest_at)
             verifier_send_digest (self, part, now);
         s_drop_applied (self, part);
     }

@@ -140,13 +140,13 @@ s_follow (storage_t *self, partition_t *part, const new_epoch_msg_t *message, ui
     if (s_must_truncate (part, message)) {
         assert (part->commit <= message->tenure_start); // I3: committed entries never change
         s_truncate (self, part, message->tenure_start);
-        follower->partial_seq = 0;
-        buf_reset (&follower->partial);
+        part->following->partial_seq = 0;
+        buf_reset (&part->following->partial);
     }
     if (is_new_tenure)
         follower->tenure = message->tenure;
     follower->tenure_start = message->tenure_start;
-    follower->epoch = part->epoch;
+    part->following->epoch = part->epoch;
     if (message->commit > follower->commit)
         follower->commit = message->commit;
     replica_apply (self, part, follower->commit, now);
@@ -192,7 +192,7 @@ replica_entries (storage_t *self, partition_t *part, const repl_msg_t *message)
     assert (part->role != ROLE_PRIMARY); // I2: only the primary writes to its own log
     bytes_t entries = message->entries;
     replica_touch (self, part);
-    part->follower.has_gap = message->first > part->follower.matched + 1;
+    part->following->has_gap = message->first > part->follower.matched + 1;
     for (uint64_t at = 0; at < message->count; at++) {
         uint64_t seq = message->first + at;
         log_entry_t decoded;
@@ -213,44 +213,44 @@ replica_entries (storage_t *self, partition_t *part, const repl_msg_t *message)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  An entry that is too large for one message arrives in parts, which are collected in `follower.partial`.
+//  An entry that is too large for one message arrives in parts, which are collected in `partial`.
 
 static void
-s_discard_parts (replica_follower_t *follower)
+s_discard_parts (replica_following_t *following)
 {
-    buf_clear (&follower->partial);
-    follower->partial_seq = 0;
+    buf_clear (&following->partial);
+    following->partial_seq = 0;
 }
 
 //  Adds a part if it is the next one. A part of another entry starts the collection again. Returns false if
 //  memory runs out.
 static bool
-s_collect_part (replica_follower_t *follower, const repl_part_msg_t *message, uint64_t now)
+s_collect_part (replica_following_t *following, const repl_part_msg_t *message, uint64_t now)
 {
-    if (follower->partial_seq != message->seq || follower->partial_size != message->total) {
-        buf_reset (&follower->partial);
-        follower->partial_seq = message->seq;
-        follower->partial_size = message->total;
+    if (following->partial_seq != message->seq || following->partial_size != message->total) {
+        buf_reset (&following->partial);
+        following->partial_seq = message->seq;
+        following->partial_size = message->total;
     }
-    follower->has_gap = message->offset > follower->partial.size;
-    if (follower->partial.size == 0)
-        follower->partial_at = now;
-    if (message->offset == follower->partial.size)
-        buf_add (&follower->partial, message->bytes.data, message->bytes.size);
-    return !follower->partial.failed;
+    following->has_gap = message->offset > following->partial.size;
+    if (following->partial.size == 0)
+        following->partial_at = now;
+    if (message->offset == following->partial.size)
+        buf_add (&following->partial, message->bytes.data, message->bytes.size);
+    return !following->partial.failed;
 }
 
 //  The parts can take many seconds over a long link, and the entry's TTLs have been running meanwhile.
 static void
 s_append_assembled (storage_t *self, partition_t *part)
 {
-    buf_t *entry = &part->follower.partial;
+    buf_t *entry = &part->following->partial;
     log_entry_t decoded;
     if (!log_entry_open (buf_bytes (entry), &decoded) || decoded.entry.size != entry->size) {
         self->stats->peer_refused++;
         return;
     }
-    log_entry_age (entry->data, self->cluster.now - part->follower.partial_at);
+    log_entry_age (entry->data, self->cluster.now - part->following->partial_at);
     prepared_log_use (self->pool.heap, &part->log, entry->size);
     if (!s_append (self, part, decoded.entry)) // The primary sends it again
         replica_decline (self, part, ZGRID_NOMEM);
@@ -262,26 +262,26 @@ void
 replica_part (storage_t *self, partition_t *part, const repl_part_msg_t *message)
 {
     assert (part->role != ROLE_PRIMARY); // I2
-    replica_follower_t *follower = &part->follower;
+    replica_following_t *following = part->following;
     replica_touch (self, part);
-    follower->has_gap = message->seq > follower->matched + 1;
-    if (message->seq != follower->matched + 1 || message->bytes.size > message->total
+    following->has_gap = message->seq > part->follower.matched + 1;
+    if (message->seq != part->follower.matched + 1 || message->bytes.size > message->total
         || message->offset > message->total - message->bytes.size)
         return;
     if (message->total > accepted_entry_max (self, LEFT_OUT (accepted_entry))) {
         replica_decline (self, part, ZGRID_NOMEM);
         return;
     }
-    if (!s_collect_part (follower, message, self->cluster.now)) {
+    if (!s_collect_part (following, message, self->cluster.now)) {
         replica_decline (self, part, ZGRID_NOMEM);
-        s_discard_parts (follower);
+        s_discard_parts (following);
         return;
     }
-    slab_prepare (self->pool.heap, message->total, follower->partial.size, true);
-    if (follower->partial.size < message->total)
+    slab_prepare (self->pool.heap, message->total, following->partial.size, true);
+    if (following->partial.size < message->total)
         return;
     s_append_assembled (self, part);
-    s_discard_parts (follower);
+    s_discard_parts (following);
     s_learn_commit (part, message->commit);
 }
 
@@ -293,18 +293,18 @@ replica_send_ack (storage_t *self, partition_t *part)
 {
     uint64_t kept = replica_kept (self, part);
     assert_costly (kept <= part->sequence); // I4: a follower has every entry that it acknowledges
-    uint64_t bytes = part->follower.partial_seq == kept + 1 ? part->follower.partial.size : 0;
+    uint64_t bytes = part->following->partial_seq == kept + 1 ? part->following->partial.size : 0;
     //  Until NEW_EPOCH arrives, only committed entries are known to match this epoch's log. The primary would
     //  count the others if this message were overtaken by NEW_EPOCH_ACK.
     if (part->role == ROLE_BACKUP && !replica_follows_epoch (part) && !LEFT_OUT (repl_epoch)) {
         kept = sooner (kept, part->commit);
         bytes = 0;
     }
-    bool has_gap = part->follower.has_gap && self->cluster.view->level >= FEATURE_GAP_REPORTS;
+    bool has_gap = part->following->has_gap && self->cluster.view->level >= FEATURE_GAP_REPORTS;
     if (!replica_reply (self, part,
-                        PEER_MESSAGE (REPL_ACK, .snapshot = replica_learn_id (&part->follower), .last = kept,
+                        PEER_MESSAGE (REPL_ACK, .snapshot = replica_learn_id (part), .last = kept,
                                       .bytes = bytes, .commit = part->commit, .has_gap = has_gap, .gap = 1)))
         return;
-    part->follower.ack_due = false;
-    part->follower.acked_at = self->cluster.now;
+    part->following->ack_due = false;
+    part->following->acked_at = self->cluster.now;
 }

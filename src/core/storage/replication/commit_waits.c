@@ -63,8 +63,8 @@ s_waits_for_disk (const storage_t *self, const partition_t *part, uint64_t seq)
         || !replica_is (part, REPLICA_VERIFIED) || seq > s_last_entry (part))
         return false;
     if (self->config.durable == DURABLE_ALWAYS || self->logs.halt == HALT_BEHIND)
-        return part->journal.synced < seq;
-    return replica_sync_limit (&self->config, &part->journal) < seq;
+        return part->journal->synced < seq;
+    return replica_sync_limit (&self->config, part->journal) < seq;
 }
 
 bool
@@ -85,7 +85,7 @@ s_update_samples (storage_t *self, bool paused, uint64_t now)
         if (!outbox->meter.since)
             continue;
         bool same = !paused && part->role == ROLE_PRIMARY && part->epoch == outbox->meter.epoch;
-        const copy_t *copy = same ? primary_find_copy (&part->primary, outbox->node) : NULL;
+        const copy_t *copy = same ? primary_find_copy (part, outbox->node) : NULL;
         s_update (&outbox->meter, s_waits_for_backup (copy, outbox->meter.seq), now);
     }
 }
@@ -98,7 +98,7 @@ s_begin_samples (storage_t *self, uint64_t now)
         if (commit_waits_for_journal (self, part))
             s_begin (self, &self->replication->commit_waits.disk, part, s_last_entry (part), now);
         for (unsigned at = 0; at < part->primary.others_count; at++) {
-            const copy_t *copy = &part->primary.others[at];
+            const copy_t *copy = &part->copies->others[at];
             outbox_t *outbox = s_waits_for_backup (copy, part->sequence)
                                    ? link_monitor_outbox (self, copy->id, copy->actor)
                                    : NULL;
@@ -226,8 +226,8 @@ static const copy_t *
 s_find_laggard (const partition_t *part)
 {
     for (unsigned at = 0; at < part->primary.others_count; at++)
-        if (!copy_is_streaming (&part->primary.others[at]) || part->primary.others[at].ack <= part->commit)
-            return &part->primary.others[at];
+        if (!copy_is_streaming (&part->copies->others[at]) || part->copies->others[at].ack <= part->commit)
+            return &part->copies->others[at];
     return NULL;
 }
 
@@ -242,12 +242,12 @@ s_report_oldest (storage_t *self, const partition_t *part, uint64_t now)
               member     ? member->name
               : unsynced ? "its journal"
                          : "the voters");
-    alarms_raise (&self->alarms, FINDING_COMMIT_WAITING, part->commit_stall.stalled / 1000, part->id,
+    alarms_raise (&self->alarms, FINDING_COMMIT_WAITING, part->leading->commit_stall.stalled / 1000, part->id,
                   bytes_str (cause), now);
     //  A backup that is silent or declines is removed by other rules, which also consider the link.
     if (copy && copy->up && copy->state == FOLLOWER_STREAMING
         && now <= copy->last_heard_at + self->config.silence && now > copy->progress_at)
-        s_blame (self, copy->id, sooner (part->commit_stall.stalled, now - copy->progress_at));
+        s_blame (self, copy->id, sooner (part->leading->commit_stall.stalled, now - copy->progress_at));
 }
 
 //  A backup must first apply what is committed, and then acknowledge the rest. Acknowledgements alone would
@@ -273,13 +273,13 @@ commit_stalls_tick (storage_t *self, uint64_t now)
     for (uint32_t local = 0; self->cluster.waits && local < self->local_partitions; local++) {
         partition_t *part = &self->partitions[local];
         bool pending = part->role == ROLE_PRIMARY && part->commit < part->sequence;
-        uint64_t stalled = stall_timer_sample (&part->commit_stall, stall_counter (part->commit, pending),
-                                               now);
-        if (stalled >= STALL_MS && (!oldest || stalled > oldest->commit_stall.stalled))
+        uint64_t stalled = stall_timer_sample (&part->leading->commit_stall,
+                                               stall_counter (part->commit, pending), now);
+        if (stalled >= STALL_MS && (!oldest || stalled > oldest->leading->commit_stall.stalled))
             oldest = part;
         awaits_journal = awaits_journal || commit_waits_for_journal (self, part);
         for (unsigned at = 0; part->role == ROLE_PRIMARY && at < part->primary.others_count; at++)
-            s_time_backup (self, part, &part->primary.others[at], now);
+            s_time_backup (self, part, &part->copies->others[at], now);
     }
     if (oldest)
         s_report_oldest (self, oldest, now);

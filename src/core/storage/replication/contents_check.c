@@ -419,7 +419,7 @@ s_on_batch (storage_t *self, partition_t *part, node_id_t from, const fingerprin
                           : conflicts             ? S_DIVERGED
                                                   : s_judge_log (self, part, message);
     s_post (self, part, from, PEER_MESSAGE (FINGERPRINTS_ACK, .number = message->number, .verdict = verdict));
-    if (part->role == ROLE_PRIMARY && from == part->primary.learner.id)
+    if (part->role == ROLE_PRIMARY && from == part->copies->learner.id)
         replica_snapshot_postpone (self, part, message->is_last || verdict != S_CONTAINED, now);
     return true;
 }

@@ -12,7 +12,7 @@ void
 diverged_on_leave (storage_t *self, partition_t *part)
 {
     uint64_t learned = part->recovery->has_holes ? 0 : part->recovery->learned;
-    bool is_learner = replica_is_unchecked (part) ? part->journal.unjoined : part->role == ROLE_LEARNER;
+    bool is_learner = replica_is_unchecked (part) ? part->journal->unjoined : part->role == ROLE_LEARNER;
     bool has_commits = !is_learner
                        && (!replica_is_unchecked (part) || part->commit > part->recovery->learned);
     bool has_entries = !is_learner && (!replica_is_unchecked (part) || part->sequence > learned);

@@ -87,27 +87,27 @@ s_set_state (storage_t *self, receiver_t *receiver, s_state_t next)
 }
 
 uint64_t
-replica_learn_id (const replica_follower_t *follower)
+replica_learn_id (const partition_t *part)
 {
-    return follower->receiver ? follower->receiver->id : 0;
+    return part->following->receiver ? part->following->receiver->id : 0;
 }
 
 bool
-replica_learn_newer (const replica_follower_t *follower, uint64_t seq)
+replica_learn_newer (const partition_t *part, uint64_t seq)
 {
-    return follower->receiver && follower->receiver->newest > seq;
+    return part->following->receiver && part->following->receiver->newest > seq;
 }
 
 bool
-replica_learn_is_recent (const replica_follower_t *follower, const entry_t *entry)
+replica_learn_is_recent (const partition_t *part, const entry_t *entry)
 {
-    return entry && entry_version (entry) > follower->receiver->base;
+    return entry && entry_version (entry) > part->following->receiver->base;
 }
 
 bool
-replica_learn_complete (const replica_follower_t *follower)
+replica_learn_complete (const partition_t *part)
 {
-    return follower->receiver && follower->receiver->state == S_COMPLETE;
+    return part->following->receiver && part->following->receiver->state == S_COMPLETE;
 }
 
 //  lazy_free.h
@@ -134,7 +134,7 @@ s_free_removals (lazy_t *item, uint32_t *steps)
 static void
 s_forget_removals (storage_t *self, partition_t *part)
 {
-    receiver_t *receiver = part->follower.receiver;
+    receiver_t *receiver = part->following->receiver;
     if (receiver->removals)
         lazy_add (&self->pool.lazy, &receiver->removals->lazy, s_free_removals);
     receiver->removals = NULL;
@@ -146,8 +146,8 @@ static void
 s_end_chunks (storage_t *self, partition_t *part)
 {
     s_forget_removals (self, part);
-    range_sums_end (&part->follower.receiver->ranges);
-    s_set_state (self, part->follower.receiver, S_COMPLETE);
+    range_sums_end (&part->following->receiver->ranges);
+    s_set_state (self, part->following->receiver, S_COMPLETE);
     part->follower.no_room_since = 0;
 }
 
@@ -161,15 +161,15 @@ s_drop_held (receiver_t *receiver)
 void
 replica_learn_end (storage_t *self, partition_t *part)
 {
-    if (!part->follower.receiver)
+    if (!part->following->receiver)
         return;
     s_end_chunks (self, part);
-    s_drop_held (part->follower.receiver);
-    buf_clear (&part->follower.receiver->large);
-    buf_clear (&part->follower.receiver->locks.rest);
-    buf_clear (&part->follower.receiver->late);
-    mem_free (part->follower.receiver);
-    part->follower.receiver = NULL;
+    s_drop_held (part->following->receiver);
+    buf_clear (&part->following->receiver->large);
+    buf_clear (&part->following->receiver->locks.rest);
+    buf_clear (&part->following->receiver->late);
+    mem_free (part->following->receiver);
+    part->following->receiver = NULL;
 }
 
 static s_removals_t *
@@ -194,7 +194,7 @@ s_new_removals (const storage_t *storage)
 static s_tombs_t *
 s_tombs (storage_t *self, partition_t *part, const map_t *map)
 {
-    receiver_t *receiver = part->follower.receiver;
+    receiver_t *receiver = part->following->receiver;
     if (!receiver->removals)
         receiver->removals = s_new_removals (self);
     part->follower.by_number = true;
@@ -218,7 +218,7 @@ bool
 replica_learn_removed (storage_t *self, partition_t *part, map_t *map, uint64_t hash, bytes_t key,
                        uint64_t seq)
 {
-    receiver_t *receiver = part->follower.receiver;
+    receiver_t *receiver = part->following->receiver;
     if (receiver->state == S_COMPLETE || LEFT_OUT (tombstones))
         return true;
     s_tombs_t *tombs = s_tombs (self, part, map);
@@ -239,7 +239,7 @@ replica_learn_removed (storage_t *self, partition_t *part, map_t *map, uint64_t 
 bool
 replica_learn_destroyed (storage_t *self, partition_t *part, map_t *map, uint64_t seq)
 {
-    receiver_t *receiver = part->follower.receiver;
+    receiver_t *receiver = part->following->receiver;
     if (receiver->state == S_COMPLETE || LEFT_OUT (tombstones))
         return true;
     s_tombs_t *tombs = s_tombs (self, part, map);
@@ -292,16 +292,16 @@ static bool
 s_begin_ahead (storage_t *self, partition_t *part, uint64_t base)
 {
     uint64_t numbers[2] = { part->commit, base };
-    if (!resync_base_undo_tail (self, part, &part->follower.receiver->ranges)
+    if (!resync_base_undo_tail (self, part, &part->following->receiver->ranges)
         || (self->config.member
             && !replica_write_piece (self, part, CHUNK_AHEAD, bytes_of (numbers, sizeof numbers))))
         return false;
-    part->follower.receiver->ranges.since = part->commit;
-    part->follower.receiver->wanted = range_sums_wanted (self, part);
-    part->follower.receiver->brought = self->tallies[part - self->partitions].used_bytes;
+    part->following->receiver->ranges.since = part->commit;
+    part->following->receiver->wanted = range_sums_wanted (self, part);
+    part->following->receiver->brought = self->tallies[part - self->partitions].used_bytes;
     s_keep_entries (self, part, base);
     replica_void (self, part, 0);
-    part->journal.written = part->journal.synced = part->journal.commit = base;
+    part->journal->written = part->journal->synced = part->journal->commit = base;
     return true;
 }
 
@@ -311,7 +311,7 @@ s_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint
 {
     uint64_t base = begin->base;
     replica_learn_end (self, part);
-    receiver_t *receiver = part->follower.receiver = mem_alloc_zero (1, sizeof (receiver_t));
+    receiver_t *receiver = part->following->receiver = mem_alloc_zero (1, sizeof (receiver_t));
     if (!receiver)
         return;
     receiver->id = begin->snapshot;
@@ -327,7 +327,7 @@ s_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint
         replica_begin (self, part, base, JOURNAL_BEGINS_LEARNER);
     replica_state_set (&part->state, REPLICA_NORMAL);
     part->recovery->base = needs_only_log ? RESYNC_FROM_LOG : RESYNC_FROM_NOTHING;
-    part->follower.partial_seq = 0;
+    part->following->partial_seq = 0;
     part->follower.commit = base;
     part->follower.tenure = begin->tenure;
     part->follower.tenure_start = begin->base;
@@ -338,15 +338,15 @@ s_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint
 void
 replica_learn_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint64_t now)
 {
-    if (replica_learn_id (&part->follower) > begin->snapshot || part->recovery->diverged)
+    if (replica_learn_id (part) > begin->snapshot || part->recovery->diverged)
         return;
     if (self->logs.halt >= HALT_FULL) {
         s_decline (self, part, begin->snapshot);
         return;
     }
-    if (replica_learn_id (&part->follower) != begin->snapshot)
+    if (replica_learn_id (part) != begin->snapshot)
         s_begin (self, part, begin, now);
-    const receiver_t *receiver = part->follower.receiver;
+    const receiver_t *receiver = part->following->receiver;
     if (receiver)
         replica_reply (self, part,
                        PEER_MESSAGE (SNAP_BEGIN_ACK, .snapshot = begin->snapshot, .credit = s_credit (self),
@@ -359,7 +359,7 @@ replica_learn_begin (storage_t *self, partition_t *part, const snap_begin_msg_t 
 static void
 s_send_ack (storage_t *self, const partition_t *part, unsigned status)
 {
-    const receiver_t *receiver = part->follower.receiver;
+    const receiver_t *receiver = part->following->receiver;
     bool unsynced = receiver->state == S_COMPLETE && receiver->batch && !LEFT_OUT (learner_synced);
     replica_reply (self, part,
                    PEER_MESSAGE (SNAP_ACK, .snapshot = receiver->id, .index = receiver->accepted - unsynced,
@@ -370,7 +370,7 @@ s_send_ack (storage_t *self, const partition_t *part, unsigned status)
 void
 replica_learn_stop (storage_t *self, partition_t *part, uint64_t now)
 {
-    const receiver_t *receiver = part->follower.receiver;
+    const receiver_t *receiver = part->following->receiver;
     if (part->role == ROLE_LEARNER && receiver && receiver->id && receiver->state != S_COMPLETE
         && now - receiver->accepted_at > REPLICA_PAUSED)
         s_send_ack (self, part, ZGRID_UNAVAILABLE);
@@ -418,7 +418,7 @@ s_apply_entry (s_apply_t *apply, unsigned at)
     uint64_t deadline = replica_deadline (apply->now, entry->left);
     uint32_t access = storage_access_before (apply->storage,
                                              (uint64_t) entry->age << ACCESS_CLOCK_TICK_SHIFT);
-    receiver_t *receiver = apply->part->follower.receiver;
+    receiver_t *receiver = apply->part->following->receiver;
     bytes_t data = bytes_of (entry->key.data, entry->key.size + entry->value.size);
     bool added = !entry->is_collection
                  && store_add (&apply->run, hash, &apply->hints[at], data, entry->key.size, entry->version,
@@ -457,7 +457,7 @@ s_apply_map (s_apply_t *apply, const snapshot_chunk_map_t *item)
     if (!store)
         return false;
     apply->run.store = store;
-    const receiver_t *receiver = apply->part->follower.receiver;
+    const receiver_t *receiver = apply->part->following->receiver;
     const s_removals_t *removals = receiver->removals;
     apply->tombs = removals && map->number < removals->room ? &removals->maps[map->number] : NULL;
     //  Entries arrive sorted by hash, so the table needs its final size at once
@@ -525,7 +525,7 @@ typedef enum { S_TAKEN, S_NOT_YET, S_NO_ROOM, S_BROKEN } s_applied_t;
 static s_applied_t
 s_apply_locks (storage_t *self, partition_t *part, bytes_t piece, bool is_last, uint64_t now)
 {
-    receiver_t *receiver = part->follower.receiver;
+    receiver_t *receiver = part->following->receiver;
     locks_decode_result_t applied = locks_decode_piece (&part->locks, &receiver->locks, piece, is_last, now);
     if (applied != LOCKS_DECODED)
         return applied == LOCKS_MALFORMED ? S_BROKEN : S_NO_ROOM;
@@ -553,14 +553,14 @@ s_apply_locks (storage_t *self, partition_t *part, bytes_t piece, bool is_last, 
 size_t
 replica_lock_backlog (const partition_t *part)
 {
-    return part->role == ROLE_LEARNER && part->follower.receiver ? part->follower.receiver->late.size : 0;
+    return part->role == ROLE_LEARNER && part->following->receiver ? part->following->receiver->late.size : 0;
 }
 
 bool
 replica_learn_lock (storage_t *self, partition_t *part, const lock_change_t *change, uint64_t seq,
                     uint64_t now)
 {
-    receiver_t *receiver = part->follower.receiver;
+    receiver_t *receiver = part->following->receiver;
     //  A new fence does not depend on earlier changes, so any number of them can bypass the queue.
     bool sets_fence = change->kind == LOCK_FENCE && change->token;
     if (!receiver || receiver->state == S_COMPLETE || receiver->has_locks || sets_fence
@@ -592,7 +592,7 @@ s_apply_history (storage_t *self, const partition_t *part, bytes_t chunk, uint64
 static s_applied_t
 s_apply_large (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries, uint64_t now)
 {
-    receiver_t *receiver = part->follower.receiver;
+    receiver_t *receiver = part->following->receiver;
     buf_t *large = &receiver->large;
     size_t before = large->size;
     if (before == 0)
@@ -636,7 +636,7 @@ s_apply_sound (storage_t *self, partition_t *part, uint64_t flags, bytes_t entri
         return dedup_merge (&part->sessions, entries) ? S_TAKEN : S_NO_ROOM;
     if (flags & CHUNK_LOCKS)
         return s_apply_locks (self, part, entries, !(flags & CHUNK_MORE), now);
-    if (flags & S_LARGE || part->follower.receiver->large.size)
+    if (flags & S_LARGE || part->following->receiver->large.size)
         return s_apply_large (self, part, flags, entries, now);
     return s_apply_entries (self, part, entries, now) ? S_TAKEN : S_NO_ROOM;
 }
@@ -646,7 +646,7 @@ s_apply_sound (storage_t *self, partition_t *part, uint64_t flags, bytes_t entri
 static bool
 s_needs_room (const storage_t *self, const partition_t *part, uint64_t flags, bytes_t entries)
 {
-    uint64_t brought = part->follower.receiver->brought;
+    uint64_t brought = part->following->receiver->brought;
     if (flags & (CHUNK_HISTORY | CHUNK_SESSIONS | CHUNK_LOCKS) || entries.size == 0)
         return false;
     return !brought || self->tallies[part - self->partitions].used_bytes > brought + brought / S_GROWTH;
@@ -656,7 +656,7 @@ static s_applied_t
 s_apply (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries, uint64_t arrived_at,
          uint64_t now)
 {
-    const receiver_t *receiver = part->follower.receiver;
+    const receiver_t *receiver = part->following->receiver;
     if (!s_is_small (self, receiver, flags, entries) || !s_is_sound (receiver, flags, entries))
         return S_BROKEN;
     room_verdict_t room = s_needs_room (self, part, flags, entries)
@@ -680,11 +680,11 @@ s_complete (storage_t *self, partition_t *part)
 }
 
 bool
-replica_learn_expect (replica_follower_t *follower, uint64_t base)
+replica_learn_expect (partition_t *part, uint64_t base)
 {
-    if (!follower->receiver && (follower->receiver = mem_alloc_zero (1, sizeof (receiver_t))))
-        follower->receiver->base = base;
-    return follower->receiver != NULL;
+    if (!part->following->receiver && (part->following->receiver = mem_alloc_zero (1, sizeof (receiver_t))))
+        part->following->receiver->base = base;
+    return part->following->receiver != NULL;
 }
 
 //  The data loaded so far is the old replica from which a resync began. It is incomplete until the last chunk
@@ -699,7 +699,7 @@ s_restore_ahead (storage_t *self, partition_t *part, bytes_t numbers)
     s_keep_entries (self, part, bytes_load8 (numbers.data + 8));
     part->recovery->learned = part->commit;
     part->follower.tenure = 0;
-    return replica_learn_expect (&part->follower, part->commit) && same;
+    return replica_learn_expect (part, part->commit) && same;
 }
 
 bool
@@ -709,8 +709,7 @@ replica_learn_stored (storage_t *self, partition_t *part, uint64_t flags, bytes_
         return s_restore_ahead (self, part, entries);
     if (flags == CHUNK_REMOVAL)
         return range_sums_remove (self, part, entries);
-    if (!replica_learn_expect (&part->follower, UINT64_MAX)
-        || !s_is_sound (part->follower.receiver, flags, entries))
+    if (!replica_learn_expect (part, UINT64_MAX) || !s_is_sound (part->following->receiver, flags, entries))
         return false;
     if (s_apply_sound (self, part, flags, entries, now) != S_TAKEN)
         return false;
@@ -723,7 +722,7 @@ replica_learn_stored (storage_t *self, partition_t *part, uint64_t flags, bytes_
 static void
 s_write (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries)
 {
-    receiver_t *receiver = part->follower.receiver;
+    receiver_t *receiver = part->following->receiver;
     if (!self->config.member || receiver->batch == UINT64_MAX)
         return;
     uint64_t batch = replica_write_piece (self, part, flags, entries);
@@ -735,7 +734,7 @@ s_write (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries)
 static s_applied_t
 s_compare (storage_t *self, partition_t *part, uint64_t flags, bytes_t sums)
 {
-    range_sums_t *ranges = &part->follower.receiver->ranges;
+    range_sums_t *ranges = &part->following->receiver->ranges;
     buf_t removal = BUF_INIT;
     if (flags != CHUNK_SUMS || !range_sums_are_sound (ranges, sums))
         return S_BROKEN;
@@ -751,7 +750,7 @@ s_compare (storage_t *self, partition_t *part, uint64_t flags, bytes_t sums)
 void
 replica_learn_synced (storage_t *self, partition_t *part, uint64_t batch)
 {
-    receiver_t *receiver = part->follower.receiver;
+    receiver_t *receiver = part->following->receiver;
     if (!receiver || !receiver->batch || receiver->batch > batch)
         return;
     receiver->batch = 0;
@@ -763,7 +762,7 @@ static s_applied_t
 s_accept (storage_t *self, partition_t *part, const snap_chunk_msg_t *chunk, uint64_t arrived_at,
           uint64_t now)
 {
-    receiver_t *receiver = part->follower.receiver;
+    receiver_t *receiver = part->following->receiver;
     bool compares = receiver->wanted && !range_sums_done (&receiver->ranges);
     s_applied_t applied = compares ? s_compare (self, part, chunk->flags, chunk->entries)
                                    : s_apply (self, part, chunk->flags, chunk->entries, arrived_at, now);
@@ -798,7 +797,7 @@ s_hold (receiver_t *receiver, const snap_chunk_msg_t *chunk, uint64_t now)
 static s_applied_t
 s_accept_held (storage_t *self, partition_t *part, uint64_t now)
 {
-    receiver_t *receiver = part->follower.receiver;
+    receiver_t *receiver = part->following->receiver;
     s_applied_t applied = S_TAKEN;
     while (applied == S_TAKEN && receiver->held_count && receiver->state != S_COMPLETE) {
         s_held_t *held = receiver->held;
@@ -833,7 +832,7 @@ s_answer (storage_t *self, const partition_t *part, s_applied_t applied, uint64_
 void
 replica_learn_chunk (storage_t *self, partition_t *part, const snap_chunk_msg_t *chunk, uint64_t now)
 {
-    receiver_t *receiver = part->follower.receiver;
+    receiver_t *receiver = part->following->receiver;
     if (!receiver || receiver->id != chunk->snapshot) {
         self->stats->peer_stale++;
         return;
@@ -855,7 +854,7 @@ replica_learn_chunk (storage_t *self, partition_t *part, const snap_chunk_msg_t 
 void
 replica_learn_probe (storage_t *self, partition_t *part, const snap_probe_msg_t *probe, uint64_t now)
 {
-    const receiver_t *receiver = part->follower.receiver;
+    const receiver_t *receiver = part->following->receiver;
     if (!receiver || receiver->id != probe->snapshot)
         return;
     s_answer (self, part, s_accept_held (self, part, now), now);

@@ -196,7 +196,7 @@ s_timeout (const storage_t *self)
         const partition_t *part = &self->partitions[local];
         if (part->role != ROLE_NONE && part->commit < part->sequence)
             bytes += oplog_size (&part->log);
-        bytes += part->follower.partial_seq ? part->follower.partial_size : 0;
+        bytes += part->following->partial_seq ? part->following->partial_size : 0;
     }
     return silence + (bytes >> 16 < 3 * silence ? bytes >> 16 : 3 * silence);
 }

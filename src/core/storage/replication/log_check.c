@@ -165,7 +165,7 @@ static bool
 s_has_checked_backup (const partition_t *part)
 {
     for (unsigned at = 0; at < part->primary.others_count; at++)
-        if (part->primary.others[at].end.checked)
+        if (part->copies->others[at].end.checked)
             return true;
     return false;
 }
@@ -268,7 +268,7 @@ log_check_on_answer (storage_t *self, partition_t *part, node_id_t from, const p
     assert (replica_is_candidate (part));
     if (message->row.epoch != part->epoch)
         return;
-    copy_t *copy = primary_find_copy (&part->primary, from);
+    copy_t *copy = primary_find_copy (part, from);
     if (copy) {
         copy->last_heard_at = self->cluster.now;
         if (s_read_answer (self, part, message, &copy->end))
@@ -302,20 +302,20 @@ s_await_answer (storage_t *self, partition_t *part, copy_t *copy, const log_end_
 
 //  Tenures count only if all are known. Otherwise, the role could be passed around in a circle.
 static bool
-s_knows_all_tenures (const replica_primary_t *primary, const log_end_msg_t *own)
+s_knows_all_tenures (const partition_t *part, const log_end_msg_t *own)
 {
-    for (unsigned at = 0; at < primary->others_count; at++)
-        if (!primary->others[at].end.tenure)
+    for (unsigned at = 0; at < part->primary.others_count; at++)
+        if (!part->copies->others[at].end.tenure)
             return false;
     return own->tenure != 0;
 }
 
 static const copy_t *
-s_find_newest_log (const storage_t *self, const replica_primary_t *primary, const log_end_msg_t *own,
-                   bool by_tenure)
+s_find_newest_log (const storage_t *self, const partition_t *part, const log_end_msg_t *own, bool by_tenure)
 {
     const copy_t *winner = NULL;
-    for (const copy_t *copy = primary->others; copy < primary->others + primary->others_count; copy++)
+    for (const copy_t *copy = part->copies->others; copy < part->copies->others + part->primary.others_count;
+         copy++)
         if (s_is_newer (self, copy->end, winner ? winner->end : *own, by_tenure))
             winner = copy;
     return winner;
@@ -323,16 +323,15 @@ s_find_newest_log (const storage_t *self, const replica_primary_t *primary, cons
 
 //  Among logs that end at the same position, a majority with other contents overrules the candidate.
 static const copy_t *
-s_find_majority (const storage_t *self, const replica_primary_t *primary, const log_end_msg_t *own,
-                 bool by_tenure)
+s_find_majority (const storage_t *self, const partition_t *part, const log_end_msg_t *own, bool by_tenure)
 {
-    const copy_t *end = primary->others + primary->others_count;
-    for (const copy_t *copy = primary->others; copy < end; copy++) {
+    const copy_t *end = part->copies->others + part->primary.others_count;
+    for (const copy_t *copy = part->copies->others; copy < end; copy++) {
         unsigned votes = 0;
-        for (const copy_t *other = primary->others; other < end; other++)
+        for (const copy_t *other = part->copies->others; other < end; other++)
             votes += other->end.checksum == copy->end.checksum && s_contents_differ (own, &other->end)
                      && !s_is_newer (self, *own, other->end, by_tenure);
-        if (2 * votes > primary->others_count + 1u)
+        if (2 * votes > part->primary.others_count + 1u)
             return copy;
     }
     return NULL;
@@ -346,7 +345,7 @@ s_find_better_deadlines (const storage_t *self, const partition_t *part, const l
                          bool by_tenure)
 {
     for (unsigned at = 0; at < part->primary.others_count; at++) {
-        const copy_t *copy = &part->primary.others[at];
+        const copy_t *copy = &part->copies->others[at];
         bool has_log = copy->end.checked ? copy->end.last >= own->commit
                                          : !s_is_newer (self, *own, copy->end, by_tenure);
         if (copy->up && has_log && !s_contents_differ (own, &copy->end)
@@ -359,10 +358,10 @@ s_find_better_deadlines (const storage_t *self, const partition_t *part, const l
 static const copy_t *
 s_find_winner (const storage_t *self, const partition_t *part, const log_end_msg_t *own)
 {
-    bool by_tenure = s_knows_all_tenures (&part->primary, own);
-    const copy_t *winner = s_find_newest_log (self, &part->primary, own, by_tenure);
+    bool by_tenure = s_knows_all_tenures (part, own);
+    const copy_t *winner = s_find_newest_log (self, part, own, by_tenure);
     if (!winner)
-        winner = s_find_majority (self, &part->primary, own, by_tenure);
+        winner = s_find_majority (self, part, own, by_tenure);
     return winner ? winner : s_find_better_deadlines (self, part, own, by_tenure);
 }
 
@@ -459,7 +458,7 @@ log_check_tick (storage_t *self, partition_t *part, uint64_t now)
     log_end_msg_t own = s_own_end (self, part);
     bool has_all_answers = true;
     for (unsigned at = 0; at < part->primary.others_count; at++)
-        if (!s_await_answer (self, part, &part->primary.others[at], &own, now))
+        if (!s_await_answer (self, part, &part->copies->others[at], &own, now))
             has_all_answers = false;
     return has_all_answers && s_decide (self, part, &own, now);
 }

@@ -19,7 +19,7 @@ log_jump_to (partition_t *part, uint64_t target, uint32_t tenure)
         jumps_add (part->jumps, (part_jump_t) { .from = part->sequence, .to = target, .tenure = tenure });
         part->sequence = target;
     }
-    part->commit = part->journal.written = part->journal.synced = part->sequence;
+    part->commit = part->journal->written = part->journal->synced = part->sequence;
     oplog_reset (&part->log, part->sequence);
 }
 
@@ -40,7 +40,7 @@ log_jump_tick (storage_t *self, partition_t *part, uint64_t now)
 {
     if (!part->primary.awaits_jump)
         return false;
-    bool is_written = !self->config.member || part->journal.written >= part->sequence;
+    bool is_written = !self->config.member || part->journal->written >= part->sequence;
     if (forks_are_open (self->cluster.view->parts[part->id].forks))
         replica_request (self, part, PEER_FORK, part->recovery->forced.last, now);
     else if (part->sequence == part->tenure_start)
@@ -55,7 +55,7 @@ static bool
 s_ends_at_jump (const partition_t *part, const part_jump_t *jump)
 {
     bool was_in_sync = replica_is_in_sync (part)
-                       || (replica_is (part, REPLICA_LOADED) && !part->journal.unjoined);
+                       || (replica_is (part, REPLICA_LOADED) && !part->journal->unjoined);
     return jump->to && was_in_sync && part->sequence == jump->from
            && replica_log_tenure (part, replica_is_unchecked (part)) == jump->tenure;
 }
@@ -65,9 +65,9 @@ static bool
 s_write_jump (storage_t *self, partition_t *part, const part_jump_t *jump)
 {
     uint32_t local = (uint32_t) (part - self->partitions);
-    if (part->journal.written < part->sequence)
+    if (part->journal->written < part->sequence)
         replica_write (self, &local, 1);
-    if (part->journal.written < part->sequence)
+    if (part->journal->written < part->sequence)
         return false;
     journal_record_t record = { .partition = (uint16_t) part->id,
                                 .what = JOURNAL_JUMP,
@@ -82,7 +82,7 @@ s_write_jump (storage_t *self, partition_t *part, const part_jump_t *jump)
         out->failed = false;
         return false;
     }
-    part->journal.commit = jump->to;
+    part->journal->commit = jump->to;
     return true;
 }
 

@@ -44,7 +44,7 @@ s_poll (op_context_t *call, uint64_t since)
     verify_pass_t *pass = &verifier->pass;
     s_status_t status = { .state = "waiting", .repaired = state->repaired_at > since };
     bool is_short = part->primary.others_count + 1u < view_copies (call->storage->cluster.view);
-    if (state->repair_until || (is_short && (status.repaired || part->primary.learner.id))) {
+    if (state->repair_until || (is_short && (status.repaired || part->copies->learner.id))) {
         const migration_info_t *move = &part->primary.move;
         status.state = "rebuilding";
         status.progress = move->state == MOVE_SNAPSHOT ? S_COMPLETE * move->bytes / (move->total + 1) : 0;

@@ -21,7 +21,7 @@
 static bool
 s_is_learner (const partition_t *part, const copy_t *copy)
 {
-    return copy == &part->primary.learner;
+    return copy == &part->copies->learner;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -30,7 +30,7 @@ s_is_learner (const partition_t *part, const copy_t *copy)
 static void
 s_send_entries (storage_t *self, partition_t *part, copy_t *copy, uint32_t count, bytes_t slice)
 {
-    uint64_t snapshot = s_is_learner (part, copy) ? replica_snapshot_id (&part->primary) : 0;
+    uint64_t snapshot = s_is_learner (part, copy) ? replica_snapshot_id (part) : 0;
     replica_post (self, part, copy->id, copy->actor,
                   PEER_MESSAGE (REPL, .snapshot = snapshot, .first = copy->sent + 1, .count = count,
                                 .commit = part->commit, .entries = slice));
@@ -39,7 +39,7 @@ s_send_entries (storage_t *self, partition_t *part, copy_t *copy, uint32_t count
 static bool
 s_send_part (storage_t *self, partition_t *part, copy_t *copy, bytes_t entry, size_t size)
 {
-    uint64_t snapshot = s_is_learner (part, copy) ? replica_snapshot_id (&part->primary) : 0;
+    uint64_t snapshot = s_is_learner (part, copy) ? replica_snapshot_id (part) : 0;
     return replica_post (self, part, copy->id, copy->actor,
                          PEER_MESSAGE (REPL_PART, .snapshot = snapshot, .seq = copy->sent + 1,
                                        .offset = copy->part_sent, .total = entry.size, .commit = part->commit,
@@ -113,7 +113,7 @@ void
 replica_send (storage_t *self, partition_t *part, uint64_t now)
 {
     for (unsigned at = 0; at < part->primary.others_count; at++) {
-        copy_t *copy = &part->primary.others[at];
+        copy_t *copy = &part->copies->others[at];
         if (copy_is_streaming (copy)) {
             if (copy->sent == copy->ack && copy->part_sent == 0 && copy->ack >= part->log.base)
                 copy->progress_at = now; // It had everything until now
@@ -122,7 +122,7 @@ replica_send (storage_t *self, partition_t *part, uint64_t now)
             s_send_new_epoch (self, part, copy, now);
     }
     if (primary_feeds_learner (&part->primary))
-        s_send_to (self, part, &part->primary.learner, false, now);
+        s_send_to (self, part, &part->copies->learner, false, now);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -166,8 +166,7 @@ s_ack_counts (const partition_t *part, const copy_t *copy, const repl_ack_msg_t 
     if (!HOLDS (ack_epoch, ack->epoch == part->epoch) || ack->last > part->sequence)
         return false;
     if (s_is_learner (part, copy))
-        return primary_feeds_learner (&part->primary)
-               && ack->snapshot == replica_snapshot_id (&part->primary);
+        return primary_feeds_learner (&part->primary) && ack->snapshot == replica_snapshot_id (part);
     return HOLDS (ack_epoch, copy_is_streaming (copy));
 }
 
@@ -316,15 +315,15 @@ replica_tick (storage_t *self, partition_t *part, uint64_t now)
 {
     bool busy = false;
     for (unsigned at = 0; at < part->primary.others_count; at++) {
-        copy_t *copy = &part->primary.others[at];
+        copy_t *copy = &part->copies->others[at];
         busy = s_tick_copy (self, part, copy, now) || busy;
         replica_check_backup (self, part, copy, now);
     }
     if (primary_feeds_learner (&part->primary))
-        s_tick_copy (self, part, &part->primary.learner, now);
-    if (part->primary.learner.id)
+        s_tick_copy (self, part, &part->copies->learner, now);
+    if (part->copies->learner.id)
         replica_snapshot_tick (self, part, now);
-    busy = replica_handover_tick (self, part, now) || part->primary.learner.id || busy;
+    busy = replica_handover_tick (self, part, now) || part->copies->learner.id || busy;
     //  The standby is the backup whose removal left the primary alone. It can still be promoted, so nothing
     //  may commit until the coordinator has ruled that out.
     if (part->standby && part->commit < part->sequence) {

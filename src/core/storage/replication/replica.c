@@ -34,9 +34,9 @@ s_request_interval (const storage_t *self, peer_type_t what)
 void
 replica_request (storage_t *self, partition_t *part, peer_type_t what, node_id_t node, uint64_t now)
 {
-    if (part->primary.requested_at && now - part->primary.requested_at < s_request_interval (self, what))
+    if (part->leading->requested_at && now - part->leading->requested_at < s_request_interval (self, what))
         return;
-    part->primary.requested_at = now;
+    part->leading->requested_at = now;
     replica_send_request (self, part, what, node);
 }
 
@@ -47,7 +47,7 @@ replica_move (storage_t *self, partition_t *part, migration_state_t state, uint6
     assert (state != MOVE_HANDOVER || part->primary.state == PRIMARY_YIELDING
             || part->commit == part->sequence);
     migration_set (&part->primary.move, state);
-    part->primary.move_at = now;
+    part->leading->move_at = now;
     if (state != MIGRATION_NONE)
         self->cluster.port.moved (self->cluster.port.arg, &part->primary.move);
 }

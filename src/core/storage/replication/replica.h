@@ -273,13 +273,13 @@ void
 replica_snapshot_send (storage_t *self, partition_t *part, uint64_t now);
 //  This process was suspended: the learner's silence in that time means nothing.
 void
-replica_snapshot_woke (replica_primary_t *primary, uint64_t now);
+replica_snapshot_woke (partition_t *part, uint64_t now);
 void
-replica_snapshot_end (replica_primary_t *primary);
+replica_snapshot_end (partition_t *part);
 uint64_t
-replica_snapshot_id (const replica_primary_t *primary); // 0: none
+replica_snapshot_id (const partition_t *part); // 0: none
 uint64_t
-replica_snapshot_chunks (const replica_primary_t *primary); // How many have been sent
+replica_snapshot_chunks (const partition_t *part); // How many have been sent
 
 //  learner.c: receives the snapshot --------------------------------------------------
 void
@@ -294,10 +294,10 @@ replica_learn_end (storage_t *self, partition_t *part);
 bool
 replica_learn_stored (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries, uint64_t now);
 bool
-replica_learn_complete (const replica_follower_t *follower);
+replica_learn_complete (const partition_t *part);
 //  Pieces from the disk follow, with versions up to `base`. False: out of memory.
 bool
-replica_learn_expect (replica_follower_t *follower, uint64_t base);
+replica_learn_expect (partition_t *part, uint64_t base);
 //  The disk has to keep the log from the snapshot's beginning on. If no chunk has come for long, because
 //  migrations are paused, tells the primary to give the copy up.
 void
@@ -306,13 +306,13 @@ replica_learn_stop (storage_t *self, partition_t *part, uint64_t now);
 void
 replica_learn_synced (storage_t *self, partition_t *part, uint64_t batch);
 uint64_t
-replica_learn_id (const replica_follower_t *follower); // 0: none
+replica_learn_id (const partition_t *part); // 0: none
 //  True if a chunk contained an entry newer than this log entry.
 bool
-replica_learn_newer (const replica_follower_t *follower, uint64_t seq);
+replica_learn_newer (const partition_t *part, uint64_t seq);
 //  True if a learner's entry, which may be NULL, was written after the snapshot began.
 bool
-replica_learn_is_recent (const replica_follower_t *follower, const entry_t *entry);
+replica_learn_is_recent (const partition_t *part, const entry_t *entry);
 //  Records a removal, so that an older entry in a later chunk does not undo it. False: out of memory.
 bool
 replica_learn_removed (storage_t *self, partition_t *part, struct map *map, uint64_t hash, bytes_t key,

@@ -20,8 +20,8 @@ replica_kept (const storage_t *self, const partition_t *part)
 {
     bool waits = self->config.member
                  && (self->config.durable == DURABLE_ALWAYS || part->role == ROLE_LEARNER);
-    uint64_t limit = waits && !LEFT_OUT (ack_synced) ? part->journal.synced
-                                                     : replica_sync_limit (&self->config, &part->journal);
+    uint64_t limit = waits && !LEFT_OUT (ack_synced) ? part->journal->synced
+                                                     : replica_sync_limit (&self->config, part->journal);
     return limit < part->follower.matched ? limit : part->follower.matched;
 }
 
@@ -40,8 +40,8 @@ replica_void (storage_t *self, partition_t *part, uint64_t last)
     unsynced_entries_t item;
     if (!self->config.member)
         return;
-    part->journal.written = part->journal.written < last ? part->journal.written : last;
-    part->journal.synced = part->journal.synced < last ? part->journal.synced : last;
+    part->journal->written = part->journal->written < last ? part->journal->written : last;
+    part->journal->synced = part->journal->synced < last ? part->journal->synced : last;
     part->recovery->loaded = part->recovery->loaded < last ? part->recovery->loaded : last;
     //  Other entries will have these numbers
     for (size_t at = 0; at < unsynced->size; at += sizeof item) {
@@ -67,16 +67,16 @@ replica_drop_data (storage_t *self, partition_t *part, uint64_t start)
     replica_drop_history (self, part);
     oplog_clear (&part->log);
     oplog_reset (&part->log, start);
-    buf_clear (&part->follower.partial);
-    part->follower.partial_seq = 0;
+    buf_clear (&part->following->partial);
+    part->following->partial_seq = 0;
     part->sequence = part->commit = part->follower.matched = start;
     part->removed = part->tenure = part->tenure_start = 0;
-    part->follower.commit = part->follower.epoch = part->follower.tenure = 0;
+    part->follower.commit = part->following->epoch = part->follower.tenure = 0;
     part->recovery->loaded = part->recovery->replayed = part->recovery->tentative = 0;
     memset (part->jumps, 0, sizeof part->jumps);
     part->recovery->left = (log_history_t) { .source = LOG_OF_FORMER_REPLICA };
     part->recovery->has_holes = part->recovery->has_newer_entries = false;
-    part->journal.tenure = part->recovery->check.checksum = 0;
+    part->journal->tenure = part->recovery->check.checksum = 0;
     replica_state_set (&part->state, REPLICA_NORMAL);
 }
 
@@ -99,14 +99,14 @@ replica_begin (storage_t *self, partition_t *part, uint64_t start, journal_begin
     part->recovery->stays_marked = false;
     replica_drop_data (self, part, start);
     replica_void (self, part, 0);
-    part->journal.written = part->journal.synced = part->journal.commit = part->sequence;
+    part->journal->written = part->journal->synced = part->journal->commit = part->sequence;
     if (!self->config.member
-        || (how == JOURNAL_BEGINS_GONE && !part->journal.stored && part->journal.state != DISK_RESET_DUE))
+        || (how == JOURNAL_BEGINS_GONE && !part->journal->stored && part->disk_state != DISK_RESET_DUE))
         return;
-    if (part->journal.state == DISK_CHECKPOINTING)
+    if (part->disk_state == DISK_CHECKPOINTING)
         storage_cut_end (self);
-    replica_set_disk_state (&part->journal, DISK_RESET_DUE);
-    part->journal.reset = (uint8_t) how;
+    replica_set_disk_state (part, DISK_RESET_DUE);
+    part->journal->reset = (uint8_t) how;
     replica_touch (self, part);
 }
 
@@ -138,11 +138,11 @@ storage_synced (storage_t *self, uint64_t batch, uint64_t now)
         if (item.batch > batch)
             break;
         partition_t *part = &self->partitions[item.local];
-        part->journal.synced = item.upto > part->journal.synced ? item.upto : part->journal.synced;
+        part->journal->synced = item.upto > part->journal->synced ? item.upto : part->journal->synced;
         replica_advance (self, part, now);
         if (part->role != ROLE_BACKUP && part->role != ROLE_LEARNER)
             continue;
-        part->follower.ack_due = true;
+        part->following->ack_due = true;
         replica_touch (self, part);
     }
     if (done == 0)
@@ -186,7 +186,7 @@ storage_halt (storage_t *self, halt_t halt, uint64_t now)
     replica_ap_lost (self);
     for (uint32_t local = 0; self->cluster.waits && local < self->local_partitions; local++) {
         replica_abandon (self, &self->partitions[local]);
-        self->partitions[local].journal.synced = UINT64_MAX;
+        self->partitions[local].journal->synced = UINT64_MAX;
         replica_advance (self, &self->partitions[local], now);
     }
 }
@@ -204,8 +204,8 @@ storage_stored (const storage_t *self, uint32_t *returning)
     *returning = 0;
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         const partition_t *part = &self->partitions[local];
-        stored += part->journal.stored;
-        *returning += part->journal.stored && part->role != ROLE_PRIMARY && part->role != ROLE_BACKUP;
+        stored += part->journal->stored;
+        *returning += part->journal->stored && part->role != ROLE_PRIMARY && part->role != ROLE_BACKUP;
     }
     return stored;
 }
@@ -220,10 +220,10 @@ storage_cut (storage_t *self, uint32_t partition)
     if (partition >= self->config.partitions)
         return replica_ap_cut (self, partition);
     partition_t *part = &self->partitions[partition / self->config.actors];
-    bool possible = replica_is_in_sync (part) && part->journal.state != DISK_RESET_DUE;
+    bool possible = replica_is_in_sync (part) && part->disk_state != DISK_RESET_DUE;
     snapshot_reader_t *reader = possible ? mem_alloc (sizeof *reader) : NULL;
     if (!reader) {
-        part->journal.blocks_trim = true;
+        part->journal->blocks_trim = true;
         replica_touch (self, part);
         return false;
     }
@@ -232,7 +232,7 @@ storage_cut (storage_t *self, uint32_t partition)
     if (self->config.member && !LEFT_OUT (cut_committed)) {
         //  Durability 9 and 11: what is not committed is written again, behind it
         base = LEFT_OUT (cut_base) ? base : part->commit;
-        part->journal.written = LEFT_OUT (cut_log) ? part->journal.written : part->commit;
+        part->journal->written = LEFT_OUT (cut_log) ? part->journal->written : part->commit;
         replica_touch (self, part);
     }
     snapshot_reader_begin (reader, base, self->config.move_bytes);
@@ -241,7 +241,7 @@ storage_cut (storage_t *self, uint32_t partition)
         reader->newest = UINT64_MAX;
     self->logs.cut = reader;
     self->replication->cut_part = part;
-    replica_set_disk_state (&part->journal, DISK_CHECKPOINTING);
+    replica_set_disk_state (part, DISK_CHECKPOINTING);
     if (self->config.member)
         replica_log_publications (self, part, self->cluster.now);
     return true;
@@ -256,7 +256,7 @@ storage_cut_end (storage_t *self)
     snapshot_reader_end (self->logs.cut);
     mem_free (self->logs.cut);
     self->logs.cut = NULL;
-    replica_set_disk_state (&self->replication->cut_part->journal, DISK_APPENDING);
+    replica_set_disk_state (self->replication->cut_part, DISK_APPENDING);
 }
 
 //  Durability 10: everything that it saw is committed, and the journal has it.
@@ -265,7 +265,7 @@ s_counts (const storage_t *self, const partition_t *part)
 {
     uint64_t upto = self->replication->cut_upto;
     return !self->config.member || LEFT_OUT (cut_committed) || LEFT_OUT (cut_counts)
-           || (part->journal.written >= upto && (part->role != ROLE_PRIMARY || part->commit >= upto));
+           || (part->journal->written >= upto && (part->role != ROLE_PRIMARY || part->commit >= upto));
 }
 
 bool
@@ -287,7 +287,7 @@ storage_cut_next (storage_t *self, buf_t *out, uint64_t now)
                                    .number = reader->base,
                                    .tenure = (uint32_t) part->tenure };
         if (self->config.member && self->cluster.view->level >= FEATURE_HISTORY_CHECK)
-            whole.count = (uint32_t) part->journal.tenure;
+            whole.count = (uint32_t) part->journal->tenure;
         journal_record_end (out, journal_record_begin (&whole, out));
         storage_cut_end (self);
         return false;

@@ -18,8 +18,8 @@ void
 replica_move_over (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
 {
     const migration_info_t *move = &part->primary.move;
-    replica_snapshot_end (&part->primary);
-    part->primary.snapshot_after = 0;
+    replica_snapshot_end (part);
+    part->leading->snapshot_after = 0;
     if (move->state == MIGRATION_NONE)
         return;
     bool done = (move->state == MOVE_JOINT && part_has (row, move->target))
@@ -46,7 +46,7 @@ storage_hand_over (storage_t *self, uint32_t partition, uint64_t epoch, node_id_
 {
     partition_t *part = replica_find (self, partition);
     if (!part || self->cluster.alone || part->role != ROLE_PRIMARY || part->epoch != epoch
-        || part->primary.move.state != MIGRATION_NONE || !primary_find_copy (&part->primary, node))
+        || part->primary.move.state != MIGRATION_NONE || !primary_find_copy (part, node))
         return;
     s_seal (self, part, node, self->cluster.now);
     self->replication->replicate_at = 0;
@@ -61,11 +61,11 @@ s_yields (const storage_t *self, const partition_t *part, uint64_t now)
     uint64_t patience = self->logs.halt == HALT_FAILED ? 0 : REPLICA_FULL_DISK;
     if (self->logs.halt < HALT_FULL || part->primary.others_count == 0
         || part->primary.move.state != MIGRATION_NONE || now - self->replication->halted_at < patience
-        || now - part->primary.move_at < patience || self->cluster.view->level == 1
+        || now - part->leading->move_at < patience || self->cluster.view->level == 1
         || !replica_lease (self, now))
         return false;
     for (unsigned at = 0; at < part->primary.others_count; at++) {
-        const copy_t *copy = &part->primary.others[at];
+        const copy_t *copy = &part->copies->others[at];
         if (!copy->up || !copy_is_streaming (copy) || now - copy->last_heard_at > REPLICA_IDLE * 3 / 2)
             return false;
     }
@@ -76,8 +76,8 @@ void
 replica_yield (storage_t *self, partition_t *part, uint64_t now)
 {
     replica_move_over (self, part, &self->cluster.view->parts[part->id], now);
-    part->primary.learner.id = 0;
-    s_seal (self, part, part->primary.others[0].id, now);
+    part->copies->learner.id = 0;
+    s_seal (self, part, part->copies->others[0].id, now);
     primary_set_state (&part->primary, PRIMARY_YIELDING);
     replica_move (self, part, MOVE_HANDOVER, now);
     self->replication->replicate_at = 0;
@@ -96,14 +96,14 @@ replica_handover_tick (storage_t *self, partition_t *part, uint64_t now)
         replica_request (self, part, PEER_RECONF, self->cluster.self, now);
         return true;
     }
-    const copy_t *copy = primary_find_copy (&part->primary, part->primary.move.target);
+    const copy_t *copy = primary_find_copy (part, part->primary.move.target);
     bool ready = HOLDS (seal, part->commit == part->sequence && copy_is_streaming (copy)
                                   && copy->ack == part->sequence);
     if (part->primary.move.state == MOVE_SEALED && ready)
         replica_move (self, part, MOVE_HANDOVER, now);
     if (part->primary.move.state == MOVE_HANDOVER)
         replica_request (self, part, PEER_HANDOVER, part->primary.move.target, now);
-    else if (now - part->primary.move_at > REPLICA_SEALED) { // Not requested yet: can be undone
+    else if (now - part->leading->move_at > REPLICA_SEALED) { // Not requested yet: can be undone
         replica_move (self, part, MOVE_ABORTED, now);
         replica_move (self, part, MIGRATION_NONE, now);
         replica_share (self, part);

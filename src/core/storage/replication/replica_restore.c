@@ -13,8 +13,8 @@
 static bool
 s_settle (storage_t *self, partition_t *part, uint64_t upto, const restore_clock_t *clock)
 {
-    part->journal.last_before_start = part->sequence;
-    part->recovery->loaded = part->journal.written = part->follower.matched = part->sequence;
+    part->last_before_start = part->sequence;
+    part->recovery->loaded = part->journal->written = part->follower.matched = part->sequence;
     part->recovery->loaded_at = clock->now;
     bool applied = replica_apply (self, part, upto, clock->now);
     oplog_drop (&part->log, part->commit);
@@ -82,7 +82,7 @@ s_restore_begin (storage_t *self, partition_t *part, const journal_record_t *rec
     part->recovery->learned = record->count == JOURNAL_BEGINS_LEARNER ? record->number : 0;
     if (record->count == JOURNAL_BEGINS_EMPTY)
         jumps_add (part->jumps, (part_jump_t) { .to = record->number });
-    return record->count != JOURNAL_BEGINS_LEARNER || replica_learn_expect (&part->follower, record->number);
+    return record->count != JOURNAL_BEGINS_LEARNER || replica_learn_expect (part, record->number);
 }
 
 //  number: of a snapshot; 0: a learner's piece in the log.
@@ -128,7 +128,7 @@ s_restore (storage_t *self, partition_t *part, const journal_record_t *record, c
 {
     replica_state_set (&part->state, REPLICA_LOADED);
     if (record->what != JOURNAL_ENTRIES) // A snapshot ends with JOURNAL_WHOLE, too
-        part->journal.unjoined = record->what == JOURNAL_ITEMS || record->what == JOURNAL_STATE;
+        part->journal->unjoined = record->what == JOURNAL_ITEMS || record->what == JOURNAL_STATE;
     switch (record->what) {
         case JOURNAL_ENTRIES:
             return self->config.member ? s_restore_copy (self, part, record, clock)
@@ -242,10 +242,9 @@ storage_restored (storage_t *self)
     bool read = true;
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         partition_t *part = &self->partitions[local];
-        bool whole = !part->follower.receiver || replica_learn_complete (&part->follower)
-                     || !self->config.member;
-        part->journal.stored = replica_is (part, REPLICA_LOADED);
-        part->recovery->has_newer_entries = replica_learn_newer (&part->follower, part->commit);
+        bool whole = !part->following->receiver || replica_learn_complete (part) || !self->config.member;
+        part->journal->stored = replica_is (part, REPLICA_LOADED);
+        part->recovery->has_newer_entries = replica_learn_newer (part, part->commit);
         replica_learn_end (self, part);
         if (!whole) // The process ended while it learned
             replica_drop_data (self, part, 0);
@@ -259,9 +258,9 @@ storage_restored (storage_t *self)
         if (holes) // It is no head start: not every hole shows in versions
             part->recovery->learned = UINT64_MAX;
         part->recovery->has_holes = part->recovery->has_holes || holes;
-        part->removed = part->journal.written = part->journal.synced = part->sequence;
-        part->follower.commit = part->follower.matched = part->journal.commit = part->commit;
-        part->journal.tenure = part->follower.tenure;
+        part->removed = part->journal->written = part->journal->synced = part->sequence;
+        part->follower.commit = part->follower.matched = part->journal->commit = part->commit;
+        part->journal->tenure = part->follower.tenure;
         part->recovery->replayed = part->sequence;
         if (self->config.returns)
             log_check_begin (self, part);

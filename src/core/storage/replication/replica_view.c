@@ -35,12 +35,12 @@ s_take_over (storage_t *self, partition_t *part, uint64_t now)
     part->recovery->tentative = applied ? 0 : part->recovery->replayed;
     if (!applied)
         return false;
-    part->primary.reported = commit > part->follower.commit ? commit : part->follower.commit;
+    replica_feed_skip (part, commit > part->follower.commit ? commit : part->follower.commit);
     part->primary.since = now;
     locks_take_over (&part->locks, now + LOCK_REATTACH);
     replica_lock_check_timers (self);
-    buf_clear (&part->follower.partial);
-    part->follower.partial_seq = 0;
+    buf_clear (&part->following->partial);
+    part->following->partial_seq = 0;
     queue_report_reset_rates (self, (uint32_t) (part - self->partitions));
     return true;
 }
@@ -63,7 +63,7 @@ s_set_role (storage_t *self, partition_t *part, role_t role, uint64_t now)
     replica_learn_end (self, part);
     if (role != ROLE_PRIMARY && part->primary.state != PRIMARY_INACTIVE) {
         part->primary.others_count = 0;
-        part->primary.learner.id = 0;
+        part->copies->learner.id = 0;
         part->primary.awaits_jump = false;
         primary_set_state (&part->primary, PRIMARY_INACTIVE);
         replica_abandon (self, part);
@@ -97,22 +97,22 @@ s_set_copies (storage_t *self, partition_t *part, const part_t *row, follower_st
     const view_t *view = self->cluster.view;
     copy_t old[VIEW_REPS_MAX];
     unsigned old_count = LEFT_OUT (ack_epoch) ? part->primary.others_count : 0;
-    memcpy (old, part->primary.others, sizeof old);
+    memcpy (old, part->copies->others, sizeof old);
     part->primary.others_count = 0;
     for (unsigned at = 0; at < row->reps_count; at++) {
         if (row->reps[at] == self->cluster.self)
             continue;
-        copy_t *copy = &part->primary.others[part->primary.others_count++];
+        copy_t *copy = &part->copies->others[part->primary.others_count++];
         *copy = (copy_t) { .id = row->reps[at], .state = state, .progress_at = now, .last_heard_at = now };
         for (unsigned i = 0; i < old_count; i++)
             if (old[i].id == copy->id)
                 copy->ack = old[i].ack;
     }
-    part->primary.learner = (copy_t) {
+    part->copies->learner = (copy_t) {
         .id = row->learner, .state = FOLLOWER_LEARNING, .progress_at = now, .last_heard_at = now
     };
     for (unsigned at = 0; at <= part->primary.others_count; at++) {
-        copy_t *copy = at < part->primary.others_count ? &part->primary.others[at] : &part->primary.learner;
+        copy_t *copy = at < part->primary.others_count ? &part->copies->others[at] : &part->copies->learner;
         const member_t *member = copy->id ? view_member (view, copy->id) : NULL;
         copy->up = member && member->status != MEMBER_SUSPECT;
         copy->actor = member && member->actors ? part->id % member->actors : 0;
@@ -135,8 +135,7 @@ s_begin_empty (storage_t *self, partition_t *part, const part_t *row)
 static bool
 s_has_data (const partition_t *part)
 {
-    return replica_is_in_sync (part)
-           || (part->role == ROLE_LEARNER && replica_learn_complete (&part->follower))
+    return replica_is_in_sync (part) || (part->role == ROLE_LEARNER && replica_learn_complete (part))
            || replica_is (part, REPLICA_LOADED);
 }
 
@@ -216,7 +215,7 @@ s_become_primary (storage_t *self, partition_t *part, const part_t *row, s_start
             replica_state_set (&part->state, REPLICA_NORMAL);
             part->removed = part->sequence;
         }
-        part->primary.maybe_reported = part->sequence;
+        replica_feed_mark_repeats (part, part->sequence);
         log_check_end (part);
     } else if (!LEFT_OUT (tenure_start))
         return true;
@@ -298,7 +297,7 @@ s_set_aside (storage_t *self, partition_t *part, const part_t *row, bool brought
     }
     if (!brought && part->role != ROLE_PRIMARY) {
         replica_apply (self, part, part->follower.commit, now); // The disk may know of these commits already
-        part->recovery->has_newer_entries = replica_learn_newer (&part->follower, part->commit);
+        part->recovery->has_newer_entries = replica_learn_newer (part, part->commit);
     }
     resync_base_on_leave (self, part, brought, now);
     diverged_on_leave (self, part);
@@ -342,7 +341,7 @@ storage_offer (storage_t *self, uint32_t partition, uint64_t epoch)
     if (!view || !part || part->epoch != epoch) // The coordinator asks again
         return;
     uint64_t offer = replica_state_is_leftover (part->state) ? part->recovery->commit + 1 : 0;
-    if (part->role == ROLE_LEARNER && replica_learn_complete (&part->follower))
+    if (part->role == ROLE_LEARNER && replica_learn_complete (part))
         offer = part->commit + 1;
     if (replica_precedes_restore (self, part->sequence) || self->logs.halt == HALT_FAILED
         || part->recovery->has_holes)
@@ -424,18 +423,18 @@ s_become_candidate (storage_t *self, partition_t *part, const part_t *row, uint6
 {
     part->epoch = row->epoch;
     part->primary_id = row->primary;
-    part->primary.requested_at = 0;
+    part->leading->requested_at = 0;
     s_set_copies (self, part, row, FOLLOWER_COMPARING, now);
-    part->primary.learner.id = 0;
+    part->copies->learner.id = 0;
 }
 
 //  Even a lone primary needs its log if it is about to jump, or if a missing replica may return and need it.
 static void
 s_set_logging (storage_t *self, partition_t *part, const part_t *row)
 {
-    part->primary.misses_replica = row->reps_count < view_copies (self->cluster.view);
+    part->copies->misses_replica = row->reps_count < view_copies (self->cluster.view);
     bool logs = part->primary.others_count || part->standby || self->logs.watch || self->config.durable
-                || row->sealed || part->primary.misses_replica;
+                || row->sealed || part->copies->misses_replica;
     if (!logs || part->primary.state == PRIMARY_UNLOGGED) // Unlogged writes leave the log behind
         oplog_reset (&part->log, part->sequence);
     primary_set_state (&part->primary, logs ? PRIMARY_STREAMING : PRIMARY_UNLOGGED);
@@ -449,8 +448,8 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
     if (!log_jump_follow (self, part, row, now))
         return; // storage_replicate applies the row again
     s_start_t start = s_start_of (self, part, row);
-    bool joined = part->primary.move.state == MOVE_JOINT && part->primary.learner.keeps
-                  && part_has (row, part->primary.learner.id) && replica_snapshot_chunks (&part->primary) > 0;
+    bool joined = part->primary.move.state == MOVE_JOINT && part->copies->learner.keeps
+                  && part_has (row, part->copies->learner.id) && replica_snapshot_chunks (part) > 0;
     if (!LEFT_OUT (restore_anew))
         s_renew (self, part, row, now);
     s_begin_late_founder (self, part, row, now);
@@ -460,8 +459,8 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
         s_become_candidate (self, part, row, now);
         return;
     }
-    if (replica_learn_complete (&part->follower) && part->follower.matched >= part->follower.tenure_start)
-        part->journal.tenure = part->follower.tenure;
+    if (replica_learn_complete (part) && part->follower.matched >= part->follower.tenure_start)
+        part->journal->tenure = part->follower.tenure;
     part->recovery->diverged = part->recovery->diverged && !part_has (row, self->cluster.self);
     role_t role = part_role (row, self->cluster.self);
     role_t old = part->role;
@@ -475,9 +474,9 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
                    && row->learner == part->primary.move.target;
     if (!goes_on)
         replica_move_over (self, part, row, now);
-    if (part->journal.state == DISK_CHECKPOINTING && role != old)
+    if (part->disk_state == DISK_CHECKPOINTING && role != old)
         storage_cut_end (self);
-    part->primary.requested_at = 0;
+    part->leading->requested_at = 0;
     part->epoch = row->epoch;
     if (role != ROLE_PRIMARY && old == ROLE_PRIMARY)
         parking_redirect (self, part, now);
@@ -529,7 +528,7 @@ static void
 s_refresh_copies (storage_t *self, partition_t *part)
 {
     for (unsigned at = 0; at <= part->primary.others_count; at++) {
-        copy_t *copy = at < part->primary.others_count ? &part->primary.others[at] : &part->primary.learner;
+        copy_t *copy = at < part->primary.others_count ? &part->copies->others[at] : &part->copies->learner;
         const member_t *member = copy->id ? view_member (self->cluster.view, copy->id) : NULL;
         bool up = member && member->status != MEMBER_SUSPECT;
         if (copy->up && !up)
@@ -606,7 +605,7 @@ storage_set_view (storage_t *self, const view_t *view, uint64_t now)
         else if (part->role == ROLE_PRIMARY || replica_is_candidate (part))
             s_refresh_copies (self, part);
         //  The last member gets no new epoch when the others are forgotten, and would never trim its log.
-        if (alone && part->role == ROLE_PRIMARY && part->primary.misses_replica)
+        if (alone && part->role == ROLE_PRIMARY && part->copies->misses_replica)
             s_set_logging (self, part, row);
         replica_share (self, part);
     }

@@ -20,6 +20,11 @@
 #include "verifier.h"
 
 const size_t replication_state_size = sizeof (struct replication);
+const size_t replica_copies_size = sizeof (struct replica_copies);
+const size_t replica_journal_size = sizeof (struct replica_journal);
+const size_t replica_leading_size = sizeof (struct replica_leading);
+const size_t replica_following_size = sizeof (struct replica_following);
+const size_t replica_recovery_size = sizeof (struct replica_recovery);
 
 //  ------------------------------------------------------------------------------------------------
 //  Incoming messages
@@ -32,8 +37,8 @@ static bool
 s_accepts_entries (const partition_t *part, uint64_t epoch, uint64_t snapshot)
 {
     if (part->role == ROLE_LEARNER)
-        return epoch == part->epoch && snapshot != 0 && snapshot == replica_learn_id (&part->follower);
-    return HOLDS (repl_epoch, epoch == part->epoch && part->follower.epoch == epoch);
+        return epoch == part->epoch && snapshot != 0 && snapshot == replica_learn_id (part);
+    return HOLDS (repl_epoch, epoch == part->epoch && part->following->epoch == epoch);
 }
 
 //  Processes a message from the primary, as backup or learner.
@@ -103,7 +108,7 @@ s_on_evict (storage_t *self, partition_t *part, const copy_t *copy, const evict_
 static void
 s_from_copy (storage_t *self, partition_t *part, node_id_t from, const peer_message_t *message, uint64_t now)
 {
-    copy_t *copy = primary_find_copy (&part->primary, from);
+    copy_t *copy = primary_find_copy (part, from);
     if (!copy)
         return;
     if (message->type == PEER_REPL_ACK)
@@ -222,7 +227,7 @@ storage_peer (storage_t *self, bytes_t body, uint64_t now)
 void
 replica_clear (storage_t *self, partition_t *part)
 {
-    replica_snapshot_end (&part->primary);
+    replica_snapshot_end (part);
     replica_learn_end (self, part);
     log_tail_end (self, part);
     oplog_clear (&part->log);
@@ -230,7 +235,7 @@ replica_clear (storage_t *self, partition_t *part)
     lock_index_clear (&part->locked_keys);
     locks_clear (&part->locks);
     waits_clear (&part->waits);
-    buf_clear (&part->follower.partial);
+    buf_clear (&part->following->partial);
 }
 
 //  A copy acknowledges what is on disk, once it is; meanwhile it answers now and then, so that others wait.
@@ -240,8 +245,8 @@ s_answers (const storage_t *self, const partition_t *part, uint64_t now)
 {
     return self->logs.halt < HALT_FULL && replica_is (part, REPLICA_VERIFIED)
            && !replica_is (part, REPLICA_BROKEN)
-           && (part->follower.ack_due || replica_kept (self, part) == part->follower.matched
-               || now - part->follower.acked_at >= self->config.resend);
+           && (part->following->ack_due || replica_kept (self, part) == part->follower.matched
+               || now - part->following->acked_at >= self->config.resend);
 }
 
 void
@@ -264,9 +269,9 @@ storage_flush (storage_t *self, uint64_t now)
     replica_apply_committed (self, self->logs.dirty, count, now);
     for (uint32_t at = 0; at < count; at++) {
         partition_t *part = &self->partitions[self->logs.dirty[at]];
-        if (part->journal.blocks_trim)
+        if (part->journal->blocks_trim)
             replica_learn_stop (self, part, now);
-        part->journal.blocks_trim = false;
+        part->journal->blocks_trim = false;
         if (part->role == ROLE_PRIMARY)
             replica_send (self, part, now);
         else if (part->role != ROLE_NONE && s_answers (self, part, now)) {
@@ -352,10 +357,10 @@ storage_replicate (storage_t *self, uint64_t now)
         if (row && row->epoch > part->epoch)
             replica_apply_row (self, part, row, now);
         for (unsigned at = 0; stalled && at < part->primary.others_count; at++)
-            if (paused || !part->primary.others[at].up)
-                part->primary.others[at].progress_at = part->primary.others[at].last_heard_at = now;
+            if (paused || !part->copies->others[at].up)
+                part->copies->others[at].progress_at = part->copies->others[at].last_heard_at = now;
         if (paused)
-            replica_snapshot_woke (&part->primary, now);
+            replica_snapshot_woke (part, now);
         if (replica_state_is_leftover (part->state))
             replica_tick_leftover (self, part, now);
         if (notes_commits && replica_write_commit (self, part))
@@ -382,16 +387,6 @@ storage_replicate (storage_t *self, uint64_t now)
     return ap < next ? ap : next;
 }
 
-bool
-replication_open (storage_t *self)
-{
-    replica_recovery_t *all = mem_alloc_zero (self->local_partitions, sizeof *all);
-    for (uint32_t local = 0; all && local < self->local_partitions; local++)
-        self->partitions[local].recovery = &all[local];
-    self->replication->recoveries = all;
-    return all != NULL;
-}
-
 void
 replication_close (storage_t *self)
 {
@@ -405,7 +400,6 @@ replication_close (storage_t *self)
     for (uint32_t at = 0; at < self->replication->outbox_count; at++)
         buf_clear (&self->replication->outboxes[at].body);
     mem_free (self->replication->outboxes);
-    mem_free (self->replication->recoveries);
     buf_clear (&self->replication->link_message);
     mem_free (self->logs.dirty);
     mem_free (self->replies.marks);

@@ -173,10 +173,6 @@ storage_accept_loss (storage_t *self);
 bool
 storage_session (const storage_t *self, const uint8_t random[SESSION_RANDOM], uint8_t session[SESSION_SIZE]);
 
-//  Call once the partitions exist. Returns false if memory runs out.
-bool
-replication_open (storage_t *self);
-
 //  Frees everything that replication holds, but no entries.
 void
 replication_close (storage_t *self);

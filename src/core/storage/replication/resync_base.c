@@ -106,7 +106,7 @@ s_base (const partition_t *part)
 {
     if (!replica_is (part, REPLICA_HEAD_START))
         return replica_state_is_leftover (part->state) ? part->recovery->base : RESYNC_FROM_NOTHING;
-    return !part->journal.unjoined && HOLDS (deadlines_learner, !part->recovery->has_deadlines)
+    return !part->journal->unjoined && HOLDS (deadlines_learner, !part->recovery->has_deadlines)
                ? RESYNC_FROM_LOG
                : RESYNC_FROM_ENTRIES;
 }

@@ -7,6 +7,7 @@
 //  still valid *after* the lookup. Otherwise the read is *late*: it waits for a new, empty log entry, which a
 //  backup that has taken over would not acknowledge.
 //  SPDX-License-Identifier: MPL-2.0
+#include "storage/commit/barrier.h"
 #include "storage/commit/held_replies.h"
 #include "monitoring/statistics/stats.h"
 #include "protocol/slot.h"
@@ -24,12 +25,12 @@ s_confirm_read (storage_t *self, reply_dep_t *mark, uint64_t now)
                          || part->primary.move.state == MOVE_JOINT;
     if (HOLDS (read_confirm, replica_reads_locally (self, part, now)) && !(mark->confirms && has_successor))
         return true;
-    if (part->primary.confirmed_message != self->replication->late_messages) {
+    if (part->leading->confirmed_message != self->replication->late_messages) {
         bool commits = replica_serves (self, part) && primary_logs_writes (&part->primary) && !self->logs.halt
-                       && !part->primary.barrier.holds && !replica_full (self, part);
+                       && !barrier_is_holding (part) && !replica_full (self, part);
         if (!commits || !replica_append (self, part, NULL))
             return false;
-        part->primary.confirmed_message = self->replication->late_messages;
+        part->leading->confirmed_message = self->replication->late_messages;
     }
     mark->seq = part->sequence;
     assert (mark->seq > part->commit); // I2: only an acknowledgement from after the lookup confirms the read

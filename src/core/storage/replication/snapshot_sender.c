@@ -35,33 +35,34 @@ struct sender {
 };
 
 uint64_t
-replica_snapshot_id (const replica_primary_t *primary)
+replica_snapshot_id (const partition_t *part)
 {
-    return primary->sender ? primary->sender->id : 0;
+    return part->leading->sender ? part->leading->sender->id : 0;
 }
 
 uint64_t
-replica_snapshot_chunks (const replica_primary_t *primary)
+replica_snapshot_chunks (const partition_t *part)
 {
-    return primary->sender ? primary->sender->chunks_read : 0;
+    return part->leading->sender ? part->leading->sender->chunks_read : 0;
 }
 
 void
-replica_snapshot_end (replica_primary_t *primary)
+replica_snapshot_end (partition_t *part)
 {
-    if (primary->sender)
-        snapshot_reader_end (&primary->sender->reader);
-    mem_free (primary->sender);
-    primary->sender = NULL;
+    if (part->leading->sender)
+        snapshot_reader_end (&part->leading->sender->reader);
+    mem_free (part->leading->sender);
+    part->leading->sender = NULL;
+    part->primary.snapshot = NULL;
 }
 
 void
-replica_snapshot_woke (replica_primary_t *primary, uint64_t now)
+replica_snapshot_woke (partition_t *part, uint64_t now)
 {
-    if (!primary->sender)
+    if (!part->leading->sender)
         return;
-    primary->sender->progress_at = primary->sender->sent_at = now;
-    primary->learner.progress_at = primary->learner.last_heard_at = now;
+    part->leading->sender->progress_at = part->leading->sender->sent_at = now;
+    part->copies->learner.progress_at = part->copies->learner.last_heard_at = now;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -75,7 +76,7 @@ s_paused (const storage_t *self, const partition_t *part)
     if (!view->moves_paused || part->primary.others_count + 1u < view_copies (view))
         return false;
     for (unsigned at = 0; at <= part->primary.others_count; at++) {
-        node_id_t id = at < part->primary.others_count ? part->primary.others[at].id : self->cluster.self;
+        node_id_t id = at < part->primary.others_count ? part->copies->others[at].id : self->cluster.self;
         const member_t *member = view_member (view, id);
         if (!member || member->status != MEMBER_UP)
             return false;
@@ -88,9 +89,9 @@ s_paused (const storage_t *self, const partition_t *part)
 static bool
 s_expects_new_epoch (const storage_t *self, const partition_t *part)
 {
-    bool has_just_begun = self->cluster.now - part->primary.move_at < 2 * self->config.silence;
+    bool has_just_begun = self->cluster.now - part->leading->move_at < 2 * self->config.silence;
     for (unsigned at = 0; has_just_begun && at < part->primary.others_count; at++)
-        if (!copy_is_streaming (&part->primary.others[at]))
+        if (!copy_is_streaming (&part->copies->others[at]))
             return true;
     return part->standby && part->commit < part->sequence;
 }
@@ -107,7 +108,7 @@ static uint64_t
 s_migrations (const storage_t *self, const partition_t *part)
 {
     const view_t *view = self->cluster.view;
-    sender_t *sender = part->primary.sender;
+    sender_t *sender = part->leading->sender;
     if (sender->migrations && sender->counted_version == view->version)
         return sender->migrations;
     sender->counted_version = view->version;
@@ -115,7 +116,7 @@ s_migrations (const storage_t *self, const partition_t *part)
     for (uint32_t id = 0; id < view->partitions; id++) {
         const part_t *row = &view->parts[id];
         sender->migrations += id != part->id && row->learner
-                              && (row->learner == part->primary.learner.id
+                              && (row->learner == part->copies->learner.id
                                   || row->primary == self->cluster.self);
     }
     return sender->migrations;
@@ -134,13 +135,13 @@ s_window (const storage_t *self, const partition_t *part)
 static size_t
 s_begin_chunk (const storage_t *self, const partition_t *part, uint64_t number, size_t size, buf_t *out)
 {
-    peer_head_t head = { self->cluster.view->cluster, self->cluster.self, part->primary.learner.id };
+    peer_head_t head = { self->cluster.view->cluster, self->cluster.self, part->copies->learner.id };
     //  s_stream patches the flags in place. CHUNK_HISTORY needs two bytes in MessagePack, so reserve them now
     unsigned flags = histories_were_used (&self->histories) ? CHUNK_HISTORY : 0;
     buf_reserve (out, S_HEAD + size);
     peer_begin (out, &head);
     peer_encode (out, PEER_MESSAGE (SNAP_CHUNK, .partition = part->id, .epoch = part->epoch,
-                                    .snapshot = part->primary.sender->id, .index = number, .flags = flags));
+                                    .snapshot = part->leading->sender->id, .index = number, .flags = flags));
     return out->size;
 }
 
@@ -152,15 +153,15 @@ s_stream (storage_t *self, partition_t *part, size_t entries_at, unsigned flags,
     uint32_t size = htobe32 ((uint32_t) (out->size - entries_at));
     out->data[entries_at - sizeof size - 2] = (uint8_t) flags;
     memcpy (out->data + entries_at - sizeof size, &size, sizeof size);
-    part->primary.sender->sent_at = now;
-    port->stream (port->arg, part->primary.learner.id, part->primary.learner.actor, out);
+    part->leading->sender->sent_at = now;
+    port->stream (port->arg, part->copies->learner.id, part->copies->learner.actor, out);
 }
 
 //  False: nothing to send now.
 static bool
 s_send_next (storage_t *self, partition_t *part, uint64_t now)
 {
-    sender_t *sender = part->primary.sender;
+    sender_t *sender = part->leading->sender;
     snapshot_reader_t *reader = &sender->reader;
     bool all_there = sender->acked == sender->chunks_read;
     if (reader->stage == SNAPSHOT_READER_AT_END || (reader->stage == SNAPSHOT_READER_AT_LAST && !all_there)
@@ -175,7 +176,7 @@ s_send_next (storage_t *self, partition_t *part, uint64_t now)
     size_t entries_at = s_begin_chunk (self, part, number, reader->ranges.bits ? 0 : size, &out);
     if (!snapshot_reader_next (reader, self, part, &out, &piece, all_there, now)) {
         if (reader->tired)
-            part->primary.learner.progress_at = now;
+            part->copies->learner.progress_at = now;
         buf_clear (&out);
         return false;
     }
@@ -191,7 +192,7 @@ s_send_next (storage_t *self, partition_t *part, uint64_t now)
 static void
 s_send_again (storage_t *self, partition_t *part, uint64_t number, uint64_t now)
 {
-    sender_t *sender = part->primary.sender;
+    sender_t *sender = part->leading->sender;
     const snapshot_reader_piece_t *piece = &sender->pieces[number % REPLICA_CHUNKS];
     buf_t out = BUF_INIT;
     size_t entries_at = s_begin_chunk (self, part, number, piece->bytes, &out);
@@ -205,7 +206,7 @@ s_send_again (storage_t *self, partition_t *part, uint64_t number, uint64_t now)
 void
 replica_snapshot_send (storage_t *self, partition_t *part, uint64_t now)
 {
-    sender_t *sender = part->primary.sender;
+    sender_t *sender = part->leading->sender;
     if (sender->failed)
         return;
     //  Lost chunks first: the learner accepts nothing after a gap
@@ -233,8 +234,8 @@ static void
 s_probe (storage_t *self, partition_t *part, uint64_t now)
 {
     const storage_port_t *port = &self->cluster.port;
-    const copy_t *learner = &part->primary.learner;
-    sender_t *sender = part->primary.sender;
+    const copy_t *learner = &part->copies->learner;
+    sender_t *sender = part->leading->sender;
     buf_t out = BUF_INIT;
     peer_begin (&out, &(peer_head_t) { self->cluster.view->cluster, self->cluster.self, learner->id });
     peer_encode (&out, PEER_MESSAGE (SNAP_PROBE, .partition = part->id, .epoch = part->epoch,
@@ -252,8 +253,8 @@ s_probe (storage_t *self, partition_t *part, uint64_t now)
 static void
 s_ping (storage_t *self, partition_t *part, uint64_t now)
 {
-    const copy_t *learner = &part->primary.learner;
-    sender_t *sender = part->primary.sender;
+    const copy_t *learner = &part->copies->learner;
+    sender_t *sender = part->leading->sender;
     uint64_t interval = self->config.silence / 2;
     if (s_can_probe (self) && sender->acked < sender->chunks_read && now - learner->last_heard_at >= interval
         && now - sender->pinged_at >= interval
@@ -267,7 +268,7 @@ s_ping (storage_t *self, partition_t *part, uint64_t now)
 static void
 s_check_timeout (storage_t *self, partition_t *part, uint64_t now)
 {
-    sender_t *sender = part->primary.sender;
+    sender_t *sender = part->leading->sender;
     unsigned doubled = sender->tries < S_BACKOFF_MAX ? sender->tries : S_BACKOFF_MAX;
     uint64_t patience = (self->config.resend << doubled) + (sender->on_way >> 16);
     if (sender->chunks_read == sender->acked || sender->again || now - sender->sent_at < patience
@@ -285,8 +286,8 @@ void
 replica_snapshot_gap (storage_t *self, partition_t *part, node_id_t from, const snap_probe_msg_t *gap,
                       uint64_t now)
 {
-    sender_t *sender = part->primary.sender;
-    if (!sender || from != part->primary.learner.id || gap->snapshot != sender->id
+    sender_t *sender = part->leading->sender;
+    if (!sender || from != part->copies->learner.id || gap->snapshot != sender->id
         || part->primary.move.state != MOVE_SNAPSHOT || gap->number <= sender->outdated_probes
         || gap->index <= sender->acked || gap->index > sender->chunks_read)
         return;
@@ -301,7 +302,7 @@ replica_snapshot_gap (storage_t *self, partition_t *part, node_id_t from, const 
 static void
 s_send_begin (storage_t *self, partition_t *part, sender_t *sender, uint64_t now)
 {
-    copy_t *copy = &part->primary.learner;
+    copy_t *copy = &part->copies->learner;
     //  Release 0.1 refuses further fields
     bool more = self->cluster.view->level > 1;
     if (replica_post (self, part, copy->id, copy->actor,
@@ -350,10 +351,10 @@ s_begin (storage_t *self, partition_t *part, uint64_t now)
     sender->id = ++self->replication->snapshots;
     sender->progress_at = now;
     snapshot_reader_begin (&sender->reader, part->sequence, self->config.move_bytes);
-    part->primary.sender = sender;
+    part->leading->sender = sender;
     part->primary.snapshot = &sender->reader;
     part->primary.move.total = snapshot_reader_estimate (self, part);
-    copy_t *copy = &part->primary.learner;
+    copy_t *copy = &part->copies->learner;
     copy->ack = copy->sent = part->sequence;
     copy->part = copy->part_sent = 0;
     copy->progress_at = copy->last_heard_at = now;
@@ -365,21 +366,21 @@ void
 replica_snapshot_begun (storage_t *self, partition_t *part, node_id_t from, const snap_begin_ack_msg_t *ack,
                         uint64_t now)
 {
-    sender_t *sender = part->primary.sender;
-    if (!sender || from != part->primary.learner.id || ack->snapshot != sender->id
+    sender_t *sender = part->leading->sender;
+    if (!sender || from != part->copies->learner.id || ack->snapshot != sender->id
         || part->primary.move.state != MOVE_LEARNER)
         return;
     replica_move (self, part, MOVE_SNAPSHOT, now);
     sender->failed = ack->next && ack->next <= part->log.base; // It cannot go on from there
     if (ack->next) {                                           // It has an earlier copy: the log is enough
-        part->primary.learner.ack = part->primary.learner.sent = ack->next - 1;
+        part->copies->learner.ack = part->copies->learner.sent = ack->next - 1;
         sender->reader.stage = SNAPSHOT_READER_AT_END;
         replica_renew_times (self, part, ack->next, now);
         replica_move (self, part, MOVE_CATCHING_UP, now);
     } else if (ack->ranges)
         sender->failed = !snapshot_reader_compare (&sender->reader, self, part, ack->since, ack->ranges);
     sender->credit = ack->credit;
-    part->primary.learner.progress_at = sender->progress_at = now;
+    part->copies->learner.progress_at = sender->progress_at = now;
     replica_touch (self, part);
     replica_snapshot_send (self, part, now);
 }
@@ -390,11 +391,11 @@ replica_snapshot_postpone (storage_t *self, partition_t *part, bool is_ending, u
 {
     if (part->primary.move.state != MOVE_LEARNER)
         return;
-    part->primary.snapshot_after = is_ending ? 0 : now + self->config.silence;
+    part->leading->snapshot_after = is_ending ? 0 : now + self->config.silence;
     if (!is_ending)
-        replica_snapshot_end (&part->primary);
-    else if (part->primary.sender)
-        s_send_begin (self, part, part->primary.sender, now);
+        replica_snapshot_end (part);
+    else if (part->leading->sender)
+        s_send_begin (self, part, part->leading->sender, now);
 }
 
 //  Updates the bytes in flight; a large entry is freed when all its parts have arrived.
@@ -416,11 +417,11 @@ void
 replica_snapshot_ack (storage_t *self, partition_t *part, node_id_t from, const snap_ack_msg_t *ack,
                       uint64_t now)
 {
-    sender_t *sender = part->primary.sender;
-    if (!sender || from != part->primary.learner.id || ack->snapshot != sender->id
+    sender_t *sender = part->leading->sender;
+    if (!sender || from != part->copies->learner.id || ack->snapshot != sender->id
         || part->primary.move.state != MOVE_SNAPSHOT)
         return;
-    part->primary.learner.last_heard_at = now;
+    part->copies->learner.last_heard_at = now;
     if (ack->status != ZGRID_OK) {
         sender->failed = true;
         return;
@@ -450,25 +451,25 @@ static uint64_t
 s_transit_time (const storage_t *self, const partition_t *part)
 {
     uint64_t others = (s_migrations (self, part) - 1) * s_window (self, part);
-    return (part->primary.sender->on_way + others) / PEER_SLOWEST_LINK;
+    return (part->leading->sender->on_way + others) / PEER_SLOWEST_LINK;
 }
 
 //  Waiting for pace, or for the end of a pause, is not a failure.
 static bool
 s_is_stuck (const storage_t *self, const partition_t *part, uint64_t now)
 {
-    const sender_t *sender = part->primary.sender;
+    const sender_t *sender = part->leading->sender;
     uint64_t silence = 2 * self->config.silence;
     if (part->primary.move.state == MOVE_JOINT) // Writes are waiting for it
-        return now - part->primary.learner.progress_at > self->config.silence;
+        return now - part->copies->learner.progress_at > self->config.silence;
     if (part->primary.move.state == MOVE_LEARNER)
         return now - sender->progress_at > silence;
-    bool answers = now - part->primary.learner.last_heard_at <= silence;
-    if (answers && part->primary.learner.keeps) // With the last chunk its disk has to have all of them
+    bool answers = now - part->copies->learner.last_heard_at <= silence;
+    if (answers && part->copies->learner.keeps) // With the last chunk its disk has to have all of them
         silence += REPLICA_SLOW_DISK;
     if (sender->tries >= S_TRIES)
         return now - sender->progress_at > silence + (answers ? s_transit_time (self, part) : 0);
-    return now - part->primary.learner.progress_at > silence;
+    return now - part->copies->learner.progress_at > silence;
 }
 
 //  Under steady writes, a distant learner is always a round trip behind. It is close enough once it has
@@ -476,8 +477,8 @@ s_is_stuck (const storage_t *self, const partition_t *part, uint64_t now)
 static bool
 s_keeps_pace (const storage_t *self, partition_t *part, uint64_t now)
 {
-    sender_t *sender = part->primary.sender;
-    uint64_t ack = part->primary.learner.ack;
+    sender_t *sender = part->leading->sender;
+    uint64_t ack = part->copies->learner.ack;
     if (ack >= part->commit)
         return true;
     if (ack < sender->goal)
@@ -493,13 +494,14 @@ replica_snapshot_tick (storage_t *self, partition_t *part, uint64_t now)
 {
     //  Entries with small versions are being added, so no piece could be read again
     if (self->cluster.restoring > VIEW_EMPTIED && self->cluster.restoring != VIEW_AWAITS_RESTORE
-        && !part->primary.sender)
+        && !part->leading->sender)
         return;
-    if (!part->primary.sender
-        && (now < part->primary.snapshot_after || !replica_serves (self, part) || !s_begin (self, part, now)))
+    if (!part->leading->sender
+        && (now < part->leading->snapshot_after || !replica_serves (self, part)
+            || !s_begin (self, part, now)))
         return;
-    sender_t *sender = part->primary.sender;
-    copy_t *copy = &part->primary.learner;
+    sender_t *sender = part->leading->sender;
+    copy_t *copy = &part->copies->learner;
     if (part->primary.move.state == MOVE_LEARNER && now - sender->sent_at >= self->config.resend)
         s_send_begin (self, part, sender, now);
     else if (part->primary.move.state == MOVE_SNAPSHOT) {

@@ -7,7 +7,7 @@
 static bool
 s_is_comparable (const partition_t *part)
 {
-    return part->role == ROLE_BACKUP && part->follower.epoch == part->epoch
+    return part->role == ROLE_BACKUP && part->following->epoch == part->epoch
            && replica_is (part, REPLICA_NORMAL)
            && part->commit >= sooner (part->recovery->replayed, part->sequence);
 }
@@ -17,7 +17,7 @@ verifier_send_digest (storage_t *storage, partition_t *part, uint64_t now)
 {
     const verify_state_t *state = verifier_state (storage, part);
     const digest_please_msg_t *request = &state->request;
-    part->follower.digest_at = 0;
+    part->following->digest_at = 0;
     if (request->epoch != part->epoch || !s_is_comparable (part))
         return;
     const slice_t slice = { request->bits, request->index };
@@ -51,7 +51,7 @@ verifier_on_request (storage_t *storage, partition_t *part, const digest_please_
     if (request->scrub && storage->ap)
         ap_scrub_range (storage->ap, (uint32_t) (part - storage->partitions), slice_low (slice),
                         slice_high (slice), now);
-    part->follower.digest_at = request->seq > part->commit ? request->seq : 0;
+    part->following->digest_at = request->seq > part->commit ? request->seq : 0;
     if (HOLDS (verify_position, request->seq == part->commit))
         verifier_send_digest (storage, part, now);
     return true;

@@ -92,7 +92,7 @@ verifier_state (const storage_t *storage, const partition_t *part)
 static inline node_id_t
 verifier_replica (const storage_t *storage, const partition_t *part, unsigned number)
 {
-    return number ? part->primary.others[number - 1].id : storage->cluster.self;
+    return number ? part->copies->others[number - 1].id : storage->cluster.self;
 }
 
 static inline uint64_t

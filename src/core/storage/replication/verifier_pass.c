@@ -13,7 +13,7 @@ verifier_can_compare (const storage_t *storage, const partition_t *part)
     if (part->role != ROLE_PRIMARY || storage->cluster.restoring || !replica_serves (storage, part))
         return false;
     for (unsigned at = 0; at < part->primary.others_count; at++)
-        if (!part->primary.others[at].up || !copy_is_streaming (&part->primary.others[at]))
+        if (!part->copies->others[at].up || !copy_is_streaming (&part->copies->others[at]))
             return false;
     return part->primary.others_count > 0;
 }
@@ -85,7 +85,7 @@ s_send_step (storage_t *storage, uint64_t now)
         return;
     storage->stats->verify_bytes += pass->digests[0].bytes + pass->digests[0].ap.bytes;
     for (unsigned at = 0; at < part->primary.others_count; at++)
-        replica_post (storage, part, part->primary.others[at].id, part->primary.others[at].actor,
+        replica_post (storage, part, part->copies->others[at].id, part->copies->others[at].actor,
                       PEER_MESSAGE (DIGEST_PLEASE, .number = self->number, .seq = part->sequence,
                                     .bits = pass->slice.bits, .index = pass->slice.index,
                                     .delay = verifier_state (storage, part)->delay, .scrub = scrubs));

@@ -104,7 +104,7 @@ verifier_conclude (storage_t *storage, const partition_t *part, verify_outcome_t
         alarms_raise (&storage->alarms, FINDING_REPLICA_REPAIRED, part->id, 0, bytes_str (""), now);
     }
     for (unsigned at = 0; at < part->primary.others_count; at++)
-        replica_post (storage, part, part->primary.others[at].id, part->primary.others[at].actor,
+        replica_post (storage, part, part->copies->others[at].id, part->copies->others[at].actor,
                       PEER_MESSAGE (VERDICT, .outcome = outcome,
                                     .report = equal ? bytes_str ("") : buf_bytes (&state->report)));
 }
@@ -149,7 +149,7 @@ verifier_continue_repair (storage_t *storage, partition_t *part, uint64_t now)
     bool is_right = s_is_trusted (state, storage->cluster.self), has_source = is_right;
     node_id_t wrong = 0;
     for (unsigned at = 0; at < part->primary.others_count; at++) {
-        const copy_t *copy = &part->primary.others[at];
+        const copy_t *copy = &part->copies->others[at];
         if (!s_is_trusted (state, copy->id))
             wrong = copy->id;
         else if (copy->up && copy_is_streaming (copy))

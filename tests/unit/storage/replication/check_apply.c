@@ -300,7 +300,7 @@ TEST (a_learner_keeps_no_tombstones_for_nodes_and_leases_that_are_newer_than_its
     }
     copies_run (&s_copies, 100);
     ck_assert_uint_eq (s_replica (1)->commit, s_replica (0)->commit);
-    ck_assert (!replica_learn_complete (&s_replica (1)->follower));
+    ck_assert (!replica_learn_complete (s_replica (1)));
     ck_assert (!s_replica (1)->follower.by_number); // The first tombstone sets it
     s_copies.room = SIZE_MAX;
     copies_run (&s_copies, 200);
@@ -354,7 +354,7 @@ TEST (a_backup_acknowledges_no_uncommitted_entry_before_it_follows_the_new_epoch
     partition_t *primary = s_replica (0);
     uint64_t commit = primary->commit;
     //  The answer to NEW_EPOCH overtakes that acknowledgement
-    replica_new_epoch_ack (s_copies.storage[0], primary, primary->primary.others, commit, s_copies.now);
+    replica_new_epoch_ack (s_copies.storage[0], primary, primary->copies->others, commit, s_copies.now);
     copies_pump (&s_copies);
     ck_assert_uint_eq (primary->commit, commit);
     copies_close (&s_copies);
@@ -384,7 +384,7 @@ TEST_LOOP (a_backup_that_lacks_an_acknowledged_entry_is_removed_with_or_without_
     s_open (2);
     s_push (10);
     copies_lose (&s_copies);
-    s_replica (0)->primary.others[0].ack = s_replica (0)->sequence;
+    s_replica (0)->copies->others[0].ack = s_replica (0)->sequence;
     if (_i)
         s_push (10);
     copies_run (&s_copies, 19000);
