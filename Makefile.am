@@ -75,8 +75,7 @@ TESTS += $(CHECKS)
 else
 TESTS += tools/check-libraries.sh
 endif
-EXTRA_DIST += tools/named-tests.mk tools/lint-exempt.txt tools/circles.txt tools/layers.txt tools/size-debt.txt tools/promises-0.1.txt tools/promises-0.2.txt \
-    tools/promises-0.3.txt tools/promises-0.4.txt tools/promises-0.5.txt tools/promises-0.6.txt \
+EXTRA_DIST += tools/named-tests.mk tools/lint-exempt.txt tools/circles.txt tools/layers.txt tools/size-debt.txt tools/promises.txt \
     tools/test-groups.mk tools/long-tests.txt tools/run-test.sh tools/list-api.py tools/unit-pairs.txt tools/steps.sh tools/check-install.sh \
     tools/test-defaults.mk tools/lint.sh tools/arm64-root.sh $(FOLDER_READMES) $(DOCUMENTS)
 EXTRA_DIST += $(wildcard $(srcdir)/tools/promise/*.py $(srcdir)/tools/promise/porcupine/*.go) \

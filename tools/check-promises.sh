@@ -1,9 +1,9 @@
 #!/bin/sh
 #  check-promises.sh: everything that an earlier release offered is still there: C functions and types,
 #  statuses, operations, options, settings, statistics, events, HTTP routes, Redis commands, the commands and
-#  flags of the tools, and the public API of the four other clients. promises-VERSION.txt lists what each
-#  release had; additions are allowed. Runs in the build directory.
-#    check-promises.sh --list   prints what this build offers, for the list of a new release
+#  flags of the tools, and the public API of the four other clients. Each line of promises.txt is a promise,
+#  preceded by the first release that made it. Additions are allowed. Runs in the build directory.
+#    check-promises.sh --add RELEASE   appends what this build offers and no earlier release did
 #  SPDX-License-Identifier: MPL-2.0
 srcdir=${srcdir:-.}
 
@@ -62,23 +62,28 @@ if [ ! -x /usr/bin/python3 ]; then
     echo "Python 3 is not installed"
     exit 77
 fi
-if [ "$1" = --list ]; then
-    list | LC_ALL=C sort -u
-    exit
+promises=$srcdir/tools/promises.txt
+if [ ! -f "$promises" ] || [ "$(grep -c . "$promises")" -lt 300 ]; then
+    echo "nothing to look at: $promises"
+    exit 1
 fi
+if [ $# -gt 0 ] && ! echo "$*" | grep -qxE -- '--add [0-9]+\.[0-9]+'; then
+    echo "usage: check-promises.sh [--add MAJOR.MINOR]"
+    exit 2
+fi
+
 found=$(list | LC_ALL=C sort -u)
-failed=0
-for release in 0.1 0.2 0.3 0.4 0.5 0.6; do
-    promised=$srcdir/tools/promises-$release.txt
-    if [ ! -f "$promised" ] || [ "$(grep -c . "$promised")" -lt 300 ]; then
-        echo "nothing to look at: $promised"
-        exit 1
-    fi
-    missing=$(printf '%s\n' "$found" | LC_ALL=C comm -23 "$promised" -)
-    if [ -n "$missing" ]; then
-        echo "release $release had the following, which is now missing or changed:"
-        printf '%s\n' "$missing"
-        failed=1
-    fi
-done
-exit $failed
+missing=$(printf '%s\n' "$found" | awk '
+    NR == FNR { offered[$0]; next }
+    !(substr ($0, length ($1) + 2) in offered)' - "$promises") || exit 1
+if [ -n "$missing" ]; then
+    echo "these are missing or changed, although the release that begins each line offered them:"
+    printf '%s\n' "$missing"
+    exit 1
+fi
+if [ "$1" = --add ]; then
+    added=$(printf '%s\n' "$found" | awk -v release="$2" '
+        NR == FNR { promised[substr ($0, length ($1) + 2)]; next }
+        !($0 in promised) { print release, $0 }' "$promises" -) || exit 1
+    [ -z "$added" ] || printf '%s\n' "$added" >> "$promises"
+fi
