@@ -20,6 +20,7 @@ PYTHON_CLIENT = __init__.py _caches.py _core.py _grid.py _locks.py _near.py _net
     _durations.py _fenced_calls.py _fences.py _forks.py _identity.py _leases.py _batches.py _losers.py \
     _background.py _kept.py _scheduler.py _tables.py _bulk.py _failures.py _turns.py \
     _contents.py _drafts.py _keeper.py _outbox.py _owned.py
+EXTRA_DIST += clients/python/blocking/README.md $(wildcard $(srcdir)/clients/python/blocking/*.py.in)
 PYTHON_CLIENT_TESTS = cachelib cases django features frameworks gevent history kept kill ordering server service settings \
     workers background tables
 EXTRA_DIST += clients/cases.json clients/packages.sh clients/python/README.md clients/python/pyproject.toml \

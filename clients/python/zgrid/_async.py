@@ -2,6 +2,7 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
+#  _blocking.py is generated from this file. After a change, run `tools/check-blocking-client.py --fix`.
 import asyncio
 from functools import cached_property
 from typing import Any, AsyncIterator, Generator, Iterable, MutableMapping, Optional, Tuple, Type
@@ -23,14 +24,15 @@ class Watch:
 
     def __init__(self, state: WatchState) -> None:
         self._state = state
+        # blocking only: complete(state.open())
 
     @property
     def cursor(self) -> str:
         """The position after the last change that was returned. Pass it to Map.watch to resume from there. It also
         advances while nothing changes, so save it when `poll` returns None too."""
-        if self._state.cursor is None:
+        if self._state.cursor is None:  # asyncio only
             raise RuntimeError("the watch is not open yet; use `async with` or `await`")
-        return self._state.cursor
+        return self._state.cursor or ""
 
     @property
     def in_snapshot(self) -> bool:
@@ -54,11 +56,11 @@ class Watch:
             raise StopAsyncIteration
         return change
 
-    def __await__(self) -> Generator[Any, None, "Watch"]:
+    def __await__(self) -> Generator[Any, None, "Watch"]:  # asyncio only
         return self.__aenter__().__await__()
 
     async def __aenter__(self) -> "Watch":
-        await self._state.open()
+        await self._state.open()  # asyncio only
         return self
 
     async def __aexit__(self, *_: Any) -> None:
@@ -71,6 +73,7 @@ class Observer:
 
     def __init__(self, state: ObserverState) -> None:
         self._state = state
+        # blocking only: complete(state.open())
 
     @property
     def error(self) -> Optional[Error]:
@@ -90,7 +93,7 @@ class Observer:
         return self._state.leader
 
     async def __aenter__(self) -> "Observer":
-        await self._state.open()
+        await self._state.open()  # asyncio only
         return self
 
     async def __aexit__(self, *_: Any) -> None:
@@ -148,13 +151,13 @@ class OwnedTable(OwnedBase, MutableMapping[str, Any]):
         """Removes all rows in one small commit, and returns like update. The table keeps its key."""
         return await self._state.wait_stored(self._state.clear())
 
-    def __setitem__(self, field: Key, value: Any) -> None:
+    def __setitem__(self, field: Key, value: Any) -> None:  # asyncio only
         self._state.write([(field, value)])
 
-    def __delitem__(self, field: Key) -> None:
+    def __delitem__(self, field: Key) -> None:  # asyncio only
         self._state.remove(field)
 
-    def popitem(self) -> Tuple[str, Any]:
+    def popitem(self) -> Tuple[str, Any]:  # asyncio only
         return self._state.pop_row()[0]
 
     async def close(self) -> None:

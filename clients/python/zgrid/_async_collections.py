@@ -4,6 +4,7 @@ Each base class has the methods that return the same result inside a transaction
 
 SPDX-License-Identifier: MPL-2.0
 """
+#  _blocking_collections.py is generated from this file. After a change, run `tools/check-blocking-client.py --fix`.
 from typing import Any, AsyncIterator, Callable, Dict, Iterable, Mapping, Optional, Tuple, TypeVar, Union
 
 from ._commands import AsyncRun, Commands, Scored, Values, Word, optional, unchanged

@@ -2,6 +2,7 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
+#  _blocking_transactions.py is generated from this file. After a change, run `tools/check-blocking-client.py --fix`.
 from typing import TYPE_CHECKING, Any, Coroutine, Dict, Generator, Iterable, Optional, Union, overload
 
 from ._async import Job, Queue
@@ -15,10 +16,10 @@ from .codecs import Codec
 if TYPE_CHECKING:
     from .aio import Grid, Map
 
-Done = Coroutine[None, None, None]
+Done = Coroutine[None, None, None]  # asyncio only
 
 
-class _Done(Coroutine[None, None, None]):
+class _Done(Coroutine[None, None, None]):  # asyncio only
     """The result of a call that may be awaited like its neighbors, but takes effect even if it is not. Unlike the result of
     an `async def`, it causes no warning then."""
 
@@ -73,7 +74,8 @@ class TransactionQueue:
 
 class _Collection(CollectionBase, Writes[Done]):
     def __init__(self, attempt: Attempt, plans: Plans, key: Key) -> None:
-        super().__init__(attempt.run_command, plans, key)
+        super().__init__(attempt.run_command, plans, key)  # asyncio only
+        # blocking only: super().__init__(lambda plan: complete(attempt.run_command(plan)), plans, key)
         self._attempt, self._done = attempt, _Done()
 
 
@@ -143,4 +145,5 @@ class TransactionMap:
         return TransactionSortedSet(self._attempt, self._plans, key)
 
     async def delete(self, key: Key) -> None:
+        # blocking only: """Unlike `del`, it does not read the key, and accepts one that does not exist."""
         self._attempt.delete(self._plans, key)

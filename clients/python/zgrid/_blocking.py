@@ -1,3 +1,5 @@
+#  Do not edit. `tools/check-blocking-client.py --fix` generates this file from _async.py
+#  and ../blocking/_blocking.py.in.
 """blocking: the watches, observers, kept entries, tables and queues of the blocking client.
 
 SPDX-License-Identifier: MPL-2.0
@@ -61,7 +63,8 @@ class Watch:
 
 
 class Observer:
-    """An iterator over the leaders of an election, starting with the current one. None means that there is no leader."""
+    """An iterator over the leaders of an election, starting with the current one. None means that there is
+    no leader."""
 
     def __init__(self, state: ObserverState) -> None:
         self._state = state
@@ -141,6 +144,16 @@ class OwnedTable(OwnedBase, MutableMapping[str, Any]):
         """Removes all rows in one small commit, and returns like update. The table keeps its key."""
         return complete(self._state.wait_stored(self._state.clear()))
 
+    def close(self) -> None:
+        """Removes the table with all its rows if it is still this owner's. If the cluster is down, it lapses after its TTL."""
+        complete(self._state.close())
+
+    def __enter__(self) -> "OwnedTable":
+        return self
+
+    def __exit__(self, *_: Any) -> None:
+        self.close()
+
     def __setitem__(self, field: Key, value: Any) -> None:
         self.commit(put=[(field, value)])
 
@@ -151,16 +164,6 @@ class OwnedTable(OwnedBase, MutableMapping[str, Any]):
         row, write = self._state.pop_row()
         complete(self._state.wait_stored(write))
         return row
-
-    def close(self) -> None:
-        """Removes the table with all its rows if it is still this owner's. If the cluster is down, it lapses after its TTL."""
-        complete(self._state.close())
-
-    def __enter__(self) -> "OwnedTable":
-        return self
-
-    def __exit__(self, *_: Any) -> None:
-        self.close()
 
 
 class Table(TableBase):

@@ -1,3 +1,5 @@
+#  Do not edit. `tools/check-blocking-client.py --fix` generates this file from _async_collections.py
+#  and ../blocking/_blocking_collections.py.in.
 """blocking_collections: the hashes, lists, sets and sorted sets of the blocking client.
 
 Each base class has the methods that return the same result inside a transaction.
@@ -7,7 +9,7 @@ SPDX-License-Identifier: MPL-2.0
 from typing import Any, Callable, Dict, Iterable, Iterator, Mapping, Optional, Tuple, TypeVar, Union
 
 from ._commands import Commands, Run, Scored, Values, Word, optional, unchanged
-from ._plans import MISSING, PAGE, Key, Plans, bytes_of, distinct, text_of
+from ._plans import Key, MISSING, PAGE, Plans, bytes_of, distinct, text_of
 
 T = TypeVar("T")
 

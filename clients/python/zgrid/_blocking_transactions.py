@@ -1,22 +1,22 @@
+#  Do not edit. `tools/check-blocking-client.py --fix` generates this file from _async_transactions.py
+#  and ../blocking/_blocking_transactions.py.in.
 """blocking_transactions: the maps, queues and collections that a transaction's function sees in the blocking client.
 
 SPDX-License-Identifier: MPL-2.0
 """
-from typing import TYPE_CHECKING, Any, Dict, Iterable, NoReturn, Optional, TypeVar, Union, overload
+from typing import Any, Dict, Iterable, NoReturn, Optional, TYPE_CHECKING, Union, overload
 
 from ._attempts import Attempt
 from ._blocking import Job, Queue
 from ._blocking_collections import CollectionBase, HashBase, ListBase, SetBase, SortedSetBase
 from ._buffered_writes import HashWrites, ListWrites, SetWrites, SortedSetWrites, Writes
 from ._durations import Duration
-from ._plans import DEFAULT_MAP, MISSING, Key, Plan, Plans
+from ._plans import DEFAULT_MAP, Key, MISSING, Plans
 from ._runtime import complete
 from .codecs import Codec
 
 if TYPE_CHECKING:
     from ._grid import Grid, Map
-
-T = TypeVar("T")
 
 
 class Transaction:
@@ -55,9 +55,7 @@ class TransactionQueue:
 
 class _Collection(CollectionBase, Writes[None]):
     def __init__(self, attempt: Attempt, plans: Plans, key: Key) -> None:
-        def run(plan: Plan[T]) -> T:
-            return complete(attempt.run_command(plan))
-        super().__init__(run, plans, key)
+        super().__init__(lambda plan: complete(attempt.run_command(plan)), plans, key)
         self._attempt, self._done = attempt, None
 
 

@@ -1,3 +1,5 @@
+#  Do not edit. `tools/check-blocking-client.py --fix` generates this file from aio.py
+#  and ../blocking/_grid.py.in.
 """grid: the blocking client.
 
 SPDX-License-Identifier: MPL-2.0
@@ -8,17 +10,16 @@ import socket
 import threading
 import time
 from time import monotonic
-from typing import (Any, Callable, Dict, ItemsView, Iterable, Iterator, Mapping, MutableMapping, Optional, Tuple, Type,
+from typing import (Any, Callable, Coroutine, Dict, ItemsView, Iterable, Iterator, Mapping, MutableMapping, Optional, Tuple, Type,
                     TypeVar, Union, ValuesView, overload)
 
-from . import _plans as P
-from . import errors as E
+from . import _plans as P, errors as E
 from ._attempts import Attempt
 from ._background import ErrorCallback
 from ._blocking import KeptEntry, Observer, OwnedTable, Queue, Table, Watch
-from ._blocking_collections import Hash, List, Set, SortedSet
+from ._blocking_collections import Hash, List as List, Set as Set, SortedSet
 from ._blocking_transactions import Transaction
-from ._bulk import DIRECT_MAX, Bulk, fits_one_slice
+from ._bulk import Bulk, DIRECT_MAX, fits_one_slice
 from ._commands import Run
 from ._commits import Record, commit
 from ._durations import Duration, seconds_of, time_after
@@ -32,11 +33,11 @@ from ._locks import LockState
 from ._near import Near
 from ._network import dial, in_background
 from ._owned import OwnedState
-from ._plans import MISSING, Entry, Key, Plan, Reply
+from ._plans import Entry, Key, MISSING, Plan, Reply
 from ._queues import QueueState
 from ._runtime import NO_FENCE, StateCallback, complete
 from ._settings import File, settings_of
-from ._tables import MAX_BYTES, MAX_ENTRIES, ChangeCallback, CommitCallback, TableState, new_contents
+from ._tables import ChangeCallback, CommitCallback, MAX_BYTES, MAX_ENTRIES, TableState, new_contents
 from ._threads import ThreadRuntime
 from ._topics import AGAIN, Attempts, Failure, Topics
 from ._transactions import transact
@@ -104,9 +105,8 @@ class Grid:
         if a key that it read has changed, so it should have no other effects. If it raises, nothing is written.
         `timeout` limits the whole call, which raises Conflict if conflicts have used it up. With a Fence, it commits only
         while that lock is held. A numeric token applies to every key that is written."""
-        async def run(attempt: Attempt) -> T:
-            result: T = await self._runtime.call(function, Transaction(self, attempt))
-            return result
+        def run(attempt: Attempt) -> Coroutine[Any, Any, T]:
+            return self._runtime.call(function, Transaction(self, attempt))
         return complete(transact(self._runtime, run, timeout, self._runtime.fence(fence)))
 
     def commit(self, *, expect: Iterable[Record] = (), put: Iterable[Record] = (), delete: Iterable[Record] = (),
@@ -167,22 +167,7 @@ def connect(url: Url = None, *, codec: Union[str, Codec, None] = None, timeout: 
     on_state is called with "connected", "disconnected" or "closed" whenever the state changes. It runs in its own thread."""
     grid = Grid(url, codec=codec, timeout=timeout, key=key, ca=ca, cert=cert, cert_key=cert_key, cluster=cluster,
                 on_state=on_state)
-    try:
-        grid._run(P.ping())
-    except BaseException:
-        grid.close()
-        raise
-    return grid
-
-
-class _Items(ItemsView[Any, Any]):
-    def __iter__(self) -> Iterator[Tuple[str, Any]]:
-        return self._mapping.scan()  # type: ignore
-
-
-class _Values(ValuesView[Any]):
-    def __iter__(self) -> Iterator[Any]:
-        return (value for _, value in self._mapping.scan())  # type: ignore
+    return _connected(grid)
 
 
 class Map(MutableMapping[Any, Any]):
@@ -214,9 +199,6 @@ class Map(MutableMapping[Any, Any]):
     def _fenced(self, fence: Fence) -> FencedCalls:
         return FencedCalls(self._grid._runtime, self._plans, self._timeout, fence)
 
-    def __getitem__(self, key: Key) -> Any:
-        return self._get(key, MISSING)
-
     def get(self, key: Key, default: Any = None, *, fence: AnyFence = NO_FENCE) -> Any:
         """With a Fence, the read succeeds only while that lock is held. With a token, earlier holders of the lock can no
         longer write the key. Neither uses the near cache."""
@@ -225,39 +207,9 @@ class Map(MutableMapping[Any, Any]):
         fence = self._fence(fence)
         if self._near is None or fence is not None:
             return self._run(self._plans.get(key, default, fence))
-        return self._get(key, default)
-
-    def _get(self, key: Key, default: Any) -> Any:
-        if self._near is None:
-            return self._run(self._plans.get(key, default))
         self._grid._sockets.glance()
         value = self._plans.copy(key, default, monotonic(), self._near)
         return self._run(self._plans.near_get(key, default)) if value is MISSING else value
-
-    def __setitem__(self, key: Key, value: Any) -> None:
-        self.set(key, value)
-
-    def __delitem__(self, key: Key) -> None:
-        if not self.delete(key):
-            raise KeyError(key)
-
-    def __contains__(self, key: object) -> bool:
-        return isinstance(key, (str, bytes)) and self.exists(key)
-
-    def __iter__(self) -> Iterator[str]:
-        return (key for key, _ in self.scan(values=False))
-
-    def __len__(self) -> int:
-        return self.size()
-
-    def __bool__(self) -> bool:
-        return True
-
-    def items(self) -> ItemsView[Any, Any]:
-        return _Items(self)
-
-    def values(self) -> ValuesView[Any]:
-        return _Values(self)
 
     @overload
     def set(self, key: Key) -> Set: ...
@@ -285,14 +237,11 @@ class Map(MutableMapping[Any, Any]):
         The loader gets the key if it requires an argument."""
         deadline = load_deadline(self._grid._runtime, timeout, self._timeout)
         seconds = deadline.request_timeout()
-        value = (self.with_timeout(seconds) if seconds else self).get(key, P.GONE)
+        this_map = self.with_timeout(seconds) if seconds else self
+        value = this_map.get(key, P.GONE)
         if value is not P.GONE:
             return value
         return complete(load(deadline, self._plans, key, loader, ttl))
-
-    async def _run_async(self, plan: Plan[T]) -> T:
-        """For the logic that is shared with the asyncio client. It blocks instead of suspending."""
-        return self._run(plan)
 
     def get_many(self, keys: Iterable[Key], *, fence: Optional[int] = NO_FENCE) -> Dict[Key, Any]:
         """Those that exist, in one message for each server."""
@@ -301,7 +250,8 @@ class Map(MutableMapping[Any, Any]):
             return complete(Bulk(self._grid._runtime, self._run_async, self._plans).get_many(keys, self._fence(fence)))
         return self._run(self._plans.get_many(keys, self._fence(fence)))
 
-    def set_many(self, values: Mapping[Key, Any], *, ttl: Optional[Duration] = None, fence: Optional[int] = NO_FENCE) -> None:
+    def set_many(self, values: Mapping[Key, Any], *, ttl: Optional[Duration] = None,
+                 fence: Optional[int] = NO_FENCE) -> None:
         """Stores all, each on its own, in one message for each server."""
         if len(values) > DIRECT_MAX:
             complete(Bulk(self._grid._runtime, self._run_async, self._plans).set_many(values, ttl, self._fence(fence)))
@@ -479,6 +429,42 @@ class Map(MutableMapping[Any, Any]):
         """A lock for one key of this map; see Grid.lock."""
         return Lock(self._grid, self.name, key, lease, wait, renew, deadline)
 
+    async def _run_async(self, plan: Plan[T]) -> T:
+        """For the logic that is shared with the asyncio client. It blocks instead of suspending."""
+        return self._run(plan)
+
+    def __getitem__(self, key: Key) -> Any:
+        if self._near is None:
+            return self._run(self._plans.get(key, MISSING))
+        self._grid._sockets.glance()
+        value = self._plans.copy(key, MISSING, monotonic(), self._near)
+        return self._run(self._plans.near_get(key, MISSING)) if value is MISSING else value
+
+    def __setitem__(self, key: Key, value: Any) -> None:
+        self.set(key, value)
+
+    def __delitem__(self, key: Key) -> None:
+        if not self.delete(key):
+            raise KeyError(key)
+
+    def __contains__(self, key: object) -> bool:
+        return isinstance(key, (str, bytes)) and self.exists(key)
+
+    def __iter__(self) -> Iterator[str]:
+        return (key for key, _ in self.scan(values=False))
+
+    def __len__(self) -> int:
+        return self.size()
+
+    def __bool__(self) -> bool:
+        return True
+
+    def items(self) -> ItemsView[Any, Any]:
+        return _Items(self)
+
+    def values(self) -> ValuesView[Any]:
+        return _Values(self)
+
 
 class Lock:
     """with grid.lock("job") as lock: users.set("ann", {}, fence=lock.fence)
@@ -596,14 +582,6 @@ class Election:
 class Subscription:
     """An iterator over (channel, message). It has a connection of its own, for one thread."""
 
-    def __init__(self, grid: Grid, channels: Tuple[Key, ...]) -> None:
-        self._grid, self._topics = grid, Topics(channels)
-        self._sock: Optional[socket.socket] = None
-        self._closed = False
-        self._reconnected: Optional[threading.Event] = None  # While it exists, another thread owns the connection
-        self._failure: Optional[Failure] = None
-        self._connect()
-
     @property
     def lost(self) -> int:
         """How many messages may have been missed. A gap of unknown size, such as a reconnection, counts as one."""
@@ -622,10 +600,47 @@ class Subscription:
                 except BaseException as fault:
                     self._hang_up()
                     self._topics.disconnected()
-                    if isinstance(fault, E.Error) or not isinstance(fault, (OSError, Broken)):
+                    if isinstance(fault, E.Error) or not isinstance(fault, (OSError, Broken, TimeoutError)):
                         raise
                     attempts.failed(endpoint, fault)
             time.sleep(AGAIN)
+
+    def get(self, timeout: Optional[Duration] = None) -> Optional[Tuple[str, Any]]:
+        """The next message, or None after `timeout` seconds. With 0, it returns a message that has already arrived."""
+        end = time_after(timeout)
+        while not self._topics.messages:
+            if self._closed:
+                raise E.Closed("this subscription was closed")
+            left = end - monotonic()
+            if not self._step(min(0.5, left)) and left <= 0:
+                return None
+        channel, data = self._topics.messages.popleft()
+        return channel, decode(self._grid.codec, data)
+
+    def __iter__(self) -> Iterator[Tuple[str, Any]]:
+        while not self._closed:
+            try:
+                message = self.get()
+            except E.Closed:
+                if not self._closed:
+                    raise
+                return
+            if message:
+                yield message
+
+    def __enter__(self) -> "Subscription":
+        return self
+
+    def __exit__(self, *_: Any) -> None:
+        self.close()
+
+    def __init__(self, grid: Grid, channels: Tuple[Key, ...]) -> None:
+        self._grid, self._topics = grid, Topics(channels)
+        self._sock: Optional[socket.socket] = None
+        self._closed = False
+        self._reconnected: Optional[threading.Event] = None  # While it exists, another thread owns the connection
+        self._failure: Optional[Failure] = None
+        self._connect()
 
     def _open(self, endpoint: str, patience: float, attempts: Attempts) -> None:
         host, port = address(endpoint)
@@ -715,39 +730,29 @@ class Subscription:
                 self._reconnect()
             return False
 
-    def get(self, timeout: Optional[Duration] = None) -> Optional[Tuple[str, Any]]:
-        """The next message, or None after `timeout` seconds. With 0, it returns a message that has already arrived."""
-        end = time_after(timeout)
-        while not self._topics.messages:
-            if self._closed:
-                raise E.Closed("this subscription was closed")
-            left = end - monotonic()
-            if not self._step(min(0.5, left)) and left <= 0:
-                return None
-        channel, data = self._topics.messages.popleft()
-        return channel, decode(self._grid.codec, data)
-
     def close(self) -> None:
         """Another thread or a signal handler may call it to end the iteration."""
         self._closed = True
         self._hang_up()
 
+
+class _Items(ItemsView[Any, Any]):
     def __iter__(self) -> Iterator[Tuple[str, Any]]:
-        while not self._closed:
-            try:
-                message = self.get()
-            except E.Closed:
-                if not self._closed:
-                    raise
-                return
-            if message:
-                yield message
+        return self._mapping.scan()  # type: ignore
 
-    def __enter__(self) -> "Subscription":
-        return self
 
-    def __exit__(self, *_: Any) -> None:
-        self.close()
+class _Values(ValuesView[Any]):
+    def __iter__(self) -> Iterator[Any]:
+        return (value for _, value in self._mapping.scan())  # type: ignore
+
+
+def _connected(grid: Grid) -> Grid:
+    try:
+        grid._run(P.ping())
+    except BaseException:
+        grid.close()
+        raise
+    return grid
 
 
 __all__ = ["Election", "Grid", "Lock", "Map", "Subscription", "connect"]

@@ -6,12 +6,13 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
+#  _grid.py is generated from this file. After a change, run `tools/check-blocking-client.py --fix`.
 import asyncio
 import contextlib
 import copy
 from time import monotonic
-from typing import (Any, AsyncIterator, Awaitable, Callable, Dict, Generator, Iterable, Mapping, Optional, Protocol, Tuple,
-                    Type, TypeVar, Union, overload)
+from typing import (Any, AsyncIterator, Awaitable, Callable, Coroutine, Dict, Generator, Iterable, Mapping, Optional,
+                    Protocol, Tuple, Type, TypeVar, Union, overload)
 
 from . import _plans as P
 from . import errors as E
@@ -49,7 +50,7 @@ from .codecs import Codec, codec_of, decode, encode
 T = TypeVar("T")
 
 
-class Run(Protocol):
+class Run(Protocol):  # asyncio only
     async def __call__(self, plan: P.Plan[T]) -> T: ...
 
 
@@ -76,8 +77,8 @@ class Grid:
 
     def lock(self, name: Key, *, lease: Duration = 30.0, wait: Optional[Duration] = None, map: str = "locks",
              renew: bool = False, deadline: Optional[Duration] = None) -> "Lock":
-        """A lock for `async with`. lease: seconds until it is free again if this program fails. wait: seconds, then
-        Locked is raised; None: as long as it takes. With renew, the client renews the lease until the lock is
+        """A lock for `async with`. lease: seconds until it is free again if this program fails. wait: seconds, then Locked
+        is raised; None: as long as it takes. With renew, the client renews the lease until the lock is
         released, and sets `lost` if it cannot. `deadline` limits each acquisition to that many seconds, even if the
         server does not reply."""
         return Lock(self, map, name, lease, wait, renew, deadline)
@@ -109,9 +110,8 @@ class Grid:
         if a key that it read has changed, so it should have no other effects. If it raises, nothing is written.
         `timeout` limits the whole call, which raises Conflict if conflicts have used it up. With a Fence, it commits only
         while that lock is held. A numeric token applies to every key that is written."""
-        async def run(attempt: Attempt) -> T:
-            result: T = await self._runtime.call(function, Transaction(self, attempt))
-            return result
+        def run(attempt: Attempt) -> Coroutine[Any, Any, T]:
+            return self._runtime.call(function, Transaction(self, attempt))
         return await transact(self._runtime, run, timeout, self._runtime.fence(fence))
 
     async def commit(self, *, expect: Iterable[Record] = (), put: Iterable[Record] = (), delete: Iterable[Record] = (),
@@ -160,7 +160,7 @@ class Grid:
         return await self._streams.run(plan)
 
 
-class _Connecting:
+class _Connecting:  # asyncio only
     """What connect returns: for `await` and for `async with`."""
 
     def __init__(self, grid: Grid) -> None:
@@ -188,14 +188,15 @@ def connect(url: Url = None, *, codec: Union[str, Codec, None] = None, timeout: 
             key: File = None, ca: File = None, cert: File = None, cert_key: File = None,
             cluster: Optional[str] = None, on_state: StateCallback = None) -> _Connecting:
     """Connects to zgrid://host,host:port/?codec=json&timeout=5, by default to ZGRID_SERVER or this machine, and with
-    encryption to zgrids://user:password@host/?ca=tls.crt. Raises Unavailable with the reason if no server answers.
+    encryption to zgrids://user:secret@host/?ca=tls.crt. Raises Unavailable with the reason if no server answers.
 
     key is a zgrid key file, ca holds the certificates to trust, and cert and cert_key are a PEM client certificate and
     its private key. cluster is the `cluster.name` that the servers must have. Arguments override the options in the URL.
 
     on_state is called with "connected", "disconnected" or "closed" whenever the state changes. It may be async."""
-    return _Connecting(Grid(url, codec=codec, timeout=timeout, key=key, ca=ca, cert=cert, cert_key=cert_key,
-                            cluster=cluster, on_state=on_state))
+    grid = Grid(url, codec=codec, timeout=timeout, key=key, ca=ca, cert=cert, cert_key=cert_key, cluster=cluster,
+                on_state=on_state)
+    return _Connecting(grid)
 
 
 class Map:
@@ -235,21 +236,22 @@ class Map:
         fence = self._fence(fence)
         if self._near is None or fence is not None:
             return await self._run(self._plans.get(key, default, fence))
+        # blocking only: self._grid._sockets.glance()
         value = self._plans.copy(key, default, monotonic(), self._near)
         return await self._run(self._plans.near_get(key, default)) if value is MISSING else value
 
-    def __aiter__(self) -> AsyncIterator[str]:
+    def __aiter__(self) -> AsyncIterator[str]:  # asyncio only
         return self.keys()
 
-    async def keys(self) -> AsyncIterator[str]:
+    async def keys(self) -> AsyncIterator[str]:  # asyncio only
         async for key, _ in self.scan(values=False):
             yield key
 
-    async def values(self) -> AsyncIterator[Any]:
+    async def values(self) -> AsyncIterator[Any]:  # asyncio only
         async for _, value in self.scan():
             yield value
 
-    def items(self) -> AsyncIterator[Tuple[str, Any]]:
+    def items(self) -> AsyncIterator[Tuple[str, Any]]:  # asyncio only
         return self.scan()
 
     @overload
@@ -278,7 +280,8 @@ class Map:
         The loader gets the key if it requires an argument, and may be async."""
         deadline = load_deadline(self._grid._runtime, timeout, self._timeout)
         seconds = deadline.request_timeout()
-        value = await (self.with_timeout(seconds) if seconds else self).get(key, P.GONE)
+        this_map = self.with_timeout(seconds) if seconds else self
+        value = await this_map.get(key, P.GONE)
         if value is not P.GONE:
             return value
         return await load(deadline, self._plans, key, loader, ttl)
@@ -589,7 +592,7 @@ class Subscription:
     """An asynchronous iterator over (channel, message). It has a connection of its own, for one task. It subscribes
     with `async with`, or when it is first read."""
 
-    def __init__(self, grid: Grid, channels: Tuple[Key, ...]) -> None:
+    def __init__(self, grid: Grid, channels: Tuple[Key, ...]) -> None:  # asyncio only
         self._grid, self._topics = grid, Topics(channels)
         self._reader: Optional[asyncio.StreamReader] = None
         self._writer: Optional[asyncio.StreamWriter] = None
@@ -620,7 +623,7 @@ class Subscription:
                     attempts.failed(endpoint, fault)
             await asyncio.sleep(AGAIN)
 
-    async def _open(self, endpoint: str, patience: float, attempts: Attempts) -> None:
+    async def _open(self, endpoint: str, patience: float, attempts: Attempts) -> None:  # asyncio only
         seconds = min(patience, attempts.left())
         reader, writer = await asyncio.wait_for(self._grid._streams.connect(endpoint, asyncio.open_connection), seconds)
         self._reader, self._writer = reader, writer
@@ -631,7 +634,7 @@ class Subscription:
         while not self._topics.confirmed:
             await self._read(min(0.1, attempts.left()))
 
-    async def _verify(self, endpoint: str, identity: Identity) -> None:
+    async def _verify(self, endpoint: str, identity: Identity) -> None:  # asyncio only
         probe = Probe(identity, self._grid._safety.user)
         reader, writer = await self._grid._streams.connect(endpoint, asyncio.open_connection)
         try:
@@ -641,7 +644,7 @@ class Subscription:
         finally:
             writer.transport.abort()
 
-    async def _connect_in_background(self) -> Optional[Failure]:
+    async def _connect_in_background(self) -> Optional[Failure]:  # asyncio only
         """Runs as a task, so that it neither holds up `get` beyond its timeout nor waits for the next call."""
         try:
             await self._connect()
@@ -649,12 +652,12 @@ class Subscription:
             return Failure(fault)
         return None
 
-    def _hang_up(self) -> None:
+    def _hang_up(self) -> None:  # asyncio only
         if self._writer:
             self._writer.transport.abort()
             self._reader = self._writer = None
 
-    async def _read(self, seconds: float) -> bool:
+    async def _read(self, seconds: float) -> bool:  # asyncio only
         """Returns whether anything has arrived."""
         reader, writer, began = self._reader, self._writer, monotonic()
         if not reader or not writer or self._closed:
@@ -679,7 +682,7 @@ class Subscription:
             writer.write(answer)
         return bool(data)
 
-    async def _step(self, seconds: float) -> bool:
+    async def _step(self, seconds: float) -> bool:  # asyncio only
         """Waits for the connection or for data. Returns whether there was any progress."""
         connecting = self._connecting
         if connecting:
@@ -713,7 +716,7 @@ class Subscription:
         channel, data = self._topics.messages.popleft()
         return channel, decode(self._grid.codec, data)
 
-    async def close(self) -> None:
+    async def close(self) -> None:  # asyncio only
         """Another task may call it to end the iteration."""
         self._closed = True
         if self._connecting:
@@ -732,13 +735,14 @@ class Subscription:
                 yield message
 
     async def __aenter__(self) -> "Subscription":
-        await self._connect()
+        await self._connect()  # asyncio only
         return self
 
     async def __aexit__(self, *_: Any) -> None:
         await self.close()
 
 
-__all__ = ["Election", "Grid", "Hash", "Job", "KeptEntry", "Lock", "Map", "Observer", "OwnedTable", "Queue", "SortedSet",
-           "Subscription", "Table", "Transaction", "TransactionHash", "TransactionList", "TransactionMap", "TransactionQueue",
-           "TransactionSet", "TransactionSortedSet", "Watch", "connect"]
+__all__ = [  # asyncio only
+    "Election", "Grid", "Hash", "Job", "KeptEntry", "Lock", "Map", "Observer", "OwnedTable", "Queue", "SortedSet",
+    "Subscription", "Table", "Transaction", "TransactionHash", "TransactionList", "TransactionMap", "TransactionQueue",
+    "TransactionSet", "TransactionSortedSet", "Watch", "connect"]
