@@ -336,6 +336,7 @@ CORE_TESTS += tests/unit/redis/check_redis_connection
 CORE_TESTS += tests/unit/redis/check_refusals
 CORE_TESTS += tests/unit/redis/check_resp_parser
 CORE_TESTS += tests/unit/redis/check_resp_writer
+CORE_TESTS += tests/unit/redis/check_route
 CORE_TESTS += tests/unit/redis/check_sandbox_time
 CORE_TESTS += tests/unit/redis/check_script_text
 CORE_TESTS += tests/unit/redis/check_sentinel

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "storage/operations/in_place.h"
 #include "redis/connection/acl.h"
+#include "redis/connection/route.h"
 #include "redis/topology/cluster_redirect.h"
 #include "redis/topology/slots.h"
 #include "redis/protocol/confinement.h"
@@ -35,15 +36,18 @@ typedef struct {
     uint8_t pushed_before[S_FILTER_BITS / 8], pushed[S_FILTER_BITS / 8];
 } s_scan_t;
 
-static bool
-s_allows_batches (const redis_connection_t *connection)
+static unsigned
+s_connection_obstacles (const redis_connection_t *connection)
 {
     const gateway_t *gateway = connection->gateway;
     const multi_t *multi = &connection->multi;
-    return !multi->open && !multi->watched_count && !multi->unguarded && connection->authenticated
-           && !connection->is_sentinel && !connection->tracker && !connection->subscriber && !connection->mute
-           && !connection->skip && !gateway_waiting (gateway) && !gateway_is_isolated (gateway)
-           && !gateway_is_paused (gateway);
+    if (multi->open || multi->watched_count || multi->unguarded || !connection->authenticated
+        || connection->is_sentinel || connection->tracker || connection->subscriber || connection->mute
+        || connection->skip)
+        return OBSTACLE_CONNECTION_STATE;
+    if (gateway_waiting (gateway) || gateway_is_isolated (gateway) || gateway_is_paused (gateway))
+        return OBSTACLE_NOT_SERVING;
+    return 0;
 }
 
 //  A blocked client must get a pushed element before a later transaction can remove it.
@@ -220,46 +224,69 @@ static bool
 s_is_worthwhile (const s_scan_t *self)
 {
     const batch_plan_t *plan = &self->plan;
-    const gateway_t *gateway = self->connection->gateway;
-    if (plan->count < 2 || plan->slot == S_NO_SLOT || s_is_better_alone (self))
-        return false;
-    if (plan->flags & BATCH_ONE_SLOT
-        && slots_master (gateway_view (gateway), gateway_config (gateway)->node, plan->partition)
-               != gateway_config (gateway)->node)
+    if (plan->count < 2 || s_is_better_alone (self))
         return false;
     if (self->is_scattered)
         return plan->transactions || plan->scripts > 1 || plan->count >= S_WINDOW;
     return plan->has_waits || self->items[plan->count - 1].end / plan->count <= S_BYTES_MAX / S_WINDOW;
 }
 
-static bool
-s_choose (s_scan_t *self, uint32_t flags)
+//  Returns what a scan without merging has found.
+static unsigned
+s_pipeline_obstacles (const s_scan_t *self)
+{
+    const batch_plan_t *plan = &self->plan;
+    const gateway_t *gateway = self->connection->gateway;
+    node_id_t node = gateway_config (gateway)->node;
+    unsigned obstacles = 0;
+    bool ends_in_transaction = self->is_scattered && self->in_multi;
+    if (!ends_in_transaction || self->items[0].kind != BATCH_MULTI || plan->transactions >= S_MERGED_MIN)
+        obstacles |= OBSTACLE_NOTHING_TO_MERGE;
+    if (gateway_is_full (gateway))
+        obstacles |= OBSTACLE_MEMORY_FULL;
+    if (plan->flags & BATCH_ONE_SLOT)
+        obstacles |= OBSTACLE_CLUSTER_CLIENT;
+    if (plan->slot == S_NO_SLOT)
+        obstacles |= OBSTACLE_NO_KEYS;
+    else if (!s_is_worthwhile (self))
+        obstacles |= OBSTACLE_CHEAPER_ALONE;
+    else if (plan->flags & BATCH_ONE_SLOT
+             && slots_master (gateway_view (gateway), node, plan->partition) != node)
+        obstacles |= OBSTACLE_REDIRECTED;
+    return obstacles;
+}
+
+//  Leaves the commands that take the returned route in the plan.
+static route_t
+s_plan (s_scan_t *self, uint32_t flags)
 {
     s_scan (self, flags, false);
-    bool has_transactions = self->in_multi && self->items[0].kind == BATCH_MULTI;
-    if (self->is_scattered && has_transactions && self->plan.transactions < S_MERGED_MIN
-        && !(flags & BATCH_ONE_SLOT) && !gateway_is_full (self->connection->gateway)) {
-        memset (self->pushed, 0, sizeof self->pushed);
-        s_scan (self, flags, true);
-        if (self->plan.transactions >= S_MERGED_MIN)
-            return true;
-        s_scan (self, flags, false);
-    }
-    return s_is_worthwhile (self);
+    unsigned obstacles = s_pipeline_obstacles (self);
+    route_t route = route_choose (ROUTE_MERGED, obstacles);
+    if (route != ROUTE_MERGED)
+        return route;
+    memset (self->pushed, 0, sizeof self->pushed);
+    s_scan (self, flags, true);
+    if (self->plan.transactions >= S_MERGED_MIN)
+        return route;
+    s_scan (self, flags, false);
+    return route_after (route, obstacles);
 }
 
 redis_batch_t *
 batch_plan (redis_connection_t *connection)
 {
     const gateway_t *gateway = connection->gateway;
-    if (batch_offset (connection) < connection->batching.resume_at || !s_allows_batches (connection))
+    if (batch_offset (connection) < connection->batching.resume_at) // These commands have their route
+        return NULL;
+    if (route_choose (ROUTE_MERGED, s_connection_obstacles (connection)) == ROUTE_QUEUE)
         return NULL;
     s_scan_t scan; // Too large to be zeroed for every pipeline
     bytes_t args[BATCH_ARGS_MAX];
     scan.parsed = (batch_command_t) { .capacity = BATCH_ARGS_MAX, .args = args };
     scan.connection = connection;
     scan.rights = batch_sender_rights (connection);
-    if (!scan.rights)
+    if (route_choose (ROUTE_MERGED, scan.rights ? 0 : OBSTACLE_NO_RUN) == ROUTE_QUEUE)
         return NULL;
     scan.input = batch_input (connection);
     scan.input.size = sooner (
@@ -268,9 +295,11 @@ batch_plan (redis_connection_t *connection)
     scan.may_span = gateway_is_standalone (gateway) && gateway_may_span (gateway);
     scan.items[0].kind = BATCH_PLAIN;
     uint32_t flags = cluster_is_aware (connection) ? BATCH_ONE_SLOT : 0U;
-    bool is_chosen = s_choose (&scan, flags) && order_may_start_batch (connection);
+    route_t route = s_plan (&scan, flags);
+    if (route != ROUTE_QUEUE && !order_may_start_batch (connection))
+        route = route_choose (route, OBSTACLE_WOULD_OVERTAKE);
     size_t size = scan.plan.count * sizeof (batch_item_t);
-    redis_batch_t *self = is_chosen ? mem_alloc (sizeof *self + size) : NULL;
+    redis_batch_t *self = route != ROUTE_QUEUE ? mem_alloc (sizeof *self + size) : NULL;
     if (self) {
         *self = (redis_batch_t) { .plan = scan.plan };
         memcpy (self->items, scan.items, size);

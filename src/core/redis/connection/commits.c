@@ -11,6 +11,7 @@
 #include "connection_impl.h"
 #include "redis/node/gateway_context.h"
 #include "request_impl.h"
+#include "route.h"
 #include "upstream.h"
 
 _Static_assert(GATEWAY_GROUP_MAX <= COMMITTER_GATEWAYS_MAX, "each gateway has a committer");
@@ -110,18 +111,25 @@ s_executed_reply (const caller_t *caller)
     return reply;
 }
 
-//  On a standalone node it may need no steps. False: nothing was done.
+//  This may make a busy storage actor wake the router later, so commits in one partition do not call it.
+static unsigned
+s_node_obstacles (const commits_t *self)
+{
+    const gateway_port_t *port = self->functions;
+    if (!port->exec)
+        return OBSTACLE_NO_BORROWING;
+    //  With one router, the actors' queues are all that orders the pipelines of other connections.
+    bool has_queued_requests = self->config->routers < 2 && port->busy_actors
+                               && port->busy_actors (port->arg);
+    return has_queued_requests || !committer_is_idle (self->committer) ? OBSTACLE_WOULD_OVERTAKE : 0;
+}
+
+//  Returns false if the node has declined, in which case nothing was done.
 static bool
 s_execute (commits_t *self, caller_t *caller, const exec_value_t *value)
 {
-    //  With one router, the actors' queues are all that orders the pipelines of other connections.
-    if (self->config->routers < 2 && self->functions->busy_actors
-        && self->functions->busy_actors (self->functions->arg))
-        return false;
     buf_reset (&self->value);
-    bool is_executed = self->functions->exec && committer_is_idle (self->committer) && !value->takeovers_count
-                       && !value->is_sliced && !value->has_oversize
-                       && value->records_count <= EXEC_RECORDS_SMALL && exec_value_write (value, &self->value)
+    bool is_executed = exec_value_write (value, &self->value)
                        && self->functions->exec (self->functions->arg, buf_bytes (&self->value),
                                                  &caller->reply);
     if (!is_executed || !value->takes_job || s_executed_reply (caller).status != ZGRID_NOMEM)
@@ -215,13 +223,19 @@ commits_send (commits_t *self, redis_request_t *request, const exec_value_t *val
     self->now = now;
     if (!committer_tags (self->committer))
         return false;
-    if (!value->spread && !value->is_sliced)
+    unsigned obstacles = exec_value_obstacles (value);
+    route_t route = route_choose (ROUTE_LARGE_EXEC, obstacles);
+    if (route == ROUTE_LARGE_EXEC)
         return s_send_whole (self, request, value, then, mark);
     caller_t *caller = mem_alloc (sizeof (caller_t));
     if (!caller)
         return false;
     *caller = (caller_t) { .request = request, .then = then, .mark = mark };
-    if (s_execute (self, caller, value))
+    obstacles |= s_node_obstacles (self);
+    route = route_choose (route, obstacles);
+    if (route == ROUTE_DIRECT && !s_execute (self, caller, value))
+        route = route_after (route, obstacles);
+    if (route == ROUTE_DIRECT)
         SLIST_INSERT_HEAD (&self->executed, caller, list);
     else if (!s_submit (self, caller, value)) {
         buf_clear (&caller->reply);

@@ -8,6 +8,7 @@
 #include "protocol/slot.h"
 #include "base/timer_heap.h"
 #include "base/mem.h"
+#include "route.h"
 
 #define S_KEEP (64U << 10)
 
@@ -111,6 +112,16 @@ exec_value_slice (exec_value_t *self, uint64_t value_max)
     buf_discard (&self->records);
     self->records.failed = !sliced;
     return sliced;
+}
+
+unsigned
+exec_value_obstacles (const exec_value_t *self)
+{
+    return (self->spread ? OBSTACLE_SEVERAL_PARTITIONS : 0U)
+           | (self->records_count > EXEC_RECORDS_SMALL ? OBSTACLE_MANY_RECORDS : 0U)
+           | (self->conditions_count > EXEC_RECORDS_SMALL ? OBSTACLE_MANY_CONDITIONS : 0U)
+           | (self->has_oversize ? OBSTACLE_OVERSIZE : 0U) | (self->is_sliced ? OBSTACLE_SLICED : 0U)
+           | (self->takeovers_count ? OBSTACLE_RESERVED : 0U);
 }
 
 bool

@@ -46,6 +46,9 @@ void
 //  Moves the conditions, records and takeovers into slices. Returns false if out of memory.
 bool
     exec_value_slice (exec_value_t *self, uint64_t value_max);
+//  Returns the obstacles (route.h) that its keys and records put in the way of a commit.
+unsigned
+    exec_value_obstacles (const exec_value_t *self);
 //  Appends the encoded value to `out`, without the takeovers. False: out of memory, now or earlier.
 bool
     exec_value_write (const exec_value_t *self, buf_t *out);

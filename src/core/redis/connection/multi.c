@@ -7,6 +7,7 @@
 #include "data/partition/intent.h"
 #include "redis/protocol/resp_writer.h"
 #include "protocol/slot.h"
+#include "route.h"
 
 static const char s_cross[] = "CROSSSLOT Keys in request don't hash to the same slot";
 static const char s_large[] = "ERR a transaction is larger than a value may be";
@@ -120,24 +121,24 @@ multi_end_of_step (queued_t *first)
     return first;
 }
 
-static bool
-s_needs_sandbox (const queued_t *queued, const multi_t *multi)
+static unsigned
+s_command_obstacles (const queued_t *queued, const multi_t *multi)
 {
     const command_t *command = queued->command;
     command_keys_t keys;
     uint32_t slot = 0;
     if (multi->oversize) // Only a sandbox can tell whether those arguments name stored values
-        return true;
-    //  Reads need it too, because the hash may be converted while the transaction is on its way.
+        return OBSTACLE_OVERSIZE;
+    //  This includes reads, because the hash may be converted while the transaction is on its way.
     if (multi->has_old_hashes && command->group == COMMAND_GROUP_HASH)
-        return true;
+        return OBSTACLE_OLD_FORMAT;
     if (command->flags & COMMAND_OLD_BITFIELD)
-        return multi->has_old_bitfield;
+        return multi->has_old_bitfield ? OBSTACLE_OLD_FORMAT : 0;
     if (!(command->flags & COMMAND_TOGETHER)
         || (command->flags & COMMAND_REHEARSED && !multi->has_old_hashes))
-        return command->flags & (COMMAND_REHEARSED | COMMAND_MOVABLEKEYS);
+        return command->flags & (COMMAND_REHEARSED | COMMAND_MOVABLEKEYS) ? OBSTACLE_COMPUTES : 0;
     command_keys (command, queued->args, queued->count, &keys);
-    return !s_take_all (&slot, queued->args, &keys);
+    return s_take_all (&slot, queued->args, &keys) ? 0 : OBSTACLE_COMPUTES;
 }
 
 //  The commands of a step that are affected by its atomic part.
@@ -159,12 +160,13 @@ static s_step_t
 s_survey (queued_t *first, const queued_t *end, bool watches, const multi_t *multi)
 {
     s_step_t step = { .first = watches ? first : NULL };
+    unsigned obstacles = 0;
     bool listed = false;
     for (queued_t *queued = first; queued != end; queued = queued->next) {
         listed = listed || (step.first && queued->command->flags & COMMAND_LISTS_KEYS);
         if (s_is_ordered_message (queued, multi)) {
             step.first = step.first ? step.first : queued;
-            step.sandboxed = true;
+            obstacles |= OBSTACLE_PUBLISHES;
         }
         if (!multi_has_keys (queued->command))
             continue;
@@ -172,12 +174,15 @@ s_survey (queued_t *first, const queued_t *end, bool watches, const multi_t *mul
         //  Only a sandbox can hide the default TTL of a key that has just been stored
         //  (storage/writes/entry_ttl.h).
         if (multi->has_default_ttl && step.last_write && command_sees_ttl (queued->command, queued->count))
-            step.sandboxed = true;
+            obstacles |= OBSTACLE_SEES_DEFAULT_TTL;
+        if (listed && writes)
+            obstacles |= OBSTACLE_LISTS_KEYS;
+        obstacles |= s_command_obstacles (queued, multi);
         step.first = step.first ? step.first : queued;
         step.last = queued;
         step.last_write = writes ? queued : step.last_write;
-        step.sandboxed = step.sandboxed || s_needs_sandbox (queued, multi) || (listed && writes);
     }
+    step.sandboxed = route_choose (ROUTE_RECORDS, obstacles) != ROUTE_RECORDS;
     return step;
 }
 

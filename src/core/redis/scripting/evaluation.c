@@ -21,6 +21,7 @@
 #include "redis/gateway/gateway.h"
 #include "redis/connection/request_impl.h"
 #include "redis/connection/multi.h"
+#include "redis/connection/route.h"
 #include "redis/protocol/script_text.h"
 
 #define S_FETCH_MAX (1U << 20) // Larger values are read between two runs, after memory has been claimed
@@ -570,19 +571,37 @@ s_script_hash (const evaluation_t *self)
     return hash_bytes (bytes_str (self->job.steps[0].id));
 }
 
-//  Commands that only read stay here, where they can use local memory and long results.
+//  True if the script has recently needed an undeclared key of another partition.
 static bool
-s_suits_primary (const evaluation_t *self)
+s_is_known_to_span (const evaluation_t *self)
 {
     const gateway_t *gateway = self->attempt.request->gateway;
-    if (self->attempt.failure != ZGRID_OK || !job_offer_is_possible (self->attempt.request, &self->job)
-        || s_is_large (self) || s_is_runaway (self))
-        return false;
+    const scripting_t *scripting = gateway_parts (gateway)->scripting;
     uint64_t hash = s_script_hash (self);
-    return (self->then || self->job.scripts || job_offer_may_write (&self->job))
-           && (gateway_parts (gateway)->scripting->spanning[hash % S_SPANNING].hash != hash
-               || gateway_now (gateway)
-                      >= gateway_parts (gateway)->scripting->spanning[hash % S_SPANNING].until);
+    return scripting->spanning[hash % S_SPANNING].hash == hash
+           && gateway_now (gateway) < scripting->spanning[hash % S_SPANNING].until;
+}
+
+//  Returns the first obstacle, or 0.
+static unsigned
+s_obstacles (const evaluation_t *self)
+{
+    if (self->attempt.failure != ZGRID_OK)
+        return OBSTACLE_FAILED;
+    unsigned obstacles = job_offer_obstacles (self->attempt.request, &self->job);
+    if (obstacles)
+        return obstacles;
+    if (s_is_large (self) || s_is_runaway (self))
+        return OBSTACLE_LONG_RUNNING;
+    if (!self->then && !self->job.scripts && !job_offer_may_write (&self->job))
+        return OBSTACLE_ONLY_READS;
+    return s_is_known_to_span (self) ? OBSTACLE_OUT_OF_REACH : 0;
+}
+
+static route_t
+s_route (const evaluation_t *self)
+{
+    return route_choose (ROUTE_IN_PLACE, s_obstacles (self));
 }
 
 static bool
@@ -601,7 +620,7 @@ static bool
 s_is_related (const evaluation_t *self, const evaluation_t *other)
 {
     const read_set_t *keys = &other->attempt.keys;
-    if (keys->count > 1 && !s_suits_primary (other)) // It would need its own commit across partitions
+    if (keys->count > 1 && s_route (other) == ROUTE_SANDBOX) // It would need its own commit across partitions
         return true;
     for (uint32_t at = 0; at < keys->count; at++)
         if (read_set_find (&self->attempt.keys, keys->keys[at].database, buf_bytes (&keys->keys[at].name)))
@@ -646,11 +665,17 @@ s_separate (optimistic_t *attempt, optimistic_t *follower)
 //  ------------------------------------------------------------------------------------------------
 //  Running at the primary
 
-//  Scripts whose first keys share a hash tag tend to share undeclared keys too, so they take turns.
+static job_offer_fn s_offer_ended;
+
 static void
-s_run_here (evaluation_t *self)
+s_take_route (evaluation_t *self, route_t route)
 {
     const read_set_t *keys = &self->attempt.keys;
+    if (route == ROUTE_IN_PLACE) {
+        job_offer_start (&self->offer, self->attempt.request, &self->job, s_offer_ended);
+        return;
+    }
+    //  Scripts whose first keys share a hash tag tend to share undeclared keys too, so they take turns.
     optimistic_start (&self->attempt,
                       keys->count ? slot_of_key (buf_bytes (&keys->keys[0].name)) + 1 : OPTIMISTIC_NO_QUEUE);
 }
@@ -677,13 +702,13 @@ s_offer_ended (redis_request_t *request, const reply_t *outcome)
     evaluation_t *self = s_of (request);
     bool is_final = outcome->status == ZGRID_OK || outcome->status == ZGRID_MAYBE
                     || outcome->status == ZGRID_TIMEOUT;
-    if (outcome->status == ZGRID_MISMATCH) {
+    if (outcome->status == ZGRID_MISMATCH)
         s_note_decline (self, outcome->value.integer);
-        s_run_here (self);
-    } else if (is_final || job_offer_may_write (&self->job))
+    else if (is_final || job_offer_may_write (&self->job)) {
         s_finish (&self->attempt, outcome);
-    else
-        s_run_here (self);
+        return;
+    }
+    s_take_route (self, route_after (ROUTE_IN_PLACE, 0));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -892,10 +917,8 @@ evaluation_start (evaluation_t *self)
         self->attempt.bytes_max = gateway_config (request->gateway)->value_max;
     if (why)
         s_fail (self, why);
-    else if (s_suits_primary (self))
-        job_offer_start (&self->offer, self->attempt.request, &self->job, s_offer_ended);
     else
-        s_run_here (self);
+        s_take_route (self, s_route (self));
 }
 
 void
@@ -913,7 +936,7 @@ evaluation_run (redis_request_t *request, const evaluation_script_t *script)
         return;
     if (script_texts_is_confined (gateway_texts (request->gateway), script->id))
         optimistic_confine (&self->attempt);
-    request->order.runs_in_place = s_suits_primary (self);
+    request->order.runs_in_place = s_route (self) == ROUTE_IN_PLACE;
     optimistic_chain (&self->attempt);
 }
 

@@ -8,6 +8,7 @@
 #include "redis/connection/connection_impl.h"
 #include "redis/node/gateway_context.h"
 #include "redis/connection/request_impl.h"
+#include "redis/connection/route.h"
 #include "redis/protocol/confinement.h"
 #include "redis/tracking/tracking.h"
 #include "storage/operations/in_place.h"
@@ -40,27 +41,31 @@ s_partition (const gateway_t *gateway, const read_key_t *key)
     return slot_partition (slot_of_key (buf_bytes (&key->name)), gateway_config (gateway)->partitions);
 }
 
-//  NOLOOP needs the version of each key that a script has written, which only a sandbox reports.
-bool
-job_offer_is_possible (const redis_request_t *request, const script_job_t *job)
+unsigned
+job_offer_obstacles (const redis_request_t *request, const script_job_t *job)
 {
     const redis_connection_t *connection = request->connection;
     const gateway_t *gateway = request->gateway;
     const read_set_t *keys = job->sandbox.keys;
-    if (keys->count == 0 || job->count == 0 || !batch_sender_rights (connection)
-        || (connection->tracker && tracker_options (connection->tracker)->noloop))
-        return false;
+    if (keys->count == 0 || job->count == 0)
+        return OBSTACLE_NO_KEYS;
+    if (!batch_sender_rights (connection))
+        return OBSTACLE_NO_RUN;
+    if (connection->tracker && tracker_options (connection->tracker)->noloop)
+        return OBSTACLE_NOLOOP;
     bool takes_any_key = gateway_config (gateway)->partitions == 1 || keys->count == 1
                          || (gateway_is_standalone (gateway) && gateway_may_span (gateway));
     uint32_t partition = takes_any_key ? 0 : s_partition (gateway, keys->keys);
-    for (const read_key_t *key = keys->keys; key < keys->keys + keys->count; key++)
-        if (key->database != connection->database
-            || (!takes_any_key && s_partition (gateway, key) != partition))
-            return false;
+    for (const read_key_t *key = keys->keys; key < keys->keys + keys->count; key++) {
+        if (key->database != connection->database)
+            return OBSTACLE_SEVERAL_DATABASES;
+        if (!takes_any_key && s_partition (gateway, key) != partition)
+            return OBSTACLE_OUT_OF_REACH;
+    }
     for (const script_step_t *step = job->steps; step < job->steps + job->count; step++)
         if (step->database != connection->database)
-            return false;
-    return true;
+            return OBSTACLE_SEVERAL_DATABASES;
+    return 0;
 }
 
 //  A script is named by its ID, so that its text travels only if the primary asks for it.

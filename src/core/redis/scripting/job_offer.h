@@ -20,9 +20,9 @@ struct job_offer {
     size_t commands_size;
 };
 
-//  True if the job's declared keys and its connection allow it to run in place.
-bool
-job_offer_is_possible (const redis_request_t *request, const script_job_t *job);
+//  Returns the first obstacle (route.h) among the job's declared keys and its connection, or 0.
+unsigned
+job_offer_obstacles (const redis_request_t *request, const script_job_t *job);
 //  True unless all of the job's steps are known to be read-only.
 bool
 job_offer_may_write (const script_job_t *job);

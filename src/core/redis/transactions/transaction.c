@@ -14,6 +14,7 @@
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_parts.h"
 #include "redis/connection/request_impl.h"
+#include "redis/connection/route.h"
 #include "protocol/status.h"
 
 //  A record, and the command that needs its reply.
@@ -190,9 +191,9 @@ transaction_send (redis_request_t *request, const exec_value_t *value, redis_rep
     gateway_t *gateway = request->gateway;
     grid_request_t record = { .op = OP_EXEC, .has_key = true };
     buf_t *encoded = request_scratch (request);
-    bool large = value->records_count > EXEC_RECORDS_SMALL || value->conditions_count > EXEC_RECORDS_SMALL;
-    bool plain = !value->spread && !large && !value->takeovers_count && !value->is_sliced
-                 && !value->has_oversize;
+    unsigned obstacles = exec_value_obstacles (value);
+    bool large = obstacles & (OBSTACLE_MANY_RECORDS | OBSTACLE_MANY_CONDITIONS);
+    bool plain = route_choose (ROUTE_EXEC, obstacles) == ROUTE_EXEC;
     //  It must fit into one message, and preparing an intent sends the conditions twice
     if (large && !value->is_sliced && !value->has_oversize
         && value->records.size + 2 * value->conditions.size > gateway_config (gateway)->value_max)
