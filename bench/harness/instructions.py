@@ -63,6 +63,9 @@ LIST = 'RPUSH list {value}', 2000
 SCORES = 'ZADD scores {number} member:{index}', ELEMENTS
 COUNTERS = 'INCR counter:{key}; HSET hash:{key} owner nobody count 1 status new', KEYS
 SCATTERED_SET = Workload ('SET', 'SET string:{index} {value}', (0, 0), 'SET string:{index} {value}', ELEMENTS)
+#  Nobody writes the watched key, so the transaction never fails.
+WATCHED_MULTI = Workload ('WATCH and MULTI', 'WATCH guard; MULTI; SET first:{index} {value}; SET second:{index} {value}; EXEC',
+                          (0, 0), 'SET first:{index} {value}; SET second:{index} {value}', KEYS)
 WORKLOADS = [
     Workload ('GET', 'GET string:{key}', (0.6, 0.6), *STRINGS),
     Workload ('SET', 'SET string:{key} {value}', (0.8, 0.6), *STRINGS),
@@ -234,13 +237,13 @@ def instructions (bench: Bench) -> list [Line]:
 
 
 def scattered (bench: Bench) -> list [Line]:
-    """Pipelines of SET whose keys are in many partitions."""
+    """Pipelines of SET, and transactions, whose keys are in many partitions."""
     @bench.once_per_round
-    def count (replicated: bool, layout: Layout) -> float:
+    def count (replicated: bool, layout: Layout, workload: Workload = SCATTERED_SET) -> float:
         try:
-            return Deployment (bench, True, replicated, layout).measure (SCATTERED_SET)
+            return Deployment (bench, True, replicated, layout).measure (workload)
         except OSError as error:
-            raise processes.Failed (f'SET: {error}')
+            raise processes.Failed (f'{workload.name}: {error}')
         finally:
             processes.kill_all ()
 
@@ -249,4 +252,7 @@ def scattered (bench: Bench) -> list [Line]:
                     partial (count, True, layout), target=14000) for layout in (shallow, deep)),
             Line ('Instructions for SET: standalone, 3 routers and 4 storage actors, 50 x 64', INSTRUCTIONS,
                   partial (count, False, deep._replace (routers=3, actors=4)),
-                  {'1 router and 2 storage actors': partial (count, False, deep)}, 1.1)]
+                  {'1 router and 2 storage actors': partial (count, False, deep)}, 1.1),
+            *(Line (f'Instructions for {WATCHED_MULTI.name} across partitions: {label}', INSTRUCTIONS,
+                    partial (count, replicated, shallow._replace (depth=1), WATCHED_MULTI))
+              for label, replicated in (('standalone', False), ('through one of 3 members', True)))]
