@@ -140,6 +140,12 @@ zgrid_client_destroy (zgrid_client_t **self_p);
 ZGRID_EXPORT const char *
 zgrid_client_error (const zgrid_client_t *self);
 
+//  If this thread's last failed zgrid_client_new has timed out because a server was still starting, returns
+//  that server's endpoint, and otherwise NULL. Sets *awaits_quorum, unless it is NULL, to whether the server
+//  was waiting for a quorum. The result is valid until the thread creates another client.
+ZGRID_EXPORT const char *
+zgrid_client_starting_server (bool *awaits_quorum);
+
 //  Sets the timeout for later calls that do not specify one (0: 5,000), and returns the previous one.
 //  This gives a deadline to calls that take no options.
 ZGRID_EXPORT uint32_t

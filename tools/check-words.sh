@@ -33,6 +33,16 @@ refuse "a DRAFT interface, absent from Debian's libraries" "$list" \
     'C?ZMQ_BUILD_DRAFT_API' 'ZMQ_(SERVER|CLIENT|RADIO|DISH|GATHER|SCATTER|DGRAM|PEER|CHANNEL)\>' \
     'ZMQ_(ROUTER_NOTIFY|HELLO_MSG|DISCONNECT_MSG|RECONNECT_STOP)' 'zmq_(poller|timers)_' \
     'zsock_new_(server|client|radio|dish|gather|scatter|dgram)' 'z(args|proc|timerset|trie)_new|zhttp_'
+#  Importers have to read the errors of other products.
+product=$(find src -name '*.[ch]' ! -path 'src/cmd/transfer/*' ! -path 'src/core/storage/limits/*')
+compare='\<(strstr|strcasestr|memmem|strn?(case)?cmp|bytes_(is|equal|has_prefix|strip_prefix)) \('
+compare="$compare&?(bytes_str \()?"
+member='[a-z_]+(\.|->)'
+refuse "do not act on the text of an error: add a reason to refusal.def, or use an enum" "$product" \
+    "$compare($member)*(why|fault|reason)(\.data)?\)?, ([\"A-Z]|bytes_str|[a-z_.]+size)" \
+    "$compare($member)+error\>" '\<(strstr|strcasestr|memmem) \([^"]*"[^"]*([a-z] [a-z]|limits\.)'
+refuse "this would raise no alarm: use call_refuse_no_memory" "$product" \
+    '_refuse \(call, ZGRID_NOMEM, "out of memory"'
 refuse "unfinished" "$list" '\<(TODO|FIXME|XXX)\>'
 refuse "a test waits for a condition, not for time" "$tests" \
     '\<(usleep|sleep|nanosleep|clock_nanosleep|zclock_sleep|zmq_sleep) *\('

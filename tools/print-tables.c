@@ -234,6 +234,18 @@ s_statuses (void)
     }
 }
 
+static void
+s_refusals (void)
+{
+    printf ("| Number | Name | Status | Meaning |\n|---:|---|---|---|\n");
+#define REFUSAL(name, number, status, text, meaning) \
+    printf ("| %d | %s | %s | %s |\n", number, #name, #status, meaning);
+#define OLDER_REFUSAL(...)
+#include "protocol/refusal.def"
+#undef REFUSAL
+#undef OLDER_REFUSAL
+}
+
 //  The first of some words.
 static void
 s_first_word (const char *words)
@@ -664,6 +676,7 @@ static const struct {
     { "options", s_public_options },
     { "internaloptions", s_internal_options },
     { "statuses", s_statuses },
+    { "refusals", s_refusals },
     { "settings", s_settings },
     { "statistics", s_statistics },
     { "sheets", s_sheets },

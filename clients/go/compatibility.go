@@ -19,6 +19,11 @@ func explainOldServer(err error, options []pair) error {
 	return err
 }
 
+// rejectsKeepIfFree recognizes release 0.6, which knows KEEP but not its option nx, and says so only in its message.
+func rejectsKeepIfFree(failure *Error) bool {
+	return failure.Status == StatusMalformed && strings.Contains(failure.Detail, "option nx")
+}
+
 // hasRelease05 reports whether the cluster was last seen at the format level of release 0.5 or later. That may be out of
 // date, so it is no reason to refuse a call.
 func (g *Grid) hasRelease05() bool {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -190,8 +189,7 @@ func (k *keeper) check(r *request) error {
 	if !ok {
 		return err
 	}
-	// Release 0.6 knows KEEP, but not its option nx.
-	if failure.Status == StatusMalformed && k.ifFree && strings.Contains(failure.Detail, "option nx") {
+	if k.ifFree && rejectsKeepIfFree(failure) {
 		failure.Status = StatusBadOp
 	}
 	switch {

@@ -319,6 +319,13 @@ zgrid_client_error (const zgrid_client_t *self)
     return self ? self->error : s_why_not ? s_why_not : "";
 }
 
+const char *
+zgrid_client_starting_server (bool *awaits_quorum)
+{
+    bool ignored;
+    return hello_starting_server (s_why_not, awaits_quorum ? awaits_quorum : &ignored);
+}
+
 uint32_t
 zgrid_client_set_timeout (zgrid_client_t *self, uint32_t timeout_ms)
 {

@@ -8,7 +8,8 @@ libzgrid_client_inner_la_SOURCES = $(CLIENT_SOURCES) src/node/status.c \
     src/core/base/text/text_lines.c src/core/base/timer_heap.c \
     src/core/base/text/url.c src/core/protocol/cache.c src/core/protocol/command_name.c \
     src/core/protocol/message.c src/core/protocol/topic.c src/core/protocol/security/keys.c src/core/protocol/zmtp/curve.c \
-    src/core/protocol/queue_keys.c src/core/protocol/slot.c src/core/protocol/wire_reply.c src/core/protocol/wire_request.c \
+    src/core/protocol/queue_keys.c src/core/protocol/refusal.c \
+    src/core/protocol/slot.c src/core/protocol/wire_reply.c src/core/protocol/wire_request.c \
     src/core/protocol/zmtp/zmtp.c src/core/protocol/zmtp/zmtp_conn.c \
     src/host/connect.c src/host/context.c src/host/czmq_actor.c src/host/dialer.c src/host/files.c src/host/keepalive.c \
     src/host/security/key_pair.c src/host/local_socket.c src/host/security/poly1305.c src/host/resolver.c src/host/security/secret_file.c \

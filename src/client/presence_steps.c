@@ -326,9 +326,6 @@ s_handle_write (presence_steps_t *self, const zgrid_client_t *client, const zgri
                 uint64_t now)
 {
     int status = entry->status;
-    //  Release 0.6 rejects a write with a condition that it does not support.
-    if (self->if_free && status == ZGRID_MALFORMED && entry->error && strstr (entry->error, "option nx"))
-        status = ZGRID_BADOP;
     self->has_failed = false;
     if (status == ZGRID_OK) {
         s_handle_stored (self, entry);

@@ -81,7 +81,7 @@ libzgrid_core_la_SOURCES += \
     src/core/protocol/cache.c src/core/protocol/command_name.c src/core/protocol/event_heartbeat.c \
     src/core/protocol/origin.c \
     src/core/protocol/message.c src/core/protocol/op_options.c src/core/protocol/queue_keys.c src/core/protocol/slot.c \
-    src/core/protocol/topic.c src/core/protocol/wire_reply.c src/core/protocol/wire_request.c \
+    src/core/protocol/refusal.c src/core/protocol/topic.c src/core/protocol/wire_reply.c src/core/protocol/wire_request.c \
     src/core/protocol/security/audit.c src/core/protocol/security/decoy_hash.c src/core/protocol/security/keys.c \
     src/core/protocol/security/password_queue.c src/core/protocol/security/permission.c src/core/protocol/security/users.c \
     src/core/protocol/zmtp/curve.c src/core/protocol/zmtp/first_line.c src/core/protocol/zmtp/proxy_route.c \

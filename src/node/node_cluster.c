@@ -332,7 +332,7 @@ node_await_cluster (zgrid_node_t *self)
         }
         if (state == CLUSTER_REFUSED) {
             char *why = actor_command (self->beacon, "WHY");
-            node_note_rejection (self, why);
+            node_note_rejection (self);
             if (!self->disk.view)
                 self->found_partitions = atomic_load (&self->status.partitions);
             node_fail (self, "the cluster rejected this node: %s", why ? why : "");

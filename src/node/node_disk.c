@@ -175,9 +175,9 @@ node_correct_load_time (zgrid_node_t *self)
 //  Every start raises the directory's start number, so without the mark it would soon look current. An
 //  adopted copy needs none, because its number stays behind.
 void
-node_note_rejection (zgrid_node_t *self, const char *why)
+node_note_rejection (zgrid_node_t *self)
 {
-    if (why && strcmp (why, START_NUMBER_OUTDATED) == 0 && !self->disk.vote.adopted
+    if (atomic_load (&self->status.is_outdated) && !self->disk.vote.adopted
         && !folder_write (&self->disk.folder, S_OUTDATED, bytes_of (NULL, 0)))
         log_line (self->log, LEVEL_ERROR, "cannot mark storage.path as outdated; do not start from it again",
                   "reason", strerror (errno), NULL);

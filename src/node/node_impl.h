@@ -444,7 +444,7 @@ bool
 node_keep_vote (void *arg, const cluster_vote_t *vote);
 //  Marks the data directory if the cluster has rejected it as an older copy. Accepts NULL.
 void
-node_note_rejection (zgrid_node_t *self, const char *why);
+node_note_rejection (zgrid_node_t *self);
 
 //  ------------------------------------------------------------------------------------------------
 //  node_cluster.c

@@ -30,6 +30,7 @@ tests_unit_base_text_check_url_LDADD = $(UNIT_LIBS) $(JANSSON_LIBS)
 CORE_TESTS += tests/unit/protocol/check_cache
 CORE_TESTS += tests/unit/protocol/check_event_heartbeat
 CORE_TESTS += tests/unit/protocol/check_message
+CORE_TESTS += tests/unit/protocol/check_refusal
 CORE_TESTS += tests/unit/protocol/check_slot
 tests_unit_protocol_check_slot_CPPFLAGS = $(UNIT_CPPFLAGS) $(JANSSON_CFLAGS)
 tests_unit_protocol_check_slot_LDADD = $(UNIT_LIBS) $(JANSSON_LIBS)

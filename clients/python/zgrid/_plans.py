@@ -112,6 +112,11 @@ def _needs_0_4(request: Request) -> bool:
     return request.status == E.BADOP or (request.status == E.MALFORMED and "required option" in text)
 
 
+def rejects_keep_if_free(error: E.Error) -> bool:
+    """Recognizes release 0.6, which knows KEEP but not its option nx, and says so only in its message."""
+    return error.status == E.MALFORMED and "option nx" in str(error)
+
+
 def failure(request: Request) -> E.Error:
     record = request.record
     what = " ".join([record[0]] + [repr(text_of(one) if isinstance(one, bytes) else one)

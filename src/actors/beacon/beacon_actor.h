@@ -94,6 +94,7 @@ typedef struct {
 typedef struct {
     _Atomic int state; // cluster_state_t
     _Atomic uint32_t partitions; // See cluster_refused_partitions
+    _Atomic bool is_outdated;    // See cluster_is_outdated
     _Atomic bool serving; // UP in a view that all actors of the node have, with a valid lease
     _Atomic bool stuck; // The watchdog has found a stuck thread
     _Atomic uint32_t others; // Number of other members that are UP

@@ -310,5 +310,6 @@ beacon_export_status (beacon_t *self)
     atomic_store (&self->status->left_at, self->leave.at);
     atomic_store (&self->status->refused, peer_links_stats (self->links)->refused);
     atomic_store (&self->status->partitions, cluster_refused_partitions (self->cluster));
+    atomic_store (&self->status->is_outdated, cluster_is_outdated (self->cluster));
     atomic_store (&self->status->state, (int) cluster_state (self->cluster));
 }

@@ -582,7 +582,7 @@ s_shake_hands (zmtp_server_t *self, conn_t *conn)
     bool open = conn->zmtp.peer.state == ZMTP_OPEN;
     if (fault) {
         ++*(self->config.curve ? &self->counters->handshakes_refused : &self->counters->foreign);
-        bool is_mistake = !self->config.denials && strcmp (fault, ZMTP_WRONG_SOCKET) == 0;
+        bool is_mistake = !self->config.denials && conn->zmtp.peer.failure == ZMTP_FAILURE_SOCKET_TYPE;
         denial_log_handshake (is_mistake ? self->config.mistakes : self->config.denials, "ZeroMQ", fault,
                               conn->base.entry.address, self->base.now);
         s_refuse (self, conn);

@@ -1,6 +1,7 @@
 //  router_reply: sends replies to clients, and writes the refusals of the router itself.
 //  SPDX-License-Identifier: MPL-2.0
 #include "router_impl.h"
+#include "protocol/refusal.h"
 
 void
 router_reply (router_t *self, bytes_t route, const bytes_t *envelope, size_t envelope_count,
@@ -54,9 +55,11 @@ void
 router_too_early (const router_t *self, group_t *group, uint64_t id)
 {
     char text[WAIT_TEXT_MAX] = "this member is waiting for a cluster";
-    if (self->waiting)
-        wait_reason_text (self->waiting, text);
-    meta_t meta = { .given = META_error | META_retry, .error = bytes_str (text), .retry = 100 };
+    bool awaits_quorum = self->waiting && wait_reason_text (self->waiting, text) == FINDING_WAITING_QUORUM;
+    meta_t meta = refusal_meta (ZGRID_TRYAGAIN, awaits_quorum ? REFUSAL_AWAITS_QUORUM : REFUSAL_STARTING,
+                                text);
+    meta.given |= META_retry;
+    meta.retry = 100;
     wire_reply (forward_replies (group), id, ZGRID_TRYAGAIN, value_nil (), 0, &meta);
     forward_answered (group, 1);
 }

@@ -488,6 +488,9 @@ client_settle (zgrid_client_t *self);
 //  its endpoint (the caller frees it). Returns as zgrid_client_new; with ZGRID_DENIED *why is the reason.
 int
 hello_find (zgrid_client_t *self, const char *endpoints, char **endpoint, const char **why);
+//  Implements zgrid_client_starting_server for the `why` of this thread's last hello_find.
+const char *
+hello_starting_server (const char *why, bool *awaits_quorum);
 
 //  ------------------------------------------------------------------------------------------------
 //  connection.c

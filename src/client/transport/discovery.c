@@ -1,6 +1,7 @@
 //  discovery: finds a server that answers, its limits, the routes, and another router when needed.
 //  SPDX-License-Identifier: MPL-2.0
 #include "client_impl.h"
+#include "protocol/refusal.h"
 
 #define S_ENDPOINTS_MAX 64
 #define S_REPLY_MAX 65536 // Bytes of a HELLO reply
@@ -20,14 +21,28 @@ typedef struct {
 
 //  What a starting server is waiting for, from this thread's last hello_find; empty if none has said so.
 static _Thread_local char s_waiting[1024];
+static _Thread_local char s_waiting_endpoint[256];
+static _Thread_local refusal_t s_waiting_reason;
 
 static void
 s_note_waiting (const connection_t *connection, const reply_t *reply)
 {
     meta_t meta;
-    if (reply->status == ZGRID_TRYAGAIN && meta_decode (reply->meta, &meta) && meta.given & META_error)
-        snprintf (s_waiting, sizeof s_waiting, "%.255s: %.*s", connection->endpoint,
-                  (int) (meta.error.size < 700 ? meta.error.size : 700), (const char *) meta.error.data);
+    if (reply->status != ZGRID_TRYAGAIN || !meta_decode (reply->meta, &meta) || !(meta.given & META_error))
+        return;
+    s_waiting_reason = refusal_from_meta (reply->status, &meta);
+    snprintf (s_waiting_endpoint, sizeof s_waiting_endpoint, "%s", connection->endpoint);
+    snprintf (s_waiting, sizeof s_waiting, "%.255s: %.*s", connection->endpoint,
+              (int) (meta.error.size < 700 ? meta.error.size : 700), (const char *) meta.error.data);
+}
+
+const char *
+hello_starting_server (const char *why, bool *awaits_quorum)
+{
+    bool is_about_server = why == s_waiting;
+    *awaits_quorum = is_about_server && s_waiting_reason == REFUSAL_AWAITS_QUORUM;
+    return *awaits_quorum || (is_about_server && s_waiting_reason == REFUSAL_STARTING) ? s_waiting_endpoint
+                                                                                       : NULL;
 }
 
 void

@@ -4,6 +4,7 @@
 #include "client_impl.h"
 
 #include "base/tsan_annotate.h"
+#include "protocol/refusal.h"
 
 #define S_REAL_SIZE 9 // Bytes of an encoded float 64
 #define S_NEEDS_RELEASE_5                                                                                    \
@@ -51,14 +52,19 @@ s_read_real (answer_t *answer, double real)
     answer->copied = true;
 }
 
-//  Recognizes how release 0.3 rejects JOBS, and the requests that request_encode marks for release 0.4.
-static bool
-s_is_too_old (unsigned op, int status, const meta_t *meta)
+//  Older servers reject some newer requests as malformed. Callers get BADOP for all that need an upgrade.
+static void
+s_report_old_server (answer_t *answer, unsigned op)
 {
-    static const char text[] = "required option delay";
-    return (op == OP_JOBS && status == ZGRID_BADOP)
-           || (status == ZGRID_MALFORMED && (meta->given & META_error)
-               && memmem (meta->error.data, meta->error.size, text, sizeof text - 1));
+    zgrid_entry_t *entry = &answer->entry;
+    refusal_t reason = refusal_from_meta ((unsigned) entry->status, &answer->meta);
+    if (reason == REFUSAL_NO_KEEP_NX_IN_0_6)
+        entry->status = ZGRID_BADOP;
+    else if (reason == REFUSAL_NO_DELAY_IN_0_3 || (op == OP_JOBS && entry->status == ZGRID_BADOP)) {
+        entry->status = ZGRID_BADOP;
+        answer->meta.given |= META_error;
+        answer->meta.error = bytes_str ("this request needs release 0.4 or later; upgrade the servers");
+    }
 }
 
 static void
@@ -80,11 +86,8 @@ s_fill_meta (answer_t *answer, unsigned op, const reply_t *reply)
         answer->meta.given |= META_error;
         answer->meta.error = answer->meta.reason;
     }
-    if (s_is_too_old (op, entry->status, &answer->meta)) {
-        entry->status = ZGRID_BADOP;
-        answer->meta.given |= META_error;
-        answer->meta.error = bytes_str ("this request needs release 0.4 or later; upgrade the servers");
-    }
+    if (entry->status == ZGRID_MALFORMED || entry->status == ZGRID_BADOP)
+        s_report_old_server (answer, op);
 }
 
 //  The record was sent twice, and the first reply was too large to be recorded.

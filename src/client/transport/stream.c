@@ -374,7 +374,7 @@ s_send_queued (stream_t *self)
 static const char *
 s_denial_of (const stream_t *self, const char *fault)
 {
-    if (strcmp (fault, ZMTP_WANTS_KEY) == 0 || strcmp (fault, ZMTP_REFUSED_KEY) == 0)
+    if (self->conn.peer.failure == ZMTP_FAILURE_KEY)
         return fault;
     return self->conn.peer.sealed && self->conn.peer.state == ZMTP_MECHANISM ? STREAM_NO_SERVER_KEY : NULL;
 }

@@ -465,8 +465,8 @@ s_allows_collections (const tool_t *tool, const restore_plan_t *plan, const s_co
         return tool_reject (
             tool, "the backup needs format level 4; run `zgrid upgrade finish`. Nothing was restored");
     if (cluster_number (plan->cluster, "level") < COLLECTION_LEVEL)
-        return tool_reject (tool,
-                            "the backup has collections, and " COLLECTION_TOO_EARLY ". Nothing was restored");
+        return tool_reject (tool, "the backup has collections, and %s. Nothing was restored",
+                            refusal_text (REFUSAL_NEEDS_COLLECTIONS));
     return strcmp (cluster_text (plan->settings, "mode"), "ap") != 0
            || tool_reject (tool,
                            "map %s has collections in the backup, but is now an AP map, which cannot hold "

@@ -254,7 +254,7 @@ s_connect_and_run (tool_t *tool, const tool_command_t *command)
                             "authentication required: pass your key file with --key, or set ZGRID_KEY");
     //  The library may know the cause: a server that is still starting, or a name that does not resolve
     const char *cause = zgrid_client_error (NULL);
-    if (status == ZGRID_TIMEOUT && command->while_starting && strstr (cause, ": this member is "))
+    if (status == ZGRID_TIMEOUT && command->while_starting && zgrid_client_starting_server (NULL))
         return command->while_starting (tool, cause);
     if (status != ZGRID_OK && strcmp (cause, zgrid_status_text (status)) != 0)
         return tool_report (tool, status, cause);

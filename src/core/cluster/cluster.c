@@ -145,6 +145,12 @@ cluster_why (const cluster_t *self)
     return self->why;
 }
 
+bool
+cluster_is_outdated (const cluster_t *self)
+{
+    return self->is_outdated;
+}
+
 node_id_t
 cluster_coordinator (const cluster_t *self)
 {

@@ -254,6 +254,9 @@ cluster_state_t
 //  Why it was refused; "" otherwise.
 const char *
     cluster_why (const cluster_t *self);
+//  True if it was refused because its data directory is an older copy.
+bool
+    cluster_is_outdated (const cluster_t *self);
 //  The cluster's number of partitions if this node was refused for having another; otherwise 0.
 uint32_t
     cluster_refused_partitions (const cluster_t *self);

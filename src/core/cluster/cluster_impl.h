@@ -398,6 +398,7 @@ struct cluster {
     uint64_t cluster; // 0: knows none
     cluster_state_t state;
     char why[CLUSTER_TEXT_MAX];
+    bool is_outdated;
     uint32_t refused_partitions; // See cluster_refused_partitions
     uint64_t random;
     uint64_t now, ticked_at;

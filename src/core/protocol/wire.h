@@ -258,6 +258,7 @@ typedef struct {
 //  The contents of meta; all fields are optional.
 typedef struct {
     uint32_t given;    // META_… bits
+    uint8_t refusal;   // The reason of an error; read it through refusal.h
     bytes_t error;     // Error message
     int64_t ttl;       // Milliseconds left; -1: no TTL
     uint64_t cursor;   // SCAN: position of the next page, 0: at the end
@@ -290,7 +291,8 @@ enum {
     META_attempts = 1u << 13,
     META_reason = 1u << 14,
     META_clock = 1u << 16,
-    META_claimed = 1u << 15, // LOCKED: another transaction has claimed a key (storage/gate/claims.h)
+    META_refusal = 1u << 17,
+    META_claimed = 1u << 15, // Accompanies REFUSAL_CLAIMED, for routers of release 0.6
     META_park = 1u << 12 // TRYAGAIN: the request may be repeated at once with the option `park`
 };
 

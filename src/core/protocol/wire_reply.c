@@ -20,15 +20,26 @@ s_times (msgpack_packer *packer, const meta_t *meta)
     }
 }
 
+static void
+s_error (msgpack_packer *packer, const meta_t *meta)
+{
+    if (meta->given & META_error) {
+        wire_pack_str (packer, "error");
+        wire_pack_text (packer, meta->error);
+    }
+    if (meta->given & META_refusal) {
+        wire_pack_str (packer, "refusal");
+        msgpack_pack_uint8 (packer, meta->refusal);
+    }
+}
+
 //  Appends the meta map.
 static void
 s_meta (msgpack_packer *packer, buf_t *out, const meta_t *meta)
 {
     msgpack_pack_map (packer, (size_t) __builtin_popcount (meta->given));
-    if (meta->given & META_error) {
-        wire_pack_str (packer, "error");
-        wire_pack_text (packer, meta->error);
-    }
+    if (meta->given & (META_error | META_refusal))
+        s_error (packer, meta);
     if (meta->given & META_ttl) {
         wire_pack_str (packer, "ttl");
         msgpack_pack_int64 (packer, meta->ttl);
@@ -326,6 +337,18 @@ wire_next_reply (mp_reader_t *reader, reply_t *reply)
     return WIRE_RECORD;
 }
 
+//  A number that is too large for this release stands for no particular reason.
+static bool
+s_read_refusal (mp_reader_t *reader, meta_t *meta)
+{
+    uint64_t number;
+    if (!mp_uint (reader, &number))
+        return false;
+    meta->given |= META_refusal;
+    meta->refusal = number <= UINT8_MAX ? (uint8_t) number : 0;
+    return true;
+}
+
 //  Decodes one pair of the meta map.
 static bool
 s_pair (mp_reader_t *reader, meta_t *meta, bytes_t name)
@@ -395,7 +418,7 @@ s_pair (mp_reader_t *reader, meta_t *meta, bytes_t name)
         meta->given |= read && token.integer ? flag : 0;
         return read;
     }
-    return mp_skip (reader);
+    return bytes_is (name, "refusal") ? s_read_refusal (reader, meta) : mp_skip (reader);
 }
 
 void

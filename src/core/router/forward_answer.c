@@ -34,7 +34,8 @@ s_expire (forward_t *self, forward_record_t *record, uint64_t now)
     //  A gateway would retry after BUSY, when later records have already gone ahead.
     bool is_busy = last == ZGRID_BUSY
                    && !(record->kind == RECORD_ORDINARY && !record->group->client->route_size);
-    record_fail (self, record, last == ZGRID_UNAVAILABLE || is_busy ? last : ZGRID_TIMEOUT, text, now);
+    record_refuse (self, record, last == ZGRID_UNAVAILABLE || is_busy ? last : ZGRID_TIMEOUT,
+                   record->last_reason, text, now);
 }
 
 void
@@ -53,19 +54,20 @@ record_unavailable (forward_t *self, forward_record_t *record, bool hopeless, ui
     if (record->last_status != ZGRID_UNAVAILABLE) {
         mem_free (record->why);
         record->why = NULL;
+        record->last_reason = REFUSAL_NONE;
     }
     record->last_status = ZGRID_UNAVAILABLE;
     if (!record->refused_since)
         record->refused_since = now;
     bool certain = !record->write || record->unknown == 0;
     //  A watch retries its own polls, and must learn the reason before its client gives up.
-    bool reports_disk = record->op == OP_POLL && status_unavailable_cause (record->why) == UNAVAILABLE_DISK;
+    bool reports_disk = record->op == OP_POLL && record->last_reason == REFUSAL_DISK;
     if (certain && (hopeless || reports_disk || now - record->refused_since >= self->config.patience)) {
-        record_fail (self, record, ZGRID_UNAVAILABLE,
-                     hopeless      ? "no replica of the partition is available"
-                     : record->why ? record->why
-                                   : "no member is serving the partition",
-                     now);
+        record_refuse (self, record, ZGRID_UNAVAILABLE, hopeless ? REFUSAL_NONE : record->last_reason,
+                       hopeless      ? "no replica of the partition is available"
+                       : record->why ? record->why
+                                     : "no member is serving the partition",
+                       now);
         return;
     }
     record_delay (self, record, now + RETRY_MOST_MS / 2);
@@ -84,7 +86,7 @@ record_moved (forward_t *self, forward_record_t *record, uint32_t target, uint64
         meta.owner = bytes_str (owner);
     }
     if (record->sum && record->sum->scan)
-        record->sum->note_failure (record->sum->scan, record->partition, ZGRID_UNAVAILABLE,
+        record->sum->note_failure (record->sum->scan, record->partition, ZGRID_UNAVAILABLE, REFUSAL_NONE,
                                    "the partition has moved");
     else if (record->sum)
         sum_answer (record->sum, record->partition, NULL);
@@ -128,10 +130,14 @@ static void
 s_finish (forward_t *self, forward_record_t *record, const reply_t *reply, bytes_t raw, uint64_t now)
 {
     if (record->done) {
-        char why[WIRE_ERROR_MAX];
-        wire_reply_text (reply, why);
+        char why[WIRE_ERROR_MAX] = "";
+        refusal_t reason = REFUSAL_NONE;
+        if (reply->status != ZGRID_OK) {
+            wire_reply_text (reply, why);
+            reason = refusal_of (reply);
+        }
         bytes_t value = reply->value.kind == VALUE_BYTES ? reply->value.bytes : bytes_of (NULL, 0);
-        record->done (self, record->owner, reply->status, value, why, now);
+        record->done (self, record->owner, reply->status, value, reason, why, now);
     } else if (record->sum && record->sum->scan)
         scan_answer (self, record, reply, now);
     else if (record->sum)
@@ -204,13 +210,14 @@ s_moved (forward_t *self, forward_record_t *record, const meta_t *meta, uint64_t
     record_delay (self, record, now + s_backoff (record));
 }
 
-//  Stores the text of a refusal, for the error at the deadline.
+//  Stores the reason and the text of a refusal, for the error at the deadline.
 static void
 s_note (forward_record_t *record, const reply_t *reply, const meta_t *meta)
 {
     bytes_t why = meta->given & META_error ? meta->error : bytes_of (NULL, 0);
     why.size = why.size < WHY_MAX ? why.size : WHY_MAX;
-    record->last_status = reply->status;
+    record->last_status = (uint16_t) reply->status;
+    record->last_reason = (uint16_t) refusal_from_meta (reply->status, meta);
     if (record->why && bytes_equal (bytes_str (record->why), why))
         return;
     mem_free (record->why);
@@ -327,7 +334,7 @@ s_answer (forward_t *self, forward_record_t *record, const reply_t *reply, bytes
         s_expired_session (self, record, now);
     else if (record->session_owner == SESSION_OWNER_ROUTER && status == ZGRID_STALE_REQUEST)
         record_fail (self, record, ZGRID_MAYBE, "the primary no longer has the result of this request", now);
-    else if (record->write && status == ZGRID_MAYBE && !intent_ended_below_min_sync (reply)) {
+    else if (record->write && status == ZGRID_MAYBE && !refusal_is (reply, REFUSAL_ENDED_BELOW_MIN_SYNC)) {
         //  Repeating it with the same ID returns the result.
         if (record->state != RECORD_DUE)
             record_delay (self, record, now + s_backoff (record));

@@ -260,10 +260,16 @@ group_reply_raw (forward_t *self, group_t *group, uint64_t id, bytes_t record, b
 }
 
 void
+group_reply_refusal (group_t *group, uint64_t id, unsigned status, refusal_t reason, const char *text)
+{
+    refusal_reply (&group->replies, id, status, reason, text);
+    group->said++;
+}
+
+void
 group_reply_error (group_t *group, uint64_t id, unsigned status, const char *text)
 {
-    wire_reply_error (&group->replies, id, status, text);
-    group->said++;
+    group_reply_refusal (group, id, status, REFUSAL_NONE, text);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -285,7 +291,7 @@ s_sum_reply (fanout_t *sum)
         meta.ignored = buf_bytes (&sum->ignored);
     }
     if (sum->status)
-        wire_reply_error (out, sum->id, sum->status, sum->why[0] ? sum->why : NULL);
+        refusal_reply (out, sum->id, sum->status, sum->reason, sum->why[0] ? sum->why : NULL);
     else if (missed.failed || sum->missed.failed)
         wire_reply_error (out, sum->id, ZGRID_NOMEM, "out of memory");
     else
@@ -304,8 +310,10 @@ sum_answer (fanout_t *sum, uint32_t partition, const reply_t *reply)
         for (; partition < sum->partitions; partition += sum->stride, sum->missed_count++)
             wire_add_uint (&sum->missed, partition);
     } else if (reply->status != ZGRID_OK) {
-        if (!sum->status)
+        if (!sum->status) {
+            sum->reason = refusal_of (reply);
             wire_reply_text (reply, sum->why);
+        }
         sum->status = sum->status ? sum->status : reply->status;
     } else if (reply->value.kind == VALUE_INT)
         sum->total += (uint64_t) reply->value.integer;

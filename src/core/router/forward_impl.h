@@ -12,6 +12,7 @@
 #include "history_sweep.h"
 #include "data/locks/lock.h"
 #include "data/entries/slab.h"
+#include "protocol/refusal.h"
 #include "protocol/status.h"
 #include "protocol/wire_impl.h"
 
@@ -83,7 +84,8 @@ typedef struct scan_fill scan_fill_t;
 typedef struct {
     //  Set if the records fill a page of SCAN instead, with the function for one that ends without a reply.
     scan_fill_t *scan;
-    void (*note_failure) (scan_fill_t *, uint32_t partition, unsigned status, const char *text);
+    void (*note_failure) (scan_fill_t *, uint32_t partition, unsigned status, refusal_t reason,
+                          const char *text);
     group_t *group;
     uint64_t id;
     uint32_t pending;
@@ -93,6 +95,7 @@ typedef struct {
     buf_t ignored; // meta.ignored
     uint64_t total;
     unsigned status;          // The first error that is not temporary
+    refusal_t reason;         // Its reason
     char why[WIRE_ERROR_MAX]; // Its text
 } fanout_t;
 
@@ -198,8 +201,8 @@ typedef enum {
 typedef enum { SESSION_OWNER_NONE, SESSION_OWNER_CLIENT, SESSION_OWNER_ROUTER } record_session_owner_t;
 
 //  Receives the outcome of a record that the router has sent for itself. It must not add or end records.
-typedef void (record_done_fn) (forward_t *self, void *owner, unsigned status, bytes_t value, const char *why,
-                               uint64_t now);
+typedef void (record_done_fn) (forward_t *self, void *owner, unsigned status, bytes_t value, refusal_t reason,
+                               const char *why, uint64_t now);
 
 //  Says that such a record has passed its deadline, but stays in flight because of a transfer.
 typedef void (record_late_fn) (void *owner, uint64_t now);
@@ -274,7 +277,8 @@ struct forward_record {
     bool again;            // It was refused, or has no reply, so later records wait for it
 
     uint8_t session[SESSION_SIZE];
-    unsigned last_status; // Of the last refusal
+    uint16_t last_status; // Of the last refusal
+    uint16_t last_reason; // Its refusal_t
     char *why;            // Its text; NULL: none
     uint8_t elements;     // After the id: op, map, key, value
     uint8_t origin_size;  // The part of pairs_size that the router has added
@@ -555,6 +559,8 @@ group_reply_raw (forward_t *self, group_t *group, uint64_t id, bytes_t record, b
 void
 group_reply_error (group_t *group, uint64_t id, unsigned status, const char *text);
 void
+group_reply_refusal (group_t *group, uint64_t id, unsigned status, refusal_t reason, const char *text);
+void
 groups_turn (forward_t *self, uint64_t now);
 //  reply: NULL if the partition is missing. The last one completes the sum.
 void
@@ -633,6 +639,10 @@ record_check_slow (const forward_t *self, const forward_record_t *record, unsign
 //  Replies to a record without its owner, and removes it.
 void
 record_fail (forward_t *self, forward_record_t *record, unsigned status, const char *text, uint64_t now);
+//  The same with the reason that a primary has given.
+void
+record_refuse (forward_t *self, forward_record_t *record, unsigned status, refusal_t reason, const char *text,
+               uint64_t now);
 //  Returns the unanswered write that precedes a record in its run, or NULL.
 const forward_record_t *
 record_predecessor (const forward_record_t *record);

@@ -705,11 +705,11 @@ s_may_announce (const forward_record_t *record)
 //  error. A later write must then not succeed alone when the partition returns.
 //  They end through their timers, because the caller may be walking through a list of them.
 static void
-s_cancel_dependents (forward_t *self, const forward_record_t *failed, unsigned status, const char *text,
-                     uint64_t now)
+s_cancel_dependents (forward_t *self, const forward_record_t *failed, unsigned status, refusal_t reason,
+                     const char *text, uint64_t now)
 {
     bool cancels = (status == ZGRID_TIMEOUT || status == ZGRID_MAYBE) && !LEFT_OUT (order_cancels);
-    bool is_down = status_unavailable_cause (text) == UNAVAILABLE_PARTITION;
+    bool is_down = reason != REFUSAL_DISK && reason != REFUSAL_MIN_SYNC;
     for (forward_record_t *later = TAILQ_NEXT (failed, in_order); later;
          later = TAILQ_NEXT (later, in_order)) {
         if (!later->is_pipelined || !(later->state == RECORD_WAITING || later->key == failed->key))
@@ -722,7 +722,8 @@ s_cancel_dependents (forward_t *self, const forward_record_t *failed, unsigned s
         if (is_refused) {
             mem_free (later->why);
             later->why = text ? mem_text (text) : NULL;
-            later->last_status = status;
+            later->last_status = (uint16_t) status;
+            later->last_reason = (uint16_t) reason;
         }
         if (cancels || is_refused) {
             later->is_pipelined = false; // It need not cancel the same records again
@@ -734,23 +735,30 @@ s_cancel_dependents (forward_t *self, const forward_record_t *failed, unsigned s
 }
 
 void
-record_fail (forward_t *self, forward_record_t *record, unsigned status, const char *text, uint64_t now)
+record_refuse (forward_t *self, forward_record_t *record, unsigned status, refusal_t reason, const char *text,
+               uint64_t now)
 {
     if (record->is_pipelined) {
-        s_cancel_dependents (self, record, status, text, now);
+        s_cancel_dependents (self, record, status, reason, text, now);
         //  Until the gateway knows of the failure, it would start commands that must be cancelled.
         record->group->is_urgent = true;
     }
     if (record->done)
-        record->done (self, record->owner, status, bytes_of (NULL, 0), text, now);
+        record->done (self, record->owner, status, bytes_of (NULL, 0), reason, text, now);
     else if (record->sum && record->sum->scan)
-        record->sum->note_failure (record->sum->scan, record->partition, status, text);
+        record->sum->note_failure (record->sum->scan, record->partition, status, reason, text);
     else if (record->sum)
         sum_answer (record->sum, record->partition, NULL);
     else
-        group_reply_error (record->group, record->client_id, status, text);
+        group_reply_refusal (record->group, record->client_id, status, reason, text);
     record_check_slow (self, record, status, now);
     record_end (self, record, now);
+}
+
+void
+record_fail (forward_t *self, forward_record_t *record, unsigned status, const char *text, uint64_t now)
+{
+    record_refuse (self, record, status, REFUSAL_NONE, text, now);
 }
 
 void

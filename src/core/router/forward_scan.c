@@ -369,10 +369,10 @@ scan_answer (forward_t *router, const forward_record_t *record, const reply_t *r
 
 //  A failure can occur during a walk through the records, so it must not add any.
 static void
-s_note_failure (scan_fill_t *self, uint32_t partition, unsigned status, const char *text)
+s_note_failure (scan_fill_t *self, uint32_t partition, unsigned status, refusal_t reason, const char *text)
 {
     if (self->is_dense && partition == self->first) {
-        group_reply_error (self->sum.group, self->sum.id, status, text);
+        group_reply_refusal (self->sum.group, self->sum.id, status, reason, text);
         self->is_refused = true;
     }
     if (--self->sum.pending)

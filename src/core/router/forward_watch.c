@@ -159,11 +159,18 @@ s_end_request (forward_t *self, watcher_t *watcher, bool keeps, uint64_t now)
 }
 
 static void
-s_reply_error (forward_t *self, watcher_t *watcher, unsigned status, const char *why, uint64_t now)
+s_refuse (forward_t *self, watcher_t *watcher, unsigned status, refusal_t reason, const char *why,
+          uint64_t now)
 {
     self->stats.expired_cursors += status == ZGRID_CURSOR_EXPIRED;
-    wire_reply_error (&watcher->group->replies, watcher->id, status, why && *why ? why : NULL);
+    refusal_reply (&watcher->group->replies, watcher->id, status, reason, why && *why ? why : NULL);
     s_end_request (self, watcher, false, now);
+}
+
+static void
+s_reply_error (forward_t *self, watcher_t *watcher, unsigned status, const char *why, uint64_t now)
+{
+    s_refuse (self, watcher, status, REFUSAL_NONE, why, now);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -581,7 +588,7 @@ s_reply_timeout (forward_t *self, watcher_t *watcher, uint64_t now)
 {
     const watch_reader_t *polling = watch_source_reader (&watcher->source);
     if (polling->failure)
-        s_reply_error (self, watcher, polling->failure, polling->why, now);
+        s_refuse (self, watcher, polling->failure, polling->reason, polling->why, now);
     else if (watcher->commits.gate && polling->round.last.unfinished.size)
         s_reply_error (self, watcher, ZGRID_TIMEOUT,
                        "timed out waiting for a transaction on the watched keys to finish", now);
@@ -594,7 +601,7 @@ static bool
 s_lacks_disk_to_open (const watch_reader_t *reader)
 {
     return reader->phase == WATCH_OPENING && reader->failure == ZGRID_UNAVAILABLE
-           && status_unavailable_cause (reader->why) == UNAVAILABLE_DISK;
+           && reader->reason == REFUSAL_DISK;
 }
 
 //  An error would discard the changes that are arriving, and the next request would fetch them again.
@@ -618,7 +625,7 @@ s_advance (forward_t *self, watcher_t *watcher, s_reply_t *reply, uint64_t now)
     bool is_immediate = s_is_immediate (watcher);
     s_share (self, watcher, is_immediate, now);
     if (reader->is_fatal) {
-        s_reply_error (self, watcher, reader->failure, reader->why, now);
+        s_refuse (self, watcher, reader->failure, reader->reason, reader->why, now);
         return;
     }
     if (watcher->confirm_by != UINT64_MAX && watch_source_summary (source).checked)

@@ -17,10 +17,12 @@ s_stop (history_sweep_t *sweep, uint64_t due_at)
 
 //  A record_done_fn. A list may have been incomplete, so a source is asked again as long as histories end.
 static void
-s_poll_done (forward_t *self, void *owner, unsigned status, bytes_t names, const char *why, uint64_t now)
+s_poll_done (forward_t *self, void *owner, unsigned status, bytes_t names, refusal_t reason, const char *why,
+             uint64_t now)
 {
     history_sweep_t *sweep = owner;
     (void) self;
+    (void) reason;
     (void) why;
     sweep->record = NULL;
     buf_reset (&sweep->names);

@@ -94,10 +94,11 @@ s_answer (void *arg, committer_caller_t caller, const reply_t *outcome)
         wire_reply_error (&self->reply, caller.number, ZGRID_MAYBE, NULL);
     else if (outcome->status != ZGRID_OK) {
         wire_reply_text (outcome, why);
-        wire_reply_error (&self->reply, caller.number, outcome->status, why[0] ? why : NULL);
+        refusal_reply (&self->reply, caller.number, outcome->status, refusal_of (outcome),
+                       why[0] ? why : NULL);
     } else if (s_are_replies_too_long (self, outcome->value.bytes))
-        wire_reply_error (&self->reply, caller.number, ZGRID_TOOBIG,
-                          "the replies together are longer than limits.value_max; read fewer keys");
+        refusal_reply (&self->reply, caller.number, ZGRID_TOOBIG, REFUSAL_VALUE_MAX,
+                       "the replies together are longer than limits.value_max; read fewer keys");
     else {
         //  Conditions alone yield an empty array, which takes one byte.
         value_t value = outcome->value.bytes.size > 1 ? outcome->value : value_nil ();
@@ -160,7 +161,8 @@ transact_record (transact_t *self, group_t *group, const request_t *request, con
     else if (!transact_check (&check, request, &job.request))
         why = check.why;
     if (check.status || !check.partition) { // An empty transaction succeeds
-        wire_reply_error (forward_replies (group), request->id, check.status, check.status ? why : NULL);
+        refusal_reply (forward_replies (group), request->id, check.status, check.reason,
+                       check.status ? why : NULL);
         forward_answered (group, 1);
         return;
     }

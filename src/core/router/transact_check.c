@@ -236,6 +236,7 @@ transact_check (transact_check_t *check, const request_t *request, commit_reques
     if (size <= check->value_max)
         return !check->push_bytes || s_check_queue_keys (check, commit, check->secret);
     check->status = ZGRID_TOOBIG;
+    check->reason = REFUSAL_VALUE_MAX;
     snprintf (check->why, sizeof check->why,
               "transaction of %" PRIu64 " bytes is too large; limits.value_max is %" PRIu64, size,
               check->value_max);

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "router/transactions/commit.h"
+#include "protocol/refusal.h"
 
 typedef struct {
     //  Set by the caller, who zeroes the rest
@@ -21,6 +22,7 @@ typedef struct {
     bool has_clock_ids, has_given_ids; // In XADD
     uint64_t push_bytes;
     unsigned status;
+    refusal_t reason;
     char why[WIRE_ERROR_MAX];
 } transact_check_t;
 

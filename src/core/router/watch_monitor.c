@@ -244,12 +244,14 @@ watch_monitor_clear (forward_t *self)
 
 //  A record_done_fn. If some partitions are missing, the others still give a lower bound.
 static void
-s_probe_done (forward_t *self, void *owner, unsigned status, bytes_t value, const char *why, uint64_t now)
+s_probe_done (forward_t *self, void *owner, unsigned status, bytes_t value, refusal_t reason, const char *why,
+              uint64_t now)
 {
     s_probe_t *probe = owner;
     monitored_watch_t *watch = probe->watch;
     watch_lag_t lag;
     (void) self;
+    (void) reason;
     (void) why;
     if (status == ZGRID_OK && value.size == sizeof lag)
         watch_lag_add (&watch->partial, memcpy (&lag, value.data, sizeof lag));

@@ -46,18 +46,25 @@ watch_reader_wake (watch_reader_t *reader, uint64_t at)
         timer_heap_set (reader->timers, &reader->timer, at);
 }
 
-void
-watch_reader_fail (watch_reader_t *reader, unsigned status, const char *why)
+static void
+s_fail (watch_reader_t *reader, unsigned status, refusal_t reason, const char *why)
 {
     if (reader->is_fatal)
         return;
     reader->failure = status;
+    reader->reason = reason;
     reader->is_fatal = status != ZGRID_UNAVAILABLE && status != ZGRID_TIMEOUT && status != ZGRID_BUSY
                        && status != ZGRID_NOMEM;
     size_t size = why ? strlen (why) : 0;
     size = size < WIRE_ERROR_MAX ? size : WIRE_ERROR_MAX - 1;
     memcpy (reader->why, why ? why : "", size);
     reader->why[size] = 0;
+}
+
+void
+watch_reader_fail (watch_reader_t *reader, unsigned status, const char *why)
+{
+    s_fail (reader, status, REFUSAL_NONE, why);
 }
 
 static void
@@ -183,7 +190,8 @@ s_accept_items (forward_t *self, poll_t *poll, bytes_t items, uint64_t now)
 
 //  A record_done_fn.
 static void
-s_poll_done (forward_t *self, void *owner, unsigned status, bytes_t value, const char *why, uint64_t now)
+s_poll_done (forward_t *self, void *owner, unsigned status, bytes_t value, refusal_t reason, const char *why,
+             uint64_t now)
 {
     poll_t *poll = owner;
     watch_reader_t *reader = poll->reader;
@@ -192,8 +200,8 @@ s_poll_done (forward_t *self, void *owner, unsigned status, bytes_t value, const
     if (status != ZGRID_OK || !s_are_valid (reader, value)) {
         for (uint32_t at = 0; at < poll->count; at++)
             reader->states[poll->spans[at]] = S_POLLED;
-        watch_reader_fail (reader, status ? status : ZGRID_UNAVAILABLE,
-                           status ? why : "a member sent an invalid reply");
+        s_fail (reader, status ? status : ZGRID_UNAVAILABLE, reason,
+                status ? why : "a member sent an invalid reply");
         s_retry_later (reader, now);
     } else if (s_accept_items (self, poll, value, now))
         return;

@@ -39,6 +39,7 @@ typedef struct {
     bool has_progress; // A poll has been answered
     bool has_skipped;  // The cursor has moved past changes of other keys while the client was waiting
     unsigned failure;  // The status of the last poll that failed
+    refusal_t reason;  // And its reason
     bool is_fatal;
     char why[WIRE_ERROR_MAX];
 } watch_reader_t;

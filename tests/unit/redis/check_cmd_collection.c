@@ -114,7 +114,8 @@ TEST (a_small_hash_is_converted_by_its_first_write)
     static const redis_line_t before[] = {
         { "HSET h a 1 b 2", ":2" },
         { "PEXPIRE h 9000", ":1" },
-        { "LPUSH l a", "-ERR " COLLECTION_TOO_EARLY },
+        { "LPUSH l a", "-ERR hashes, lists, sets, sorted sets and streams need format level 3; "
+                       "run `zgrid upgrade finish`" },
     };
     static const redis_line_t after[] = {
         { "TYPE h", "+hash" },

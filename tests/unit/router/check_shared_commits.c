@@ -339,22 +339,6 @@ TEST (writers_wait_for_a_claimant_and_readers_do_not)
     s_expect_orders (2);
 }
 
-//  A primary of release 0.5 sends only the text, whose wording may change from format level 6 on.
-TEST_LOOP (a_claim_is_recognized_by_the_flag_or_by_the_released_text, 0, 4)
-{
-    bool has_flag = _i & 1, has_text = _i & 2;
-    meta_t meta = { .given = META_error | (has_flag ? META_claimed : 0),
-                    .error = bytes_str (has_text ? INTENT_KEY_IS_CLAIMED : "a key is locked") };
-    buf_t encoded = BUF_INIT;
-    wire_reply (&encoded, 1, ZGRID_LOCKED, value_nil (), 0, &meta);
-    mp_reader_t reader = mp_of (buf_bytes (&encoded));
-    reply_t reply;
-    ck_assert_int_eq (wire_next_reply (&reader, &reply), WIRE_RECORD);
-    ck_assert (intent_met_claim (&reply, true) == has_flag);
-    ck_assert (intent_met_claim (&reply, false) == has_text);
-    buf_clear (&encoded);
-}
-
 TEST (a_series_of_claims_does_not_make_a_writer_time_out)
 {
     for (uint64_t id = 1; id <= 5; id++) {

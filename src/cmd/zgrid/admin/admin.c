@@ -175,18 +175,18 @@ s_force_quorum (tool_t *tool)
 }
 
 //  A restarted member refuses HELLO until it has a quorum, so only a lazy client can send it the request.
-//  `reason` starts with the endpoint of that member.
 static int
 s_recover_while_starting (tool_t *tool, const char *reason)
 {
-    const char *end = strstr (reason, ": this member is waiting for a quorum");
-    if (!s_options.refound || !end)
+    bool awaits_quorum;
+    const char *server = zgrid_client_starting_server (&awaits_quorum);
+    if (!s_options.refound || !awaits_quorum)
         return tool_report (tool, ZGRID_TIMEOUT, reason);
     int code = s_check_recover (tool);
     if (code != EXIT_DONE)
         return code;
     char endpoint[256];
-    snprintf (endpoint, sizeof endpoint, "%.*s", (int) (end - reason), reason);
+    snprintf (endpoint, sizeof endpoint, "%s", server);
     zgrid_client_options_t options = tool->client_options;
     if (options.cluster && *options.cluster)
         return tool_report (tool, ZGRID_TIMEOUT,

@@ -8,6 +8,7 @@
 #include "cluster/cluster_impl.h"
 #include "cluster/membership/recovery.h"
 #include "protocol/feature.h"
+#include "protocol/refusal.h"
 #include "cluster/view/map_change.h"
 #include "cluster/placement/voters.h"
 
@@ -950,8 +951,9 @@ bootstrap_on_refused (cluster_t *self, node_id_t from, const peer_message_t *mes
     if ((self->state != CLUSTER_MEETING && self->state != CLUSTER_JOINING && !returns) || self->founding
         || (self->reg.accepted && !returns) || (self->cluster && self->meet_cluster != self->cluster))
         return true;
-    //  Release 0.1 rejects returning members with these words; a later coordinator will readmit this one
-    if (!self->returns || !strstr (why, "has forgotten this node"))
+    //  Release 0.1 rejects returning members; a later coordinator will readmit this one
+    if (!self->returns
+        || refusal_from_text (ZGRID_CLUSTER_MISMATCH, bytes_str (why)) != REFUSAL_FORGOTTEN_BY_0_1)
         cluster_end (self, CLUSTER_REFUSED, why);
     return true;
 }

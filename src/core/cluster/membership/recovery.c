@@ -187,7 +187,10 @@ recovery_check_listed (cluster_t *self)
     uint64_t starts = member_starts (&self->config.self);
     //  A later start may have cast votes and acknowledged writes that this copy of the directory lacks.
     if (self->returns && member && member_starts (member) > starts) {
-        cluster_end (self, CLUSTER_REFUSED, START_NUMBER_OUTDATED);
+        self->is_outdated |= self->state <= CLUSTER_MEMBER; // Only the first reason to end counts
+        cluster_end (self, CLUSTER_REFUSED,
+                     "this data directory is an older copy of the member's data; move it away, and the "
+                     "member will fetch its data from the others");
         return;
     }
     if (self->state != CLUSTER_MEMBER || !member

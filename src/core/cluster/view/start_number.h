@@ -17,10 +17,6 @@
 
 #define START_NUMBER_NONCE_STEP 256 // Leaves room for the suspicions before a member learns that it is listed
 
-#define START_NUMBER_OUTDATED                                                                                \
-    "this data directory is an older copy of the member's data; move it away, and the member will fetch "    \
-    "its data from the others"
-
 static inline uint64_t
 start_number_next (uint64_t last, bool adopted, uint64_t random)
 {

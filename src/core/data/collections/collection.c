@@ -137,6 +137,7 @@ collection_decode (collection_op_t *op, value_t words, buf_t *scratch)
     buf_reset (scratch);
     if (!buf_reserve (scratch, op->count * sizeof (bytes_t)) || (op->count && !scratch->data)) {
         op->status = ZGRID_NOMEM;
+        op->refusal = REFUSAL_NONE;
         op->error = "out of memory";
         return false;
     }
@@ -228,22 +229,24 @@ s_run_command (collection_op_t *op)
 {
     static const struct {
         unsigned status;
+        refusal_t refusal;
         const char *error;
     } failures[] = {
-        [PAGES_NO_MEMORY] = { ZGRID_NOMEM, "out of memory" },
-        [PAGES_TOO_LARGE] = { ZGRID_TOOBIG,
+        [PAGES_NO_MEMORY] = { ZGRID_NOMEM, REFUSAL_NONE, "out of memory" },
+        [PAGES_TOO_LARGE] = { ZGRID_TOOBIG, REFUSAL_COLLECTION_VALUE_MAX,
                               "the command changes too much of a collection at once; split it up, "
                               "or raise limits.value_max" },
-        [PAGES_EXHAUSTED] = { ZGRID_TOOBIG, "the collection cannot grow any further; continue in a new key" },
-        [PAGES_DAMAGED] = { ZGRID_MISMATCH, "the collection is damaged; delete the key or restore a backup" }
+        [PAGES_EXHAUSTED] = { ZGRID_TOOBIG, REFUSAL_NONE,
+                              "the collection cannot grow any further; continue in a new key" },
+        [PAGES_DAMAGED] = { ZGRID_MISMATCH, REFUSAL_NONE,
+                            "the collection is damaged; delete the key or restore a backup" }
     };
     pages_t *pages = op->pages;
     op->error = NULL;
     op->created_consumer = op->is_mere_attempt = false;
-    if (s_would_change_owned_table (op)) {
-        op->status = ZGRID_WRONGTYPE;
-        op->error = OWNED_TABLE_ERROR;
-    } else
+    if (s_would_change_owned_table (op))
+        op_refuse (op, REFUSAL_OWNED_TABLE, NULL);
+    else
         op->command->function (op);
     op->has_garbage = pages->garbage.size != 0;
     if (op_is_sound (op) && pages->garbage.size)
@@ -252,6 +255,7 @@ s_run_command (collection_op_t *op)
         pages_fail (pages, PAGES_NO_MEMORY);
     if (pages->status != PAGES_OK) {
         op->status = failures[pages->status].status;
+        op->refusal = failures[pages->status].refusal;
         op->error = failures[pages->status].error;
     }
     op->changed = op->status == ZGRID_OK && pages->changed;

@@ -9,6 +9,7 @@
 
 #include "protocol/command_name.h"
 #include "data/tree/pages.h"
+#include "protocol/refusal.h"
 #include "protocol/wire.h"
 #include "protocol/released_features.h"
 
@@ -18,8 +19,6 @@ typedef enum { XREADY_NOTHING, XREADY_RESULT, XREADY_ATTEMPT } xready_t;
 #define COLLECTION_LEVEL FEATURE_COLLECTIONS // The format level that introduced collections
 #define COLLECTION_REMOVALS_MAX 100000       // Elements that one command may remove one by one
 #define COLLECTION_WRONG_TYPE "Operation against a key holding the wrong kind of value"
-#define COLLECTION_TOO_EARLY                                                                                 \
-    "hashes, lists, sets, sorted sets and streams need format level 3; run `zgrid upgrade finish`"
 #define COLLECTION_GROUPS_TOO_EARLY "consumer groups need format level 4; run `zgrid upgrade finish`"
 #define COLLECTION_ONLY_HSCAN "NOVALUES option can only be used in HSCAN"
 #define COLLECTION_ONLY_ZSCAN "NOSCORES option can only be used in ZSCAN"
@@ -111,6 +110,7 @@ struct collection_op {
     uint64_t version;           // For returning a job: the next version of its partition
     //  Results
     unsigned status;
+    refusal_t refusal; // Valid together with `error`
     const char *error;
     bool changed; // The pages have to be stored
     bool emptied; // And the key has to be removed

@@ -29,15 +29,17 @@ op_open (collection_op_t *op)
     if (stored->is_collection && (wanted == COLLECTION_NONE || wanted == pages_type (op->pages)))
         return true;
     op->status = ZGRID_WRONGTYPE;
+    op->refusal = REFUSAL_NONE;
     op->error = COLLECTION_WRONG_TYPE;
     return false;
 }
 
 static bool
-s_fail (collection_op_t *op, unsigned status, const char *error)
+s_fail (collection_op_t *op, unsigned status, refusal_t reason, const char *error)
 {
     if (op->status == ZGRID_OK) {
         op->status = status;
+        op->refusal = reason;
         op->error = error;
     }
     return false;
@@ -46,20 +48,27 @@ s_fail (collection_op_t *op, unsigned status, const char *error)
 bool
 op_reject (collection_op_t *op, const char *error)
 {
-    return s_fail (op, ZGRID_MALFORMED, error);
+    return s_fail (op, ZGRID_MALFORMED, REFUSAL_NONE, error);
 }
 
 bool
 op_mismatch (collection_op_t *op, const char *error)
 {
-    return s_fail (op, ZGRID_MISMATCH, error);
+    return s_fail (op, ZGRID_MISMATCH, REFUSAL_NONE, error);
+}
+
+bool
+op_refuse (collection_op_t *op, refusal_t reason, const char *error)
+{
+    return s_fail (op, refusal_status (reason), reason, error ? error : refusal_text (reason));
 }
 
 bool
 op_may_remove (collection_op_t *op, uint64_t count)
 {
     return count <= COLLECTION_REMOVALS_MAX
-           || s_fail (op, ZGRID_TOOBIG, "one command removes at most 100,000 elements; use smaller ranges");
+           || s_fail (op, ZGRID_TOOBIG, REFUSAL_NONE,
+                      "one command removes at most 100,000 elements; use smaller ranges");
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -123,7 +132,7 @@ bool
 op_reply_fits (collection_op_t *op)
 {
     return (op->reply->size <= op->reply_max && !op->reply->failed)
-           || s_fail (op, ZGRID_TOOBIG, "the reply is too large; read the collection in parts");
+           || s_fail (op, ZGRID_TOOBIG, REFUSAL_NONE, "the reply is too large; read the collection in parts");
 }
 
 bool
@@ -267,7 +276,8 @@ bool
 op_scan_matches (collection_op_t *op, op_scan_t *scan, bytes_t name)
 {
     if (scan->steps > S_SCAN_STEPS + 100 * scan->count)
-        return s_fail (op, ZGRID_TOOBIG, "the pattern takes too long to match; use a simpler one");
+        return s_fail (op, ZGRID_TOOBIG, REFUSAL_NONE,
+                       "the pattern takes too long to match; use a simpler one");
     return !scan->has_pattern || glob_match (scan->pattern, name, &scan->steps);
 }
 

@@ -83,6 +83,9 @@ bool
 op_reject (collection_op_t *op, const char *error);
 bool
 op_mismatch (collection_op_t *op, const char *error);
+//  The same for a reason in refusal.def, which determines the status. `error` is NULL if it has a fixed text.
+bool
+op_refuse (collection_op_t *op, refusal_t reason, const char *error);
 //  Fails if a command would remove too many elements one by one.
 bool
 op_may_remove (collection_op_t *op, uint64_t count);

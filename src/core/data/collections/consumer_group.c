@@ -20,7 +20,7 @@ s_quote (buf_t *out, bytes_t word)
 
 //  A command that fails has no reply, so that buffer can hold the text.
 bool
-group_fail (collection_op_t *op, unsigned status, const char *error, bytes_t word)
+group_fail (collection_op_t *op, refusal_t reason, const char *error, bytes_t word)
 {
     if (!op_is_sound (op))
         return false;
@@ -31,7 +31,8 @@ group_fail (collection_op_t *op, unsigned status, const char *error, bytes_t wor
         else
             buf_add (op->reply, error, 1);
     buf_add (op->reply, "", 1);
-    op->status = status;
+    op->status = reason ? refusal_status (reason) : ZGRID_MALFORMED;
+    op->refusal = reason;
     op->error = (const char *) op->reply->data;
     return false;
 }
@@ -57,7 +58,7 @@ group_select (consumer_group_t *self, bytes_t name, const char *error)
 {
     self->state = (group_item_t) { .kind = ITEM_GROUP, .name = name };
     return group_items_find (&self->items, &self->state)
-           || (error && group_fail (self->op, ZGRID_MISMATCH, error, name));
+           || (error && group_fail (self->op, REFUSAL_NO_GROUP, error, name));
 }
 
 bool

@@ -21,9 +21,10 @@ typedef struct {
     uint64_t now;
 } consumer_group_t;
 
-//  Fails with an error in which $k stands for the key, and $w for the word.
+//  Fails with an error in which $k stands for the key, and $w for the word. Without a reason, the status
+//  is MALFORMED.
 bool
-group_fail (collection_op_t *op, unsigned status, const char *error, bytes_t word);
+group_fail (collection_op_t *op, refusal_t reason, const char *error, bytes_t word);
 
 //  Opens the stream, without choosing a group.
 bool

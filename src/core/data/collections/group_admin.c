@@ -16,7 +16,7 @@ s_open (consumer_group_t *group, collection_op_t *op, bool may_create)
 static bool
 s_fail_usage (collection_op_t *op)
 {
-    return group_fail (op, ZGRID_MALFORMED,
+    return group_fail (op, REFUSAL_NONE,
                        "unknown subcommand or wrong number of arguments for '$w'. Try XGROUP HELP.",
                        bytes_str (op->command->name + strlen ("XGROUP_")));
 }
@@ -69,8 +69,7 @@ stream_create_group (collection_op_t *op)
         return;
     bool exists = group_select (&group, op->args[0], NULL);
     if (s_set_position (&group, op->args[1], true, read)
-        && (!exists || op_mismatch (op, "BUSYGROUP Consumer Group name already exists"))
-        && group_create (&group))
+        && (!exists || op_refuse (op, REFUSAL_GROUP_EXISTS, NULL)) && group_create (&group))
         s_finish (&group);
 }
 

@@ -306,7 +306,7 @@ s_read_claim_options (consumer_group_t *group, uint32_t at, s_claim_t *claim)
         else if (has_value && word_is (option, "LASTID"))
             stream_parse_id (op, op->args[++at], 0, true, &last);
         else
-            group_fail (op, ZGRID_MALFORMED, "Unrecognized XCLAIM option '$w'", option);
+            group_fail (op, REFUSAL_NONE, "Unrecognized XCLAIM option '$w'", option);
     }
     if (stream_is_before (group->state.id, last)) {
         group->state.id = last;

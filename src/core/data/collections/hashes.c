@@ -174,7 +174,7 @@ hash_increment (collection_op_t *op)
     if (s_find (op->pages, op->args[0], &place) && !word_int (place.value, &number))
         op_mismatch (op, "hash value is not an integer");
     else if (__builtin_add_overflow (number, delta, &number))
-        op_mismatch (op, "increment or decrement would overflow");
+        op_refuse (op, REFUSAL_INTEGER_OVERFLOW, NULL);
     else if (s_store (op->pages, &place, op->args[0], bytes_of (text, decimal_print_int (number, text))))
         wire_add_int (op->reply, number);
 }
@@ -195,7 +195,7 @@ hash_increment_float (collection_op_t *op)
     if (s_find (op->pages, op->args[0], &place) && !decimal_parse (place.value, &number))
         op_mismatch (op, "hash value is not a float");
     else if (!isfinite (number + delta))
-        op_mismatch (op, "increment would produce NaN or Infinity");
+        op_refuse (op, REFUSAL_NOT_FINITE, "increment would produce NaN or Infinity");
     else {
         bytes_t sum = bytes_of (text, decimal_print (number + delta, text));
         s_store (op->pages, &place, op->args[0], sum);

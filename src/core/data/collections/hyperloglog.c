@@ -142,15 +142,16 @@ s_merge_dense (hyperloglog_t *self, bytes_t registers)
     self->stays_dense = true;
 }
 
-const char *
+refusal_t
 hyperloglog_merge (hyperloglog_t *self, bytes_t value)
 {
     if (!hyperloglog_has_header (value))
-        return HYPERLOGLOG_INVALID;
+        return REFUSAL_NOT_A_HYPERLOGLOG;
     if (value.data[S_ENCODING_AT] == S_SPARSE)
-        return s_merge_sparse (self, bytes_after (value, S_HEADER)) ? NULL : HYPERLOGLOG_CORRUPT;
+        return s_merge_sparse (self, bytes_after (value, S_HEADER)) ? REFUSAL_NONE
+                                                                    : REFUSAL_CORRUPT_HYPERLOGLOG;
     s_merge_dense (self, bytes_after (value, S_HEADER));
-    return NULL;
+    return REFUSAL_NONE;
 }
 
 //  Returns the size of the string, or 0 if it needs the dense encoding.

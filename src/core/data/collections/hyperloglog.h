@@ -15,11 +15,10 @@
 #define HYPERLOGLOG_H_INCLUDED
 
 #include "base/bytes.h"
+#include "protocol/refusal.h"
 
 #define HYPERLOGLOG_DENSE_SIZE 12304
 #define HYPERLOGLOG_SPARSE_MAX 3000 // Redis's default for hll-sparse-max-bytes
-#define HYPERLOGLOG_INVALID "WRONGTYPE Key is not a valid HyperLogLog string value."
-#define HYPERLOGLOG_CORRUPT "INVALIDOBJ Corrupted HLL object detected"
 
 typedef struct {
     bool is_empty, stays_dense;
@@ -35,8 +34,8 @@ hyperloglog_cached_count (bytes_t value, int64_t *count);
 
 void
 hyperloglog_init (hyperloglog_t *self);
-//  Adds the elements of a stored HyperLogLog. Returns NULL, or one of the two errors above.
-const char *
+//  Adds the elements of a stored HyperLogLog. Returns REFUSAL_NONE, or why the value is not one.
+refusal_t
 hyperloglog_merge (hyperloglog_t *self, bytes_t value);
 //  Returns true if a register has changed.
 bool

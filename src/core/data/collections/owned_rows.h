@@ -6,8 +6,6 @@
 
 #include "collection.h"
 
-#define OWNED_TABLE_ERROR "the key holds an owned table, which only its owner can change"
-
 typedef struct {
     collection_op_t op; // Must be first. If its key does not exist, a new table is created
     //  Set by owned_rows_decode

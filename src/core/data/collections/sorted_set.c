@@ -87,7 +87,7 @@ s_add_one (collection_op_t *op, unsigned flags, bytes_t member, double *score_p)
     if (flags & S_NX)
         return S_SKIPPED;
     if (flags & S_INCR && isnan (*score_p += s_score_of (place.key))) {
-        op_mismatch (op, "resulting score is not a number (NaN)");
+        op_refuse (op, REFUSAL_NOT_FINITE, "resulting score is not a number (NaN)");
         return S_SKIPPED;
     }
     uint64_t key = zset_key_of (*score_p);

@@ -306,7 +306,7 @@ stream_info (collection_op_t *op)
         if (group_select (&group, op->args[1], GROUP_MISSING))
             s_describe_consumers (&group, S_SUMMARY);
     } else if (!s_asks_for_full (op))
-        group_fail (op, ZGRID_MALFORMED,
+        group_fail (op, REFUSAL_NONE,
                     "unknown subcommand or wrong number of arguments for '$w'. Try XINFO HELP.", op->args[0]);
     else if (op->count == 2 || op_int (op, 3, &most))
         s_describe_stream (&group, most < 0 ? S_FULL_COUNT : most == 0 ? INT64_MAX : most);

@@ -21,20 +21,26 @@ s_value (const collection_op_t *op)
     return bytes_of (op->stored.value.data, op->stored.value.size);
 }
 
-//  Accepts NULL, and then returns true.
 static bool
-s_check_type (collection_op_t *op, const char *error)
+s_fail_wrong_type (collection_op_t *op)
 {
-    op->status = error ? ZGRID_WRONGTYPE : ZGRID_OK;
-    op->error = error;
-    return !error;
+    op->status = ZGRID_WRONGTYPE;
+    op->refusal = REFUSAL_NONE;
+    op->error = COLLECTION_WRONG_TYPE;
+    return false;
+}
+
+static bool
+s_merge_counter (collection_op_t *op, hyperloglog_t *counter, bytes_t value)
+{
+    refusal_t reason = hyperloglog_merge (counter, value);
+    return !reason || op_refuse (op, reason, NULL);
 }
 
 static bool
 s_is_string (collection_op_t *op)
 {
-    return (!op->stored.is_collection && !small_hash_is_one (s_value (op)))
-           || s_check_type (op, COLLECTION_WRONG_TYPE);
+    return (!op->stored.is_collection && !small_hash_is_one (s_value (op))) || s_fail_wrong_type (op);
 }
 
 static int64_t
@@ -237,8 +243,7 @@ static bool
 s_load (collection_op_t *op, hyperloglog_t *counter)
 {
     hyperloglog_init (counter);
-    return !op->stored.exists
-           || (s_is_string (op) && s_check_type (op, hyperloglog_merge (counter, s_value (op))));
+    return !op->stored.exists || (s_is_string (op) && s_merge_counter (op, counter, s_value (op)));
 }
 
 static void
@@ -273,7 +278,7 @@ void
 distinct_merge (collection_op_t *op)
 {
     hyperloglog_t counter;
-    if (!s_load (op, &counter) || !s_check_type (op, hyperloglog_merge (&counter, op->args[0])))
+    if (!s_load (op, &counter) || !s_merge_counter (op, &counter, op->args[0]))
         return;
     s_save (op, &counter);
     wire_add_nil (op->reply);

@@ -6,8 +6,6 @@
 
 #include "collection.h"
 
-#define STRING_COMMANDS_TOO_EARLY "bitmaps and HyperLogLogs need format level 4; run `zgrid upgrade finish`"
-
 collection_fn string_length, string_get_range;
 collection_fn bitmap_set, bitmap_get, bitmap_count, bitmap_find, bitmap_fields;
 //  The argument of PFMERGE is not a key but a HyperLogLog, which the gateway has made from the sources.

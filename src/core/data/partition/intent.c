@@ -9,7 +9,6 @@
 #include "base/mem.h"
 #include "data/collections/collection.h"
 #include "protocol/slot.h"
-#include "protocol/status.h"
 
 #define S_PATIENT 1U
 #define S_NATIVE 2U
@@ -247,20 +246,4 @@ intent_find_strictest_map (const view_t *view, bytes_t conditions, bytes_t recor
             && options.given & OPT_into)
             s_note_map (view, options.into, strictest);
     }
-}
-
-bool
-intent_ended_below_min_sync (const reply_t *reply)
-{
-    meta_t meta;
-    return reply->status == ZGRID_MAYBE && meta_decode (reply->meta, &meta) && meta.given & META_error
-           && bytes_is (meta.error, STATUS_ENDED_BELOW_MIN_SYNC);
-}
-
-bool
-intent_met_claim (const reply_t *reply, bool has_claim_flag)
-{
-    meta_t meta;
-    return reply->status == ZGRID_LOCKED && meta_decode (reply->meta, &meta)
-           && (has_claim_flag ? meta.given & META_claimed : bytes_is (meta.error, INTENT_KEY_IS_CLAIMED));
 }

@@ -95,10 +95,6 @@ void
 intent_find_strictest_map (const view_t *view, bytes_t conditions, bytes_t records,
                            const map_settings_t **strictest);
 
-//  True for a MAYBE that stands for OK or MISMATCH: the step is over, but must not be acknowledged.
-bool
-intent_ended_below_min_sync (const reply_t *reply);
-
 //  For each partition a number whose decimal digits, as a hash tag, fall into it. NULL without memory. Freed
 //  by the caller (mem_free).
 uint32_t *
@@ -138,14 +134,6 @@ bool
 //  True if the record is an RPUSH or LPUSH with the option `queue` and without a TTL.
 bool
 intent_is_push (const request_t *record);
-
-//  The message of a LOCKED that refuses a preparation because of a claim (storage/gate/claims.h). Routers
-//  of release 0.5 compare this text, and its primaries send no other sign of a claim.
-#define INTENT_KEY_IS_CLAIMED "another transaction has claimed a key"
-
-//  True for such a reply. `has_claim_flag` says whether the cluster has FEATURE_CLAIM_FLAG.
-bool
-intent_met_claim (const reply_t *reply, bool has_claim_flag);
 
 //  True if the record removes a reservation.
 bool

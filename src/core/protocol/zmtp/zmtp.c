@@ -169,9 +169,10 @@ s_read_mechanism (zmtp_t *self, bytes_t input, buf_t *out, const char **fault)
     }
     if (self->sealed && !seals)
         *fault = "no encryption";
-    else if (!self->sealed && seals && !self->server)
+    else if (!self->sealed && seals && !self->server) {
+        self->failure = ZMTP_FAILURE_KEY;
         *fault = ZMTP_WANTS_KEY;
-    else if (!self->sealed && !plain)
+    } else if (!self->sealed && !plain)
         *fault = "the security mechanism is not NULL";
     if (*fault)
         return 0;
@@ -235,6 +236,13 @@ s_suits (zmtp_t *self, bytes_t properties)
     return true;
 }
 
+static const char *
+s_reject_socket_type (zmtp_t *self)
+{
+    self->failure = ZMTP_FAILURE_SOCKET_TYPE;
+    return "the socket type is not REQ, DEALER or ROUTER";
+}
+
 //  ZeroMQ's error for a refused key.
 static void
 s_write_refusal (buf_t *out)
@@ -275,7 +283,7 @@ s_serve_plain (zmtp_t *self, bytes_t command, buf_t *out)
     if (!bytes_has_prefix (command, "\10INITIATE"))
         return "invalid PLAIN handshake";
     if (!s_suits (self, bytes_of (command.data + 9, command.size - 9)))
-        return ZMTP_WRONG_SOCKET;
+        return s_reject_socket_type (self);
     if (bytes_equal (command, bytes_of (s_initiate_for_key, sizeof s_initiate_for_key - 1))) {
         s_write_header (out, ZMTP_COMMAND, sizeof s_ready_with_key - 1 + CURVE_KEY);
         buf_add (out, s_ready_with_key, sizeof s_ready_with_key - 1);
@@ -345,7 +353,7 @@ s_serve_curve (zmtp_t *self, bytes_t command, buf_t *out)
     if (!curve_meet (curve, command, properties, &theirs))
         return "forged handshake";
     if (!s_suits (self, theirs))
-        return ZMTP_WRONG_SOCKET;
+        return s_reject_socket_type (self);
     if (self->is_sub)
         ours = bytes_of (s_xpub + S_READY, sizeof s_xpub - 1 - S_READY);
     if (!curve->config->knows (curve->config->arg, curve->peer)) {
@@ -364,8 +372,10 @@ s_begin_curve (zmtp_t *self, bytes_t command, buf_t *out)
     uint8_t answer[CURVE_INITIATE], properties[CURVE_METADATA_MAX];
     curve_t *curve = self->curve;
     bytes_t theirs, ours = bytes_of (s_dealer + S_READY, sizeof s_dealer - 1 - S_READY);
-    if (bytes_has_prefix (command, "\5ERROR"))
+    if (bytes_has_prefix (command, "\5ERROR")) {
+        self->failure = ZMTP_FAILURE_KEY;
         return ZMTP_REFUSED_KEY;
+    }
     if (curve->state == CURVE_GREETED) {
         size_t size = curve_initiate (curve, command, ours, answer);
         s_write_command (out, answer, size);
@@ -374,7 +384,7 @@ s_begin_curve (zmtp_t *self, bytes_t command, buf_t *out)
     if (!curve_finish (curve, command, properties, &theirs))
         return "the server does not hold the expected server key";
     self->state = ZMTP_OPEN;
-    return s_suits (self, theirs) ? NULL : ZMTP_WRONG_SOCKET;
+    return s_suits (self, theirs) ? NULL : s_reject_socket_type (self);
 }
 
 static size_t
@@ -391,7 +401,7 @@ s_read_ready (zmtp_t *self, bytes_t input, buf_t *out, const char **fault)
     else if (!bytes_has_prefix (command, "\5READY"))
         *fault = "rejected by the peer";
     else if (!s_suits (self, bytes_of (command.data + S_READY, command.size - S_READY)))
-        *fault = ZMTP_WRONG_SOCKET;
+        *fault = s_reject_socket_type (self);
     else {
         if (self->server && self->takes_sub)
             s_write_ready (self, out);
@@ -420,7 +430,7 @@ zmtp_handshake (zmtp_t *self, bytes_t input, buf_t *out, const char **fault)
             if (self->only_sub ? input.data[0] != S_OLD_SUB
                                : input.data[0] != S_OLD_REQ && input.data[0] != S_OLD_DEALER
                                      && input.data[0] != S_OLD_ROUTER)
-                *fault = ZMTP_WRONG_SOCKET;
+                *fault = s_reject_socket_type (self);
             self->state = ZMTP_OLD_IDENTITY;
             return *fault ? 0 : 1;
         case ZMTP_OLD_IDENTITY:

@@ -16,7 +16,12 @@
 //  Errors that a client reports to its user
 #define ZMTP_WANTS_KEY "the server requires authentication with a key"
 #define ZMTP_REFUSED_KEY "the server does not recognize this key"
-#define ZMTP_WRONG_SOCKET "the socket type is not REQ, DEALER or ROUTER"
+
+typedef enum {
+    ZMTP_FAILURE_OTHER,
+    ZMTP_FAILURE_KEY,        // The server wants a key, or does not know this one
+    ZMTP_FAILURE_SOCKET_TYPE // The other end is a kind of socket that cannot talk to this one
+} zmtp_failure_t;
 
 typedef struct {
     bool server;
@@ -32,6 +37,7 @@ typedef struct {
     bool wants_progress; // Server: the client has asked for progress reports
     bool has_progress;   // Client: a progress report has arrived. The owner clears it
     bool has_upload;     // The same for a report that an upload on this connection is arriving
+    uint8_t failure;     // The zmtp_failure_t of a handshake that has failed
     curve_t *curve; // Keys, or NULL; belongs to the owner
 } zmtp_t;
 

@@ -13,19 +13,14 @@ static bool
 s_is_available (redis_request_t *request)
 {
     return request_has_feature (request, FEATURE_STRING_PATCHES)
-           || request_fail (request, "ERR " STRING_COMMANDS_TOO_EARLY);
+           || request_fail_for (request, REFUSAL_NEEDS_STRING_COMMANDS);
 }
 
 static void
 s_replied (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
-    char text[WIRE_ERROR_MAX];
     (void) mark;
-    if (reply->status == ZGRID_WRONGTYPE) {
-        wire_reply_text (reply, text);
-        bool has_code = strcmp (text, HYPERLOGLOG_INVALID) == 0 || strcmp (text, HYPERLOGLOG_CORRUPT) == 0;
-        request_fail (request, has_code ? text : REDIS_WRONG_TYPE);
-    } else if (collection_has_result (request, reply)) {
+    if (collection_has_result (request, reply)) {
         if (request_command (request)->flags & COMMAND_READONLY)
             request_count_lookup (request,
                                   &(reply_t) { .status = reply->version ? ZGRID_OK : ZGRID_NOTFOUND });
@@ -88,9 +83,9 @@ s_merge_keys (redis_request_t *request, hyperloglog_t *counter)
         value_t value;
         if (!s_get (request, at, &value))
             return false;
-        const char *error = value.kind == VALUE_NIL ? NULL : hyperloglog_merge (counter, value.bytes);
-        if (error)
-            return request_fail (request, error);
+        refusal_t reason = value.kind == VALUE_NIL ? REFUSAL_NONE : hyperloglog_merge (counter, value.bytes);
+        if (reason)
+            return request_fail_for (request, reason);
     }
     return true;
 }

@@ -29,7 +29,7 @@ collection_record (const redis_request_t *request, collection_command_id_t comma
 bool
 collection_is_available (redis_request_t *request)
 {
-    return request_has_collections (request) || request_fail (request, "ERR " COLLECTION_TOO_EARLY);
+    return request_has_collections (request) || request_fail_for (request, REFUSAL_NEEDS_COLLECTIONS);
 }
 
 bool
@@ -56,28 +56,22 @@ collection_can_query_strings (const redis_request_t *request)
            && !(view && view_map (view, map)->mode == MAP_AP);
 }
 
-static bool
-s_has_error_code (bytes_t text)
-{
-    return bytes_strip_prefix (&text, "NOGROUP ") || bytes_strip_prefix (&text, "BUSYGROUP ");
-}
-
 bool
 collection_has_result (redis_request_t *request, const reply_t *reply)
 {
     char text[WIRE_ERROR_MAX], error[sizeof "ERR " + WIRE_ERROR_MAX];
     if (reply->status == ZGRID_OK && !reply_is_dropped (reply))
         return true;
-    if (reply->status == ZGRID_WRONGTYPE) {
-        wire_reply_text (reply, text);
-        return request_fail (request, strcmp (text, OWNED_TABLE_ERROR) == 0 ? "WRONGTYPE " OWNED_TABLE_ERROR
-                                                                            : REDIS_WRONG_TYPE);
-    }
+    refusal_t reason = refusal_of (reply);
+    if (reply->status == ZGRID_WRONGTYPE)
+        return refusal_status (reason) == ZGRID_WRONGTYPE ? request_fail_for (request, reason)
+                                                          : request_fail (request, REDIS_WRONG_TYPE);
     if (reply->status == ZGRID_MALFORMED || reply->status == ZGRID_MISMATCH
         || reply->status == ZGRID_TOOBIG) {
         wire_reply_text (reply, text);
         snprintf (error, sizeof error, "ERR %s", text);
-        return request_fail (request, s_has_error_code (bytes_str (text)) ? text : error);
+        bool has_code = reason == REFUSAL_NO_GROUP || reason == REFUSAL_GROUP_EXISTS;
+        return request_fail_with (request, reason, has_code ? text : error);
     }
     request_fail_status (request, reply->status == ZGRID_OK ? &(reply_t) { .status = ZGRID_MAYBE } : reply);
     return false;

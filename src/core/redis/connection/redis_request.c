@@ -416,10 +416,11 @@ request_text (redis_request_t *request)
 }
 
 static void
-s_fail (redis_request_t *request)
+s_fail (redis_request_t *request, refusal_t reason)
 {
     request->gateway->context.stats.errors++;
     request->timing.has_failed = true;
+    request->refusal = reason <= REFUSAL_SENT_MAX ? (uint8_t) reason : REFUSAL_NONE;
     request_done (request);
 }
 
@@ -450,15 +451,21 @@ s_close_after (redis_request_t *request, redis_connection_state_t state)
 }
 
 bool
-request_fail (redis_request_t *request, const char *text)
+request_fail_with (redis_request_t *request, refusal_t reason, const char *text)
 {
     info_count_errors (&request->gateway->error_codes, text, 1);
     if (s_must_disconnect (request, text))
         s_close_after (request, CONNECTION_DEAD);
     else
         resp_write_error (request_writer (request), text);
-    s_fail (request);
+    s_fail (request, reason);
     return false;
+}
+
+bool
+request_fail (redis_request_t *request, const char *text)
+{
+    return request_fail_with (request, REFUSAL_NONE, text);
 }
 
 void
@@ -481,12 +488,30 @@ request_fail_integer (redis_request_t *request)
     return false;
 }
 
+bool
+request_exceeds_value_max (const redis_request_t *request)
+{
+    return request->timing.has_failed
+           && (request->refusal == REFUSAL_VALUE_MAX || request->refusal == REFUSAL_COLLECTION_VALUE_MAX);
+}
+
+bool
+request_fail_for (redis_request_t *request, refusal_t reason)
+{
+    char error[sizeof "WRONGTYPE " + WIRE_ERROR_MAX];
+    bool has_code = reason == REFUSAL_NOT_A_HYPERLOGLOG || reason == REFUSAL_CORRUPT_HYPERLOGLOG;
+    const char *code = has_code ? "" : reason == REFUSAL_OWNED_TABLE ? "WRONGTYPE " : "ERR ";
+    snprintf (error, sizeof error, "%s%s", code, refusal_text (reason));
+    return request_fail_with (request, reason, error);
+}
+
 //  Redis's text comes first: clients search for it.
 void
 request_fail_long (redis_request_t *request)
 {
-    request_fail (request, "ERR string exceeds maximum allowed size (proto-max-bulk-len), which is "
-                           "limits.value_max");
+    request_fail_with (request, REFUSAL_VALUE_MAX,
+                       "ERR string exceeds maximum allowed size (proto-max-bulk-len), which is "
+                       "limits.value_max");
 }
 
 void
@@ -495,7 +520,7 @@ request_fail_arity (redis_request_t *request)
     char name[COMMAND_NAME_SIZE];
     resp_write_errorf (request_writer (request), "ERR wrong number of arguments for '%s' command",
                        command_lower_name (request->command, name));
-    s_fail (request);
+    s_fail (request, REFUSAL_NONE);
 }
 
 void
@@ -515,12 +540,11 @@ request_reply_int (redis_request_t *request, const reply_t *reply, uint64_t mark
         request_int (request, reply->value.integer);
 }
 
-//  The error code that Redis has for this cause of UNAVAILABLE. NULL: the partition itself is unavailable.
+//  The error code that Redis has for this reason of UNAVAILABLE. NULL: the partition itself is unavailable.
 static const char *
-s_unavailable_code (const char *reason)
+s_unavailable_code (refusal_t reason)
 {
-    unavailable_cause_t cause = status_unavailable_cause (reason);
-    return cause == UNAVAILABLE_DISK ? "MISCONF" : cause == UNAVAILABLE_MIN_SYNC ? "NOREPLICAS" : NULL;
+    return reason == REFUSAL_DISK ? "MISCONF" : reason == REFUSAL_MIN_SYNC ? "NOREPLICAS" : NULL;
 }
 
 bool
@@ -531,12 +555,12 @@ request_fail_unavailable (redis_request_t *request, const char *error)
 }
 
 static void
-s_fail_unavailable (redis_request_t *request, const char *reason)
+s_fail_unavailable (redis_request_t *request, refusal_t reason, const char *text)
 {
     const char *code = s_unavailable_code (reason);
     char error[WIRE_ERROR_MAX + sizeof "NOREPLICAS Writes are rejected: "];
     if (code) {
-        snprintf (error, sizeof error, "%s Writes are rejected: %s", code, reason);
+        snprintf (error, sizeof error, "%s Writes are rejected: %s", code, text);
         request_fail_unavailable (request, error);
     } else if (request->gateway->context.isolated) {
         order_note_refusal (request, ISOLATION_ERROR);
@@ -571,12 +595,13 @@ request_fail_status (redis_request_t *request, const reply_t *reply)
     if (reply->status == ZGRID_NOMEM)
         request->gateway->context.full_until = request->gateway->context.moment.now + GATEWAY_FULL_MS;
     wire_reply_text (reply, text);
-    if (reply->status == ZGRID_WRONGTYPE && strcmp (text, OWNED_TABLE_ERROR) == 0) {
-        request_fail (request, "WRONGTYPE " OWNED_TABLE_ERROR);
+    refusal_t reason = refusal_of (reply);
+    if (reason == REFUSAL_OWNED_TABLE) {
+        request_fail_for (request, reason);
         return;
     }
     if (reply->status == ZGRID_UNAVAILABLE) {
-        s_fail_unavailable (request, text);
+        s_fail_unavailable (request, reason, text);
         return;
     }
     if (reply->status == ZGRID_PARTIAL) {
@@ -593,13 +618,13 @@ request_fail_status (redis_request_t *request, const reply_t *reply)
             request_fail (request, table[at].text);
             return;
         }
-    if (reply->status == ZGRID_TOOBIG && strstr (text, "limits.value_max") && !strstr (text, "collection")) {
+    if (reason == REFUSAL_VALUE_MAX) {
         request_fail_long (request);
         return;
     }
     resp_write_errorf (request_writer (request), "ERR %s %s", status_name ((int) reply->status),
                        text[0] ? text : status_text ((int) reply->status));
-    s_fail (request);
+    s_fail (request, reason);
 }
 
 void

@@ -11,6 +11,7 @@
 #include "redis/protocol/command.h"
 #include "redis/protocol/resp_writer.h"
 #include "redis_connection.h"
+#include "protocol/refusal.h"
 #include "protocol/released_features.h"
 
 //  The arguments; args[0] is the command's name. Valid until the handler returns, or after request_keep until
@@ -59,6 +60,15 @@ request_fail_integer (redis_request_t *request); // ERR value is not an integer 
 void
 //  ERR string exceeds maximum allowed size, with the setting that limits it
 request_fail_long (redis_request_t *request);
+//  Fails with the Redis error for a reason whose text does not vary. Returns false.
+bool
+request_fail_for (redis_request_t *request, refusal_t reason);
+//  Like request_fail, for an error that has a reason.
+bool
+request_fail_with (redis_request_t *request, refusal_t reason, const char *text);
+//  True if the command has failed because of limits.value_max.
+bool
+request_exceeds_value_max (const redis_request_t *request);
 void
 request_fail_arity (redis_request_t *request); // ERR wrong number of arguments for 'get' command
 #define REDIS_CLUSTERDOWN "CLUSTERDOWN Hash slot not served"

@@ -39,7 +39,8 @@ struct request {
     bool in_multi;           // A command within EXEC
     bool mute;               // CLIENT REPLY OFF or SKIP: the reply is discarded
     bool system;      // Of the gateway itself: it has no connection, and its replies are passed on always
-    uint32_t lane;    // Then: the router keeps the order only within a lane, as it does within a connection
+    uint8_t refusal;  // The refusal_t of its error; valid only with timing.has_failed
+    uint32_t lane;    // With `system`: the router keeps the order only within a lane, like a connection
     order_place_t order;
     uint64_t tracked; // See tracker_begin; 0: nothing has to be done afterwards
     buf_t reply;      // What was written before it became the oldest command

@@ -689,10 +689,8 @@ upstream_send_deferred (upstream_t *self, uint32_t slot, uint64_t now)
 static bool
 s_is_upgrade_pending (const reply_t *reply)
 {
-    meta_t meta;
-    return reply->status == ZGRID_BADOP && meta_decode (reply->meta, &meta) && meta.given & META_error
-           && (bytes_is (meta.error, COLLECTION_TOO_EARLY)
-               || bytes_is (meta.error, STRING_COMMANDS_TOO_EARLY));
+    refusal_t reason = reply->status == ZGRID_BADOP ? refusal_of (reply) : REFUSAL_NONE;
+    return reason == REFUSAL_NEEDS_COLLECTIONS || reason == REFUSAL_NEEDS_STRING_COMMANDS;
 }
 
 static uint32_t

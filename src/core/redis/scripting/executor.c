@@ -136,12 +136,11 @@ s_find (const executor_t *self, const bytes_t *args, uint32_t count)
 //  A command that fails halfway, or for lack of memory, must not be committed. Nor may one that exceeds a
 //  size limit, unless its script catches the error, which the sandbox finds out.
 static bool
-s_spoils_run (const executor_t *self, bytes_t reply, uint32_t changes_before)
+s_spoils_run (const executor_t *self, const redis_request_t *request, bytes_t reply, uint32_t changes_before)
 {
-    static const char limit[] = "limits.value_max";
     return reply.data[0] == '-'
            && (in_place_changes (self->in_place) != changes_before || bytes_strip_prefix (&reply, "-OOM")
-               || memmem (reply.data, reply.size, limit, sizeof limit - 1));
+               || request_exceeds_value_max (request));
 }
 
 static bool
@@ -161,8 +160,10 @@ s_execute (executor_t *self, const bytes_t *args, uint32_t count, buf_t *out)
     *out = request->reply;
     request->reply = own;
     bool is_answered = request_is_done (request) && !out->failed && out->size > start;
+    bool is_usable = is_answered
+                     && !s_spoils_run (self, request, bytes_after (buf_bytes (out), start), changes);
     request_leave (request);
-    if (!is_answered || s_spoils_run (self, bytes_after (buf_bytes (out), start), changes))
+    if (!is_usable)
         return executor_decline (self);
     return in_place_is_running (self->in_place);
 }

@@ -400,12 +400,7 @@ rehearsal_fault (const rehearsal_t *self)
     return s_is_too_large (self) || commit_size_is_exceeded (self->commit_size) ? REHEARSAL_TOO_LARGE : NULL;
 }
 
-static bool
-s_contains (bytes_t text, bytes_t part)
-{
-    return memmem (text.data, text.size, part.data, part.size) != NULL;
-}
-
+//  A script can rethrow an error only as a string, so the text is all that shows whether it is the same one.
 bool
 rehearsal_is_limit_error (const rehearsal_t *self, bytes_t reply)
 {
@@ -413,8 +408,8 @@ rehearsal_is_limit_error (const rehearsal_t *self, bytes_t reply)
     if (!bytes_strip_prefix (&reply, "-") || !bytes_strip_prefix (&error, "-") || error.size < sizeof "\r\n")
         return false;
     error.size -= sizeof "\r\n"; // With the zero that s_run adds
-    return s_contains (reply, error)
-           && (s_contains (error, bytes_str ("limits.value_max")) || self->was_too_big);
+    return (request_exceeds_value_max (self->last) || self->was_too_big)
+           && memmem (reply.data, reply.size, error.data, error.size);
 }
 
 bool

@@ -292,7 +292,6 @@ s_copy_request (commit_t *self, const commit_request_t *request, uint64_t now)
     self->fence = request->fence;
     self->ticket = request->ticket;
     self->is_native = request->is_native;
-    self->has_claim_flag = request->has_claim_flag;
     self->contended_until = request->contended_until;
     self->status = request->is_stale ? ZGRID_MISMATCH : ZGRID_OK;
 }

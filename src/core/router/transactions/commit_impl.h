@@ -56,7 +56,7 @@ struct commit {
     uint64_t serial;
     commit_parts_t parts;
     commit_report_t report;
-    bool has_session, is_native, has_claim_flag;
+    bool has_session, is_native;
     request_key_t request_key;
     option_set_t options;
     uint64_t fence, ticket;

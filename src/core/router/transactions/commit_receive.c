@@ -12,6 +12,7 @@
 #include "commit_receive.h"
 
 #include "base/fault_rules.h"
+#include "protocol/refusal.h"
 #include "protocol/status.h"
 #include "commit_probes.h"
 #include "commit_send.h"
@@ -85,13 +86,13 @@ static bool
 s_is_conflict (const commit_t *self, const reply_t *reply)
 {
     return reply->status == ZGRID_LOCKED && !self->parts.takes_over
-           && (self->defers_until || !intent_met_claim (reply, self->has_claim_flag));
+           && (self->defers_until || !refusal_is (reply, REFUSAL_CLAIMED));
 }
 
 static void
 s_note_conflict (commit_t *self, commit_part_t *part, const reply_t *reply, uint64_t now)
 {
-    if (intent_met_claim (reply, self->has_claim_flag))
+    if (refusal_is (reply, REFUSAL_CLAIMED))
         self->claimed = part;
     self->has_conflict = part->is_contended = true;
     if (self->contended_until)
@@ -198,7 +199,7 @@ commit_receive_execute (commit_t *self, commit_part_t *part, const reply_t *repl
 void
 commit_receive_finish (commit_t *self, commit_part_t *part, const reply_t *reply, uint64_t now)
 {
-    bool is_below_min_sync = intent_ended_below_min_sync (reply);
+    bool is_below_min_sync = refusal_is (reply, REFUSAL_ENDED_BELOW_MIN_SYNC);
     bool is_executed = is_below_min_sync || s_is_settled (reply);
     if (is_below_min_sync)
         commit_add_doubt (self, DOUBT_MIN_SYNC);

@@ -268,7 +268,6 @@ s_begin (run_t *run, uint64_t now)
         request.options |= OPT_ticket;
     request.view = self->has_strict_maps ? self->view : NULL;
     request.may_probe = !self->view || self->view->level >= FEATURE_MISSING_KEY_VERSIONS;
-    request.has_claim_flag = !self->view || self->view->level >= FEATURE_CLAIM_FLAG;
     for (run_t *member = run; member; member = member->next_joined) {
         s_count_wait (member, now);
         member->contention = contention_of (&member->job.request);

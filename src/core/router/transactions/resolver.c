@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/timer_heap.h"
+#include "protocol/refusal.h"
 #include "protocol/status.h"
 
 #define S_PAGE 100 // Entries that one request of a scan looks at
@@ -314,7 +315,7 @@ s_is_resolved (const intent_task_t *task, const reply_t *reply)
 {
     intent_t intent;
     if (task->step == S_ENDS)
-        return reply->status == ZGRID_OK || intent_ended_below_min_sync (reply);
+        return reply->status == ZGRID_OK || refusal_is (reply, REFUSAL_ENDED_BELOW_MIN_SYNC);
     if (task->step != S_READS)
         return false;
     if (reply->status != ZGRID_OK)

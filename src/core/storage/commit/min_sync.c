@@ -3,7 +3,6 @@
 #include "min_sync.h"
 
 #include "data/partition/intent.h"
-#include "protocol/status.h"
 
 //  Finds the strictest map of an EXEC and of the intent that it prepares. Returns true if it ends an intent.
 static bool
@@ -45,7 +44,8 @@ min_sync_check_reply (op_context_t *call)
     if (!strictest || call->partition->primary.others_count + 1U >= strictest->min_sync)
         return;
     call->out->size = call->out_at;
-    call_refuse (call, ZGRID_MAYBE,
-                 ends_intent ? STATUS_ENDED_BELOW_MIN_SYNC
-                             : "the write has fewer replicas than the map's min_sync requires");
+    if (ends_intent)
+        call_refuse_for (call, REFUSAL_ENDED_BELOW_MIN_SYNC);
+    else
+        call_refuse (call, ZGRID_MAYBE, "the write has fewer replicas than the map's min_sync requires");
 }

@@ -217,10 +217,7 @@ claims_delay (op_context_t *call, uint64_t ticket)
 bool
 claims_refuse (op_context_t *call)
 {
-    const meta_t meta = { .given = META_error | META_claimed, .error = bytes_str (INTENT_KEY_IS_CLAIMED) };
-    call->status = ZGRID_LOCKED;
-    wire_reply (call->out, call->request->id, ZGRID_LOCKED, value_nil (), 0, &meta);
-    return false;
+    return call_refuse_for (call, REFUSAL_CLAIMED);
 }
 
 void

@@ -338,13 +338,10 @@ s_refuse_map (op_context_t *call, bytes_t name, unsigned status)
 {
     storage_t *self = call->storage;
     if (status == ZGRID_NOMEM)
-        self->stats->nomem++;
-    else
-        alarms_raise (&self->alarms, FINDING_MAPS, map_count (self), self->config.maps_max, name,
-                      call->moment.now);
-    return call_refuse (call, status,
-                        status == ZGRID_NOMEM ? "out of memory"
-                                              : "cannot create another map: limits.maps is reached");
+        return call_refuse_no_memory (call);
+    alarms_raise (&self->alarms, FINDING_MAPS, map_count (self), self->config.maps_max, name,
+                  call->moment.now);
+    return call_refuse (call, status, "cannot create another map: limits.maps is reached");
 }
 
 bool

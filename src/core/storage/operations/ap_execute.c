@@ -9,6 +9,7 @@
 #include "scan_page.h"
 #include "monitoring/statistics/stats.h"
 #include "protocol/op_options.h"
+#include "protocol/refusal.h"
 #include "storage/writes/entry_ttl.h"
 
 #define S_SLOWEST_BYTES_PER_MS 128 // A large write gets the time that it would take at this rate
@@ -191,8 +192,11 @@ s_op_put (s_run_t *run)
     ttl_source_t source = entry_ttl_source (OP_PUT, options->given, run->alive);
     uint64_t ends = source == TTL_FROM_ENTRY ? run->record.ends : s_usual_end (run);
     bool past = false;
-    if (value.size > run->ap->config.value_max)
-        return ap_fail (run->call, ZGRID_TOOBIG, "the value is longer than limits.value_max");
+    if (value.size > run->ap->config.value_max) {
+        refusal_reply (run->call->out, run->call->request->id, ZGRID_TOOBIG, REFUSAL_VALUE_MAX,
+                       "the value is longer than limits.value_max");
+        return ZGRID_TOOBIG;
+    }
     unsigned status = ZGRID_OK;
     if (source == TTL_FROM_OPTIONS)
         status = s_ends (run, options->given, options->time, &ends, &past);

@@ -216,9 +216,10 @@ exec_make_room (op_context_t *call, const exec_item_t *records, uint32_t count, 
         promise->entries += growth.entries;
         promise->bytes += growth.bytes;
         promise->deferred_bytes += growth.deferred_bytes;
-        if (!key_index_add (&seen_maps, 0, name, first))
+        if (!key_index_add (&seen_maps, 0, name, first)) {
+            call_note_no_memory (call);
             why = "out of memory";
-        else if (map && !s_may_overdraw (call, map, growth, share))
+        } else if (map && !s_may_overdraw (call, map, growth, share))
             why = s_make_map_room (call, map, growth, is_slice);
     }
     key_index_clear (&seen_maps);

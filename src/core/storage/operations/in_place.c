@@ -108,7 +108,7 @@ s_reserve_reply (in_place_t *self, size_t size, buf_t *out)
         in_place_give_up (self, IN_PLACE_DECLINED);
     else if (!out->failed && !buf_reserve (out, S_REPLY_HEAD + size)) {
         out->failed = false;
-        in_place_refuse (self, ZGRID_NOMEM, "out of memory");
+        in_place_refuse_no_memory (self);
     }
 }
 
@@ -180,7 +180,7 @@ s_attempt (in_place_t *self, buf_t *out, value_t *answer_p)
     for (uint32_t at = 0; at < self->joined_count && in_place_is_running (self); at++) {
         fits = s_fits (self, self->joined[at]) && fits;
         if (self->joined[at]->call->storage->write_set->notices.failed)
-            in_place_refuse (self, ZGRID_NOMEM, "out of memory");
+            in_place_refuse_no_memory (self);
     }
     if (LEFT_OUT (run_whole) && self->outcome == IN_PLACE_IS_LONG && self->call->open) {
         call_close (self->call);
@@ -226,7 +226,7 @@ s_reply (const in_place_t *self, value_t answer)
     else if (self->outcome == IN_PLACE_REFUSED && self->refusal == ZGRID_TRYAGAIN)
         gate_wait (call);
     else if (self->outcome == IN_PLACE_REFUSED)
-        call_refuse (call, self->refusal, self->error);
+        call_refuse_with (call, self->refusal, self->reason, self->error);
 }
 
 in_place_outcome_t

@@ -49,6 +49,7 @@ struct in_place {
 
     in_place_outcome_t outcome; // IN_PLACE_DONE until the run is given up
     unsigned refusal;           // The status for IN_PLACE_REFUSED. TRYAGAIN waits for a key
+    refusal_t reason;
     char error[WIRE_ERROR_MAX];
     int64_t work;
     size_t bytes;
@@ -112,6 +113,11 @@ in_place_prepare_write (in_place_t *self, op_context_t *call);
 //  Gives up with an error for the client. Returns false.
 bool
 in_place_refuse (in_place_t *self, unsigned status, const char *error);
+//  The same with the error in a reply, and for a failed allocation.
+bool
+in_place_refuse_like (in_place_t *self, const reply_t *reply);
+bool
+in_place_refuse_no_memory (in_place_t *self);
 
 //  in_place_ops.c
 

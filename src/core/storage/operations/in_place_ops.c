@@ -58,15 +58,13 @@ static bool
 s_read_reply (in_place_t *self, reply_t *reply)
 {
     mp_reader_t reader = mp_of (buf_bytes (s_reply_buffer (self)));
-    char error[WIRE_ERROR_MAX];
     if (s_reply_buffer (self)->failed || wire_next_reply (&reader, reply) != WIRE_RECORD)
-        return in_place_refuse (self, ZGRID_NOMEM, "out of memory");
+        return in_place_refuse_no_memory (self);
     switch (reply->status) {
         case ZGRID_NOMEM:
         case ZGRID_BUSY:
         case ZGRID_UNAVAILABLE:
-            wire_reply_text (reply, error);
-            return in_place_refuse (self, reply->status, error);
+            return in_place_refuse_like (self, reply);
         case ZGRID_TOOBIG:
         case ZGRID_TRYAGAIN:
             return in_place_give_up (self, self->work < 0 ? IN_PLACE_IS_LONG : IN_PLACE_DECLINED);

@@ -25,14 +25,36 @@ in_place_give_up (in_place_t *self, in_place_outcome_t reason)
     return false;
 }
 
-bool
-in_place_refuse (in_place_t *self, unsigned status, const char *error)
+static bool
+s_refuse (in_place_t *self, unsigned status, refusal_t reason, const char *error)
 {
     if (!in_place_is_running (self) || (self->job->is_pipeline && status != ZGRID_TRYAGAIN))
         return in_place_give_up (self, IN_PLACE_DECLINED);
     self->refusal = status;
+    self->reason = reason;
     snprintf (self->error, sizeof self->error, "%s", error);
     return in_place_give_up (self, IN_PLACE_REFUSED);
+}
+
+bool
+in_place_refuse (in_place_t *self, unsigned status, const char *error)
+{
+    return s_refuse (self, status, REFUSAL_NONE, error);
+}
+
+bool
+in_place_refuse_like (in_place_t *self, const reply_t *reply)
+{
+    char error[WIRE_ERROR_MAX];
+    wire_reply_text (reply, error);
+    return s_refuse (self, reply->status, refusal_of (reply), error);
+}
+
+bool
+in_place_refuse_no_memory (in_place_t *self)
+{
+    call_note_no_memory (self->call);
+    return in_place_refuse (self, ZGRID_NOMEM, "out of memory");
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -212,7 +212,7 @@ s_allows_collections (op_context_t *call, bytes_t map)
 {
     const view_t *view = call->storage->cluster.view;
     if (storage_level (call->storage) < COLLECTION_LEVEL)
-        return call_refuse (call, ZGRID_BADOP, COLLECTION_TOO_EARLY);
+        return call_refuse_for (call, REFUSAL_NEEDS_COLLECTIONS);
     return !view || view_map (view, companion_owner (map))->mode != MAP_AP
            || call_refuse (call, ZGRID_NOT_IN_AP_MODE, "an AP map cannot hold collections");
 }
@@ -249,11 +249,9 @@ s_check_entries (op_context_t *call, bytes_t chunk, room_t *room)
             return false;
         if (entry.key.size > config->key_max
             || entry.value.size > config->value_max + (of_collection ? DRAFT_LOG_SLACK : 0)) {
-            bool key = entry.key.size > config->key_max;
-            call_too_big (call, key ? "key" : "value", key ? entry.key.size : entry.value.size,
-                          key ? "limits.key_max" : "limits.value_max",
-                          key ? config->key_max : config->value_max);
-            return false;
+            return entry.key.size > config->key_max
+                       ? call_too_big (call, "key", entry.key.size, "limits.key_max", config->key_max)
+                       : call_exceeds_value_max (call, "value", entry.value.size);
         }
         room->entries += !is_companion (map.name);
         room->bytes += slab_block_size (entry_size_for (entry.key.size, entry.value.size));
@@ -366,10 +364,8 @@ s_restore_entries (op_context_t *call, bytes_t chunk)
     part->sequence++;
     if (stored)
         call_answer (call, ZGRID_OK, value_nil (), 0);
-    else {
-        self->stats->nomem++;
-        call_refuse (call, ZGRID_NOMEM, "out of memory");
-    }
+    else
+        call_refuse_no_memory (call);
 }
 
 //  A restore into fewer partitions could build a table that release 0.4 cannot load. Only the lock that

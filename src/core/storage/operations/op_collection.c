@@ -31,12 +31,11 @@
 static bool
 s_check_sizes (op_context_t *call, const collection_op_t *op)
 {
-    uint64_t most = call->storage->config.value_max;
     size_t prefix = options_delay (&call->options) ? JOB_SCHEDULED_SIZE : 0;
     for (uint32_t at = 0; at < op->count; at++)
         if (!request_limits_allow_value (call, prefix + op->args[at].size)
             && op->command != &collection_commands[COLLECTION_UNPACK])
-            return call_too_big (call, "value", prefix + op->args[at].size, "limits.value_max", most);
+            return call_exceeds_value_max (call, "value", prefix + op->args[at].size);
     return true;
 }
 
@@ -57,7 +56,7 @@ s_begin (op_context_t *call, collection_op_t *op, bool writes)
     //  A gateway may learn of the new level first, and its transaction must not fail in part.
     if (op->command->type == COLLECTION_STRING && !call->grouped
         && storage_level (call->storage) < FEATURE_STRING_PATCHES)
-        return call_refuse (call, ZGRID_BADOP, STRING_COMMANDS_TOO_EARLY);
+        return call_refuse_for (call, REFUSAL_NEEDS_STRING_COMMANDS);
     if (op->command == &collection_commands[COLLECTION_LINSERTAT]
         && storage_level (call->storage) < FEATURE_ELEMENT_CHANGES)
         return call_malformed (call, "LINSERTAT needs format level 4; run `zgrid upgrade finish`");
@@ -398,8 +397,8 @@ call_export_collection (op_context_t *call, const meta_t *meta)
     if (tree->failed || trace.nodes.failed)
         call_refuse_no_memory (call);
     else if (trace.is_incomplete)
-        call_refuse (call, ZGRID_TOOBIG,
-                     "a script or transaction reads too much of a collection; raise limits.value_max");
+        call_refuse_with (call, ZGRID_TOOBIG, REFUSAL_COLLECTION_VALUE_MAX,
+                          "a script or transaction reads too much of a collection; raise limits.value_max");
     else if (call_fits_read_limit (call, tree->size)) {
         call->status = ZGRID_OK;
         wire_reply (call->out, call->request->id, ZGRID_OK,

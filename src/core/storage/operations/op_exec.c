@@ -61,6 +61,14 @@ s_refuse (op_context_t *call, unsigned status, const char *why)
     return call_refuse (call, status, why);
 }
 
+static bool
+s_refuse_long_replies (op_context_t *call)
+{
+    call->storage->stats->toobig++;
+    return call_refuse_with (call, ZGRID_TOOBIG, REFUSAL_VALUE_MAX,
+                             "the replies together are longer than limits.value_max");
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Reading
 
@@ -86,7 +94,7 @@ s_read_intent (s_exec_t *self, bytes_t key, const intent_t *intent)
     exec_item_t *items = mem_resize (
         self->items, (count + intent->conditions.count + intent->records.count + 1) * sizeof *items);
     if (!items)
-        return s_refuse (call, ZGRID_NOMEM, "out of memory");
+        return call_refuse_no_memory (call);
     self->items = items;
     for (uint32_t at = 0; at < intent->records.count; at++)
         if (wire_next_request (&records, &items[count++].request) != WIRE_RECORD)
@@ -160,7 +168,7 @@ s_read (s_exec_t *self)
                              : "EXEC allows at most 1,024 records and 1,024 conditions");
     self->items = mem_alloc ((self->conditions + self->records + 1) * sizeof (exec_item_t));
     if (!self->items)
-        return s_refuse (call, ZGRID_NOMEM, "out of memory");
+        return call_refuse_no_memory (call);
     for (uint32_t at = 0; at < self->conditions; at++)
         if (!s_read_condition (&reader, &self->items[at]))
             return s_refuse (call, ZGRID_MALFORMED, "a condition is not an array of map, key and version");
@@ -221,8 +229,10 @@ s_check_record (op_context_t *call, const request_t *request)
         return s_refuse (call, ZGRID_MALFORMED, "EXEC may contain only single-key operations on entries");
     if (!request->has_key)
         return s_refuse (call, ZGRID_MALFORMED, "the key is missing");
-    if (op_has_trait (request->op, TRAIT_COLLECTION) && storage_level (call->storage) < COLLECTION_LEVEL)
-        return s_refuse (call, ZGRID_BADOP, COLLECTION_TOO_EARLY);
+    if (op_has_trait (request->op, TRAIT_COLLECTION) && storage_level (call->storage) < COLLECTION_LEVEL) {
+        call->storage->stats->badop++;
+        return call_refuse_for (call, REFUSAL_NEEDS_COLLECTIONS);
+    }
     if (request->value.kind == VALUE_ATTACHED)
         return s_refuse (call, ZGRID_MALFORMED, "values inside EXEC cannot be attachments");
     if (!s_decode_options (request, &call->options, &why))
@@ -356,8 +366,7 @@ s_fits_reply (s_exec_t *self)
         sum += call->place.entry ? entry_value (call->place.entry).size : 0;
     }
     call->request = self->asked;
-    return sum <= accepted_replies_max (call->storage)
-           || s_refuse (call, ZGRID_TOOBIG, "the replies together are longer than limits.value_max");
+    return sum <= accepted_replies_max (call->storage) || s_refuse_long_replies (call);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -388,11 +397,12 @@ s_holds (s_exec_t *self)
 
 //  A client takes MISMATCH for a conflict, and would keep retrying a command that can only fail.
 static unsigned
-s_status_of_failure (const op_context_t *call, unsigned op, const char *text)
+s_status_of_failure (const op_context_t *call, unsigned op, refusal_t reason)
 {
     if (call->status != ZGRID_MISMATCH || op != OP_UPDATE || call->options.given & OPT_ifversion)
         return call->status;
-    return strstr (text, "overflow") || strstr (text, "NaN") ? ZGRID_OVERFLOW : ZGRID_WRONGTYPE;
+    return reason == REFUSAL_INTEGER_OVERFLOW || reason == REFUSAL_NOT_FINITE ? ZGRID_OVERFLOW
+                                                                              : ZGRID_WRONGTYPE;
 }
 
 //  Refuses the whole EXEC if the failure of a record demands that. Other failures concern only their record,
@@ -417,13 +427,16 @@ s_abort (s_exec_t *self, unsigned op, bytes_t encoded)
     if (!is_temporary && !awaits_disk && !breaks_commit && !self->needs_room && !lacks_space && !self->brief
         && !call->storage->write_set->is_trial)
         return false;
-    if (wire_next_reply (&reader, &reply) == WIRE_RECORD)
+    refusal_t reason = REFUSAL_NONE;
+    if (wire_next_reply (&reader, &reply) == WIRE_RECORD) {
         wire_reply_text (&reply, text);
+        reason = refusal_of (&reply);
+    }
     if (is_temporary)
         call_again (call, S_SNAPSHOT_RETRY_MS);
     else
-        call_refuse (call, s_status_of_failure (call, op, text),
-                     text[0] ? text : "one of the changes failed, so none was made");
+        call_refuse_with (call, s_status_of_failure (call, op, reason), reason,
+                          text[0] ? text : "one of the changes failed, so none was made");
     return true;
 }
 
@@ -438,7 +451,7 @@ s_run_record (const s_exec_t *self, const request_t *request, buf_t *replies)
     call->out = replies;
     call_turn_to (call, request);
     if (replies->size > accepted_replies_max (call->storage))
-        s_refuse (call, ZGRID_TOOBIG, "the replies together are longer than limits.value_max");
+        s_refuse_long_replies (call);
     else
         call_dispatch (call, self->handlers[request->op]);
     if (call->options.unknown || call->options.ignored)

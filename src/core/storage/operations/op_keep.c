@@ -338,7 +338,7 @@ op_keep (op_context_t *call)
     if (!keep_identify (call, &keeper) || !call_value (call, &value) || !keep_choose_token (call, &keeper))
         return;
     if (!request_limits_allow_value (call, value.size)) { // Nothing may be evicted for such a value
-        call_too_big (call, "value", value.size, "limits.value_max", call->storage->config.value_max);
+        call_exceeds_value_max (call, "value", value.size);
         return;
     }
     if (!keep_make_room (call, value.size) || !keep_prepare_record (call, &keeper))

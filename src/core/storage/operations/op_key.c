@@ -116,7 +116,7 @@ call_dispatch (op_context_t *call, op_fn *handler)
         call_restart_idle_timer (call);
     if (!call->place.entry || (!s_needs_string (call) && s_has_wanted_type (call))) {
         if (s_would_detach_rows (call))
-            call_refuse (call, ZGRID_WRONGTYPE, OWNED_TABLE_ERROR);
+            call_refuse_for (call, REFUSAL_OWNED_TABLE);
         else
             handler (call);
         return;
@@ -235,8 +235,7 @@ s_store_and_reply (op_context_t *call, bytes_t value, uint64_t deadline, bool pa
         buf_reset (scratch);
         buf_add (scratch, present.data, present.size);
         if (scratch->failed) {
-            call->storage->stats->nomem++;
-            call_refuse (call, ZGRID_NOMEM, "out of memory");
+            call_refuse_no_memory (call);
             return;
         }
         old = value_bytes (buf_bytes (scratch));
@@ -341,7 +340,8 @@ op_set_range (op_context_t *call)
     }
     if (offset > VALUE_CEILING || !request_limits_allow_value (call, offset + value.size)) {
         call->storage->stats->toobig++;
-        call_refuse (call, ZGRID_TOOBIG, "the value would be longer than limits.value_max");
+        call_refuse_with (call, ZGRID_TOOBIG, REFUSAL_VALUE_MAX,
+                          "the value would be longer than limits.value_max");
         return;
     }
     size_t size = offset + value.size > present.size ? offset + value.size : present.size;
@@ -388,8 +388,7 @@ op_getdel (op_context_t *call)
     //  The reply copies the value before the entry is removed; if that fails, the entry stays
     if (!buf_reserve (call->out, entry_size (call->place.entry) + 64)) {
         call->out->failed = false;
-        call->storage->stats->nomem++;
-        call_refuse (call, ZGRID_NOMEM, "out of memory");
+        call_refuse_no_memory (call);
         return;
     }
     size_t begin = call->out->size;

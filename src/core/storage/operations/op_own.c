@@ -42,8 +42,7 @@ s_check_sizes (op_context_t *call, const owned_rows_t *rows)
             "pieces");
     }
     return request_limits_allow_value (call, rows->largest)
-           || call_too_big (call, "value", rows->largest, "limits.value_max",
-                            call->storage->config.value_max);
+           || call_exceeds_value_max (call, "value", rows->largest);
 }
 
 static bool

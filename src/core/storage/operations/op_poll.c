@@ -627,7 +627,7 @@ op_poll (op_context_t *call)
         s_read_ahead (&poll);
     }
     if (poll.out->failed)
-        call_refuse (call, ZGRID_NOMEM, "out of memory");
+        call_refuse_no_memory (call);
     else if (poll.lacks_disk)
         call_refuse_halt (call);
     else if (poll.wait && !poll.answers && call_can_wait (call, WAIT_CHANGES))

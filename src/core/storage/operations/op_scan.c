@@ -44,11 +44,10 @@ s_begin_page (op_context_t *call, scan_page_t *page)
     unsigned status = scan_page_begin (page, &call->options, &self->regex, &self->scratch, text, &why);
     if (status == ZGRID_OK)
         return true;
-    ++*(status == ZGRID_MALFORMED ? &self->stats->malformed
-        : status == ZGRID_BADOP   ? &self->stats->badop
-                                  : &self->stats->nomem);
-    call_refuse (call, status, why);
-    return false;
+    if (status == ZGRID_NOMEM)
+        return call_refuse_no_memory (call);
+    ++*(status == ZGRID_MALFORMED ? &self->stats->malformed : &self->stats->badop);
+    return call_refuse (call, status, why);
 }
 
 static void
@@ -60,8 +59,7 @@ s_reply_page (op_context_t *call, const scan_page_t *page, uint64_t cursor)
         return;
     }
     if (page->out->failed) {
-        call->storage->stats->nomem++;
-        call_refuse (call, ZGRID_NOMEM, "out of memory");
+        call_refuse_no_memory (call);
         return;
     }
     meta_t meta = { .given = META_cursor, .cursor = cursor };

@@ -260,7 +260,7 @@ s_put_back (op_context_t *call, job_return_t *plan, bool is_queue)
     if (op->status == ZGRID_WRONGTYPE)
         return true;
     if (op->status != ZGRID_OK)
-        return call_refuse (call, op->status, op->error);
+        return call_refuse_command (call, op);
     call->command = (uint8_t) (LOG_CAUSE_COLLECTION + plan->event);
     return call_commit_command (call, op, queue_mark_apply (call, op, is_queue), &version);
 }

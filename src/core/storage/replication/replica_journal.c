@@ -151,7 +151,7 @@ storage_synced (storage_t *self, uint64_t batch, uint64_t now)
     memmove (unsynced->data, unsynced->data + done * sizeof item, unsynced->size);
 }
 
-//  Reasons must begin with "the disk": Redis clients then get MISCONF, and routers tell watchers.
+//  Reasons must begin with "the disk", by which older members recognize REFUSAL_DISK.
 static const struct {
     const char *reason; // For clients
     const char *alarm;  // Completes the sentence of FINDING_DISK

@@ -33,20 +33,37 @@ call_answer_tree (op_context_t *call, const buf_t *tree)
 }
 
 bool
-call_refuse (op_context_t *call, unsigned status, const char *text)
+call_refuse_with (op_context_t *call, unsigned status, refusal_t reason, const char *text)
 {
     call->status = status;
-    if (status == ZGRID_NOMEM && text && strcmp (text, "out of memory") == 0)
-        alarms_raise (&call->storage->alarms, FINDING_NO_MEMORY, 0, 0, bytes_of (NULL, 0), call->moment.now);
-    wire_reply_error (call->out, call->request->id, status, text);
+    refusal_reply (call->out, call->request->id, status, reason, text);
     return false;
+}
+
+bool
+call_refuse (op_context_t *call, unsigned status, const char *text)
+{
+    return call_refuse_with (call, status, REFUSAL_NONE, text);
+}
+
+bool
+call_refuse_for (op_context_t *call, refusal_t reason)
+{
+    return call_refuse_with (call, refusal_status (reason), reason, refusal_text (reason));
+}
+
+void
+call_note_no_memory (const op_context_t *call)
+{
+    alarms_raise (&call->storage->alarms, FINDING_NO_MEMORY, 0, 0, bytes_of (NULL, 0), call->moment.now);
 }
 
 bool
 call_refuse_no_memory (op_context_t *call)
 {
     call->storage->stats->nomem++;
-    return call_refuse (call, ZGRID_NOMEM, "out of memory");
+    call_note_no_memory (call);
+    return call_refuse_with (call, ZGRID_NOMEM, REFUSAL_NONE, "out of memory");
 }
 
 bool
@@ -73,19 +90,32 @@ call_refuse_min_sync (op_context_t *call, bytes_t map)
     storage_t *self = call->storage;
     alarms_raise (&self->alarms, FINDING_MIN_SYNC, 1, view_map (self->cluster.view, map)->min_sync, map,
                   call->moment.now);
-    return call_refuse (call, ZGRID_UNAVAILABLE,
-                        "fewer replicas are in sync than the map's min_sync requires");
+    return call_refuse_with (call, ZGRID_UNAVAILABLE, REFUSAL_MIN_SYNC,
+                             "fewer replicas are in sync than the map's min_sync requires");
 }
 
-bool
-call_too_big (op_context_t *call, const char *what, uint64_t size, const char *limit, uint64_t most)
+static bool
+s_refuse_size (op_context_t *call, refusal_t reason, const char *what, uint64_t size, const char *limit,
+               uint64_t most)
 {
     char text[128];
     snprintf (text, sizeof text, "%s of %llu bytes is too large; %s is %llu", what, (unsigned long long) size,
               limit, (unsigned long long) most);
     call->storage->stats->toobig++;
-    call_refuse (call, ZGRID_TOOBIG, text);
-    return false;
+    return call_refuse_with (call, ZGRID_TOOBIG, reason, text);
+}
+
+bool
+call_too_big (op_context_t *call, const char *what, uint64_t size, const char *limit, uint64_t most)
+{
+    return s_refuse_size (call, REFUSAL_NONE, what, size, limit, most);
+}
+
+bool
+call_exceeds_value_max (op_context_t *call, const char *what, uint64_t size)
+{
+    return s_refuse_size (call, REFUSAL_VALUE_MAX, what, size, "limits.value_max",
+                          call->storage->config.value_max);
 }
 
 bool
@@ -240,7 +270,7 @@ bool
 call_has_collections (op_context_t *call)
 {
     if (storage_level (call->storage) < COLLECTION_LEVEL)
-        return call_refuse (call, ZGRID_BADOP, COLLECTION_TOO_EARLY);
+        return call_refuse_for (call, REFUSAL_NEEDS_COLLECTIONS);
     if (call->request->map.size >= WIRE_MAP_NAME_MAX)
         return call_too_big (call, "map name", call->request->map.size, "the limit for collections",
                              WIRE_MAP_NAME_MAX - 1);

@@ -76,8 +76,18 @@ call_answer_tree (op_context_t *call, const buf_t *tree);
 //  This and the other functions that refuse a call return false, for the caller to return.
 bool
 call_refuse (op_context_t *call, unsigned status, const char *text);
+//  Names a reason, on which the receiver may act (protocol/refusal.h).
+bool
+call_refuse_with (op_context_t *call, unsigned status, refusal_t reason, const char *text);
+//  The same for a reason whose text does not vary.
+bool
+call_refuse_for (op_context_t *call, refusal_t reason);
+//  For a failed allocation, as opposed to a limit that has been reached.
 bool
 call_refuse_no_memory (op_context_t *call);
+//  Raises the alarm for a failed allocation, without replying.
+void
+call_note_no_memory (const op_context_t *call);
 
 //  Reserves the memory that keeps a reply of this size for retries. To be called while the change can still
 //  be undone. Returns false if out of memory, without replying.
@@ -107,6 +117,9 @@ call_moved (op_context_t *call, uint32_t partition);
 //  Replies TOOBIG with a text that has `size` and the limit.
 bool
 call_too_big (op_context_t *call, const char *what, uint64_t size, const char *limit, uint64_t most);
+//  The same for limits.value_max.
+bool
+call_exceeds_value_max (op_context_t *call, const char *what, uint64_t size);
 //  Replies with the size and returns false if a gateway's GET has not claimed the memory for that many bytes.
 bool
 call_fits_read_limit (op_context_t *call, uint64_t size);

@@ -73,7 +73,9 @@ call_refuse_command (op_context_t *call, const collection_op_t *op)
     stats->nomem += op->status == ZGRID_NOMEM;
     stats->toobig += op->status == ZGRID_TOOBIG;
     stats->damaged += op->pages && op->pages->status == PAGES_DAMAGED;
-    return call_refuse (call, op->status, op->error);
+    if (op->status == ZGRID_NOMEM)
+        call_note_no_memory (call);
+    return call_refuse_with (call, op->status, op->refusal, op->error);
 }
 
 bool

@@ -26,7 +26,7 @@
 #include "load_ticket.h"
 #include "watch_notes.h"
 
-#define S_RESULT 160               // Upper bound for a reply without a value
+#define S_RESULT 170               // Upper bound for a reply without a value
 #define S_RESULT_REAL 5248         // Upper bound for one with a decimal number
 #define S_ENTRY_SLACK (960u << 10) // A log entry may exceed limits.value_max by 1 MiB
 #define S_FULL_RETRY_MS 600000     // About one era
@@ -221,8 +221,7 @@ s_is_new (op_context_t *call)
             if ((done.has_room || dedup_reserve (&part->sessions, &call->request_key))
                 && dedup_spare_reserve (&call->storage->spare_result, SESSION_RESULT_MAX))
                 return true;
-            call->storage->stats->nomem++;
-            return call_refuse (call, ZGRID_NOMEM, "out of memory");
+            return call_refuse_no_memory (call);
         case REQUEST_KNOWN:
             s_replay (call, &done);
             return false;
@@ -426,14 +425,12 @@ bool
 call_refuse_halt (op_context_t *call)
 {
     const storage_t *storage = call->storage;
-    stats_t *stats = call->storage->stats;
-    ++*(storage->logs.halt ? &stats->busy : &stats->nomem);
-    if (storage->logs.halt)
-        call_refuse (call, storage->logs.halt == HALT_BEHIND ? ZGRID_BUSY : ZGRID_UNAVAILABLE,
-                     storage->logs.halt_reason);
-    else
-        call_refuse (call, ZGRID_NOMEM, "out of memory");
-    return false;
+    if (!storage->logs.halt)
+        return call_refuse_no_memory (call);
+    storage->stats->busy++;
+    return storage->logs.halt == HALT_BEHIND
+               ? call_refuse (call, ZGRID_BUSY, storage->logs.halt_reason)
+               : call_refuse_with (call, ZGRID_UNAVAILABLE, REFUSAL_DISK, storage->logs.halt_reason);
 }
 
 static bool
@@ -901,7 +898,7 @@ call_count_change (op_context_t *call, const char *what, uint64_t bytes, uint64_
     const storage_t *self = call->storage;
     uint64_t sum = (call->grouped ? call->group_bytes : 0) + bytes, limit = self->config.value_max + slack;
     if (sum > limit && sum > request_limits_changes_max (call) + slack)
-        return call_too_big (call, what, sum, "limits.value_max", self->config.value_max);
+        return call_exceeds_value_max (call, what, sum);
     call->group_bytes = sum;
     return !self->sandbox.count_change
            || self->sandbox.count_change (self->sandbox.arg, call->request->key, bytes, limit)
@@ -912,10 +909,9 @@ bool
 call_store (op_context_t *call, bytes_t first, bytes_t second, uint64_t deadline, bool past,
             uint64_t *version_p)
 {
-    storage_t *self = call->storage;
     size_t size = first.size + second.size;
     if (!request_limits_allow_value (call, size))
-        return call_too_big (call, "value", size, "limits.value_max", self->config.value_max);
+        return call_exceeds_value_max (call, "value", size);
     if (!call_count_change (call, "all values together", size, 0))
         return false;
     if (past) // Expired when it is stored

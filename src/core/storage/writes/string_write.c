@@ -84,7 +84,7 @@ call_patch_string (op_context_t *call, bytes_t patch, uint64_t deadline, uint64_
     const entry_t *entry = call->place.entry;
     size_t size = string_patch_size (patch);
     if (!request_limits_allow_value (call, size))
-        return call_too_big (call, "value", size, "limits.value_max", storage->config.value_max);
+        return call_exceeds_value_max (call, "value", size);
     if (!s_stays_string (call, patch))
         return false;
     if (!entry || size <= patch.size || storage_level (storage) < FEATURE_STRING_PATCHES

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "protocol/refusal.h"
 #include "protocol/status.h"
 #include "router/transactions/commit.h"
 #include "lib/dice.h"
@@ -72,9 +73,7 @@ s_write_reply (buf_t *out, const s_pending_t *pending)
 {
     static const meta_t metas[] = { { .given = 0 },
                                     { .given = META_claimed },
-                                    { .given = META_error,
-                                      .error = { (const uint8_t *) STATUS_ENDED_BELOW_MIN_SYNC,
-                                                 sizeof STATUS_ENDED_BELOW_MIN_SYNC - 1 } } };
+                                    { .given = META_refusal, .refusal = REFUSAL_ENDED_BELOW_MIN_SYNC } };
     if (s_one_in (s_fault_odds)) {
         unsigned status = s_random_status ();
         wire_reply (out, 1, status, value_nil (), 0, &metas[dice_roll (&s_dice, 3)]);
@@ -110,7 +109,7 @@ s_reply_to_any (commit_t *commit, uint64_t now)
 static commit_request_t
 s_random_request (buf_t *records, const view_t *view)
 {
-    commit_request_t request = { .until = S_TIME_MS, .has_claim_flag = true };
+    commit_request_t request = { .until = S_TIME_MS };
     bool writes = !s_one_in (4);
     request.records.count = 1 + dice_roll (&s_dice, S_RECORDS_MAX);
     for (uint32_t at = 0; at < request.records.count; at++) {
