@@ -546,12 +546,13 @@ s_try (s_exec_t *self, const exec_item_t *records, uint32_t count, buf_t *reply)
     return ok;
 }
 
-//  A router and exec_jobs.h can foresee the failures of all other records of a TRANSACT.
+//  A router and exec_jobs.h can foresee the failures of PUT, DEL and pushes. Any other write may fail because
+//  of the present value.
 static bool
 s_may_fail (const request_t *record)
 {
-    return op_has_trait (record->op, TRAIT_INCREMENTS)
-           || (record->op == OP_UPDATE && !intent_is_push (record));
+    return op_has_trait (record->op, TRAIT_ENTRY) && op_info (record->op)->writes && record->op != OP_PUT
+           && record->op != OP_DEL && !intent_is_push (record);
 }
 
 //  The intent locks its keys, so records that succeed now will also succeed after the decision.

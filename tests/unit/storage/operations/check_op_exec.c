@@ -7,6 +7,7 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "base/mem.h"
+#include "data/partition/intent.h"
 #include "protocol/slot.h"
 #include "monitoring/statistics/stats.h"
 
@@ -112,6 +113,38 @@ s_version (const char *key)
 }
 
 TEST_CASE ("one copy", .setup = s_set_up, .teardown = s_tear_down);
+
+//  After the decision, a failure could not stop the other partitions from committing.
+TEST_LOOP (a_native_intent_is_refused_if_any_write_would_fail, 0, 3)
+{
+    static const op_t writes[] = { OP_INCR, OP_GETPUT, OP_APPEND };
+    buf_t words = BUF_INIT, intent = BUF_INIT, put = BUF_INIT;
+    wire_add_array (&words, 2);
+    wire_add_text (&words, "RPUSH");
+    wire_add_text (&words, "x");
+    rig_request_t ask = rig_words (OP_UPDATE, "{t}list", NULL, "");
+    ask.value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&words) };
+    ck_assert_uint_eq (rig_ask (&s_rig, &ask).status, ZGRID_OK);
+
+    s_exec_t later = { 0 };
+    s_add (&later, writes[_i], "{t}list", "1", "");
+    intent_write (&intent, &(intent_t) { .state = INTENT_PREPARED,
+                                         .is_native = true,
+                                         .records = { 1, buf_bytes (&later.records) } });
+    bytes_t name = bytes_str ("{t}intent");
+    value_t value = value_bytes (buf_bytes (&intent));
+    wire_request (&put, 1, OP_PUT, intent_map (), &name, &value, NULL);
+    buf_reset (&words);
+    intent_exec (&words, &(intent_under_t) { 0 }, NULL, &put, NULL);
+    ask = rig_words (OP_EXEC, "{t}intent", NULL, "");
+    ask.map = intent_map ();
+    ask.value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&words) };
+    ck_assert_uint_eq (rig_ask (&s_rig, &ask).status, ZGRID_WRONGTYPE);
+    buf_clear (&words);
+    buf_clear (&intent);
+    buf_clear (&put);
+    buf_clear (&later.records);
+}
 
 TEST (sequence_returns_the_previous_publication_of_its_key)
 {
