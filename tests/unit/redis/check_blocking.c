@@ -390,6 +390,21 @@ TEST_LOOP (a_removal_waits_for_the_blocked_client_and_keeps_its_place_in_the_pip
     s_expect (2, ":2\r\n:1\r\n:1\r\n:1\r\n");
 }
 
+TEST_LOOP (replacing_a_destination_waits_for_its_blocked_clients, 0, 2)
+{
+    static const char *const commands[] = { "RENAME {q}s q", "COPY {q}s q REPLACE" };
+    char line[64];
+    snprintf (line, sizeof line, "RPUSH q a b c\r\n%s\r\nGET q", commands[_i]);
+    redis_rig_words (&s_rig, "SET {q}s v", "+OK");
+    s_send (1, "BLPOP q 0");
+    s_send (2, "BLMOVE q {q}moved LEFT LEFT 0");
+    s_send (0, line);
+    s_pass (100);
+    s_expect (1, S_POPPED ("a"));
+    s_expect (2, "$1\r\nb\r\n");
+    s_expect (0, _i ? ":3\r\n:1\r\n$1\r\nv\r\n" : ":3\r\n+OK\r\n$1\r\nv\r\n");
+}
+
 TEST (a_ticket_keeps_its_place_while_its_wait_is_renewed)
 {
     s_send (1, "BLPOP q 0");

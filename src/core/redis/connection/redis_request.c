@@ -734,6 +734,15 @@ request_send (redis_request_t *request, const grid_request_t *record, redis_repl
            && request_send_as_server (request, record, then, mark);
 }
 
+static bool
+s_may_have_blocked_clients (const gateway_t *gateway, const grid_request_t *record)
+{
+    gateway_group_t *group = gateway->context.group;
+    return *gateway_group_tickets_for (group, record->key)
+           || (op_has_trait (record->op, TRAIT_COPIES)
+               && *gateway_group_tickets_for (group, record->value.bytes));
+}
+
 //  A standalone node delays a request for blocked clients only if nothing can overtake it (ADR 57).
 static void
 s_offer_to_yield (redis_request_t *request, grid_request_t *record, options_t *options)
@@ -741,7 +750,7 @@ s_offer_to_yield (redis_request_t *request, grid_request_t *record, options_t *o
     const gateway_t *gateway = request->gateway;
     if ((gateway->context.view && gateway->context.view->members_count > 1) || request->in_multi
         || !request->connection || request->connection->last != request || !record->has_key
-        || !*gateway_group_tickets_for (gateway->context.group, record->key)
+        || !s_may_have_blocked_clients (gateway, record)
         || !collection_may_lose_elements (record->op, record->value))
         return;
     if (record->options != options)
